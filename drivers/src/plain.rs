@@ -19,6 +19,7 @@ mod node;
 mod receiver;
 mod replicator;
 mod requests;
+mod routine;
 mod state_machine;
 mod status;
 mod store;
@@ -39,3 +40,4 @@ pub use self::state_machine::{PIECE, PlainEntry, SnapshotContext, StateMachine, 
 #[cfg(feature = "witness")]
 pub use self::witness::PlainWitness;
 pub use crate::engine::clients::RequestError;
+pub use crate::engine::health::WaitReports;

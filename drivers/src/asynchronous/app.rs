@@ -15,6 +15,7 @@ mod update;
 
 use core::fmt;
 
+use embassy_futures::yield_now;
 use quoring_core::{Response, Snapshot, Timestamp};
 
 pub use self::entry::Entry;
@@ -113,6 +114,7 @@ impl<'a, P: Platform> Committed<'a, P> {
                 wake.until_next(|| self.applier.poll(&mut self.shared).transpose()).await?
             };
             match need {
+                ApplierNeed::Pause => yield_now().await,
                 ApplierNeed::Apply => return Ok(NextStep::Apply),
                 ApplierNeed::Entry(index) => {
                     let read = self.shared.use_store(wake).await.read(index, self.applier.buffer).await;

@@ -2,7 +2,7 @@
 //! transfer, changes of the members, and watching the node.
 
 #[cfg(feature = "versions")]
-pub(crate) mod firmware;
+mod firmware;
 mod members;
 mod node;
 mod proposal;
@@ -22,5 +22,5 @@ pub use read::ReadBarrier;
 pub use session::Session;
 pub use stream::{SendError, Sent, Stream, StreamWatch};
 pub use transfer::LeadershipTransfer;
-pub use waits::{WaitReport, WaitWatch};
+pub use waits::WaitWatch;
 pub use watch::NodeWatch;

@@ -41,8 +41,8 @@ pub(super) const fn lease_horizon(config: &Config) -> Duration {
     if config.lease_drift.is_some() { Duration(timeout.saturating_add(timeout)) } else { Duration::ZERO }
 }
 
-/// Measures one use of the store, to check that the clock runs on if a page is erased. Only a lease
-/// depends on that.
+/// Measures one write to the store, to check that the clock runs on if a page is erased. Only a
+/// lease depends on that.
 #[derive(Default)]
 pub(crate) struct EraseWatch {
     /// The low half of the time in microseconds.
@@ -60,13 +60,19 @@ impl EraseWatch {
         Self { began: front.now().0 as u32 }
     }
 
-    /// Tells the core if the clock has missed the time of an erase that has just ended. Call it
-    /// before other code runs: that could drive the output, and its time would count as well.
+    /// Returns whether an erase has ended, after which the task lets the others run. Call it as
+    /// soon as the store returns: other code could drive the output, and its time would count, too.
     #[cfg_attr(target_pointer_width = "32", inline(never))]
-    pub(crate) fn handle_erased<'a>(&self, front: &mut impl FrontEnd<'a>) {
-        if !front.common().uses_lease() {
-            return;
+    pub(crate) fn check<'a>(&self, front: &mut impl FrontEnd<'a>, store: &mut impl LogStore) -> bool {
+        let has_erased = store.take_erased();
+        if has_erased && front.common().uses_lease() {
+            self.check_clock(front);
         }
+        has_erased
+    }
+
+    /// Tells the core if the clock has missed the time of the erase.
+    fn check_clock<'a>(&self, front: &mut impl FrontEnd<'a>) {
         let shown = (front.now().0 as u32).wrapping_sub(self.began);
         let has_stood = match front.clock().shortest_erase() {
             Some(shortest) => Duration(shown.into()) < shortest,

@@ -35,8 +35,8 @@ pub(crate) trait FrontEnd<'a>: Sized {
     /// Gives the core an input, and schedules the tasks and clients that it affects.
     fn step_core<R>(&mut self, input: impl FnOnce(&mut Core<'a>) -> R) -> R;
 
-    /// Does the same after a write of the log writer. It also schedules the applier, which waits
-    /// for durable entries, and the clients that wait for space.
+    /// Gives the core the end of a write. It also schedules the applier, which waits for durable
+    /// entries, and the clients that wait for space.
     fn step_after_write<R>(&mut self, input: impl FnOnce(&mut Core<'a>) -> R) -> R;
 
     /// Stops the node. Returns a reason to pass on; the node keeps the first one.
@@ -55,7 +55,7 @@ pub(crate) trait FrontEnd<'a>: Sized {
     /// Tells the core that `entry` is applied, and its clients the outcome.
     fn handle_applied(&mut self, entry: EntryId, request: Option<&RequestKey>, outcome: Result<&Response, Lost>);
 
-    /// Does the same for the entries up to `index`, which a snapshot with these `sessions` covers.
+    /// Tells the core and the clients that a snapshot up to `index` is restored, with `sessions`.
     fn handle_restored(&mut self, index: LogIndex, sessions: &SessionTable<'_>);
 
     /// Returns whether a snapshot is being saved while the applier goes on.

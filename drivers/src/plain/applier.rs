@@ -8,15 +8,10 @@ use quoring_ring::Expected;
 
 use super::store::StoreUser;
 use super::{PIECE, PlainEntry, PlainNode, SnapshotContext, StateMachine};
-#[cfg(feature = "digests")]
-use crate::engine::applier::DigestWriter;
 #[cfg(feature = "time")]
 use crate::engine::applier::fire_timer;
 use crate::engine::applier::{Applier, ApplierNeed, RestoreError, Restoring, SaveError, Saving, UpdateError};
 use crate::engine::{FrontEnd, Halt};
-
-/// How many steps the applier takes before the other tasks run.
-const MAX_STEPS: u32 = 16;
 
 /// The snapshot that the applier is copying. `offset` counts the bytes of the application's state.
 pub(super) enum Copying {
@@ -36,14 +31,9 @@ pub(super) enum Copying {
 impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     /// Applies commands, and saves and restores snapshots.
     pub(super) fn apply(&mut self, state: &mut impl StateMachine) -> Result<(), UpdateError> {
-        for _ in 0..MAX_STEPS {
-            if !self.front.due.applier {
-                return Ok(());
-            }
+        while self.front.due.applier {
             #[cfg(feature = "time")]
-            if !self.is_restoring {
-                self.applier.follow_deadline(&mut self.front, state.next_deadline())?;
-            }
+            self.applier.follow_deadline(&mut self.front, || state.next_deadline())?;
             match self.copying {
                 Copying::None => {
                     if self.step(state)?.is_pending() {
@@ -56,21 +46,23 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
                 Copying::Restore { .. } => return self.restore(state),
             }
         }
-        self.front.due.round = true;
         Ok(())
     }
 
-    /// Does what the engine needs next; pending while that must wait for the store.
+    /// Does what the engine needs next; pending if that ends the turn.
     fn step(&mut self, state: &mut impl StateMachine) -> Poll<Result<(), UpdateError>> {
         let Self { front, applier, store, .. } = self;
         match applier.poll(front).map_err(UpdateError::Halted)? {
             None => front.due.applier = false,
+            Some(ApplierNeed::Pause) => {
+                front.due.round = true;
+                return Poll::Pending;
+            }
             Some(ApplierNeed::Apply) => {
                 let response = state.apply(&PlainEntry::new(applier));
                 applier.finish(front, &response);
                 #[cfg(feature = "digests")]
-                if applier.needs_digest() {
-                    let mut digest = DigestWriter::new(front.common.crc);
+                if let Some(mut digest) = applier.begin_digest(&front.common) {
                     state.digest(&mut digest);
                     applier.report_digest(front, digest.value());
                 }

@@ -30,14 +30,4 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
         front.due.round = true;
         log_writer.handle_written(front, store.device, written)
     }
-
-    /// Makes sure that this start has its own incarnation, if the link needs one, and passes it on
-    /// when it is durable.
-    pub(super) fn provide_incarnation(&mut self) {
-        if self.link.needs_incarnation()
-            && let Some(incarnation) = self.front.step_core(|raft| raft.incarnation())
-        {
-            self.link.set_incarnation(incarnation);
-        }
-    }
 }

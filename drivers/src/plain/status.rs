@@ -6,6 +6,7 @@ use quoring_core::{Event, Generations, Instant, LogTag, Members, NodeId, PeerSta
 use quoring_ports::{Clock, Link, PolledStore};
 
 use super::PlainNode;
+use crate::engine::health::{WaitReport, WaitReports, tolerates_failure, waits_for};
 use crate::{Halt, OutputLease, Watermarks};
 
 impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
@@ -51,12 +52,18 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
 
     /// Returns what this node waits for, or `None` if there is nothing. Its text says what to do.
     pub fn waits_for(&self) -> Option<Wait> {
-        self.front.common.snapshot_fault.or_wait(self.front.raft.waits_for(self.front.clock.now()))
+        waits_for(&self.front.common, &self.front.raft, self.front.clock.now())
+    }
+
+    /// Returns a line for your log if a wait lasts longer than usual, at the same times as
+    /// [`WaitWatch::next`](crate::WaitWatch::next). Call it after each poll, with the same `reports`.
+    pub fn report_wait(&self, reports: &mut WaitReports) -> Option<WaitReport> {
+        reports.poll(&self.front.common, &self.front.raft, self.front.clock.now())
     }
 
     /// Returns whether this node leads, and the cluster would continue without any one voter.
     pub fn tolerates_failure(&self) -> bool {
-        self.front.raft.tolerates_failure(self.front.clock.now()) && self.front.common.snapshot_fault.state_fits()
+        tolerates_failure(&self.front.common, &self.front.raft, self.front.clock.now())
     }
 
     /// Takes the oldest event, for your log. The node keeps the last eight.

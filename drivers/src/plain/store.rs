@@ -2,12 +2,12 @@
 
 use core::task::Poll;
 
-use quoring_core::sessions::{GENERATIONS_LIMIT, generations_in};
 use quoring_core::{Generations, Snapshot};
 use quoring_ports::{PolledStore, Write, WriteError};
 
 use crate::engine::FrontEnd;
 use crate::engine::clock_check::EraseWatch;
+use crate::engine::generations::GenerationsReader;
 
 /// The store of a plain node.
 ///
@@ -62,23 +62,17 @@ impl<'a, S: PolledStore> Store<'a, S> {
         }
         let polled = self.device.poll_write(write);
         self.writer = polled.is_pending().then_some(task);
-        self.has_erased = self.device.take_erased();
-        if self.has_erased {
-            self.erase_watch.handle_erased(front);
-        }
+        self.has_erased = self.erase_watch.check(front, self.device);
         polled
     }
 }
 
-/// Reads the generations at the beginning of a durable snapshot; those of a new cluster if there is
-/// none. Returns `None` if the store fails or the bytes are invalid.
+/// Reads the generations of a snapshot; `None` if the store fails or the bytes are invalid.
 pub(super) fn read_generations(store: &mut impl PolledStore, snapshot: Option<&Snapshot>) -> Option<Generations> {
-    let mut head = [0; GENERATIONS_LIMIT];
-    if let Some(snapshot) = snapshot {
-        let len = store.blocking_read_snapshot(snapshot, 0, &mut head).ok()?;
-        if len < head.len() && (len as u64) < snapshot.length {
-            return None;
-        }
+    let mut reader = GenerationsReader::new(snapshot);
+    while let Some((snapshot, offset, space)) = reader.next_read() {
+        let read = store.blocking_read_snapshot(snapshot, offset, space);
+        reader.handle_read(read)?;
     }
-    generations_in(&head)
+    reader.finish()
 }

@@ -3,7 +3,7 @@
 use super::Committed;
 use crate::application::Application;
 use crate::asynchronous::Platform;
-use crate::engine::applier::{DigestWriter, OnDifference, SaveError};
+use crate::engine::applier::{OnDifference, SaveError};
 
 impl<P: Platform> Committed<'_, P> {
     /// Compares the state of the application on all nodes after every `interval` entries; 0 turns
@@ -34,8 +34,7 @@ impl<P: Platform> Committed<'_, P> {
 
     /// Computes and reports a digest, if one is due.
     pub(super) async fn compare_state(&mut self, application: &impl Application) -> Result<(), SaveError> {
-        if self.needs_digest() {
-            let mut digest = DigestWriter::new(self.shared.common.crc);
+        if let Some(mut digest) = self.applier.begin_digest(&self.shared.common) {
             application.digest(&mut digest).await?;
             self.report_digest(digest.value());
         }

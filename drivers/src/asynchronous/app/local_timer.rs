@@ -8,6 +8,7 @@ use crate::asynchronous::client::Node;
 use crate::clock::Clock;
 use crate::engine::Halt;
 use crate::engine::applier::LocalTimer;
+use crate::engine::clients::{NextPoll, Routine, TimerReads};
 
 impl LocalTimer {
     /// Takes the current deadline of the output, and returns the time on the node's clock until
@@ -28,17 +29,23 @@ impl<P: Platform> Node<'_, P> {
     ///
     /// Cancel-safe.
     pub async fn run_local_timers(&self) -> Halt {
-        let clock = self.shared.clock;
-        let interval = self.shared.with(|state| state.raft.config().heartbeat_interval);
+        let mut reads = TimerReads::NEW;
         loop {
-            let start = self.shared.now();
-            if self.read().await.is_ok() {
-                self.shared.with(|state| state.up_to_date_at = Some(start));
+            let next = self.advance(|state, now| {
+                let next = reads.poll(&mut state.raft, now);
+                state.read_target.watch(&reads.read, &state.raft);
+                // Another task may have run these reads before.
+                state.up_to_date_at = reads.up_to_date_at.or(state.up_to_date_at);
+                next
+            });
+            if let NextPoll::At(time) = next.await
+                && !self.shared.is_halted()
+            {
+                self.shared.clock.sleep_until(time).await;
             }
             if let Some(halt) = self.halted() {
                 return halt;
             }
-            clock.sleep_until(start + interval).await;
         }
     }
 }

@@ -3,11 +3,13 @@
 use core::fmt;
 
 use quoring_core::{LogIndex, Snapshot, Term};
+use quoring_ports::let_others_run;
 
 use super::{Committed, Current};
 use crate::asynchronous::Platform;
 use crate::asynchronous::shared::{Shared, snapshots};
 use crate::engine::applier::{SaveError, Saving};
+use crate::engine::clock_check::EraseWatch;
 #[cfg(doc)]
 use crate::store::LogStore;
 
@@ -146,9 +148,13 @@ async fn write_piece<P: Platform>(
 ) -> Result<(), SaveError> {
     let mut store = shared.use_store(&shared.wakers.saver).await;
     let piece = saving.piece(&mut shared, bytes)?;
+    let erase_watch = EraseWatch::begin(&mut shared, &mut *store);
     let written = snapshots::write(&mut *store, &piece).await;
+    let has_erased = erase_watch.check(&mut shared, &mut *store);
     let saved = saving.handle_written(&mut shared, &*store, bytes, written);
-    store.pause_if_erased().await;
+    if has_erased {
+        let_others_run().await;
+    }
     saved
 }
 

@@ -38,7 +38,7 @@ impl<P: Platform> Committed<'_, P> {
     /// See [`UpdateError`].
     pub async fn update(&mut self, application: &mut impl Application) -> Result<(), UpdateError> {
         #[cfg(feature = "time")]
-        self.applier.follow_deadline(&mut self.shared, application.next_deadline())?;
+        self.applier.follow_deadline(&mut self.shared, || application.next_deadline())?;
         match self.find_step().await.map_err(UpdateError::Halted)? {
             NextStep::Apply => loop {
                 let response = application.apply_with_context(self.applier.command(), self.applier.context());
@@ -46,7 +46,7 @@ impl<P: Platform> Committed<'_, P> {
                 #[cfg(feature = "digests")]
                 self.compare_state(application).await.map_err(UpdateError::Save)?;
                 #[cfg(feature = "time")]
-                self.applier.follow_deadline(&mut self.shared, application.next_deadline())?;
+                self.applier.follow_deadline(&mut self.shared, || application.next_deadline())?;
                 // Commands that were copied together need no wait between them.
                 if !self.applier.next_command(&mut self.shared).map_err(UpdateError::Halted)? {
                     return Ok(());

@@ -1,24 +1,9 @@
 //! Whether firmware is new enough for the cluster.
 
-use core::fmt;
+use quoring_core::Capabilities;
 
-use quoring_core::{Capabilities, Refused};
-
-use crate::engine::halt::{NEEDS_TIME, write_advice};
+use crate::engine::clients::{FirmwareError, compare_firmware};
 use crate::{Node, Platform};
-
-/// The reason why firmware must not be installed.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[cfg_attr(feature = "defmt", derive(defmt::Format))]
-#[non_exhaustive]
-pub enum FirmwareError {
-    /// The cluster uses this version of the commands. Install firmware that knows it.
-    CommandVersion(u8),
-    /// The cluster uses time stamps. Build the firmware with the feature `time`.
-    TimeStamps,
-    /// The cluster could not be asked. Try again, or ask another node.
-    Refused(Refused),
-}
 
 impl<P: Platform> Node<'_, P> {
     /// Checks whether firmware with these capabilities can run in the cluster. Call it before you
@@ -31,22 +16,6 @@ impl<P: Platform> Node<'_, P> {
     /// See [`FirmwareError`].
     pub async fn check_firmware(&self, firmware: Capabilities) -> Result<(), FirmwareError> {
         self.read().await.map_err(FirmwareError::Refused)?;
-        let needed = self.shared.with(|state| state.raft.log_state().capabilities());
-        if needed.command_version() > firmware.command_version() {
-            return Err(FirmwareError::CommandVersion(needed.command_version()));
-        }
-        if firmware.has(needed) { Ok(()) } else { Err(FirmwareError::TimeStamps) }
+        self.shared.with(|state| compare_firmware(&state.raft, firmware))
     }
 }
-
-impl fmt::Display for FirmwareError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::CommandVersion(version) => write_advice(f, (*version).into()),
-            Self::TimeStamps => f.write_str(NEEDS_TIME),
-            Self::Refused(refused) => refused.fmt(f),
-        }
-    }
-}
-
-impl core::error::Error for FirmwareError {}

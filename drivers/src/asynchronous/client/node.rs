@@ -24,7 +24,9 @@ use crate::clock::Clock;
 use crate::engine::Halt;
 use crate::engine::OutputLease;
 use crate::engine::Watermarks;
-use crate::engine::clients::{Awaited, ProposeError, SessionId, Transfer, propose_in_term};
+use crate::engine::clients::{
+    Awaited, NextPoll, Preference, ProposeError, Routine, SessionId, Transfer, propose_in_term,
+};
 
 /// The handle for clients of a running node. It is `Copy`: give one to every task that needs it.
 pub struct Node<'a, P: Platform> {
@@ -145,7 +147,7 @@ impl<'a, P: Platform> Node<'a, P> {
         LeadershipTransfer::new(self.shared, Transfer::planned(to))
     }
 
-    /// Does the same as [`transfer`](Self::transfer), but gives up the output lease at once, for
+    /// Hands over as [`transfer`](Self::transfer) does, but gives up the output lease at once, for
     /// instance because the power is failing. Commands go on after a few round trips, but nobody
     /// drives the output for an election timeout.
     ///
@@ -243,26 +245,20 @@ impl<'a, P: Platform> Node<'a, P> {
     /// it tries again after ten election timeouts, because no commands are accepted during a
     /// transfer.
     pub async fn prefer_leader(&self, preferred: NodeId) {
-        let (id, timeout) = self.shared.with(|state| (state.raft.config().id, state.raft.config().election_timeout));
-        let clock = self.shared.clock;
-        let pause = |timeouts| clock.sleep_until(self.shared.now() + Duration(timeout.0.saturating_mul(timeouts)));
+        let mut preference = Preference::new(preferred);
         let mut watch = self.watch();
-        loop {
-            let status = watch.changed().await;
-            if status.role == Role::Halted {
-                return;
-            }
-            while id != preferred && self.status().role == Role::Leader {
-                let is_up_to_date = |peer: PeerStatus| {
-                    peer.silence.is_some_and(|silence| silence < timeout) && peer.matched >= self.status().committed
-                };
-                if !self.peer_status(preferred).is_some_and(is_up_to_date) {
-                    pause(1).await;
-                } else if self.transfer(Some(preferred)).await.is_err() {
-                    pause(10).await;
-                }
+        while watch.changed().await.role != Role::Halted {
+            while let NextPoll::At(time) = self.advance(|state, now| preference.poll(&mut state.raft, now)).await {
+                self.shared.clock.sleep_until(time).await;
             }
         }
+    }
+
+    /// Polls a routine for as long as it waits for a read or a transfer.
+    pub(crate) async fn advance(&self, mut poll: impl FnMut(&mut State<'a>, Instant) -> NextPoll) -> NextPoll {
+        let mut waiter = ListWaiter::<P>::new(self.shared);
+        let is_pause = |next: &NextPoll| *next != NextPoll::AfterProgress;
+        poll_fn(|cx| waiter.poll(cx, |state, now| Some(poll(state, now)).filter(is_pause))).await
     }
 
     /// Tells this node that the leader has probably failed, for instance when the link to it goes

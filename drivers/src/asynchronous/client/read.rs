@@ -44,10 +44,8 @@ impl<P: Platform> Future for ReadBarrier<'_, P> {
         let Self { waiter, read } = self.get_mut();
         waiter.poll(cx, |state, now| {
             let result = read.poll(&mut state.raft, now);
-            if result.is_none()
-                && let Some(target) = read.target(&state.raft)
-            {
-                state.read_target.lower_to(target);
+            if result.is_none() {
+                state.read_target.watch(read, &state.raft);
             }
             result
         })

@@ -16,7 +16,7 @@ use crate::asynchronous::client::read::ReadBarrier;
 #[cfg(feature = "session-guard")]
 use crate::asynchronous::shared::session_guard::OpenTurn;
 use crate::asynchronous::shared::{Shared, State};
-use crate::engine::clients::{ClientSession, Expiry, ProposeError, SessionId, SessionStep};
+use crate::engine::clients::{ClientSession, Command, Deadline, ProposeError, SessionId, SessionStep};
 
 /// A session of a client with the cluster. The cluster remembers the number of the last command
 /// and its response, so a command that is sent again does not take effect again.
@@ -39,7 +39,7 @@ impl<'a, P: Platform> Session<'a, P> {
             #[cfg(feature = "session-guard")]
             let _turn = OpenTurn::take(shared).await?;
             if shared.step(|state| opened.session.begin_opening(&mut state.raft, shared.sessions)) {
-                PendingRequest::new(&mut opened, &[])?.await?;
+                PendingRequest::new(&mut opened, Command::NONE)?.await?;
                 return Ok(opened);
             }
         }
@@ -83,8 +83,8 @@ impl<'a, P: Platform> Session<'a, P> {
     /// # Errors
     /// See [`ProposeError`].
     pub async fn propose(&mut self, command: &[u8]) -> Result<Response, ProposeError> {
-        self.session.begin_command(None)?;
-        PendingRequest::new(self, command)?.await
+        self.session.begin_command()?;
+        PendingRequest::new(self, Command { bytes: command, deadline: None })?.await
     }
 
     /// Sends a command as [`propose`](Self::propose) does, but a leader accepts it before the
@@ -98,11 +98,12 @@ impl<'a, P: Platform> Session<'a, P> {
     /// [`Refused::Expired`]: the command will never take effect. [`Refused::Unsupported`]: the
     /// leader has Quoring 0.1.0 or 0.1.1. For the others, see [`ProposeError`].
     pub async fn propose_before(&mut self, command: &[u8], deadline: Instant) -> Result<Response, ProposeError> {
-        self.session.begin_command(Some(Expiry::new(deadline)))?;
+        self.session.begin_command()?;
         let clock = self.shared.clock;
-        let mut request = PendingRequest::new(self, command)?;
+        let deadline = Deadline::new(deadline);
+        let mut request = PendingRequest::new(self, Command { bytes: command, deadline: Some(&deadline) })?;
         // The timer only makes sure that there is a poll at the deadline.
-        match select(&mut request, clock.sleep_until(deadline)).await {
+        match select(&mut request, clock.sleep_until(deadline.time)).await {
             Either::First(outcome) => outcome,
             Either::Second(()) => request.await,
         }
@@ -116,8 +117,8 @@ impl<'a, P: Platform> Session<'a, P> {
     /// [`Refused::Canceled`]: the command will never take effect. For the others, see
     /// [`ProposeError`].
     pub async fn propose_unless(&mut self, command: &[u8], cancel: impl Future) -> Result<Response, ProposeError> {
-        self.session.begin_command(None)?;
-        let mut request = PendingRequest::new(self, command)?;
+        self.session.begin_command()?;
+        let mut request = PendingRequest::new(self, Command { bytes: command, deadline: None })?;
         if let Either::Second(outcome) = select(cancel, &mut request).await {
             return outcome;
         }
@@ -132,13 +133,13 @@ impl<'a, P: Platform> Session<'a, P> {
 struct PendingRequest<'r, 'a, P: Platform> {
     waiter: Waiter<'a, P>,
     session: &'r mut ClientSession,
-    command: &'r [u8],
+    command: Command<'r>,
     /// How many snapshots had been restored at the last poll.
     restores: u32,
 }
 
 impl<'r, 'a, P: Platform> PendingRequest<'r, 'a, P> {
-    fn new(Session { shared, session }: &'r mut Session<'a, P>, command: &'r [u8]) -> Result<Self, Refused> {
+    fn new(Session { shared, session }: &'r mut Session<'a, P>, command: Command<'r>) -> Result<Self, Refused> {
         let slot = shared.with(|state| {
             if state.raft.is_halted() {
                 return Err(Refused::Halted);
@@ -168,7 +169,7 @@ impl<P: Platform> Future for PendingRequest<'_, '_, P> {
             if core::mem::replace(restores, state.restores) != state.restores {
                 session.handle_restored();
             }
-            session.poll(&mut state.raft, now, command)?;
+            session.poll(&mut state.raft, now, *command)?;
             state.wait_for_session(waiter.slot, session);
             Poll::Pending
         })

@@ -4,6 +4,9 @@ use core::num::NonZeroU64;
 
 use quoring_core::LogIndex;
 
+use crate::engine::Core;
+use crate::engine::clients::Read;
+
 /// The lowest index at which a waiting read can finish.
 #[derive(Debug, Default)]
 pub(crate) struct ReadTarget {
@@ -11,7 +14,9 @@ pub(crate) struct ReadTarget {
 }
 
 impl ReadTarget {
-    pub(crate) fn lower_to(&mut self, target: LogIndex) {
+    /// Notes the index that a pending read waits for, if that is known.
+    pub(crate) fn watch(&mut self, read: &Read, raft: &Core<'_>) {
+        let Some(target) = read.target(raft) else { return };
         // No read waits for index 0, which is always applied.
         self.index = NonZeroU64::new(self.index.map_or(target.0, |lowest| lowest.get().min(target.0)));
     }

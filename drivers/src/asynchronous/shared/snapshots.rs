@@ -1,8 +1,9 @@
 //! The accesses to snapshots that take several calls of the store.
 
-use quoring_core::sessions::{GENERATIONS_LIMIT, generations_in};
 use quoring_core::{Generations, Snapshot};
 use quoring_ports::{LogStore, SnapshotError, SnapshotPiece, WriteError};
+
+use crate::engine::generations::GenerationsReader;
 
 /// Writes a piece of a snapshot. The first one begins the snapshot, and the last one finishes it.
 pub(crate) async fn write<S: LogStore>(store: &mut S, piece: &SnapshotPiece<'_>) -> Result<(), WriteError> {
@@ -19,15 +20,12 @@ pub(crate) async fn write<S: LogStore>(store: &mut S, piece: &SnapshotPiece<'_>)
     Ok(())
 }
 
-/// Reads the generations at the beginning of a durable snapshot; those of a new cluster if there is
-/// none. Returns `None` if the store fails or the bytes are invalid.
+/// Reads the generations of a snapshot; `None` if the store fails or the bytes are invalid.
 pub(crate) async fn read_generations<S: LogStore>(store: &mut S, snapshot: Option<&Snapshot>) -> Option<Generations> {
-    let mut head = [0; GENERATIONS_LIMIT];
-    let mut len = 0;
-    while let Some(snapshot) = snapshot.filter(|snapshot| (len as u64) < snapshot.length)
-        && let Some(rest @ [_, ..]) = head.get_mut(len..)
-    {
-        len += store.read_snapshot(snapshot, len as u64, rest).await.ok().filter(|more| *more > 0)?;
+    let mut reader = GenerationsReader::new(snapshot);
+    while let Some((snapshot, offset, space)) = reader.next_read() {
+        let read = store.read_snapshot(snapshot, offset, space).await;
+        reader.handle_read(read)?;
     }
-    generations_in(&head)
+    reader.finish()
 }

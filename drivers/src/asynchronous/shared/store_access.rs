@@ -5,12 +5,10 @@ use core::sync::atomic::{Ordering, fence};
 
 use embassy_futures::yield_now;
 use embassy_sync::mutex::MutexGuard;
-use quoring_ports::{LogStore, let_others_run};
 
 use crate::asynchronous::Platform;
 use crate::asynchronous::shared::Shared;
 use crate::asynchronous::shared::wake::Wake;
-use crate::engine::clock_check::EraseWatch;
 
 impl<'a, P: Platform> Shared<'a, P> {
     /// Waits for the store, to append to it. Only for the log writer, which goes before all other
@@ -20,7 +18,7 @@ impl<'a, P: Platform> Shared<'a, P> {
         let notifier = ReleaseNotifier(self);
         let store = self.wakers.log_writer.wake.until(|| self.try_write()).await;
         self.writer_is_waiting.store(false, Ordering::Relaxed);
-        StoreGuard::new(store, notifier)
+        StoreGuard { store, _notifier: notifier }
     }
 
     /// Waits for the store. `wake` is the waker of the calling task. Keep the store for one frame
@@ -30,7 +28,7 @@ impl<'a, P: Platform> Shared<'a, P> {
         yield_now().await;
         let notifier = ReleaseNotifier(self);
         let store = wake.until(|| self.try_use()).await;
-        StoreGuard::new(store, notifier)
+        StoreGuard { store, _notifier: notifier }
     }
 
     // The tasks wait with their own wakers. An async mutex has one waker cell, in which two waiting
@@ -60,26 +58,7 @@ impl<'a, P: Platform> Shared<'a, P> {
 pub(crate) struct StoreGuard<'s, 'a, P: Platform> {
     // Dropped before the notifier: the other tasks are woken when the store is free.
     store: MutexGuard<'s, P::Mutex, P::Store>,
-    notifier: ReleaseNotifier<'s, 'a, P>,
-    erase_watch: EraseWatch,
-}
-
-impl<'s, 'a, P: Platform> StoreGuard<'s, 'a, P> {
-    fn new(mut store: MutexGuard<'s, P::Mutex, P::Store>, mut notifier: ReleaseNotifier<'s, 'a, P>) -> Self {
-        let erase_watch = EraseWatch::begin(&mut notifier.0, &mut *store);
-        Self { store, notifier, erase_watch }
-    }
-}
-
-impl<P: Platform> StoreGuard<'_, '_, P> {
-    /// If a write has needed an erase, checks the clock and lets other tasks run, such as one that
-    /// feeds a watchdog. It keeps the store meanwhile, because the next write may erase, too.
-    pub(crate) async fn pause_if_erased(&mut self) {
-        if self.take_erased() {
-            self.erase_watch.handle_erased(&mut self.notifier.0);
-            let_others_run().await;
-        }
-    }
+    _notifier: ReleaseNotifier<'s, 'a, P>,
 }
 
 impl<P: Platform> Deref for StoreGuard<'_, '_, P> {

@@ -3,13 +3,14 @@
 use core::fmt;
 
 use embassy_futures::yield_now;
-use quoring_ports::{LogStore, SnapshotError, Transport, Write};
+use quoring_ports::{LogStore, SnapshotError, Transport, Write, let_others_run};
 
 use super::schedule::{OwnWaker, Schedule, until};
 use crate::asynchronous::Platform;
 use crate::asynchronous::shared::Shared;
 use crate::engine::Halt;
-use crate::engine::log_writer::{Job, LogWriterState};
+use crate::engine::clock_check::EraseWatch;
+use crate::engine::log_writer::{Job, LogWriterState, provide_incarnation};
 
 /// The task that appends accepted entries to the store. When it is idle, it purges old entries and
 /// lets the store do maintenance.
@@ -40,7 +41,9 @@ impl<'a, P: Platform> LogWriter<'a, P> {
         async move {
             let shared = self.shared;
             loop {
-                shared.provide_incarnation();
+                if shared.transport.needs_incarnation() {
+                    provide_incarnation(&mut self.shared, |incarnation| shared.transport.set_incarnation(incarnation));
+                }
                 let has_work = || self.writer.has_work(&shared.common) || shared.is_halted();
                 let is_busy = has_work();
                 until::<S>(&shared.wakers.log_writer, has_work).await;
@@ -62,26 +65,19 @@ impl<'a, P: Platform> LogWriter<'a, P> {
         let mut store = shared.write_store().await;
         shared.check_halted()?;
         self.writer.begin(&mut self.shared, job, &mut *store);
+        let erase_watch = EraseWatch::begin(&mut self.shared, &mut *store);
         let written = match self.writer.write() {
             Some(Write::Append(records)) => store.append(records).await.map(|()| true),
             Some(_) => store.maintain().await,
             None => Ok(false),
         };
+        let has_erased = erase_watch.check(&mut self.shared, &mut *store);
         let written = written.map_err(|error| SnapshotError::Store(P::Store::defect(&error)));
         self.writer.handle_written(&mut self.shared, &*store, written)?;
-        store.pause_if_erased().await;
-        Ok(())
-    }
-}
-
-impl<P: Platform> Shared<'_, P> {
-    /// Makes sure that this start has its own incarnation, if the transport needs one, and passes
-    /// it on when it is durable.
-    fn provide_incarnation(&self) {
-        if self.transport.needs_incarnation()
-            && let Some(incarnation) = self.step(|state| state.raft.incarnation())
-        {
-            self.transport.set_incarnation(incarnation);
+        // A task may have to feed a watchdog. The store is kept, because its next write may erase.
+        if has_erased {
+            let_others_run().await;
         }
+        Ok(())
     }
 }

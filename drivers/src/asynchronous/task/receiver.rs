@@ -6,13 +6,14 @@ use core::sync::atomic::{AtomicBool, Ordering};
 use embassy_futures::select::{Either, select};
 use embassy_futures::yield_now;
 use quoring_core::{Chunk, LogIndex};
-use quoring_ports::{Clock, LogStore, Transport};
+use quoring_ports::{Clock, LogStore, Transport, let_others_run};
 use quoring_ring::HEADER;
 
 use super::schedule::{OwnWaker, Schedule, until};
 use crate::asynchronous::Platform;
 use crate::asynchronous::shared::{Shared, snapshots};
 use crate::engine::Halt;
+use crate::engine::clock_check::EraseWatch;
 use crate::engine::receiver::{self, MAX_BURST, ReceiverNeed, ReceiverState};
 
 /// The task that receives frames. It also writes the leader's snapshots to the store.
@@ -99,16 +100,20 @@ impl<'a, P: Platform> Receiver<'a, P> {
         let shared = self.shared;
         let mut store = shared.use_store(&shared.wakers.receiver.wake).await;
         shared.check_halted()?;
+        let erase_watch = EraseWatch::begin(&mut self.shared, &mut *store);
         let written = match &self.receiver.piece(&shared.common, chunk) {
             Ok(piece) => snapshots::write(&mut *store, piece).await,
             Err(error) => Err(*error),
         };
+        let has_erased = erase_watch.check(&mut self.shared, &mut *store);
         let generations = match written {
             Ok(()) if chunk.is_last() => snapshots::read_generations(&mut *store, Some(&chunk.snapshot)).await,
             _ => None,
         };
         receiver::handle_written(&mut self.shared, &*store, chunk, written, generations.as_ref())?;
-        store.pause_if_erased().await;
+        if has_erased {
+            let_others_run().await;
+        }
         Ok(())
     }
 }

@@ -33,6 +33,9 @@ pub enum RequestError {
     NotFound,
     /// The request cannot be taken back, because it has left this node. Fetch its result.
     TooLate,
+    /// The firmware must not be installed.
+    #[cfg(feature = "versions")]
+    Firmware(super::FirmwareError),
 }
 
 /// Returns whether waiting for a leader or for space would not help.
@@ -95,6 +98,8 @@ impl fmt::Display for RequestError {
             Self::Lost(lost) => lost.fmt(f),
             Self::Transfer(error) => error.fmt(f),
             Self::Members(error) => error.fmt(f),
+            #[cfg(feature = "versions")]
+            Self::Firmware(error) => error.fmt(f),
             Self::NotFound => f.write_str("there is no such request: its result was fetched, or it was forgotten"),
             Self::TooLate => f.write_str("the request has left this node; fetch its result"),
         }

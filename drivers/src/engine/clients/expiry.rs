@@ -34,18 +34,24 @@ use super::error::lost;
 use super::submission::Submission;
 use crate::engine::Core;
 
-/// How far a command with a deadline is.
+/// The time by which a command must be in a log.
 #[derive(Clone, Copy)]
-pub(crate) struct Expiry {
-    pub(crate) deadline: Instant,
-    phase: ExpiryPhase,
-    /// The form of the last inquiry.
-    inquiry: Inquiry,
+pub(crate) struct Deadline {
+    pub(crate) time: Instant,
     /// Only the constructor names this function, so only a program with deadlines links it.
     advance: AdvanceExpiry,
 }
 
-type AdvanceExpiry = fn(&mut Expiry, &mut Submission, &mut Core<'_>, Instant, &[u8]) -> Result<(), ProposeError>;
+type AdvanceExpiry =
+    fn(&mut Expiry, &Deadline, &mut Submission, &mut Core<'_>, Instant, &[u8]) -> Result<(), ProposeError>;
+
+/// How far a command with a deadline is.
+#[derive(Clone, Copy)]
+pub(super) struct Expiry {
+    phase: ExpiryPhase,
+    /// The form of the last inquiry.
+    inquiry: Inquiry,
+}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ExpiryPhase {
@@ -56,38 +62,44 @@ enum ExpiryPhase {
     Inquiring,
 }
 
-impl Expiry {
-    pub(crate) const fn new(deadline: Instant) -> Self {
-        Self { deadline, phase: ExpiryPhase::New, inquiry: Inquiry::Odd, advance: Self::advance }
+impl Deadline {
+    pub(crate) const fn new(time: Instant) -> Self {
+        Self { time, advance: Expiry::advance }
     }
+}
+
+impl Expiry {
+    pub(super) const NEW: Self = Self { phase: ExpiryPhase::New, inquiry: Inquiry::Odd };
 
     /// Takes the submission as far as it can go, and may replace it by an inquiry. Also call it at
     /// the deadline.
     pub(super) fn poll(
         &mut self,
+        deadline: &Deadline,
         submission: &mut Submission,
         raft: &mut Core<'_>,
         now: Instant,
         command: &[u8],
     ) -> Result<(), ProposeError> {
-        (self.advance)(self, submission, raft, now, command)
+        (deadline.advance)(self, deadline, submission, raft, now, command)
     }
 
     fn advance(
         &mut self,
+        deadline: &Deadline,
         submission: &mut Submission,
         raft: &mut Core<'_>,
         now: Instant,
         command: &[u8],
     ) -> Result<(), ProposeError> {
-        if now >= self.deadline && !self.has_left() {
+        if now >= deadline.time && !self.has_left() {
             return Err(Refused::Expired.into());
         }
         if self.phase == ExpiryPhase::New {
             self.phase = ExpiryPhase::Probing;
             self.inquire(submission);
         }
-        if self.phase == ExpiryPhase::Sent && (!submission.is_submitted(raft, command)? || now >= self.deadline) {
+        if self.phase == ExpiryPhase::Sent && (!submission.is_submitted(raft, command)? || now >= deadline.time) {
             self.phase = ExpiryPhase::Inquiring;
             self.inquiry = self.inquiry.next();
             self.inquire(submission);
@@ -96,7 +108,7 @@ impl Expiry {
             ExpiryPhase::New | ExpiryPhase::Sent => {}
             ExpiryPhase::Probing => submission.submit(raft, now, &[])?,
             ExpiryPhase::Ready => {
-                submission.submit_within(raft, now, command, self.deadline - now)?;
+                submission.submit_within(raft, now, command, deadline.time - now)?;
                 if submission.has_left() {
                     self.phase = ExpiryPhase::Sent;
                 }
@@ -107,7 +119,7 @@ impl Expiry {
     }
 
     /// Replaces the submission of the command by an inquiry about it.
-    fn inquire(&self, submission: &mut Submission) {
+    fn inquire(self, submission: &mut Submission) {
         *submission = Submission::new(self.inquiry.about(submission.key().request));
     }
 
@@ -117,12 +129,12 @@ impl Expiry {
     }
 
     /// Returns whether the client no longer watches for the command's own entry.
-    pub(super) fn is_inquiring(&self) -> bool {
+    pub(super) fn is_inquiring(self) -> bool {
         self.phase == ExpiryPhase::Inquiring
     }
 
     /// Returns whether the command may be in a log or in a frame.
-    pub(super) const fn has_left(&self) -> bool {
+    pub(super) const fn has_left(self) -> bool {
         matches!(self.phase, ExpiryPhase::Sent | ExpiryPhase::Inquiring)
     }
 }

@@ -1,6 +1,8 @@
 //! The requests that are not commands, as one type with one kind of error: reads, and changes of
 //! the leader and of the members.
 
+#[cfg(feature = "versions")]
+use quoring_core::Capabilities;
 use quoring_core::{Changes, Instant, Members, MembersError, Refused, TransferError, Wait};
 
 use super::error::lost;
@@ -13,7 +15,13 @@ pub(crate) enum Operation {
     Read(Read, Advance<Read>),
     Transfer(Transfer, Advance<Transfer>),
     Members(WatchedChange, Advance<WatchedChange>),
+    #[cfg(feature = "versions")]
+    Firmware(FirmwareCheck, Advance<FirmwareCheck>),
 }
+
+/// A read, after which firmware with these capabilities is checked.
+#[cfg(feature = "versions")]
+pub(crate) struct FirmwareCheck(Read, Capabilities);
 
 pub(crate) struct WatchedChange {
     change: ChangeOfMembers,
@@ -46,20 +54,27 @@ impl Operation {
         Self::Members(WatchedChange { change: ChangeOfMembers::new(members), is_stuck: false }, advance_members)
     }
 
+    #[cfg(feature = "versions")]
+    pub(crate) const fn check_firmware(firmware: Capabilities) -> Self {
+        Self::Firmware(FirmwareCheck(Read::Begin, firmware), advance_firmware)
+    }
+
     pub(crate) fn poll(&mut self, raft: &mut Core<'_>, now: Instant) -> Progress {
         match self {
             Self::Read(read, advance) => advance(read, raft, now),
             Self::Transfer(transfer, advance) => advance(transfer, raft, now),
             Self::Members(change, advance) => advance(change, raft, now),
+            #[cfg(feature = "versions")]
+            Self::Firmware(check, advance) => advance(check, raft, now),
         }
     }
 
     /// Returns whether it waits for earlier changes, and later ones wait for it.
     pub(crate) const fn is_in_line(&self) -> bool {
         match self {
-            Self::Read(..) => false,
             Self::Transfer(transfer, _) => !transfer.is_at_once(),
             Self::Members(watched, _) => !watched.is_stuck,
+            _ => false,
         }
     }
 
@@ -67,9 +82,9 @@ impl Operation {
     /// that has begun.
     pub(crate) const fn error_for(&self, reason: Refused) -> RequestError {
         let has_begun = match self {
-            Self::Read(..) => false,
             Self::Transfer(transfer, _) => transfer.has_begun(),
             Self::Members(watched, _) => watched.change.has_begun(),
+            _ => false,
         };
         if has_begun { RequestError::Lost(lost(reason)) } else { RequestError::Refused(reason) }
     }
@@ -84,6 +99,16 @@ fn advance_read(read: &mut Read, raft: &mut Core<'_>, now: Instant) -> Progress 
             *read = Read::Begin;
             Progress::TryAgain
         }
+    }
+}
+
+#[cfg(feature = "versions")]
+fn advance_firmware(FirmwareCheck(read, firmware): &mut FirmwareCheck, raft: &mut Core<'_>, now: Instant) -> Progress {
+    match advance_read(read, raft, now) {
+        Progress::Done(Ok(())) => {
+            Progress::Done(super::compare_firmware(raft, *firmware).map_err(RequestError::Firmware))
+        }
+        progress => progress,
     }
 }
 
