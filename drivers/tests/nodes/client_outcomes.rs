@@ -112,6 +112,21 @@ fn clients_get_an_outcome_when_their_node_halts() {
 }
 
 #[test]
+fn a_command_of_a_session_is_lost_and_a_read_is_refused_when_their_node_halts() {
+    on_both_front_ends(|| {
+        on_leader_and_follower(small, |cluster, leader, node| {
+            let session = leak(node.begin_session());
+            idle();
+            cluster.links.lose(is_response);
+            let (command, reader) = (session.propose(b"session").start_waiting(), node.request_read().start_waiting());
+            cluster.links.heal();
+            halt(node, leader);
+            assert_eq!((command.outcome(), reader.outcome()), (Err(Lost::Halted.into()), Err(Refused::Halted)));
+        });
+    });
+}
+
+#[test]
 fn clients_get_an_empty_response_when_the_application_gives_none() {
     on_leader_and_follower(small, |_, _, node| {
         let clients = Clients::start(node, |_| node.application().stop());
@@ -180,6 +195,21 @@ fn clients_get_an_outcome_when_a_snapshot_replaces_their_entries() {
     }
 }
 
+#[test]
+fn a_session_finds_its_response_in_a_snapshot() {
+    on_both_front_ends(|| {
+        let (cluster, [leader, follower, _]) = small().elect();
+        let session = leak(follower.begin_session());
+        idle();
+        follower.misses(has_data);
+        let client = session.propose(b"session").start_waiting();
+        purge(leader);
+        cluster.links.heal();
+        cluster.agree(1001);
+        assert_eq!((client.outcome(), follower.application().restored.get()), (Ok(response(1)), 1));
+    });
+}
+
 /// Scenario 52: the leader is deposed while its application stands still. When that goes on, a
 /// snapshot has replaced the entries.
 #[test]
@@ -204,7 +234,7 @@ fn expire_unseen<F: Future + 'static>(cluster: &Nodes, client: F) -> Client<F::O
     idle();
     follower.misses(has_data);
     let client = client.start_waiting();
-    leader.open_session();
+    leader.begin_session();
     purge(leader);
     cluster.links.heal();
     client
@@ -212,10 +242,12 @@ fn expire_unseen<F: Future + 'static>(cluster: &Nodes, client: F) -> Client<F::O
 
 #[test]
 fn a_client_learns_from_a_snapshot_that_its_session_has_expired() {
-    let (cluster, [_, follower, _]) = small().sessions::<1>().elect();
-    let client = expire_unseen(&cluster, leak(follower.open_session()).propose(b"session"));
-    cluster.agree(1001);
-    assert_eq!((client.outcome(), follower.application().restored.get()), (Err(Lost::SessionExpired.into()), 1));
+    on_both_front_ends(|| {
+        let (cluster, [_, follower, _]) = small().sessions::<1>().elect();
+        let client = expire_unseen(&cluster, leak(follower.begin_session()).propose(b"session"));
+        cluster.agree(1001);
+        assert_eq!((client.outcome(), follower.application().restored.get()), (Err(Lost::SessionExpired.into()), 1));
+    });
 }
 
 /// In one run, the forwarder is full when the request must be submitted again.

@@ -5,21 +5,29 @@ use std::cell::Cell;
 
 use embassy_futures::yield_now;
 use quoring::{Bootstrap, ByteState, Config, Halt, NodeSet, Response, StartError, Transport};
-use quoring_kit::{CLUSTER, Drive, Fault, Member, Setup, Steps};
-use quoring_kit::{idle, leak, ms, shared, sleep, until};
+use quoring_kit::{CLUSTER, Drive, Fault, Member, Round, Setup, Steps};
+use quoring_kit::{idle, leak, ms, on_both_front_ends, shared, sleep, until};
 
-/// Runs an application whose state takes several pieces, until the first error.
+/// An application whose state takes several pieces.
+const STATE: ByteState<600> = ByteState::new([7; 600], |_, _| Response::EMPTY);
+
+/// Runs it until the first error.
 async fn update(_: Member, mut committed: Steps) {
-    let mut state = ByteState::new([7; 600], |_, _| Response::EMPTY);
+    let mut state = STATE;
     while committed.update(&mut state).await.is_ok() {}
+}
+
+fn poll(node: Member) -> Round {
+    let mut state = STATE;
+    Box::new(move || node.main_loop().poll(&mut state))
 }
 
 /// Starts a single node with sessions, which will save its first snapshot after the next command.
 fn before_snapshot() -> Member {
     const SNAPSHOT_AFTER: u32 = 10;
     let setup = Setup::small().tune(|config| config.snapshot_after = SNAPSHOT_AFTER);
-    let node = setup.nodes(1).program(update).start().leader();
-    node.open_session().propose(b"one").wait().expect("it leads");
+    let node = setup.nodes(1).program(update).plain_program(poll).start().leader();
+    node.begin_session().propose(b"one").wait().expect("it leads");
     while node.status().last.0 + 1 < SNAPSHOT_AFTER.into() {
         node.commit(b"more");
     }
@@ -28,56 +36,64 @@ fn before_snapshot() -> Member {
 
 #[test]
 fn a_node_halts_if_any_write_of_a_snapshot_fails() {
-    for (worn_pages, halt) in [(0, Halt::Snapshot), (1, Halt::WornOut)] {
-        for failing in 0.. {
-            let node = before_snapshot();
-            node.store.worn.set(worn_pages);
-            node.store.snapshot_calls_left.set(Some(failing));
-            node.commit(b"last");
-            idle();
-            if node.store.snapshot_calls_left.get().is_some() {
-                assert!(failing > 3, "a snapshot takes only {failing} calls");
-                break;
+    on_both_front_ends(|| {
+        for (worn_pages, halt) in [(0, Halt::Snapshot), (1, Halt::WornOut)] {
+            for failing in 0.. {
+                let node = before_snapshot();
+                node.store.worn.set(worn_pages);
+                node.store.snapshot_calls_left.set(Some(failing));
+                node.commit(b"last");
+                idle();
+                if node.store.snapshot_calls_left.get().is_some() {
+                    assert!(failing > 3, "a snapshot takes only {failing} calls");
+                    break;
+                }
+                assert_eq!(node.halted(), Some(halt), "call {failing}");
+                assert_eq!(node.status().snapshot.0, 0, "call {failing}");
             }
-            assert_eq!(node.halted(), Some(halt), "call {failing}");
-            assert_eq!(node.status().snapshot.0, 0, "call {failing}");
         }
-    }
+    });
 }
 
 #[test]
 fn a_node_halts_if_any_read_of_its_snapshot_fails() {
-    let node = before_snapshot();
-    node.commit(b"last");
-    until(|| node.status().snapshot.0 > 0);
-    for failing in 0.. {
-        node.store.snapshot_calls_left.set(Some(failing));
-        node.reboot();
-        idle();
-        if node.store.snapshot_calls_left.get().is_some() {
-            return assert!(failing > 3, "a snapshot takes only {failing} calls");
+    on_both_front_ends(|| {
+        let node = before_snapshot();
+        node.commit(b"last");
+        until(|| node.status().snapshot.0 > 0);
+        for failing in 0.. {
+            node.store.snapshot_calls_left.set(Some(failing));
+            node.reboot();
+            idle();
+            if node.store.snapshot_calls_left.get().is_some() {
+                return assert!(failing > 3, "a snapshot takes only {failing} calls");
+            }
+            assert_eq!(node.halted(), Some(Halt::Snapshot), "call {failing}");
+            assert_eq!(node.status().applied.0, 0, "call {failing}");
         }
-        assert_eq!(node.halted(), Some(Halt::Snapshot), "call {failing}");
-        assert_eq!(node.status().applied.0, 0, "call {failing}");
-    }
+    });
 }
 
 /// A start is followed by maintenance, because some may be left from before.
 #[test]
 fn a_node_halts_if_the_maintenance_of_its_store_fails() {
-    let [_, node, _] = Setup::new().start().roles();
-    node.store.fails_maintenance.set(true);
-    node.reboot();
-    sleep(ms(1000));
-    assert_eq!(node.halted(), Some(Halt::Maintenance));
+    on_both_front_ends(|| {
+        let [_, node, _] = Setup::new().start().roles();
+        node.store.fails_maintenance.set(true);
+        node.reboot();
+        sleep(ms(1000));
+        assert_eq!(node.halted(), Some(Halt::Maintenance));
+    });
 }
 
 #[test]
 fn a_node_does_not_start_if_its_store_cannot_recover() {
-    let node = Setup::new().start()[0];
-    node.kill();
-    node.store.set_image(&vec![0x5A; node.store.image().len()]);
-    assert!(matches!(node.try_install(|_| {}), Err(StartError::Store(_))));
+    on_both_front_ends(|| {
+        let node = Setup::new().start()[0];
+        node.kill();
+        node.store.set_image(&vec![0x5A; node.store.image().len()]);
+        assert!(matches!(node.try_install(|_| {}), Err(StartError::Store(_))));
+    });
 }
 
 #[test]

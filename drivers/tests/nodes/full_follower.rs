@@ -28,7 +28,7 @@ fn with_logs(large: Pages, small: Pages) -> (Nodes, [Member; 3]) {
 /// Proposes a command this many times, each in a write of its own. The leader may refuse it.
 fn propose_slowly(leader: Member, command: &[u8], times: u64) {
     for _ in 0..times {
-        drop(leader.try_propose(command));
+        _ = leader.try_offer(command);
         sleep(ms(5));
     }
 }
@@ -46,15 +46,17 @@ fn assert_goes_on(cluster: Nodes, pair: [Member; 2]) {
 
 #[test]
 fn a_follower_with_a_smaller_log_catches_up_after_all_boards_restart() {
-    for small in [(8, 2048), (4, 4096), (3, 8192)] {
-        for missed in (300..2400).step_by(333) {
-            let (cluster, [leader, follower, _]) = with_logs((8, 32 * 1024), small);
-            cluster.commit(0..missed / 10);
-            follower.kill();
-            leader.commit_numbers(0..missed);
-            assert_goes_on(cluster, [leader, follower]);
+    on_both_front_ends(|| {
+        for small in [(8, 2048), (4, 4096), (3, 8192)] {
+            for missed in (300..2400).step_by(333) {
+                let (cluster, [leader, follower, _]) = with_logs((8, 32 * 1024), small);
+                cluster.commit(0..missed / 10);
+                follower.kill();
+                leader.commit_numbers(0..missed);
+                assert_goes_on(cluster, [leader, follower]);
+            }
         }
-    }
+    });
 }
 
 /// The nodes free whole pages, and these begin at different entries.

@@ -1,7 +1,7 @@
 //! Boards that are replaced, and come back with their logs.
 
 use quoring::{Config, Event, Generations};
-use quoring_kit::{Member, Setup, ms, node_id, sleep, until};
+use quoring_kit::{Member, Setup, ms, node_id, on_both_front_ends, sleep, until};
 
 /// Gives a node a blank medium, and waits until it has recovered. Returns the old medium.
 fn replace(node: Member) -> Vec<u8> {
@@ -16,48 +16,56 @@ fn replace(node: Member) -> Vec<u8> {
 /// generation, so the node that is behind knows of it from its snapshot alone.
 #[test]
 fn an_old_board_elects_no_node_that_lacks_a_command() {
-    let (cluster, [leader, behind, replaced]) = Setup::small().elect();
-    let old = replace(replaced);
-    cluster.commit(0..300);
-    behind.kill();
-    leader.commit(b"last");
-    leader.kill();
-    replaced.kill();
-    // The link forgets the last frames of the leader.
-    sleep(ms(100));
-    replaced.store.set_image(&old);
-    replaced.reboot();
-    behind.reboot();
-    sleep(ms(10_000));
-    assert!(!behind.leads() && !replaced.leads());
-    assert!(replaced.events().contains(&Event::Replaced));
-    leader.reboot();
-    until(|| replaced.generations().of(replaced.status().id) == 2 && !replaced.status().is_recovering);
-    cluster.agree(301);
+    on_both_front_ends(|| {
+        let (cluster, [leader, behind, replaced]) = Setup::small().elect();
+        let old = replace(replaced);
+        cluster.commit(0..300);
+        behind.kill();
+        leader.commit(b"last");
+        leader.kill();
+        replaced.kill();
+        // The link forgets the last frames of the leader.
+        sleep(ms(100));
+        replaced.store.set_image(&old);
+        replaced.reboot();
+        behind.reboot();
+        sleep(ms(10_000));
+        assert!(!behind.leads() && !replaced.leads());
+        assert!(replaced.events().contains(&Event::Replaced));
+        leader.reboot();
+        until(|| replaced.generations().of(replaced.status().id) == 2 && !replaced.status().is_recovering);
+        cluster.agree(301);
+    });
 }
 
 #[test]
 fn a_snapshot_has_the_generations_of_all_ids() {
-    let (cluster, _) = Setup::small().elect();
-    replace(cluster[1]);
-    cluster.commit(0..300);
-    let [version, _, _, count, first, second, ..] = cluster[0].store.snapshot_bytes()[..] else { panic!("too short") };
-    assert_eq!([version, count, first, second], [3, 2, 0, 1]);
-    replace(cluster[2]);
-    cluster.reboot();
-    cluster.commit(300..301);
-    assert!(cluster.iter().all(|node| node.generations().as_bytes() == [0, 1, 1]));
+    on_both_front_ends(|| {
+        let (cluster, _) = Setup::small().elect();
+        replace(cluster[1]);
+        cluster.commit(0..300);
+        let [version, _, _, count, first, second, ..] = cluster[0].store.snapshot_bytes()[..] else {
+            panic!("too short")
+        };
+        assert_eq!([version, count, first, second], [3, 2, 0, 1]);
+        replace(cluster[2]);
+        cluster.reboot();
+        cluster.commit(300..301);
+        assert!(cluster.iter().all(|node| node.generations().as_bytes() == [0, 1, 1]));
+    });
 }
 
 #[test]
 fn one_member_that_holds_the_generations_keeps_the_way_back_open() {
-    let (cluster, _) = Setup::new().elect();
-    cluster[0].install(Config::hold_generations);
-    cluster.commit(0..5);
-    replace(cluster[1]);
-    assert_eq!(cluster[1].generations(), Generations::FIRST);
-    cluster[0].install(|_| {});
-    cluster.commit(5..10);
-    replace(cluster[1]);
-    assert_eq!(cluster[1].generations().of(node_id(1)), 1);
+    on_both_front_ends(|| {
+        let (cluster, _) = Setup::new().elect();
+        cluster[0].install(Config::hold_generations);
+        cluster.commit(0..5);
+        replace(cluster[1]);
+        assert_eq!(cluster[1].generations(), Generations::FIRST);
+        cluster[0].install(|_| {});
+        cluster.commit(5..10);
+        replace(cluster[1]);
+        assert_eq!(cluster[1].generations().of(node_id(1)), 1);
+    });
 }

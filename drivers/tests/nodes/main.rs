@@ -13,10 +13,12 @@ mod factory;
 mod full_follower;
 mod generations;
 mod in_process;
+mod late_frames;
 mod on_flash;
 mod one_future;
 mod output_lease;
 mod pieces;
+mod plain;
 mod procedures;
 mod random_faults;
 mod reads;
@@ -67,6 +69,11 @@ fn without_clients(config: &mut Config) {
     config.capabilities = Capabilities::NONE;
 }
 
+/// Returns whether the nodes of this run have streams.
+fn has_streams() -> bool {
+    front_end() == FrontEnd::Asynchronous
+}
+
 fn set(nodes: &[Member]) -> NodeSet {
     nodes.iter().map(|node| node.id).collect()
 }
@@ -95,7 +102,7 @@ async fn propose_often(mut session: Session<'static, TestPlatform>) {
 /// Halts a node: its store fails, and the leader appends an entry.
 fn halt(node: Member, leader: Member) {
     node.store.set_fault(Fault::Fails);
-    _ = leader.propose(b"last").start();
+    _ = leader.offer(b"last").start();
     idle();
     assert_eq!(node.halted(), Some(Halt::Append));
 }

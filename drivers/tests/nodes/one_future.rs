@@ -61,26 +61,30 @@ fn several_received_frames_need_one_write_and_one_response() {
 /// A lost wake-up would show as a wait for the next heartbeat.
 #[test]
 fn no_request_waits_for_a_timeout() {
-    let limit = ms(20);
-    for write_time in [Duration::ZERO, Duration(100)] {
-        let (cluster, nodes) = start(Setup::small());
-        cluster.iter().for_each(|node| node.store.write_time.set(write_time));
-        for node in nodes {
-            let mut session = node.session().within(limit).expect("a session in time").unwrap();
-            // These are more than fit between two snapshots.
-            for number in numbers(0..60) {
-                session.propose(&number).within(limit).expect("a response in time").unwrap();
-                node.read().within(limit).expect("a read in time").unwrap();
+    on_both_front_ends(|| {
+        let limit = ms(20);
+        for write_time in [Duration::ZERO, Duration(100)] {
+            let (cluster, nodes) = start(Setup::small());
+            cluster.iter().for_each(|node| node.store.write_time.set(write_time));
+            for node in nodes {
+                let mut session = node.request_session().within(limit).expect("a session in time").unwrap();
+                // These are more than fit between two snapshots.
+                for number in numbers(0..60) {
+                    session.propose(&number).within(limit).expect("a response in time").unwrap();
+                    node.request_read().within(limit).expect("a read in time").unwrap();
+                }
             }
         }
-    }
+    });
 }
 
 #[test]
 fn a_follower_learns_of_the_last_commit_without_a_heartbeat() {
-    let (cluster, [leader, ..]) = start(Setup::new());
-    for count in 1..=20 {
-        leader.propose(b"next").at_once().unwrap();
-        assert_eq!(cluster.applied().len(), count);
-    }
+    on_both_front_ends(|| {
+        let (cluster, [leader, ..]) = start(Setup::new());
+        for count in 1..=20 {
+            leader.offer(b"next").at_once().unwrap();
+            assert_eq!(cluster.applied().len(), count);
+        }
+    });
 }

@@ -4,17 +4,19 @@ use crate::*;
 
 #[test]
 fn the_lease_and_its_token_end_at_the_given_time_and_the_next_token_is_higher() {
-    let (cluster, [first, follower, _]) = Setup::tuned(|config| config.lease_drift = Some(0)).elect();
-    let lease = first.output_lease();
-    until(|| lease.holds(now()));
-    let (end, term) = (lease.end(), first.status().term);
-    let state = |lease: OutputLease<'_>, now| (lease.holds(now), lease.token(now));
-    assert_eq!([Instant(end.0 - 1), end].map(|now| state(lease, now)), [(true, Some(term)), (false, None)]);
-    assert_eq!(state(follower.output_lease(), Instant(0)), (false, None));
-    first.kill();
-    let next = cluster.leader().output_lease();
-    until(|| next.holds(now()));
-    assert!(now() >= end && next.token(now()) > Some(term));
+    on_both_front_ends(|| {
+        let (cluster, [first, follower, _]) = Setup::tuned(|config| config.lease_drift = Some(0)).elect();
+        let lease = first.output_lease();
+        until(|| lease.holds(now()));
+        let (end, term) = (lease.end(), first.status().term);
+        let state = |lease: OutputLease<'_>, now| (lease.holds(now), lease.token(now));
+        assert_eq!([Instant(end.0 - 1), end].map(|now| state(lease, now)), [(true, Some(term)), (false, None)]);
+        assert_eq!(state(follower.output_lease(), Instant(0)), (false, None));
+        first.kill();
+        let next = cluster.leader().output_lease();
+        until(|| next.holds(now()));
+        assert!(now() >= end && next.token(now()) > Some(term));
+    });
 }
 
 /// Returns three nodes, of which the first drives the output.
@@ -30,35 +32,51 @@ fn drives(node: Member) -> bool {
 
 #[test]
 fn a_transfer_returns_the_node_that_drives_when_the_lease_has_run_out() {
-    for fails in [1, 2] {
-        let nodes = driven();
-        let successor = nodes[3 - fails];
-        let end = nodes[0].output_lease().end();
-        nodes[fails].kill();
-        assert_eq!(nodes[0].transfer(None).wait(), Ok(successor.id));
-        assert_eq!(now(), end);
-        sleep(ms(1));
-        assert!(drives(successor));
-        assert_eq!(nodes[0].lease_drops(), 0);
-    }
+    on_both_front_ends(|| {
+        for fails in [1, 2] {
+            let nodes = driven();
+            let successor = nodes[3 - fails];
+            let end = nodes[0].output_lease().end();
+            nodes[fails].kill();
+            assert_eq!(nodes[0].request_transfer(None).wait(), Ok(successor.as_successor()));
+            assert_eq!(now(), end);
+            sleep(ms(1));
+            assert!(drives(successor));
+            assert_eq!(nodes[0].lease_drops(), 0);
+        }
+    });
 }
 
 #[test]
 fn a_transfer_at_once_drops_the_lease() {
-    let [first, second, _] = driven();
-    assert_eq!(first.transfer_at_once(Some(second.id)).at_once(), Ok(second.id));
-    assert!(!drives(second));
-    assert_eq!(first.lease_drops(), 1);
+    on_both_front_ends(|| {
+        let [first, second, _] = driven();
+        assert_eq!(first.request_transfer_at_once(Some(second.id)).at_once(), Ok(second.as_successor()));
+        assert!(!drives(second));
+        assert_eq!(first.lease_drops(), 1);
+    });
 }
 
 #[test]
 fn an_unfit_holder_hands_over_to_the_node_that_is_fit() {
-    let [first, second, third] = driven();
-    first.set_fit_until(Instant(0));
-    second.set_fit_until(Instant(0));
-    assert!(!drives(first));
-    sleep(ms(2000));
-    assert!(drives(third));
+    on_both_front_ends(|| {
+        let [first, second, third] = driven();
+        first.set_fit_until(Instant(0));
+        second.set_fit_until(Instant(0));
+        assert!(!drives(first));
+        sleep(ms(2000));
+        assert!(drives(third));
+    });
+}
+
+#[test]
+fn a_holder_that_halts_lets_go_of_the_output_at_once() {
+    on_both_front_ends(|| {
+        let [first, second, third] = driven();
+        halt(first, first);
+        assert!(!drives(first));
+        until(|| drives(second) || drives(third));
+    });
 }
 
 #[test]

@@ -29,88 +29,95 @@ fn lose_majority(cluster: Nodes, survivor: Member, repair: impl Fn(LogTag)) -> L
 
 #[test]
 fn a_log_is_continued_once_and_no_other_log_is() {
-    let cluster = Setup::small().start();
-    cluster.commit(0..5);
-    let tag = lose_majority(cluster, cluster[2], |tag| {
-        assert_eq!(continue_alone(cluster[0], tag), Repair::OtherLog(LogTag::NONE));
-        assert_eq!([tag; 2].map(|tag| continue_alone(cluster[2], tag)), [Repair::Done, Repair::DoneBefore]);
+    on_both_front_ends(|| {
+        let cluster = Setup::small().start();
+        cluster.commit(0..5);
+        let tag = lose_majority(cluster, cluster[2], |tag| {
+            assert_eq!(continue_alone(cluster[0], tag), Repair::OtherLog(LogTag::NONE));
+            assert_eq!([tag; 2].map(|tag| continue_alone(cluster[2], tag)), [Repair::Done, Repair::DoneBefore]);
+        });
+        for survivor in [cluster[1], cluster[0]] {
+            cluster.commit(5..105);
+            lose_majority(cluster, survivor, |tag| assert_eq!(continue_alone(survivor, tag), Repair::Done));
+            cluster[2].kill();
+            let image = cluster[2].store.image();
+            assert_ne!(continue_alone(cluster[2], tag), Repair::Done);
+            assert!(cluster[2].store.image() == image);
+            cluster[2].reboot();
+            sleep(ms(3000));
+            cluster.kill();
+            cluster.each(Slot::replace);
+        }
     });
-    for survivor in [cluster[1], cluster[0]] {
-        cluster.commit(5..105);
-        lose_majority(cluster, survivor, |tag| assert_eq!(continue_alone(survivor, tag), Repair::Done));
-        cluster[2].kill();
-        let image = cluster[2].store.image();
-        assert_ne!(continue_alone(cluster[2], tag), Repair::Done);
-        assert!(cluster[2].store.image() == image);
-        cluster[2].reboot();
-        sleep(ms(3000));
-        cluster.kill();
-        cluster.each(Slot::replace);
-    }
 }
 
 /// Snapshots have removed the entries of both repairs.
 #[test]
 #[allow(deprecated)]
 fn the_call_without_a_tag_changes_nothing_after_another_node_has_continued() {
-    let cluster = Setup::small().start();
-    let call = |node: Member, id| {
-        continue_after_loss(&mut node.store.clone(), &config(node), &Bootstrap { id, voters: set(&[node]) }).wait()
-    };
-    for (survivor, id) in [(cluster[2], 99), (cluster[1], 0x1B55_0A38)] {
-        cluster.leader().commit_numbers(0..5);
-        sleep(ms(1000));
-        lose_majority(cluster, survivor, |_| assert_eq!(call(survivor, id), Ok(true)));
-        cluster.leader().commit_numbers(0..500);
-    }
-    cluster.kill();
-    let images = cluster.each(|node| node.store.image());
-    assert_eq!((call(cluster[2], 99), call(cluster[1], 0x1B55_0A38)), (Ok(false), Ok(true)));
-    assert!(cluster.each(|node| node.store.image()) == images);
+    on_both_front_ends(|| {
+        let cluster = Setup::small().start();
+        let call = |node: Member, id| {
+            continue_after_loss(&mut node.store.clone(), &config(node), &Bootstrap { id, voters: set(&[node]) }).wait()
+        };
+        for (survivor, id) in [(cluster[2], 99), (cluster[1], 0x1B55_0A38)] {
+            cluster.leader().commit_numbers(0..5);
+            sleep(ms(1000));
+            lose_majority(cluster, survivor, |_| assert_eq!(call(survivor, id), Ok(true)));
+            cluster.leader().commit_numbers(0..500);
+        }
+        cluster.kill();
+        let images = cluster.each(|node| node.store.image());
+        assert_eq!((call(cluster[2], 99), call(cluster[1], 0x1B55_0A38)), (Ok(false), Ok(true)));
+        assert!(cluster.each(|node| node.store.image()) == images);
+    });
 }
 
 /// The entries before the loss have the earlier bootstrap id. With 70 commands, the board gets a
 /// snapshot first.
 #[test]
 fn a_blank_board_that_restarts_while_it_copies_a_continued_log_recovers() {
-    for (snapshot_after, commands) in [(1000, 40), (400, 700)] {
-        let cluster =
-            Setup::tuned(move |config| config.snapshot_after = snapshot_after).logs(64 * 1024, 64 * 1024).start();
-        cluster.commit(0..commands);
-        lose_majority(cluster, cluster[2], |tag| assert_eq!(continue_alone(cluster[2], tag), Repair::Done));
-        let (leader, blank) = (cluster[2], cluster[0]);
-        blank.replace();
-        let is_late =
-            move |message: &Message<'_>| matches!(message, Message::Append(append) if append.prev.0 + 25 > commands);
-        cluster
-            .links
-            .filter(move |_, to, message| to != 0 || blank.status().last == LogIndex::ZERO || !is_late(message));
-        sleep(ms(10_000));
-        let status = blank.status();
-        assert!(status.is_recovering && status.last > status.snapshot && status.last.0 < commands, "{status:?}");
-        blank.reboot();
-        cluster.links.heal();
-        until(|| !blank.status().is_recovering);
-        cluster.agree_with(leader);
-    }
+    on_both_front_ends(|| {
+        for (snapshot_after, commands) in [(1000, 40), (400, 700)] {
+            let cluster =
+                Setup::tuned(move |config| config.snapshot_after = snapshot_after).logs(64 * 1024, 64 * 1024).start();
+            cluster.commit(0..commands);
+            lose_majority(cluster, cluster[2], |tag| assert_eq!(continue_alone(cluster[2], tag), Repair::Done));
+            let (leader, blank) = (cluster[2], cluster[0]);
+            blank.replace();
+            let is_late = move |message: &Message<'_>| matches!(message, Message::Append(append) if append.prev.0 + 25 > commands);
+            cluster
+                .links
+                .filter(move |_, to, message| to != 0 || blank.status().last == LogIndex::ZERO || !is_late(message));
+            sleep(ms(10_000));
+            let status = blank.status();
+            assert!(status.is_recovering && status.last > status.snapshot && status.last.0 < commands, "{status:?}");
+            blank.reboot();
+            cluster.links.heal();
+            until(|| !blank.status().is_recovering);
+            cluster.agree_with(leader);
+        }
+    });
 }
 
 #[test]
 fn the_first_records_are_written_only_to_a_store_that_no_node_has_used() {
-    let cluster = Setup::new().start();
-    let bootstrap = Bootstrap { id: 0x1234_5677, voters: NodeSet::first(3) };
-    let begin = |node: Member| begin_log(&mut node.store.clone(), &config(node), &bootstrap).wait().unwrap();
-    cluster.each(Slot::erase);
-    // Power fails between the two records.
-    cluster[0].store.write(&bootstrap.records(CLUSTER, DEFAULT_CRC32C)[..32]);
-    assert_eq!([cluster.each(begin), cluster.each(begin)], [[Repair::Done; 3], [Repair::DoneBefore; 3]]);
-    cluster[0].reboot();
-    cluster[1].reboot();
-    cluster.leader().commit(b"one");
-    cluster.kill();
-    assert_eq!(cluster.each(begin), [Repair::DoneBefore; 3]);
-    cluster.reboot();
-    until(|| cluster[2].history() == "one");
+    on_both_front_ends(|| {
+        let cluster = Setup::new().start();
+        let bootstrap = Bootstrap { id: 0x1234_5677, voters: NodeSet::first(3) };
+        let begin = |node: Member| begin_log(&mut node.store.clone(), &config(node), &bootstrap).wait().unwrap();
+        cluster.each(Slot::erase);
+        // Power fails between the two records.
+        cluster[0].store.write(&bootstrap.records(CLUSTER, DEFAULT_CRC32C)[..32]);
+        assert_eq!([cluster.each(begin), cluster.each(begin)], [[Repair::Done; 3], [Repair::DoneBefore; 3]]);
+        cluster[0].reboot();
+        cluster[1].reboot();
+        cluster.leader().commit(b"one");
+        cluster.kill();
+        assert_eq!(cluster.each(begin), [Repair::DoneBefore; 3]);
+        cluster.reboot();
+        until(|| cluster[2].history() == "one");
+    });
 }
 
 #[test]
@@ -135,58 +142,65 @@ fn first_firmware(config: &mut Config) {
 /// The spare is blank, or has the records of the factory.
 #[test]
 fn a_spare_with_the_first_configuration_begins_no_second_cluster() {
-    for has_records in [false, true] {
-        let cluster = Setup::new().start();
-        let records = Bootstrap { id: 7, voters: NodeSet::first(1) }.records(CLUSTER, DEFAULT_CRC32C);
-        let grown =
-            |config: &mut Config| (config.voters, config.spares) = (NodeSet::first(1), NodeSet::from_bits(0b110));
-        cluster.each(Slot::erase);
-        cluster[0].store.write(&records);
-        cluster.each(|node| node.install(grown));
-        sleep(ms(5000));
-        assert_eq!(cluster[0].set_members(Members::voters(set(&cluster))).wait(), Ok(()));
-        cluster[0].erase();
-        if has_records {
+    on_both_front_ends(|| {
+        for has_records in [false, true] {
+            let cluster = Setup::new().start();
+            let records = Bootstrap { id: 7, voters: NodeSet::first(1) }.records(CLUSTER, DEFAULT_CRC32C);
+            let grown =
+                |config: &mut Config| (config.voters, config.spares) = (NodeSet::first(1), NodeSet::from_bits(0b110));
+            cluster.each(Slot::erase);
             cluster[0].store.write(&records);
+            cluster.each(|node| node.install(grown));
+            sleep(ms(5000));
+            assert_eq!(cluster[0].set_members(Members::voters(set(&cluster))).wait(), Ok(()));
+            cluster[0].erase();
+            if has_records {
+                cluster[0].store.write(&records);
+            }
+            // With the records, a lone voter leads after one election timeout.
+            sleep(ms(if has_records { 5000 } else { 0 }));
+            cluster[0].install(first_firmware);
+            sleep(ms(60_000));
+            assert!(matches!(cluster[0].waits_for(), Some(Wait::Configuration { .. })), "{:?}", cluster[0].status());
+            cluster[0].install(grown);
+            until(|| !cluster[0].status().is_recovering);
         }
-        // With the records, a lone voter leads after one election timeout.
-        sleep(ms(if has_records { 5000 } else { 0 }));
-        cluster[0].install(first_firmware);
-        sleep(ms(60_000));
-        assert!(matches!(cluster[0].waits_for(), Some(Wait::Configuration { .. })), "{:?}", cluster[0].status());
-        cluster[0].install(grown);
-        until(|| !cluster[0].status().is_recovering);
-    }
+    });
 }
 
 /// The pages with the first vote records are erased before the timeout changes.
 #[test]
 fn the_promise_survives_the_purge_of_the_log_and_a_shorter_timeout() {
-    let (cluster, [leader, one, other]) =
-        Setup::small().tune(|config| (config.lease_drift, config.snapshot_after) = (Some(0), 50)).elect();
-    leader.commit_numbers(0..1000);
-    let lease = leader.output_lease();
-    until(|| lease.holds(now()));
-    leader.isolate();
-    for node in [one, other] {
-        node.install(|config| (config.election_timeout, config.heartbeat_interval) = (ms(100), ms(10)));
-    }
-    cluster.leader_among(&[one, other]);
-    assert!(!lease.holds(now()));
+    on_both_front_ends(|| {
+        let (cluster, [leader, one, other]) =
+            Setup::small().tune(|config| (config.lease_drift, config.snapshot_after) = (Some(0), 50)).elect();
+        leader.commit_numbers(0..1000);
+        let lease = leader.output_lease();
+        until(|| lease.holds(now()));
+        leader.isolate();
+        for node in [one, other] {
+            node.install(|config| (config.election_timeout, config.heartbeat_interval) = (ms(100), ms(10)));
+        }
+        cluster.leader_among(&[one, other]);
+        assert!(!lease.holds(now()));
+    });
 }
 
 /// No entry follows the second call, so nothing else wakes the first caller.
 #[test]
 fn a_change_of_members_returns_when_it_is_canceled() {
-    let (_, [leader, _, absent]) = elect();
-    let before = Members::voters(set(&[leader])).with_learner(absent.id);
-    assert_eq!(leader.set_members(before).wait(), Ok(()));
-    absent.kill();
-    sleep(ms(3000));
-    let result = shared::<Cell<Option<Result<(), MembersError>>>>();
-    leader.spawn(async move { result.set(Some(leader.set_members(Members::voters(set(&[leader, absent]))).await)) });
-    sleep(ms(3000));
-    assert_eq!((result.get(), leader.set_members(before).wait()), (None, Ok(())));
-    sleep(ms(3000));
-    assert_eq!(result.get(), Some(Err(MembersError::Replaced)));
+    on_both_front_ends(|| {
+        let (_, [leader, _, absent]) = elect();
+        let before = Members::voters(set(&[leader])).with_learner(absent.id);
+        assert_eq!(leader.set_members(before).wait(), Ok(()));
+        absent.kill();
+        sleep(ms(3000));
+        let result = shared::<Cell<Option<Result<(), MembersError>>>>();
+        leader
+            .spawn(async move { result.set(Some(leader.set_members(Members::voters(set(&[leader, absent]))).await)) });
+        sleep(ms(3000));
+        assert_eq!((result.get(), leader.set_members(before).wait()), (None, Ok(())));
+        sleep(ms(3000));
+        assert_eq!(result.get(), Some(Err(MembersError::Replaced)));
+    });
 }

@@ -18,33 +18,49 @@ fn a_read_on_any_node_sees_everything_committed_before_it() {
     assert!(leader.try_propose(b"two").unwrap().at_once().is_ok() && reading.at_once().is_ok());
 }
 
+#[test]
+fn a_read_brings_a_lagging_node_up_to_date() {
+    on_both_front_ends(|| {
+        let (cluster, [leader, _, lagging]) = elect();
+        lagging.isolate();
+        leader.commit(b"new");
+        idle();
+        cluster.links.heal();
+        assert_eq!((lagging.request_read().wait(), &*lagging.history()), (Ok(()), "new"));
+    });
+}
+
 /// It is lost at different times before the next deadline of the ticker.
 #[test]
 fn a_lost_read_request_is_repeated_after_a_heartbeat_interval() {
-    let (cluster, [_, follower, _]) = elect();
-    for _ in 0..20 {
-        sleep(ms(330));
-        cluster.links.lose_next(1, |message| matches!(message, Message::ReadIndex(_)));
-        let before = now();
-        assert!(follower.read().wait().is_ok());
-        assert!(now() > before && now() - before <= ms(200), "{:?}", now() - before);
-    }
+    on_both_front_ends(|| {
+        let (cluster, [_, follower, _]) = elect();
+        for _ in 0..20 {
+            sleep(ms(330));
+            cluster.links.lose_next(1, |message| matches!(message, Message::ReadIndex(_)));
+            let before = now();
+            assert!(follower.request_read().wait().is_ok());
+            assert!(now() > before && now() - before <= ms(200), "{:?}", now() - before);
+        }
+    });
 }
 
 /// Each kind of message that a read needs is lost twice.
 #[test]
 fn a_read_survives_the_loss_of_any_of_its_messages() {
-    let kinds: [fn(&Message<'_>) -> bool; 4] = [
-        |message| matches!(message, Message::ReadIndex(_)),
-        |message| matches!(message, Message::ConfirmLeadership(_)),
-        |message| matches!(message, Message::ConfirmLeadershipResponse(_)),
-        |message| matches!(message, Message::ReadIndexResponse(_)),
-    ];
-    for is_lost in kinds {
-        let (cluster, [_, follower, _]) = elect();
-        cluster.links.lose_next(2, is_lost);
-        assert!(matches!(follower.read().within(ms(301)), Some(Ok(_))));
-    }
+    on_both_front_ends(|| {
+        let kinds: [fn(&Message<'_>) -> bool; 4] = [
+            |message| matches!(message, Message::ReadIndex(_)),
+            |message| matches!(message, Message::ConfirmLeadership(_)),
+            |message| matches!(message, Message::ConfirmLeadershipResponse(_)),
+            |message| matches!(message, Message::ReadIndexResponse(_)),
+        ];
+        for is_lost in kinds {
+            let (cluster, [_, follower, _]) = elect();
+            cluster.links.lose_next(2, is_lost);
+            assert!(matches!(follower.request_read().within(ms(301)), Some(Ok(_))));
+        }
+    });
 }
 
 /// The first read starts a round. All others share the next one, and are woken only when they can
@@ -96,13 +112,15 @@ fn a_read_that_waits_for_an_entry_ends_when_the_node_loses_its_leader() {
 
 #[test]
 fn a_leader_with_a_lease_reads_without_sending_messages() {
-    let (cluster, [leader, follower, _]) = Setup::tuned(|config| config.lease_drift = Some(1000)).elect();
-    leader.commit(b"one");
-    sleep(ms(500));
-    let frames = cluster.links.count(|_| true);
-    assert!((0..100).all(|_| leader.read().at_once().is_ok()) && frames.get() == 0);
-    let confirms = cluster.links.count(|message| matches!(message, Message::ConfirmLeadership(_)));
-    assert!(follower.read().at_once().is_ok() && confirms.get() == 0);
+    on_both_front_ends(|| {
+        let (cluster, [leader, follower, _]) = Setup::tuned(|config| config.lease_drift = Some(1000)).elect();
+        leader.commit(b"one");
+        sleep(ms(500));
+        let frames = cluster.links.count(|_| true);
+        assert!((0..100).all(|_| leader.request_read().at_once().is_ok()) && frames.get() == 0);
+        let confirms = cluster.links.count(|message| matches!(message, Message::ConfirmLeadership(_)));
+        assert!(follower.request_read().at_once().is_ok() && confirms.get() == 0);
+    });
 }
 
 #[test]

@@ -4,17 +4,19 @@ use crate::*;
 
 #[test]
 fn a_session_survives_changes_of_leader() {
-    let (cluster, nodes @ [leader, successor, other]) = elect();
-    let mut sessions = nodes.map(Slot::open_session);
-    assert!(sessions.iter_mut().all(|session| session.propose(b"before").wait().is_ok()));
-    leader.hand_over(successor);
-    assert!(sessions.iter_mut().all(|session| session.propose(b"after").wait().is_ok()));
-    assert_eq!(cluster.leader(), successor);
-    successor.store.set_fault(Fault::Fails);
-    assert_eq!(sessions[2].propose(b"last").within(ms(10_000)), Some(Ok(response(7))), "there is a leader again");
-    idle();
-    assert_eq!([leader.history(), other.history()], ["before, before, before, after, after, after, last"; 2]);
-    assert_eq!(sessions[1].propose(b"dead").wait(), Err(Refused::Halted.into()));
+    on_both_front_ends(|| {
+        let (cluster, nodes @ [leader, successor, other]) = elect();
+        let mut sessions = nodes.map(Slot::begin_session);
+        assert!(sessions.iter_mut().all(|session| session.propose(b"before").wait().is_ok()));
+        leader.hand_over(successor);
+        assert!(sessions.iter_mut().all(|session| session.propose(b"after").wait().is_ok()));
+        assert_eq!(cluster.leader(), successor);
+        successor.store.set_fault(Fault::Fails);
+        assert_eq!(sessions[2].propose(b"last").within(ms(10_000)), Some(Ok(response(7))), "there is a leader again");
+        idle();
+        assert_eq!([leader.history(), other.history()], ["before, before, before, after, after, after, last"; 2]);
+        assert_eq!(sessions[1].propose(b"dead").wait(), Err(Refused::Halted.into()));
+    });
 }
 
 /// Scenario 47. In one run the entries of the isolated leader reach the followers, and the next
@@ -47,6 +49,31 @@ fn a_command_on_an_isolated_leader_has_an_unknown_outcome_except_in_a_session() 
         cluster.agree(count);
         assert_eq!(leader.resume_session(id, 2).propose(b"session").wait(), Ok(response(count)));
     }
+}
+
+/// In one run the entry of the isolated leader reaches the followers, and the next leader commits it.
+#[test]
+fn a_command_of_a_session_on_an_isolated_leader_takes_effect_once() {
+    on_both_front_ends(|| {
+        for is_replicated in [true, false] {
+            let (cluster, [leader, followers @ ..]) = elect();
+            let session = leak(leader.begin_session());
+            idle();
+            let last = leader.status().last;
+            cluster.links.cut_incoming(leader.number);
+            followers.into_iter().filter(|_| !is_replicated).for_each(|follower| leader.cut_to(follower));
+            let client = session.propose(b"session").start_waiting();
+            assert_eq!(followers.map(|node| node.status().last > last), [is_replicated; 2]);
+            leader.isolate();
+            cluster.leader_among(&followers);
+            until(|| leader.status().leader.is_none());
+            assert!(!client.is_done());
+            cluster.links.heal();
+            cluster.leader();
+            sleep(ms(500));
+            assert_eq!((client.outcome(), &*cluster.history()), (Ok(response(1)), "session"));
+        }
+    });
 }
 
 /// On the same node, on another one, and after a restart of all nodes.
@@ -88,7 +115,7 @@ fn the_least_recently_used_session_expires_when_a_new_one_needs_space() {
         assert_eq!(cluster.history(), "first, first, third, item");
         cluster.kill();
     }
-    let (_, [leader, ..]) = Setup::new().sessions::<0>().elect();
+    let (_, [leader, ..]) = Setup::new().memory(sized::<_, 256, 64, 256, 16, 0, 256, 256>()).elect();
     assert_eq!(leader.session().wait().err(), Some(Refused::Unsupported.into()), "without space for any");
 }
 
@@ -117,26 +144,52 @@ fn a_session_reports_why_a_command_is_refused() {
     });
 }
 
+#[test]
+fn a_session_goes_on_after_a_command_that_is_rejected_or_too_large() {
+    on_both_front_ends(|| {
+        on_leader_and_follower(
+            || Setup::tuned(reject_bad),
+            |_, _, node| {
+                let mut session = node.begin_session();
+                assert_eq!(session.propose(b"bad").wait(), Err(Refused::Rejected(BAD).into()));
+                let Err(ProposeError::Refused(Refused::TooLarge { limit })) = session.propose(&[0; 256]).wait() else {
+                    panic!("a command does not fill a frame");
+                };
+                assert_eq!(session.propose(&vec![0; limit + 1]).wait(), Err(Refused::TooLarge { limit }.into()));
+                assert_eq!(session.propose(&vec![0; limit]).wait(), Ok(response(1)));
+                assert_eq!(node.applied(), [vec![0; limit]]);
+            },
+        );
+    });
+}
+
 /// The last step of a rolling upgrade. The node without support is the leader, the node of the
 /// client, or the third one.
 #[test]
 fn sessions_and_streams_are_refused_until_the_last_node_supports_them() {
-    for old in 0..3 {
-        let (cluster, unsupported) = (Setup::new().start(), Some(Refused::Unsupported.into()));
-        cluster[old].install(without_clients);
-        let [leader, followers @ ..] = cluster.led_by_first();
-        // The leader has not asked its peers for their capabilities yet. The read makes it do so.
-        assert_eq!(cluster[2].session().within(ms(300)).expect("an outcome").err(), unsupported);
-        leader.read().wait().unwrap();
-        sleep(ms(200));
-        assert_eq!(cluster.each(|node| node.session().wait().err()), [unsupported; 3]);
-        assert_eq!(followers.map(|node| node.stream().wait().unwrap_err()), [Refused::Unsupported; 2], "{old}");
-        assert_eq!(leader.commit(b"plain"), response(1));
-        cluster[old].install(|_| {});
-        sleep(ms(2000));
-        assert!(old == 0 || cluster.leader() == leader);
-        assert!(until_every(ms(1000), || leader.session().wait().is_ok()) < ms(5000), "the leader asks again");
-    }
+    on_both_front_ends(|| {
+        for old in 0..3 {
+            let (cluster, unsupported) = (Setup::new().start(), Some(Refused::Unsupported.into()));
+            cluster[old].install(without_clients);
+            let [leader, followers @ ..] = cluster.led_by_first();
+            // The leader has not asked its peers for their capabilities yet. The read makes it do so.
+            assert_eq!(cluster[2].request_session().within(ms(300)).expect("an outcome").err(), unsupported);
+            leader.request_read().wait().unwrap();
+            sleep(ms(200));
+            assert_eq!(cluster.each(|node| node.request_session().wait().err()), [unsupported; 3]);
+            if has_streams() {
+                assert_eq!(followers.map(|node| node.stream().wait().unwrap_err()), [Refused::Unsupported; 2], "{old}");
+            }
+            assert_eq!(leader.commit(b"plain"), response(1));
+            cluster[old].install(|_| {});
+            sleep(ms(2000));
+            assert!(old == 0 || cluster.leader() == leader);
+            assert!(
+                until_every(ms(1000), || leader.request_session().wait().is_ok()) < ms(5000),
+                "the leader asks again"
+            );
+        }
+    });
 }
 
 /// The future is dropped before the command is sent, on its way, and when the leader has it.
@@ -165,65 +218,77 @@ fn a_dropped_command_can_be_repeated_and_takes_effect_once() {
 /// Before the first election, and later without a quorum.
 #[test]
 fn a_session_waits_while_there_is_no_leader() {
-    let cluster = Setup::new().start();
-    let session = leak(cluster[0].open_session());
-    assert_eq!(session.propose(b"one").wait(), Ok(response(1)));
-    cluster[1..].iter().for_each(|node| node.kill());
-    until(|| cluster[0].status().leader.is_none());
-    let waiting = session.propose(b"two").start();
-    sleep(ms(20_000));
-    assert!(!waiting.is_done() && waiting.polls() < 100, "{}", waiting.polls());
-    cluster[1].reboot();
-    cluster.leader();
-    idle();
-    assert_eq!(waiting.outcome(), Ok(response(2)));
+    on_both_front_ends(|| {
+        let cluster = Setup::new().start();
+        let session = leak(cluster[0].begin_session());
+        assert_eq!(session.propose(b"one").wait(), Ok(response(1)));
+        cluster[1..].iter().for_each(|node| node.kill());
+        until(|| cluster[0].status().leader.is_none());
+        let waiting = session.propose(b"two").start();
+        sleep(ms(20_000));
+        assert!(!waiting.is_done() && waiting.polls() < 100, "{}", waiting.polls());
+        cluster[1].reboot();
+        cluster.leader();
+        idle();
+        assert_eq!(waiting.outcome(), Ok(response(2)));
+    });
 }
 
 /// All clients of a node share its forwarder. A refused command closes it, and the others are
 /// submitted again.
 #[test]
 fn a_command_that_the_leader_refuses_does_not_affect_other_sessions() {
-    let cluster = Setup::new().start();
-    cluster[0].install(reject_bad);
-    let [.., node] = cluster.led_by_first();
-    let sessions = ["good", "bad", "good", "bad", "good"].map(|word| (leak(node.open_session()), word));
-    let stream = node.open_stream();
-    let clients = sessions.map(|(session, word)| session.propose(word.as_bytes()).start());
-    assert_eq!(cluster.history(), "good, good, good");
-    let refused = Some(Refused::Rejected(BAD).into());
-    assert_eq!(clients.map(|client| client.outcome().err()), [None, refused, None, refused, None]);
-    assert_eq!(stream.closed(), Some(CloseReason::Rejected(BAD)), "it used the same forwarder");
+    on_both_front_ends(|| {
+        let cluster = Setup::new().start();
+        cluster[0].install(reject_bad);
+        let [.., node] = cluster.led_by_first();
+        let sessions = ["good", "bad", "good", "bad", "good"].map(|word| (leak(node.begin_session()), word));
+        let stream = has_streams().then(|| node.open_stream());
+        let clients = sessions.map(|(session, word)| session.propose(word.as_bytes()).start());
+        assert_eq!(cluster.history(), "good, good, good");
+        let refused = Some(Refused::Rejected(BAD).into());
+        assert_eq!(clients.map(|client| client.outcome().err()), [None, refused, None, refused, None]);
+        if let Some(stream) = stream {
+            assert_eq!(stream.closed(), Some(CloseReason::Rejected(BAD)), "it used the same forwarder");
+        }
+    });
 }
 
 #[test]
 fn a_node_without_memory_for_sessions_opens_none() {
     let (_, [_, node, _]) = elect();
-    node.set_sessions::<0>();
+    node.set_memory(sized::<_, 256, 64, 256, 16, 0, 256, 256>());
     node.reboot();
     assert_eq!(node.session().at_once().err(), Some(Refused::Unsupported.into()));
 }
 
 #[test]
 fn each_command_of_a_session_has_its_own_number_and_none_is_taken_after_a_halt() {
-    on_leader_and_follower(Setup::new, |_, leader, node| {
-        let mut session = node.open_session();
-        assert_eq!([(); 2].map(|()| session.propose(b"same").wait()), [Ok(response(1)), Ok(response(2))]);
-        halt(node, leader);
-        assert_eq!(session.propose(b"late").at_once(), Err(Refused::Halted.into()));
-        assert_eq!(node.stream().wait().err(), Some(Refused::Halted));
+    on_both_front_ends(|| {
+        on_leader_and_follower(Setup::new, |_, leader, node| {
+            let mut session = node.begin_session();
+            assert_eq!([(); 2].map(|()| session.propose(b"same").wait()), [Ok(response(1)), Ok(response(2))]);
+            halt(node, leader);
+            assert_eq!(session.propose(b"late").at_once(), Err(Refused::Halted.into()));
+            if has_streams() {
+                assert_eq!(node.stream().wait().err(), Some(Refused::Halted));
+            }
+        });
     });
 }
 
 /// A refusal promises that a command has no effect. The node cannot know that of its first attempt.
 #[test]
 fn a_command_that_may_be_stored_is_lost_and_not_refused_if_the_next_leader_cannot_take_it() {
-    let (cluster, [leader, one, other]) = elect();
-    let mut session = leader.open_session();
-    leader.isolate();
-    let command = async move { session.propose(b"one").await }.start_waiting();
-    one.install(without_clients);
-    cluster.leader_among(&[one, other]);
-    cluster.links.heal();
-    until(|| command.is_done());
-    assert_eq!(command.outcome(), Err(Lost::LeadershipLost.into()));
+    on_both_front_ends(|| {
+        let (cluster, [leader, one, other]) = elect();
+        let mut session = leader.begin_session();
+        leader.isolate();
+        let command = async move { session.propose(b"one").await }.start_waiting();
+        one.install(without_clients);
+        cluster.leader_among(&[one, other]);
+        cluster.links.heal();
+        until(|| command.is_done());
+        assert_eq!(command.outcome(), Err(Lost::LeadershipLost.into()));
+    });
 }

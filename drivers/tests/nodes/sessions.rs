@@ -69,21 +69,23 @@ fn table(node: Member, sessions: usize) -> Vec<u8> {
 
 #[test]
 fn each_command_of_a_session_is_applied_once_on_every_node() {
-    let mut script = Script::default();
-    script.command(7, 2, 1, 90); // The session is not open yet.
-    script.open(7, 4);
-    script.command(7, 2, 1, 10);
-    script.command(7, 2, 1, 10);
-    script.open(7, 4);
-    script.command(7, 2, 1, 91); // A repetition is known by its number, not by its content.
-    script.command(7, 2, 3, 11);
-    script.command(7, 2, 2, 92); // Too late: a later command has taken effect.
-    (101..=104).for_each(|client| script.open(client, 4));
-    script.command(7, 2, 4, 93); // Expired.
-    script.command(101, 9, 1, 12);
-    let cluster = script.start();
-    cluster.commit(13..14);
-    assert_eq!(cluster.applied(), numbers(10..14));
+    on_both_front_ends(|| {
+        let mut script = Script::default();
+        script.command(7, 2, 1, 90); // The session is not open yet.
+        script.open(7, 4);
+        script.command(7, 2, 1, 10);
+        script.command(7, 2, 1, 10);
+        script.open(7, 4);
+        script.command(7, 2, 1, 91); // A repetition is known by its number, not by its content.
+        script.command(7, 2, 3, 11);
+        script.command(7, 2, 2, 92); // Too late: a later command has taken effect.
+        (101..=104).for_each(|client| script.open(client, 4));
+        script.command(7, 2, 4, 93); // Expired.
+        script.command(101, 9, 1, 12);
+        let cluster = script.start();
+        cluster.commit(13..14);
+        assert_eq!(cluster.applied(), numbers(10..14));
+    });
 }
 
 /// The request that opens the session is in the log twice, as after a change of leader. In between,
@@ -110,34 +112,38 @@ fn a_repeated_open_request_does_not_revive_an_expired_session() {
 
 #[test]
 fn the_application_gets_the_request_id_and_no_entry_with_an_invalid_one() {
-    let mut script = Script::default();
-    for kind in [Kind::Session, Kind::Stream] {
-        (0..RequestId::SIZE).for_each(|len| script.entry(kind, &vec![0xA5; len]));
-    }
-    script.request(Kind::Stream, 8, 5, 0, 10);
-    script.request(Kind::Stream, 8, 5, 0, 11); // Only sessions filter repetitions, streams do not.
-    let (cluster, request) = (script.start(), Some(RequestId { client: ClientId(8), sequence: 5, session: 0 }));
-    cluster.commit(12..13);
-    assert_eq!(cluster.applied(), numbers(10..13));
-    assert_eq!(cluster.each(|node| node.application().requests.take()), [[request, request, None]; 3]);
+    on_both_front_ends(|| {
+        let mut script = Script::default();
+        for kind in [Kind::Session, Kind::Stream] {
+            (0..RequestId::SIZE).for_each(|len| script.entry(kind, &vec![0xA5; len]));
+        }
+        script.request(Kind::Stream, 8, 5, 0, 10);
+        script.request(Kind::Stream, 8, 5, 0, 11); // Only sessions filter repetitions, streams do not.
+        let (cluster, request) = (script.start(), Some(RequestId { client: ClientId(8), sequence: 5, session: 0 }));
+        cluster.commit(12..13);
+        assert_eq!(cluster.applied(), numbers(10..13));
+        assert_eq!(cluster.each(|node| node.application().requests.take()), [[request, request, None]; 3]);
+    });
 }
 
 /// Otherwise its table of sessions would differ from the others, and so would its state.
 #[test]
 fn a_node_with_space_for_too_few_sessions_halts_and_says_how_many_it_needs() {
-    let mut script = Script::default();
-    script.open(7, 1);
-    script.command(7, 1, 1, 10);
-    script.open(8, 4);
-    let cluster = script.start();
-    cluster[1].set_sessions::<1>();
-    cluster[1].reboot();
-    until(|| !cluster[1].runs());
-    let halt = cluster[1].halted().unwrap();
-    assert!(halt == Halt::Sessions { needed: 4 } && halt.to_string().ends_with("SESSIONS = 4 or more"), "{halt}");
-    assert_eq!(cluster[1].applied(), numbers([10]), "the entries before that are applied");
-    cluster.leader().commit_numbers(11..12);
-    assert_eq!(cluster.leader().applied(), numbers([10, 11]));
+    on_both_front_ends(|| {
+        let mut script = Script::default();
+        script.open(7, 1);
+        script.command(7, 1, 1, 10);
+        script.open(8, 4);
+        let cluster = script.start();
+        cluster[1].set_sessions::<1>();
+        cluster[1].reboot();
+        until(|| !cluster[1].runs());
+        let halt = cluster[1].halted().unwrap();
+        assert!(halt == Halt::Sessions { needed: 4 } && halt.to_string().ends_with("SESSIONS = 4 or more"), "{halt}");
+        assert_eq!(cluster[1].applied(), numbers([10]), "the entries before that are applied");
+        cluster.leader().commit_numbers(11..12);
+        assert_eq!(cluster.leader().applied(), numbers([10, 11]));
+    });
 }
 
 /// After the restart, reading the sessions is cancelled again and again. The entries before the
@@ -164,16 +170,37 @@ fn a_snapshot_contains_the_sessions_but_the_application_sees_only_its_own_state(
 
 #[test]
 fn a_snapshot_with_damaged_or_too_many_sessions_halts_the_node() {
-    let [_, damaged, small] = with_three_sessions().roles();
-    [damaged, small].into_iter().for_each(Slot::kill);
-    damaged.store.damage_snapshot(0);
-    small.set_sessions::<1>();
-    [damaged, small].into_iter().for_each(Slot::reboot);
-    sleep(ms(100));
-    let halt = Halt::SnapshotContent(damaged.store.snapshot().unwrap().last.index);
-    assert_eq!((damaged.halted(), damaged.application().restored.get()), (Some(halt), 0));
-    assert!(halt.to_string().contains("run the version that wrote it, or start the node with a blank medium"));
-    assert!(small.halted() == Some(Halt::Sessions { needed: 3 }) && small.status().snapshot > LogIndex::ZERO);
+    on_both_front_ends(|| {
+        let [_, damaged, small] = with_three_sessions().roles();
+        [damaged, small].into_iter().for_each(Slot::kill);
+        damaged.store.damage_snapshot(0);
+        small.set_sessions::<1>();
+        [damaged, small].into_iter().for_each(Slot::reboot);
+        sleep(ms(100));
+        let halt = Halt::SnapshotContent(damaged.store.snapshot().unwrap().last.index);
+        assert_eq!((damaged.halted(), damaged.application().restored.get()), (Some(halt), 0));
+        assert!(halt.to_string().contains("run the version that wrote it, or start the node with a blank medium"));
+        assert!(small.halted() == Some(Halt::Sessions { needed: 3 }) && small.status().snapshot > LogIndex::ZERO);
+    });
+}
+
+#[test]
+fn sessions_survive_a_snapshot_from_the_leader_and_a_restart() {
+    on_both_front_ends(|| {
+        let (cluster, [leader, away, other]) = Setup::small().elect();
+        away.kill();
+        let mut sessions = [leader, other].map(Slot::begin_session);
+        assert!(sessions.iter_mut().all(|session| session.propose(b"first").wait().is_ok()));
+        leader.commit_numbers(0..1000);
+        away.reboot();
+        cluster.agree_with(leader);
+        assert!(away.application().restored.get() > 0);
+        away.reboot();
+        assert!(sessions.iter_mut().all(|session| session.propose(b"second").wait().is_ok()));
+        cluster.commit(1000..1200);
+        assert!(away.application().saved.get() > 0 && cluster.applied().len() == 1204);
+        assert!(cluster.iter().all(|node| table(node, 2) == table(leader, 2)), "all nodes write the same bytes");
+    });
 }
 
 /// The session was opened by an entry after that snapshot.

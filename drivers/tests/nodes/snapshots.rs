@@ -7,37 +7,41 @@ use crate::*;
 /// then gets that one, and entries after it.
 #[test]
 fn a_damaged_snapshot_is_sent_with_growing_pauses() {
-    let (cluster, [leader, away, _]) = Setup::small().elect();
-    leader.commit_numbers(0..20);
-    away.kill();
-    leader.commit_numbers(20..1000);
-    let Status { start, snapshot, .. } = leader.status();
-    assert!(start.0 > 500 && start <= snapshot && snapshot.0 > 700, "the log was purged: {start}, {snapshot}");
-    sleep(ms(5000));
-    leader.store.damage_snapshot(0);
-    away.reboot();
-    sleep(ms(10_000));
-    let begun = away.store.snapshots.get();
-    assert!((2..10).contains(&begun), "begun {begun} times in ten seconds");
-    assert_eq!(away.application().restored.get(), 0, "a damaged snapshot is not restored");
-    cluster.commit(1000..1100);
-    assert!(away.application().restored.get() > 0 && away.status().snapshot > snapshot);
-    cluster.commit(1100..1200);
+    on_both_front_ends(|| {
+        let (cluster, [leader, away, _]) = Setup::small().elect();
+        leader.commit_numbers(0..20);
+        away.kill();
+        leader.commit_numbers(20..1000);
+        let Status { start, snapshot, .. } = leader.status();
+        assert!(start.0 > 500 && start <= snapshot && snapshot.0 > 700, "the log was purged: {start}, {snapshot}");
+        sleep(ms(5000));
+        leader.store.damage_snapshot(0);
+        away.reboot();
+        sleep(ms(10_000));
+        let begun = away.store.snapshots.get();
+        assert!((2..10).contains(&begun), "begun {begun} times in ten seconds");
+        assert_eq!(away.application().restored.get(), 0, "a damaged snapshot is not restored");
+        cluster.commit(1000..1100);
+        assert!(away.application().restored.get() > 0 && away.status().snapshot > snapshot);
+        cluster.commit(1100..1200);
+    });
 }
 
 #[test]
 fn applications_restore_their_snapshots_after_a_loss_of_power() {
-    let cluster = Setup::small().start();
-    cluster.commit(0..300);
-    cluster.reboot();
-    for status in cluster.each(|node| node.status()) {
-        assert_eq!(status.committed, status.snapshot, "the entries that the snapshot covers are committed");
-        assert!(status.committed > LogIndex(200) && status.committed <= status.durable, "{status:?}");
-    }
-    cluster.agree(300);
-    cluster.leader().commit_numbers(300..301);
-    assert_eq!(cluster.applied(), numbers(0..301));
-    assert_eq!(cluster.each(|node| node.application().restored.get()), [1; 3]);
+    on_both_front_ends(|| {
+        let cluster = Setup::small().start();
+        cluster.commit(0..300);
+        cluster.reboot();
+        for status in cluster.each(|node| node.status()) {
+            assert_eq!(status.committed, status.snapshot, "the entries that the snapshot covers are committed");
+            assert!(status.committed > LogIndex(200) && status.committed <= status.durable, "{status:?}");
+        }
+        cluster.agree(300);
+        cluster.leader().commit_numbers(300..301);
+        assert_eq!(cluster.applied(), numbers(0..301));
+        assert_eq!(cluster.each(|node| node.application().restored.get()), [1; 3]);
+    });
 }
 
 #[test]
@@ -84,10 +88,15 @@ fn reads_wait_while_the_application_restores_a_snapshot() {
 /// the same one. So a node that applies many entries at once must not save its snapshot later.
 #[test]
 fn all_nodes_save_snapshots_after_the_same_entries() {
-    let (cluster, [leader, ..]) = Setup::small().elect();
-    assert!((0..60).all(|_| leader.try_propose_all(&[&[7; 8][..]; 7]).unwrap().wait().is_ok()));
-    cluster.agree(420);
-    assert_eq!(cluster.each(|node| node.status().snapshot), [LogIndex(400); 3]);
+    on_both_front_ends(|| {
+        let (cluster, [leader, ..]) = Setup::small().elect();
+        for batch in 1..=60 {
+            (0..7).for_each(|_| leader.try_offer(&[7; 8]).unwrap());
+            until_every(ms(1), || leader.application().count.get() == 7 * batch);
+        }
+        cluster.agree(420);
+        assert_eq!(cluster.each(|node| node.status().snapshot), [LogIndex(400); 3]);
+    });
 }
 
 /// The application saves one snapshot, and drops the future as soon as the snapshot is durable.
@@ -212,13 +221,15 @@ fn an_empty_state_is_saved_with_its_sessions() {
 
 #[test]
 fn a_node_halts_instead_of_applying_an_entry_that_its_store_has_damaged() {
-    let (cluster, [leader, node, _]) = elect();
-    cluster.commit(0..3);
-    node.reboot();
-    node.store.set_fault(Fault::FlipsBits);
-    leader.commit_numbers(3..4);
-    sleep(ms(1000));
-    assert!(matches!(node.halted(), Some(Halt::Corrupt(_))) && node.applied().is_empty(), "{:?}", node.halted());
+    on_both_front_ends(|| {
+        let (cluster, [leader, node, _]) = elect();
+        cluster.commit(0..3);
+        node.reboot();
+        node.store.set_fault(Fault::FlipsBits);
+        leader.commit_numbers(3..4);
+        sleep(ms(1000));
+        assert!(matches!(node.halted(), Some(Halt::Corrupt(_))) && node.applied().is_empty(), "{:?}", node.halted());
+    });
 }
 
 /// The application has begun to restore a snapshot, and goes on when its bytes are gone.

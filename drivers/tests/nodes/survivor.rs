@@ -29,102 +29,112 @@ fn reports_loss(node: Member) -> bool {
 /// With 500 commands, the log begins after a snapshot that names the old members.
 #[test]
 fn the_last_node_goes_on_alone_and_blank_nodes_become_members_again() {
-    for commands in [5, 500] {
-        let (cluster, [lost @ .., survivor]) = after_loss(commands, 2);
-        assert!(reports_loss(survivor) && survivor.store.snapshot().is_some() == (commands > 50));
-        survivor.commit_numbers(commands..commands + 10);
-        lost.into_iter().for_each(Slot::replace);
-        assert_eq!(survivor.set_members(Members::voters(set(&cluster))).wait(), Ok(()));
-        cluster.commit(commands + 10..commands + 100);
-        assert_eq!(cluster.applied(), numbers(0..commands + 100));
-        // The new members are a majority without the survivor, and they know about the loss.
-        survivor.kill();
-        lost.into_iter().for_each(Slot::reboot);
-        let leader = cluster.leader();
-        leader.commit_numbers(0..10);
-        survivor.reboot();
-        assert_eq!(cluster.each(reports_loss), [true; 3]);
-        cluster.agree_with(leader);
-    }
+    on_both_front_ends(|| {
+        for commands in [5, 500] {
+            let (cluster, [lost @ .., survivor]) = after_loss(commands, 2);
+            assert!(reports_loss(survivor) && survivor.store.snapshot().is_some() == (commands > 50));
+            survivor.commit_numbers(commands..commands + 10);
+            lost.into_iter().for_each(Slot::replace);
+            assert_eq!(survivor.set_members(Members::voters(set(&cluster))).wait(), Ok(()));
+            cluster.commit(commands + 10..commands + 100);
+            assert_eq!(cluster.applied(), numbers(0..commands + 100));
+            // The new members are a majority without the survivor, and they know about the loss.
+            survivor.kill();
+            lost.into_iter().for_each(Slot::reboot);
+            let leader = cluster.leader();
+            leader.commit_numbers(0..10);
+            survivor.reboot();
+            assert_eq!(cluster.each(reports_loss), [true; 3]);
+            cluster.agree_with(leader);
+        }
+    });
 }
 
 /// Both lost nodes come back with their logs and go on as the old cluster. The two clusters ignore
 /// each other, and a blank node joins the one that adds it.
 #[test]
 fn lost_nodes_that_come_back_neither_disturb_the_cluster_nor_join_it() {
-    let (cluster, [first, second, survivor]) = after_loss(5, 2);
-    let before = survivor.status();
-    first.reboot();
-    sleep(ms(20_000));
-    // One old node alone elects nobody.
-    assert_eq!((first.status().leader, first.status().members), (None, Members::voters(set(&cluster))));
-    second.reboot();
-    let old = cluster.leader_among(&[first, second]);
-    survivor.commit_numbers(5..10);
-    old.commit_numbers(70..75);
-    sleep(ms(20_000));
-    let after = survivor.status();
-    assert_eq!((after.term, after.role, after.members), (before.term, before.role, before.members));
-    assert_eq!([survivor.applied(), old.applied()], [numbers(0..10), numbers((0..5).chain(70..75))]);
-    assert!(survivor.refusals().cluster > 0);
+    on_both_front_ends(|| {
+        let (cluster, [first, second, survivor]) = after_loss(5, 2);
+        let before = survivor.status();
+        first.reboot();
+        sleep(ms(20_000));
+        // One old node alone elects nobody.
+        assert_eq!((first.status().leader, first.status().members), (None, Members::voters(set(&cluster))));
+        second.reboot();
+        let old = cluster.leader_among(&[first, second]);
+        survivor.commit_numbers(5..10);
+        old.commit_numbers(70..75);
+        sleep(ms(20_000));
+        let after = survivor.status();
+        assert_eq!((after.term, after.role, after.members), (before.term, before.role, before.members));
+        assert_eq!([survivor.applied(), old.applied()], [numbers(0..10), numbers((0..5).chain(70..75))]);
+        assert!(survivor.refusals().cluster > 0);
 
-    // A lost node with its old log is not added.
-    let target = Members::voters(set(&[first, survivor]));
-    survivor.set_members(target).start();
-    sleep(ms(20_000));
-    assert_eq!(survivor.members(), Members::voters(set(&[survivor])).with_learner(first.id));
-    // Its blank replacement is, though the other lost node still runs.
-    first.replace();
-    assert_eq!(survivor.set_members(target).wait(), Ok(()));
-    survivor.commit_numbers(10..15);
-    sleep(ms(1000));
-    assert_eq!(first.applied(), numbers(0..15));
+        // A lost node with its old log is not added.
+        let target = Members::voters(set(&[first, survivor]));
+        survivor.set_members(target).start();
+        sleep(ms(20_000));
+        assert_eq!(survivor.members(), Members::voters(set(&[survivor])).with_learner(first.id));
+        // Its blank replacement is, though the other lost node still runs.
+        first.replace();
+        assert_eq!(survivor.set_members(target).wait(), Ok(()));
+        survivor.commit_numbers(10..15);
+        sleep(ms(1000));
+        assert_eq!(first.applied(), numbers(0..15));
+    });
 }
 
 /// Bug: the blank node first heard a lost one, whose log is newer than that of the survivor. It
 /// then waited for these entries, also after the lost node had stopped.
 #[test]
 fn the_last_node_can_continue_with_a_blank_one_as_the_second_voter() {
-    let (cluster, [lost, blank, survivor]) = after_loss(5, 1);
-    assert_eq!(survivor.status().leader, None, "one of two voters decides nothing alone");
-    [lost, blank].into_iter().for_each(Slot::reboot);
-    cluster.leader_among(&[lost, blank]).commit_numbers(70..75);
-    blank.replace();
-    sleep(ms(10_000));
-    lost.kill();
-    cluster.leader().commit_numbers(5..10);
-    sleep(ms(1000));
-    assert_eq!([blank.applied(), survivor.applied()], [numbers(0..10), numbers(0..10)]);
+    on_both_front_ends(|| {
+        let (cluster, [lost, blank, survivor]) = after_loss(5, 1);
+        assert_eq!(survivor.status().leader, None, "one of two voters decides nothing alone");
+        [lost, blank].into_iter().for_each(Slot::reboot);
+        cluster.leader_among(&[lost, blank]).commit_numbers(70..75);
+        blank.replace();
+        sleep(ms(10_000));
+        lost.kill();
+        cluster.leader().commit_numbers(5..10);
+        sleep(ms(1000));
+        assert_eq!([blank.applied(), survivor.applied()], [numbers(0..10), numbers(0..10)]);
+    });
 }
 
 #[test]
 fn a_repeated_or_impossible_request_writes_nothing() {
-    let (cluster, [lost, _, survivor]) = after_loss(5, 2);
-    survivor.kill();
-    let image = survivor.store.image();
-    assert_eq!(survive(survivor, 9, &[survivor]), Ok(true));
-    assert_eq!(survive(survivor, 7, &cluster), Ok(false), "a majority would be blank");
-    assert_eq!(survive(survivor, 7, &[lost]), Err(StartError::Config(ConfigError::UnknownId)));
-    assert!(survivor.store.image() == image);
-    lost.erase();
-    assert_eq!(survive(lost, 9, &[lost]), Ok(false), "there is no log to continue");
-    assert!(survive(survivor, 7, &[survivor]) == Ok(true) && survivor.store.image() != image, "another loss");
+    on_both_front_ends(|| {
+        let (cluster, [lost, _, survivor]) = after_loss(5, 2);
+        survivor.kill();
+        let image = survivor.store.image();
+        assert_eq!(survive(survivor, 9, &[survivor]), Ok(true));
+        assert_eq!(survive(survivor, 7, &cluster), Ok(false), "a majority would be blank");
+        assert_eq!(survive(survivor, 7, &[lost]), Err(StartError::Config(ConfigError::UnknownId)));
+        assert!(survivor.store.image() == image);
+        lost.erase();
+        assert_eq!(survive(lost, 9, &[lost]), Ok(false), "there is no log to continue");
+        assert!(survive(survivor, 7, &[survivor]) == Ok(true) && survivor.store.image() != image, "another loss");
+    });
 }
 
 /// The firmware of a node makes the call at every start. Its board is replaced, and the new one
 /// restarts while it copies the log.
 #[test]
 fn a_node_that_is_recovering_does_not_continue_the_cluster() {
-    let (_, [leader, silent, replaced]) = Setup::small().elect();
-    leader.commit_numbers(0..5);
-    silent.kill();
-    replaced.replace();
-    until(|| replaced.status().durable > LogIndex::ZERO);
-    assert!(replaced.status().is_recovering);
-    replaced.kill();
-    let image = replaced.store.image();
-    assert_eq!(survive(replaced, 9, &[replaced]), Ok(false));
-    assert!(replaced.store.image() == image);
+    on_both_front_ends(|| {
+        let (_, [leader, silent, replaced]) = Setup::small().elect();
+        leader.commit_numbers(0..5);
+        silent.kill();
+        replaced.replace();
+        until(|| replaced.status().durable > LogIndex::ZERO);
+        assert!(replaced.status().is_recovering);
+        replaced.kill();
+        let image = replaced.store.image();
+        assert_eq!(survive(replaced, 9, &[replaced]), Ok(false));
+        assert!(replaced.store.image() == image);
+    });
 }
 
 /// After the restart, the application takes snapshots.
@@ -147,23 +157,25 @@ fn a_node_with_a_full_log_can_continue() {
 /// Bug: each response made it change to the other cluster, and ask again at once.
 #[test]
 fn a_blank_node_between_two_clusters_does_not_change_for_ever() {
-    let cluster = Setup::small().start();
-    let [earlier, current] = [0..5, 5..15].map(|values| {
-        cluster.each(Slot::replace);
-        cluster.commit(values);
-        cluster[0].store.image()
+    on_both_front_ends(|| {
+        let cluster = Setup::small().start();
+        let [earlier, current] = [0..5, 5..15].map(|values| {
+            cluster.each(Slot::replace);
+            cluster.commit(values);
+            cluster[0].store.image()
+        });
+        let reboot_with_image = |image| {
+            cluster[0].store.set_image(image);
+            cluster[0].reboot();
+        };
+        reboot_with_image(&earlier);
+        cluster[1].replace();
+        let messages = cluster.links.count(|message| matches!(message, Message::Recover(_)));
+        sleep(ms(20_000));
+        assert!(messages.get() < 1000, "{} messages", messages.get());
+        reboot_with_image(&current);
+        cluster.leader().commit_numbers(15..20);
+        sleep(ms(20_000));
+        assert_eq!(cluster[1].applied(), numbers(5..20));
     });
-    let reboot_with_image = |image| {
-        cluster[0].store.set_image(image);
-        cluster[0].reboot();
-    };
-    reboot_with_image(&earlier);
-    cluster[1].replace();
-    let messages = cluster.links.count(|message| matches!(message, Message::Recover(_)));
-    sleep(ms(20_000));
-    assert!(messages.get() < 1000, "{} messages", messages.get());
-    reboot_with_image(&current);
-    cluster.leader().commit_numbers(15..20);
-    sleep(ms(20_000));
-    assert_eq!(cluster[1].applied(), numbers(5..20));
 }

@@ -8,76 +8,88 @@ fn is_timeout_now(message: &Message<'_>) -> bool {
 
 #[test]
 fn leadership_moves_from_a_leader_to_the_chosen_node_if_that_is_alive() {
-    let (cluster, refused) = (Setup::new().start(), |reason| Err(TransferError::Refused(reason)));
-    assert_eq!(cluster[0].transfer(None).wait(), refused(Refused::NoLeader));
-    let [first, gone, chosen] = cluster.roles();
-    first.commit(b"one");
-    let before = now();
-    first.hand_over(chosen);
-    assert!(cluster.leader() == chosen && now() - before < ms(100));
-    assert_eq!(first.transfer(None).wait(), refused(Refused::NotLeader { leader: chosen.id }));
-    gone.kill();
-    sleep(ms(1500));
-    assert_eq!([gone, chosen].map(|to| chosen.transfer(Some(to.id)).wait()), [Err(TransferError::NoSuccessor); 2]);
-    assert_eq!(chosen.commit(b"two"), response(2));
-    halt(chosen, chosen);
-    assert_eq!(chosen.transfer(None).wait(), refused(Refused::Halted));
+    on_both_front_ends(|| {
+        let (cluster, refused) = (Setup::new().start(), |reason| Err(TransferError::Refused(reason)));
+        assert_eq!(cluster[0].request_transfer(None).wait(), refused(Refused::NoLeader));
+        let [first, gone, chosen] = cluster.roles();
+        first.commit(b"one");
+        let before = now();
+        first.hand_over(chosen);
+        assert!(cluster.leader() == chosen && now() - before < ms(100));
+        assert_eq!(first.request_transfer(None).wait(), refused(Refused::NotLeader { leader: chosen.id }));
+        gone.kill();
+        sleep(ms(1500));
+        assert_eq!(
+            [gone, chosen].map(|to| chosen.request_transfer(Some(to.id)).wait()),
+            [Err(TransferError::NoSuccessor); 2]
+        );
+        assert_eq!(chosen.commit(b"two"), response(2));
+        halt(chosen, chosen);
+        assert_eq!(chosen.request_transfer(None).wait(), refused(Refused::Halted));
+    });
 }
 
 #[test]
 fn a_second_transfer_replaces_the_first_one() {
-    let (cluster, [leader, first, second]) = elect();
-    first.misses(is_timeout_now);
-    let to_first = leader.transfer(Some(first.id)).start();
-    sleep(ms(300));
-    leader.hand_over(second);
-    assert_eq!(cluster.leader(), second);
-    idle();
-    assert!(to_first.is_done());
+    on_both_front_ends(|| {
+        let (cluster, [leader, first, second]) = elect();
+        first.misses(is_timeout_now);
+        let to_first = leader.request_transfer(Some(first.id)).start();
+        sleep(ms(300));
+        leader.hand_over(second);
+        assert_eq!(cluster.leader(), second);
+        idle();
+        assert!(to_first.is_done());
+    });
 }
 
 #[test]
 fn proposals_that_wait_during_a_transfer_are_refused_after_it() {
-    let (cluster, [leader, target, _]) = elect();
-    target.store.set_fault(Fault::Hangs);
-    leader.commit(b"one");
-    let transfer = leader.transfer(Some(target.id)).start_waiting();
-    assert_eq!(leader.try_propose(b"now").unwrap_err(), Refused::Busy);
-    let waiting = leader.propose(b"wait").start();
-    sleep(ms(200));
-    assert!(!waiting.is_done() && !transfer.is_done());
-    target.store.set_fault(Fault::None);
-    assert_eq!((&*cluster.history(), transfer.outcome()), ("one", Ok(target.id)));
-    assert_eq!(waiting.outcome(), Err(Refused::NoLeader.into()), "the node does not know the new leader yet");
+    on_both_front_ends(|| {
+        let (cluster, [leader, target, _]) = elect();
+        target.store.set_fault(Fault::Hangs);
+        leader.commit(b"one");
+        let transfer = leader.request_transfer(Some(target.id)).start_waiting();
+        assert_eq!(leader.try_offer(b"now"), Err(Refused::Busy));
+        let waiting = leader.offer(b"wait").start();
+        sleep(ms(200));
+        assert!(!waiting.is_done() && !transfer.is_done());
+        target.store.set_fault(Fault::None);
+        assert_eq!((&*cluster.history(), transfer.outcome()), ("one", Ok(target.as_successor())));
+        assert_eq!(waiting.outcome(), Err(Refused::NoLeader.into()), "the node does not know the new leader yet");
+    });
 }
 
 /// One client at a time, because on an idle leader nothing else could wake it. The leader checks
 /// the election timeout within 200 ms.
 #[test]
 fn a_transfer_to_an_unreachable_node_times_out_and_waiting_clients_go_on() {
-    for (kind, role) in [("none", 0), ("plain", 0), ("session", 0), ("session", 2), ("stream", 0), ("stream", 2)] {
-        let (cluster, nodes @ [leader, target, _]) = elect();
-        let (node, term) = (nodes[role], leader.status().term);
-        let (mut session, mut stream) = (node.open_session(), node.open_stream());
-        idle();
-        target.misses(is_timeout_now);
-        let transfer = leader.transfer(Some(target.id)).start_waiting();
-        let client = executor().client(async move {
-            match kind {
-                "plain" => leader.propose(b"plain").await.is_ok(),
-                "session" => session.propose(b"session").await.is_ok(),
-                "stream" => stream.send(b"stream").await.unwrap().await.is_ok(),
-                _ => true,
-            }
-        });
-        sleep(ms(999));
-        assert!(!transfer.is_done() && client.is_done() == (kind == "none"));
-        assert!(until(|| transfer.is_done()) <= ms(210) && transfer.outcome() == Err(TransferError::TimedOut));
-        sleep(ms(500));
-        assert!(client.is_done() && client.outcome(), "{kind} on {node:?}");
-        assert_eq!((cluster.leader(), leader.status().term), (leader, term));
-        leader.commit(b"on");
-    }
+    on_both_front_ends(|| {
+        let clients = [("none", 0), ("plain", 0), ("session", 0), ("session", 2), ("stream", 0), ("stream", 2)];
+        for (kind, role) in clients.into_iter().filter(|(kind, _)| *kind != "stream" || has_streams()) {
+            let (cluster, nodes @ [leader, target, _]) = elect();
+            let (node, term) = (nodes[role], leader.status().term);
+            let (mut session, stream) = (node.begin_session(), has_streams().then(|| node.open_stream()));
+            idle();
+            target.misses(is_timeout_now);
+            let transfer = leader.request_transfer(Some(target.id)).start_waiting();
+            let client = executor().client(async move {
+                match kind {
+                    "plain" => leader.offer(b"plain").await.is_ok(),
+                    "session" => session.propose(b"session").await.is_ok(),
+                    "stream" => stream.unwrap().send(b"stream").await.unwrap().await.is_ok(),
+                    _ => true,
+                }
+            });
+            sleep(ms(999));
+            assert!(!transfer.is_done() && client.is_done() == (kind == "none"));
+            assert!(until(|| transfer.is_done()) <= ms(210) && transfer.outcome() == Err(TransferError::TimedOut));
+            sleep(ms(500));
+            assert!(client.is_done() && client.outcome(), "{kind} on {node:?}");
+            assert_eq!((cluster.leader(), leader.status().term), (leader, term));
+            leader.commit(b"on");
+        }
+    });
 }
 
 #[test]
@@ -119,8 +131,10 @@ fn a_preferred_node_is_asked_only_if_it_is_up_to_date_and_rarely_if_it_does_not_
 
 #[test]
 fn followers_that_suspect_their_leader_elect_another_one_at_once() {
-    let (_, [leader, one, other]) = elect();
-    leader.kill();
-    [one, other].iter().for_each(|node| node.suspect_leader());
-    assert!(until(|| one.leads() || other.leads()) < ms(500));
+    on_both_front_ends(|| {
+        let (_, [leader, one, other]) = elect();
+        leader.kill();
+        [one, other].iter().for_each(|node| node.suspect_leader());
+        assert!(until(|| one.leads() || other.leads()) < ms(500));
+    });
 }

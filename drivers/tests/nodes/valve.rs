@@ -126,7 +126,7 @@ struct Valves {
     ends: [Cell<Instant>; 3],
     /// Whether the state of each board has a deadline.
     has_deadline: [Cell<bool>; 3],
-    /// How long an application waits after each update.
+    /// How long an asynchronous application waits after each update.
     pause: Cell<Duration>,
 }
 
@@ -144,42 +144,89 @@ fn start(snapshot_after: u32) -> (Nodes, &'static Valves) {
             executor().sleep(valves.pause.get()).await;
         }
     });
+    let setup = setup.plain_program(move |board| {
+        let (mut valve, mut timer, end) =
+            (Buffered::new(Valve::default()), LocalTimer::default(), &valves.ends[board.number]);
+        end.take();
+        Box::new(move || {
+            let next = board.main_loop().poll(&mut valve)?;
+            let deadline = valve.application.open_until;
+            end.set(board.main_loop().look().update_local_timer(&mut timer, deadline).max(end.get()));
+            valves.has_deadline[board.number].set(deadline.is_some());
+            Ok(next)
+        })
+    });
     (setup.logs(16 * 1024, 4096).start(), valves)
 }
 
 #[test]
 fn the_last_board_closes_its_valve_within_two_seconds_and_leaves_it_closed() {
-    for last in 0..3 {
+    on_both_front_ends(|| {
+        for last in 0..3 {
+            let (cluster, valves) = start(1000);
+            sleep(ms(5050));
+            assert_eq!(*cluster.leader().commit(b"open"), *b"open");
+            let (opened, [_, others @ ..]) = (now(), cluster.starting_at(last));
+            sleep(ms(500));
+            others.into_iter().for_each(Slot::kill);
+            sleep(ms(10_000));
+            assert!(valves.has_deadline[last].get(), "the timer of the cluster needs a majority");
+            others.into_iter().for_each(Slot::reboot);
+            sleep(ms(10_000));
+            let open_for = valves.ends[last].get() - opened;
+            assert!(!valves.has_deadline[last].get() && (ms(1890)..=ms(2000)).contains(&open_for), "{open_for:?}");
+        }
+    });
+}
+
+#[test]
+fn a_deadline_comes_on_all_nodes() {
+    on_both_front_ends(|| {
         let (cluster, valves) = start(1000);
-        sleep(ms(5050));
+        sleep(ms(5000));
         assert_eq!(*cluster.leader().commit(b"open"), *b"open");
-        let (opened, [_, others @ ..]) = (now(), cluster.starting_at(last));
+        sleep(ms(1900));
+        assert!(valves.has_deadline.iter().all(Cell::get));
+        sleep(ms(200));
+        assert!(!valves.has_deadline.iter().any(Cell::get));
+    });
+}
+
+#[test]
+fn a_local_timer_ends_in_time_even_if_its_node_gets_the_command_late() {
+    on_both_front_ends(|| {
+        let (cluster, valves) = start(1000);
+        sleep(ms(5000));
+        let [leader, _, late] = cluster.roles();
+        late.isolate();
+        leader.commit(b"open");
+        let latest = now() + ms(2000);
         sleep(ms(500));
-        others.into_iter().for_each(Slot::kill);
-        sleep(ms(10_000));
-        assert!(valves.has_deadline[last].get(), "the timer of the cluster needs a majority");
-        others.into_iter().for_each(Slot::reboot);
-        sleep(ms(10_000));
-        let open_for = valves.ends[last].get() - opened;
-        assert!(!valves.has_deadline[last].get() && (ms(1890)..=ms(2000)).contains(&open_for), "{open_for:?}");
-    }
+        cluster.links.heal();
+        until(|| valves.has_deadline[late.number].get());
+        let end = valves.ends[late.number].get();
+        assert!(end > now(), "the valve opens");
+        assert!(end <= latest, "the valve closes in time");
+    });
 }
 
 #[test]
 fn an_old_command_in_the_log_or_in_a_snapshot_opens_nothing() {
-    for snapshot_after in [1000, 1] {
-        let (cluster, valves) = start(snapshot_after);
-        sleep(ms(5000));
-        let [leader, follower, _] = cluster.roles();
-        leader.commit(b"open");
-        sleep(ms(1000));
-        follower.reboot();
-        sleep(ms(500));
-        assert!(valves.has_deadline[follower.number].get() && valves.ends[follower.number].get() == Instant(0));
-        leader.commit(b"open");
-        sleep(ms(200));
-        assert!(valves.ends[follower.number].get() > now(), "a new command opens it");
-    }
+    on_both_front_ends(|| {
+        for snapshot_after in [1000, 1] {
+            let (cluster, valves) = start(snapshot_after);
+            sleep(ms(5000));
+            let [leader, follower, _] = cluster.roles();
+            leader.commit(b"open");
+            sleep(ms(1000));
+            follower.reboot();
+            sleep(ms(500));
+            assert!(valves.has_deadline[follower.number].get() && valves.ends[follower.number].get() == Instant(0));
+            leader.commit(b"open");
+            sleep(ms(200));
+            assert!(valves.ends[follower.number].get() > now(), "a new command opens it");
+        }
+    });
 }
 
 #[test]

@@ -80,34 +80,38 @@ impl Boards {
 
 #[test]
 fn the_version_increases_after_the_last_member_was_updated() {
-    let boards = Boards::new(|_| {}, 20);
-    for (node, version) in [(0, 0), (1, 0), (2, 2)] {
-        boards.install(&[node], NEW);
-        boards.assert_all_work();
-        assert_eq!(boards.versions(), [version; 3], "after the update of node {node}");
-    }
-    // A member that is silent does not hold up later leaders.
-    boards.nodes.leader().kill();
-    sleep(SOON);
-    assert_eq!(boards.versions(), [2; 3]);
+    on_both_front_ends(|| {
+        let boards = Boards::new(|_| {}, 20);
+        for (node, version) in [(0, 0), (1, 0), (2, 2)] {
+            boards.install(&[node], NEW);
+            boards.assert_all_work();
+            assert_eq!(boards.versions(), [version; 3], "after the update of node {node}");
+        }
+        // A member that is silent does not hold up later leaders.
+        boards.nodes.leader().kill();
+        sleep(SOON);
+        assert_eq!(boards.versions(), [2; 3]);
+    });
 }
 
 /// The last node has old firmware, or holds the version.
 #[test]
 fn the_version_is_what_all_members_know_under_every_leader() {
-    for last in [OLD, ON_TRIAL] {
-        let boards = Boards::new(last, 20);
-        boards.install(&[0], |config| config.command_version = 9);
-        boards.install(&[1], |config| config.command_version = 4);
-        for _ in 0..3 {
-            let [leader, successor, _] = boards.nodes.roles();
-            leader.hand_over(successor);
-            sleep(SOON);
-            assert_eq!(boards.versions(), [1; 3]);
+    on_both_front_ends(|| {
+        for last in [OLD, ON_TRIAL] {
+            let boards = Boards::new(last, 20);
+            boards.install(&[0], |config| config.command_version = 9);
+            boards.install(&[1], |config| config.command_version = 4);
+            for _ in 0..3 {
+                let [leader, successor, _] = boards.nodes.roles();
+                leader.hand_over(successor);
+                sleep(SOON);
+                assert_eq!(boards.versions(), [1; 3]);
+            }
+            boards.install(&[2], |config| config.command_version = 5);
+            assert_eq!(boards.versions(), [4; 3]);
         }
-        boards.install(&[2], |config| config.command_version = 5);
-        assert_eq!(boards.versions(), [4; 3]);
-    }
+    });
 }
 
 #[test]
@@ -124,22 +128,24 @@ fn each_of_the_two_steps_of_an_update_can_be_taken_back() {
 
 #[test]
 fn a_node_goes_back_while_the_last_one_is_updated() {
-    // Node 1 has old firmware meanwhile, or is off.
-    for meanwhile in [&[1][..], &[]] {
-        let boards = Boards::new(OLD, 1000);
-        boards.install(&[0, 1], NEW);
-        // The leader hears that node 1 has new firmware.
-        boards.nodes.led_by_first();
-        sleep(SOON);
-        boards.nodes[1].kill();
-        boards.install(meanwhile, OLD);
-        boards.install(&[2], NEW);
-        boards.install(&[1], OLD);
-        assert_eq!(boards.versions(), [1; 3]);
-        boards.assert_all_work();
-        boards.install(&[1], NEW);
-        assert_eq!(boards.versions(), [2; 3]);
-    }
+    on_both_front_ends(|| {
+        // Node 1 has old firmware meanwhile, or is off.
+        for meanwhile in [&[1][..], &[]] {
+            let boards = Boards::new(OLD, 1000);
+            boards.install(&[0, 1], NEW);
+            // The leader hears that node 1 has new firmware.
+            boards.nodes.led_by_first();
+            sleep(SOON);
+            boards.nodes[1].kill();
+            boards.install(meanwhile, OLD);
+            boards.install(&[2], NEW);
+            boards.install(&[1], OLD);
+            assert_eq!(boards.versions(), [1; 3]);
+            boards.assert_all_work();
+            boards.install(&[1], NEW);
+            assert_eq!(boards.versions(), [2; 3]);
+        }
+    });
 }
 
 #[test]
@@ -162,17 +168,19 @@ fn a_step_too_far_is_refused_on_each_node_and_the_advice_works() {
 
 #[test]
 fn a_spare_board_with_old_firmware_applies_no_new_command() {
-    for snapshot_after in SNAPSHOTS {
-        let boards = Boards::new(NEW, snapshot_after);
-        boards.assert_all_work();
-        let [_, spare, _] = boards.nodes.roles();
-        spare.erase();
-        boards.install(&[spare.number], OLD);
-        assert_eq!((boards.halts()[spare.number], &*spare.history()), (Some(TOO_OLD), ""));
-        boards.commit();
-        boards.install(&[spare.number], ON_TRIAL);
-        boards.assert_all_work();
-    }
+    on_both_front_ends(|| {
+        for snapshot_after in SNAPSHOTS {
+            let boards = Boards::new(NEW, snapshot_after);
+            boards.assert_all_work();
+            let [_, spare, _] = boards.nodes.roles();
+            spare.erase();
+            boards.install(&[spare.number], OLD);
+            assert_eq!((boards.halts()[spare.number], &*spare.history()), (Some(TOO_OLD), ""));
+            boards.commit();
+            boards.install(&[spare.number], ON_TRIAL);
+            boards.assert_all_work();
+        }
+    });
 }
 
 #[test]

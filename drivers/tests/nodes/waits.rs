@@ -26,128 +26,153 @@ fn with_spare() -> [Member; 4] {
 
 #[test]
 fn a_new_cluster_names_the_node_that_is_missing_and_then_waits_for_nothing() {
-    let cluster = Setup::new().start();
-    cluster[2].kill();
-    let wait = lasting_wait(cluster[0]).unwrap();
-    assert_eq!(wait, Wait::NewCluster { unanswered: set(&cluster[2..]) });
-    assert!(wait.to_string().contains("waits for node 2,"), "{wait}");
-    cluster[2].reboot();
-    assert_eq!(cluster.each(lasting_wait), [None; 3]);
+    on_both_front_ends(|| {
+        let cluster = Setup::new().start();
+        cluster[2].kill();
+        let wait = lasting_wait(cluster[0]).unwrap();
+        assert_eq!(wait, Wait::NewCluster { unanswered: set(&cluster[2..]) });
+        assert!(wait.to_string().contains("waits for node 2,"), "{wait}");
+        cluster[2].reboot();
+        assert_eq!(cluster.each(lasting_wait), [None; 3]);
+    });
 }
 
 #[test]
 fn the_leader_names_a_dead_node_and_the_last_node_names_both() {
-    let (_, [leader, first, second]) = elect();
-    sleep(ms(1000));
-    assert!(leader.tolerates_failure() && !first.tolerates_failure());
-    first.kill();
-    assert_eq!(lasting_wait(leader), Some(Wait::Members { silent: set(&[first]) }));
-    assert!(!leader.tolerates_failure());
-    second.kill();
-    assert_eq!(lasting_wait(leader), Some(Wait::Leader { silent: set(&[first, second]) }));
+    on_both_front_ends(|| {
+        let (_, [leader, first, second]) = elect();
+        sleep(ms(1000));
+        assert!(leader.tolerates_failure() && !first.tolerates_failure());
+        first.kill();
+        assert_eq!(lasting_wait(leader), Some(Wait::Members { silent: set(&[first]) }));
+        assert!(!leader.tolerates_failure());
+        second.kill();
+        assert_eq!(lasting_wait(leader), Some(Wait::Leader { silent: set(&[first, second]) }));
+    });
 }
 
 #[test]
 fn a_replaced_node_names_what_it_needs_and_counts_no_other_cluster() {
-    let (cluster, [leader, replaced, other]) = elect();
-    leader.commit_numbers(0..5);
-    other.cut_to(replaced);
-    replaced.replace();
-    assert_eq!(lasting_wait(replaced), Some(Wait::Responses { unanswered: set(&[other]) }));
-    assert_eq!(leader.waits_for(), Some(Wait::Followers { behind: set(&[replaced]) }));
-    assert!(!leader.tolerates_failure());
-    cluster.links.heal();
-    sleep(LONG);
-    assert!(leader.tolerates_failure());
-    assert_eq!(cluster.each(|node| (node.waits_for(), node.refusals().cluster)), [(None, 0); 3]);
+    on_both_front_ends(|| {
+        let (cluster, [leader, replaced, other]) = elect();
+        leader.commit_numbers(0..5);
+        other.cut_to(replaced);
+        replaced.replace();
+        assert_eq!(lasting_wait(replaced), Some(Wait::Responses { unanswered: set(&[other]) }));
+        assert_eq!(leader.waits_for(), Some(Wait::Followers { behind: set(&[replaced]) }));
+        assert!(!leader.tolerates_failure());
+        cluster.links.heal();
+        sleep(LONG);
+        assert!(leader.tolerates_failure());
+        assert_eq!(cluster.each(|node| (node.waits_for(), node.refusals().cluster)), [(None, 0); 3]);
+    });
 }
 
 #[test]
 fn a_majority_without_logs_names_the_way_out() {
-    let (cluster, [leader, lost @ ..]) = elect();
-    leader.commit_numbers(0..5);
-    lost.into_iter().for_each(Slot::replace);
-    until(|| cluster.iter().all(|node| node.waits_for() == Some(Wait::LostLogs { recovering: set(&lost) })));
-    sleep(LONG);
-    assert_eq!(lost.map(|node| node.waits_for()), [Some(Wait::LostLogs { recovering: set(&lost) }); 2]);
-    leader.reboot();
-    assert_eq!(lasting_wait(leader), Some(Wait::Leader { silent: NodeSet::EMPTY }));
+    on_both_front_ends(|| {
+        let (cluster, [leader, lost @ ..]) = elect();
+        leader.commit_numbers(0..5);
+        lost.into_iter().for_each(Slot::replace);
+        until(|| cluster.iter().all(|node| node.waits_for() == Some(Wait::LostLogs { recovering: set(&lost) })));
+        sleep(LONG);
+        assert_eq!(lost.map(|node| node.waits_for()), [Some(Wait::LostLogs { recovering: set(&lost) }); 2]);
+        leader.reboot();
+        assert_eq!(lasting_wait(leader), Some(Wait::Leader { silent: NodeSet::EMPTY }));
+    });
 }
 
 #[test]
 fn a_change_of_members_names_the_node_that_never_comes() {
-    let nodes @ [leader, .., spare] = with_spare();
-    spare.kill();
-    leader.set_members(Members::voters(set(&nodes))).within(LONG);
-    assert_eq!(leader.waits_for(), Some(Wait::NewVoters { silent: set(&[spare]) }));
-    set_voters(leader, &nodes[..3]);
-    assert_eq!(leader.waits_for(), None);
+    on_both_front_ends(|| {
+        let nodes @ [leader, .., spare] = with_spare();
+        spare.kill();
+        leader.set_members(Members::voters(set(&nodes))).within(LONG);
+        assert_eq!(leader.waits_for(), Some(Wait::NewVoters { silent: set(&[spare]) }));
+        set_voters(leader, &nodes[..3]);
+        assert_eq!(leader.waits_for(), None);
+    });
 }
 
 #[test]
 fn a_blank_spare_and_a_removed_node_say_that_they_are_no_members() {
-    let nodes @ [leader, kept, removed, spare] = with_spare();
-    set_voters(leader, &[leader, kept]);
-    assert_eq!([removed, spare].map(lasting_wait), [Some(Wait::Membership); 2]);
-    set_voters(leader, &nodes);
-    assert_eq!(nodes.map(lasting_wait), [None; 4]);
+    on_both_front_ends(|| {
+        let nodes @ [leader, kept, removed, spare] = with_spare();
+        set_voters(leader, &[leader, kept]);
+        assert_eq!([removed, spare].map(lasting_wait), [Some(Wait::Membership); 2]);
+        set_voters(leader, &nodes);
+        assert_eq!(nodes.map(lasting_wait), [None; 4]);
+    });
 }
 
 #[test]
 fn a_removed_node_sends_its_clients_away() {
-    let [leader, kept, removed, _] = with_spare();
-    set_voters(leader, &[leader, kept]);
-    sleep(LONG);
-    assert_eq!(removed.read().wait(), Err(Refused::NotMember));
-    assert_eq!(removed.propose(b"one").wait(), Err(Refused::NotMember.into()));
-    assert_eq!(removed.stream().wait().err(), Some(Refused::NotMember));
-    removed.reboot();
-    sleep(LONG);
-    assert_eq!(removed.read().wait(), Err(Refused::NotMember));
+    on_both_front_ends(|| {
+        let [leader, kept, removed, _] = with_spare();
+        set_voters(leader, &[leader, kept]);
+        sleep(LONG);
+        assert_eq!(removed.request_read().wait(), Err(Refused::NotMember));
+        assert_eq!(removed.offer(b"one").wait(), Err(Refused::NotMember.into()));
+        assert_eq!(removed.request_session().wait().err(), Some(Refused::NotMember.into()));
+        if has_streams() {
+            assert_eq!(removed.stream().wait().err(), Some(Refused::NotMember));
+        }
+        removed.reboot();
+        sleep(LONG);
+        assert_eq!(removed.request_read().wait(), Err(Refused::NotMember));
+    });
 }
 
 #[test]
 fn a_spare_lets_its_clients_try_again_until_it_is_added() {
-    let nodes @ [leader, .., spare] = with_spare();
-    assert!(matches!(spare.read().wait(), Err(Refused::NoLeader | Refused::Recovering)));
-    assert_eq!(spare.propose(b"one").wait(), Err(Refused::NoLeader.into()));
-    assert_eq!(spare.stream().wait().err(), Some(Refused::NoLeader));
-    let mut session = Box::pin(spare.session());
-    assert!(session.as_mut().within(LONG).is_none(), "the session waits");
-    set_voters(leader, &nodes);
-    sleep(LONG);
-    assert!(session.wait().is_ok());
-    assert!(spare.read().wait().is_ok());
+    on_both_front_ends(|| {
+        let nodes @ [leader, .., spare] = with_spare();
+        assert!(matches!(spare.request_read().wait(), Err(Refused::NoLeader | Refused::Recovering)));
+        assert_eq!(spare.offer(b"one").wait(), Err(Refused::NoLeader.into()));
+        if has_streams() {
+            assert_eq!(spare.stream().wait().err(), Some(Refused::NoLeader));
+        }
+        let mut session = Box::pin(spare.request_session());
+        assert!(session.as_mut().within(LONG).is_none(), "the session waits");
+        set_voters(leader, &nodes);
+        sleep(LONG);
+        assert!(session.wait().is_ok());
+        assert!(spare.request_read().wait().is_ok());
+    });
 }
 
 /// No leader sends entries to it, so its log still names it as a member.
 #[test]
 fn a_node_that_was_removed_while_it_was_off_names_this_as_a_possible_cause() {
-    let (cluster, [leader, kept, removed]) = elect();
-    sleep(ms(1000));
-    removed.isolate();
-    set_voters(leader, &[leader, kept]);
-    sleep(LONG);
-    cluster.links.heal();
-    removed.reboot();
-    assert!(lasting_wait(removed).unwrap().to_string().contains("was removed"), "{:?}", removed.waits_for());
+    on_both_front_ends(|| {
+        let (cluster, [leader, kept, removed]) = elect();
+        sleep(ms(1000));
+        removed.isolate();
+        set_voters(leader, &[leader, kept]);
+        sleep(LONG);
+        cluster.links.heal();
+        removed.reboot();
+        assert!(lasting_wait(removed).unwrap().to_string().contains("was removed"), "{:?}", removed.waits_for());
+    });
 }
 
 /// Each of the three nodes fails at the first moment at which the leader says that one may.
 #[test]
 fn a_new_pair_with_a_witness_tells_when_it_survives_a_failure() {
-    for victim in 0..3 {
-        let (witness, mut has_waited) = (node_id(2), false);
-        let cluster = Setup::tuned(move |config| (config.witness, config.seed) = (Some(witness), 5)).start();
-        until_every(ms(1), || {
-            has_waited |= cluster[..2].iter().any(|node| node.waits_for() == Some(Wait::Witness { witness }));
-            cluster[..2].iter().any(|node| node.tolerates_failure())
-        });
-        assert!(has_waited);
-        cluster[victim].kill();
-        sleep(LONG);
-        cluster.leader().commit(b"on");
-    }
+    on_both_front_ends(|| {
+        for victim in 0..3 {
+            let (witness, mut has_waited) = (node_id(2), false);
+            let cluster = Setup::tuned(move |config| (config.witness, config.seed) = (Some(witness), 5)).start();
+            until_every(ms(1), || {
+                has_waited |= cluster[..2].iter().any(|node| node.waits_for() == Some(Wait::Witness { witness }));
+                cluster[..2].iter().any(|node| node.tolerates_failure())
+            });
+            assert!(has_waited);
+            cluster[victim].kill();
+            sleep(LONG);
+            cluster.leader().commit(b"on");
+        }
+    });
 }
 
 #[test]

@@ -4,11 +4,16 @@ use std::cell::{Cell, RefCell};
 
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use embassy_sync::signal::Signal;
-use quoring::{Halt, Platform, RequestId, Response, Restore, RestoreError, Save, SaveError, Step};
+use quoring::plain::{PlainEntry, StateMachine, StateRefused};
+use quoring::{
+    Halt, LogIndex, Platform, RequestId, Response, Restore, RestoreError, Save, SaveError, Step, Timestamp, UpdateError,
+};
 
-use crate::{Member, Steps};
+use crate::{Member, Round, Steps, copy_piece};
 
 /// An application that stores all commands and responds with their number.
+///
+/// On a plain node it cannot pause, decline or detach, and it ignores empty commands.
 #[derive(Default)]
 pub struct TestApplication {
     /// The commands, each after a byte with its length. A snapshot has the same format.
@@ -22,6 +27,8 @@ pub struct TestApplication {
     pub declines: Cell<bool>,
     /// Whether it applies commands while it writes a snapshot.
     pub detaches: Cell<bool>,
+    /// Whether it refuses snapshots. Only the application of a plain node can.
+    pub refuses: Cell<bool>,
     /// How many snapshots it has taken, and restored.
     pub saved: Cell<usize>,
     pub restored: Cell<usize>,
@@ -83,12 +90,8 @@ impl TestApplication {
                     );
                     assert!(entry.index() > status.applied, "each entry once: {entry:?}, {status:?}");
                     self.pause_at(Stop::WithinStep).await;
-                    self.requests.borrow_mut().push(entry.request());
-                    let len = u8::try_from(entry.command().len()).expect("commands of tests are short");
-                    self.state.borrow_mut().extend([len].iter().chain(entry.command()));
-                    self.count.update(|count| count + 1);
-                    if !self.is_unresponsive.get() {
-                        entry.respond(&response(self.count.get()));
+                    if let Some(response) = self.store(entry.command(), entry.request()) {
+                        entry.respond(&response);
                     }
                 }
                 Ok(Step::Save(save)) if !self.declines.get() => {
@@ -111,6 +114,33 @@ impl TestApplication {
                 Err(halt) => return self.halt.set(Some(halt)),
             }
         }
+    }
+
+    /// Returns the body of a main loop that applies commands. It panics if the node violates its
+    /// contract.
+    pub(crate) fn round<const T: usize>(&'static self, node: Member<T>) -> Round {
+        let mut state = PlainState { application: self, last: LogIndex::ZERO, is_half_replaced: false };
+        Box::new(move || {
+            assert!(self.stop.get().is_none() && !self.declines.get(), "the application of a plain node cannot wait");
+            let before = state.last;
+            let polled = node.main_loop().poll(&mut state);
+            let status = node.status();
+            let is_safe = state.last == before || state.last <= status.committed.min(status.durable);
+            assert!(is_safe, "committed and durable: {}, {status:?}", state.last);
+            if let Err(UpdateError::Halted(halt)) = polled {
+                self.halt.set(Some(halt));
+            }
+            polled
+        })
+    }
+
+    /// Stores a command, and returns its response.
+    fn store(&self, command: &[u8], request: Option<RequestId>) -> Option<Response> {
+        self.requests.borrow_mut().push(request);
+        let len = u8::try_from(command.len()).expect("commands of tests are short");
+        self.state.borrow_mut().extend([len].iter().chain(command));
+        self.count.update(|count| count + 1);
+        (!self.is_unresponsive.get()).then(|| response(self.count.get()))
     }
 
     async fn save<P: Platform>(&self, mut save: Save<'_, 'static, P>, state: Vec<u8>) {
@@ -144,6 +174,50 @@ impl TestApplication {
             self.resumed.reset();
             self.resumed.wait().await;
         }
+    }
+}
+
+/// A [`TestApplication`] on a plain node.
+struct PlainState {
+    application: &'static TestApplication,
+    /// The entry of the last command.
+    last: LogIndex,
+    is_half_replaced: bool,
+}
+
+impl StateMachine for PlainState {
+    fn apply(&mut self, entry: &PlainEntry<'_>) -> Response {
+        assert!(entry.context().index() > self.last && !self.is_half_replaced, "each entry once: {entry:?}");
+        self.last = entry.context().index();
+        if entry.command().is_empty() {
+            return Response::EMPTY;
+        }
+        self.application.store(entry.command(), entry.request()).unwrap_or(Response::EMPTY)
+    }
+
+    fn save(&self, offset: usize, piece: &mut [u8]) -> usize {
+        let len = copy_piece(&self.application.state.borrow(), offset, piece);
+        self.application.saved.update(|saved| saved + usize::from(len == 0));
+        len
+    }
+
+    fn restore(&mut self, offset: usize, piece: &[u8]) -> Result<(), StateRefused> {
+        let application = self.application;
+        if application.refuses.get() {
+            return Err(StateRefused);
+        }
+        application.state.borrow_mut().splice(offset.., piece.iter().copied());
+        self.is_half_replaced = !piece.is_empty();
+        if !self.is_half_replaced {
+            application.count.set(application.applied().len());
+            application.restored.update(|restored| restored + 1);
+        }
+        Ok(())
+    }
+
+    fn next_deadline(&self) -> Option<Timestamp> {
+        assert!(!self.is_half_replaced, "the node looks at an incomplete state");
+        None
     }
 }
 

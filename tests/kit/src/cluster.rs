@@ -5,15 +5,19 @@ use std::pin::Pin;
 
 use quoring::{Config, Replicator, Runner, Tasks};
 
+use crate::main_loop::{PlainMemory, plain_sized};
 use crate::member::{Memory, PEERS, sized};
-use crate::{Boxed, Drive, Links, MIXED, Member, SEAL, Slot, Steps, TestPlatform};
-use crate::{idle, leak, mailboxes, ms, reset_time, sleep, until};
+use crate::{Boxed, Drive, FrontEnd, Links, MIXED, Member, Round, SEAL, Slot, Steps, TestPlatform};
+use crate::{front_end, idle, leak, mailboxes, ms, reset_time, sleep, until};
 
 /// The task of a node's application.
 pub(crate) type Task = Pin<Box<dyn Future<Output = ()>>>;
 
 /// A function that returns it.
 pub(crate) type Program<const T: usize> = &'static dyn Fn(Member<T>, Steps<T>) -> Task;
+
+/// A function that returns the body of a plain node's main loop.
+pub(crate) type PlainProgram<const T: usize> = &'static dyn Fn(Member<T>) -> Round;
 
 /// A function that starts the tasks of a node.
 type Spawn<const T: usize> = Box<dyn Fn(Member<T>, Runner<'static, TestPlatform<T>, PEERS>)>;
@@ -38,6 +42,7 @@ pub fn elect() -> (Nodes, [Member; 3]) {
 /// The description of a cluster whose transports have a trailer of `T` bytes.
 #[must_use]
 pub struct Setup<const T: usize = 0> {
+    pub(crate) front_end: FrontEnd,
     pub(crate) nodes: usize,
     pub(crate) log: usize,
     pub(crate) snapshot: usize,
@@ -45,7 +50,11 @@ pub struct Setup<const T: usize = 0> {
     pub(crate) connect: Connect,
     pub(crate) tune: Box<dyn Fn(&mut Config)>,
     pub(crate) memory: Memory<T>,
-    pub(crate) program: Program<T>,
+    /// `None` if the test has chosen memory that only asynchronous nodes can have.
+    pub(crate) plain_memory: Option<PlainMemory>,
+    /// The application, unless it is the [`TestApplication`](crate::TestApplication).
+    pub(crate) program: Option<Program<T>>,
+    pub(crate) plain_program: Option<PlainProgram<T>>,
     pub(crate) spawn: Spawn<T>,
 }
 
@@ -90,6 +99,7 @@ impl<const T: usize> Setup<T> {
     // Not generic over the function, which would compile the node again for each one.
     fn with_defaults(connect: Connect) -> Self {
         Self {
+            front_end: front_end(),
             nodes: 3,
             log: 256 * 1024,
             snapshot: 0,
@@ -97,9 +107,16 @@ impl<const T: usize> Setup<T> {
             connect,
             tune: Box::new(|_| {}),
             memory: sized::<T, 256, 64, 256, 16, 8, 256, 256>(),
-            program: &Slot::apply,
+            plain_memory: Some(plain_sized::<16, 8>()),
+            program: None,
+            plain_program: None,
             spawn: Self::split(|node, replicators| replicators.into_iter().for_each(|each| node.spawn(each.run()))),
         }
+    }
+
+    /// Makes the nodes plain ones.
+    pub fn plain(self) -> Self {
+        Self { front_end: FrontEnd::Plain, ..self }
     }
 
     pub fn nodes(self, nodes: usize) -> Self {
@@ -123,25 +140,32 @@ impl<const T: usize> Setup<T> {
 
     /// Sets the usual memory, but with space for this number of waiting clients.
     pub fn clients<const CLIENTS: usize>(self) -> Self {
-        self.memory(sized::<T, 256, 64, 256, CLIENTS, 8, 256, 256>())
+        let memory = sized::<T, 256, 64, 256, CLIENTS, 8, 256, 256>();
+        Self { memory, plain_memory: Some(plain_sized::<CLIENTS, 8>()), ..self }
     }
 
     /// Sets the usual memory, but with space for this number of sessions.
     pub fn sessions<const SESSIONS: usize>(self) -> Self {
-        self.memory(sized::<T, 256, 64, 256, 16, SESSIONS, 256, 256>())
+        let memory = sized::<T, 256, 64, 256, 16, SESSIONS, 256, 256>();
+        Self { memory, plain_memory: Some(plain_sized::<16, SESSIONS>()), ..self }
     }
 
-    /// Sets the memory of all nodes: see [`sized`].
+    /// Sets the memory of asynchronous nodes: see [`sized`].
     pub fn memory(self, memory: Memory<T>) -> Self {
-        Self { memory, ..self }
+        Self { memory, plain_memory: None, ..self }
     }
 
-    /// Sets the application of all nodes. It may end with [`Slot::apply`].
+    /// Sets the application of asynchronous nodes. It may end with [`Slot::apply`].
     pub fn program(self, run: impl AsyncFn(Member<T>, Steps<T>) + 'static) -> Self {
-        Self { program: Self::boxed(run), ..self }
+        Self { program: Some(Self::boxed(run)), ..self }
     }
 
-    /// Runs each node as the single future [`Runner::run`].
+    /// Sets the application of plain nodes: a function that is called at each start.
+    pub fn plain_program(self, start: impl Fn(Member<T>) -> Round + 'static) -> Self {
+        Self { plain_program: Some(leak(start)), ..self }
+    }
+
+    /// Runs each asynchronous node as the single future [`Runner::run`].
     pub fn in_one_future(self) -> Self {
         Self { spawn: Box::new(|node, runner| node.spawn(runner.run())), ..self }
     }
@@ -153,11 +177,16 @@ impl<const T: usize> Setup<T> {
 
     /// Starts the nodes with blank logs.
     pub fn start(self) -> Nodes<T> {
-        let setup = &*leak(self);
-        let members = (0..setup.nodes).map(|number| Slot::new(setup, number)).collect::<Vec<_>>().leak();
-        let cluster = Nodes { members, links: &setup.links };
+        let cluster = self.build();
         cluster.reboot();
         cluster
+    }
+
+    /// Creates the boards, but starts no node.
+    pub fn build(self) -> Nodes<T> {
+        let setup = &*leak(self);
+        let members = (0..setup.nodes).map(|number| Slot::new(setup, number)).collect::<Vec<_>>().leak();
+        Nodes { members, links: &setup.links }
     }
 
     /// Starts three nodes. Returns them, and also their leader and its followers.

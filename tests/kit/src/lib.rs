@@ -15,16 +15,25 @@
 //! time ([`sleep`]) or for a condition ([`until`]). It can choose the nodes ([`Setup`]), stop and
 //! restart them ([`Member`]), lose frames ([`Links`]), make stores slow or let them fail
 //! ([`Store`]), and pause applications ([`TestApplication`]).
+//!
+//! Within [`on_both_front_ends`], a test runs twice: with asynchronous nodes, and with plain nodes
+//! in a [`MainLoop`]. It then keeps to the methods of [`Slot`] and [`TestSession`], which ask the
+//! same of both.
 
 #![allow(missing_docs)] // Some items say everything with their names.
 
 mod application;
 mod cluster;
+mod front_end;
 mod links;
+mod main_loop;
 mod member;
 mod process;
+mod processor;
 mod published;
 mod random;
+mod session;
+mod state_machine;
 mod store;
 mod time;
 
@@ -32,12 +41,17 @@ use std::{env, fs};
 
 pub use application::{TestApplication, numbers, response};
 pub use cluster::{COMPILED, Nodes, Setup, elect};
-pub use links::{Boxed, CLUSTER, Link, Links, MIXED, Mailboxes, SEAL, SealedLink, mailboxes, seal};
+pub use front_end::{FrontEnd, front_end, on_both_front_ends};
+pub use links::{Boxed, CLUSTER, Gateway, Link, Links, MIXED, Mailboxes, Plug, SEAL, SealedLink, mailboxes, seal};
+pub use main_loop::{MainLoop, Plain, Round};
 pub use member::{Member, Slot, Steps, TestPlatform, chip, node_id, sized};
 pub use process::{Ended, assert_contains};
+pub use processor::Processor;
 pub use published::{BY_CHANCE, STEADY, assert_figures_published, assert_published};
 pub use quoring::testing::{Client, Executor, VirtualClock};
 pub use random::Random;
+pub use session::TestSession;
+pub use state_machine::{Buffered, copy_piece};
 pub use store::{Device, Fault, Log, NotStarted, Store, log, record};
 pub use time::{BoardClock, Drive, clock, executor, idle, ms, now, reset_time, sleep, until, until_every};
 

@@ -1,5 +1,8 @@
 //! Links between nodes that a test can cut, filter and observe, and the transports below them.
 
+mod gateway;
+mod polled;
+
 use std::cell::{Cell, RefCell};
 use std::fmt::Debug;
 use std::pin::Pin;
@@ -13,6 +16,9 @@ use quoring::{ClusterId, Config, NodeId, NodeSet, Transport};
 use quoring_core::wire::{Envelope, Message};
 use quoring_ring::DEFAULT_CRC32C;
 
+pub(crate) use self::gateway::contains;
+pub use self::gateway::{Gateway, Plug};
+pub(crate) use self::polled::Polled;
 use crate::{VirtualClock, clock, leak, node_id, shared};
 
 pub const CLUSTER: ClusterId = ClusterId(7);

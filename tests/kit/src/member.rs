@@ -13,8 +13,14 @@ use quoring::{Committed, Config, Event, Instant, Node, NodeId, NodeSet, Platform
 use quoring::{Runner, Session, Stream, Witness};
 use quoring_core::wire::Message;
 
-use crate::cluster::{Program, Setup, Task};
-use crate::{BoardClock, Boxed, CLUSTER, Drive, Link, MIXED, NotStarted, Store, TestApplication};
+use crate::cluster::{PlainProgram, Program, Setup, Task};
+use crate::front_end::Started;
+use crate::links::Polled;
+use crate::main_loop::{PlainMemory, plain_sized};
+use crate::{
+    BoardClock, Boxed, CLUSTER, Drive, FrontEnd, Link, MIXED, MainLoop, NotStarted, Processor, Round, Store,
+    TestApplication,
+};
 use crate::{clock, executor, leak, log, numbers, shared};
 
 /// The largest number of peers of a node.
@@ -34,11 +40,11 @@ impl<const T: usize> Platform for TestPlatform<T> {
 pub type Steps<const T: usize = 0> = Committed<'static, TestPlatform<T>>;
 
 /// The parts that `quoring::new` returns.
-type Started<P> = (Node<'static, P>, Committed<'static, P>, Runner<'static, P, PEERS>);
+type Parts<P> = (Node<'static, P>, Committed<'static, P>, Runner<'static, P, PEERS>);
 
 /// A function that starts a node in new memory of certain sizes.
 pub(crate) type Memory<const T: usize> =
-    fn(Config, Store, Link<Boxed, T>, OnBoard<BoardClock>) -> Result<Started<TestPlatform<T>>, NotStarted>;
+    fn(Config, Store, Link<Boxed, T>, OnBoard<BoardClock>) -> Result<Parts<TestPlatform<T>>, NotStarted>;
 
 /// Returns the memory with all parameters of [`Resources`] but the number of peers.
 pub fn sized<
@@ -57,7 +63,8 @@ pub fn sized<
     }
 }
 
-/// A node of a test cluster. It has all methods of the [`Node`] since its last start.
+/// A node of a test cluster. An asynchronous one has all methods of the [`Node`] since its last
+/// start, and a plain one has a [`MainLoop`].
 pub type Member<const T: usize = 0> = &'static Slot<T>;
 
 /// The place of a node in a cluster, with everything that survives a restart.
@@ -68,30 +75,38 @@ pub struct Slot<const T: usize> {
     pub store: Store,
     /// The clock for its next start.
     pub clock: RefCell<OnBoard<BoardClock>>,
+    pub processor: Processor,
     setup: &'static Setup<T>,
     firmware: Cell<fn(&mut Config)>,
     memory: Cell<Memory<T>>,
-    program: Cell<Program<T>>,
-    node: Cell<Option<&'static Node<'static, TestPlatform<T>>>>,
+    plain_memory: Cell<Option<PlainMemory>>,
+    program: Cell<Option<Program<T>>>,
+    plain_program: Cell<Option<PlainProgram<T>>>,
+    node: Cell<Option<Started<T>>>,
     application: Cell<&'static TestApplication>,
     tasks: RefCell<Vec<usize>>,
 }
 
 impl<const T: usize> Slot<T> {
     pub(crate) fn new(setup: &'static Setup<T>, number: usize) -> Member<T> {
-        leak(Self {
+        let slot = &*leak(Self {
             number,
             id: node_id(number),
             store: Store::new(log(setup.log, setup.snapshot), clock(), number as u64 + 77),
+            processor: Processor::default(),
             setup,
             firmware: Cell::new(|_| {}),
             memory: Cell::new(setup.memory),
+            plain_memory: Cell::new(setup.plain_memory),
             program: Cell::new(setup.program),
+            plain_program: Cell::new(setup.plain_program),
             clock: RefCell::new(chip(&[], 0)),
             node: Cell::default(),
             application: Cell::new(shared()),
             tasks: RefCell::default(),
-        })
+        });
+        executor().check(|| slot.node.get().into_iter().for_each(|_| slot.assert_invariants()));
+        slot
     }
 
     /// Stops the node if it runs, and starts it from its store. A witness starts blank.
@@ -117,14 +132,41 @@ impl<const T: usize> Slot<T> {
             self.spawn(witness(config, link));
             return Ok(());
         }
+        self.application.set(shared());
+        match self.setup.front_end {
+            FrontEnd::Asynchronous => self.start_tasks(config, link),
+            FrontEnd::Plain => self.start_main_loop(&config, link),
+        }
+    }
+
+    fn start_tasks(&'static self, config: Config, link: Link<Boxed, T>) -> Result<(), NotStarted> {
         let clock = self.clock.borrow().clone();
         let (node, committed, runner) = self.memory.get()(config, self.store.clone(), link, clock)?;
-        self.node.set(Some(leak(node)));
-        self.application.set(shared());
+        self.node.set(Some(Started::Asynchronous(leak(node))));
         (self.setup.spawn)(self, runner);
-        self.spawn(self.program.get()(self, committed));
-        executor().check(move || node.assert_invariants());
+        self.spawn(self.program.get().unwrap_or(&Self::apply)(self, committed));
         Ok(())
+    }
+
+    fn start_main_loop(&'static self, config: &Config, transport: Link<Boxed, T>) -> Result<(), NotStarted> {
+        assert_eq!(T, 0, "the plain nodes of the kit seal no frames");
+        let link = leak(Polled { transport, interrupt: self.processor.interrupt() });
+        let clock = self.clock.borrow().clone();
+        let start = self.plain_memory.get().expect("memory that a plain node can have");
+        let main_loop = MainLoop::new(start(config, self.store.clone(), link, clock.clone())?, &self.processor);
+        self.node.set(Some(Started::Plain(main_loop)));
+        let round = match (self.plain_program.get(), self.program.get()) {
+            (Some(program), _) => program(self),
+            (None, None) => self.round(),
+            (None, Some(_)) => panic!("the test has a program only for asynchronous nodes"),
+        };
+        self.spawn(main_loop.run(round, clock));
+        Ok(())
+    }
+
+    /// Returns the body of a main loop with the [`TestApplication`] of the node.
+    pub fn round(&'static self) -> Round {
+        self.application().round(self)
     }
 
     /// Runs the [`TestApplication`] of the node.
@@ -134,8 +176,13 @@ impl<const T: usize> Slot<T> {
 
     /// Restarts the node with another application, as in [`Setup::program`].
     pub fn reboot_with(&'static self, run: impl AsyncFn(Member<T>, Steps<T>) + 'static) {
-        self.program.set(Setup::boxed(run));
+        self.program.set(Some(Setup::boxed(run)));
         self.reboot();
+    }
+
+    /// Gives a plain node another application from its next start on: see [`Setup::plain_program`].
+    pub fn set_plain_program(&self, start: impl Fn(Member<T>) -> Round + 'static) {
+        self.plain_program.set(Some(leak(start)));
     }
 
     /// Restarts the node with a clock that shows a function of the virtual time.
@@ -147,6 +194,13 @@ impl<const T: usize> Slot<T> {
     /// Gives the node space for this number of sessions, from its next start on.
     pub fn set_sessions<const SESSIONS: usize>(&self) {
         self.memory.set(sized::<T, 256, 64, 256, 16, SESSIONS, 256, 256>());
+        self.plain_memory.set(Some(plain_sized::<16, SESSIONS>()));
+    }
+
+    /// Gives an asynchronous node other memory from its next start on: see [`sized`].
+    pub fn set_memory(&self, memory: Memory<T>) {
+        self.memory.set(memory);
+        self.plain_memory.set(None);
     }
 
     /// Starts a task that ends when the node is killed.
@@ -193,7 +247,7 @@ impl<const T: usize> Slot<T> {
     /// Proposes a command, which must succeed, and returns its response.
     #[track_caller]
     pub fn commit(&self, command: &[u8]) -> Response {
-        self.propose(command).wait().expect("it leads on")
+        self.offer(command).wait().expect("it leads on")
     }
 
     /// Commits [`numbers`], one after the other.
@@ -217,7 +271,12 @@ impl<const T: usize> Slot<T> {
     /// Transfers leadership, which must succeed.
     #[track_caller]
     pub fn hand_over(&self, successor: &Self) {
-        assert_eq!(self.transfer(Some(successor.id)).wait(), Ok(successor.id));
+        assert_eq!(self.request_transfer(Some(successor.id)).wait(), Ok(successor.as_successor()));
+    }
+
+    /// Returns the result of a transfer to this node. A plain node does not name its successor.
+    pub fn as_successor(&self) -> Option<NodeId> {
+        (self.setup.front_end == FrontEnd::Asynchronous).then_some(self.id)
     }
 
     /// Takes all events that the node has.
@@ -225,9 +284,14 @@ impl<const T: usize> Slot<T> {
         iter::from_fn(|| self.poll_event()).collect()
     }
 
+    /// Returns whether the node was killed, or never started.
+    pub fn is_off(&self) -> bool {
+        self.tasks.borrow().is_empty()
+    }
+
     /// Returns whether the node was neither killed nor has halted. A witness does not count.
     pub fn runs(&self) -> bool {
-        !self.tasks.borrow().is_empty() && self.node.get().is_some_and(|node| node.halted().is_none())
+        !self.is_off() && self.node.get().is_some() && self.halted().is_none()
     }
 
     /// Returns whether the node runs as a leader.
@@ -248,13 +312,24 @@ impl<const T: usize> Slot<T> {
     pub fn history(&self) -> String {
         String::from_utf8_lossy(&self.applied().join(&b", "[..])).into()
     }
+
+    /// Returns the plain node since its last start.
+    pub fn main_loop(&self) -> &'static MainLoop {
+        let Started::Plain(main_loop) = self.started() else { panic!("{self:?} is not plain") };
+        main_loop
+    }
+
+    pub(crate) fn started(&self) -> Started<T> {
+        self.node.get().expect("a witness is no node")
+    }
 }
 
 impl<const T: usize> Deref for Slot<T> {
     type Target = Node<'static, TestPlatform<T>>;
 
     fn deref(&self) -> &Self::Target {
-        self.node.get().expect("a witness is no node")
+        let Started::Asynchronous(node) = self.started() else { panic!("{self:?} is not asynchronous") };
+        node
     }
 }
 

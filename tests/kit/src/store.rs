@@ -1,5 +1,7 @@
 //! A log store that survives its node and fails on demand.
 
+mod polled;
+
 use std::cell::{Cell, RefCell};
 use std::num::NonZeroU32;
 use std::ops::Deref;
@@ -8,11 +10,12 @@ use std::rc::Rc;
 use embassy_futures::block_on;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use embassy_sync::signal::Signal;
-use quoring::{Capacity, Duration, EntryId, LogIndex, LogStore, Recovery, Snapshot, SnapshotError};
+use quoring::{Capacity, Duration, EntryId, Instant, LogIndex, LogStore, Recovery, Snapshot, SnapshotError};
 use quoring_flash_log::mock::{self, MockFlash};
 use quoring_flash_log::{Geometry, Layout, Medium, Owner, PagedLog, ReadError, paged};
 use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind, Records};
 
+use crate::links::contains;
 use crate::{CLUSTER, Random, VirtualClock, node_id};
 
 const PAGES: u16 = 8;
@@ -70,6 +73,8 @@ pub struct Store {
     clock: VirtualClock,
     random: Rc<RefCell<Random>>,
     device: Rc<Device>,
+    /// When the pending write of a plain node ends.
+    write_end: Option<Instant>,
 }
 
 /// The settings and counters of a [`Store`].
@@ -110,7 +115,8 @@ impl Deref for Store {
 impl Store {
     /// Creates a store on a log. The `seed` determines how long slow appends take.
     pub fn new(log: Log, clock: VirtualClock, seed: u64) -> Self {
-        Self { log: Rc::new(log.into()), clock, random: Rc::new(Random::new(seed).into()), device: Rc::default() }
+        let random = Rc::new(Random::new(seed).into());
+        Self { log: Rc::new(log.into()), clock, random, device: Rc::default(), write_end: None }
     }
 
     /// Sets the behaviour of appends, including one that waits.
@@ -128,6 +134,11 @@ impl Store {
     /// Returns the bytes of the medium.
     pub fn image(&self) -> Vec<u8> {
         self.log.borrow().medium().image().to_vec()
+    }
+
+    /// Returns whether these bytes are anywhere on the medium.
+    pub fn holds(&self, bytes: &[u8]) -> bool {
+        contains(self.log.borrow().medium().image(), bytes)
     }
 
     /// Replaces the bytes of the medium while no node uses the store. Zeros are a blank medium.
@@ -163,6 +174,23 @@ impl Store {
         self.damaged.set(self.snapshot().zip(Some(offset)));
     }
 
+    /// Counts an append, and tears it if it shall. Returns how long it waits for slow flash.
+    fn begin_append(&self, batch: &[u8]) -> Result<Duration, Error> {
+        self.has_erased.set(self.erases_at_append.get());
+        self.appends.update(|count| count + 1);
+        self.unfinished.update(|count| count + 1);
+        if self.fault.get() == Fault::Tears {
+            let first = Records::new(batch).next().expect("a batch has records").expect("whole ones");
+            block_on(self.log.borrow_mut().append(first.bytes))?;
+        }
+        let micros = if self.fault.get() == Fault::Slow { 1000 + self.random.borrow_mut().below(4000) } else { 0 };
+        Ok(Duration(micros as u64))
+    }
+
+    fn hangs(&self) -> bool {
+        matches!(self.fault.get(), Fault::Hangs | Fault::Tears)
+    }
+
     /// Counts a call for a snapshot, and fails if it is the one that shall.
     fn count_snapshot_call(&self) -> Result<(), Error> {
         let left = self.snapshot_calls_left.get();
@@ -189,18 +217,8 @@ impl LogStore for Store {
     }
 
     async fn append(&mut self, batch: &[u8]) -> Result<(), Error> {
-        self.has_erased.set(self.erases_at_append.get());
-        self.appends.update(|count| count + 1);
-        self.unfinished.update(|count| count + 1);
-        if self.fault.get() == Fault::Tears {
-            let first = Records::new(batch).next().expect("a batch has records").expect("whole ones");
-            block_on(self.log.borrow_mut().append(first.bytes))?;
-        }
-        if self.fault.get() == Fault::Slow {
-            let micros = 1000 + self.random.borrow_mut().below(4000);
-            self.clock.sleep(Duration(micros as u64)).await;
-        }
-        while matches!(self.fault.get(), Fault::Hangs | Fault::Tears) {
+        self.clock.sleep(self.begin_append(batch)?).await;
+        while self.hangs() {
             self.fault_changed.wait().await;
         }
         let fails = self.fault.get() == Fault::Fails;

@@ -118,25 +118,38 @@ fn drive(mut future: Pin<&mut dyn Future<Output = ()>>) {
     let waker = Waker::from(Arc::clone(&alarm));
     let mut poll = || future.as_mut().poll(&mut Context::from_waker(&waker));
     if poll().is_pending() {
-        executor().run(poll_fn(|cx| {
-            *alarm.test.lock().unwrap() = Some(cx.waker().clone());
-            if alarm.has_rung.swap(false, Relaxed) { poll() } else { Poll::Pending }
-        }));
-        alarm.test.lock().unwrap().take();
+        executor().run(poll_fn(|cx| if alarm.poll(cx).is_ready() { poll() } else { Poll::Pending }));
+        alarm.sleeper.lock().unwrap().take();
     }
 }
 
-/// The waker of a future for which the test waits.
+/// A waker that remembers that it was woken, and wakes the test or a task in turn.
 #[derive(Default)]
-struct Alarm {
+pub(crate) struct Alarm {
     has_rung: AtomicBool,
-    test: Mutex<Option<Waker>>,
+    sleeper: Mutex<Option<Waker>>,
+}
+
+impl Alarm {
+    /// Returns whether it has rung since the last call.
+    pub(crate) fn take(&self) -> bool {
+        self.has_rung.swap(false, Relaxed)
+    }
+
+    pub(crate) async fn wait(&self) {
+        poll_fn(|cx| self.poll(cx)).await;
+    }
+
+    fn poll(&self, cx: &Context<'_>) -> Poll<()> {
+        *self.sleeper.lock().unwrap() = Some(cx.waker().clone());
+        if self.take() { Poll::Ready(()) } else { Poll::Pending }
+    }
 }
 
 impl Wake for Alarm {
     fn wake(self: Arc<Self>) {
         self.has_rung.store(true, Relaxed);
-        self.test.lock().unwrap().iter().for_each(Waker::wake_by_ref);
+        self.sleeper.lock().unwrap().iter().for_each(Waker::wake_by_ref);
     }
 }
 
