@@ -1,7 +1,7 @@
 //! Boards that are replaced, and come back with their logs.
 
 use quoring::{Config, Event, Generations};
-use quoring_kit::{Member, Setup, ms, node_id, on_both_front_ends, sleep, until};
+use quoring_kit::{Member, Setup, idle, ms, node_id, on_both_front_ends, sleep, until};
 
 /// Gives a node a blank medium, and waits until it has recovered. Returns the old medium.
 fn replace(node: Member) -> Vec<u8> {
@@ -20,12 +20,14 @@ fn an_old_board_elects_no_node_that_lacks_a_command() {
         let (cluster, [leader, behind, replaced]) = Setup::small().elect();
         let old = replace(replaced);
         cluster.commit(0..300);
+        // No frame of the leader may wait in a mailbox until its receiver starts again.
+        behind.isolate();
         behind.kill();
         leader.commit(b"last");
+        idle();
         leader.kill();
         replaced.kill();
-        // The link forgets the last frames of the leader.
-        sleep(ms(100));
+        cluster.links.heal();
         replaced.store.set_image(&old);
         replaced.reboot();
         behind.reboot();

@@ -29,14 +29,27 @@ fn leadership_moves_from_a_leader_to_the_chosen_node_if_that_is_alive() {
     });
 }
 
+/// A plain node makes such transfers one after the other.
 #[test]
 fn a_second_transfer_replaces_the_first_one() {
+    let (cluster, [leader, first, second]) = elect();
+    first.misses(is_timeout_now);
+    let to_first = leader.transfer(Some(first.id)).start();
+    sleep(ms(300));
+    leader.hand_over(second);
+    assert_eq!(cluster.leader(), second);
+    idle();
+    assert!(to_first.is_done());
+}
+
+#[test]
+fn a_transfer_at_once_replaces_an_earlier_one() {
     on_both_front_ends(|| {
         let (cluster, [leader, first, second]) = elect();
         first.misses(is_timeout_now);
         let to_first = leader.request_transfer(Some(first.id)).start();
         sleep(ms(300));
-        leader.hand_over(second);
+        assert_eq!(leader.request_transfer_at_once(Some(second.id)).at_once(), Ok(second.as_successor()));
         assert_eq!(cluster.leader(), second);
         idle();
         assert!(to_first.is_done());
@@ -94,39 +107,53 @@ fn a_transfer_to_an_unreachable_node_times_out_and_waiting_clients_go_on() {
 
 #[test]
 fn the_preferred_node_leads_whenever_it_can() {
-    let setup = Setup::new().program(async |node, committed| {
-        node.spawn(node.prefer_leader(node_id(2)));
-        node.apply(committed).await;
+    on_both_front_ends(|| {
+        let setup = Setup::new().program(async |node, committed| {
+            node.spawn(node.prefer_leader(node_id(2)));
+            node.apply(committed).await;
+        });
+        let setup = setup.plain_program(|node| {
+            node.main_loop().node().prefer_leader(Some(node_id(2)));
+            node.round()
+        });
+        let cluster = setup.start();
+        for _ in 0..2 {
+            sleep(ms(3000));
+            assert_eq!(cluster.leader(), cluster[2]);
+            cluster[2].commit(b"preferred");
+            cluster[2].kill();
+            cluster.leader().commit_numbers(0..50);
+            cluster[2].reboot();
+        }
     });
-    let cluster = setup.start();
-    for _ in 0..2 {
-        sleep(ms(3000));
-        assert_eq!(cluster.leader(), cluster[2]);
-        cluster[2].commit(b"preferred");
-        cluster[2].kill();
-        cluster.leader().commit_numbers(0..50);
-        cluster[2].reboot();
-    }
 }
 
 /// No commands are accepted during a transfer, so a leader must not often try one in vain.
 #[test]
 fn a_preferred_node_is_asked_only_if_it_is_up_to_date_and_rarely_if_it_does_not_take_over() {
-    let (cluster, [leader, preferred, _]) = elect();
-    let is_paused = |_: &u32| {
-        sleep(ms(100));
-        leader.try_propose(b"on").is_err()
-    };
-    cluster.links.lose(is_timeout_now);
-    preferred.store.set_fault(Fault::Hangs);
-    leader.commit(b"ahead");
-    let task = leader.prefer_leader(preferred.id).start();
-    assert_eq!((0..30).filter(is_paused).count(), 0);
-    preferred.store.set_fault(Fault::None);
-    assert!((9..13).contains(&(0..80).filter(is_paused).count()), "one transfer takes an election timeout");
-    halt(leader, leader);
-    sleep(ms(11_000));
-    assert!(task.is_done());
+    on_both_front_ends(|| {
+        let (cluster, [leader, preferred, _]) = elect();
+        let is_paused = |_: &u32| {
+            sleep(ms(100));
+            leader.try_offer(b"on").is_err()
+        };
+        cluster.links.lose(is_timeout_now);
+        preferred.store.set_fault(Fault::Hangs);
+        leader.commit(b"ahead");
+        let task = match front_end() {
+            FrontEnd::Asynchronous => Some(leader.prefer_leader(preferred.id).start()),
+            FrontEnd::Plain => {
+                leader.main_loop().node().prefer_leader(Some(preferred.id));
+                None
+            }
+        };
+        assert_eq!((0..30).filter(is_paused).count(), 0);
+        preferred.store.set_fault(Fault::None);
+        assert!((9..13).contains(&(0..80).filter(is_paused).count()), "one transfer takes an election timeout");
+        halt(leader, leader);
+        sleep(ms(11_000));
+        assert!(task.iter().all(Client::is_done));
+    });
 }
 
 #[test]

@@ -116,14 +116,16 @@ fn the_version_is_what_all_members_know_under_every_leader() {
 
 #[test]
 fn each_of_the_two_steps_of_an_update_can_be_taken_back() {
-    for snapshot_after in SNAPSHOTS {
-        let boards = Boards::new(OLD, snapshot_after);
-        for (firmware, version) in [(ON_TRIAL, 1), (OLD, 1), (ON_TRIAL, 1), (NEW, 2), (ON_TRIAL, 2)] {
-            boards.install_on_all(firmware);
-            assert_eq!((boards.versions(), boards.check(VERSION_1).is_ok()), (vec![version; 3], version == 1));
+    on_both_front_ends(|| {
+        for snapshot_after in SNAPSHOTS {
+            let boards = Boards::new(OLD, snapshot_after);
+            for (firmware, version) in [(ON_TRIAL, 1), (OLD, 1), (ON_TRIAL, 1), (NEW, 2), (ON_TRIAL, 2)] {
+                boards.install_on_all(firmware);
+                assert_eq!((boards.versions(), boards.check(VERSION_1).is_ok()), (vec![version; 3], version == 1));
+            }
+            assert_eq!(boards.nodes[0].application().restored.get() > 0, snapshot_after == SNAPSHOTS[1]);
         }
-        assert_eq!(boards.nodes[0].application().restored.get() > 0, snapshot_after == SNAPSHOTS[1]);
-    }
+    });
 }
 
 #[test]
@@ -150,20 +152,22 @@ fn a_node_goes_back_while_the_last_one_is_updated() {
 
 #[test]
 fn a_step_too_far_is_refused_on_each_node_and_the_advice_works() {
-    for snapshot_after in SNAPSHOTS {
-        let boards = Boards::new(OLD, snapshot_after);
-        boards.install_on_all(NEW);
-        assert_eq!(boards.check(VERSION_1), Err(FirmwareError::CommandVersion(2)));
-        boards.install(&[0], OLD);
-        assert_eq!(boards.halts(), [Some(TOO_OLD), None, None]);
-        boards.commit();
-        // The last node never hears a leader.
-        boards.install(&[1, 2], OLD);
-        assert_eq!((boards.halts(), &*boards.nodes.history()), (vec![Some(TOO_OLD); 3], ""));
-        assert!(TOO_OLD.to_string().ends_with("the old code with Config::command_version = 2"));
-        boards.install(&[0, 1, 2], NEW);
-        boards.assert_all_work();
-    }
+    on_both_front_ends(|| {
+        for snapshot_after in SNAPSHOTS {
+            let boards = Boards::new(OLD, snapshot_after);
+            boards.install_on_all(NEW);
+            assert_eq!(boards.check(VERSION_1), Err(FirmwareError::CommandVersion(2)));
+            boards.install(&[0], OLD);
+            assert_eq!(boards.halts(), [Some(TOO_OLD), None, None]);
+            boards.commit();
+            // The last node never hears a leader.
+            boards.install(&[1, 2], OLD);
+            assert_eq!((boards.halts(), &*boards.nodes.history()), (vec![Some(TOO_OLD); 3], ""));
+            assert!(TOO_OLD.to_string().ends_with("the old code with Config::command_version = 2"));
+            boards.install(&[0, 1, 2], NEW);
+            boards.assert_all_work();
+        }
+    });
 }
 
 #[test]
@@ -185,21 +189,23 @@ fn a_spare_board_with_old_firmware_applies_no_new_command() {
 
 #[test]
 fn time_stamps_are_switched_on_and_back() {
-    for snapshot_after in SNAPSHOTS {
-        let boards = Boards::new(WITHOUT_TIME, snapshot_after);
-        for firmware in [WITH_TIME, WITHOUT_TIME, WITH_TIME, WITH_STAMPS, WITH_TIME] {
-            boards.install_on_all(firmware);
+    on_both_front_ends(|| {
+        for snapshot_after in SNAPSHOTS {
+            let boards = Boards::new(WITHOUT_TIME, snapshot_after);
+            for firmware in [WITH_TIME, WITHOUT_TIME, WITH_TIME, WITH_STAMPS, WITH_TIME] {
+                boards.install_on_all(firmware);
+            }
+            assert_eq!(boards.check(Capabilities::TIME), Ok(()));
+            assert_eq!(boards.check(Capabilities::NONE), Err(FirmwareError::TimeStamps));
+            boards.install(&[0], WITHOUT_TIME);
+            assert!(boards.halts()[0].expect("two steps back").to_string().ends_with("with the feature `time`"));
+            boards.install(&[0], WITH_TIME);
+            boards.assert_all_work();
         }
-        assert_eq!(boards.check(Capabilities::TIME), Ok(()));
-        assert_eq!(boards.check(Capabilities::NONE), Err(FirmwareError::TimeStamps));
-        boards.install(&[0], WITHOUT_TIME);
-        assert!(boards.halts()[0].expect("two steps back").to_string().ends_with("with the feature `time`"));
-        boards.install(&[0], WITH_TIME);
-        boards.assert_all_work();
-    }
+    });
 }
 
-/// Its own log may be out of date.
+/// Its own log may be out of date. A plain node waits for a leader instead.
 #[test]
 fn a_node_without_a_leader_does_not_say_which_firmware_can_run() {
     let (_, [_, node, _]) = elect();

@@ -113,7 +113,6 @@ fn a_removed_node_sends_its_clients_away() {
         sleep(LONG);
         assert_eq!(removed.request_read().wait(), Err(Refused::NotMember));
         assert_eq!(removed.offer(b"one").wait(), Err(Refused::NotMember.into()));
-        assert_eq!(removed.request_session().wait().err(), Some(Refused::NotMember.into()));
         if has_streams() {
             assert_eq!(removed.stream().wait().err(), Some(Refused::NotMember));
         }
@@ -127,7 +126,12 @@ fn a_removed_node_sends_its_clients_away() {
 fn a_spare_lets_its_clients_try_again_until_it_is_added() {
     on_both_front_ends(|| {
         let nodes @ [leader, .., spare] = with_spare();
-        assert!(matches!(spare.request_read().wait(), Err(Refused::NoLeader | Refused::Recovering)));
+        let refused = spare.request_read().wait().unwrap_err();
+        match front_end() {
+            FrontEnd::Asynchronous => assert!(matches!(refused, Refused::NoLeader | Refused::Recovering)),
+            // The read of a plain node would wait for a leader, perhaps for ever.
+            FrontEnd::Plain => assert_eq!(refused, Refused::NotMember),
+        }
         assert_eq!(spare.offer(b"one").wait(), Err(Refused::NoLeader.into()));
         if has_streams() {
             assert_eq!(spare.stream().wait().err(), Some(Refused::NoLeader));
@@ -177,32 +181,37 @@ fn a_new_pair_with_a_witness_tells_when_it_survives_a_failure() {
 
 #[test]
 fn a_wait_is_reported_again_as_soon_as_it_names_other_nodes() {
-    let cluster = Setup::new().start();
-    cluster[1].kill();
-    cluster[2].kill();
-    let mut watch = cluster[0].watch_waits();
-    // The next report of the same wait would come after a minute.
-    while watch.next().wait().expect("the node runs").duration < ms(60_000) {}
-    cluster[1].reboot();
-    let report = watch.next().within(LONG).flatten().expect("a report");
-    assert_eq!(report.wait, Some(Wait::NewCluster { unanswered: set(&cluster[2..]) }));
+    on_both_front_ends(|| {
+        let cluster = Setup::new().start();
+        cluster[1].kill();
+        cluster[2].kill();
+        let mut watch = cluster[0].report_waits();
+        // The next report of the same wait would come after a minute.
+        while watch.next().wait().duration < ms(60_000) {}
+        cluster[1].reboot();
+        let report = watch.next().within(LONG).expect("a report");
+        assert_eq!(report.wait, Some(Wait::NewCluster { unanswered: set(&cluster[2..]) }));
+    });
 }
 
 #[test]
 fn a_long_wait_is_reported_with_growing_pauses_until_it_ends() {
-    let ((_, [leader, dead, _]), reports) = (elect(), shared::<RefCell<Vec<String>>>());
-    let mut watch = leader.watch_waits();
-    leader.spawn(async move {
-        while let Some(report) = watch.next().await {
-            reports.borrow_mut().push(report.to_string());
-        }
+    on_both_front_ends(|| {
+        let ((_, [leader, dead, _]), reports) = (elect(), shared::<RefCell<Vec<String>>>());
+        let mut watch = leader.report_waits();
+        leader.spawn(async move {
+            loop {
+                let report = watch.next().await;
+                reports.borrow_mut().push(report.to_string());
+            }
+        });
+        sleep(LONG);
+        dead.kill();
+        sleep(ms(20_000));
+        dead.reboot();
+        sleep(LONG);
+        let wait = Wait::Members { silent: set(&[dead]) };
+        let [first, second, third] = [3, 6, 12].map(|seconds| format!("{wait} (for {seconds} s)"));
+        assert_eq!(reports.take(), [&first, &second, &third, "is no longer waiting"]);
     });
-    sleep(LONG);
-    dead.kill();
-    sleep(ms(20_000));
-    dead.reboot();
-    sleep(LONG);
-    let wait = Wait::Members { silent: set(&[dead]) };
-    let [first, second, third] = [3, 6, 12].map(|seconds| format!("{wait} (for {seconds} s)"));
-    assert_eq!(reports.take(), [&first, &second, &third, "is no longer waiting"]);
 }

@@ -3,8 +3,10 @@
 use std::cell::Cell;
 
 use quoring::plain::RequestError;
-use quoring::{Duration, Event, Generations, Halt, Instant, LogTag, Members, MembersError, Node, NodeId};
-use quoring::{OutputLease, ProposeError, Refusals, Refused, Response, Status, TimeError, TransferError, Wait};
+use quoring::{
+    Capabilities, Duration, Event, FirmwareError, Generations, Halt, Instant, LogTag, Members, MembersError, Node,
+};
+use quoring::{NodeId, OutputLease, ProposeError, Refusals, Refused, Response, Status, TimeError, TransferError, Wait};
 
 use crate::{MainLoop, Slot, TestPlatform};
 
@@ -122,6 +124,18 @@ impl<const T: usize> Slot<T> {
         match self.started() {
             Started::Asynchronous(node) => node.transfer_at_once(to).await.map(Some),
             Started::Plain(main_loop) => as_transfer(main_loop.request(|node| node.transfer_at_once(to)).await),
+        }
+    }
+
+    pub async fn check_firmware(&self, firmware: Capabilities) -> Result<(), FirmwareError> {
+        match self.started() {
+            Started::Asynchronous(node) => node.check_firmware(firmware).await,
+            Started::Plain(main_loop) => match main_loop.request(|node| node.check_firmware(firmware)).await {
+                Ok(_) => Ok(()),
+                Err(RequestError::Refused(refused)) => Err(FirmwareError::Refused(refused)),
+                Err(RequestError::Firmware(error)) => Err(error),
+                Err(error) => panic!("no asynchronous check of firmware ends with {error:?}"),
+            },
         }
     }
 

@@ -36,6 +36,7 @@ mod session;
 mod state_machine;
 mod store;
 mod time;
+mod waits;
 
 use std::{env, fs};
 
@@ -54,6 +55,7 @@ pub use session::TestSession;
 pub use state_machine::{Buffered, copy_piece};
 pub use store::{Device, Fault, Log, NotStarted, Store, log, record};
 pub use time::{BoardClock, Drive, clock, executor, idle, ms, now, reset_time, sleep, until, until_every};
+pub use waits::WaitReporter;
 
 /// Returns the size of a long test: `full` if the variable `QUORING_LONG` is 1, otherwise `short`.
 pub fn short_or_full<T>(short: T, full: T) -> T {

@@ -150,6 +150,7 @@ impl<const T: usize> Slot<T> {
 
     fn start_main_loop(&'static self, config: &Config, transport: Link<Boxed, T>) -> Result<(), NotStarted> {
         assert_eq!(T, 0, "the plain nodes of the kit seal no frames");
+        self.store.interrupt.replace(Some(self.processor.interrupt()));
         let link = leak(Polled { transport, interrupt: self.processor.interrupt() });
         let clock = self.clock.borrow().clone();
         let start = self.plain_memory.get().expect("memory that a plain node can have");

@@ -6,6 +6,7 @@ use std::cell::{Cell, RefCell};
 use std::num::NonZeroU32;
 use std::ops::Deref;
 use std::rc::Rc;
+use std::task::Waker;
 
 use embassy_futures::block_on;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
@@ -101,6 +102,8 @@ pub struct Device {
     has_erased: Cell<bool>,
     fault: Cell<Fault>,
     fault_changed: Signal<NoopRawMutex, ()>,
+    /// The interrupt of a plain node, which a change of the fault causes.
+    pub(crate) interrupt: RefCell<Option<Waker>>,
     damaged: Cell<Option<(Snapshot, u64)>>,
 }
 
@@ -123,6 +126,7 @@ impl Store {
     pub fn set_fault(&self, fault: Fault) {
         self.fault.set(fault);
         self.fault_changed.signal(());
+        self.interrupt.borrow().iter().for_each(Waker::wake_by_ref);
     }
 
     /// Appends records while no node uses the store.
