@@ -75,6 +75,23 @@ static void the_only_fit_board_takes_over(void)
     }
 }
 
+static void a_preferred_board_gets_the_output_until_the_preference_ends(void)
+{
+    board_t *first = new_driver(), *preferred = other_than(first);
+    for (int id = 0; id < NODES; id++) EXPECT(quoring_prefer_leader(world.boards[id].node, preferred->config.id), QUORING_OK);
+    CHECK(control(4 * TIMEOUT, ALL) <= 5 * MS);
+    CHECK(driver == preferred);
+    CHECK(quoring_transfer(preferred->node, first->config.id) > 0);
+    control(6 * TIMEOUT, ALL);
+    CHECK(driver == preferred);
+
+    EXPECT(quoring_prefer_leader(first->node, QUORING_NO_NODE), QUORING_OK);
+    CHECK(quoring_transfer(preferred->node, first->config.id) > 0);
+    control(6 * TIMEOUT, ALL);
+    CHECK(driver == first);
+    EXPECT(quoring_prefer_leader(first->node, 32), QUORING_E_ARGUMENT);
+}
+
 static void unfit_boards_commit_but_do_not_drive(void)
 {
     board_t *first = new_driver();
@@ -96,6 +113,7 @@ int main(void)
     a_planned_handover_leaves_a_hole_of_a_few_round_trips();
     a_handover_at_once_does_not_wait_for_a_planned_one();
     the_only_fit_board_takes_over();
+    a_preferred_board_gets_the_output_until_the_preference_ends();
     unfit_boards_commit_but_do_not_drive();
     an_application_that_keeps_up_meets_its_timeout();
     return 0;

@@ -72,6 +72,18 @@ static void a_held_version_keeps_the_way_back_open(void)
     EXPECT(quoring_command_version(world.boards[0].node), 1);
 }
 
+static void firmware_is_checked_before_it_is_installed(void)
+{
+    counts_from = 1;
+    start_old(NULL);
+    board_t *board = other_than(await_leader());
+    EXPECT(await_result(board, quoring_check_firmware(board->node, 0, 0)), QUORING_OK);
+    for (int id = 0; id < 3; id++) install(&world.boards[id], sizeof(state_t), 1, 0);
+    EXPECT(await_result(board, quoring_check_firmware(board->node, 0, QUORING_FIRMWARE_TIME)), QUORING_E_FIRMWARE);
+    EXPECT(await_result(board, quoring_check_firmware(board->node, 1, QUORING_FIRMWARE_TIME)), QUORING_OK);
+    EXPECT(quoring_check_firmware(board->node, 1, 2), QUORING_E_ARGUMENT);
+}
+
 static void a_node_that_differs_halts_if_it_is_told_to(void)
 {
     const quoring_digests_t digests = {.option.size = sizeof digests, .interval = 10, .halts = true};
@@ -112,6 +124,7 @@ int main(void)
     a_field_that_counts_from_each_update_is_reported();
     a_field_that_counts_from_a_version_is_the_same_everywhere();
     a_held_version_keeps_the_way_back_open();
+    firmware_is_checked_before_it_is_installed();
     a_node_that_differs_halts_if_it_is_told_to();
     the_comparison_can_be_switched_off();
     a_configuration_of_the_first_header_is_not_read_or_written_beyond_its_end();

@@ -29,6 +29,13 @@ int quoring_add_versions(quoring_config_t *config, const quoring_versions_t *ver
 /* Returns the version that all members know, or an error. Send commands in that form. */
 int quoring_command_version(quoring_t *node);
 
+#define QUORING_FIRMWARE_TIME 1u /* for `features`: its library has versions and time stamps */
+
+/* Asks whether firmware that knows this version can run in the cluster; if not, the result is
+ * QUORING_E_FIRMWARE. Ask before you install older firmware, and update no other node meanwhile.
+ * Like quoring_read(), it waits for a leader. */
+quoring_request_t quoring_check_firmware(quoring_t *node, uint8_t known, uint32_t features);
+
 #define QUORING_NO_DIGESTS UINT32_MAX /* for `interval`: the states are not compared */
 
 typedef struct {

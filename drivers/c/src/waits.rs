@@ -3,8 +3,8 @@
 use core::ffi::CStr;
 use core::fmt::{self, Write as _};
 
-use quoring::Wait;
 use quoring::transport::can::BusState;
+use quoring::{Wait, WaitReport};
 
 use crate::application::Application;
 use crate::border::Out;
@@ -51,6 +51,17 @@ impl Sentence {
             self.tell(text!(c": let only commands change it, and new fields only from a new version on"))?;
         }
         Ok(())
+    }
+
+    /// Tells what a node has been waiting for and for how long, or that it no longer waits.
+    pub fn tell_report(&mut self, node: &Node, app: &Application, report: WaitReport) -> Result<(), Code> {
+        let written = if report.wait.is_some() {
+            self.tell_node(node, app)?;
+            write!(self, " (for {} s)", report.duration.0 / 1_000_000)
+        } else {
+            write!(self, "{report}")
+        };
+        written.map_err(|_| Code::E_ARGUMENT)
     }
 
     pub fn tell_halt(&mut self, halt: Code) -> Result<(), Code> {

@@ -1,5 +1,7 @@
 //! The versions of `quoring_updates.h`.
 
+use quoring::plain::Request;
+
 use super::Kind;
 use crate::border::{Addition, Extensible, Handle, In};
 use crate::code::{Code, require};
@@ -30,6 +32,25 @@ pub fn command_version(node: Handle) -> Code {
 #[cfg(not(feature = "time"))]
 pub const fn command_version(_: Handle) -> Code {
     Code::E_FEATURE
+}
+
+#[cfg(feature = "time")]
+pub fn check_firmware(node: Handle, known: u8, features: u32) -> Result<Request, Code> {
+    use quoring::Capabilities;
+
+    /// `QUORING_FIRMWARE_TIME`
+    const TIME: u32 = 1;
+    let firmware = match features {
+        0 => Capabilities::NONE,
+        TIME => Capabilities::TIME,
+        _ => return Err(Code::E_ARGUMENT),
+    };
+    node.get()?.enter(|node| Ok(node.check_firmware(firmware.with_command_version(known))?))
+}
+
+#[cfg(not(feature = "time"))]
+pub const fn check_firmware(_: Handle, _: u8, _: u32) -> Result<Request, Code> {
+    Err(Code::E_FEATURE)
 }
 
 #[cfg(feature = "time")]
