@@ -398,13 +398,13 @@ static void no_done_command_is_lost_or_repeated(void)
             int result = requests[id] ? quoring_result(board->node, requests[id], NULL, NULL) : QUORING_E_UNKNOWN;
             uint32_t fault = random_below(300);
             if (result == QUORING_OK) last_done[id] = board->commands, done++;
-            if (result < 0 && !board->flash_fails) EXPECT(result, QUORING_E_UNKNOWN);
-            if (!board->flash_fails) EXPECT(status_of(board).halt, QUORING_OK);
+            if (result < 0 && !board->chip.has_failed) EXPECT(result, QUORING_E_UNKNOWN);
+            if (!board->chip.has_failed) EXPECT(status_of(board).halt, QUORING_OK);
             if (result != QUORING_BUSY) requests[id] = submit(board);
-            if (fault == 0) board->writes_left = 1 + (int)random_below(5);
+            if (fault == 0) board->chip.writes_to_cut = 1 + random_below(5);
             if (fault == 1) board->is_cut_off = true;
-            if (fault > 280 && !board->flash_fails) board->is_cut_off = false;
-            if (fault == 2 || board->flash_fails || round == 1000) {
+            if (fault > 280 && !board->chip.has_failed) board->is_cut_off = false;
+            if (fault == 2 || board->chip.has_failed || round == 1000) {
                 power_off(board);
                 if (round == 1000) blank(board);
                 EXPECT(power_on(board), QUORING_OK);

@@ -73,7 +73,7 @@ static void a_vote_that_is_not_stored_is_not_sent(void)
 {
     configure(NULL);
     board_t *survivor = lose_leader();
-    third->flash_fails = true;
+    third->chip.has_failed = true;
     run_all(5 * SECOND);
     EXPECT(quoring_witness_halt(witness), QUORING_E_FLASH);
     CHECK(status_of(survivor).role != QUORING_LEADER);

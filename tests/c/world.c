@@ -47,51 +47,33 @@ static uint64_t now_us(void *context) { return clock_of(enter(context)); }
 
 /* ---- Flash ----------------------------------------------------------------------------------- */
 
-static uint8_t erased_byte(const board_t *board) { return board->config.flash.erases_to_zero ? 0 : 0xFF; }
-
-static void check_access(const board_t *board, uint32_t offset, size_t size, uint32_t alignment)
+/* Returns the result of an access, unless that has misused the chip. */
+static int checked(const board_t *board, int result)
 {
-    const quoring_flash_t *flash = &board->config.flash;
-    CHECK(offset + size <= (flash->log_pages + 2u * flash->snapshot_pages) * flash->page_size);
-    CHECK(offset % alignment == 0 && size % alignment == 0);
+    SAYS(board->chip.misuse, NULL);
     CHECK(!board->is_erasing && !board->is_syncing);
+    return result;
 }
 
 static int flash_read(void *context, uint32_t offset, void *bytes, size_t size)
 {
     board_t *board = enter(context);
-    check_access(board, offset, size, 4);
-    memcpy(bytes, board->flash + offset, size);
-    return board->flash_fails ? -5 : 0;
+    return checked(board, qrig_read_chip(&board->chip, offset, bytes, size));
 }
 
 static int flash_write(void *context, uint32_t offset, const void *bytes, size_t size)
 {
     board_t *board = enter(context);
-    const uint8_t *from = bytes;
-    size_t i;
-    check_access(board, offset, size, board->config.flash.word_size);
-    if (board->flash_fails) return -5;
-    if (board->writes_left > 0 && --board->writes_left == 0) {
-        size = random_below((uint32_t)size + 1);
-        board->flash_fails = board->is_cut_off = true;
-    }
-    for (i = 0; i < size; i++) {
-        /* Only the mark of a blank medium is written again, and with the same bits. */
-        CHECK(board->config.flash.overwrites || !board->is_written[offset + i] || board->flash[offset + i] == from[i]);
-        board->flash[offset + i] = from[i];
-        board->is_written[offset + i] = true;
-    }
-    return board->flash_fails ? -5 : 0;
+    board->is_cut_off |= board->chip.writes_to_cut == 1;
+    return checked(board, qrig_write_chip(&board->chip, offset, bytes, size));
 }
 
 static int flash_erase(void *context, uint32_t offset)
 {
     board_t *board = enter(context);
-    uint32_t page = board->config.flash.page_size;
-    if (board->flash_fails) return -5;
+    if (board->chip.has_failed) return QUORING_E_FLASH;
     if (!board->is_erasing) {
-        check_access(board, offset, page, page);
+        CHECK(!board->is_syncing);
         board->is_erasing = true;
         board->erase_offset = offset;
         board->erase_end = world.now + 20 * MS;
@@ -102,10 +84,8 @@ static int flash_erase(void *context, uint32_t offset)
     if (board->erase_blocks) world.now = board->erase_end;
     if (world.now < board->erase_end) return QUORING_BUSY;
     board->erases++;
-    memset(board->flash + offset, erased_byte(board), page);
-    memset(board->is_written + offset, 0, page);
     board->is_erasing = false;
-    return 0;
+    return checked(board, qrig_erase_chip(&board->chip, offset));
 }
 
 /* A file is busy at each first call. */
@@ -116,11 +96,7 @@ static int flash_sync(void *context)
     return board->is_syncing ? QUORING_BUSY : 0;
 }
 
-void blank(board_t *board)
-{
-    memset(board->flash, board->config.flash.overwrites ? 0 : erased_byte(board), FLASH_BYTES);
-    memset(board->is_written, 0, FLASH_BYTES);
-}
+void blank(board_t *board) { qrig_blank_chip(&board->chip, 0, FLASH_BYTES); }
 
 /* ---- Links ----------------------------------------------------------------------------------- */
 
@@ -128,14 +104,12 @@ static bool is_unlucky(void) { return random_below(100) < world.loss_percent; }
 
 static void deliver(board_t *to, const void *bytes, size_t size, uint64_t arrival)
 {
-    frame_t *frame = to->inbox;
-    while (frame->size > 0) {
-        if (++frame == to->inbox + INBOX_FRAMES) return;
-    }
-    frame->arrival = arrival + (is_unlucky() ? random_below(30 * MS) : 0);
-    frame->size = size;
-    memcpy(frame->bytes, bytes, size);
-    if (is_unlucky()) frame->bytes[random_below((uint32_t)size)] ^= (uint8_t)(1 << random_below(8));
+    uint8_t frame[FRAME_BYTES];
+    if (to->inbox.count == INBOX_FRAMES) return;
+    if (is_unlucky()) arrival += random_below(30 * MS);
+    memcpy(frame, bytes, size);
+    if (is_unlucky()) frame[random_below((uint32_t)size)] ^= (uint8_t)(1 << random_below(8));
+    qrig_push(&to->inbox, arrival, 0, frame, size);
 }
 
 static int link_send(void *context, uint8_t id, const void *bytes, size_t size)
@@ -158,23 +132,9 @@ static int link_send(void *context, uint8_t id, const void *bytes, size_t size)
     return 0;
 }
 
-static frame_t *next_frame(board_t *board)
-{
-    frame_t *frame, *next = NULL;
-    for (frame = board->inbox; frame < board->inbox + INBOX_FRAMES; frame++) {
-        if (frame->size > 0 && (!next || frame->arrival < next->arrival)) next = frame;
-    }
-    return next;
-}
-
 static size_t link_receive(void *context, void *bytes, size_t size)
 {
-    frame_t *frame = next_frame(enter(context));
-    if (!frame || frame->arrival > world.now) return 0;
-    if (frame->size < size) size = frame->size;
-    memcpy(bytes, frame->bytes, size);
-    frame->size = 0;
-    return size;
+    return qrig_take(&enter(context)->inbox, world.now, bytes, size);
 }
 
 /* ---- The application ------------------------------------------------------------------------- */
@@ -199,7 +159,7 @@ static size_t apply(void *context, const void *command, size_t size, uint8_t res
 void new_world(uint64_t seed, uint8_t nodes)
 {
     board_t *board;
-    EACH_BOARD(board) free(board->memory);
+    EACH_BOARD(board) power_off(board);
     memset(&world, 0, sizeof world);
     world.seed = world.random = seed;
     EACH_BOARD(board) {
@@ -227,6 +187,8 @@ void new_world(uint64_t seed, uint8_t nodes)
         config->app.apply = apply;
         config->app.state = &board->state;
         config->app.state_size = sizeof board->state;
+        board->chip = (qrig_chip_t){.form = &config->flash, .bytes = board->flash, .is_written = board->is_written,
+                                    .random = seed * BOARDS + config->id};
         blank(board);
     }
 }
@@ -254,25 +216,20 @@ void power_on_all(void)
 
 void power_off(board_t *board)
 {
-    uint32_t i;
-    /* An interrupted erase leaves some bits erased. */
-    for (i = 0; board->is_erasing && i < board->config.flash.page_size; i++) {
-        uint8_t bits = (uint8_t)random_below(256), *byte = &board->flash[board->erase_offset + i];
-        *byte = erased_byte(board) ? *byte | bits : *byte & bits;
-    }
+    if (board->is_erasing) qrig_tear_page(&board->chip, board->erase_offset);
     free(board->memory);
     board->memory = board->node = NULL;
-    board->is_erasing = board->is_syncing = board->is_cut_off = board->flash_fails = false;
-    board->writes_left = 0;
-    memset(board->inbox, 0, sizeof board->inbox);
+    board->is_erasing = board->is_syncing = board->is_cut_off = board->chip.has_failed = false;
+    board->chip.writes_to_cut = 0;
+    qrig_clear(&board->inbox);
 }
 
 /* Returns when a board must be polled. */
 static uint64_t due(board_t *board)
 {
-    frame_t *frame = next_frame(board);
+    uint64_t arrival = qrig_first_time(&board->inbox);
     if (!board->node || board->next_poll == UINT64_MAX) return UINT64_MAX;
-    return frame && frame->arrival < board->next_poll ? frame->arrival : board->next_poll;
+    return arrival < board->next_poll ? arrival : board->next_poll;
 }
 
 /* Polls the board that is due first, unless that is after `end`. */

@@ -1,12 +1,12 @@
-/* Boards in virtual time, for tests that use nothing but quoring.h. Flash and links are as unkind
- * as real ones, and fail the test if the library misuses them. */
+/* Boards in virtual time, for tests that use nothing but quoring.h. They have the flash chip and
+ * the queues of the rig, and fail the test if the library misuses them. */
 #ifndef WORLD_H
 #define WORLD_H
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "quoring.h"
+#include "rig_parts.h"
 
 #define CHECK(condition) ((condition) ? (void)0 : fail(__FILE__, __LINE__, #condition))
 #define EXPECT(call, result) expect(__FILE__, __LINE__, #call, (call), (result))
@@ -29,12 +29,6 @@ typedef struct {
     uint32_t added;         /* a field of later firmware */
 } state_t;
 
-typedef struct {
-    uint64_t arrival;
-    size_t size;
-    uint8_t bytes[FRAME_BYTES];
-} frame_t;
-
 typedef struct board {
     quoring_config_t config;
     bool holds_generations;
@@ -46,6 +40,7 @@ typedef struct board {
     int64_t clock_offset;
     uint8_t chip_id[12];
 
+    qrig_chip_t chip;  /* when it loses power within a write, the board is cut off */
     uint8_t flash[FLASH_BYTES];
     bool is_written[FLASH_BYTES];
     bool is_erasing, is_syncing;
@@ -53,11 +48,9 @@ typedef struct board {
     unsigned erases;   /* that have ended in its last poll */
     uint32_t erase_offset;
     uint64_t erase_end;
-    int writes_left;   /* until the power fails within a write; 0 for never */
-    bool flash_fails;
     bool is_cut_off;   /* from all other boards */
     uint64_t line_end; /* until then, its line is busy */
-    frame_t inbox[INBOX_FRAMES];
+    qrig_queue_t inbox;
 
     void (*hook)(struct board *); /* runs in each callback */
 } board_t;

@@ -24,6 +24,7 @@ quoring_rig_t *quoring_rig_new(const quoring_rig_config_t *config)
         board->rig = rig;
         board->id = (uint8_t)(board - rig->boards);
         board->chip_id = qrig_random(rig, UINT32_MAX);
+        board->chip.random = board->chip_id;
     }
     return rig;
 }
@@ -33,7 +34,8 @@ void quoring_rig_free(quoring_rig_t *rig)
     if (!rig) return;
     EACH_BOARD(board, rig) {
         qrig_power_off(board);
-        free(board->flash.bytes);
+        free(board->chip.bytes);
+        free(board->chip.is_written);
     }
     qrig_free_history(rig);
     qrig_free_variables(rig);
@@ -119,7 +121,7 @@ void quoring_rig_replace(quoring_rig_t *rig, uint8_t id)
 {
     board_t *board = board_with(rig, id);
     if (!board) return;
-    board->flash.size = 0;
+    board->chip_size = 0;
     board->chip_id = qrig_random(rig, UINT32_MAX);
     qrig_power_on(board);
 }
@@ -137,34 +139,7 @@ void qrig_fail(quoring_rig_t *rig, const char *format, ...)
     va_end(arguments);
 }
 
-void qrig_exit(const char *sentence)
-{
-    fprintf(stderr, "%s\n", sentence);
-    exit(EXIT_FAILURE);
-}
-
-/* This is SplitMix64, so that neighbouring seeds give unrelated runs. */
-uint32_t qrig_random(quoring_rig_t *rig, uint64_t limit)
-{
-    uint64_t mixed = rig->random += 0x9E3779B97F4A7C15u;
-    mixed = (mixed ^ mixed >> 30) * 0xBF58476D1CE4E5B9u;
-    mixed = (mixed ^ mixed >> 27) * 0x94D049BB133111EBu;
-    return (uint32_t)((mixed ^ mixed >> 31) % limit);
-}
-
-void *qrig_resize(void *memory, size_t size)
-{
-    memory = realloc(memory, size ? size : 1);
-    if (!memory) qrig_exit("The rig has no memory left: use more seeds and shorter runs.");
-    return memory;
-}
-
-void qrig_copy(bytes_t *to, const void *bytes, size_t size)
-{
-    if (!to->bytes || to->size != size) to->bytes = qrig_resize(to->bytes, size);
-    to->size = size;
-    if (size) memcpy(to->bytes, bytes, size);
-}
+uint32_t qrig_random(quoring_rig_t *rig, uint64_t limit) { return qrig_draw(&rig->random, limit); }
 
 uint64_t qrig_timeout(const quoring_rig_t *rig)
 {

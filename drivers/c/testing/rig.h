@@ -8,30 +8,14 @@
 
 #include "quoring_test.h"
 #include "quoring_witness.h"
+#include "rig_parts.h"
 
 #define NEVER UINT64_MAX
 #define EACH_BOARD(board, rig) \
     for (board_t *board = (rig)->boards; board < (rig)->boards + (rig)->config.nodes; board++)
 
 enum { MS = 1000, SECOND = 1000 * MS };
-enum { MAX_BOARDS = 8, FIRMWARES = 2, MAILBOXES = 3, INBOX_FRAMES = 64 };
-
-/* Bytes on the heap. */
-typedef struct {
-    uint8_t *bytes;
-    size_t size;
-} bytes_t;
-
-typedef struct {
-    uint64_t time; /* at which it arrives, or may leave its mailbox */
-    uint32_t can_id;
-    bytes_t data;
-} frame_t;
-
-typedef struct {
-    frame_t frames[INBOX_FRAMES];
-    unsigned count;
-} queue_t;
+enum { MAX_BOARDS = 8, FIRMWARES = 2, MAILBOXES = 3 };
 
 typedef struct {
     quoring_rig_t *rig;
@@ -44,8 +28,9 @@ typedef struct {
     void *memory; /* NULL while it is off */
     quoring_t *node;
     quoring_witness_t *witness;
-    bytes_t flash;
-    queue_t inbox, mailboxes;
+    qrig_chip_t chip; /* it has failed if the power of the board has, within this turn */
+    size_t chip_size;
+    qrig_queue_t inbox, mailboxes;
 
     uint64_t next_turn;
     bool is_second_turn;
@@ -57,8 +42,6 @@ typedef struct {
     uint32_t clock_reads; /* since the rig has entered it */
 
     bool is_unplugged;
-    bool is_dying;          /* its power has failed within this turn */
-    unsigned writes_to_cut; /* its power fails in that write from now; 0 for none */
     bool cuts_next_erase;
     uint64_t power_back, plug_back;
 
@@ -119,10 +102,7 @@ static inline uint64_t later(uint64_t one, uint64_t other) { return one > other 
 __attribute__((format(printf, 2, 3)))
 #endif
 void qrig_fail(quoring_rig_t *rig, const char *format, ...);
-void qrig_exit(const char *sentence);
 uint32_t qrig_random(quoring_rig_t *rig, uint64_t limit);
-void *qrig_resize(void *memory, size_t size);
-void qrig_copy(bytes_t *to, const void *bytes, size_t size);
 uint64_t qrig_timeout(const quoring_rig_t *rig);
 /* Lets time pass, and returns whether the rig has not failed. */
 bool qrig_advance(quoring_rig_t *rig, uint64_t us);

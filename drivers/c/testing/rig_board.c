@@ -25,8 +25,8 @@ void qrig_power_off(board_t *board)
     board->witness = NULL;
     board->erase_end = 0;
     board->drive_end_clock = 0;
-    board->is_dying = false;
-    board->writes_to_cut = 0;
+    board->chip.has_failed = false;
+    board->chip.writes_to_cut = 0;
     board->cuts_next_erase = false;
     board->power_back = NEVER;
 }
@@ -124,14 +124,14 @@ static void drive_until(board_t *board, uint64_t end_clock)
 uint64_t qrig_next_turn(const board_t *board)
 {
     if (!board->memory) return NEVER;
-    uint64_t arrival = board->inbox.count ? board->inbox.frames[0].time : NEVER;
-    return later(earlier(board->next_turn, arrival), board->erase_end);
+    return later(earlier(board->next_turn, qrig_first_time(&board->inbox)), board->erase_end);
 }
 
 /* Looks at a board after the library or the firmware has run, and returns whether it still runs. */
 static bool inspect(board_t *board)
 {
-    if (board->is_dying) {
+    if (board->chip.misuse) qrig_fail(board->rig, "the flash of board %u has had %s.", board->id, board->chip.misuse);
+    if (board->chip.has_failed) {
         qrig_cut_power(board);
         return false;
     }

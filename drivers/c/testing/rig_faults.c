@@ -21,7 +21,7 @@ static void end_faults(quoring_rig_t *rig, uint32_t kinds)
         if (kinds & QUORING_FAULT_PLUG && board->plug_back != NEVER) board->plug_back = rig->now;
         if (kinds & QUORING_FAULT_POWER) {
             if (board->power_back != NEVER) board->power_back = rig->now;
-            board->writes_to_cut = 0;
+            board->chip.writes_to_cut = 0;
             board->cuts_next_erase = false;
         }
     }
@@ -44,7 +44,7 @@ static void fail_power(board_t *board)
 {
     switch (qrig_random(board->rig, 4)) {
     case 0: qrig_cut_power(board); break;
-    case 1: board->writes_to_cut = 1 + qrig_random(board->rig, 8); break;
+    case 1: board->chip.writes_to_cut = 1 + qrig_random(board->rig, 8); break;
     case 2: board->cuts_next_erase = true; break;
     default:
         EACH_BOARD(each, board->rig) {

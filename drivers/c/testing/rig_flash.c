@@ -1,67 +1,37 @@
-/* The flash or FRAM of a board. Its power may fail within a write or an erase. */
+/* Connects a board to its flash chip, whose erases take time. */
 #include "rig.h"
 
-enum { WITNESS_PAGES = 2 };
-
-static uint8_t blank_byte(const board_t *board)
+static int read_flash(void *board, uint32_t offset, void *bytes, size_t size)
 {
-    return board->config.flash.overwrites || board->config.flash.erases_to_zero ? 0 : 0xFF;
+    return qrig_read_chip(&((board_t *)board)->chip, offset, bytes, size);
 }
 
-/* Gives some bits of a byte their new value. */
-static void tear(board_t *board, size_t offset, uint8_t value)
+static int write_flash(void *board, uint32_t offset, const void *bytes, size_t size)
 {
-    uint8_t *byte = &board->flash.bytes[offset];
-    *byte ^= (uint8_t)((*byte ^ value) & qrig_random(board->rig, 256));
-}
-
-static int read_flash(void *context, uint32_t offset, void *bytes, size_t size)
-{
-    board_t *board = context;
-    memcpy(bytes, board->flash.bytes + offset, size);
-    return board->is_dying ? QUORING_E_FLASH : QUORING_OK;
-}
-
-static int write_flash(void *context, uint32_t offset, const void *bytes, size_t size)
-{
-    board_t *board = context;
-    if (board->is_dying) return QUORING_E_FLASH;
-    if (!size || !board->writes_to_cut || --board->writes_to_cut) {
-        memcpy(board->flash.bytes + offset, bytes, size);
-        return QUORING_OK;
-    }
-    size_t word = board->config.flash.word_size;
-    size_t written = qrig_random(board->rig, size / word) * word;
-    memcpy(board->flash.bytes + offset, bytes, written);
-    for (size_t at = written; at < written + word; at++) tear(board, offset + at, ((const uint8_t *)bytes)[at]);
-    board->is_dying = true;
-    return QUORING_E_FLASH;
+    return qrig_write_chip(&((board_t *)board)->chip, offset, bytes, size);
 }
 
 static int erase_flash(void *context, uint32_t offset)
 {
     board_t *board = context;
-    uint32_t page = board->config.flash.page_size;
-    if (board->is_dying) return QUORING_E_FLASH;
-    if (board->cuts_next_erase) {
-        for (uint32_t at = 0; at < page; at++) tear(board, offset + at, blank_byte(board));
-        board->is_dying = true;
-        return QUORING_E_FLASH;
-    }
-    memset(board->flash.bytes + offset, blank_byte(board), page);
+    if (board->cuts_next_erase) qrig_tear_page(&board->chip, offset);
+    int result = qrig_erase_chip(&board->chip, offset);
     /* The time is odd, because a node takes exactly 1 or 2 ms for a tick that has stood still. */
-    board->erase_end = qrig_board_time(board) + (board->rig->config.erase_us | 1);
-    return QUORING_OK;
+    if (result == QUORING_OK) board->erase_end = qrig_board_time(board) + (board->rig->config.erase_us | 1);
+    return result;
 }
 
 void qrig_connect_flash(board_t *board)
 {
     quoring_flash_t *flash = &board->config.flash;
-    size_t size = flash->page_size * (size_t)later(flash->log_pages + 2u * flash->snapshot_pages, WITNESS_PAGES);
-    if (size > board->flash.size) {
-        board->flash.bytes = qrig_resize(board->flash.bytes, size);
-        memset(board->flash.bytes + board->flash.size, blank_byte(board), size - board->flash.size);
-        board->flash.size = size;
+    qrig_chip_t *chip = &board->chip;
+    size_t size = qrig_chip_size(flash);
+    chip->form = flash;
+    if (size > board->chip_size) {
+        chip->bytes = qrig_resize(chip->bytes, size);
+        chip->is_written = qrig_resize(chip->is_written, size);
+        qrig_blank_chip(chip, board->chip_size, size - board->chip_size);
+        board->chip_size = size;
     }
     flash->context = board;
     flash->read = read_flash;

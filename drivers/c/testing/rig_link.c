@@ -6,31 +6,14 @@ enum { DATAGRAM_US = 200 };
 /* A message has many CAN frames, and needs all of them. */
 enum { DATAGRAM_LOSS_PERCENT = 20, CAN_LOSS_PERCENT = 3 };
 
-/* A full queue loses the frame. */
-static void push(queue_t *queue, uint64_t time, uint32_t can_id, const void *bytes, size_t size)
-{
-    if (queue->count == INBOX_FRAMES) return;
-    unsigned at = queue->count++;
-    for (; at > 0 && queue->frames[at - 1].time > time; at--) queue->frames[at] = queue->frames[at - 1];
-    queue->frames[at] = (frame_t){.time = time, .can_id = can_id};
-    qrig_copy(&queue->frames[at].data, bytes, size);
-}
-
-static void drop(queue_t *queue, unsigned at)
-{
-    free(queue->frames[at].data.bytes);
-    queue->count--;
-    memmove(&queue->frames[at], &queue->frames[at + 1], (queue->count - at) * sizeof(frame_t));
-}
-
 void qrig_drop_frames(board_t *board)
 {
-    while (board->inbox.count) drop(&board->inbox, 0);
-    while (board->mailboxes.count) drop(&board->mailboxes, 0);
+    qrig_clear(&board->inbox);
+    qrig_clear(&board->mailboxes);
     if (board->rig->sender == board) board->rig->sender = NULL;
 }
 
-static bool is_connected(const board_t *board) { return board->memory && !board->is_dying && !board->is_unplugged; }
+static bool is_connected(const board_t *board) { return board->memory && !board->chip.has_failed && !board->is_unplugged; }
 
 static bool is_unlucky(quoring_rig_t *rig)
 {
@@ -41,24 +24,14 @@ static bool is_unlucky(quoring_rig_t *rig)
 static void deliver(board_t *to, uint64_t time, uint32_t can_id, const void *bytes, size_t size)
 {
     if (!is_connected(to) || is_unlucky(to->rig)) return;
-    push(&to->inbox, time, can_id, bytes, size);
-    if (is_unlucky(to->rig)) push(&to->inbox, time, can_id, bytes, size);
-}
-
-static bool has_frame(const board_t *board)
-{
-    return board->inbox.count && board->inbox.frames[0].time <= qrig_board_time(board);
+    qrig_push(&to->inbox, time, can_id, bytes, size);
+    if (is_unlucky(to->rig)) qrig_push(&to->inbox, time, can_id, bytes, size);
 }
 
 static size_t receive(void *context, void *bytes, size_t size)
 {
     board_t *board = context;
-    if (!has_frame(board)) return 0;
-    const bytes_t *data = &board->inbox.frames[0].data;
-    if (data->size < size) size = data->size;
-    memcpy(bytes, data->bytes, size);
-    drop(&board->inbox, 0);
-    return size;
+    return qrig_take(&board->inbox, qrig_board_time(board), bytes, size);
 }
 
 static int send_datagram(void *context, uint8_t to, const void *bytes, size_t size)
@@ -77,14 +50,14 @@ static int send_on_can(void *context, const quoring_can_frame_t *frame)
 {
     board_t *board = context;
     if (board->mailboxes.count == MAILBOXES) return QUORING_BUSY;
-    push(&board->mailboxes, qrig_board_time(board), frame->id, frame->data, frame->size);
+    qrig_push(&board->mailboxes, qrig_board_time(board), frame->id, frame->data, frame->size);
     return QUORING_OK;
 }
 
 static int receive_on_can(void *context, quoring_can_frame_t *frame)
 {
     board_t *board = context;
-    if (!has_frame(board)) return QUORING_BUSY;
+    if (qrig_first_time(&board->inbox) > qrig_board_time(board)) return QUORING_BUSY;
     frame->id = board->inbox.frames[0].can_id;
     frame->size = (uint8_t)receive(board, frame->data, sizeof frame->data);
     return QUORING_OK;
@@ -101,10 +74,10 @@ static bool is_heard(const board_t *board)
 
 static int state_of_can(void *context) { return is_heard(context) ? QUORING_BUS_ACTIVE : QUORING_BUS_PASSIVE; }
 
-static const frame_t *frame_on_bus(const quoring_rig_t *rig) { return &rig->sender->mailboxes.frames[rig->sent_mailbox]; }
+static const qrig_frame_t *frame_on_bus(const quoring_rig_t *rig) { return &rig->sender->mailboxes.frames[rig->sent_mailbox]; }
 
 /* Counts the pause after the frame, and a tenth more for stuff bits. */
-static uint64_t duration(const quoring_can_t *can, const frame_t *frame)
+static uint64_t duration(const quoring_can_t *can, const qrig_frame_t *frame)
 {
     bool is_fd = can->flags & QUORING_CAN_FD;
     uint64_t nominal_bits = can->flags & QUORING_CAN_EXTENDED ? 48 : 28;
@@ -120,7 +93,7 @@ static void arbitrate(quoring_rig_t *rig)
     EACH_BOARD(board, rig) {
         uint64_t offered = earlier(board->mailboxes.count, rig->config.can.keeps_order ? 1 : MAILBOXES);
         for (unsigned at = 0; at < offered && is_heard(board); at++) {
-            const frame_t *frame = &board->mailboxes.frames[at];
+            const qrig_frame_t *frame = &board->mailboxes.frames[at];
             if (frame->time > rig->now || (rig->sender && frame_on_bus(rig)->can_id <= frame->can_id)) continue;
             rig->sender = board;
             rig->sent_mailbox = at;
@@ -131,12 +104,12 @@ static void arbitrate(quoring_rig_t *rig)
 
 static void end_frame(quoring_rig_t *rig)
 {
-    const frame_t *frame = frame_on_bus(rig);
+    const qrig_frame_t *frame = frame_on_bus(rig);
     if (is_heard(rig->sender)) {
         EACH_BOARD(to, rig) {
             if (to != rig->sender) deliver(to, rig->now, frame->can_id, frame->data.bytes, frame->data.size);
         }
-        drop(&rig->sender->mailboxes, rig->sent_mailbox);
+        qrig_drop(&rig->sender->mailboxes, rig->sent_mailbox);
         rig->sender->next_turn = rig->now;
     }
     rig->sender = NULL;

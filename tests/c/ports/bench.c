@@ -7,6 +7,7 @@
 
 #include "quoring_check_port.h"
 #include "quoring_task.h"
+#include "rig_parts.h"
 
 enum { NODES = 3, CALLER_PRIORITY = -100, COMMANDS = 40, PATIENCE_US = 20 * SECOND };
 
@@ -14,7 +15,9 @@ typedef struct {
     quoring_t *node;
     uint32_t sum;
     queue_t received;
+    qrig_chip_t chip;
     uint8_t flash[PAGES * PAGE];
+    bool is_written[PAGES * PAGE];
     QUORING_MEMORY_OF(memory, 32768);
 } board_t;
 
@@ -26,34 +29,38 @@ static quoring_config_t config;
 static queue_t bus = {.capacity = 1, .item_size = sizeof(packet_t)};
 static queue_t finished_callers = {.capacity = QUORING_TASK_CALLERS};
 static bool is_unplugged;
-static bool is_chip_broken;
 static bool must_restart;
 static int erases;
 
 /* ---- The flash chip -------------------------------------------------------------------------- */
 
-bool chip_read(size_t offset, void *bytes, size_t size)
+/* Gives a board a blank chip, and returns the callbacks for it. */
+static quoring_flash_t new_flash(board_t *board)
 {
-    assert(offset + size <= PAGES * PAGE);
-    memcpy(bytes, boards->flash + offset, size);
-    return !is_chip_broken;
+    static const quoring_flash_t FORM = {.page_size = PAGE, .word_size = 1, .log_pages = PAGES - 2, .snapshot_pages = 1,
+                                         .read = qrig_read_chip, .write = qrig_write_chip, .erase = qrig_erase_chip};
+    quoring_flash_t flash = FORM;
+    flash.context = &board->chip;
+    board->chip = (qrig_chip_t){.form = &FORM, .bytes = board->flash, .is_written = board->is_written};
+    qrig_blank_chip(&board->chip, 0, sizeof board->flash);
+    return flash;
 }
 
-bool chip_write(size_t offset, const void *bytes, size_t size)
+static bool has_worked(int result)
 {
-    if (is_chip_broken) return false;
-    for (size_t at = 0; at < size; at++) boards->flash[offset + at] &= ((const uint8_t *)bytes)[at];
-    return true;
+    assert(!boards->chip.misuse);
+    return result == QUORING_OK;
 }
+
+bool chip_read(size_t offset, void *bytes, size_t size) { return has_worked(qrig_read_chip(&boards->chip, offset, bytes, size)); }
+
+bool chip_write(size_t offset, const void *bytes, size_t size) { return has_worked(qrig_write_chip(&boards->chip, offset, bytes, size)); }
 
 bool chip_erase(size_t offset, size_t size)
 {
-    assert(offset % PAGE == 0);
-    assert(offset < PAGES * PAGE);
     assert(size == PAGE);
-    memset(boards->flash + offset, 0xFF, size);
     erases++;
-    return !is_chip_broken;
+    return has_worked(qrig_erase_chip(&boards->chip, offset));
 }
 
 /* ---- The other nodes ------------------------------------------------------------------------- */
@@ -74,18 +81,6 @@ static quoring_config_t configure(uint8_t id)
 }
 
 static uint64_t now_us(void *context) { return true_us; }
-
-static int read_ram(void *ram, uint32_t offset, void *bytes, size_t size)
-{
-    memcpy(bytes, (uint8_t *)ram + offset, size);
-    return 0;
-}
-
-static int write_ram(void *ram, uint32_t offset, const void *bytes, size_t size)
-{
-    memcpy((uint8_t *)ram + offset, bytes, size);
-    return 0;
-}
 
 static void pass_to_peers(const board_t *sender, const packet_t *packet)
 {
@@ -131,8 +126,7 @@ static void start_peer(uint8_t id)
                                .keeps_order = true, .send = send_frame, .receive = receive_frame};
     board->received = (queue_t){.capacity = 16, .item_size = sizeof(packet_t)};
     peer.now_us = now_us;
-    peer.flash = (quoring_flash_t){.context = board->flash, .page_size = PAGE, .word_size = 4, .log_pages = PAGES - 2,
-                                   .snapshot_pages = 1, .overwrites = true, .read = read_ram, .write = write_ram};
+    peer.flash = new_flash(board);
     peer.link = (quoring_link_t){.context = board, .send = send_datagram, .receive = receive_datagram};
     if (port->has_can) assert(quoring_add_can(&peer, &can) == QUORING_OK);
     assert(quoring_start(&board->node, board->memory, sizeof board->memory, &peer) == QUORING_OK);
@@ -251,7 +245,7 @@ static void errors_of_the_flash_are_translated(void)
     uint64_t word = 0;
     int result;
     assert(quoring_task_lock());
-    is_chip_broken = true;
+    boards->chip.has_failed = true;
     assert(flash->read(flash->context, 0, &word, sizeof word) == QUORING_E_FLASH);
     assert(flash->write(flash->context, 0, &word, sizeof word) == QUORING_E_FLASH);
     while ((result = flash->erase(flash->context, 0)) == QUORING_BUSY) sleep_ticks(1);
@@ -305,6 +299,10 @@ void bench_run(const port_t *tested)
 {
     port = tested;
     for (uint8_t id = 1; id < NODES; id++) start_peer(id);
+    new_flash(boards);
+    /* Nobody knows what is in the flash of a board before its first format. */
+    memset(boards->flash, 0, sizeof boards->flash);
+    memset(boards->is_written, true, sizeof boards->is_written);
     open_port();
     assert(quoring_format(boards->memory, sizeof boards->memory, &config) == QUORING_OK);
     check_port();
