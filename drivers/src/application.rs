@@ -65,7 +65,7 @@ pub trait Application {
         None
     }
 
-    /// Handles that the time of the cluster, `now`, has reached the
+    /// Changes the state when the time of the cluster, `now`, has reached the
     /// [`next_deadline`](Self::next_deadline). It must remove that deadline or move it to a later
     /// time. All nodes call this before the same entry.
     ///

@@ -42,7 +42,7 @@ pub fn run(options: &Options, outputs: Outputs<'_>) -> io::Result<Outcome> {
     run_with(options, FrontEnds::Seed, outputs)
 }
 
-/// Does the same as [`run`] with these front ends.
+/// Simulates one seed as [`run`] does, with these front ends.
 ///
 /// # Errors
 /// Those of [`run`].
@@ -50,7 +50,7 @@ pub fn run_with(options: &Options, front_ends: FrontEnds, outputs: Outputs<'_>) 
     run_script(options, front_ends, None, outputs)
 }
 
-/// Does the same as [`run_with`]. A script takes the place of the random epochs.
+/// Simulates one seed. A script takes the place of the random epochs.
 pub(crate) fn run_script(
     options: &Options,
     front_ends: FrontEnds,

@@ -10,7 +10,7 @@ use crate::medium::Defect;
 /// A [`LogStore`] that a main loop can use: its reads block, and a slow write is polled until it is
 /// done. The contract is the same.
 pub trait PolledStore: LogStore {
-    /// Does the same as [`LogStore::recover`], and blocks until it is done.
+    /// Reads the log as [`LogStore::recover`] does, and blocks until it is done.
     ///
     /// # Errors
     /// Those of [`LogStore::recover`].
@@ -26,13 +26,13 @@ pub trait PolledStore: LogStore {
     /// See [`WriteError`].
     fn poll_write(&mut self, write: &Write<'_>) -> Poll<Result<bool, WriteError>>;
 
-    /// Does the same as [`LogStore::read`], and blocks until it is done.
+    /// Reads an entry as [`LogStore::read`] does, and blocks until it is done.
     ///
     /// # Errors
     /// Those of [`LogStore::read`].
     fn blocking_read(&mut self, index: LogIndex, buffer: &mut [u8]) -> Result<usize, ReadError<()>>;
 
-    /// Does the same as [`LogStore::read_snapshot`], and blocks until it is done.
+    /// Reads a snapshot as [`LogStore::read_snapshot`] does, and blocks until it is done.
     ///
     /// # Errors
     /// Those of [`LogStore::read_snapshot`].

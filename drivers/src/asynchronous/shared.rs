@@ -249,7 +249,6 @@ impl<'a, P: Platform> Shared<'a, P> {
     }
 
     /// Wakes the tasks and clients that a step affects. Many steps affect none.
-    #[cfg_attr(target_pointer_width = "64", inline)]
     #[cfg_attr(target_pointer_width = "32", inline(always))]
     fn wake(&self, changes: Changes, effects: Option<Effects>) {
         if changes != Changes::default() {

@@ -1,10 +1,10 @@
-//! The asynchronous front end. Each task is a short loop: it waits for a value to change, asks the
-//! engine what to do, and awaits the device. The loop of the applier is in `app.rs`.
+//! The tasks as futures. Each is a short loop: it waits for a value to change, asks the engine what
+//! to do, and awaits the device. The loop of the applier is in `app.rs`.
 //!
 //! | task | waits for | does |
 //! |---|---|---|
 //! | log writer | accepted entries | appends them to the store, then moves `flushed` |
-//! | replicator, one for each peer | its doorbell | sends the peer entries or a snapshot |
+//! | replicator of a peer | a flag that the core raises | sends the peer entries or a snapshot |
 //! | receiver | frames | passes them to the core, writes snapshots to the store |
 //! | ticker | the next deadline | tells the core that time has passed |
 

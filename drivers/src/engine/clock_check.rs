@@ -13,7 +13,6 @@ const TICK: u32 = 1000;
 
 /// Returns the time, and stops the node if it has gone back.
 #[cfg_attr(target_pointer_width = "32", inline(never))]
-#[cfg_attr(target_pointer_width = "64", inline)]
 pub(super) fn checked_now<'a>(front: &mut impl FrontEnd<'a>) -> Instant {
     let now = front.clock().now();
     let latest = front.advance_latest_time(now);

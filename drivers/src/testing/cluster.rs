@@ -94,7 +94,7 @@ impl<const NODES: usize> Cluster<NODES> {
         Self::with_factory(move || application.clone(), configure)
     }
 
-    /// Does the same, and calls `create` for the application at each start of a node.
+    /// Starts a cluster that calls `create` for the application at each start of a node.
     pub fn with_factory<A: Application + Clone + 'static>(
         create: impl Fn() -> A + 'static,
         configure: impl Fn(&mut Config) + 'static,

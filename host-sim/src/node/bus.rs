@@ -70,7 +70,7 @@ impl Bus {
         self.finish_now()
     }
 
-    /// Does the same without a waker. Reads alone take no time here.
+    /// Ends the operation if it is done, without a waker. Reads alone take no time here.
     pub(super) fn poll_finish(&self) -> Poll<Result<(), ChipError>> {
         let chip = &self.world.chips[self.node];
         if self.is_blocking.get() || chip.borrow().operations.is_empty() {

@@ -60,7 +60,6 @@ impl<P: Platform> Waiter<'_, P> {
 
     /// Returns the outcome, if there is one. Set `registers` if there is probably none yet; the
     /// waker is then registered before the first check.
-    #[cfg_attr(target_pointer_width = "64", inline)]
     pub(super) fn poll_outcome(&self, cx: &Context<'_>, mut registers: bool) -> Poll<Result<Response, Lost>> {
         loop {
             if registers {

@@ -25,7 +25,6 @@ pub(super) struct Effects {
 impl State<'_> {
     /// Returns the changes of a step, and adds the clients and tasks that it affects. Most steps
     /// affect none.
-    #[cfg_attr(target_pointer_width = "64", inline)]
     pub(super) fn take_changes(&mut self, effects: &mut Option<Effects>) -> Changes {
         const AFFECTING: u16 = ClientSession::WAKES_ON | Operation::WAKES_ON | Changes::DEADLINE | Changes::EVENT;
         let changes = self.raft.take_changes();

@@ -1,4 +1,5 @@
-//! All tasks in one future. They leave no wakers: the loop polls those that have work.
+//! All tasks in one future. They leave no wakers: the loop polls those that have work. A `select`
+//! would poll all of them in each round, and take more rounds.
 //!
 //! ```text
 //! .--> receiver --> replicators --> ticker --> log writer --> replicators of a follower --.
@@ -15,12 +16,13 @@ use embassy_futures::select::select_array;
 use embassy_futures::yield_now;
 use embassy_sync::blocking_mutex::raw::RawMutex;
 
-use super::schedule::{COMMIT_ROUNDS, Schedule};
+use super::schedule::Schedule;
 use super::{Replicator, Tasks};
 use crate::asynchronous::Platform;
 use crate::asynchronous::shared::wake::Sleeper;
 use crate::asynchronous::shared::{Shared, Wakers};
 use crate::engine::Halt;
+use crate::engine::replicator::CommitHold;
 
 struct OneLoop;
 
@@ -60,11 +62,9 @@ pub(super) async fn run<P: Platform, const PEERS: usize>(tasks: Tasks<'_, P, PEE
         let is_due = doorbells.iter().any(|doorbell| doorbell.flag.is_raised() || !is_idle(&doorbell.task));
         if is_due { replicators.as_mut().poll(cx).map(|(halt, _)| halt) } else { Poll::Pending }
     };
-    let mut pauses = 0;
-    let mut accepted = shared.common.ring.accepted();
+    let mut hold: Option<CommitHold> = None;
     poll_fn(|cx| {
-        if pauses > 0 && shared.common.ring.accepted() == accepted {
-            pauses -= 1;
+        if hold.as_mut().is_some_and(|hold| hold.goes_on(&shared.common)) {
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
@@ -93,11 +93,9 @@ pub(super) async fn run<P: Platform, const PEERS: usize>(tasks: Tasks<'_, P, PEE
                 return Poll::Ready(halt);
             }
         }
-        pauses = 0;
-        accepted = shared.common.ring.accepted();
-        if shared.awaits_entry.load(Ordering::Relaxed) {
+        hold = shared.awaits_entry.load(Ordering::Relaxed).then(|| CommitHold::begin(&shared.common));
+        if hold.is_some() {
             // The replicator has woken this task already.
-            pauses = COMMIT_ROUNDS - 1;
             return shared.halted().map_or(Poll::Pending, Poll::Ready);
         }
         let is_due = || {

@@ -3,15 +3,13 @@
 use core::future::poll_fn;
 use core::task::{Context, Poll};
 
+use embassy_futures::yield_now;
 use embassy_sync::blocking_mutex::raw::RawMutex;
 
 use crate::asynchronous::Platform;
 use crate::asynchronous::shared::Shared;
 use crate::asynchronous::shared::wake::Sleeper;
-
-/// For how many rounds of the executor a commit index waits for the next entry, which would carry
-/// it. The application must run first, and then its client.
-pub(super) const COMMIT_ROUNDS: u8 = 3;
+use crate::engine::replicator::CommitHold;
 
 pub(super) trait Schedule {
     /// Returns `Ready` if the task has work. Otherwise it is polled again when it may have some.
@@ -38,18 +36,11 @@ impl Schedule for OwnWaker {
         task.wake.poll_until(cx, || has_work().then_some(()))
     }
 
-    fn await_next_entry<P: Platform>(shared: &Shared<'_, P>) -> impl Future<Output = ()> {
-        let ring = &shared.common.ring;
-        let accepted = ring.accepted();
-        let mut rounds = 0;
-        poll_fn(move |cx| {
-            // Send a new entry at once: the log writer may block the thread next.
-            if rounds > 0 && (rounds == COMMIT_ROUNDS || ring.accepted() != accepted) {
-                return Poll::Ready(());
-            }
-            rounds += 1;
-            cx.waker().wake_by_ref();
-            Poll::Pending
-        })
+    async fn await_next_entry<P: Platform>(shared: &Shared<'_, P>) {
+        let mut hold = CommitHold::begin(&shared.common);
+        yield_now().await;
+        while hold.goes_on(&shared.common) {
+            yield_now().await;
+        }
     }
 }
