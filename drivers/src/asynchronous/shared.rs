@@ -173,7 +173,7 @@ impl<'a, P: Platform> Shared<'a, P> {
         // `borrow_mut` would be a call in a build for size.
         self.state.lock(|state| match state.try_borrow_mut() {
             Ok(mut state) => access(&mut state),
-            Err(_) => panic!("the node was called under its own lock"),
+            Err(_) => called_under_lock(),
         })
     }
 
@@ -339,4 +339,11 @@ impl<'a, P: Platform> Shared<'a, P> {
         let others = [&log_writer.wake, &receiver.wake, &ticker.task.wake, committed, saver];
         others.into_iter().chain(replicators).for_each(Wake::notify);
     }
+}
+
+/// Ends the program. It is a function of its own, so that the many users of the lock share its code.
+#[cold]
+#[inline(never)]
+fn called_under_lock() -> ! {
+    panic!("the node was called under its own lock")
 }

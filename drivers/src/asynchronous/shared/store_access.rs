@@ -79,6 +79,7 @@ impl<P: Platform> DerefMut for StoreGuard<'_, '_, P> {
 struct ReleaseNotifier<'s, 'a, P: Platform>(&'s Shared<'a, P>);
 
 impl<P: Platform> Drop for ReleaseNotifier<'_, '_, P> {
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn drop(&mut self) {
         fence(Ordering::SeqCst);
         if self.0.store_is_awaited.load(Ordering::Relaxed) {

@@ -106,9 +106,7 @@ impl<'a> WaiterTable<'a> {
     /// Returns the clients that wait for a request of a session. They must check whether to submit
     /// it again.
     pub(crate) fn session_waiters(&self) -> WakeSet {
-        let is_session = |slot: &WaiterState| matches!(slot, WaiterState::Awaiting(Awaited::Request(key)) if key.kind == Kind::Session);
-        let waiters = self.slots.iter().enumerate().filter(|(_, slot)| is_session(slot));
-        WakeSet(waiters.fold(0, |set, (bit, _)| set | 1 << bit))
+        self.find(|slot| matches!(slot, WaiterState::Awaiting(Awaited::Request(key)) if key.kind == Kind::Session))
     }
 
     /// Makes the client in `slot` wait for space in the log.
@@ -136,13 +134,16 @@ impl<'a> WaiterTable<'a> {
 
     /// Returns the clients that wait for space in the log.
     pub(crate) fn space_waiters(&self) -> WakeSet {
-        if self.awaiting_space == 0 { WakeSet::NONE } else { self.find_space_waiters() }
+        if self.awaiting_space == 0 {
+            return WakeSet::NONE;
+        }
+        self.find(|slot| matches!(slot, WaiterState::AwaitingSpace))
     }
 
     #[cfg_attr(target_pointer_width = "32", inline(never))]
-    fn find_space_waiters(&self) -> WakeSet {
-        let awaits_space = |slot: &usize| matches!(self.slots.get(*slot), Some(WaiterState::AwaitingSpace));
-        WakeSet(self.used.filter(awaits_space).fold(0, |set, slot| set | 1 << slot))
+    fn find(&self, is_wanted: fn(&WaiterState) -> bool) -> WakeSet {
+        let wanted = self.used.filter(|slot| self.slots.get(*slot).is_some_and(is_wanted));
+        WakeSet(wanted.fold(0, |set, slot| set | 1 << slot))
     }
 
     /// Gives the outcome of `entry` to the clients that wait for it, or for the `request` in it.
