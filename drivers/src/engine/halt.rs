@@ -70,6 +70,16 @@ pub enum Halt {
     StateRefused,
 }
 
+/// The error of a task whose node has halted. The front end keeps the reason, so the tasks need no
+/// code to pass it on.
+pub(crate) struct Halted;
+
+impl From<Halt> for Halted {
+    fn from(_: Halt) -> Self {
+        Self
+    }
+}
+
 impl Halt {
     /// Returns the reason that names the defect of the medium, or `self` if none is known.
     pub(crate) fn or_defect(self, store: &impl LogStore, defect: Option<Defect>) -> Self {

@@ -4,7 +4,7 @@ use quoring_core::{Fingerprint, LogIndex, Term};
 use quoring_ports::ReadError;
 use quoring_ring::Header;
 
-use super::{FrontEnd, Halt};
+use super::{FrontEnd, Halt, Halted};
 
 /// The reason why an entry was not read.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -17,11 +17,11 @@ pub(super) enum LookupError {
 
 impl LookupError {
     /// Stops the node, unless entry `index` was purged: the core no longer needs it then.
-    pub(super) fn halt_unless_purged<'a>(self, front: &mut impl FrontEnd<'a>, index: LogIndex) -> Result<(), Halt> {
+    pub(super) fn halt_unless_purged<'a>(self, front: &mut impl FrontEnd<'a>, index: LogIndex) -> Result<(), Halted> {
         if self == Self::Missing && front.with_core(|raft| index <= raft.log_start()) {
             return Ok(());
         }
-        Err(front.halt(Halt::Read(index)))
+        Err(front.halt(Halt::Read(index)).into())
     }
 }
 

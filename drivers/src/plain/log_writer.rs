@@ -6,11 +6,11 @@ use quoring_ports::{Clock, Link, PolledStore};
 
 use super::PlainNode;
 use super::store::StoreUser;
-use crate::engine::{FrontEnd, Halt};
+use crate::engine::{FrontEnd, Halted};
 
 impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     /// Begins or continues one write.
-    pub(super) fn write_log(&mut self) -> Result<(), Halt> {
+    pub(super) fn write_log(&mut self) -> Result<(), Halted> {
         let Self { front, store, log_writer, .. } = self;
         front.check_halted()?;
         if !store.is_free_for(StoreUser::LogWriter) {

@@ -9,7 +9,7 @@ use quoring_ring::HEADER;
 use super::PlainNode;
 use super::store::{StoreUser, read_generations};
 use crate::engine::receiver::{self, MAX_BURST, ReceiverNeed};
-use crate::engine::{FrontEnd, Halt};
+use crate::engine::{FrontEnd, Halted};
 
 /// The frame in the receiver's buffer.
 #[derive(Default)]
@@ -21,7 +21,7 @@ pub(super) struct Incoming {
 
 impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     /// Handles the frames that have arrived. Returns when the link has work of its own.
-    pub(super) fn receive(&mut self) -> Result<Option<Instant>, Halt> {
+    pub(super) fn receive(&mut self) -> Result<Option<Instant>, Halted> {
         for _ in 0..MAX_BURST {
             self.front.check_halted()?;
             match self.incoming.need {
@@ -50,7 +50,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
         Ok(None)
     }
 
-    fn write_chunk(&mut self) -> Poll<Result<(), Halt>> {
+    fn write_chunk(&mut self) -> Poll<Result<(), Halted>> {
         let Some(ReceiverNeed::Write(chunk)) = &self.incoming.need else { return Poll::Ready(Ok(())) };
         let written = match self.receiver.piece(&self.front.common, chunk) {
             Ok(piece) => {

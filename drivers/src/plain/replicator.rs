@@ -8,7 +8,7 @@ use super::PlainNode;
 use super::front_end::Front;
 use super::store::Store;
 use crate::engine::replicator::{self, BatchReader, LoneCommit, ReplicatorNeed};
-use crate::engine::{FrontEnd, Halt};
+use crate::engine::{FrontEnd, Halted};
 
 /// How many frames a replicator sends before the other tasks run.
 const MAX_FRAMES: usize = 4;
@@ -34,7 +34,7 @@ pub(super) struct PeerFrame<'a> {
 impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     /// Lets the replicators send one frame after the other. They do so before the link gets its
     /// next turn, because a bus can put several messages into one of its frames.
-    pub(super) fn replicate(&mut self, lone_commit: LoneCommit) -> Result<(), Halt> {
+    pub(super) fn replicate(&mut self, lone_commit: LoneCommit) -> Result<(), Halted> {
         self.front.check_halted()?;
         let count = self.replicators.each.len();
         let mut number = self.replicators.first;
@@ -56,7 +56,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     }
 
     /// Offers the next frame of a replicator to the link. Returns whether the link is done with it.
-    fn send(&mut self, number: usize, lone_commit: LoneCommit) -> Result<bool, Halt> {
+    fn send(&mut self, number: usize, lone_commit: LoneCommit) -> Result<bool, Halted> {
         let Self { front, store, link, replicators, .. } = self;
         let Some(&mut PeerFrame { peer: Some(peer), ref mut frame, ref mut len }) = replicators.each.get_mut(number)
         else {
@@ -104,7 +104,7 @@ fn next_frame(
     peer: NodeId,
     frame: &mut [u8],
     lone_commit: LoneCommit,
-) -> Result<Option<usize>, Halt> {
+) -> Result<Option<usize>, Halted> {
     if !front.due.peers.contains(peer) {
         return Ok(None);
     }

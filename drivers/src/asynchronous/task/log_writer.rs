@@ -8,9 +8,9 @@ use quoring_ports::{LogStore, SnapshotError, Transport, Write, let_others_run};
 use super::schedule::{OwnWaker, Schedule, until};
 use crate::asynchronous::Platform;
 use crate::asynchronous::shared::Shared;
-use crate::engine::Halt;
 use crate::engine::clock_check::EraseWatch;
 use crate::engine::log_writer::{Job, LogWriterState, provide_incarnation};
+use crate::engine::{Halt, Halted};
 
 /// The task that appends accepted entries to the store. When it is idle, it purges old entries and
 /// lets the store do maintenance.
@@ -52,14 +52,16 @@ impl<'a, P: Platform> LogWriter<'a, P> {
                     // This task did not have to wait. Others may wait for the store: they go first.
                     yield_now().await;
                 }
-                if let Err(halt) = self.write(job).await {
+                if self.write(job).await.is_err()
+                    && let Some(halt) = shared.halted()
+                {
                     return halt;
                 }
             }
         }
     }
 
-    async fn write(&mut self, job: Job) -> Result<(), Halt> {
+    async fn write(&mut self, job: Job) -> Result<(), Halted> {
         let shared = self.shared;
         shared.check_halted()?;
         let mut store = shared.write_store().await;

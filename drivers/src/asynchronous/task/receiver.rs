@@ -12,9 +12,9 @@ use quoring_ring::HEADER;
 use super::schedule::{OwnWaker, Schedule, until};
 use crate::asynchronous::Platform;
 use crate::asynchronous::shared::{Shared, snapshots};
-use crate::engine::Halt;
 use crate::engine::clock_check::EraseWatch;
 use crate::engine::receiver::{self, MAX_BURST, ReceiverNeed, ReceiverState};
+use crate::engine::{Halt, Halted};
 
 /// The task that receives frames. It also writes the leader's snapshots to the store.
 pub struct Receiver<'a, P: Platform> {
@@ -72,13 +72,12 @@ impl<'a, P: Platform> Receiver<'a, P> {
                 burst = 0;
                 yield_now().await;
             }
-            if let Err(halt) = self.handle_frame(len).await {
-                return halt;
-            }
+            // The next round returns the reason for a halt.
+            let (Ok(()) | Err(Halted)) = self.handle_frame(len).await;
         }
     }
 
-    async fn handle_frame(&mut self, len: usize) -> Result<(), Halt> {
+    async fn handle_frame(&mut self, len: usize) -> Result<(), Halted> {
         let mut need = None;
         loop {
             self.receiver.handle_frame(&mut self.shared, len, &mut need)?;
@@ -90,13 +89,13 @@ impl<'a, P: Platform> Receiver<'a, P> {
         }
     }
 
-    async fn read_header(&mut self, index: LogIndex) -> Result<(), Halt> {
+    async fn read_header(&mut self, index: LogIndex) -> Result<(), Halted> {
         let mut header = [0; HEADER];
         let read = self.shared.use_store(&self.shared.wakers.receiver.wake).await.read(index, &mut header).await;
         receiver::handle_header(&mut self.shared, index, read, &header)
     }
 
-    async fn write_chunk(&mut self, chunk: &Chunk) -> Result<(), Halt> {
+    async fn write_chunk(&mut self, chunk: &Chunk) -> Result<(), Halted> {
         let shared = self.shared;
         let mut store = shared.use_store(&shared.wakers.receiver.wake).await;
         shared.check_halted()?;

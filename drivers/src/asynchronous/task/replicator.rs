@@ -12,8 +12,8 @@ use crate::asynchronous::Platform;
 use crate::asynchronous::shared::Shared;
 use crate::asynchronous::shared::wake::{Doorbell, Wake};
 use crate::asynchronous::start::frame_limit;
-use crate::engine::Halt;
 use crate::engine::replicator::{self, BatchReader, LoneCommit, ReplicatorNeed};
+use crate::engine::{Halt, Halted};
 
 /// The task that sends log entries, snapshots and other messages to one peer.
 ///
@@ -95,8 +95,9 @@ impl<'a, P: Platform> Replicator<'a, P> {
                     continue;
                 }
                 ReplicatorNeed::Send(len) => Some(len),
-                ReplicatorNeed::Entries(batch) => self.read_entries(&doorbell.task.wake, batch).await?,
-                ReplicatorNeed::Chunk(batch) => self.read_chunk(&doorbell.task.wake, batch).await?,
+                // The next round returns the reason for a halt.
+                ReplicatorNeed::Entries(batch) => self.read_entries(&doorbell.task.wake, batch).await.unwrap_or(None),
+                ReplicatorNeed::Chunk(batch) => self.read_chunk(&doorbell.task.wake, batch).await.unwrap_or(None),
             };
             if let Some(len) = len.and_then(|len| shared.transport.seal(peer, self.frame, len)) {
                 return Ok((peer, self.frame.get(..len).expected().unwrap_or_default()));
@@ -134,7 +135,7 @@ impl<'a, P: Platform> Replicator<'a, P> {
         need
     }
 
-    async fn read_entries(&mut self, wake: &Wake<P::Mutex>, batch: &StoreBatch) -> Result<Option<usize>, Halt> {
+    async fn read_entries(&mut self, wake: &Wake<P::Mutex>, batch: &StoreBatch) -> Result<Option<usize>, Halted> {
         let mut reader = BatchReader::new(batch, self.frame);
         {
             let mut store = self.shared.use_store(wake).await;
@@ -146,7 +147,7 @@ impl<'a, P: Platform> Replicator<'a, P> {
         reader.finish(&mut self.shared)
     }
 
-    async fn read_chunk(&mut self, wake: &Wake<P::Mutex>, batch: &ChunkBatch) -> Result<Option<usize>, Halt> {
+    async fn read_chunk(&mut self, wake: &Wake<P::Mutex>, batch: &ChunkBatch) -> Result<Option<usize>, Halted> {
         let space = replicator::chunk_space(batch, self.frame);
         let read = self.shared.use_store(wake).await.read_snapshot(&batch.snapshot, batch.offset, space).await;
         replicator::finish_chunk(&mut self.shared, batch, read, self.frame)
