@@ -67,12 +67,14 @@ fn fill(place: &mut [u8], bytes: &mut impl Iterator<Item = u8>) -> usize {
 
 /// Copies as many bytes into `place` as fit. Returns their number.
 #[cfg(any(feature = "can", feature = "sealed"))]
+#[inline(never)] // It has a dozen callers.
 fn copy(place: &mut [u8], bytes: &[u8]) -> usize {
     fill(place, &mut bytes.iter().copied())
 }
 
 /// Returns the time after some intervals. It adds, because small chips cannot multiply 64 bits.
 #[cfg(any(feature = "can", feature = "sealed"))]
+#[inline(never)]
 fn after(start: crate::Instant, intervals: u8, interval: crate::Duration) -> crate::Instant {
     (0..intervals).fold(start, |end, _| end + interval)
 }

@@ -18,6 +18,7 @@ use super::Clock;
 pub struct EmbassyClock;
 
 impl Clock for EmbassyClock {
+    #[inline(never)] // A node asks in a dozen places.
     fn now(&self) -> Instant {
         RATE.instant(embassy_time::Instant::now().as_ticks())
     }

@@ -3,6 +3,7 @@
 use core::cell::RefCell;
 use core::fmt;
 use core::future::poll_fn;
+use core::mem::MaybeUninit;
 use core::pin::pin;
 use core::sync::atomic::Ordering;
 
@@ -12,7 +13,7 @@ use embassy_sync::blocking_mutex::raw::RawMutex;
 use quoring_core::{Config, NodeId};
 use quoring_ports::{Link, Received, Sending};
 
-use super::{Cipher, SEAL, SealError, Sealed, SealedState, SipMac, SipMac24};
+use super::{Cipher, SEAL, SealError, Sealed, SealedState, SipMac, SipMac24, check};
 use crate::transport::can::{Can, CanError, CanPort};
 use crate::{Clock, Transport};
 
@@ -40,8 +41,32 @@ impl<'b, M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> SealedCa
     /// # Errors
     /// See [`SealError`].
     pub fn new(can: Can<'b, M, P, C>, clock: C, config: &Config, mac: K, key: [u8; 16]) -> Result<Self, SealError> {
-        can.use_tags();
-        Ok(Self { sealed: Sealed::new(can, clock, config, mac, key)? })
+        let key = check(PEERS, &clock, config, &mac, &key)?;
+        let mut link = Self { sealed: Sealed::without_peers(can, clock, config, mac, key) };
+        link.complete(config);
+        Ok(link)
+    }
+
+    /// Creates the transport in its place in the memory of the C library.
+    #[doc(hidden)]
+    pub fn new_in<'p>(
+        place: &'p mut MaybeUninit<Self>,
+        can: Can<'b, M, P, C>,
+        clock: C,
+        config: &Config,
+        mac: K,
+        key: [u8; 16],
+    ) -> Result<&'p mut Self, SealError> {
+        let key = check(PEERS, &clock, config, &mac, &key)?;
+        let link = place.write(Self { sealed: Sealed::without_peers(can, clock, config, mac, key) });
+        link.complete(config);
+        Ok(link)
+    }
+
+    /// Ends the construction: assigns the peers, and makes short forms carry tags.
+    fn complete(&mut self, config: &Config) {
+        self.sealed.assign_peers(config);
+        self.sealed.link.use_tags();
     }
 
     /// Returns the transport with the keys and their counters. Do not receive with it.

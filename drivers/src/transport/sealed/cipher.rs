@@ -95,7 +95,9 @@ fn siphash_2_4(key: &[u8; 16], bytes: &[u8]) -> u64 {
 }
 
 /// Compares two tags in constant time.
-#[inline]
+// Cores without atomics, such as the Cortex-M0, also lack loads without alignment.
+#[cfg_attr(not(target_has_atomic = "32"), inline(never))]
+#[cfg_attr(target_has_atomic = "32", inline)]
 pub(super) fn equal(a: &[u8; TAG], b: &[u8; TAG]) -> bool {
     let difference = u64::from_le_bytes(*a) ^ u64::from_le_bytes(*b);
     // One comparison for all bytes. Two of them would reveal which half of the tag is wrong.

@@ -60,17 +60,18 @@ pub(super) enum SessionStage {
 
 impl Key {
     /// Returns `None` if this is no secret, such as the content of erased flash.
-    pub(super) fn new(cipher: &impl Cipher, cluster: ClusterId, secret: [u8; 16]) -> Option<Self> {
+    pub(super) fn new(cipher: &impl Cipher, cluster: ClusterId, secret: &[u8; 16]) -> Option<Self> {
         let [first, rest @ ..] = secret;
-        if rest.iter().all(|byte| *byte == first) {
+        if rest.iter().all(|byte| byte == first) {
             return None;
         }
-        let [a, b, c, d, ..] = derive(cipher, &secret, cluster, Purpose::KeyId, &[0; TAG_AT]);
-        Some(Self { id: u32::from_le_bytes([a, b, c, d]), secret })
+        let [a, b, c, d, ..] = derive(cipher, secret, cluster, Purpose::KeyId, &[0; TAG_AT]);
+        Some(Self { id: u32::from_le_bytes([a, b, c, d]), secret: *secret })
     }
 
     /// Returns the key for frames from `sender` to `receiver`. Each has an id and the number that
     /// it used in the hellos of this session.
+    #[inline(never)]
     pub(super) fn of_session(
         &self,
         cipher: &impl Cipher,

@@ -1,4 +1,4 @@
-//! The steps between plain and sealed links, for a cluster that must keep running.
+//! The steps between unsealed and sealed links, for a cluster that must keep running.
 
 use core::fmt;
 
@@ -11,7 +11,7 @@ use super::hello::{HELLO, Hello};
 use super::{Cipher, SEAL, Sealed, SipMac};
 use crate::{Clock, Transport};
 
-/// A transport that accepts both plain and sealed frames, so that a running cluster can change to
+/// A transport that accepts both unsealed and sealed frames, so that a running cluster can change to
 /// [`Sealed`] node by node. **It protects against nothing.**
 ///
 /// [The guide](crate::guide::security#sealing-a-running-cluster) has the steps.
@@ -21,7 +21,7 @@ pub struct Mixed<M: RawMutex, T, C, const PEERS: usize, K = SipMac> {
 }
 
 impl<M: RawMutex, T, C, const PEERS: usize, K> Mixed<M, T, C, PEERS, K> {
-    /// Creates the transport of the first step. Its peers may still have plain links.
+    /// Creates the transport of the first step. Its peers may still have unsealed links.
     pub const fn sending_plain(sealed: Sealed<M, T, C, PEERS, K>) -> Self {
         Self { sealed, sends_sealed: false }
     }
@@ -37,7 +37,7 @@ impl<M: RawMutex, T, C, const PEERS: usize, K> Mixed<M, T, C, PEERS, K> {
     }
 
     /// Returns whether a frame is neither sealed nor a hello. An attempt to open it would not tell:
-    /// a cipher that encrypts destroys a plain frame.
+    /// a cipher that encrypts destroys an unsealed frame.
     fn is_plain(&self, frame: &[u8]) -> bool {
         if frame.len() <= HELLO {
             return frame.first_chunk().and_then(Hello::decode).is_none();
@@ -52,7 +52,7 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transpo
     type Error = T::Error;
 
     // Buffers grow by a multiple of 16 bytes for the seal. Frames must not use the rest, because
-    // peers with plain links still have the smaller buffers.
+    // peers with unsealed links still have the smaller buffers.
     const TRAILER: usize = T::TRAILER + SEAL.next_multiple_of(ALIGN);
 
     fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {

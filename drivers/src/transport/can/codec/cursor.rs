@@ -22,6 +22,7 @@ impl<'b> Cursor<'b> {
     }
 
     /// Returns the bytes that were written, from `start` on.
+    #[inline(never)]
     pub(crate) fn written(&mut self, start: usize) -> &mut [u8] {
         self.bytes.get_mut(start..self.len).unwrap_or_default()
     }

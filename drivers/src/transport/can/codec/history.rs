@@ -197,7 +197,7 @@ fn advance(field: Field, message: &mut [u8], low: u32, bits: u32) {
     field.set(message, extend(field.get(message).into(), low, bits) as u32);
 }
 
-/// Does the same for an index.
+/// Changes an index to the number near its value that has these low bits.
 fn advance_index(field: IndexField, message: &mut [u8], low: u32, bits: u32) {
     field.set(message, extend(field.get(message), low, bits));
 }

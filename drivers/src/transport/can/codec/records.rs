@@ -10,6 +10,7 @@
 use quoring_ring::{ALIGN, Checksum, HEADER, Header, Kind, Records};
 
 use super::cursor::Cursor;
+use crate::transport::copy;
 
 const ANY: u8 = 128;
 const NEXT_REQUEST: u8 = 192;
@@ -88,8 +89,8 @@ impl LogEnd {
 
     fn add(&mut self, header: &Header, payload: &[u8]) {
         (self.index, self.term) = (self.index.wrapping_add(1), header.term);
-        if let Some(request) = payload.first_chunk().filter(|_| has_request(header.kind)) {
-            self.request = *request;
+        if has_request(header.kind) && payload.len() >= self.request.len() {
+            copy(&mut self.request, payload);
         }
     }
 

@@ -15,6 +15,7 @@ use super::tags::Unsealed;
 use crate::transport::can::link::CanLink;
 use crate::transport::can::link::config::Priority;
 use crate::transport::can::link::fault::CanFault;
+use crate::transport::can::link::peer::CanPeer;
 use crate::transport::can::link::status::count;
 
 /// The time, and space to rebuild a message.
@@ -25,7 +26,7 @@ struct Trial<'s> {
 
 /// How a peer takes part in a single frame.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Share {
+enum Participation {
     /// It gets the first messages of its outbox.
     Waiting,
     /// In place of the last of them, it gets its last heartbeat again.
@@ -92,7 +93,7 @@ impl CanLink<'_> {
         let is_response =
             matches!(MessageKind::of(first.message), MessageKind::AppendResponse | MessageKind::ConfirmResponse);
         let mut single = Single { receivers: 0, is_response, round, replication, number: first.number };
-        if self.share(trial, index, index, &single)? != Share::Waiting {
+        if self.participation(trial, index, index, &single)? != Participation::Waiting {
             return None;
         }
         let is_for_all = !is_response && !self.uses_tags();
@@ -100,9 +101,9 @@ impl CanLink<'_> {
         for (other, peer) in self.peers.iter().enumerate() {
             if other == index {
                 single.receivers |= peer.bit;
-            } else if is_for_all && let Some(share) = self.share(trial, other, index, &single) {
+            } else if is_for_all && let Some(participation) = self.participation(trial, other, index, &single) {
                 single.receivers |= peer.bit;
-                repeated |= if share == Share::Repeated { peer.bit } else { 0 };
+                repeated |= if participation == Participation::Repeated { peer.bit } else { 0 };
             }
         }
         let messages = usize::from(round.is_some()) + usize::from(replication.is_some());
@@ -125,7 +126,13 @@ impl CanLink<'_> {
     ///
     /// The heartbeats of two followers may fall into different ticks. A follower whose last append
     /// was the same heartbeat then gets that one again, which any link may do.
-    fn share(&self, trial: &mut Trial<'_>, index: usize, model: usize, single: &Single) -> Option<Share> {
+    fn participation(
+        &self,
+        trial: &mut Trial<'_>,
+        index: usize,
+        model: usize,
+        single: &Single,
+    ) -> Option<Participation> {
         let mut position = 0;
         while let Some(form) = &single.form(position) {
             let waiting = self.waiting(index, position);
@@ -137,11 +144,11 @@ impl CanLink<'_> {
                 return None;
             }
             if waiting.is_none() {
-                return Some(Share::Repeated);
+                return Some(Participation::Repeated);
             }
             position += 1;
         }
-        Some(Share::Waiting)
+        Some(Participation::Waiting)
     }
 
     /// Writes the first message for a peer, which has entries, for all followers that get the same.
@@ -218,27 +225,42 @@ impl CanLink<'_> {
     #[inline(never)]
     fn arrives(&self, trial: &mut Trial<'_>, index: usize, form: &ShortForm<'_>, own: Unsealed<'_>) -> bool {
         let Some(peer) = self.peers.get(index).filter(|peer| peer.is_present(trial.now)) else { return false };
-        let Unsealed { message, number, .. } = own;
-        // The checksum leaves out the pipeline. A follower that has responded in one knows it.
-        let pipeline = (layout::TERM.get(message), layout::PIPELINE.get(message) & layout::UNSIGNED);
-        let knows_pipeline = !matches!(form, ShortForm::Append { .. })
-            || peer.responded == Some(pipeline)
-            || self.has_fault(CanFault::AnyPipeline);
-        let last = peer.sent.number;
-        let knows_number =
-            !self.uses_tags() || number > last && extend(last.into(), number, NUMBER_BITS) == number.into();
         let has_history = self.receivers & peer.bit == 0;
-        let is_possible = trial.now >= peer.short_from && has_history && knows_pipeline && knows_number;
-        let rebuilt = if is_possible { peer.sent.rebuild(form, &self.sums, trial.scratch) } else { None };
-        rebuilt.is_some_and(|len| trial.scratch.get(..len) == Some(message) || self.has_fault(CanFault::NoComparison))
+        let accepts = trial.now >= peer.short_from && has_history;
+        if !accepts || !self.knows_pipeline(peer, form, own.message) || !self.knows_number(peer, own.number) {
+            return false;
+        }
+        let Some(len) = peer.sent.rebuild(form, &self.sums, trial.scratch) else { return false };
+        if self.has_fault(CanFault::NoComparison) {
+            return true;
+        }
+        trial.scratch.get(..len) == Some(own.message)
+    }
+
+    /// Returns whether a peer knows the pipeline of a message. The checksum of an append in short
+    /// form leaves it out, so the follower must have responded in it.
+    fn knows_pipeline(&self, peer: &CanPeer, form: &ShortForm<'_>, message: &[u8]) -> bool {
+        if self.has_fault(CanFault::AnyPipeline) {
+            return true;
+        }
+        let pipeline = (layout::TERM.get(message), layout::PIPELINE.get(message) & layout::PIPELINE_NUMBER);
+        !matches!(form, ShortForm::Append { .. }) || peer.responded == Some(pipeline)
+    }
+
+    /// Returns whether a peer can tell the number of a sealed message from its low bits.
+    fn knows_number(&self, peer: &CanPeer, number: u32) -> bool {
+        let last = peer.sent.number;
+        !self.uses_tags() || number > last && extend(last.into(), number, NUMBER_BITS) == number.into()
     }
 
     /// Returns the checksum or the tag of the first `messages` for a peer, which follow `head`.
     fn check(&self, index: usize, messages: usize, head: &[u8]) -> u32 {
-        let messages = (0..messages).filter_map(|position| self.waiting(index, position));
+        let mut messages = (0..messages).filter_map(|position| self.waiting(index, position));
         if self.uses_tags() {
-            let counted = if self.has_fault(CanFault::FirstTagOnly) { 1 } else { 2 };
-            return messages.take(counted).fold(0, |tag, own| tag ^ own.tag);
+            if self.has_fault(CanFault::FirstTagOnly) {
+                return messages.next().map_or(0, |own| own.tag);
+            }
+            return messages.fold(0, |tag, own| tag ^ own.tag);
         }
         let crc = self.sums.crc;
         messages.fold(crc(0, head), |sum, own| CommonPart::of(own.message).checksum(crc, sum))

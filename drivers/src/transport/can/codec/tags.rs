@@ -37,6 +37,7 @@ pub(crate) struct TagLimit {
 
 impl<'m> Unsealed<'m> {
     /// Splits a frame, if it is sealed. The message of a hello is empty.
+    #[inline(never)]
     pub(crate) fn of(frame: &'m [u8], is_sealed: bool) -> Self {
         match frame.split_last_chunk::<SEAL>() {
             _ if !is_sealed => Self { message: frame, number: 0, tag: 0 },
@@ -55,6 +56,7 @@ pub(crate) fn is_sealed_hello(frame: &[u8]) -> bool {
 
 /// Appends the seal that the message in the first `len` bytes must have with this number. Returns
 /// the new length, and the first four bytes of the tag.
+#[inline(never)]
 pub(crate) fn seal(buffer: &mut [u8], len: usize, number: u32, tag_of: TagOf<'_>) -> Option<(usize, u32)> {
     let (message, tag) = buffer.get_mut(..len + SEAL)?.split_last_chunk_mut()?;
     *message.last_chunk_mut()? = number.to_le_bytes();

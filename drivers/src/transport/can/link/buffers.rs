@@ -61,7 +61,7 @@ impl<'b> CanParts<'b> {
     pub fn take(frame: usize, peers: usize, memory: &mut impl Memory<'b>) -> Option<Self> {
         let bytes = memory.take_bytes(3 * frame * peers);
         let outgoing = memory.take_bytes(2 * frame);
-        let peers = memory.take(peers, CanPeer::new);
+        let peers = memory.take(peers, || const { CanPeer::new() });
         Some(Self { peers: peers?, bytes: PeerBytes { bytes: bytes?, frame }, outgoing: outgoing? })
     }
 }
@@ -81,6 +81,7 @@ impl PeerBytes<'_> {
         self.bytes.get_mut(range).unwrap_or_default()
     }
 
+    #[inline(never)]
     pub(crate) fn outbox(&self, peer: usize) -> &[u8] {
         self.bytes.get(self.middle(peer)..self.start(peer + 1)).unwrap_or_default()
     }

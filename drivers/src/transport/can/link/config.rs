@@ -60,7 +60,7 @@ impl CanConfig {
         Self { first: first as u32, is_extended: false, is_fd: false, share: None, bit_rate, data_bit_rate: bit_rate }
     }
 
-    /// Returns the same for identifiers of 29 bits.
+    /// Returns the settings for classic CAN with identifiers of 29 bits, from `first` on.
     #[must_use]
     pub const fn extended(first: u32, bit_rate: u32) -> Self {
         Self { first, is_extended: true, ..Self::standard(0, bit_rate) }
@@ -158,6 +158,7 @@ impl CanConfig {
     }
 }
 
+#[inline(never)]
 fn micros(bits: u32, bit_rate: u32) -> u32 {
     (bits * 1_000_000).checked_div(bit_rate).unwrap_or(0)
 }

@@ -34,7 +34,7 @@ const LISTENING: u8 = 3;
 /// In how many heartbeat intervals a node must hear another one for (2) and (3).
 const PROOF: u8 = 16;
 
-/// The same for (2) in a node that has just joined.
+/// In how many heartbeat intervals a node that has just joined must hear another one for (2).
 const PROOF_FOR_NEWCOMER: u8 = 4;
 
 /// How many single frames of the other one the peers must accept for (3). They complain about every
@@ -73,7 +73,8 @@ enum Phase {
 }
 
 impl IdWatch {
-    /// Learns from a message of the node. With sealed links, the first one is a hello.
+    /// Notes the instance number in a message of the node, and whether the node is sealed. With
+    /// sealed links, the first message is a hello.
     pub(crate) fn observe(&mut self, frame: &[u8]) {
         self.instance = Some(layout::INSTANCE.get(frame) as u8);
         self.is_sealed |= is_sealed_hello(frame);
@@ -84,12 +85,12 @@ impl IdWatch {
         self.partners |= peer;
     }
 
-    /// Handles a sign that the frames with this id are not those of a node.
+    /// Forgets the exchanges, after a sign that the frames with this id are not those of a node.
     pub(super) const fn doubt(&mut self) {
         self.exchanges = 0;
     }
 
-    /// Handles that the controller is off the bus.
+    /// Makes a node that listens begin again, because its controller is off the bus.
     pub(crate) const fn interrupt(&mut self) {
         if self.is_listening() {
             self.phase = Phase::Deaf;
@@ -104,10 +105,13 @@ impl IdWatch {
 impl CanLink<'_> {
     /// Returns until when the node listens; `None` if it may send.
     pub(crate) fn listens_until(&mut self, now: Instant) -> Option<Instant> {
+        if self.has_fault(CanFault::NoListening) && matches!(self.id_watch.phase, Phase::Deaf) {
+            self.id_watch.phase = Phase::ListeningUntil(now);
+        }
         match self.id_watch.phase {
-            Phase::Deaf if !self.has_fault(CanFault::NoListening) => Some(self.listen(now)),
+            Phase::Deaf => Some(self.listen(now)),
             Phase::ListeningUntil(end) if now < end => Some(end),
-            Phase::Deaf | Phase::ListeningUntil(_) => {
+            Phase::ListeningUntil(_) => {
                 self.id_watch.phase = Phase::Sending;
                 self.id_watch.counted_at = None;
                 self.id_watch.exchanges = 0;

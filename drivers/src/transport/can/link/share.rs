@@ -53,6 +53,7 @@ impl BusShare {
 }
 
 /// Returns how much of `span` some frames of `micros` each take.
+#[inline(never)]
 fn percent(frames: u32, micros: u32, span: Duration) -> u32 {
     let hundredth = u32::try_from(span.0).unwrap_or(u32::MAX) / 100;
     frames.saturating_mul(micros) / hundredth.max(1)
