@@ -74,7 +74,8 @@ impl NewBatch {
     }
 
     /// Adds the next records to the checksums.
-    #[inline]
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
+    #[cfg_attr(not(target_pointer_width = "32"), inline)]
     pub(super) fn add(&mut self, format: &Format, bytes: &[u8]) {
         let (first, rest) = bytes.split_at_checked(self.left as usize).unwrap_or((bytes, &[]));
         if !first.is_empty() {

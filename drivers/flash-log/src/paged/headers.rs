@@ -69,7 +69,7 @@ impl PageHeader {
     pub(super) fn encode(&self, crc: Crc32c) -> Aligned<HEADER> {
         let word = self.word.trailing_zeros() as u8 | if self.ordered { 0 } else { UNORDERED };
         let fields = [
-            signature(PAGE_MAGIC, VERSION),
+            first_field(PAGE_MAGIC, VERSION),
             self.owner.cluster.0,
             u32::from_le_bytes([self.owner.node.get(), word, self.origin as u8, self.vote]),
             join((self.page / LENGTH_UNIT) as u16, self.previous_batches),
@@ -149,7 +149,7 @@ impl SnapshotHeader {
         let Snapshot { last, length, checksum, members, bootstrap_id } = self.snapshot;
         let [voters, outgoing, learners] = members.bits();
         let fields = [
-            signature(SLOT_MAGIC, VERSION),
+            first_field(SLOT_MAGIC, VERSION),
             self.owner.cluster.0,
             u32::from(self.owner.node.get()),
             self.sequence,
@@ -187,11 +187,12 @@ impl SnapshotHeader {
 }
 
 /// Returns the first field of a header.
-const fn signature([a, b, c]: [u8; 3], version: u8) -> u32 {
+const fn first_field([a, b, c]: [u8; 3], version: u8) -> u32 {
     u32::from_le_bytes([a, b, c, version])
 }
 
 /// Returns a header with these fields and their checksum.
+#[inline(never)]
 fn seal(fields: &[u32; SUM / 4], crc: Crc32c) -> Aligned<HEADER> {
     let mut header = Aligned([0; HEADER]);
     if let Some((bytes, sum)) = header.0.split_last_chunk_mut() {
@@ -211,7 +212,7 @@ pub(super) fn syndrome(bytes: &[u8; HEADER], crc: Crc32c) -> u32 {
 /// Returns the version of a header if its magic number and checksum are right.
 fn opened(bytes: &[u8; HEADER], magic: [u8; 3], crc: Crc32c) -> Option<u8> {
     let [_, _, _, version, ..] = *bytes;
-    (get(bytes, 0) == signature(magic, version) && syndrome(bytes, crc) == 0).then_some(version)
+    (get(bytes, 0) == first_field(magic, version) && syndrome(bytes, crc) == 0).then_some(version)
 }
 
 /// Returns the 4 bytes at `at`.
