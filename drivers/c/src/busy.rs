@@ -13,6 +13,18 @@ const SECOND: u32 = 1_000_000;
 /// No erase of a page takes this many seconds.
 const LIMIT: u8 = 30;
 
+/// The error of a flash that has failed or stays busy. The caller gets `QUORING_E_FLASH` for each
+/// cause, and an error without details makes the code of the log shorter.
+#[derive(Debug)]
+pub struct FlashFailed;
+
+impl FlashFailed {
+    /// Fails unless a callback has succeeded.
+    pub fn check(result: Code) -> Result<(), Self> {
+        result.check().map_err(|_| Self)
+    }
+}
+
 /// Measures how long a callback has been busy.
 pub struct BusyWatch {
     pub clock: RawClock,
@@ -29,15 +41,15 @@ impl BusyWatch {
     }
 
     /// Fails if the flash has been busy for too long. It may still be, so it must not be used.
-    pub const fn check(&self) -> Result<(), Code> {
-        if self.seconds > LIMIT { Err(Code::E_FLASH) } else { Ok(()) }
+    pub const fn check(&self) -> Result<(), FlashFailed> {
+        if self.seconds > LIMIT { Err(FlashFailed) } else { Ok(()) }
     }
 
     /// Returns the outcome of a callback that may be busy.
-    pub fn outcome(&mut self, result: Code) -> Poll<Result<(), Code>> {
+    pub fn outcome(&mut self, result: Code) -> Poll<Result<(), FlashFailed>> {
         if result != Code::BUSY {
             self.seconds = 0;
-            return Poll::Ready(result.check());
+            return Poll::Ready(FlashFailed::check(result));
         }
         // A longer pause counts as one second, because the board may have slept.
         let now = self.clock.now() as u32;

@@ -10,6 +10,7 @@ use quoring::{Clock, Config, NodeId, WitnessError};
 use super::Kind;
 use crate::arena::Arena;
 use crate::border::{Addition, Extensible, Given, Handle, In, Out};
+use crate::busy::FlashFailed;
 use crate::code::{Code, require};
 use crate::config::{RawAdditions, RawClock, RawConfig};
 use crate::devices::{self, Flash};
@@ -117,7 +118,10 @@ pub fn set_keys(handle: WitnessHandle, preferred: In<u8>, other: In<u8>) -> Resu
 }
 
 /// Runs a call unless the witness has stopped. An error stops it.
-fn run<R>(handle: WitnessHandle, call: impl FnOnce(&mut Witness) -> Result<R, WitnessError<Code>>) -> Result<R, Code> {
+fn run<R>(
+    handle: WitnessHandle,
+    call: impl FnOnce(&mut Witness) -> Result<R, WitnessError<FlashFailed>>,
+) -> Result<R, Code> {
     let CWitness { witness, halt } = handle.get()?;
     witness.enter(|witness| {
         halt.get().check()?;
@@ -125,8 +129,8 @@ fn run<R>(handle: WitnessHandle, call: impl FnOnce(&mut Witness) -> Result<R, Wi
     })
 }
 
-impl From<WitnessError<Self>> for Code {
-    fn from(error: WitnessError<Self>) -> Self {
+impl From<WitnessError<FlashFailed>> for Code {
+    fn from(error: WitnessError<FlashFailed>) -> Self {
         match error {
             WitnessError::Config(_) => Self::E_WITNESS,
             WitnessError::NoRandomness => Self::E_RANDOM,

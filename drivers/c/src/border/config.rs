@@ -29,16 +29,32 @@ fn stated_size(structure: *const u8) -> Result<usize, Code> {
     check(structure).map(|()| unsafe { read(structure.cast()) })
 }
 
+/// A pointer to a configuration whose size is that of a known version.
+pub struct KnownConfig<'c> {
+    pointer: &'c In<RawConfig>,
+    size: usize,
+}
+
 impl In<RawConfig> {
-    pub fn get(&self) -> Result<RawConfig, Code> {
+    /// Checks the size of the configuration. The copy is a step of its own, because a `Result`
+    /// with such a large value would be copied in many pieces.
+    pub fn check(&self) -> Result<KnownConfig<'_>, Code> {
         let size = stated_size(self.0.cast())?;
         require(size == FIRST_SIZE || size == size_of::<RawConfig>(), Code::E_VERSION)?;
+        Ok(KnownConfig { pointer: self, size })
+    }
+}
+
+impl KnownConfig<'_> {
+    /// Returns a copy. That of a configuration of version 0.1.1 has no additions.
+    #[inline(never)]
+    pub fn get(&self) -> RawConfig {
         let mut config = MaybeUninit::<RawConfig>::zeroed();
         // SAFETY: the structure has this size. Its additions are zeros or come from `extend`, and
         // any bits are valid for its other fields.
         unsafe {
-            copy(self.0.cast(), config.as_mut_ptr().cast(), size);
-            Ok(config.assume_init())
+            copy(self.pointer.0.cast(), config.as_mut_ptr().cast(), self.size);
+            config.assume_init()
         }
     }
 }
