@@ -55,7 +55,7 @@ pub(crate) use self::store::*;
 use self::streams::*;
 pub use self::subject::Subject;
 pub(crate) use self::subject::Subjects;
-use self::variant::{CorePath, Scheduler};
+use self::variant::Scheduler;
 pub(crate) use self::variant::{FrontEnd, Variant};
 pub(crate) use self::witness::*;
 use crate::faults::NEW;
@@ -117,9 +117,6 @@ async fn run_node<const RING: usize, const ENTRIES: usize, const PEERS: usize, c
     let clock = SimClock { world: Rc::clone(world), node: id, seed: 0 };
     let started = quoring::new(spec.config, store, transport, clock, &mut resources).await;
     let Some((node, committed, runner)) = spec.check_start(started) else { return };
-    if world.variant.core_path == CorePath::GeneralRules {
-        quoring::parts::use_general_rules(node);
-    }
     run_tasks(&spec, node, committed, spawn_drivers(&spec, runner)).await;
 }
 

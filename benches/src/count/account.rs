@@ -8,7 +8,7 @@ use quoring_results::{figure, row};
 use crate::callgrind::Counts;
 
 /// The purpose of each source file. The first path that matches counts.
-const PARTS: [(&str, &str); 33] = [
+const PARTS: [(&str, &str); 32] = [
     ("ring/src/checksum", "checksums of records and frames"),
     ("sse42.rs", "checksums of records and frames"),
     ("core/src/wire/", "frames: encoding and decoding"),
@@ -21,7 +21,6 @@ const PARTS: [(&str, &str); 33] = [
     ("core/src/raft/replication/leader.rs", "leader: responses and the commit rule"),
     ("core/src/raft/replication/transmit.rs", "choosing what to send"),
     ("core/src/raft/replication/progress.rs", "choosing what to send"),
-    ("core/src/raft/replication/steady.rs", "the steady state: its conditions and effects"),
     ("core/src/raft/replication/follower.rs", "follower: checking and appending entries"),
     ("core/src/raft/", "other rules: store, timers, snapshots"),
     ("core/src/log/term_cache.rs", "terms of log entries"),

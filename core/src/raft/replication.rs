@@ -7,7 +7,7 @@ mod leader;
 pub(super) mod leading;
 mod no_op;
 pub(crate) mod progress;
-mod steady;
+mod shared_append;
 pub(super) mod stored_commit;
 #[cfg(test)]
 mod tests;

@@ -105,8 +105,6 @@ impl<'a> Raft<'a> {
             approach_target: None,
             transfer_rules: None,
             lease_drops: 0,
-            #[cfg(feature = "general-rules")]
-            has_only_general_rules: false,
         });
         raft.state.terms.copy_from(&recovered.terms);
         raft.choose_capabilities();

@@ -82,7 +82,7 @@ pub(super) fn follower(term: u32) -> &'static mut Raft<'static> {
 pub(super) fn follower_with_flusher(term: u32) -> (&'static mut Raft<'static>, Flusher<'static>) {
     let ((raft, mut flusher), records) = (start(), records(0, &[term]));
     let frame = frame(raft, 1, &Message::Append(append(0, &records)), &records);
-    assert!(raft.at(Instant(1)).handle_any(&frame).is_ok());
+    assert!(raft.handle_message(Instant(1), &frame).is_ok());
     flusher.publish(raft.ring.accepted());
     raft.handle_flushed(Instant(1));
     assert!(raft.poll_transmit(Instant(1), id(1), &mut [0; FRAME]).is_some());
@@ -97,7 +97,7 @@ pub(super) fn leader() -> &'static mut Raft<'static> {
         assert!(raft.poll_transmit(Instant(1), id(peer), &mut [0; FRAME]).is_some());
         let response = Message::AppendResponse(response(raft, peer, 1));
         let frame = frame(raft, peer, &response, &[]);
-        assert!(raft.at(Instant(1)).handle_any(&frame).is_ok());
+        assert!(raft.handle_message(Instant(1), &frame).is_ok());
     }
     raft.propose_all(Instant(1), &[b"on", b"off"]).unwrap();
     flusher.publish(raft.ring.accepted());

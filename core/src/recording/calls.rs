@@ -30,12 +30,6 @@ impl<'a> RecordedRaft<'a> {
         self.raft.take_changes()
     }
 
-    #[cfg(feature = "general-rules")]
-    #[doc(hidden)]
-    pub const fn use_general_rules(&mut self) {
-        self.raft.use_general_rules();
-    }
-
     // Frames.
 
     pub fn handle_message(&mut self, now: Instant, bytes: &[u8]) -> Result<Handled, FrameError> {

@@ -131,13 +131,6 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
     pub fn assert_invariants(&self) {
         self.front.raft.assert_invariants();
     }
-
-    /// Lets the core run the code of a microcontroller, for the simulator.
-    #[cfg(feature = "general-rules")]
-    #[doc(hidden)]
-    pub fn use_general_rules(&mut self) {
-        self.front.raft.use_general_rules();
-    }
 }
 
 impl<S, L: ?Sized, C> fmt::Debug for PlainNode<'_, S, L, C> {

@@ -19,7 +19,7 @@ use quoring::{Instant, OnDifference, UpdateError};
 
 use self::requests::Requests;
 use self::state::State;
-use super::{CLIENTS, CorePath, NodeSpec, SESSIONS, SimClock, SimStore};
+use super::{CLIENTS, NodeSpec, SESSIONS, SimClock, SimStore};
 use crate::log_memory::LogMemory;
 use crate::prng::Prng;
 use crate::world::{Micros, PolledLink};
@@ -63,9 +63,6 @@ pub(crate) async fn run_plain(spec: NodeSpec) {
     let parts = Parts::take(&sizes, &mut &memory).expect("the memory grows");
     let started = PlainNode::start_in(&spec.config, &mut store, &mut link, clock, parts);
     let Some(mut node) = spec.check_start(started) else { return };
-    if world.variant.core_path == CorePath::GeneralRules {
-        node.use_general_rules();
-    }
     node.compare_states(DIGEST_INTERVAL, OnDifference::Report);
     spec.connect(&node.status());
     let state = State::new(&spec, Prng::new(prng.next(), "application"));

@@ -25,29 +25,20 @@ pub(crate) enum Scheduler {
     SeparateTasks,
 }
 
-/// The code with which the core handles appends and their responses.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum CorePath {
-    /// Only the general rules, as on a microcontroller.
-    GeneralRules,
-    /// The shorter rules of the steady state where they apply, as on a host with 64 bits.
-    SteadyState,
-}
-
 /// The way in which the nodes of a run are run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Variant {
     /// The front end of all nodes; `None` if each start draws one.
     front_end: Option<FrontEnd>,
     pub(crate) scheduler: Scheduler,
-    pub(crate) core_path: CorePath,
 }
 
 impl Variant {
     pub(crate) fn of(options: &Options, front_ends: FrontEnds) -> Self {
         let mut prng = Prng::new(options.seed, "variant");
         let scheduler = if prng.below(2) == 0 { Scheduler::OneFuture } else { Scheduler::SeparateTasks };
-        let core_path = if prng.below(2) == 0 { CorePath::GeneralRules } else { CorePath::SteadyState };
+        // One number is skipped, so that the seeds in tests and pages keep their front ends.
+        prng.below(2);
         let front_end = match (front_ends, prng.below(4)) {
             // A line may be too long for a session, and a text for snapshots in small pieces.
             _ if matches!(options.workload, Workload::Lines(_)) => Some(FrontEnd::Asynchronous),
@@ -57,7 +48,7 @@ impl Variant {
             (FrontEnds::Mixed, _) | (FrontEnds::Seed, 1) => None,
             (FrontEnds::Asynchronous | FrontEnds::Seed, _) => Some(FrontEnd::Asynchronous),
         };
-        Self { front_end, scheduler, core_path }
+        Self { front_end, scheduler }
     }
 
     pub(crate) fn has_plain_nodes(self) -> bool {
@@ -87,14 +78,10 @@ impl fmt::Display for Variant {
             Scheduler::OneFuture => "all tasks in one future",
             Scheduler::SeparateTasks => "separate tasks",
         };
-        let core_path = match self.core_path {
-            CorePath::GeneralRules => "the core as on a microcontroller",
-            CorePath::SteadyState => "the core as on a host",
-        };
         match self.front_end {
-            Some(FrontEnd::Asynchronous) => write!(f, "asynchronous nodes; {scheduler}; {core_path}"),
-            Some(FrontEnd::Plain) => write!(f, "plain nodes; {core_path}"),
-            None => write!(f, "mixed front ends; {scheduler}; {core_path}"),
+            Some(FrontEnd::Asynchronous) => write!(f, "asynchronous nodes; {scheduler}"),
+            Some(FrontEnd::Plain) => f.write_str("plain nodes"),
+            None => write!(f, "mixed front ends; {scheduler}"),
         }
     }
 }

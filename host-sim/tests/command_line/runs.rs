@@ -76,15 +76,13 @@ fn a_replay_has_the_same_trace_and_another_seed_has_not() {
 }
 
 #[test]
-fn the_seed_chooses_the_front_ends_the_scheduler_and_the_path_of_the_core() {
+fn the_seed_chooses_the_front_ends_and_the_scheduler() {
     let trace = |seed| quoring(format!("replay --seed {seed} --nodes 1 --entries 1 --faults none --trace")).text(0);
     let traces: String = (1..=20).map(trace).collect();
     for scheduler in ["all tasks in one future", "separate tasks"] {
-        for machine in ["microcontroller", "host"] {
-            contains(&traces, &format!("{scheduler}; the core as on a {machine}"));
-        }
+        contains(&traces, scheduler);
     }
-    for front_ends in ["asynchronous nodes;", "plain nodes;", "mixed front ends;"] {
+    for front_ends in ["asynchronous nodes;", "plain nodes", "mixed front ends;"] {
         contains(&traces, front_ends);
     }
 }

@@ -213,7 +213,7 @@ fn a_frame_that_breaks_one_rule_is_counted_and_ignored() {
         cluster.receive(2, frame);
         assert_eq!((cluster.command("refusals 2"), cluster[2].status()), (Some(format!("{counter} 1")), before));
     };
-    // A follower in the steady state gets its next append with one other byte in the header.
+    // A follower that has all entries gets its next append with one other byte in the header.
     let (follower, leader) = (ROLES[0], ROLES[1]);
     let next = in_role(follower).frame("append 1>2");
     let headers = [(6, 2, "receiver"), (6, 5, "sender"), (7, 3, "receiver"), (11, 1, "cluster"), (12, 1, "stale term")];

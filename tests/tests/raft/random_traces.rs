@@ -1,7 +1,7 @@
 //! Random traces. The cores are compared with a model of Raft after every step, and the oracle
 //! checks the safety properties.
 
-use quoring_core::{Event, Planted, Raft};
+use quoring_core::{Event, Planted};
 use quoring_kit::short_or_full;
 use quoring_ring::Position;
 use quoring_tests::Settings;
@@ -47,28 +47,6 @@ fn the_core_agrees_with_the_reference_model() {
 #[test]
 fn full_rings_and_small_limits_are_safe() {
     check(Reference::Oracle, tight);
-}
-
-/// Hosts have the steady state, and microcontrollers only the general rules.
-#[test]
-fn the_steady_state_has_the_same_effect_as_the_general_rules() {
-    let shown = |TracePlayer { cluster, .. }: &TracePlayer| {
-        let peers =
-            |raft: &Raft<'_>| Vec::from_iter(raft.config().peers().iter().map(|id| raft.peer_status(cluster.now, id)));
-        let nodes =
-            cluster.running().map(|node| (node.status(), *node.raft().refusals(), node.deadline(), peers(node.raft())));
-        (cluster.sent.clone(), Vec::from_iter(nodes))
-    };
-    for seed in 0..short_or_full(40, 200) {
-        let steady = Settings { shares_appends: false, ..[roomy, tight][seed as usize % 2](seed / 2) };
-        // Any fault turns the steady state off. This one is in the drivers, which are not here.
-        let general = Settings { planted: Some(Planted::SkipRestore), ..steady };
-        let mut players = [steady, general].map(|settings| TracePlayer::new(settings, Reference::Oracle));
-        for (step, action) in generate(seed).into_iter().enumerate() {
-            players.iter_mut().for_each(|player| player.play(action));
-            assert_eq!(shown(&players[0]), shown(&players[1]), "seed {seed}, step {step}: {action:?}");
-        }
-    }
 }
 
 /// Without elections and commits the traces would test nothing.

@@ -61,7 +61,7 @@ impl Raft<'_> {
         if may_grow || self.has_fault(Planted::FillLogWithNoOps) {
             return self.append_in_term(Kind::NoOp, &[]);
         }
-        self.append_alone(Kind::NoOp, id, &PROVISIONAL)?;
+        self.append_entry(Kind::NoOp, id, &PROVISIONAL)?;
         self.state.terms.mark_provisional();
         self.state.durable = self.state.durable.min(id.index.previous());
         Ok(id)
