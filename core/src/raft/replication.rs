@@ -1,10 +1,8 @@
 //! How a leader copies its log to the followers and commits entries, until it hands over.
 
-mod follower;
-pub(super) mod following;
+pub(super) mod follower;
 pub(crate) mod in_flight;
-mod leader;
-pub(super) mod leading;
+pub(super) mod leader;
 mod no_op;
 pub(crate) mod progress;
 mod shared_append;

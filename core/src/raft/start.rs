@@ -8,16 +8,16 @@ use super::clients::admission::{ClientLimit, FairShare, StoreSpace, command_limi
 use super::clients::forwarder::Forwarder;
 use super::election::hard::Hard;
 use super::election::random::Random;
-use super::election::timers::Timers;
-use super::members::member_change::MemberChange;
+use super::election::timeouts::Timers;
+use super::members::change::MemberChange;
 #[cfg(feature = "witness")]
-use super::members::witness_use::WitnessUse;
+use super::members::witness::WitnessUse;
 use super::reads::fitness::Fitness;
 use super::reads::read_rounds::ReadRounds;
-use super::rejoin::recovering::Recovering;
+use super::rejoin::recover::Recovering;
 use super::rejoin::support::OwnSupport;
-use super::replication::following::Following;
-use super::replication::leading::Leading;
+use super::replication::follower::Following;
+use super::replication::leader::Leading;
 use super::replication::progress::Progress;
 use super::replication::stored_commit::StoredCommit;
 use super::snapshots::stored::Snapshots;

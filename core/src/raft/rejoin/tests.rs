@@ -4,7 +4,7 @@ use std::vec::Vec;
 
 use quoring_ring::{Kind, Records};
 
-use super::recovering::Recovering;
+use super::recover::Recovering;
 use crate::raft::tests::{NOW, follower, follower_with_flusher, id, start, start_with};
 use crate::wire::{Mark, Recover};
 use crate::{Duration, EntryId, LogIndex, Members, NodeSet, Raft, Recovered, Recovery, Term};

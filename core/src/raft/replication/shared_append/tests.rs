@@ -22,7 +22,7 @@ const CHANGES: &[Change<Raft<'static>>] = &[
     |raft| raft.state.membership.append(LogIndex(3), crate::Members::voters(crate::NodeSet::first(2))),
     |raft| raft.at(NOW).become_follower(None),
     #[cfg(feature = "membership")]
-    |raft| raft.state.change = crate::raft::members::member_change::MemberChange::new(crate::NodeSet::first(2)),
+    |raft| raft.state.change = crate::raft::members::change::MemberChange::new(crate::NodeSet::first(2)),
     #[cfg(feature = "witness")]
     |raft| raft.config.witness = Some(id(2)),
     #[cfg(feature = "digests")]
