@@ -3,17 +3,14 @@
 use quoring_ring::{Crc32c, Expected};
 
 use super::fixed_part::FixedPart;
-use super::frame::{Envelope, FrameError, HEADER, check, finish};
-use super::message::{APPEND, APPEND_HEADER, APPEND_RESPONSE};
+use super::header::{Envelope, FrameError, check, finish};
+use super::kinds::{APPEND, APPEND_HEADER, APPEND_RESPONSE, APPEND_RESPONSE_SIZE};
 use crate::base::bytes::{put_u32, put_u64, u32_at, u64_at};
 use crate::base::types::{Fingerprint, LogIndex, NodeId, Term};
 
 /// The flags of an append.
 const RESPOND: u32 = 1;
 const ACKNOWLEDGED: u32 = 2;
-
-pub(super) const APPEND_RESPONSE_SIZE: usize = HEADER + 24;
-pub(super) const APPEND_REFUSAL_SIZE: usize = HEADER + 32;
 
 /// Entries from `prev + 1` on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

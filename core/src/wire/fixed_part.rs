@@ -1,6 +1,6 @@
 //! The fixed part of a frame: everything except records, items and the bytes of a snapshot.
 
-use super::message::CHUNK_HEADER;
+use super::kinds::CHUNK_HEADER;
 use crate::base::bytes::{field, field_mut, u8_at};
 
 /// Memory for the fixed part of any frame. It is aligned, so that each chip reads or writes a word

@@ -1,11 +1,10 @@
 //! The message of a node's recovery. `WIRE.md` describes its bytes.
 
 use super::fixed_part::FixedPart;
-use super::frame::{FrameError, HEADER};
+use super::header::FrameError;
 use crate::base::members::Members;
 use crate::base::types::{EntryId, LogIndex, Term};
 
-pub(super) const RECOVER_SIZE: usize = HEADER + 32;
 const RECOVERING: u32 = 1;
 const MAY_BE_JOINT: u32 = 2;
 

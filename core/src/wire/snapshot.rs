@@ -5,7 +5,7 @@ use core::num::NonZeroU32;
 use quoring_ring::Crc32c;
 
 use super::fixed_part::FixedPart;
-use super::frame::FrameError;
+use super::header::FrameError;
 use crate::base::members::Members;
 use crate::base::types::{EntryId, LogIndex, Term};
 use crate::log::snapshot::Snapshot;

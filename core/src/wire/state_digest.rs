@@ -2,12 +2,10 @@
 
 use quoring_ring::Crc32c;
 
-use super::frame::{Envelope, FrameError, HEADER, check, finish};
+use super::header::{Envelope, FrameError, check, finish};
+use super::kinds::{STATE_DIGEST, STATE_DIGEST_SIZE as SIZE};
 use crate::base::bytes::{put_u32, put_u64, u32_at, u64_at};
 use crate::base::types::{LogIndex, NodeId, Term};
-
-pub(crate) const STATE_DIGEST: u8 = 24;
-const SIZE: usize = HEADER + 16;
 
 /// A digest of the application's state after an entry.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]

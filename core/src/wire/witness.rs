@@ -1,11 +1,7 @@
 //! The messages to and from a witness. `WIRE.md` describes their bytes.
 
 use super::fixed_part::FixedPart;
-use super::frame::HEADER;
 use crate::base::types::{NodeId, Term};
-
-pub(super) const WITNESS_REQUEST_SIZE: usize = HEADER + 12;
-pub(super) const WITNESS_RESPONSE_SIZE: usize = HEADER + 20;
 
 /// Asks a witness for its last vote.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -1,0 +1,93 @@
+//! The kinds of messages: their numbers, and the sizes of their fixed parts.
+
+/// The version of the format, at most 7. Frames of another version are refused.
+pub const VERSION: u8 = 2;
+
+pub(super) const PRE_VOTE: u8 = 1;
+pub(super) const VOTE: u8 = 2;
+pub(super) const PRE_VOTE_RESPONSE: u8 = 3;
+pub(super) const VOTE_RESPONSE: u8 = 4;
+pub(crate) const APPEND: u8 = 5;
+pub(crate) const APPEND_RESPONSE: u8 = 6;
+pub(super) const APPEND_REFUSAL: u8 = 7;
+pub(super) const INSTALL_SNAPSHOT: u8 = 8;
+pub(super) const SNAPSHOT_RESPONSE: u8 = 9;
+pub(super) const CONFIRM: u8 = 10;
+pub(super) const CONFIRM_RESPONSE: u8 = 11;
+pub(super) const READ: u8 = 12;
+pub(super) const READ_RESPONSE: u8 = 13;
+pub(super) const TIMEOUT_NOW: u8 = 14;
+pub(super) const TRANSFER_VOTE: u8 = 15;
+pub(super) const FORWARD: u8 = 16;
+pub(super) const FORWARD_RESPONSE: u8 = 17;
+pub(super) const RECOVER: u8 = 18;
+pub(super) const RECOVER_RESPONSE: u8 = 19;
+pub(super) const DUPLICATE_ID: u8 = 20;
+#[cfg(feature = "witness")]
+pub(super) const WITNESS_REQUEST: u8 = 21;
+#[cfg(feature = "witness")]
+pub(super) const WITNESS_RESPONSE: u8 = 22;
+pub(crate) const VOTE_FOR_LOG: u8 = 23;
+#[cfg(feature = "digests")]
+pub(crate) const STATE_DIGEST: u8 = 24;
+
+/// The size in bytes of the header that every frame starts with.
+pub const HEADER: usize = 16;
+/// The offset of the records in the frame of an append.
+pub const APPEND_HEADER: usize = HEADER + 32;
+/// The offset of the snapshot bytes in the frame of a chunk.
+pub const CHUNK_HEADER: usize = HEADER + 64;
+/// The offset of the commands in the frame of a forward.
+pub const FORWARD_HEADER: usize = HEADER + 24;
+
+pub(super) const VOTE_SIZE: usize = HEADER + 16;
+const VOTE_RESPONSE_SIZE: usize = HEADER + 8;
+pub(super) const APPEND_RESPONSE_SIZE: usize = HEADER + 24;
+const APPEND_REFUSAL_SIZE: usize = HEADER + 32;
+const SNAPSHOT_RESPONSE_SIZE: usize = HEADER + 24;
+const CONFIRM_SIZE: usize = HEADER + 12;
+const READ_SIZE: usize = HEADER + 8;
+const READ_RESPONSE_SIZE: usize = HEADER + 16;
+const TIMEOUT_NOW_SIZE: usize = HEADER + 8;
+const FORWARD_RESPONSE_SIZE: usize = HEADER + 16;
+const RECOVER_SIZE: usize = HEADER + 32;
+const DUPLICATE_ID_SIZE: usize = HEADER + 4;
+#[cfg(feature = "witness")]
+const WITNESS_REQUEST_SIZE: usize = HEADER + 12;
+#[cfg(feature = "witness")]
+const WITNESS_RESPONSE_SIZE: usize = HEADER + 20;
+#[cfg(feature = "digests")]
+pub(super) const STATE_DIGEST_SIZE: usize = HEADER + 16;
+
+/// Returns the size in bytes of the fixed part of a frame of this kind, or `None` if there is no
+/// such kind.
+pub(super) fn fixed_size(kind: u8) -> Option<usize> {
+    Some(match kind {
+        APPEND => APPEND_HEADER,
+        APPEND_RESPONSE => APPEND_RESPONSE_SIZE,
+        APPEND_REFUSAL => APPEND_REFUSAL_SIZE,
+        PRE_VOTE | VOTE | TRANSFER_VOTE | VOTE_FOR_LOG => VOTE_SIZE,
+        PRE_VOTE_RESPONSE | VOTE_RESPONSE => VOTE_RESPONSE_SIZE,
+        INSTALL_SNAPSHOT => CHUNK_HEADER,
+        SNAPSHOT_RESPONSE => SNAPSHOT_RESPONSE_SIZE,
+        CONFIRM | CONFIRM_RESPONSE => CONFIRM_SIZE,
+        READ => READ_SIZE,
+        READ_RESPONSE => READ_RESPONSE_SIZE,
+        TIMEOUT_NOW => TIMEOUT_NOW_SIZE,
+        FORWARD => FORWARD_HEADER,
+        FORWARD_RESPONSE => FORWARD_RESPONSE_SIZE,
+        RECOVER | RECOVER_RESPONSE => RECOVER_SIZE,
+        DUPLICATE_ID => DUPLICATE_ID_SIZE,
+        #[cfg(feature = "witness")]
+        WITNESS_REQUEST => WITNESS_REQUEST_SIZE,
+        #[cfg(feature = "witness")]
+        WITNESS_RESPONSE => WITNESS_RESPONSE_SIZE,
+        _ => return None,
+    })
+}
+
+/// Returns whether the cluster field of frames of this kind contains the bootstrap id. That of
+/// recovery messages does not.
+pub(crate) const fn has_bootstrap_id(kind: u8) -> bool {
+    kind < RECOVER || kind >= VOTE_FOR_LOG
+}
