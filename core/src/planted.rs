@@ -1,5 +1,8 @@
 //! Protocol faults for tests, behind the private feature `planted-faults`. Each fault breaks one
 //! rule of the protocol. Tests use them to prove that the simulator's checkers find such faults.
+//!
+//! The code of a fault is a statement of its own beside the rule that it breaks. So a reader can
+//! skip it, and the rule stands as it would without faults.
 
 /// A fault that a node can have.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]

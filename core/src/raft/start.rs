@@ -146,7 +146,10 @@ impl<'a> Raft<'a> {
         // Grant no votes at first, because a leader may still rely on a lease from before the
         // restart. A recovering node also waits until no more responses to its earlier requests
         // arrive.
-        let may_have_granted_lease = self.state.hard.grants_leases && !self.has_fault(Planted::ForgetLease);
+        let mut may_have_granted_lease = self.state.hard.grants_leases;
+        if self.has_fault(Planted::ForgetLease) {
+            may_have_granted_lease = false;
+        }
         if may_have_granted_lease || !is_voter || !has_bootstrap_id {
             self.state.vote_lockout = self.now + self.config.election_timeout;
         }
@@ -160,9 +163,10 @@ impl<'a> Raft<'a> {
         if self.request_limit() == 0 && self.config.capabilities.sessions() > 0 {
             self.report(Event::NoSpaceForSessions);
         }
-        if has_bootstrap_id && self.has_fault(Planted::ForgetRecovery) {
-            self.state.hard.set_voter(true);
-        } else if !is_voter {
+        if self.has_fault(Planted::ForgetRecovery) && has_bootstrap_id {
+            return self.state.hard.set_voter(true);
+        }
+        if !is_voter {
             self.begin_recovery();
         } else if !has_bootstrap_id {
             self.start_recovery_requests();

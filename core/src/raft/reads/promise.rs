@@ -22,12 +22,17 @@ impl Raft<'_> {
     /// Passes in [`Recovery::promise`](crate::Recovery::promise). Call it directly after
     /// [`new`](Self::new), with the same time.
     pub fn restore_promise(&mut self, now: Instant, promise: Duration) {
-        if promise > Duration::ZERO && !self.has_fault(Planted::ForgetPromise) {
-            self.state.hard.restore_promise(micros(promise));
-            if !self.has_fault(Planted::ForgetLease) {
-                self.lock_votes(now + promise);
-            }
+        if self.has_fault(Planted::ForgetPromise) {
+            return;
         }
+        if promise == Duration::ZERO {
+            return;
+        }
+        self.state.hard.restore_promise(micros(promise));
+        if self.has_fault(Planted::ForgetLease) {
+            return;
+        }
+        self.lock_votes(now + promise);
     }
 
     /// Returns the longest lease that this node may support or have to outlast.
@@ -82,16 +87,19 @@ impl Raft<'_> {
     /// Returns when this leader may tell `successor` to take over: at once, or when no timer of
     /// this leader or an earlier one drives an output any more.
     pub(crate) fn handover_time(&self, successor: NodeId) -> Instant {
+        if self.has_fault(Planted::HandOverEarly) || self.has_fault(Planted::KeepLease) {
+            return Instant(0);
+        }
         // The witness could then elect another node, which has promised nothing to this one.
-        let has_more_candidates = self.config.witness().is_some()
-            && self.members().electorate().len() > 3
-            && !self.has_fault(Planted::ForgetWitnessLease);
+        let mut has_more_candidates = self.config.witness().is_some() && self.members().electorate().len() > 3;
+        if self.has_fault(Planted::ForgetWitnessLease) {
+            has_more_candidates = false;
+        }
         let waits_long_enough = self.state.read_rounds.lease_voters.contains(successor)
             && self.promise() == self.config.election_timeout
             && !has_more_candidates;
         let is_at_once = self.config.lease_drift.is_none() || waits_long_enough;
-        let is_faulty = self.has_fault(Planted::HandOverEarly) || self.has_fault(Planted::KeepLease);
-        if is_at_once || is_faulty { Instant(0) } else { self.state.leading.driven_until() }
+        if is_at_once { Instant(0) } else { self.state.leading.driven_until() }
     }
 }
 

@@ -36,9 +36,11 @@ impl Raft<'_> {
 
     /// Returns whether no other node with the peer's id was heard in the last heartbeat intervals.
     pub(crate) fn has_unique_id(&mut self, from: NodeId) -> bool {
+        if self.has_fault(Planted::RecoverWithDuplicateId) {
+            return true;
+        }
         let current = self.heartbeat_number();
         self.peer(from).is_some_and(|peer| peer.instances.has_unique_id(current))
-            || self.has_fault(Planted::RecoverWithDuplicateId)
     }
 
     /// Returns the low byte of the number of the current heartbeat interval.

@@ -55,10 +55,13 @@ impl Raft<'_> {
 
     /// Appends the no-op of a new leader.
     pub(super) fn append_first_no_op(&mut self) -> Result<EntryId, AppendError> {
+        if self.has_fault(Planted::FillLogWithNoOps) {
+            return self.append_in_term(Kind::NoOp, &[]);
+        }
         let id = EntryId { term: self.state.hard.term, index: self.state.leading.first_index() };
         let grows_in_vain = self.state.store.is_limited() && self.state.terms.has_terms_after(self.committed(), TERMS);
         let may_grow = id.index > self.last() && self.fits_commands(HEADER) && !grows_in_vain;
-        if may_grow || self.has_fault(Planted::FillLogWithNoOps) {
+        if may_grow {
             return self.append_in_term(Kind::NoOp, &[]);
         }
         self.append_entry(Kind::NoOp, id, &PROVISIONAL)?;

@@ -40,9 +40,10 @@ impl Progress {
 impl Raft<'_> {
     /// Returns whether this node leads, and saves no snapshot because a follower is catching up.
     pub(crate) fn waits_for_follower(&self) -> bool {
-        self.state.role == Role::Leader
-            && self.peers.iter().any(Progress::is_catching_up)
-            && !self.has_fault(Planted::AbandonSnapshot)
+        if self.has_fault(Planted::AbandonSnapshot) {
+            return false;
+        }
+        self.state.role == Role::Leader && self.peers.iter().any(Progress::is_catching_up)
     }
 
     /// Handles the heartbeat tick of a leader.
