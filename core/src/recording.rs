@@ -63,6 +63,8 @@ pub const FIT_UNTIL: u8 = 8;
 pub const APPLICATION_TIMEOUT: u8 = 9;
 /// The first byte of a part that contains the argument of [`Raft::restore_commit`].
 pub const STORED_COMMIT: u8 = 10;
+/// The first byte of a part that contains the arguments of [`Raft::handle_unlisted_node`].
+pub const UNLISTED_NODE: u8 = 11;
 
 /// An item of a recording.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

@@ -4,7 +4,7 @@ use quoring_ring::Kind;
 
 use super::{
     APPLICATION_TIMEOUT, CLOCK_STOP, DIGEST, FIT_UNTIL, GENERATIONS, Input, PROMISE, RecordedRaft,
-    SNAPSHOT_GENERATIONS, STORED_COMMIT, TRANSFER_AT_ONCE, write,
+    SNAPSHOT_GENERATIONS, STORED_COMMIT, TRANSFER_AT_ONCE, UNLISTED_NODE, write,
 };
 use crate::wire::{FrameError, StateDigest};
 use crate::{
@@ -38,6 +38,10 @@ impl<'a> RecordedRaft<'a> {
 
     pub fn poll_transmit(&mut self, now: Instant, peer: NodeId, frame: &mut [u8]) -> Option<Transmit> {
         self.input(Some(now), Input::Transmit(peer), |raft| raft.poll_transmit(now, peer, frame))
+    }
+
+    pub fn handle_unlisted_node(&mut self, now: Instant, node: NodeId) {
+        self.part(UNLISTED_NODE, &(now, node), |raft| raft.handle_unlisted_node(now, node));
     }
 
     pub fn handle_send_failure(&mut self, peer: NodeId) {

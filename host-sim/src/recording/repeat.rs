@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use quoring_core::recording::{
     CLOCK_STOP, DIGEST, GENERATIONS, INPUT, Input, PROMISE, SNAPSHOT_GENERATIONS, START, STORED_COMMIT, Start, Summary,
-    TimedInput,
+    TimedInput, UNLISTED_NODE,
 };
 use quoring_core::wire::StateDigest;
 use quoring_core::{
@@ -108,6 +108,7 @@ pub(crate) enum RecordedItem<'i> {
     Input(Input<'i>),
     Digest(StateDigest),
     ClockStop,
+    UnlistedNode(Instant, NodeId),
     TransferAtOnce(Instant, Option<NodeId>),
     FitUntil(Instant, Instant),
     ApplicationTimeout(quoring_core::Duration),
@@ -131,6 +132,9 @@ impl<'i> RecordedItem<'i> {
                 Some((0, Self::Digest(StateDigest { index, value }), rest))
             }
             (&CLOCK_STOP, rest) => Some((0, Self::ClockStop, rest)),
+            (&UNLISTED_NODE, bytes) => postcard::take_from_bytes(bytes)
+                .ok()
+                .map(|((now, node), rest)| (0, Self::UnlistedNode(now, node), rest)),
             (&PROMISE, bytes) => {
                 postcard::take_from_bytes(bytes).ok().map(|(promise, rest)| (0, Self::Promise(promise), rest))
             }
@@ -235,6 +239,7 @@ impl Board {
                 RecordedItem::Input(input) => self.sent.extend(core.take(now, &input).map(|frame| (now.0, frame))),
                 RecordedItem::Digest(digest) => core.raft.handle_digest(digest),
                 RecordedItem::ClockStop => core.raft.handle_clock_stop(),
+                RecordedItem::UnlistedNode(now, node) => core.raft.handle_unlisted_node(now, node),
                 RecordedItem::TransferAtOnce(now, to) => _ = core.raft.transfer_at_once(now, to),
                 RecordedItem::FitUntil(now, deadline) => core.raft.set_fit_until(now, deadline),
                 RecordedItem::ApplicationTimeout(timeout) => core.raft.set_application_timeout(timeout),

@@ -7,7 +7,7 @@ use quoring_ring::{Kind, Records};
 use super::recover::Recovering;
 use crate::raft::tests::{NOW, follower, follower_with_flusher, id, start, start_with};
 use crate::wire::{Mark, Recover};
-use crate::{Duration, EntryId, LogIndex, Members, NodeSet, Raft, Recovered, Recovery, Term};
+use crate::{Duration, EntryId, LogIndex, Members, NodeSet, Raft, Recovered, Recovery, Term, Wait};
 
 /// Returns node 1 of three with a blank medium.
 fn blank() -> &'static mut Raft<'static> {
@@ -18,6 +18,15 @@ fn blank() -> &'static mut Raft<'static> {
 fn voter(bootstrap_id: u32, entries: u64) -> Recover {
     let (members, last) = (Members::voters(NodeSet::first(3)), EntryId { term: Term(1), index: LogIndex(entries) });
     Recover { nonce: 3, bootstrap_id, members, last, is_recovering: false, may_be_joint: false }
+}
+
+#[test]
+fn only_a_blank_node_waits_for_an_unlisted_one() {
+    for (raft, node, waits) in [(blank(), 5, true), (blank(), 2, false), (follower(2), 5, false)] {
+        raft.handle_unlisted_node(NOW, id(node));
+        assert_eq!(raft.has_heard_log(), waits);
+        assert_eq!(raft.recovery_wait() == Wait::Configuration { unlisted: id(node) }, waits);
+    }
 }
 
 #[test]
