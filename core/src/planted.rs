@@ -127,7 +127,7 @@ pub enum Planted {
     CountOldVote,
     /// Counts a confirmation of any generation. Breaks reads and leases.
     CountOldConfirmation,
-    /// Signs like a board with a seat before it has one.
+    /// Sends the generation of its id before it has the seat.
     CountWithoutSeat,
     /// Keeps its seat although it stores another generation for its id.
     KeepSeat,

@@ -202,7 +202,8 @@ impl<'a> RecordedRaft<'a> {
         Self::start(memory, &config, frame_limit, &recovered, ring, peers, now)
     }
 
-    /// Does the same as [`new`](Self::new), like `Raft::start`.
+    /// Creates a recorded core from references, which saves the copies that [`new`](Self::new)
+    /// makes.
     #[doc(hidden)]
     pub fn start(
         memory: &'a mut Late<Raft<'a>>,
@@ -224,7 +225,7 @@ impl<'a> RecordedRaft<'a> {
         self.recorded(now, |this| this.record(now, input), call)
     }
 
-    /// Does the same for a call that has its own kind of part.
+    /// Records a call that has its own kind of part, and passes it to the core.
     fn part<R>(&mut self, kind: u8, arguments: &impl Serialize, call: impl FnOnce(&mut Raft<'a>) -> R) -> R {
         let record = |this: &mut Self| {
             if let Some(recorder) = this.recorder {
@@ -234,7 +235,8 @@ impl<'a> RecordedRaft<'a> {
         self.recorded(None, record, call)
     }
 
-    /// Does the same for any kind of part, which `record` writes.
+    /// Lets `record` write a part, and makes the call. Records the progress of the other tasks
+    /// before it, and the new state after it.
     fn recorded<R>(
         &mut self,
         now: Option<Instant>,

@@ -29,7 +29,7 @@ pub(crate) fn run<'a>(counted: impl Iterator<Item = &'a str>) -> Result<()> {
 
     let (core, whole, hash) =
         (count("instructions", "", "3 ")?, count("whole-nodes", "", "3 ")?, count("count", "hash", "")?);
-    let plain = count("../one-thread/measure/instructions", "", "3 ")?;
+    let non_atomic = count("../one-thread/measure/instructions", "", "3 ")?;
     let shared = count("instructions", "shared", "3 ")?;
     let best = |at: usize| peers.iter().map(|row| number(&row[at + 1])).fold(f64::NAN, f64::min);
     let ratios = |title, core: &[Counts], left_out: fn(&Counts) -> f64| {
@@ -37,14 +37,14 @@ pub(crate) fn run<'a>(counted: impl Iterator<Item = &'a str>) -> Result<()> {
         row(title, (0..core.len()).map(ratio).map(figure).chain([String::new()]))
     };
     let mut rows = vec![row("", HEAD), cells("Quoring: core, as nodes use it", &core)];
-    rows.push(cells("Quoring: core with plain words", &plain));
+    rows.push(cells("Quoring: core with non-atomic words", &non_atomic));
     rows.push(cells("Quoring: core with `share_append`", &shared));
     rows.push(cells("Quoring: whole nodes", &whole));
     rows.extend(peers.iter().cloned());
     rows.push(cells("in each row: the application's hash", &hash));
     rows.push(ratios("Quoring's core ÷ the best other library", &core, |_| 0.0));
-    rows.push(ratios("Quoring's core with plain words ÷ the best other library", &plain, |_| 0.0));
-    rows.push(ratios("the same ratio, both without the application's hash", &plain, Counts::total));
+    rows.push(ratios("Quoring's core with non-atomic words ÷ the best other library", &non_atomic, |_| 0.0));
+    rows.push(ratios("the same ratio, both without the application's hash", &non_atomic, Counts::total));
     publish("instructions", &rows)
 }
 

@@ -51,7 +51,7 @@ pub(crate) fn field<const AT: usize, const SIZE: usize, const N: usize>(bytes: &
     bytes.get(AT..).and_then(<[u8]>::first_chunk).unwrap_or(&[0; SIZE])
 }
 
-/// Does the same for bytes that are to be written. It never returns `None`.
+/// Returns the `SIZE` bytes at an offset, to be written. It never returns `None`.
 #[inline(always)]
 pub(crate) fn field_mut<const AT: usize, const SIZE: usize, const N: usize>(
     bytes: &mut [u8; N],

@@ -1,5 +1,6 @@
-//! Recovery of a node's state from its log store after a restart. A node that lost its log recovers
-//! from the other nodes instead; see `raft/rejoin/recover.rs`.
+//! The replay of a node's stored log at its start. The public types call it recovery. Elsewhere in
+//! the core, that word means that a node without a log refills it from the other nodes: see
+//! `raft/rejoin/recover.rs`.
 
 use core::fmt;
 
@@ -253,8 +254,8 @@ impl Recovery {
         Ok(self.state)
     }
 
-    /// Does the same as [`finish`](Self::finish), without a copy on the stack. Call no other method
-    /// afterwards.
+    /// Returns the state by reference, which saves the copy that [`finish`](Self::finish) makes.
+    /// Call no other method afterwards.
     #[doc(hidden)]
     #[inline(never)] // See `Raft::start`.
     pub fn finish_in_place(&mut self) -> Result<&Recovered, RecoveryError> {

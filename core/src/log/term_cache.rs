@@ -106,7 +106,7 @@ impl TermCache {
         }
     }
 
-    /// Does the same for the entry with this header.
+    /// Records the term of the entry with this header, and whether it is a provisional no-op.
     pub(crate) fn append_header(&mut self, index: LogIndex, header: &Header) {
         self.append(index, Term(header.term));
         if header.kind == Kind::NoOp && header.len > 0 && self.newest.first == index {

@@ -45,7 +45,7 @@ use crate::report::event::{Event, Refusals, Role};
 use crate::wire::Envelope;
 
 impl<'a> Raft<'a> {
-    /// Creates a node as a follower, from the state that was recovered from its store.
+    /// Creates a node as a follower, from the state that was read from its store.
     ///
     /// `frame_limit` is the maximum frame size of the transport in bytes. `peers` has at least one
     /// element for each other voter. The ring is empty and starts at [`Recovered::origin`].
@@ -64,7 +64,7 @@ impl<'a> Raft<'a> {
         Self::start(memory, &config, frame_limit, &recovered, ring, peers, now)
     }
 
-    /// Does the same as [`new`](Self::new), without copies of its arguments on the stack.
+    /// Creates a node from references, which saves the copies that [`new`](Self::new) makes.
     #[doc(hidden)]
     // Inlined into the task that starts a node, half of this code would compute field addresses on
     // that task's stack.

@@ -26,7 +26,8 @@ pub(super) fn check_sent_commit(sent: u64, commit: &CommitChecker) -> CheckResul
     require!(sent <= last, "sent commit index {sent}; only entries up to {last} are committed")
 }
 
-/// The pipelines that leaders have used. A response repeats the number with its signature.
+/// The pipelines that leaders have used. A response repeats the number with its sender's
+/// generation.
 #[derive(Default)]
 pub(super) struct Pipelines(HashSet<(Term, u32)>);
 

@@ -19,7 +19,7 @@ impl Raft<'_> {
     pub(crate) fn publish_output(&mut self) {
         self.state.leading.awaits_application = self.applied() < self.state.leading.first_index();
         let end = self.output_end();
-        // A lease that is given up is over, whenever it would have ended.
+        // A lease that is given up counts as a drop, even if its end is still ahead.
         if self.has_output_dropped(if end == Instant(0) { Instant(u64::MAX) } else { self.now }) {
             count(&mut self.lease_drops);
         }
@@ -27,12 +27,12 @@ impl Raft<'_> {
         self.ring.set_lease(end.0);
     }
 
-    /// Returns that time; 0 if the application may not drive now.
+    /// Returns until when the application may drive outputs; 0 if it may not drive now.
     #[inline(never)]
     fn output_end(&self) -> Instant {
         let leading = &self.state.leading;
-        // The application must not drive outputs by the state that an earlier leader has changed,
-        // or while that leader may still do so.
+        // The application must first apply all entries of earlier leaders, and their timers must
+        // have run out.
         if leading.awaits_application || self.now < leading.outputs_from() {
             return Instant(0);
         }
@@ -43,7 +43,8 @@ impl Raft<'_> {
         if self.now < end { end } else { Instant(0) }
     }
 
-    /// Returns whether the published lease is over at this time, although no handover is planned.
+    /// Returns whether the published lease is over at the time `at`, although no handover is
+    /// planned.
     fn has_output_dropped(&self, at: Instant) -> bool {
         (1..=at.0).contains(&self.ring.reader().lease()) && self.state.leading.plan().is_none()
     }

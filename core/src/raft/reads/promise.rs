@@ -12,7 +12,8 @@
 //!    first waits for the end of all leases itself.
 //!
 //! Versions 0.1.0 and 0.1.1 name no timeout, and promise their own. They store only that they have
-//! made a promise, so a node takes that one to be as long as its present timeout.
+//! made a promise, but not its length. A node that starts on such a log assumes its present
+//! timeout.
 
 use crate::base::types::{Duration, Instant, NodeId};
 use crate::planted::Planted;
@@ -35,7 +36,7 @@ impl Raft<'_> {
         self.lock_votes(now + promise);
     }
 
-    /// Returns the longest lease that this node may support or have to outlast.
+    /// Returns the length of this node's promise. No lease that it has supported is longer.
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn promise(&self) -> Duration {
         Duration(self.state.hard.promise().into()).max(self.config.election_timeout)
@@ -52,11 +53,13 @@ impl Raft<'_> {
             return;
         }
         let before = self.promise();
-        // A leader that names no timeout may still have the one that this node had earlier.
+        // A leader that names no timeout may still use the longer one of this node's earlier
+        // firmware, so the promise stays.
         let length = if asked == 0 { before } else { self.config.election_timeout.max(Duration(asked.into())) };
         self.store_promise(length);
-        // A recovering node promises nothing. But the board before it may have done so, for longer
-        // than this one has waited after its start.
+        // A recovering node confirms no leader, so it need not lock its votes for each request. But
+        // the board that it replaces may have given a longer promise than this one has waited for
+        // since its start.
         if self.state.hard.is_voter || length > before {
             self.lock_votes(self.now + length);
         }
@@ -78,7 +81,7 @@ impl Raft<'_> {
         }
     }
 
-    /// Grants no vote and asks for none before this time.
+    /// Keeps this node from granting votes and from asking for them before `until`.
     #[inline(never)]
     pub(crate) fn lock_votes(&mut self, until: Instant) {
         self.state.vote_lockout = self.state.vote_lockout.max(until);
@@ -90,7 +93,8 @@ impl Raft<'_> {
         if self.has_fault(Planted::HandOverEarly) || self.has_fault(Planted::KeepLease) {
             return Instant(0);
         }
-        // The witness could then elect another node, which has promised nothing to this one.
+        // With more than three voters, the witness could elect a third node, which has promised
+        // nothing to this leader.
         let mut has_more_candidates = self.config.witness().is_some() && self.members().electorate().len() > 3;
         if self.has_fault(Planted::ForgetWitnessLease) {
             has_more_candidates = false;
@@ -103,7 +107,8 @@ impl Raft<'_> {
     }
 }
 
-/// Returns a promise as frames and records contain it. No lease rests on one that does not fit.
+/// Returns a promise in microseconds, as frames and records contain it. One that does not fit is
+/// shortened, and then supports no lease.
 fn micros(length: Duration) -> u32 {
     u32::try_from(length.0).unwrap_or(u32::MAX)
 }

@@ -13,7 +13,7 @@ pub(crate) struct Instances {
     previous: u8,
     /// The number of heartbeat intervals in which both numbers were received.
     alternations: u8,
-    /// The last of these intervals.
+    /// The heartbeat interval in which the number last changed.
     interval: u8,
 }
 

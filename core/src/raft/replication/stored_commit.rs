@@ -51,7 +51,7 @@ impl Raft<'_> {
         self.state.stored_commit = StoredCommit { index: index.min(self.last()), growth: 0, is_used: true };
     }
 
-    /// Handles that the store has `bytes` less space.
+    /// Records that the log has grown by `bytes`.
     pub(crate) fn count_growth(&mut self, bytes: usize) {
         let growth = self.state.stored_commit.growth.saturating_add(bytes);
         self.state.stored_commit.growth = growth.min(self.state.store.used());

@@ -20,7 +20,7 @@ const SPONSORED: u8 = 0x80;
 
 /// The contents of that field.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct SignedIndex {
+pub(crate) struct MarkedIndex {
     pub(crate) index: LogIndex,
     /// The generation of the sender.
     pub(crate) generation: u8,
@@ -28,7 +28,7 @@ pub(crate) struct SignedIndex {
     pub(crate) sponsor: Option<(NodeId, u8)>,
 }
 
-impl SignedIndex {
+impl MarkedIndex {
     pub(crate) const fn encode(self) -> LogIndex {
         let mut bytes = self.index.0.to_be_bytes();
         bytes[0] = self.generation;
@@ -53,11 +53,11 @@ mod tests {
 
     #[test]
     fn both_forms_have_the_documented_bits() {
-        let plain = SignedIndex { index: LogIndex(0x12_3456_789A), generation: 7, sponsor: None };
-        let sponsored = SignedIndex { sponsor: NodeId::new(3).zip(Some(9)), ..plain };
-        for (signed, bits) in [(plain, 0x0700_0012_3456_789A), (sponsored, 0x0783_0912_3456_789A)] {
-            assert_eq!(signed.encode(), LogIndex(bits));
-            assert_eq!(SignedIndex::decode(LogIndex(bits)), signed);
+        let alone = MarkedIndex { index: LogIndex(0x12_3456_789A), generation: 7, sponsor: None };
+        let sponsored = MarkedIndex { sponsor: NodeId::new(3).zip(Some(9)), ..alone };
+        for (marked, bits) in [(alone, 0x0700_0012_3456_789A), (sponsored, 0x0783_0912_3456_789A)] {
+            assert_eq!(marked.encode(), LogIndex(bits));
+            assert_eq!(MarkedIndex::decode(LogIndex(bits)), marked);
         }
     }
 }
