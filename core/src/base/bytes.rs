@@ -36,7 +36,6 @@ pub(crate) fn put_u64<const AT: usize, const N: usize>(bytes: &mut [u8; N], valu
 }
 
 /// Copies `bytes` to the beginning of `buffer`. Returns the rest, or `None` if they do not fit.
-#[cfg_attr(target_pointer_width = "64", inline)]
 pub(crate) fn put_bytes<'b>(buffer: &'b mut [u8], bytes: &[u8]) -> Option<&'b mut [u8]> {
     let (place, rest) = buffer.split_at_mut_checked(bytes.len())?;
     // In a build for size, `copy_from_slice` is a call that can panic.

@@ -67,7 +67,6 @@ pub struct AppendRefusal {
 }
 
 impl<'b> Append<'b> {
-    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(crate) fn decode(bytes: &'b [u8], crc: Option<Crc32c>) -> Result<Self, FrameError> {
         let frame: &[u8; APPEND_HEADER] = check(bytes, crc)?;
         let records = bytes.get(APPEND_HEADER..).expected().unwrap_or_default();
@@ -94,7 +93,6 @@ impl<'b> Append<'b> {
 
     /// Encodes the whole frame except for its records. Returns the length, or `None` if it does not
     /// fit.
-    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(crate) fn encode(&self, envelope: &Envelope, to: NodeId, term: Term, buffer: &mut [u8]) -> Option<usize> {
         let frame = buffer.first_chunk_mut::<APPEND_HEADER>()?;
         envelope.write_header(to, term, APPEND, frame.first_chunk_mut()?);
@@ -125,7 +123,6 @@ impl<'b> Append<'b> {
 }
 
 impl AppendResponse {
-    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(crate) fn decode(bytes: &[u8], crc: Option<Crc32c>) -> Result<Self, FrameError> {
         if bytes.len() != APPEND_RESPONSE_SIZE {
             return Err(FrameError::Length);
@@ -140,7 +137,6 @@ impl AppendResponse {
     }
 
     /// Encodes the whole frame. Returns its length, or `None` if it does not fit.
-    #[cfg_attr(target_pointer_width = "64", inline(always))]
     pub(crate) fn encode(&self, envelope: &Envelope, to: NodeId, term: Term, buffer: &mut [u8]) -> Option<usize> {
         let frame = buffer.first_chunk_mut::<APPEND_RESPONSE_SIZE>()?;
         envelope.write_header(to, term, APPEND_RESPONSE, frame.first_chunk_mut()?);
