@@ -6,52 +6,23 @@
 
 import json
 import os
-import re
-import subprocess
 import sys
 from pathlib import Path
-from typing import Any
 
 import dumps
+from interface import Interface
 
 HERE = Path(__file__).resolve().parent
 SUBCOMMANDS = ["run", "sweep", "replay", "merge", "serve", "client", "replicate", "inspect", "recover", "wear", "bound"]
-TYPES = {bool: "bool", int: "number", float: "number", str: "text"}
 
 what, quoring, folder = sys.argv[1], os.path.abspath(sys.argv[2]), sys.argv[3]
 os.makedirs(folder)
 os.chdir(folder)
-facts: set[str] = set()
-
-
-def call(line: str) -> str:
-    return subprocess.check_output([quoring, *line.split()], text=True, timeout=600, input="")
-
-
-def note_keys(path: str, value: object) -> None:
-    """Notes each key with the type of its value."""
-    if isinstance(value, dict):
-        for key, inner in value.items():
-            note_keys(f"{path}.{key}", inner)
-    elif isinstance(value, list):
-        for inner in value:
-            note_keys(f"{path}[]", inner)
-    kind = TYPES.get(type(value))
-    facts.add(f"{path} {kind}" if kind else path)
-    # A key that was `null` in the release may have a value now.
-    if what == "check":
-        facts.add(path)
-
-
-def result(line: str) -> Any:
-    value = json.loads(call(line))
-    note_keys(line.split()[0], value)
-    return value
-
+interface = Interface(quoring)
+call, result = interface.call, interface.result
 
 for name in SUBCOMMANDS:
-    flags = re.findall(r"^ +(?:-\w, )?(--[a-z-]+)", call(f"help {name}"), re.MULTILINE)
-    facts.update(f"{name} {flag}" for flag in flags)
+    interface.note_flags(name)
 
 result("run --seed 7 --nodes 3 --entries 40 --json")
 part = result("sweep --seeds 1..2 --shard 0/1 --nodes 3 --entries 30 --jobs 1 --json")
@@ -92,7 +63,6 @@ call("serve --new-key cluster.key")
 assert Path("cluster.key.new").exists(), "`serve --new-key` creates no key"
 
 if what == "make":
-    print(*sorted(facts), sep="\n")
+    print(*sorted(interface.facts), sep="\n")
 else:
-    gone = [fact for fact in (HERE / "flags.txt").read_text().splitlines() if fact not in facts]
-    assert not gone, f"these are gone: {gone}"
+    interface.assert_has(HERE / "flags.txt")

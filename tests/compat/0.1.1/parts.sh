@@ -49,8 +49,7 @@ chip() {
     for headers in "$ROOT/drivers/c/include" "$RELEASE/c/include"; do
         link_program calls.c "$headers" chip \
             arm-none-eabi-gcc -std=gnu99 -mcpu=cortex-m3 -mthumb -nostartfiles -T "$RELEASE/c/chip.ld" -Wl,--gc-sections
-        timeout 120 qemu-system-arm -M mps2-an385 -display none -monitor none -serial none -semihosting \
-            -kernel "$WORK/chip"
+        emulate "$WORK/chip"
     done
 }
 
@@ -80,8 +79,6 @@ update_hosts() {
     done
 }
 
-boards() { timeout 600 python3 "$RELEASE/boards.py" "$@"; }
-
 # Makes the programs `old` and `new` from the file `$1`, with the release and the working tree.
 link_old_and_new() {
     released=$(sources 0.1.1)
@@ -89,14 +86,6 @@ link_old_and_new() {
     build_library "$ROOT" new
     link_program "$1" "$RELEASE/c/include" old cc -std=c99
     link_program "$1" "$ROOT/drivers/c/include" new cc -std=c99
-}
-
-# Builds the C library of the sources `$1` as `$2.a`, for the target `$3` or for this machine.
-build_library() {
-    local folder=$CARGO_TARGET_DIR/compat/c-$2
-    cargo build --quiet --release --locked --manifest-path "$1/drivers/c/Cargo.toml" --target-dir "$folder" \
-        ${3:+--target "$3"}
-    cp "$folder/${3:-.}/release/libquoring_c.a" "$WORK/$2.a"
 }
 
 # Compiles the file `$1` with the headers in `$2`, and links it with `$3.a` to the program `$3`. The

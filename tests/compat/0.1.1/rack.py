@@ -85,6 +85,10 @@ class Rack:
         # The starts, frames and messages of each board.
         self.heard = [["start"] for _ in self.boards]
 
+    def nodes(self) -> list[Board]:
+        """Returns the boards that have the state, which a witness lacks."""
+        return self.boards
+
     def total(self) -> int:
         return sum(range(self.number + 1))
 
@@ -125,14 +129,14 @@ class Rack:
 
     def add_next(self) -> None:
         self.number += 1
-        board = self.boards[self.number % 3]
+        board = self.nodes()[self.number % len(self.nodes())]
         board.lines.append(f"add {self.number}")
         self.until(lambda: board.responses, f"a response to command {self.number}")
         response = board.responses.pop()
         assert response == f"sum {self.total()}", f"board {board.id} says `{response}`, not {self.total()}"
 
     def states(self) -> set[str]:
-        return {"sum={sum} count={count} rest={rest}".format(**board.state) for board in self.boards}
+        return {"sum={sum} count={count} rest={rest}".format(**board.state) for board in self.nodes()}
 
     def ready_leader(self) -> Board | None:
         """Returns the leader if all boards have the right state, and any one may fail."""

@@ -25,8 +25,9 @@ SECOND = FIRST.with_name("key-value-second.tar.xz")
 class Store:
     """Three nodes with their logs in one folder. They end with this program."""
 
-    def __init__(self, folder: Path, port: int) -> None:
+    def __init__(self, folder: Path, port: int, *options: str) -> None:
         self.folder = folder
+        self.options = options
         self.port = port
         self.peers = ",".join(f"127.0.0.1:{port + id}" for id in range(3))
         self.nodes: dict[int, subprocess.Popen[bytes]] = {}
@@ -39,9 +40,12 @@ class Store:
     def messages(self, id: int) -> Path:
         return self.folder.with_name(f"{self.folder.name}-{id}.txt")
 
+    def command(self, program: str, id: int) -> list[str]:
+        return [program, "serve", str(id), "--dir", str(self.folder), "--peers", self.peers, *self.options]
+
     def start(self, program: str, *ids: int) -> None:
         for id in ids:
-            command = [program, "serve", str(id), "--dir", str(self.folder), "--peers", self.peers]
+            command = self.command(program, id)
             with self.messages(id).open("a") as file:
                 self.nodes[id] = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=file, stderr=file)
             self.ask(id, "status")
@@ -212,12 +216,13 @@ def update(store: Store, old: str, new: str) -> None:
     assert f"value {visits + 1}" in output, f"the released client says: {output}"
 
 
-match sys.argv[1:]:
-    case ["stored", folder, port, quoring]:
-        check_stored(Path(folder), int(port), quoring)
-    case ["update", folder, port, old, new]:
-        update(Store(Path(folder), int(port)), old, new)
-    case ["make", folder, port, quoring, archive]:
-        make(Store(Path(folder), int(port)), quoring, archive)
-    case _:
-        sys.exit(__doc__)
+if __name__ == "__main__":
+    match sys.argv[1:]:
+        case ["stored", folder, port, quoring]:
+            check_stored(Path(folder), int(port), quoring)
+        case ["update", folder, port, old, new]:
+            update(Store(Path(folder), int(port)), old, new)
+        case ["make", folder, port, quoring, archive]:
+            make(Store(Path(folder), int(port)), quoring, archive)
+        case _:
+            sys.exit(__doc__)

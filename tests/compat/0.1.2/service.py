@@ -1,0 +1,116 @@
+"""Checks three nodes of `settings.rs`, a `Service` on tokio.
+
+    service.py stored FOLDER PORT PROGRAM    starts them from the stored folders
+    service.py update FOLDER PORT OLD NEW    updates them one by one from there, and one back
+    service.py make FOLDER PORT PROGRAM      makes the folders; only for new cases
+"""
+
+import json
+import shutil
+import sys
+import time
+from pathlib import Path
+
+from cluster import Cluster, Node
+from hosts import STORED, pack, unpack, until
+
+STATE = STORED / "service/state.txt"
+MACHINE = "first machine"
+
+
+def settle(cluster: Cluster) -> None:
+    until(lambda: any(cluster.ask(id, "ready") == "true" for id in range(3)), "any node may fail")
+
+
+def state(cluster: Cluster, id: int) -> str:
+    settings = cluster.ask(id, "show")
+    return f"{cluster.ask(id, 'generations')} {settings}\n"
+
+
+def replace(cluster: Cluster, id: int) -> None:
+    def generation() -> int:
+        generations: list[int] = json.loads(cluster.ask((id + 1) % 3, "generations"))
+        return [*generations, 0, 0, 0][id]
+
+    settle(cluster)
+    before = generation()
+    cluster.nodes[id].kill()
+    shutil.rmtree(cluster.folder / f"node-{id}")
+    cluster.start(cluster.nodes[id].program, id)
+    until(lambda: generation() > before, f"a new generation of node {id}")
+    settle(cluster)
+
+
+def hand_over(cluster: Cluster) -> None:
+    """The job must begin again in a later term."""
+    terms = [0, 0, 0]
+
+    def runs_after(term: int) -> bool:
+        terms[:] = [int(cluster.ask(id, "job")) for id in range(3)]
+        return max(terms) > term
+
+    until(lambda: runs_after(0), "a node runs the job")
+    first = max(terms)
+    cluster.ask(terms.index(first), "hand over", "done")
+    until(lambda: runs_after(first), "the job runs again")
+
+
+def open_stored(folder: Path, port: int, program: str) -> Cluster:
+    unpack("service", folder)
+    copy = Node(program, 0, folder / "node-0", port, "another machine")
+    assert copy.line().startswith("refused"), "a copy of a log starts on another machine"
+    copy.kill()
+    cluster = Cluster(folder, port, MACHINE)
+    cluster.start(program, 0, 1, 2)
+    for id in range(3):
+        assert state(cluster, id) == STATE.read_text(), f"node {id} has {state(cluster, id)}"
+    cluster.ask(2, "name-2=later", "93")
+    return cluster
+
+
+def start_stored(folder: Path, port: int, program: str) -> None:
+    cluster = open_stored(folder, port, program)
+    replace(cluster, 2)
+    cluster.ask(2, "name-2=last", "later")
+    hand_over(cluster)
+
+
+def update(folder: Path, port: int, old: str, new: str) -> None:
+    cluster = open_stored(folder, port, old)
+    before = "later"
+    for step, (id, program) in enumerate([(0, new), (1, new), (2, new), (1, old)]):
+        settle(cluster)
+        cluster.nodes[id].kill()
+        cluster.start(program, id)
+        cluster.ask(id, f"name-2={step}", before)
+        before = str(step)
+        hand_over(cluster)
+    for id in 0, 1:
+        replace(cluster, id)
+        assert state(cluster, id) == state(cluster, 2), f"node {id} has {state(cluster, id)}"
+
+
+def make(folder: Path, port: int, program: str) -> None:
+    """Leaves a snapshot with a generation, and another generation in the entries after it."""
+    cluster = Cluster(folder, port, MACHINE)
+    cluster.start(program, 0, 1, 2)
+    for number in range(94):
+        if number in (30, 90):
+            replace(cluster, 2 if number == 30 else 1)
+        cluster.ask(number % 3, f"name-{number % 7}={number}")
+    last = state(cluster, 0)
+    time.sleep(1)
+    cluster.end()
+    pack(folder, "service")
+    STATE.write_text(last)
+
+
+match sys.argv[1:]:
+    case ["stored", folder, port, program]:
+        start_stored(Path(folder), int(port), program)
+    case ["update", folder, port, old, new]:
+        update(Path(folder), int(port), old, new)
+    case ["make", folder, port, program]:
+        make(Path(folder), int(port), program)
+    case _:
+        sys.exit(__doc__)
