@@ -11,7 +11,7 @@ use super::hello::{HELLO, Hello};
 use super::{Cipher, SEAL, Sealed, SipMac};
 use crate::{Clock, Transport};
 
-/// A transport that accepts both unsealed and sealed frames, so that a running cluster can change to
+/// A transport that accepts unsealed and sealed frames, so that a running cluster can change to
 /// [`Sealed`] node by node. **It protects against nothing.**
 ///
 /// [The guide](crate::guide::security#sealing-a-running-cluster) has the steps.
