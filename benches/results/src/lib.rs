@@ -58,11 +58,11 @@ pub fn number(cell: &str) -> f64 {
     cell.replace(',', "").parse().unwrap_or(f64::NAN)
 }
 
-/// By how many percent a size or a count may exceed its figure on a page before a check fails.
-pub const ALLOWED_GROWTH: u64 = 5;
+/// By how many percent a size or a count may differ from its figure on a page before a check fails.
+pub const TOLERANCE: u64 = 5;
 
-/// Returns whether a measurement exceeds the stated figure by more than [`ALLOWED_GROWTH`].
+/// Returns whether a measurement is within [`TOLERANCE`] of the stated figure, above or below.
 #[must_use]
-pub const fn has_grown(measured: u64, stated: u64) -> bool {
-    measured * 100 > stated * (100 + ALLOWED_GROWTH)
+pub const fn is_near(measured: u64, stated: u64) -> bool {
+    measured.abs_diff(stated) * 100 <= stated * TOLERANCE
 }

@@ -13,8 +13,10 @@ pub enum Features {
     NoKeysOrMembers,
     /// No time, digests or witness.
     OnlyKeysAndMembers,
-    /// The small library for the Cortex-M0.
+    /// The small library.
     Small,
+    /// The small library for the Cortex-M0, which also runs on the Cortex-M3 of the images.
+    SmallForM0,
 }
 
 impl Features {
@@ -23,7 +25,8 @@ impl Features {
             Self::All => &[],
             Self::NoKeysOrMembers => &["-DQUORING_KEY=OFF", "-DQUORING_MEMBERS=OFF"],
             Self::OnlyKeysAndMembers => &["-DQUORING_TIME=OFF", "-DQUORING_DIGESTS=OFF", "-DQUORING_WITNESS=OFF"],
-            Self::Small => &["-DQUORING_TARGET=thumbv6m-none-eabi-small"],
+            Self::Small => &["-DQUORING_SMALL=ON"],
+            Self::SmallForM0 => &["-DQUORING_TARGET=thumbv6m-none-eabi-small"],
         }
     }
 }
@@ -37,22 +40,24 @@ pub fn for_test(name: &str) -> Result<PathBuf> {
 /// Builds the image of this name, and returns its path.
 pub fn build(name: &str, features: Features) -> Result<PathBuf> {
     let folder = setup::built(&format!("c-boards/{features:?}").to_lowercase());
-    fs::create_dir_all(&folder)?;
-    let lock = File::create(folder.join("images.lock"))?;
-    lock.lock()?;
-
     // The packages for C have the same libraries, so they are built once.
-    let is_packaged = matches!(features, Features::All | Features::Small);
+    let is_packaged = matches!(features, Features::All | Features::Small | Features::SmallForM0);
     let cargo_folder = if is_packaged { setup::built("c") } else { folder.join("cargo") };
-    let options = [
+    let mut options = vec![
         format!("-DCMAKE_TOOLCHAIN_FILE={}", setup::source("drivers/c/examples/relays/cortex-m3.cmake").display()),
         format!("-DQUORING_CARGO_DIR={}", cargo_folder.display()),
     ];
-    let source = setup::source("tests/boards/c");
-    setup::run(
-        Command::new("cmake").arg("-S").arg(source).arg("-B").arg(&folder).args(options).args(features.options()),
-    )?;
-    setup::run(Command::new("cmake").arg("--build").arg(&folder).args(["--target", name]))?;
+    options.extend(features.options().iter().map(ToString::to_string));
+    build_project(&setup::source("tests/boards/c"), &folder, &options, name)
+}
+
+/// Builds the image of this name from a CMake project in `folder`, and returns its path.
+pub fn build_project(project: &Path, folder: &Path, options: &[String], name: &str) -> Result<PathBuf> {
+    fs::create_dir_all(folder)?;
+    let lock = File::create(folder.join("images.lock"))?;
+    lock.lock()?;
+    setup::run(Command::new("cmake").arg("-S").arg(project).arg("-B").arg(folder).args(options))?;
+    setup::run(Command::new("cmake").arg("--build").arg(folder).args(["--target", name]))?;
     Ok(folder.join(name).with_extension("elf"))
 }
 

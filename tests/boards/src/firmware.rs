@@ -31,6 +31,9 @@ impl Firmware {
 
     pub const WITNESS: Self = Self::new("quoring-witness", CORTEX_M0);
 
+    /// A transport for CAN without a node.
+    pub const CAN: Self = Self::cortex_m3("quoring-can");
+
     /// The plain node on CAN for a chip with 128 KiB.
     pub const SMALL: Self = Self { directory: "tests/firmware/small", ..Self::new("quoring-small", CORTEX_M0) };
 

@@ -16,8 +16,10 @@
 mod answer;
 mod board;
 pub mod c;
+pub mod chips;
 mod cluster;
 mod disassembly;
+pub mod figures;
 mod firmware;
 mod history;
 mod image;
@@ -32,6 +34,7 @@ mod serial;
 pub mod setup;
 mod small;
 pub mod switch;
+pub mod transports;
 pub mod wait;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -34,9 +34,9 @@ pub fn built(path: &str) -> PathBuf {
 
 /// Returns a cargo command for a release build of the package in `folder`. It builds `core` from
 /// its source if the library for the target is not installed.
-pub fn cargo(command: &str, folder: &str, target: &str, target_folder: &Path) -> Result<Command> {
+pub fn cargo(command: &str, folder: impl AsRef<Path>, target: &str, target_folder: &Path) -> Result<Command> {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    cargo.current_dir(source(folder)).args([command, "--quiet", "--release", "--target", target]);
+    cargo.current_dir(source("").join(folder)).args([command, "--quiet", "--release", "--target", target]);
     cargo.env("CARGO_TARGET_DIR", target_folder);
     let libraries = run(Command::new("rustc").args(["--print", "target-libdir", "--target", target]))?;
     if !std::fs::read_dir(libraries.trim()).is_ok_and(|mut files| files.next().is_some()) {

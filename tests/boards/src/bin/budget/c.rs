@@ -42,7 +42,7 @@ pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
         rows.push(Row::new(format!("five functions and `QUORING_NO_KEY`, library {with} both: all flash"), least));
     }
     let probe = Probe::new()?;
-    c::measure(&c::build("count", Features::Small)?, &[c::load(&[0, 0]), vec![probe.option("")]].concat())?;
+    c::measure(&c::build("count", Features::SmallForM0)?, &[c::load(&[0, 0]), vec![probe.option("")]].concat())?;
     let counts = per_command(&probe.report()?, LEADER)?;
     rows.push(Row::new("small library for the Cortex-M0: instructions per command, leader: median", median(&counts)));
     Ok(rows)

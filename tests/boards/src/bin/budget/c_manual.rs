@@ -1,11 +1,9 @@
 //! The tables of sizes in the manual for C.
 
-use std::fs;
-
-use anyhow::{Context, Result, ensure};
+use anyhow::Result;
+use quoring_boards::Image;
 use quoring_boards::c::{self, Features};
-use quoring_boards::{Image, setup};
-use quoring_results::{has_grown, number};
+use quoring_boards::figures::{Mode, SizeTable, Unit};
 
 use crate::Extent;
 
@@ -22,41 +20,24 @@ const ADDITIONS: [(&str, &str); 8] = [
 ];
 
 /// The rows of whole programs, with their images and libraries.
-const PROGRAMS: [(&str, &str, Features); 6] = [
+const PROGRAMS: [(&str, &str, Features); 10] = [
     ("a node", "least", Features::All),
     ("a node, library without time, digests and witness", "least", Features::OnlyKeysAndMembers),
     ("a node on CAN with time", "CAN-TIME", Features::All),
-    ("a node on CAN with time, small library for the Cortex-M0", "CAN-TIME", Features::Small),
+    ("a node on CAN with time, small library", "CAN-TIME", Features::Small),
+    ("a node on CAN with time, small library for the Cortex-M0", "CAN-TIME", Features::SmallForM0),
+    ("a node on CAN with time and a key", "SEALED_CAN-TIME", Features::All),
+    ("a node on CAN with time and a key, small library", "SEALED_CAN-TIME", Features::Small),
+    ("a node on CAN with time and a key, small library for the Cortex-M0", "SEALED_CAN-TIME", Features::SmallForM0),
     ("a witness", "NO_NODE-WITNESS", Features::All),
     ("a witness on CAN", "NO_NODE-WITNESS-CAN", Features::All),
 ];
 
-/// The tables show multiples of so many bytes.
-const STEP: u64 = 100;
+const TABLES: SizeTable = SizeTable { page: "drivers/guide/c.md", unit: Unit::Kilobytes };
 
-/// Prints the rows, and checks or writes them if `flag` says so.
-pub(crate) fn measure(flag: &[&str]) -> Result<()> {
-    let path = setup::source("drivers/guide/c.md");
-    let mut manual = fs::read_to_string(&path)?;
-    for (name, sizes) in rows(Extent::of(flag))? {
-        let cells: Vec<_> = sizes.iter().map(|bytes| format!("{:.1}", *bytes as f64 / 1000.0)).collect();
-        let measured = format!("| {name} | {} |", cells.join(" | "));
-        println!("{measured}");
-        let stated = manual.lines().rfind(|line| line.starts_with(&format!("| {name} |")));
-        let stated = stated.with_context(|| format!("the manual has no row `{name}`"))?;
-        for (cell, bytes) in stated.split('|').skip(2).zip(sizes) {
-            let limit = (number(cell.trim()) * 1000.0) as u64 + STEP;
-            ensure!(
-                flag != ["--check"] || !has_grown(bytes, limit),
-                "the manual says {stated}: update it with `--write`"
-            );
-        }
-        manual = manual.replace(stated, &measured);
-    }
-    if flag == ["--write"] {
-        fs::write(path, manual)?;
-    }
-    Ok(())
+/// Measures the rows, and publishes them.
+pub(crate) fn measure(mode: Mode) -> Result<()> {
+    rows(Extent::of(mode))?.iter().try_for_each(|(name, sizes)| TABLES.publish(name, sizes, mode))
 }
 
 /// Returns each row with its flash, and an addition also with its RAM.

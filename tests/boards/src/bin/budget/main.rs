@@ -1,18 +1,25 @@
-//! Measures the costs of a node on a chip: the size of the mps2 image, and the instructions of
-//! three emulated boards. Also measures a witness, and a node in a chip with 128 KiB. Run it with
-//! `cargo run --release -p quoring-boards --bin budget`.
+//! Measures the costs of a node on a chip, and checks that real programs fit their chips. Run it
+//! with `cargo run --release -p quoring-boards --bin budget`.
 //!
 //! ```text
-//! budget               measures, and prints two tables of benches/RESULTS.md
-//! budget --check       fails if a number is more than 5 % above those tables;
-//!                      without QUORING_LONG=1, it leaves out most sizes of optional features
-//! budget --write       puts the numbers into those tables
-//! budget --functions   prints the instructions per entry and the code by function, and the
-//!                      longest steps
-//! budget small         measures only the node in 128 KiB; also with --check or --write
-//! budget c             measures a node in C and the sizes in its manual; also with
-//!                      --check or --write
+//! budget [PART...]           measures, and prints the tables
+//! budget --check [PART...]   fails if a published number is out of date; without QUORING_LONG=1,
+//!                            it leaves out most sizes of optional features
+//! budget --write [PART...]   puts the numbers into their pages
+//! budget --functions         prints the instructions per entry and the code by function, and the
+//!                            longest steps
 //! ```
+//!
+//! Without parts, it measures all of them:
+//!
+//! | part | measures | page |
+//! |---|---|---|
+//! | `room` | programs that must leave room on their chip; it fails if one does not | results |
+//! | `rust` | the mps2 image, the instructions of three emulated boards, a witness | results |
+//! | `small` | a node in a chip with 128 KiB | results |
+//! | `c` | a node in C, and each addition | results, guide |
+//! | `can` | the transports for CAN | guide |
+//! | `chips` | the programs for boards that you can buy | their README |
 
 #[cfg(unix)]
 mod c;
@@ -24,6 +31,8 @@ mod ethernet;
 mod functions;
 #[cfg(unix)]
 mod profile;
+#[cfg(unix)]
+mod room;
 #[cfg(unix)]
 mod run;
 #[cfg(unix)]
@@ -39,6 +48,7 @@ use {
     crate::run::{ENTRIES, Run, median},
     crate::table::Row,
     anyhow::{Context, Result, bail, ensure},
+    quoring_boards::figures::Mode,
     quoring_boards::*,
     std::{collections::BTreeMap, fs, time::Duration},
 };
@@ -49,47 +59,60 @@ fn main() -> anyhow::Result<()> {
 }
 
 #[cfg(unix)]
+const PARTS: [&str; 6] = ["room", "rust", "small", "c", "can", "chips"];
+
+#[cfg(unix)]
+const USAGE: &str =
+    "usage: budget [--check | --write] [room | rust | small | c | can | chips]..., or budget --functions";
+
+#[cfg(unix)]
 fn main() -> Result<()> {
-    let arguments: Vec<_> = std::env::args().skip(1).collect();
-    match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        ["--functions"] => functions::print(&rust::open_run()?),
-        ref flag @ ([] | ["--check" | "--write"]) => {
-            measure("budget", rust::rows, flag)?;
-            println!();
-            measure("budget small", small::rows, flag)
-        }
-        ["small", ref flag @ ..] if matches!(flag, [] | ["--check" | "--write"]) => {
-            measure("budget small", small::rows, flag)
-        }
-        ["c", ref flag @ ..] if matches!(flag, [] | ["--check" | "--write"]) => {
-            measure("budget c", c::rows, flag)?;
-            println!();
-            c_manual::measure(flag)
-        }
-        _ => bail!("usage: budget [--check | --write | --functions], or budget (c | small) [--check | --write]"),
+    if std::env::args().skip(1).eq(["--functions"]) {
+        return functions::print(&rust::open_run()?);
+    }
+    let (mode, parts) = Mode::parse(std::env::args().skip(1)).context(USAGE)?;
+    let parts = if parts.is_empty() { PARTS.map(String::from).into() } else { parts };
+    for part in parts {
+        measure(&part, mode)?;
+        println!();
+    }
+    Ok(())
+}
+
+#[cfg(unix)]
+fn measure(part: &str, mode: Mode) -> Result<()> {
+    match part {
+        "room" => room::measure(mode),
+        "rust" => publish("budget", rust::rows, mode),
+        "small" => publish("budget small", small::rows, mode),
+        "c" => publish("budget c", c::rows, mode).and_then(|()| c_manual::measure(mode)),
+        "can" => transports::publish(mode),
+        "chips" => chips::publish(&chips::names()?, mode),
+        _ => bail!(USAGE),
     }
 }
 
 /// Which rows are measured. Each image takes many seconds to link.
 #[cfg(unix)]
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd)]
 enum Extent {
-    All,
-    /// Only those of images that the tests need anyway.
+    /// Only those of each run of the checks, whose images the tests mostly need anyway.
     Shared,
+    All,
 }
 
 #[cfg(unix)]
 impl Extent {
-    fn of(flag: &[&str]) -> Self {
-        if flag == ["--check"] && !setup::is_long() { Self::Shared } else { Self::All }
+    fn of(mode: Mode) -> Self {
+        if mode == Mode::Check && !setup::is_long() { Self::Shared } else { Self::All }
     }
 }
 
+/// Measures the table of this name in the results, and publishes it.
 #[cfg(unix)]
-fn measure(command: &str, rows: fn(Extent) -> Result<Vec<Row>>, flag: &[&str]) -> Result<()> {
-    let extent = Extent::of(flag);
+fn publish(name: &str, rows: fn(Extent) -> Result<Vec<Row>>, mode: Mode) -> Result<()> {
+    let extent = Extent::of(mode);
     let rows = rows(extent)?;
-    quoring_results::publish(command, &table::cells(&rows))?;
-    if flag == ["--check"] { table::check(&rows, &quoring_results::read(command)?, extent) } else { Ok(()) }
+    quoring_results::publish(name, &table::cells(&rows))?;
+    if mode == Mode::Check { table::check(&rows, &quoring_results::read(name)?, extent) } else { Ok(()) }
 }

@@ -1,6 +1,6 @@
 //! The table in `benches/RESULTS.md`, and its comparison with a measurement.
 
-use quoring_results::{ALLOWED_GROWTH, figure, has_grown, number, row};
+use quoring_results::{TOLERANCE, figure, is_near, number, row};
 
 use crate::*;
 
@@ -8,18 +8,19 @@ use crate::*;
 pub(crate) struct Row {
     name: String,
     value: u64,
-    may_grow: bool,
+    /// Whether it follows from other rows, which are checked in its place.
+    is_remainder: bool,
 }
 
 impl Row {
     /// Returns the row of a cost. Smaller is better.
     pub(crate) fn new(name: impl Into<String>, value: u64) -> Self {
-        Self { name: name.into(), value, may_grow: false }
+        Self { name: name.into(), value, is_remainder: false }
     }
 
     /// Returns the row of what the costs in other rows leave over.
     pub(crate) fn remainder(name: &str, value: u64) -> Self {
-        Self { may_grow: true, ..Self::new(name, value) }
+        Self { is_remainder: true, ..Self::new(name, value) }
     }
 }
 
@@ -29,21 +30,21 @@ pub(crate) fn cells(rows: &[Row]) -> Vec<Vec<String>> {
     [row("", [""])].into_iter().chain(rows).collect()
 }
 
-/// Compares a measurement with a table. It fails if a number has grown, or if a row is missing.
+/// Compares a measurement with a table. It fails if a number is out of date, or a row is missing.
 pub(crate) fn check(rows: &[Row], table: &[Vec<String>], extent: Extent) -> Result<()> {
     let mut stated = BTreeMap::from_iter(table.iter().map(|row| (&row[0], number(&row[1]) as u64)));
     let mut faults = Vec::new();
-    for Row { name, value, may_grow } in rows {
+    for Row { name, value, is_remainder } in rows {
         faults.push(match stated.remove(name) {
-            Some(old) if !may_grow && has_grown(*value, old) => {
-                format!("{name}: {value} is over {ALLOWED_GROWTH} % above {old} in RESULTS.md")
+            Some(old) if !is_remainder && !is_near(*value, old) => {
+                format!("{name}: {value} is more than {TOLERANCE} % off the {old} in RESULTS.md")
             }
             Some(_) => continue,
             None => format!("{name}: not in RESULTS.md"),
         });
     }
     faults.extend(stated.keys().filter(|_| extent == Extent::All).map(|name| format!("{name}: in RESULTS.md only")));
-    let advice = "Update the table with `--write`, and give the reason in the commit message.";
+    let advice = "Renew the figures with `budget --write`, and give the reason in the commit message.";
     ensure!(faults.is_empty(), "{}\n{advice}", faults.join("\n"));
     Ok(())
 }
@@ -53,10 +54,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn growth_above_five_percent_is_an_error() {
+    fn a_difference_above_five_percent_is_an_error() {
         let rows = |value| [Row::new("code", value)];
         let passes = |new| check(&rows(new), &cells(&rows(1000))[1..], Extent::All).is_ok();
-        assert_eq!([1, 1050, 1051].map(passes), [true, true, false]);
+        assert_eq!([949, 950, 1050, 1051].map(passes), [false, true, true, false]);
     }
 
     #[test]

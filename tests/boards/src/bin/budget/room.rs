@@ -1,0 +1,185 @@
+//! Programs that must link for their chip, and leave room there.
+//!
+//! The limits are fixed, so small steps cannot add up unnoticed. A program of a release is linked
+//! as its users have it, with only Quoring replaced: the log on their boards cannot move.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use quoring_boards::c::{self, Features};
+use quoring_boards::figures::{Mode, SizeTable, Unit};
+use quoring_boards::{Firmware, Image, SmallBoard, chips, setup};
+
+use crate::Extent;
+
+const KIB: u64 = 1024;
+
+/// The flash below the log of the example for the STM32G474.
+const STM32G474: u64 = 168 * KIB;
+
+/// The flash below a log of five pages in a chip with 128 KiB, such as the STM32G0B1.
+const BELOW_SMALL_LOG: u64 = 118 * KIB;
+
+/// The commits of the releases.
+const RELEASE_0_1_1: &str = "9045e4d4fdfdc5b4649ae8526bde4acb6a07bfe0";
+const RELEASE_0_1_2: &str = "00cd33ff61aa593ac5b246fc12b77b7dfb217e4f";
+
+const BATTERY: &str = "drivers/c/examples/battery";
+
+const TABLE: SizeTable = SizeTable { page: "benches/RESULTS.md", unit: Unit::Bytes };
+
+struct Program {
+    name: &'static str,
+    /// The bytes of flash below its log.
+    space: u64,
+    /// How many of them must stay free.
+    room: u64,
+    /// Links the program, and returns its bytes of flash.
+    link: fn() -> Result<u64>,
+    /// The least extent in which it is linked.
+    extent: Extent,
+}
+
+const PROGRAMS: [Program; 7] = [
+    Program {
+        name: "`stm32g474` of 0.1.1",
+        space: STM32G474,
+        room: 1_000,
+        link: || released_stm32g474(RELEASE_0_1_1),
+        extent: Extent::Shared,
+    },
+    // It builds the drivers of its chip once more, and is far from its limit.
+    Program {
+        name: "`stm32g474` of 0.1.2",
+        space: STM32G474,
+        room: 32_000,
+        link: || released_stm32g474(RELEASE_0_1_2),
+        extent: Extent::All,
+    },
+    Program {
+        name: "`battery` of 0.1.2, STM32G0B1",
+        space: BELOW_SMALL_LOG,
+        room: 1_500,
+        link: || released_battery(RELEASE_0_1_2),
+        extent: Extent::Shared,
+    },
+    Program {
+        name: "`battery`, STM32G0B1",
+        space: BELOW_SMALL_LOG,
+        room: 1_500,
+        link: || battery(&setup::source(BATTERY), "today"),
+        extent: Extent::Shared,
+    },
+    Program {
+        name: "Rust node on CAN, Cortex-M0",
+        space: SmallBoard::FLASH - SmallBoard::STORE,
+        room: 10_000,
+        link: || flash(&Firmware::SMALL.build()?),
+        extent: Extent::Shared,
+    },
+    Program {
+        name: "C node on CAN with a key and time, Cortex-M0",
+        space: BELOW_SMALL_LOG,
+        room: 1_000,
+        link: || flash(&c::build("SEALED_CAN-TIME", Features::SmallForM0)?),
+        extent: Extent::Shared,
+    },
+    Program {
+        name: "C node on CAN with a key and time, Cortex-M3",
+        space: BELOW_SMALL_LOG,
+        room: 8_000,
+        link: || flash(&c::build("SEALED_CAN-TIME", Features::Small)?),
+        extent: Extent::Shared,
+    },
+];
+
+/// Links the programs and publishes their sizes. In each mode, it fails if one lacks its room.
+pub(crate) fn measure(mode: Mode) -> Result<()> {
+    let extent = Extent::of(mode);
+    let mut faults = Vec::new();
+    for program in PROGRAMS.iter().filter(|program| program.extent <= extent) {
+        let measured = program.measure(mode).with_context(|| program.name);
+        faults.extend(measured.err().map(|fault| format!("{fault:#}")));
+    }
+    ensure!(faults.is_empty(), "{}", faults.join("\n"));
+    Ok(())
+}
+
+impl Program {
+    fn measure(&self, mode: Mode) -> Result<()> {
+        let flash = (self.link)()?;
+        let published = TABLE.publish(self.name, &[self.space, self.room, flash], mode);
+        self.check_room(flash).and(published)
+    }
+
+    fn check_room(&self, flash: u64) -> Result<()> {
+        let excess = (flash + self.room).saturating_sub(self.space);
+        ensure!(excess == 0, "it must leave {} bytes free, and is {excess} bytes too large for that", self.room);
+        Ok(())
+    }
+}
+
+fn flash(image: &Path) -> Result<u64> {
+    Ok(Image::open(image)?.sizes().flash())
+}
+
+fn released_stm32g474(commit: &str) -> Result<u64> {
+    let examples = extract(commit, chips::EXAMPLES)?;
+    let manifest = examples.join("stm32g474/Cargo.toml");
+    redirect(&manifest, "../../..", "drivers")?;
+    // The other examples still have their relative paths, which lead nowhere here.
+    let workspace = fs::read_to_string(examples.join("Cargo.toml"))?;
+    let members = workspace.lines().find(|line| line.starts_with("members")).context("no members")?;
+    fs::write(examples.join("Cargo.toml"), workspace.replace(members, r#"members = ["stm32g474"]"#))?;
+    Ok(chips::link(&examples, "stm32g474")?.flash())
+}
+
+fn released_battery(commit: &str) -> Result<u64> {
+    let example = extract(commit, BATTERY)?;
+    redirect(&example.join("CMakeLists.txt"), "${PROJECT_SOURCE_DIR}/../..", "drivers/c")?;
+    redirect(&example.join("CMakeLists.txt"), "../..", "drivers/c")?;
+    battery(&example, commit)
+}
+
+/// Links `battery` for the STM32G0B1, in a build folder of this name.
+fn battery(example: &Path, name: &str) -> Result<u64> {
+    let folder = setup::built("c-boards/battery").join(name);
+    let options = [
+        "-DCMAKE_TOOLCHAIN_FILE=boards/arm.cmake".to_owned(),
+        "-DQUORING_TARGET=thumbv6m-none-eabi-small".to_owned(),
+        format!("-DQUORING_CARGO_DIR={}", setup::built("c").display()),
+    ];
+    flash(&c::build_project(example, &folder, &options, "stm32g0b1")?)
+}
+
+/// Copies a folder of a release from the history, and returns the path of the copy.
+fn extract(commit: &str, folder: &str) -> Result<PathBuf> {
+    let release = setup::built("released").join(commit);
+    let archive = release.join("files.tar");
+    fs::create_dir_all(&release)?;
+    let mut git = Command::new("git");
+    git.current_dir(setup::source("")).args(["archive", "--output"]).arg(&archive).args([commit, folder]);
+    setup::run(&mut git).context("a shallow clone needs `git fetch --unshallow`")?;
+    setup::run(Command::new("tar").current_dir(&release).arg("-xf").arg(&archive))?;
+    Ok(release.join(folder))
+}
+
+/// Replaces a relative path in a file by that of a folder in this repository.
+fn redirect(file: &Path, relative: &str, folder: &str) -> Result<()> {
+    let text = fs::read_to_string(file)?;
+    ensure!(text.contains(relative), "{} does not name {relative}", file.display());
+    Ok(fs::write(file, text.replace(relative, &setup::source(folder).display().to_string()))?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_byte_of_the_room_is_an_error() {
+        let program = Program { space: 1000, room: 100, ..PROGRAMS[0] };
+        assert_eq!([1, 900, 901, 2000].map(|flash| program.check_room(flash).is_ok()), [true, true, false, false]);
+    }
+}
