@@ -341,7 +341,7 @@ impl<'a, P: Platform> Shared<'a, P> {
     }
 }
 
-/// Ends the program. It is a function of its own, so that the many users of the lock share its code.
+/// Ends the program. The many users of the lock share this code.
 #[cold]
 #[inline(never)]
 fn called_under_lock() -> ! {

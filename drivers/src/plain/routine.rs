@@ -6,7 +6,7 @@ use crate::engine::Core;
 use crate::engine::clients::{NextPoll, Routine};
 
 /// A routine that the program has started.
-pub(super) struct Running<R> {
+pub(super) struct StartedRoutine<R> {
     pub(super) routine: R,
     /// The end of its pause. Without one, it is polled in each round.
     pub(super) paused_until: Option<Instant>,
@@ -14,7 +14,7 @@ pub(super) struct Running<R> {
     advance: fn(&mut Self, &mut Core<'_>, Instant),
 }
 
-impl<R: Routine> Running<R> {
+impl<R: Routine> StartedRoutine<R> {
     pub(super) const fn new(routine: R) -> Self {
         Self { routine, paused_until: Some(Instant(0)), advance: Self::advance }
     }

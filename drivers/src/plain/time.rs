@@ -4,7 +4,7 @@ use quoring_core::{Instant, Timestamp};
 use quoring_ports::{Clock, Link, PolledStore};
 
 use super::PlainNode;
-use super::routine::Running;
+use super::routine::StartedRoutine;
 use crate::engine::applier::{LocalTimer, TimeError, check_time};
 use crate::engine::clients::TimerReads;
 
@@ -23,7 +23,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     /// old the commands are that it applies.
     #[must_use]
     pub fn update_local_timer(&mut self, timer: &mut LocalTimer, deadline: Option<Timestamp>) -> Instant {
-        self.front.timer_reads.get_or_insert(Running::new(TimerReads::NEW));
+        self.front.timer_reads.get_or_insert(StartedRoutine::new(TimerReads::NEW));
         self.applier.update_local_timer(timer, deadline)
     }
 }
