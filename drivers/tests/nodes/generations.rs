@@ -58,6 +58,19 @@ fn a_snapshot_has_the_generations_of_all_ids() {
 }
 
 #[test]
+fn the_generations_are_read_from_a_store_that_returns_a_snapshot_in_short_pieces() {
+    on_both_front_ends(|| {
+        let (cluster, _) = Setup::small().elect();
+        replace(cluster[1]);
+        cluster.commit(0..300);
+        cluster[0].store.read_limit.set(Some(2));
+        cluster[0].reboot();
+        cluster.commit(300..301);
+        assert_eq!(cluster[0].generations().as_bytes(), [0, 1]);
+    });
+}
+
+#[test]
 fn one_member_that_holds_the_generations_keeps_the_way_back_open() {
     on_both_front_ends(|| {
         let (cluster, _) = Setup::new().elect();

@@ -225,6 +225,21 @@ fn a_session_can_be_resumed_on_a_node_that_must_first_restore_an_older_snapshot(
     assert_eq!(clients.map(|client| client.outcome()), [Ok(response(301)), Ok(response(302))]);
 }
 
+#[test]
+fn a_session_that_is_resumed_on_a_spare_goes_on_when_the_spare_has_recovered() {
+    let (cluster, [_, spare, _]) = elect();
+    let mut session = spare.open_session();
+    session.propose(b"first").wait().unwrap();
+    spare.kill();
+    sleep(ms(5000));
+    spare.replace();
+    let client = leak(spare.resume_session(session.id(), session.next_sequence())).propose(b"second").start();
+    until(|| !spare.status().is_recovering);
+    sleep(ms(1000));
+    assert_eq!(client.outcome(), Ok(response(2)));
+    cluster.agree(2);
+}
+
 /// A snapshot replaces the entry that opened the session, and the entries that made it expire.
 #[test]
 fn opening_a_session_succeeds_although_the_first_one_expired_in_a_snapshot() {

@@ -96,6 +96,8 @@ pub struct Device {
     pub worn: Cell<u16>,
     /// The number of calls for snapshots, to write or to read, before one of them fails.
     pub snapshot_calls_left: Cell<Option<usize>>,
+    /// The most bytes that one read of a snapshot returns.
+    pub read_limit: Cell<Option<usize>>,
     pub fails_maintenance: Cell<bool>,
     /// Whether each append is reported to have erased a page.
     pub erases_at_append: Cell<bool>,
@@ -289,6 +291,8 @@ impl LogStore for Store {
         buffer: &mut [u8],
     ) -> Result<usize, SnapshotError<Error>> {
         self.count_snapshot_call().map_err(SnapshotError::Store)?;
+        let len = buffer.len().min(self.read_limit.get().unwrap_or(usize::MAX));
+        let buffer = &mut buffer[..len];
         let read = block_on(self.log.borrow_mut().read_snapshot(of, at, buffer));
         let damaged = self.damaged.get().filter(|(snapshot, _)| snapshot == of);
         if let Some(byte) = damaged.and_then(|(_, offset)| buffer.get_mut(offset.checked_sub(at)? as usize)) {

@@ -130,6 +130,7 @@ fn a_halt_tells_which_commands_may_take_effect() {
     node.begin_session();
     node.isolate();
     let [sent, queued] = [b"a", b"b"].map(|command| submit(node, command));
+    let expiring = plain(node).submit_within(b"c", ms(10_000)).unwrap();
     idle();
     has_wrapped.set(true);
     node.processor.interrupt().wake();
@@ -137,6 +138,7 @@ fn a_halt_tells_which_commands_may_take_effect() {
     assert_eq!(node.application().halt.get(), Some(Halt::Clock));
     assert_eq!(result(node, sent), Err(RequestError::Lost(Lost::Halted)));
     assert_eq!(result(node, queued), Err(RequestError::Refused(Refused::Halted)));
+    assert_eq!(result(node, expiring), Err(RequestError::Refused(Refused::Halted)));
     assert_eq!(plain(node).read(), Err(Refused::Halted));
 }
 
