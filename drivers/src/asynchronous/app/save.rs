@@ -118,6 +118,12 @@ impl<'s, 'a, P: Platform> Save<'s, 'a, P> {
     /// # Errors
     /// See [`SaveError`]. The last snapshot stays the newest one.
     pub async fn finish(mut self) -> Result<(), SaveError> {
+        self.finish_in_place().await
+    }
+
+    /// Makes the snapshot durable without moving this value. A move inside a future is a call of
+    /// `memmove`, which takes 1.6 kB on a chip.
+    pub(super) async fn finish_in_place(&mut self) -> Result<(), SaveError> {
         self.written?;
         self.write_sessions().await?;
         write_piece(self.shared, &mut self.saving, &[]).await?;

@@ -55,7 +55,7 @@ impl<P: Platform> Committed<'_, P> {
             NextStep::Save(snapshot) => {
                 let mut save = Save::new(self, snapshot);
                 match application.save(&mut save).await {
-                    Ok(()) => save.finish().await,
+                    Ok(()) => save.finish_in_place().await,
                     Err(error) => Err(error),
                 }
                 .or_else(SaveError::or_superseded)
