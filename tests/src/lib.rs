@@ -11,7 +11,7 @@
 //!                (Raft as in the paper)
 //! ```
 //!
-//! [`explore`] and [`rules`] try all schedules: of real cores, and of an abstract model.
+//! [`explore`] tries all schedules of a small cluster.
 
 // A normal build of the workspace must not plant faults in the core.
 #![cfg(feature = "planted-faults")]
@@ -27,7 +27,6 @@ pub mod node;
 pub mod oracle;
 pub mod random;
 pub mod replicator;
-pub mod rules;
 pub mod script;
 pub mod search;
 mod short;

@@ -149,7 +149,7 @@ fn find(fault: Planted, bounds: Bounds, rule: &str) {
 /// - [`RecoverWithDuplicateId`], which needs two running nodes with one id;
 /// - [`RecoverByOldResponses`], which needs a node that is replaced twice and a response
 ///   that is delayed in between: the shortest schedule has about 20 steps;
-/// - [`KeepTruncatedMembers`], which needs several changes.
+/// - [`KeepTruncatedMembers`], which needs several changes; `rules.rs` has its schedule.
 #[test]
 fn planted_faults_of_elections_and_replication_are_found() {
     let first_election = Bounds { has_leader: false, last_term: 2, ..TWO_TERMS };

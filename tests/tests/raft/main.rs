@@ -1,4 +1,4 @@
-//! The protocol: clusters of cores that a test drives step by step, and models of the rules.
+//! The protocol: clusters of cores that a test drives step by step.
 //! [`quoring_tests::script`] lists the commands of `play`.
 
 mod accidents;

@@ -24,7 +24,7 @@ fn joint(cut: &str) -> Cluster {
 }
 
 /// Delivers the responses of the new voters, until node 0 appends the joint configuration.
-fn step_until_joint(cluster: &mut Cluster) {
+pub(crate) fn step_until_joint(cluster: &mut Cluster) {
     while !members_of(cluster, 0).is_joint() {
         cluster.play("deliver first");
     }

@@ -1,186 +1,174 @@
-//! The model of the rules for recovery, membership changes (Raft paper, section 6) and a witness.
-//! With all rules, no schedule of a small cluster breaks safety. Without any one of them, some
-//! schedule does. `--nocapture` shows these schedules.
-//!
-//! `rejoin/ask_all.rs` and the folder `members` in `core/src/raft` implement the rules, except
-//! that new voters need not wait before they campaign: they receive the joint configuration later
-//! instead (`Raft::last_for`).
+//! Rules of recovery, of membership changes and of the witness that matter only in long schedules,
+//! which the explorer does not reach. `REQUIREMENTS.md` names the test of each rule.
 
-use quoring_kit::short_or_full;
-use quoring_tests::rules::Rule::{self, *};
-use quoring_tests::rules::Step::{self, AskWitness, Command, Erase, Finish, Recover, Replicate, Restart};
-use quoring_tests::rules::{Budget, Ids, Setup, Walks, explore};
+use quoring_core::wire::Message;
+use quoring_core::{Planted, Term};
+use quoring_tests::{Cluster, Id, InFlight, Settings, THREE, assert_finds, members, set};
 
-/// Nodes 0 and 1 have logs, and node 2 is the witness.
-const PAIR: Setup = Setup { witness: Some(2), ..setup(3, 3) };
+use crate::members::{members_of, step_until_joint};
 
-/// There is one election, and one node is replaced.
-const REPLACED: Budget = Budget { elections: 1, commands: 0, changes: 0, erasures: 1, restarts: 0 };
-
-/// Returns a cluster of this many nodes, of which the first ones vote.
-const fn setup(nodes: usize, voters: usize) -> Setup {
-    Setup { nodes, voters: Ids::first(voters), witness: None, without: None }
+/// Returns a cluster without generations that node 0 leads, after a script.
+fn played(voters: u32, spares: u32, script: &str) -> Cluster {
+    let mut cluster = Cluster::with_leader(Settings::of(voters, spares).without_generations());
+    cluster.play(script);
+    cluster
 }
 
-/// Asserts that the rules are safe within the budget, and that they are not without any of these.
-fn assert_needed(rules: &[Rule], setup: Setup, budget: Budget, targets: &[Ids]) {
-    println!("{} states are safe", explore(setup, budget, targets).expect("no schedule breaks safety"));
-    for &rule in rules {
-        let found = explore(Setup { without: Some(rule), ..setup }, budget, targets);
-        println!("without {rule:?}: {:?}", found.err().unwrap_or_else(|| panic!("no schedule needs {rule:?}")));
-    }
+fn is_recovering(cluster: &Cluster, id: Id) -> bool {
+    cluster[id].status().is_recovering
 }
 
-/// Asserts that a schedule breaks safety without the rule, but not with it.
-fn assert_breaks(rule: Rule, setup: Setup, phases: &[&[Step]]) {
-    assert_eq!(setup.play(&phases.concat()), Ok(()));
-    println!("without {rule:?}: {}", Setup { without: Some(rule), ..setup }.play(&phases.concat()).unwrap_err());
+fn has_entries_for(id: Id, frame: &InFlight) -> bool {
+    frame.to == id && matches!(frame.decode().message, Message::Append(append) if append.bytes > 0)
 }
 
-fn campaign(node: usize, term: u8, asks: &[usize]) -> Step {
-    Step::Campaign { node, term, asks: Ids::of(asks.iter().copied()) }
+/// Returns a cluster whose learner 3 has a new board with the whole log. Its leader, node 0, has
+/// got no confirmation since.
+fn with_unconfirmed_leader() -> Cluster {
+    let mut cluster = played(3, 1, "change-to 0 1 2 learners 3; run 3000; replace 3");
+    cluster.run_losing(10_000, |frame| matches!(frame.decode().message, Message::ConfirmLeadershipResponse(_)));
+    assert_eq!(cluster[3].status().committed, cluster[0].status().last);
+    cluster
 }
 
-fn change(leader: usize, voters: &[usize]) -> Step {
-    Step::Change { leader, voters: Ids::of(voters.iter().copied()) }
+/// Returns a cluster in which only node 0 has the joint configuration that makes it the only voter.
+/// It is cut off, and does not know that node 1 leads a later term.
+fn with_joint_configuration_of_deposed_leader(planted: Option<Planted>) -> Cluster {
+    let mut cluster = Cluster::with_leader(Settings { planted, ..THREE });
+    cluster.play("run 500; ask-for 0");
+    step_until_joint(&mut cluster);
+    cluster.play("drop *; cut 0; wait 5000; elect 1 with 2; settle; propose 1 x; settle");
+    assert!(cluster[0].is_leader() && cluster[1].is_leader());
+    cluster
 }
 
-fn copy(leader: usize, to: usize) -> Step {
-    Replicate { leader, to, entries: u8::MAX }
+/// Only the two replaced boards had the last command.
+#[test]
+fn nodes_do_not_recover_while_a_quorum_is_recovering() {
+    let cluster = played(3, 0, "cut 2; propose 0 x; run 200; replace 0 1; heal; run 30000");
+    assert!(cluster.leader().is_none() && is_recovering(&cluster, 0) && is_recovering(&cluster, 1));
 }
 
-/// Returns the steps with which a leader makes nodes 1, 2 and 3 the voters.
-fn exchange_node_0(leader: usize) -> Vec<Step> {
-    let replication = [1, 2, 3].map(|to| copy(leader, to));
-    [&[change(leader, &[1, 2, 3])], &replication[..], &[Finish { leader }], &replication].concat()
+/// The first voters are blank, and only a former spare has the log.
+#[test]
+fn a_cluster_is_new_only_if_its_spares_have_no_entry_either() {
+    let cluster = played(2, 1, "change-to 2; work; cut 2; replace 0 1; run 30000");
+    assert!(is_recovering(&cluster, 0) && is_recovering(&cluster, 1));
 }
 
 #[test]
-fn each_recovery_rule_is_needed() {
-    let rules = [NoVote, NoAcknowledgement, AllResponses, CatchUp];
-    assert_needed(&rules, setup(3, 3), Budget { commands: 1, ..REPLACED }, &[]);
-    assert_needed(&[DurableMark], setup(3, 3), Budget { restarts: 1, ..REPLACED }, &[]);
-    assert_needed(&[SpentVote], setup(2, 2), Budget { elections: 2, ..REPLACED }, &[]);
-    // This rule matters only if a response is delayed.
-    let without_nonce = Setup { without: Some(Nonce), ..setup(3, 3) };
-    assert!((0..60_000).any(|seed| Walks::default().walk(seed, without_nonce, false).is_err()));
+fn the_new_voters_of_a_joint_configuration_confirm_no_read_alone() {
+    let mut cluster = with_joint_configuration_of_deposed_leader(None);
+    cluster.play("read 0; settle");
+    assert_eq!((cluster.clients.completed, cluster.clients.reads.len()), (0, 1));
 }
 
-#[test]
-fn each_rule_about_joint_configurations_is_needed() {
-    let (once, alone) = (Budget { changes: 1, erasures: 0, ..REPLACED }, [Ids::first(1)]);
-    assert_needed(&[JointConfiguration, CommitByBoth, ReadByBoth], setup(3, 3), once, &alone);
-    assert_needed(&[OneChange], setup(3, 3), Budget { changes: 2, ..once }, &alone);
-}
-
-#[test]
-fn each_rule_about_recovery_during_changes_is_needed() {
-    let budget = Budget { changes: 1, ..REPLACED };
-    assert_needed(&[NewCluster, NoQuorumLost], setup(2, 1), budget, &[Ids::first(2)]);
-    assert_needed(&[LearnerCatchUp], setup(2, 1), Budget { elections: 2, ..budget }, &[Ids::of([1])]);
-    assert_needed(&[NewestInLog, NewestInResponses], setup(3, 2), budget, &[Ids::first(3)]);
-}
-
-#[test]
-fn each_rule_about_the_witness_is_needed() {
-    let rules = [WitnessVoted, WitnessVote, BlankWitness, ConfirmedAdoption, WitnessResponse, WitnessLost];
-    assert_needed(&rules, PAIR, Budget { elections: 2, restarts: 1, ..REPLACED }, &[]);
-}
-
-#[test]
-fn all_schedules_are_safe_while_a_node_is_exchanged_or_a_witness_comes_and_goes() {
-    assert_needed(&[], setup(3, 2), Budget { elections: 2, changes: 1, ..REPLACED }, &[Ids::of([1, 2])]);
-    let targets = [Ids::first(3), Ids::first(1)];
-    assert_needed(&[], Setup { voters: Ids::first(1), ..PAIR }, Budget { changes: 2, ..REPLACED }, &targets);
-}
-
-/// Nodes 1 and 2 do not know of the new voter 3.
-#[test]
-fn a_new_voter_alone_elects_no_leader() {
-    let steps = [change(0, &[3]), campaign(1, 2, &[2]), copy(1, 2), campaign(2, 3, &[0]), campaign(0, 4, &[3])];
-    assert_breaks(ElectByBoth, setup(4, 3), &[&steps]);
-}
-
-/// Node 1 replaces the joint configuration that only node 0 has.
 #[test]
 fn a_truncated_configuration_is_not_in_force() {
-    let truncation = [change(0, &[0]), campaign(1, 2, &[2]), copy(1, 0)];
-    let two_leaders = [campaign(0, 3, &[1]), copy(0, 1), campaign(1, 4, &[2]), Finish { leader: 0 }];
-    assert_breaks(Rollback, setup(3, 3), &[&truncation, &two_leaders]);
+    assert_finds(Planted::KeepTruncatedMembers, "it is still in force", |planted| {
+        let mut cluster = with_joint_configuration_of_deposed_leader(planted);
+        cluster.play("heal; run 3000");
+        assert_eq!(members_of(&cluster, 0), members(&[0, 1, 2], &[]), "it is still in force");
+    });
 }
 
-/// Node 0 is replaced while node 3, a new voter, counts its earlier acknowledgement.
+/// Otherwise the new voter could lead, and an outgoing one that recovers would not ask it.
 #[test]
-fn new_voters_wait_for_the_joint_configuration() {
-    let election = [change(0, &[3]), copy(0, 3), campaign(3, 2, &[0, 1]), copy(3, 0)];
-    let recovery = [Erase { node: 0, kept: 0 }, Recover { node: 0, asks: 1 }, Recover { node: 0, asks: 2 }];
-    assert_breaks(NewVotersWait, setup(4, 3), &[&election, &recovery, &[campaign(1, 3, &[0]), copy(3, 2)]]);
+fn a_new_voter_gets_the_joint_configuration_after_most_outgoing_ones() {
+    assert_finds(Planted::AnnounceEarly, "the new voter has it first", |planted| {
+        let mut cluster = Cluster::with_leader(Settings { planted, ..Settings::of(3, 1) });
+        cluster.play("change-to 0 1 2 learners 3; run 500; ask-for 3");
+        step_until_joint(&mut cluster);
+        cluster.play("drop 0>1; drop 0>2; cut 0>1 0>2; run 500");
+        assert!(!members_of(&cluster, 3).is_joint(), "the new voter has it first");
+        cluster.play("heal; run 3000");
+        assert_eq!(members_of(&cluster, 3), members(&[3], &[]));
+    });
 }
 
-/// Node 0 is no voter of the final configuration. If it leads on, node 3 does not ask it when it
-/// recovers, and node 0 counts the earlier acknowledgement of node 3.
+/// If it led without a vote, a voter that recovers would not ask it, and it would count the earlier
+/// acknowledgements of that voter.
 #[test]
-fn a_leader_that_is_leaving_hands_over() {
-    let loss = [Command { leader: 0 }, copy(0, 3), Erase { node: 3, kept: 3 }];
-    let recovery = [Recover { node: 3, asks: 1 }, Recover { node: 3, asks: 2 }, copy(0, 1), campaign(2, 2, &[3])];
-    assert_breaks(HandOver, setup(4, 3), &[&exchange_node_0(0), &loss, &recovery]);
+fn a_leader_that_is_leaving_lets_a_new_voter_append_the_final_configuration() {
+    let cluster = played(3, 0, "run 500; ask-for 1 2; run 3000");
+    let (_, log_of_leaving) = &cluster.oracle.leaders[&Term(1)];
+    assert!(log_of_leaving.members().is_some_and(|members| members.is_joint()));
+    assert_eq!(cluster.oracle.members(), members(&[1, 2], &[]));
 }
 
-/// Node 0 leads an earlier term and does not know that node 3 became a voter.
+/// The configuration of node 1 names two voters, and the log that it gets names three.
 #[test]
-fn an_earlier_leader_cannot_say_who_is_no_voter() {
-    let election = [campaign(1, 2, &[2]), copy(1, 2), copy(1, 3)];
-    let loss = [Command { leader: 1 }, copy(1, 3), Erase { node: 3, kept: 0 }];
-    let recovery = [Recover { node: 3, asks: 0 }, copy(0, 3), campaign(2, 3, &[3])];
-    assert_breaks(ConfirmedLeader, setup(4, 3), &[&election, &exchange_node_0(1), &loss, &recovery]);
+fn a_recovering_node_asks_the_voters_of_its_log() {
+    let mut cluster = played(2, 1, "change-to 0 1 2; work; cut 1<>2; replace 1; run 20000");
+    assert!(cluster[1].status().last == cluster[0].status().last && is_recovering(&cluster, 1));
+    cluster.play("heal; run 3000");
+    assert!(!is_recovering(&cluster, 1));
 }
 
-/// Node 2 has just been elected, and does not know yet what is committed.
+/// Only the new voter 2 and the old board of node 1 had the last command.
 #[test]
-fn a_node_is_no_voter_only_in_a_committed_configuration() {
-    let removal = [change(0, &[0, 2]), copy(0, 2), copy(0, 3), Finish { leader: 0 }, copy(0, 2)];
-    let election = [Restart { node: 2 }, campaign(2, 2, &[0])];
-    let recovery = [Erase { node: 3, kept: 0 }, Recover { node: 3, asks: 2 }, campaign(1, 3, &[3])];
-    let setup = Setup { voters: Ids::of([0, 1, 3]), ..setup(4, 0) };
-    assert_breaks(CommittedConfiguration, setup, &[&removal, &election, &recovery]);
+fn a_recovering_node_asks_the_voters_of_the_newest_response_before_it_votes() {
+    let mut cluster = played(2, 1, "change-to 0 1 2; work; transfer 0 to 2; run 500");
+    cluster.play("cut 0; propose 2 x; run 200; heal; cut 2; replace 1; run 20000");
+    assert_eq!(cluster.leader(), None);
+    cluster.play("heal; run 20000; work");
 }
 
-/// Node 3 has been removed. Its log is long enough, but comes from the earlier leader 0.
+/// A later leader may have made the learner a voter.
 #[test]
-fn a_removed_node_recovers_with_committed_entries_only() {
-    let (commands, election) = ([Command { leader: 0 }; 5], [campaign(1, 2, &[3]), copy(1, 2), copy(1, 3)]);
-    let removal = [change(1, &[1, 2]), copy(1, 2), copy(1, 3), Finish { leader: 1 }, copy(1, 2)];
-    let recovery = [Erase { node: 3, kept: 0 }, copy(0, 3), copy(0, 3), Recover { node: 3, asks: 1 }];
-    let phases = [&commands[..], &election, &removal, &recovery, &[Restart { node: 0 }, campaign(0, 3, &[3])]];
-    assert_breaks(LearnerCommitted, Setup { voters: Ids::of([0, 1, 3]), ..setup(4, 0) }, &phases);
+fn a_leader_that_no_quorum_confirms_tells_no_node_that_it_is_a_learner() {
+    let mut cluster = with_unconfirmed_leader();
+    assert!(is_recovering(&cluster, 3));
+    cluster.run(20_000);
+    assert!(!is_recovering(&cluster, 3));
 }
 
-/// The witness has voted for node 2, a new voter. Only node 2 and the replaced node 0 had the joint
-/// configuration.
+/// Only node 0 has stored the configuration in which node 2 has no vote.
+#[test]
+fn a_node_recovers_as_a_learner_only_in_a_committed_configuration() {
+    assert_finds(Planted::ConfirmUncommitted, "it may still be a voter", |planted| {
+        let mut cluster = Cluster::with_leader(Settings { planted, ..THREE.without_generations() });
+        cluster.play("run 3000; hold disk 1; insist-on 0 1 learners 2; flush 1; settle");
+        assert_eq!(members_of(&cluster, 0), members(&[0, 1], &[2]));
+        cluster.play("cut 1<>2; replace 2; run 5000");
+        assert!(is_recovering(&cluster, 2), "it may still be a voter");
+        cluster.play("release disk 1; run 5000");
+        assert!(!is_recovering(&cluster, 2));
+    });
+}
+
+#[test]
+fn a_learner_recovers_only_with_the_entries_that_its_leader_has_committed() {
+    let mut cluster = played(3, 1, "change-to 0 1 2 learners 3; run 3000; replace 3");
+    cluster.run_losing(10_000, |frame| has_entries_for(3, frame));
+    assert!(cluster.count("read-index-response 0>3") > 0 && is_recovering(&cluster, 3));
+    cluster.run(5000);
+    assert!(!is_recovering(&cluster, 3));
+}
+
+/// The log of the learner is long enough, but it ends with entries of the deposed node 0.
+#[test]
+fn entries_of_an_earlier_leader_do_not_let_a_learner_recover() {
+    let mut cluster = with_unconfirmed_leader();
+    cluster.play("propose 0 x 5 times; settle 0 3; crash 0");
+    cluster.run_losing(10_000, |frame| has_entries_for(3, frame));
+    assert!(cluster[3].status().durable > cluster.oracle.committed());
+    assert!(cluster.count("read-index-response *>3") > 0 && is_recovering(&cluster, 3));
+    cluster.run(5000);
+    assert!(!is_recovering(&cluster, 3));
+}
+
+/// Node 1 is cut off while node 2 takes its place. The witness, node 3, votes for node 2. Then the
+/// board of node 0 is replaced, and learns the voters from node 1.
 #[test]
 fn the_node_that_the_witness_voted_for_must_respond() {
-    let one = Replicate { leader: 0, to: 2, entries: 1 };
-    let election = [AskWitness { leader: 0 }, change(0, &[0, 2, 3]), one, one, campaign(2, 2, &[0, 1])];
-    let loss = [Erase { node: 0, kept: 0 }, Recover { node: 0, asks: 1 }, AskWitness { leader: 2 }];
-    let setup = Setup { voters: Ids::of([0, 1, 3]), witness: Some(3), ..setup(4, 0) };
-    assert_breaks(VotedForResponse, setup, &[&election, &loss, &[Recover { node: 0, asks: 3 }, campaign(1, 3, &[0])]]);
-}
-
-/// Runs random schedules, for a setup and with or without changes. Returns what they have reached.
-fn walk(seeds: usize, case: impl Fn(usize) -> (Setup, bool)) -> Walks {
-    let mut walks = Walks::default();
-    for (seed, (setup, has_changes)) in (0..seeds).map(case).enumerate() {
-        assert_eq!(walks.walk(seed as u64, setup, has_changes), Ok(()), "seed {seed}: {setup:?}");
-    }
-    println!("{walks:?}");
-    assert!(walks.committed > 1_000 && walks.recovered > 1_000);
-    walks
-}
-
-#[test]
-fn random_schedules_with_delays_are_safe() {
-    (2..=5).for_each(|nodes| _ = walk(short_or_full(3_000, 300_000), |_| (setup(nodes, nodes), false)));
-    let changing = walk(6_000, |seed| (setup(2 + seed % 4, 1 + seed / 4 % (2 + seed % 4)), true));
-    let with_witness = walk(6_000, |seed| ([PAIR, Setup { witness: Some(4), ..setup(5, 5) }][seed % 2], seed % 3 == 0));
-    assert!(changing.committed > 10_000 && changing.changes > 300 && with_witness.committed > 10_000);
+    assert_finds(Planted::RecoverWithoutVotedNode, "leader completeness", |planted| {
+        let settings = Settings { voters: set(&[0, 1, 3]), spares: set(&[2]), witness: Some(3), planted, ..THREE };
+        let mut cluster = Cluster::started(settings.without_generations());
+        cluster.play("elect 1; run 10000; change-to 0 1 3 learners 2; run 3000");
+        cluster.play("cut 1; run 2000; change-to 0 2 3; run 3000; crash 0; run 3000; work");
+        assert_eq!(cluster.leader(), Some(2));
+        cluster.play("cut 2; heal 0<>1 1<>3; replace 0; run 30000");
+        assert!(!cluster[1].is_leader() && is_recovering(&cluster, 0));
+    });
 }
