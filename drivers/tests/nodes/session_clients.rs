@@ -51,7 +51,7 @@ fn a_command_on_an_isolated_leader_has_an_unknown_outcome_except_in_a_session() 
     }
 }
 
-/// In one run the entry of the isolated leader reaches the followers, and the next leader commits it.
+/// In one run the entry reaches the followers, and the next leader commits it.
 #[test]
 fn a_command_of_a_session_on_an_isolated_leader_takes_effect_once() {
     on_both_front_ends(|| {
@@ -172,7 +172,7 @@ fn sessions_and_streams_are_refused_until_the_last_node_supports_them() {
             let (cluster, unsupported) = (Setup::new().start(), Some(Refused::Unsupported.into()));
             cluster[old].install(without_clients);
             let [leader, followers @ ..] = cluster.led_by_first();
-            // The leader has not asked its peers for their capabilities yet. The read makes it do so.
+            // The leader has not asked for the capabilities of its peers yet. The read does so.
             assert_eq!(cluster[2].request_session().within(ms(300)).expect("an outcome").err(), unsupported);
             leader.request_read().wait().unwrap();
             sleep(ms(200));

@@ -118,7 +118,7 @@ fn the_application_gets_the_request_id_and_no_entry_with_an_invalid_one() {
             (0..RequestId::SIZE).for_each(|len| script.entry(kind, &vec![0xA5; len]));
         }
         script.request(Kind::Stream, 8, 5, 0, 10);
-        script.request(Kind::Stream, 8, 5, 0, 11); // Only sessions filter repetitions, streams do not.
+        script.request(Kind::Stream, 8, 5, 0, 11); // Only sessions filter repetitions.
         let (cluster, request) = (script.start(), Some(RequestId { client: ClientId(8), sequence: 5, session: 0 }));
         cluster.commit(12..13);
         assert_eq!(cluster.applied(), numbers(10..13));
