@@ -6,10 +6,10 @@ use std::future::pending;
 
 use anyhow::{Result, ensure};
 use quoring::{Duration, ProposeError, Refused};
-use quoring_kit::Executor;
+use quoring_kit::{Member, executor};
 
 use crate::Cluster;
-use crate::node::{NODES, Node};
+use crate::node::{NODES, State};
 
 /// The number of clients that propose at the leader, each with one command in flight.
 const PROPOSERS: usize = 8;
@@ -31,24 +31,24 @@ pub(crate) struct ClientState {
 }
 
 impl Cluster {
-    pub(crate) fn spawn_clients(&'static self, executor: &Executor) {
+    pub(crate) fn spawn_clients(&'static self) {
         for number in 0..OVERLOAD {
-            executor.spawn(self.propose(number));
+            executor().spawn(self.propose(number));
         }
-        for node in &self.nodes {
-            executor.spawn(self.propose_in_sessions(node));
-            executor.spawn(self.read(node));
+        for node in self.nodes.iter() {
+            executor().spawn(self.propose_in_sessions(node));
+            executor().spawn(self.read(node));
         }
-        executor.spawn(self.stream(&self.nodes[NODES - 1]));
+        executor().spawn(self.stream(self.nodes[NODES - 1]));
     }
 
     /// Stops the clients, and checks what they saw and that all nodes reach the same state.
     pub(crate) async fn finish(&self) -> Result<()> {
         self.clients.is_over.set(true);
         self.clock.sleep(Duration::from_millis(5000)).await;
-        let state = |node: &Node| (node.state.count.get(), node.state.digest.get());
-        ensure!(self.nodes.iter().all(|node| state(node) == state(&self.nodes[0])), "the nodes differ");
-        ensure!(self.nodes.iter().any(|node| node.handle.refusals().busy > 0), "no ring buffer was full");
+        let content = |state: &State| (state.count.get(), state.digest.get());
+        ensure!(self.states.iter().all(|state| content(state) == content(&self.states[0])), "the nodes differ");
+        ensure!(self.nodes.iter().any(|node| node.refusals().busy > 0), "no ring buffer was full");
         ensure!(self.clients.has_succeeded.iter().all(Cell::get), "one kind of client had no success");
         ensure!(!self.clients.has_read_stale.get(), "a read was stale");
         Ok(())
@@ -64,7 +64,7 @@ impl Cluster {
                     break;
                 }
             }
-            leader = match self.nodes[leader].handle.propose(&self.command().await).await {
+            leader = match self.nodes[leader].propose(&self.command().await).await {
                 Ok(_) => {
                     self.clients.has_succeeded[0].set(true);
                     continue;
@@ -77,10 +77,10 @@ impl Cluster {
         }
     }
 
-    async fn propose_in_sessions(&self, node: &Node) {
+    async fn propose_in_sessions(&self, node: Member) {
         loop {
             self.clock.sleep(PAUSE).await;
-            let Ok(mut session) = node.handle.session().await else { continue };
+            let Ok(mut session) = node.session().await else { continue };
             for _ in 0..SESSION {
                 let Ok(_) = session.propose(&self.command().await).await else { break };
                 self.clients.has_succeeded[1].set(true);
@@ -89,10 +89,10 @@ impl Cluster {
         }
     }
 
-    async fn stream(&self, node: &Node) {
+    async fn stream(&self, node: Member) {
         loop {
             self.clock.sleep(PAUSE).await;
-            let Ok(mut stream) = node.handle.stream().await else { continue };
+            let Ok(mut stream) = node.stream().await else { continue };
             while let Ok(sent) = stream.send_batch([&self.command().await, &self.command().await]).await {
                 for sent in sent {
                     let is_applied = sent.await.is_ok();
@@ -103,12 +103,12 @@ impl Cluster {
         }
     }
 
-    async fn read(&self, node: &Node) {
+    async fn read(&self, node: Member) {
         loop {
             let before = self.applied();
-            if node.handle.read().await.is_ok() {
+            if node.read().await.is_ok() {
                 self.clients.has_succeeded[3].set(true);
-                self.clients.has_read_stale.update(|was| was || node.state.count.get() < before);
+                self.clients.has_read_stale.update(|was| was || self.states[node.number].count.get() < before);
             }
             self.clock.sleep(PAUSE).await;
         }

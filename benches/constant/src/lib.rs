@@ -3,7 +3,6 @@
 //! counted, and the memory of the process is measured.
 
 mod clients;
-mod flash;
 mod node;
 mod script;
 
@@ -12,11 +11,11 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
 use anyhow::{Result, anyhow, bail, ensure};
-use quoring::{Duration, Event, NodeSet};
-use quoring_kit::{Executor, Links, VirtualClock};
+use quoring::{Duration, Event};
+use quoring_kit::{Nodes, VirtualClock, clock, executor, leak};
 
 use crate::clients::ClientState;
-use crate::node::{NODES, Node};
+use crate::node::{NODES, State};
 
 /// The number of times that the script runs.
 const CYCLES: u64 = 10;
@@ -37,8 +36,8 @@ pub struct Sample {
 
 /// The running cluster, which the script and the clients share.
 struct Cluster {
-    nodes: Vec<Node>,
-    links: Links,
+    nodes: Nodes,
+    states: &'static [State; NODES],
     clock: VirtualClock,
     clients: ClientState,
     /// The number of snapshots that followers have installed.
@@ -53,12 +52,10 @@ struct Cluster {
 pub fn run(commands: u64, leaks: bool) -> Result<Vec<Sample>> {
     // A follower must miss more entries in a cycle than the log holds.
     ensure!(commands >= 100_000, "at least 100,000 commands are needed");
-    let (executor, links, network) = (Executor::default(), Links::default(), &*Box::leak(Box::default()));
-    let start = |id| Node::start(id, &executor, network, &links, leaks);
-    let nodes = NodeSet::first(NODES as u32).iter().map(start).collect::<Result<_>>()?;
-    let (clients, installed) = Default::default();
-    let cluster = &*Box::leak(Box::new(Cluster { nodes, links, clock: executor.clock(), clients, installed }));
-    cluster.spawn_clients(&executor);
+    let states = &*leak(std::array::from_fn(|_| State { leaks, ..State::default() }));
+    let (nodes, (clients, installed)) = (node::start(states), Default::default());
+    let cluster = &*leak(Cluster { nodes, states, clock: clock(), clients, installed });
+    cluster.spawn_clients();
     let (mut samples, mut allocations) = (Vec::new(), 0);
     for cycle in 0..CYCLES {
         let mut outcome = Ok(());
@@ -66,7 +63,7 @@ pub fn run(commands: u64, leaks: bool) -> Result<Vec<Sample>> {
             cluster.disturb(cycle * commands / CYCLES, commands / CYCLES).await?;
             if cycle + 1 == CYCLES { cluster.finish().await } else { Ok(()) }
         };
-        allocations += allocation_counter::measure(|| outcome = cluster.drive(&executor, script)).count_total;
+        allocations += allocation_counter::measure(|| outcome = cluster.drive(script)).count_total;
         outcome?;
         samples.push(Sample { applied: cluster.applied(), allocations, resident: resident().unwrap_or(0) });
     }
@@ -95,15 +92,15 @@ pub fn check_resident(samples: &[Sample]) -> Result<()> {
 
 impl Cluster {
     /// Runs each woken task once, then the script, then lets 500 µs pass, until the script ends.
-    fn drive(&self, executor: &Executor, script: impl Future<Output = Result<()>>) -> Result<()> {
+    fn drive(&self, script: impl Future<Output = Result<()>>) -> Result<()> {
         let mut script = pin!(script);
         loop {
-            executor.turn(Duration::from_micros(500));
-            for node in &self.nodes {
-                while let Some(event) = node.handle.poll_event() {
+            executor().turn(Duration::from_micros(500));
+            for node in self.nodes.iter() {
+                while let Some(event) = node.poll_event() {
                     self.installed.update(|count| count + u64::from(matches!(event, Event::SnapshotInstalled { .. })));
                 }
-                if let Some(halt) = node.handle.halted() {
+                if let Some(halt) = node.halted() {
                     bail!("node {} has halted: {halt:?}", node.number);
                 }
             }
@@ -115,7 +112,7 @@ impl Cluster {
 
     /// Returns the highest number of commands that a node has applied.
     fn applied(&self) -> u64 {
-        self.nodes.iter().map(|node| node.state.count.get()).max().unwrap_or(0)
+        self.states.iter().map(|state| state.count.get()).max().unwrap_or(0)
     }
 }
 

@@ -1,73 +1,39 @@
-//! A whole node: the tasks of the drivers, the log on flash, and the application.
+//! The nodes: their memory, their logs on flash, and their application.
 
 use std::cell::Cell;
 use std::hint::black_box;
 
-use anyhow::{Context, Result, anyhow};
-use embassy_futures::block_on;
-use embassy_sync::blocking_mutex::raw::NoopRawMutex;
-use quoring::store::paged::{Owner, PagedLog};
-use quoring::transport::memory::MemoryNetwork;
-use quoring::{
-    Application, Config, Duration, NodeId, NodeSet, Platform, Resources, Response, RestoreError, SaveError,
-    StateReader, StateWriter,
-};
-use quoring_kit::{CLUSTER, Executor, Link, Links, Mailboxes, VirtualClock};
-
-use crate::flash::{Flash, LAYOUT};
+use quoring::store::medium::Geometry;
+use quoring::store::mock::MockFlash;
+use quoring::store::paged::{Layout, Owner};
+use quoring::{Application, Response, RestoreError, SaveError, StateReader, StateWriter};
+use quoring_kit::{CLUSTER, Log, Nodes, Setup, executor, ms, sized};
 
 pub(crate) const NODES: usize = 3;
-const FRAME: usize = 256;
-/// The number of frames that may wait at a node.
-const DEPTH: usize = 64;
 
-pub(crate) struct TestPlatform;
-
-impl Platform for TestPlatform {
-    type Mutex = NoopRawMutex;
-    type Store = PagedLog<Flash, { LAYOUT.log_pages as usize }, 8, 272>;
-    type Transport = Link<Mailboxes<FRAME, DEPTH>>;
-    type Clock = VirtualClock;
-}
-
-/// A running node, with the switches for the script.
-pub(crate) struct Node {
-    pub(crate) number: usize,
-    pub(crate) handle: quoring::Node<'static, TestPlatform>,
-    pub(crate) state: &'static State,
-    pub(crate) is_flash_stalled: &'static Cell<bool>,
-}
-
-impl Node {
-    pub(crate) fn start(
-        id: NodeId,
-        executor: &Executor,
-        network: &'static MemoryNetwork<NoopRawMutex, NODES, FRAME, DEPTH>,
-        links: &Links,
-        leaks: bool,
-    ) -> Result<Self> {
-        let config = Config { snapshot_after: 400, ..Config::new(id, CLUSTER, NodeSet::first(NODES as u32)) };
-        let (is_flash_stalled, clock) = (&*Box::leak(Box::default()), executor.clock());
-        let flash = Flash { ram: Box::default(), is_stalled: is_flash_stalled, clock: clock.clone() };
-        let store = PagedLog::new(flash, Owner { cluster: CLUSTER, node: id }, LAYOUT)?;
-        let link = links.link(id, network.endpoint(id).context("the cluster has no such node")?);
-        // The ring buffer has space for some 20 commands, so it is often full.
-        let memory = Box::leak(Box::new(Resources::<_, 128, 32, { NODES - 1 }, FRAME, 32, 8>::new()));
-        let started = block_on(quoring::new(config, store, link, clock.clone(), memory));
-        let (handle, mut committed, runner) = started.map_err(|error| anyhow!("node {id}: {error:?}"))?;
-        let mut state = &*Box::leak(Box::new(State { leaks, ..State::default() }));
-        executor.spawn(async move { _ = runner.run().await });
-        executor.spawn(async move {
-            // After another error than a halt, the next update tries again.
-            while handle.halted().is_none() {
-                _ = committed.update(&mut state).await;
-                while state.is_stalled.get() {
-                    clock.sleep(Duration::from_millis(1)).await;
-                }
+/// Starts the nodes, each with one of the `states` as its application.
+pub(crate) fn start(states: &'static [State; NODES]) -> Nodes {
+    // The ring buffer has space for some 20 commands, so it is often full.
+    let setup = Setup::tuned(|config| config.snapshot_after = 400).memory(sized::<_, 128, 32, 256, 32, 8, 256, 256>());
+    let setup = setup.in_one_future().program(async move |node, mut committed| {
+        let mut state = &states[node.number];
+        // After another error than a halt, the next update tries again.
+        while node.halted().is_none() {
+            _ = committed.update(&mut state).await;
+            while state.is_stalled.get() {
+                executor().sleep(ms(1)).await;
             }
-        });
-        Ok(Self { number: id.get().into(), handle, state, is_flash_stalled })
+        }
+    });
+    let nodes = setup.build();
+    for node in nodes.iter() {
+        // The log has space for some thousand entries, and there are two snapshots.
+        let flash = MockFlash::new(Geometry::flash(8, 8192, 10));
+        node.store.set_log(Log::new(flash, Owner::new(CLUSTER, node.id), Layout::new(8, 1)).expect("the layout fits"));
+        node.store.maintains.set(true);
     }
+    nodes.reboot();
+    nodes
 }
 
 /// The application: the number of commands, and a digest that depends on their order.
@@ -76,7 +42,7 @@ pub(crate) struct State {
     pub(crate) count: Cell<u64>,
     pub(crate) digest: Cell<u64>,
     pub(crate) is_stalled: Cell<bool>,
-    leaks: bool,
+    pub(crate) leaks: bool,
 }
 
 impl Application for &State {

@@ -6,9 +6,9 @@ use std::task::Poll;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use quoring::{Clock, Duration, Role};
+use quoring_kit::{Fault, Member};
 
 use crate::Cluster;
-use crate::node::Node;
 
 /// The limit for a wait without any progress, in the time of the cluster.
 const STUCK_AFTER: Duration = Duration::from_millis(600_000);
@@ -23,7 +23,7 @@ impl Cluster {
         until(5).await?;
         self.transfer().await?;
         until(15).await?;
-        self.replace(|leader| self.links.isolate(leader.number)).await.context("a leader whose links are cut")?;
+        self.replace(|leader| self.nodes.links.isolate(leader.number)).await.context("a leader whose links are cut")?;
         until(25).await?;
         self.miss(SHORT_ABSENCE).await?;
         until(35).await?;
@@ -33,13 +33,13 @@ impl Cluster {
         self.until_applied(self.applied() + length / 100).await?;
         self.clients.is_overloaded.set(false);
         until(70).await?;
-        self.replace(|leader| leader.is_flash_stalled.set(true)).await.context("a leader whose flash is stalled")?;
+        self.replace(|leader| leader.store.set_fault(Fault::Hangs)).await.context("a leader whose flash is stalled")?;
         until(80).await?;
-        self.nodes.iter().for_each(|node| node.state.is_stalled.set(true));
+        self.states.iter().for_each(|state| state.is_stalled.set(true));
         self.clock.sleep(Duration::from_millis(500)).await;
-        self.nodes.iter().for_each(|node| node.state.is_stalled.set(false));
+        self.states.iter().for_each(|state| state.is_stalled.set(false));
         until(90).await?;
-        self.replace(|leader| self.links.cut_incoming(leader.number))
+        self.replace(|leader| self.nodes.links.cut_incoming(leader.number))
             .await
             .context("a leader that receives nothing")?;
         until(100).await
@@ -48,7 +48,7 @@ impl Cluster {
     async fn transfer(&self) -> Result<()> {
         for _ in 0..10 {
             let leader = self.leader(None).await?;
-            if leader.handle.transfer(None).await.is_ok() {
+            if leader.transfer(None).await.is_ok() {
                 return self.leader(Some(leader.number)).await.map(drop);
             }
         }
@@ -56,7 +56,7 @@ impl Cluster {
     }
 
     /// Disturbs the leader until another node is elected and has applied commands.
-    async fn replace(&self, disturb: impl Fn(&Node)) -> Result<()> {
+    async fn replace(&self, disturb: impl Fn(Member)) -> Result<()> {
         let leader = self.leader(None).await?;
         disturb(leader);
         self.leader(Some(leader.number)).await?;
@@ -66,8 +66,8 @@ impl Cluster {
 
     /// Isolates a follower while a number of commands is applied.
     async fn miss(&self, commands: u64) -> Result<()> {
-        let follower = &self.nodes[(self.leader(None).await?.number + 1) % self.nodes.len()];
-        self.links.isolate(follower.number);
+        let follower = self.nodes[(self.leader(None).await?.number + 1) % self.nodes.len()];
+        self.nodes.links.isolate(follower.number);
         self.until_applied(self.applied() + commands).await?;
         let installed = self.installed.get();
         self.heal(follower).await?;
@@ -77,17 +77,19 @@ impl Cluster {
     }
 
     /// Ends all disturbances, and waits until the node has caught up.
-    async fn heal(&self, node: &Node) -> Result<()> {
-        self.links.heal();
-        node.is_flash_stalled.set(false);
+    async fn heal(&self, node: Member) -> Result<()> {
+        self.nodes.links.heal();
+        node.store.set_fault(Fault::None);
         let goal = self.applied();
-        self.until(|| (node.state.count.get() >= goal).then_some(())).await.context("a node does not catch up")
+        self.until(|| (self.states[node.number].count.get() >= goal).then_some(()))
+            .await
+            .context("a node does not catch up")
     }
 
     /// Waits until the highest term has another leader than `old`.
-    async fn leader(&self, old: Option<usize>) -> Result<&Node> {
-        let leaders = || self.nodes.iter().filter(|node| node.handle.status().role == Role::Leader);
-        let newest = || leaders().max_by_key(|node| node.handle.status().term);
+    async fn leader(&self, old: Option<usize>) -> Result<Member> {
+        let leaders = || self.nodes.iter().copied().filter(|node| node.status().role == Role::Leader);
+        let newest = || leaders().max_by_key(|node| node.status().term);
         self.until(|| newest().filter(|node| Some(node.number) != old)).await.context("no leader is elected")
     }
 

@@ -1,125 +1,58 @@
-//! The firmware of a board: a node, its application, and a loop that sends commands.
+//! The firmware of a board: its application, and the commands that it sends.
 
-use std::cell::{OnceCell, RefCell};
+use std::cell::RefCell;
 
-use embassy_futures::select::{Either, select};
-use embassy_sync::signal::Signal;
-use quoring::mutex::NoopRawMutex;
-use quoring::store::paged::{Layout, Owner, PagedLog};
-use quoring::{
-    Application, Clock, Committed, Config, Duration, Instant, Node, Platform, Resources, Response, RestoreError, Role,
-    SaveError, StateReader, StateWriter, resources,
-};
-use quoring_kit::{Boxed, Random, leak};
+use quoring::plain::{PlainEntry, StateMachine, StateRefused};
+use quoring::{Clock, Duration, Instant, Response};
+use quoring_kit::{Member, Random, copy_piece};
 
-use crate::chip::TimedFlash;
-use crate::processor::Processor;
-use crate::{BOARDS, FRAME, Setup};
-
-const LOG_PAGES: u16 = 8;
-
-pub(crate) struct Hardware;
-
-impl Platform for Hardware {
-    type Mutex = NoopRawMutex;
-    type Store = PagedLog<TimedFlash, { LOG_PAGES as usize }, 8, FRAME>;
-    type Transport = Boxed;
-    type Clock = &'static Processor;
-}
-
-#[derive(Default)]
-pub(crate) struct Board {
-    pub(crate) processor: Processor,
-    node: OnceCell<Node<'static, Hardware>>,
-    /// Lets the application wait for ever.
-    hangs: Signal<NoopRawMutex, ()>,
-    /// The time of each command until its response.
-    pub(crate) latencies: RefCell<Vec<Duration>>,
-}
-
-impl Board {
-    pub(crate) async fn main(&'static self, setup: Setup, config: Config, link: Boxed) {
-        let snapshot_pages = setup.snapshot_pages();
-        let pages = u32::from(LOG_PAGES) + 2 * snapshot_pages;
-        let flash = TimedFlash::new(setup.chip, pages, &self.processor, Random::new(config.seed));
-        let layout = Layout::new(LOG_PAGES, snapshot_pages as u16);
-        let store = PagedLog::new(flash, Owner::new(config.cluster, config.id), layout).expect("the layout fits");
-        let memory: &mut resources!(Hardware, nodes: BOARDS, frame: FRAME) = leak(Resources::new());
-        let started = quoring::new(config, store, link, &self.processor, memory).await;
-        let (node, committed, runner) = started.expect("the node starts");
-        self.node.get_or_init(|| node);
-        self.processor.spawn(self.apply(committed, State(vec![0; setup.state])));
-        self.processor.spawn(self.send_commands(setup, Random::new(!config.seed)));
-        panic!("node {} has stopped: {}", config.id, runner.run().await);
-    }
-
-    pub(crate) fn node(&self) -> Node<'static, Hardware> {
-        *self.node.get().expect("the node has started")
-    }
-
-    pub(crate) fn lease_end(&self) -> Instant {
-        self.node.get().map_or(Instant(0), |node| node.output_lease().end())
-    }
-
-    /// Hands over, and again if the output comes back because the successor was too slow.
-    pub(crate) async fn hand_over(&self, pause: Duration) {
-        let clock = &self.processor;
-        loop {
-            if clock.now() < self.lease_end() {
-                _ = self.node().transfer(None).await;
-            }
-            clock.sleep_until(clock.now() + pause).await;
-        }
-    }
-
-    /// Stops the application, and gives it a command to apply.
-    pub(crate) fn hang(&'static self, application_timeout: Duration) {
-        self.node().set_application_timeout(application_timeout);
-        self.hangs.signal(());
-        self.processor.spawn(async { _ = self.node().propose(b"next").await });
-    }
-
-    async fn apply(&self, mut committed: Committed<'static, Hardware>, mut state: State) {
-        while let Either::Second(updated) = select(self.hangs.wait(), committed.update(&mut state)).await {
-            updated.expect("the state fits into its pages");
-        }
-        std::future::pending().await
-    }
-
-    /// Sends a command in each cycle while the node leads, and skips the cycles that it misses.
-    async fn send_commands(&self, setup: Setup, mut random: Random) {
-        let clock = &self.processor;
-        let cycle = Duration(1_000_000 / setup.rate);
-        let mut begin = Instant(random.below(cycle.0 as usize) as u64);
-        loop {
-            while begin <= clock.now() {
-                begin = begin + cycle;
-            }
-            // The jitter keeps the cycles out of step with the heartbeats.
-            let due = begin + Duration(random.below(cycle.0 as usize / 10) as u64);
-            clock.sleep_until(due).await;
-            let leads = self.node().status().role == Role::Leader;
-            if leads && self.node().propose(&random.bytes(setup.command)).await.is_ok() {
-                self.latencies.borrow_mut().push(clock.now() - due);
-            }
-        }
-    }
-}
+use crate::Setup;
 
 /// A state that begins with the last command.
-struct State(Vec<u8>);
+pub(crate) struct State(pub(crate) Vec<u8>);
 
-impl Application for State {
-    fn apply(&mut self, command: &[u8]) -> Response {
-        self.0.iter_mut().zip(command).for_each(|(byte, new)| *byte = *new);
+impl StateMachine for State {
+    fn apply(&mut self, entry: &PlainEntry<'_>) -> Response {
+        self.0.iter_mut().zip(entry.command()).for_each(|(byte, new)| *byte = *new);
         Response::EMPTY
     }
 
-    async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
-        snapshot.write(&self.0).await
+    fn save(&self, offset: usize, piece: &mut [u8]) -> usize {
+        copy_piece(&self.0, offset, piece)
     }
 
-    async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError> {
-        snapshot.fill(&mut self.0).await
+    fn restore(&mut self, offset: usize, piece: &[u8]) -> Result<(), StateRefused> {
+        self.0.get_mut(offset..offset + piece.len()).ok_or(StateRefused)?.copy_from_slice(piece);
+        Ok(())
+    }
+}
+
+/// Sends a command in each cycle while the node leads, and skips the cycles that it misses. Records
+/// the time of each command until its response.
+pub(crate) async fn send_commands(board: Member, setup: Setup, mut random: Random, latencies: &RefCell<Vec<Duration>>) {
+    let clock = &board.processor;
+    let cycle = Duration(1_000_000 / setup.rate);
+    let mut begin = Instant(random.below(cycle.0 as usize) as u64);
+    loop {
+        while begin <= clock.now() {
+            begin = begin + cycle;
+        }
+        // The jitter keeps the cycles out of step with the heartbeats.
+        let due = begin + Duration(random.below(cycle.0 as usize / 10) as u64);
+        clock.sleep_until(due).await;
+        if board.leads() && board.offer(&random.bytes(setup.command)).await.is_ok() {
+            latencies.borrow_mut().push(clock.now() - due);
+        }
+    }
+}
+
+/// Hands over, and again if the output comes back because the successor was too slow.
+pub(crate) async fn hand_over(board: Member, pause: Duration) {
+    let clock = &board.processor;
+    loop {
+        if board.output_lease().holds(clock.now()) {
+            _ = board.request_transfer(None).await;
+        }
+        clock.sleep_until(clock.now() + pause).await;
     }
 }

@@ -1,13 +1,14 @@
 //! The chips that hold a log: the simulated flash of the tests, with typical times of data sheets.
 
-use quoring::Clock;
-use quoring::Duration;
-use quoring::store::medium::{Geometry, Medium};
-use quoring::store::mock::{Error, MockFlash};
-use quoring_kit::{Random, ms};
+use quoring::store::medium::Geometry;
+use quoring::store::mock::{Counters, MockFlash};
+use quoring::store::paged::{Layout, Owner};
+use quoring::{Clock, Duration, Instant};
+use quoring_kit::{CLUSTER, Log, Member, Processor, Random, ms};
 
 use crate::FRAME;
-use crate::processor::Processor;
+
+const LOG_PAGES: u16 = 8;
 
 /// A kind of flash or FRAM.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -85,57 +86,45 @@ impl Chip {
         }
     }
 
+    /// Puts the log of a board on a blank chip of this kind.
+    pub(crate) fn mount(self, board: Member, snapshot_pages: u32, mut random: Random) {
+        let pages = u32::from(LOG_PAGES) + 2 * snapshot_pages;
+        let geometry = match self.erase {
+            Erase::Never => Geometry::overwritable(self.word, self.page, pages),
+            Erase::Blocking(_) | Erase::Background(_) => Geometry::flash(self.word, self.page, pages),
+        };
+        let layout = Layout::new(LOG_PAGES, snapshot_pages as u16);
+        let log = Log::new(MockFlash::new(geometry), Owner::new(CLUSTER, board.id), layout).expect("the layout fits");
+        board.store.set_log(log);
+        board.store.set_timing(move |before, after| self.spend_time(&board.processor, before, after, &mut random));
+    }
+
+    /// Spends the time of some writes, and of an erase that follows them. Returns the end of an
+    /// erase in the background.
+    fn spend_time(
+        self,
+        processor: &Processor,
+        before: Counters,
+        after: Counters,
+        random: &mut Random,
+    ) -> Option<Instant> {
+        let bytes = (after.words - before.words) * u64::from(self.word);
+        let starts = (after.writes - before.writes) * self.write_start.0;
+        processor.block(Duration(starts + self.nanoseconds_per_byte * bytes / 1000));
+        if after.erases == before.erases {
+            return None;
+        }
+        // Erases differ by a twentieth, so that the boards do not stay in step.
+        let mut varied = |longest: Duration| Duration(longest.0 - random.below(longest.0 as usize / 20) as u64);
+        match self.erase {
+            Erase::Never => {}
+            Erase::Blocking(longest) => processor.stall(varied(longest)),
+            Erase::Background(longest) => return Some(processor.now() + varied(longest)),
+        }
+        None
+    }
+
     const fn write_time(self, bytes: usize) -> Duration {
         Duration(self.write_start.0 + self.nanoseconds_per_byte * bytes as u64 / 1000)
-    }
-}
-
-/// A chip on a board.
-pub(crate) struct TimedFlash {
-    chip: Chip,
-    flash: MockFlash,
-    processor: &'static Processor,
-    random: Random,
-}
-
-impl TimedFlash {
-    pub(crate) fn new(chip: Chip, pages: u32, processor: &'static Processor, random: Random) -> Self {
-        let geometry = match chip.erase {
-            Erase::Never => Geometry::overwritable(chip.word, chip.page, pages),
-            Erase::Blocking(_) | Erase::Background(_) => Geometry::flash(chip.word, chip.page, pages),
-        };
-        Self { chip, flash: MockFlash::new(geometry), processor, random }
-    }
-}
-
-impl Medium for TimedFlash {
-    type Error = Error;
-
-    fn geometry(&self) -> Geometry {
-        self.flash.geometry()
-    }
-
-    fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), Error> {
-        self.flash.read(offset, bytes)
-    }
-
-    fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), Error> {
-        self.processor.block(self.chip.write_time(bytes.len()));
-        self.flash.write(offset, bytes)
-    }
-
-    async fn erase(&mut self, offset: u32) -> Result<(), Error> {
-        // Erases differ by a twentieth, so that the boards do not stay in step.
-        let mut varied = |longest: Duration| Duration(longest.0 - self.random.below(longest.0 as usize / 20) as u64);
-        match self.chip.erase {
-            Erase::Never => {}
-            Erase::Blocking(longest) => self.processor.stall(varied(longest)),
-            Erase::Background(longest) => self.processor.sleep_until(self.processor.now() + varied(longest)).await,
-        }
-        self.flash.erase_now(offset)
-    }
-
-    async fn sync(&mut self) -> Result<(), Error> {
-        self.flash.sync_now()
     }
 }

@@ -5,9 +5,8 @@ use std::cell::Cell;
 use embassy_sync::channel::Channel;
 use quoring::mutex::NoopRawMutex;
 use quoring::{Clock, Duration, Instant, NodeId, Transport};
-use quoring_kit::{Boxed, Mailboxes, clock, executor, leak, mailboxes};
+use quoring_kit::{Boxed, Mailboxes, Polled, Processor, clock, executor, leak, mailboxes};
 
-use crate::processor::Processor;
 use crate::{BOARDS, FRAME};
 
 /// How many frames wait in a board, in each direction. More are lost.
@@ -38,7 +37,7 @@ impl Switch {
         Self { ports: std::array::from_fn(mailboxes()), busy: Cell::new(0) }
     }
 
-    pub(crate) fn connect(&'static self, board: usize, processor: &'static Processor) -> Boxed {
+    pub(crate) fn connect(&'static self, board: usize, processor: &'static Processor) -> Polled<Boxed> {
         let port = self.ports[board];
         let cable = &*leak(Channel::<NoopRawMutex, Packet, QUEUE>::new());
         executor().spawn(async move {
@@ -48,11 +47,12 @@ impl Switch {
                 port.send(peer, &bytes).await.expect("the frame fits");
             }
         });
-        Boxed::new(port).sending(async move |_, peer, frame: &[u8]| {
+        let transport = Boxed::new(port).sending(async move |_, peer, frame: &[u8]| {
             let on_cable = (8 * (frame.len() + OVERHEAD).max(SHORTEST_FRAME) / BITS_PER_MICROSECOND) as u64;
             self.busy.update(|busy| busy + on_cable);
             let arrival = processor.now() + Duration(2 * on_cable + DELAY);
             cable.try_send(Packet { arrival, peer, bytes: frame.to_vec() }).map_err(|_| "the queue is full".into())
-        })
+        });
+        Polled { transport, interrupt: processor.interrupt() }
     }
 }

@@ -1,17 +1,16 @@
-//! Three boards with the output lease in virtual time, and how long none of them drives the output.
+//! Three plain nodes with the output lease in virtual time, and how long none drives the output.
 //!
-//! A [`Setup`] names the link, the chip of the log and the timeouts. `rack.rs` builds the boards
-//! from it, `measure.rs` disturbs them, and `table.rs` has the rows of `benches/RESULTS.md`.
+//! A [`Setup`] names the link, the chip of the log and the timeouts. `cluster.rs` starts such
+//! boards in the kit of the tests, `measure.rs` disturbs them, and `table.rs` has the rows of
+//! `benches/RESULTS.md`.
 
 mod board;
 mod chip;
+mod cluster;
 mod ethernet;
 mod link;
 mod measure;
-mod models;
 mod output;
-mod processor;
-mod rack;
 mod setup;
 pub mod table;
 

@@ -2,15 +2,13 @@
 
 use quoring::mutex::NoopRawMutex;
 use quoring::transport::can::{Can, CanBuffers, CanConfig};
-use quoring::transport::half_duplex::{HalfDuplex, NoPin};
-use quoring::{Config, Duration, Instant, Transport};
-use quoring_kit::{Boxed, leak, reset_time};
+use quoring::transport::half_duplex::{HalfDuplex, HalfDuplexLink, NoPin};
+use quoring::{Config, Duration, Instant, plain};
+use quoring_kit::can_bus::{Bus, Controller, Format, InterruptingPort, standard};
+use quoring_kit::rs485::{self, Rs485Bus};
+use quoring_kit::{Processor, leak, reset_time};
 
 use crate::ethernet::Switch;
-use crate::models::bus::{self, Controller, standard};
-use crate::models::rs485;
-use crate::models::timing::Format;
-use crate::processor::Processor;
 use crate::{BOARDS, FRAME, Setup};
 
 const CAN_BIT_RATE: u32 = 500_000;
@@ -60,8 +58,8 @@ impl Link {
 #[derive(Clone, Copy)]
 pub(crate) enum Network {
     Ethernet(&'static Switch),
-    Can(&'static bus::Bus, CanConfig),
-    Rs485(&'static rs485::Bus),
+    Can(&'static Bus, CanConfig),
+    Rs485(&'static Rs485Bus),
 }
 
 impl Network {
@@ -70,7 +68,7 @@ impl Network {
         reset_time();
         let classic = CanConfig::standard(FIRST_ID, CAN_BIT_RATE);
         let can = |config: CanConfig| {
-            let bus = bus::Bus::start(CAN_BIT_RATE.into(), setup.foreign.into(), seed);
+            let bus = Bus::start(CAN_BIT_RATE.into(), setup.foreign.into(), seed);
             bus.wires().is_foreign_first = true;
             Self::Can(bus, setup.share.map_or(config, |share| config.with_share(share)))
         };
@@ -78,27 +76,34 @@ impl Network {
             Link::Ethernet => Self::Ethernet(leak(Switch::new())),
             Link::Can => can(classic),
             Link::CanFd => can(classic.with_fd().with_data_bit_rate(CAN_DATA_BIT_RATE)),
-            Link::Rs485 => Self::Rs485(rs485::Bus { is_automatic: true, ..rs485::bus(BAUD) }.start(BOARDS)),
+            Link::Rs485 => Self::Rs485(Rs485Bus { is_automatic: true, ..rs485::bus(BAUD) }.start(BOARDS)),
         }
     }
 
-    /// Returns the transport of a board.
-    pub(crate) fn connect(self, config: &Config, processor: &'static Processor) -> anyhow::Result<Boxed> {
+    /// Returns the link of a board.
+    pub(crate) fn connect(
+        self,
+        config: &Config,
+        processor: &'static Processor,
+    ) -> anyhow::Result<&'static mut dyn plain::Link> {
         let board = config.id.get().into();
         Ok(match self {
-            Self::Ethernet(switch) => switch.connect(board, processor),
+            Self::Ethernet(switch) => leak(switch.connect(board, processor)),
             Self::Can(bus, can) => {
                 let format = if can.is_fd() { Format::Fd(CAN_DATA_BIT_RATE.into()) } else { Format::Classic };
                 let port = bus.attach(board, Controller::new(|id| id >= standard(FIRST_ID)), format);
                 let buffers = leak(CanBuffers::<FRAME, { BOARDS - 1 }>::new());
-                Boxed::new(Can::<NoopRawMutex, _, _>::new(port, processor, config, can, buffers)?)
+                leak(Can::<NoopRawMutex, _, _>::new(
+                    InterruptingPort { port, processor },
+                    processor,
+                    config,
+                    can,
+                    buffers,
+                )?)
             }
             Self::Rs485(bus) => {
                 let access = HalfDuplex::<NoopRawMutex, _, _>::new(config.id, BAUD, processor, NoPin);
-                Boxed::new(bus.line(board, access)).sending(async |line, peer, frame: &[u8]| {
-                    processor.catch_up().await;
-                    line.send(peer, frame).await
-                })
+                leak(HalfDuplexLink::new(bus.port(board, processor), access, leak([0; 4 * FRAME])))
             }
         })
     }

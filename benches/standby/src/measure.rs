@@ -5,8 +5,9 @@ use quoring::{Duration, Instant};
 use quoring_kit::{ms, now};
 
 use crate::Setup;
+use crate::board::hand_over;
 use crate::chip::Erase;
-use crate::rack::{Rack, run_for};
+use crate::cluster::{Cluster, run_for};
 
 /// What happens to the board that drives the output.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -17,7 +18,7 @@ pub enum Incident {
     Handover,
     /// Its program says that it is not fit any more.
     Unfit,
-    /// Its application waits for ever, with a timeout of half an election timeout.
+    /// Its main loop hangs. The timer of its output and its link go on.
     Hang,
 }
 
@@ -46,18 +47,17 @@ pub struct Calm {
 /// # Errors
 /// The cluster does not work with these settings.
 pub fn calm(setup: Setup, time: Duration) -> Result<Calm> {
-    let rack = Rack::start(setup, 1)?;
-    let take_latencies = || rack.boards.iter().flat_map(|board| board.latencies.take()).collect();
-    rack.await_driver(|_| true)?;
-    rack.output.borrow_mut().gaps.clear();
-    rack.network.take_busy_time();
-    take_latencies();
+    let cluster = Cluster::start(setup, 1)?;
+    cluster.await_driver(|_| true)?;
+    cluster.output.borrow_mut().gaps.clear();
+    cluster.network.take_busy_time();
+    cluster.latencies.take();
 
     run_for(time);
-    let load = 100.0 * rack.network.take_busy_time().0 as f64 / time.0 as f64;
-    rack.await_driver(|_| true)?;
-    let drops = rack.output.borrow().gaps.len();
-    Ok(Calm { drops, commands: Times::of(take_latencies())?, load })
+    let load = 100.0 * cluster.network.take_busy_time().0 as f64 / time.0 as f64;
+    cluster.await_driver(|_| true)?;
+    let drops = cluster.output.borrow().gaps.len();
+    Ok(Calm { drops, commands: Times::of(cluster.latencies.take())?, load })
 }
 
 /// Returns the times without a driver after an incident, each in a new cluster.
@@ -70,22 +70,22 @@ pub fn takeovers(setup: Setup, incident: Incident, runs: u64) -> Result<Times> {
 }
 
 fn takeover(setup: Setup, incident: Incident, seed: u64) -> Result<Duration> {
-    let mut rack = Rack::start(setup, seed)?;
+    let mut cluster = Cluster::start(setup, seed)?;
     // On flash, the incident comes at any time between two erases.
     let latest = if setup.chip.erase == Erase::Never { ms(300) } else { ms(6000) };
-    run_for(Duration(rack.random.below(latest.0 as usize) as u64));
-    let old = rack.await_driver(|_| true)?;
-    let board = &rack.boards[old];
-    rack.output.borrow_mut().gaps.clear();
+    run_for(Duration(cluster.random.below(latest.0 as usize) as u64));
+    let old = cluster.await_driver(|_| true)?;
+    let board = cluster.boards[old];
+    cluster.output.borrow_mut().gaps.clear();
     let begin = now();
     match incident {
-        Incident::PowerCut => rack.power_off(old),
-        Incident::Handover => board.processor.spawn(board.hand_over(rack.timeout)),
-        Incident::Unfit => board.processor.spawn(async { board.node().set_fit_until(Instant(0)) }),
-        Incident::Hang => board.hang(Duration(rack.timeout.0 / 2)),
+        Incident::PowerCut => cluster.power_off(board),
+        Incident::Handover => board.spawn(hand_over(board, cluster.timeout)),
+        Incident::Unfit => board.set_fit_until(Instant(0)),
+        Incident::Hang => board.kill(),
     }
-    rack.await_driver(|new| *new != old)?;
-    let output = rack.output.borrow();
+    cluster.await_driver(|new| *new != old)?;
+    let output = cluster.output.borrow();
     Ok(match incident {
         Incident::Handover => Duration(output.gaps.iter().map(|gap| gap.0).sum()),
         // A board that hangs drives on for a while, but that does not count.

@@ -285,14 +285,18 @@ impl MockFlash {
         self.wear[from / page] += 1;
         self.age(from / page);
         self.weak_bits.retain(|(offset, _)| offset / page != from / page);
+        let words = from / self.word()..(from + page) / self.word();
+        let Some(tear) = cut else {
+            self.bytes[from..from + page].fill(erased);
+            self.keep_worn_bits(from, page);
+            self.words[words].fill(Word::Erased);
+            return self.end(cut);
+        };
         let target = vec![erased; self.word()];
-        for index in from / self.word()..(from + page) / self.word() {
-            match cut {
-                None => self.put(index, &target, Word::Erased),
-                // Leave some words of the page finished and others not.
-                Some(tear) if self.random.chance(2) => self.tear(index, &target, tear),
-                Some(_) => self.tear(index, &target, Tear::Partial),
-            }
+        for index in words {
+            // Leave some words of the page finished and others not.
+            let tear = if self.random.chance(2) { tear } else { Tear::Partial };
+            self.tear(index, &target, tear);
         }
         self.end(cut)
     }

@@ -1,10 +1,10 @@
 //! Frames of other devices, with identifiers of both lengths around those of the cluster.
 
 use quoring::transport::can::{CanFrame, CanStatus, ExtendedId, Id, StandardId};
+use quoring_kit::can_bus::{Bus, Port, standard};
 use quoring_kit::{ms, reset_time, sleep};
 
 use crate::bench::{CLASSIC, FD, Setup};
-use crate::bus::{Bus, Port, standard};
 use crate::link::Link;
 use crate::pair::{Ends, append};
 use crate::ports::on_fdcan;

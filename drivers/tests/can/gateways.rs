@@ -4,10 +4,10 @@ use std::task::{Context, Poll, ready};
 
 use quoring::transport::can::{BusState, CanFrame, CanPort};
 use quoring::{Duration, Instant};
+use quoring_kit::can_bus::{Order, Port};
 use quoring_kit::{ms, now, sleep, until};
 
 use crate::bench::{CLASSIC, FD, Setup, assert_frames};
-use crate::bus::{Order, Port};
 
 /// A port whose received frames pass a function, which changes or drops them.
 struct Behind(Port, Box<dyn FnMut(CanFrame) -> Option<CanFrame>>);

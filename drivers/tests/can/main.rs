@@ -8,7 +8,6 @@
 extern crate self as embassy_stm32;
 
 mod bench;
-mod bus;
 mod bus_off;
 #[path = "fdcan.rs"]
 pub mod can;
@@ -42,10 +41,9 @@ use std::task::{Context, Poll, Waker};
 use quoring::mutex::NoopRawMutex;
 use quoring::transport::can::{BusState, Can, CanBuffers, CanConfig, CanFault, CanFrame, CanPort, CanStatus, Id};
 use quoring::{Config, Duration, Instant, NodeId, NodeSet, Role, Transport};
+use quoring_kit::can_bus::{Bus, Controller, Format, Noise, Order, Port, extended, standard};
 use quoring_kit::*;
 
 use crate::bench::{Bench, CLASSIC, FD, FOLLOWER_COMMAND_FRAMES, LEADER_COMMAND_FRAMES, Setup, assert_frames};
-use crate::bus::{Bus, Controller, Noise, Order, Port, extended, standard};
 use crate::link::Link;
 use crate::pair::{End, Ends, PAIR, append, commit_index, confirm, confirm_response, flipped, message, response};
-use crate::timing::Format;

@@ -5,12 +5,11 @@ use std::future::poll_fn;
 
 use quoring::transport::can::{CanFrame, CanPort};
 use quoring::{Duration, Event};
+use quoring_kit::can_bus::{Controller, Format, nanoseconds, standard};
 use quoring_kit::{Random, executor, ms, now, shared, sleep, until};
 
 use crate::bench::{Bench, CLASSIC, Setup};
-use crate::bus::{Controller, standard};
 use crate::numbers::{RATES, publish};
-use crate::timing::Format;
 
 const MACHINE: Setup = Setup { bit_rate: 250_000, ..CLASSIC };
 
@@ -33,7 +32,7 @@ pub fn disturbance(bench: &Bench, work: impl FnOnce(&Bench)) -> Disturbance {
     let mut port = bench.bus.attach(8, Controller::new(|_| false), Format::Classic);
     bench.bus.controller(8).mailboxes = 1;
     let heartbeat = CanFrame::new(standard(0x705), &[5]);
-    let heartbeat_time = crate::timing::nanoseconds(&heartbeat, Format::Classic, bench.bus.bit_rate);
+    let heartbeat_time = nanoseconds(&heartbeat, Format::Classic, bench.bus.bit_rate);
     let wait = shared::<Cell<Duration>>();
     let heartbeats = shared::<Cell<u64>>();
     executor().spawn(async move {

@@ -1,10 +1,10 @@
 //! Devices that are no nodes, and send with the identifiers of the cluster.
 
 use quoring::transport::can::CanFrame;
+use quoring_kit::can_bus::standard;
 use quoring_kit::{Random, ms, sleep};
 
 use crate::bench::{CLASSIC, Setup, assert_frames};
-use crate::bus::standard;
 use crate::pair::{Ends, PAIR};
 
 /// Lets a device send with some identifiers for ten seconds, while node 0 leads. Then checks that

@@ -8,11 +8,9 @@ mod fragments;
 mod half_duplex;
 mod plain;
 mod radio;
-mod rs485;
 mod sealed;
 mod sealed_sessions;
 mod serial;
-mod uart;
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;

@@ -4,8 +4,8 @@ use embassy_sync::pipe::Pipe;
 use embedded_io_async::{ErrorKind, Read, Write};
 use quoring::testing::check_transport;
 use quoring::transport::serial::{Error, Lines, Serial};
+use quoring_kit::uart::{Receiver, Transmitter, Wire, wire};
 
-use crate::uart::{Receiver, Transmitter, Wire, wire};
 use crate::*;
 
 /// Returns the transmitter of a UART. It sends on if nobody reads, and the bytes are lost.

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use quoring::clock::check_runs_during;
 use quoring::{Duration, Event, Halt, Instant};
-use quoring_kit::{BoardClock, Drive, Member, Nodes, Setup, idle, ms, now, shared, sleep};
+use quoring_kit::{BoardClock, Drive, Member, Nodes, Setup, idle, ms, now, on_both_front_ends, shared, sleep};
 
 /// The time after which a counter of milliseconds with 32 bits wraps around.
 const WRAP: u64 = 1000 << 32;
@@ -23,25 +23,29 @@ fn with_counters(nodes: usize) -> (Nodes, &'static [Cell<u64>; 3]) {
 /// A step within the resolution of a clock stops no node.
 #[test]
 fn a_node_whose_clock_goes_back_stops_and_the_others_go_on() {
-    for (role, step) in [(0, 2_000_000), (0, WRAP / 2), (1, 2_000_000), (1, WRAP / 2)] {
-        let (cluster, back) = with_counters(3);
-        cluster.leader().commit(b"one");
-        back.iter().for_each(|back| back.set(10_000));
-        cluster.leader().commit(b"two");
-        let victim = cluster.roles()[role];
-        back[victim.number].set(step);
-        sleep(ms(3_000));
-        assert!(cluster.iter().all(|&node| node.halted() == (node == victim).then_some(Halt::Clock)), "{step} us");
-        assert!(cluster.iter().any(|node| node.leads()));
-    }
+    on_both_front_ends(|| {
+        for (role, step) in [(0, 2_000_000), (0, WRAP / 2), (1, 2_000_000), (1, WRAP / 2)] {
+            let (cluster, back) = with_counters(3);
+            cluster.leader().commit(b"one");
+            back.iter().for_each(|back| back.set(10_000));
+            cluster.leader().commit(b"two");
+            let victim = cluster.roles()[role];
+            back[victim.number].set(step);
+            sleep(ms(3_000));
+            assert!(cluster.iter().all(|&node| node.halted() == (node == victim).then_some(Halt::Clock)), "{step} us");
+            assert!(cluster.iter().any(|node| node.leads()));
+        }
+    });
 }
 
 #[test]
 fn a_single_node_whose_clock_goes_back_stops_at_its_next_command() {
-    let (cluster, back) = with_counters(1);
-    assert!(cluster[0].leads());
-    back[0].set(WRAP / 2);
-    assert!(cluster[0].propose(b"one").wait().is_err() && cluster[0].halted() == Some(Halt::Clock));
+    on_both_front_ends(|| {
+        let (cluster, back) = with_counters(1);
+        assert!(cluster[0].leads());
+        back[0].set(WRAP / 2);
+        assert!(cluster[0].offer(b"one").wait().is_err() && cluster[0].halted() == Some(Halt::Clock));
+    });
 }
 
 #[test]
@@ -102,7 +106,7 @@ fn lease_holder(shortest_erase: Option<Duration>) -> Member {
 fn erase(leader: Member, shown: Duration) {
     leader.store.erases_at_append.set(true);
     leader.store.write_time.set(shown);
-    _ = leader.propose(b"erase").start();
+    _ = leader.offer(b"erase").start();
     idle();
     sleep(shown);
     idle();
@@ -110,39 +114,45 @@ fn erase(leader: Member, shown: Duration) {
 
 #[test]
 fn an_interrupt_does_not_drive_after_a_wrap_that_the_node_has_not_seen() {
-    let lease = lease_holder(None).output_lease();
-    assert!(lease.holds(Instant(now().0 - ms(1000).0)), "a time from before a stall is no wrap");
-    assert!(!lease.holds(Instant(0)));
-    assert_eq!(lease.token(Instant(0)), None);
+    on_both_front_ends(|| {
+        let lease = lease_holder(None).output_lease();
+        assert!(lease.holds(Instant(now().0 - ms(1000).0)), "a time from before a stall is no wrap");
+        assert!(!lease.holds(Instant(0)));
+        assert_eq!(lease.token(Instant(0)), None);
+    });
 }
 
 #[test]
 fn a_leader_that_is_cut_off_stops_driving_if_its_clock_has_missed_an_erase() {
-    for (shortest, shown, has_stood) in [
-        (None, ms(1), true),
-        (None, ms(2), true),
-        (None, ms(0), false),
-        (None, Duration(1017), false),
-        (None, ms(22), false),
-        (Some(ms(20)), ms(0), true),
-        (Some(ms(20)), ms(10), true),
-        (Some(ms(20)), ms(20), false),
-        (Some(ms(0)), ms(1), false),
-    ] {
-        let leader = lease_holder(shortest);
-        leader.isolate();
-        erase(leader, shown);
-        assert_eq!(leader.output_lease().holds(now()), !has_stood, "{shown:?} of {shortest:?}");
-        assert_eq!(leader.events().contains(&Event::ClockStood), has_stood, "{shown:?} of {shortest:?}");
-    }
+    on_both_front_ends(|| {
+        for (shortest, shown, has_stood) in [
+            (None, ms(1), true),
+            (None, ms(2), true),
+            (None, ms(0), false),
+            (None, Duration(1017), false),
+            (None, ms(22), false),
+            (Some(ms(20)), ms(0), true),
+            (Some(ms(20)), ms(10), true),
+            (Some(ms(20)), ms(20), false),
+            (Some(ms(0)), ms(1), false),
+        ] {
+            let leader = lease_holder(shortest);
+            leader.isolate();
+            erase(leader, shown);
+            assert_eq!(leader.output_lease().holds(now()), !has_stood, "{shown:?} of {shortest:?}");
+            assert_eq!(leader.events().contains(&Event::ClockStood), has_stood, "{shown:?} of {shortest:?}");
+        }
+    });
 }
 
 #[test]
 fn a_leader_with_a_majority_drives_again_after_one_round_trip() {
-    let leader = lease_holder(None);
-    erase(leader, ms(1));
-    assert!(leader.events().contains(&Event::ClockStood));
-    assert!(leader.output_lease().holds(now()));
+    on_both_front_ends(|| {
+        let leader = lease_holder(None);
+        erase(leader, ms(1));
+        assert!(leader.events().contains(&Event::ClockStood));
+        assert!(leader.output_lease().holds(now()));
+    });
 }
 
 #[test]

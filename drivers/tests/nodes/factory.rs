@@ -2,7 +2,7 @@
 
 use quoring::{Bootstrap, Config, Event, LogIndex, NodeSet};
 use quoring_core::wire::Message;
-use quoring_kit::{CLUSTER, Member, Nodes, Setup, ms, node_id, sleep, until};
+use quoring_kit::{CLUSTER, Member, Nodes, Setup, ms, node_id, on_both_front_ends, sleep, until};
 
 /// Stops a node, and gives it a medium as it comes from the factory.
 pub(crate) fn provision(node: Member) {
@@ -21,66 +21,74 @@ fn from_the_factory() -> Nodes {
 
 #[test]
 fn two_of_three_boards_begin_the_cluster_and_the_third_one_joins_it() {
-    let cluster = from_the_factory();
-    cluster[0].reboot();
-    cluster[1].reboot();
-    cluster.leader().commit(b"one");
-    cluster[2].reboot();
-    until(|| cluster[2].history() == "one" && !cluster[2].status().is_recovering);
-    cluster.leader().kill();
-    cluster.leader().commit(b"two");
+    on_both_front_ends(|| {
+        let cluster = from_the_factory();
+        cluster[0].reboot();
+        cluster[1].reboot();
+        cluster.leader().commit(b"one");
+        cluster[2].reboot();
+        until(|| cluster[2].history() == "one" && !cluster[2].status().is_recovering);
+        cluster.leader().kill();
+        cluster.leader().commit(b"two");
+    });
 }
 
 /// Only the leader and the old board have the second command. The spare hears the longer log of the
 /// third node.
 #[test]
 fn a_spare_from_the_factory_elects_no_node_that_lacks_a_command() {
-    let cluster = from_the_factory();
-    cluster.reboot();
-    let [leader, behind, replaced] = cluster.roles();
-    leader.commit(b"one");
-    cluster.agree(1);
-    behind.isolate();
-    leader.commit(b"two");
-    leader.kill();
-    // The old board takes the last frames of the leader.
-    sleep(ms(100));
-    provision(replaced);
-    replaced.reboot();
-    cluster.links.heal();
-    sleep(ms(10_000));
-    leader.reboot();
-    sleep(ms(10_000));
-    assert_eq!(cluster.history(), "one, two");
+    on_both_front_ends(|| {
+        let cluster = from_the_factory();
+        cluster.reboot();
+        let [leader, behind, replaced] = cluster.roles();
+        leader.commit(b"one");
+        cluster.agree(1);
+        behind.isolate();
+        leader.commit(b"two");
+        leader.kill();
+        // The old board takes the last frames of the leader.
+        sleep(ms(100));
+        provision(replaced);
+        replaced.reboot();
+        cluster.links.heal();
+        sleep(ms(10_000));
+        leader.reboot();
+        sleep(ms(10_000));
+        assert_eq!(cluster.history(), "one, two");
+    });
 }
 
 #[test]
 fn a_spare_from_the_factory_that_hears_a_leader_recovers_and_remembers_that() {
-    let cluster = from_the_factory();
-    cluster.reboot();
-    let [leader, silent, replaced] = cluster.roles();
-    leader.commit(b"one");
-    silent.kill();
-    provision(replaced);
-    replaced.reboot();
-    until(|| replaced.status().is_recovering);
-    sleep(ms(100));
-    replaced.reboot();
-    assert!(replaced.status().is_recovering);
-    silent.reboot();
-    until(|| !replaced.status().is_recovering);
+    on_both_front_ends(|| {
+        let cluster = from_the_factory();
+        cluster.reboot();
+        let [leader, silent, replaced] = cluster.roles();
+        leader.commit(b"one");
+        silent.kill();
+        provision(replaced);
+        replaced.reboot();
+        until(|| replaced.status().is_recovering);
+        sleep(ms(100));
+        replaced.reboot();
+        assert!(replaced.status().is_recovering);
+        silent.reboot();
+        until(|| !replaced.status().is_recovering);
+    });
 }
 
 /// Like a board from the factory, the node has only the first entry and no vote.
 #[test]
 fn a_board_that_began_blank_does_not_take_itself_for_a_spare() {
-    let cluster = Setup::new().start();
-    let is_request = |message: &Message<'_>| matches!(message, Message::PreVote(_) | Message::Vote(_));
-    cluster.links.filter(move |from, to, message| !is_request(message) || from != 2 && to != 2);
-    cluster.leader();
-    sleep(ms(1000));
-    cluster[2].reboot();
-    assert_eq!(cluster[2].status().last, LogIndex(1));
-    sleep(ms(1000));
-    assert!(!cluster[2].events().iter().any(|event| matches!(event, Event::Recovering { .. })));
+    on_both_front_ends(|| {
+        let cluster = Setup::new().start();
+        let is_request = |message: &Message<'_>| matches!(message, Message::PreVote(_) | Message::Vote(_));
+        cluster.links.filter(move |from, to, message| !is_request(message) || from != 2 && to != 2);
+        cluster.leader();
+        sleep(ms(1000));
+        cluster[2].reboot();
+        assert_eq!(cluster[2].status().last, LogIndex(1));
+        sleep(ms(1000));
+        assert!(!cluster[2].events().iter().any(|event| matches!(event, Event::Recovering { .. })));
+    });
 }

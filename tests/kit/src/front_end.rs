@@ -61,7 +61,6 @@ macro_rules! forward {
 
 impl<const T: usize> Slot<T> {
     forward! { look:
-        fn assert_invariants();
         fn check_time() -> Result<(), TimeError>;
         fn command_version() -> u8;
         fn generations() -> Generations;

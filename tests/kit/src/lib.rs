@@ -19,10 +19,13 @@
 //! Within [`on_both_front_ends`], a test runs twice: with asynchronous nodes, and with plain nodes
 //! in a [`MainLoop`]. It then keeps to the methods of [`Slot`] and [`TestSession`], which ask the
 //! same of both.
+//!
+//! [`can_bus`] and [`rs485`] are models of buses, for the real transports.
 
 #![allow(missing_docs)] // Some items say everything with their names.
 
 mod application;
+pub mod can_bus;
 mod cluster;
 mod front_end;
 mod links;
@@ -32,10 +35,12 @@ mod process;
 mod processor;
 mod published;
 mod random;
+pub mod rs485;
 mod session;
 mod state_machine;
 mod store;
 mod time;
+pub mod uart;
 mod waits;
 
 use std::{env, fs};
@@ -43,7 +48,9 @@ use std::{env, fs};
 pub use application::{TestApplication, numbers, response};
 pub use cluster::{COMPILED, Nodes, Setup, elect};
 pub use front_end::{FrontEnd, front_end, on_both_front_ends};
-pub use links::{Boxed, CLUSTER, Gateway, Link, Links, MIXED, Mailboxes, Plug, SEAL, SealedLink, mailboxes, seal};
+pub use links::{
+    Boxed, CLUSTER, Gateway, Link, Links, MIXED, Mailboxes, Plug, Polled, SEAL, SealedLink, mailboxes, seal,
+};
 pub use main_loop::{MainLoop, Plain, Round};
 pub use member::{Member, Slot, Steps, TestPlatform, chip, node_id, sized};
 pub use process::{Ended, assert_contains};

@@ -18,7 +18,7 @@ use quoring_ring::DEFAULT_CRC32C;
 
 pub(crate) use self::gateway::contains;
 pub use self::gateway::{Gateway, Plug};
-pub(crate) use self::polled::Polled;
+pub use self::polled::Polled;
 use crate::{VirtualClock, clock, leak, node_id, shared};
 
 pub const CLUSTER: ClusterId = ClusterId(7);
@@ -175,22 +175,22 @@ impl<T: Transport, const TRAILER: usize> Transport for Link<T, TRAILER> {
 }
 
 type Outcome<'f, T> = Pin<Box<dyn Future<Output = Result<T, String>> + 'f>>;
-type Sender = dyn Fn(NodeId, &[u8]) -> Outcome<'_, ()>;
-type Receiver = dyn Fn(&mut [u8]) -> Outcome<'_, usize>;
-type Seal = dyn Fn(NodeId, &mut [u8], usize) -> Option<usize>;
+type SendFn = dyn Fn(NodeId, &[u8]) -> Outcome<'_, ()>;
+type ReceiveFn = dyn Fn(&mut [u8]) -> Outcome<'_, usize>;
+type SealFn = dyn Fn(NodeId, &mut [u8], usize) -> Option<usize>;
 
 /// Any transport, so that one compiled node serves all of them.
 #[derive(Clone, Copy)]
 pub struct Boxed {
     /// The bytes that its seal takes.
     pub trailer: usize,
-    seal: &'static Seal,
+    seal: &'static SealFn,
     needs_incarnation: &'static dyn Fn() -> bool,
     set_incarnation: &'static dyn Fn(u32),
     pipelines: &'static dyn Fn() -> bool,
     take_unlisted_node: &'static dyn Fn() -> Option<NodeId>,
-    send: &'static Sender,
-    receive: &'static Receiver,
+    send: &'static SendFn,
+    receive: &'static ReceiveFn,
     /// The usual network. It is used without the functions above, which allocate.
     usual: Option<Mailboxes>,
 }
@@ -199,8 +199,8 @@ impl Boxed {
     pub fn new<T: Transport + 'static>(link: T) -> Self {
         assert_eq!(T::AUTHENTICATES, T::TRAILER == SEAL);
         let link = &*leak(link);
-        let send: Box<Sender> = Box::new(move |to, it| Box::pin(async move { link.send(to, it).await.map_err(text) }));
-        let receive: Box<Receiver> = Box::new(move |it| Box::pin(async move { link.receive(it).await.map_err(text) }));
+        let send: Box<SendFn> = Box::new(move |to, it| Box::pin(async move { link.send(to, it).await.map_err(text) }));
+        let receive: Box<ReceiveFn> = Box::new(move |it| Box::pin(async move { link.receive(it).await.map_err(text) }));
         Self {
             trailer: T::TRAILER,
             seal: leak(move |peer, buffer: &mut [u8], len| link.seal(peer, buffer, len)),
@@ -221,13 +221,13 @@ impl Boxed {
     /// Returns a transport that sends with a function, which gets this one.
     pub fn sending(self, send: impl AsyncFn(Self, NodeId, &[u8]) -> Result<(), String> + 'static) -> Self {
         let send = &*leak(send);
-        Self { send: Box::<Sender>::leak(Box::new(move |peer, frame| Box::pin(send(self, peer, frame)))), ..self }
+        Self { send: Box::<SendFn>::leak(Box::new(move |peer, frame| Box::pin(send(self, peer, frame)))), ..self }
     }
 
     /// Returns a transport that receives with a function, which gets this one.
     pub fn receiving(self, receive: impl AsyncFn(Self, &mut [u8]) -> Result<usize, String> + 'static) -> Self {
         let receive = &*leak(receive);
-        Self { receive: Box::<Receiver>::leak(Box::new(move |buffer| Box::pin(receive(self, buffer)))), ..self }
+        Self { receive: Box::<ReceiveFn>::leak(Box::new(move |buffer| Box::pin(receive(self, buffer)))), ..self }
     }
 }
 

@@ -40,13 +40,14 @@ pub(crate) fn plain_sized<const REQUESTS: usize, const SESSIONS: usize>() -> Pla
 }
 
 type RequestResult = Result<Response, RequestError>;
+type ResultSignal = Signal<NoopRawMutex, RequestResult>;
 
 /// A plain node, and the clients that wait for it.
 pub struct MainLoop {
     node: RefCell<Plain>,
     processor: &'static Processor,
     /// The requests whose results the loop fetches after each poll.
-    requests: RefCell<Vec<(Request, Rc<Signal<NoopRawMutex, RequestResult>>)>>,
+    requests: RefCell<Vec<(Request, Rc<ResultSignal>)>>,
     /// The entries that [`propose`](Self::propose) waits for, with their responses.
     proposals: RefCell<Vec<(EntryId, Option<Response>)>>,
     /// The tasks that wait for the next poll.
@@ -64,6 +65,7 @@ impl MainLoop {
         loop {
             self.processor.begin_poll().await;
             let polled = round();
+            self.look().assert_invariants();
             self.fetch_results();
             self.watchers.take().into_iter().for_each(Waker::wake);
             let next = match polled {

@@ -8,6 +8,7 @@ use std::{fmt, iter};
 use embassy_futures::block_on;
 use quoring::clock::OnBoard;
 use quoring::mutex::NoopRawMutex;
+use quoring::plain;
 use quoring::store::ram::Ram;
 use quoring::{Committed, Config, Event, Instant, Node, NodeId, NodeSet, Platform, Resources, Response, Role};
 use quoring::{Runner, Session, Stream, Witness};
@@ -82,6 +83,8 @@ pub struct Slot<const T: usize> {
     plain_memory: Cell<Option<PlainMemory>>,
     program: Cell<Option<Program<T>>>,
     plain_program: Cell<Option<PlainProgram<T>>>,
+    /// The link for its next start, if it is not the transport of the setup.
+    plain_link: Cell<Option<&'static mut dyn plain::Link>>,
     node: Cell<Option<Started<T>>>,
     application: Cell<&'static TestApplication>,
     tasks: RefCell<Vec<usize>>,
@@ -101,11 +104,17 @@ impl<const T: usize> Slot<T> {
             program: Cell::new(setup.program),
             plain_program: Cell::new(setup.plain_program),
             clock: RefCell::new(chip(&[], 0)),
+            plain_link: Cell::default(),
             node: Cell::default(),
             application: Cell::new(shared()),
             tasks: RefCell::default(),
         });
-        executor().check(|| slot.node.get().into_iter().for_each(|_| slot.assert_invariants()));
+        // A main loop checks its node itself.
+        executor().check(|| {
+            if let Some(Started::Asynchronous(node)) = slot.node.get() {
+                node.assert_invariants();
+            }
+        });
         slot
     }
 
@@ -150,8 +159,10 @@ impl<const T: usize> Slot<T> {
 
     fn start_main_loop(&'static self, config: &Config, transport: Link<Boxed, T>) -> Result<(), NotStarted> {
         assert_eq!(T, 0, "the plain nodes of the kit seal no frames");
+        self.store.maintains.set(true);
         self.store.interrupt.replace(Some(self.processor.interrupt()));
-        let link = leak(Polled { transport, interrupt: self.processor.interrupt() });
+        let interrupt = self.processor.interrupt();
+        let link = self.plain_link.take().unwrap_or_else(|| leak(Polled { transport, interrupt }));
         let clock = self.clock.borrow().clone();
         let start = self.plain_memory.get().expect("memory that a plain node can have");
         let main_loop = MainLoop::new(start(config, self.store.clone(), link, clock.clone())?, &self.processor);
@@ -190,6 +201,12 @@ impl<const T: usize> Slot<T> {
     pub fn reboot_with_clock(&'static self, shown: impl Fn(Instant) -> Instant + 'static) {
         self.clock.replace(OnBoard::new(BoardClock(Rc::new(shown)), &[], 0));
         self.reboot();
+    }
+
+    /// Gives a plain node a link for its next start, which the [`Links`](crate::Links) do not
+    /// control. The link must interrupt the [`Processor`] when a frame has arrived.
+    pub fn plug_in(&self, link: &'static mut dyn plain::Link) {
+        self.plain_link.set(Some(link));
     }
 
     /// Gives the node space for this number of sessions, from its next start on.

@@ -11,8 +11,8 @@ use std::task::Waker;
 use embassy_futures::block_on;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use embassy_sync::signal::Signal;
-use quoring::{Capacity, Duration, EntryId, Instant, LogIndex, LogStore, Recovery, Snapshot, SnapshotError};
-use quoring_flash_log::mock::{self, MockFlash};
+use quoring::{Capacity, Clock, Duration, EntryId, Instant, LogIndex, LogStore, Recovery, Snapshot, SnapshotError};
+use quoring_flash_log::mock::{self, Counters, MockFlash};
 use quoring_flash_log::{Geometry, Layout, Medium, Owner, PagedLog, ReadError, paged};
 use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind, Records};
 
@@ -22,7 +22,7 @@ use crate::{CLUSTER, Random, VirtualClock, node_id};
 const PAGES: u16 = 8;
 
 /// The log in the store of a test node.
-pub type Log = PagedLog<MockFlash, { PAGES as usize }, 4, 272>;
+pub type Log = PagedLog<MockFlash, { PAGES as usize }, 8, 272>;
 type Error = paged::Error<mock::Error>;
 
 /// The reason why a node with a [`Store`] does not start.
@@ -78,6 +78,10 @@ pub struct Store {
     write_end: Option<Instant>,
 }
 
+/// A function that gets the counters of a medium before and after some work: see
+/// [`Store::set_timing`].
+type Timing = Box<dyn FnMut(Counters, Counters) -> Option<Instant>>;
+
 /// The settings and counters of a [`Store`].
 #[derive(Default)]
 pub struct Device {
@@ -98,13 +102,16 @@ pub struct Device {
     pub snapshot_calls_left: Cell<Option<usize>>,
     /// The most bytes that one read of a snapshot returns.
     pub read_limit: Cell<Option<usize>>,
+    /// Whether the log erases pages ahead of time. The start of a plain node sets it.
+    pub maintains: Cell<bool>,
     pub fails_maintenance: Cell<bool>,
     /// Whether each append is reported to have erased a page.
     pub erases_at_append: Cell<bool>,
     has_erased: Cell<bool>,
+    timing: RefCell<Option<Timing>>,
     fault: Cell<Fault>,
     fault_changed: Signal<NoopRawMutex, ()>,
-    /// The interrupt of a plain node, which a change of the fault causes.
+    /// The interrupt of a plain node, for a change of the fault and the end of a write.
     pub(crate) interrupt: RefCell<Option<Waker>>,
     damaged: Cell<Option<(Snapshot, u64)>>,
 }
@@ -129,6 +136,12 @@ impl Store {
         self.fault.set(fault);
         self.fault_changed.signal(());
         self.interrupt.borrow().iter().for_each(Waker::wake_by_ref);
+    }
+
+    /// Lets the work of a plain node on the medium take time. `spend` gets the counters before and
+    /// after it, and may block the processor. It returns the end of an erase in the background.
+    pub fn set_timing(&self, spend: impl FnMut(Counters, Counters) -> Option<Instant> + 'static) {
+        self.timing.replace(Some(Box::new(spend)));
     }
 
     /// Appends records while no node uses the store.
@@ -251,7 +264,7 @@ impl LogStore for Store {
     }
 
     fn take_erased(&mut self) -> bool {
-        self.has_erased.take()
+        self.write_end.is_none_or(|end| end <= self.clock.now()) && self.has_erased.take()
     }
 
     fn purge(&mut self, index: LogIndex) {
@@ -259,8 +272,15 @@ impl LogStore for Store {
         self.log.borrow_mut().purge(index);
     }
 
+    fn needs_maintenance(&self) -> bool {
+        self.maintains.get() && self.log.borrow().needs_maintenance()
+    }
+
     async fn maintain(&mut self) -> Result<bool, Error> {
-        if self.fails_maintenance.get() { Err(FAILURE) } else { Ok(false) }
+        if self.fails_maintenance.get() {
+            return Err(FAILURE);
+        }
+        if self.maintains.get() { block_on(self.log.borrow_mut().maintain()) } else { Ok(false) }
     }
 
     fn snapshot_limit(&self) -> u64 {

@@ -15,6 +15,9 @@ const FRAME: usize = 256;
 /// The most frames of one node that are on the way.
 const QUEUE: usize = 16;
 
+/// The frames of a sender, each with its receiver.
+type Queue = Vec<(NodeId, Vec<u8>)>;
+
 /// What happens to the frames from and to a node.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 pub enum Plug {
@@ -30,8 +33,7 @@ pub struct Gateway {
     /// Whether frames overtake each other, and come twice or not at all.
     pub is_noisy: Cell<bool>,
     plugs: [Cell<Plug>; NODES],
-    /// The frames of each sender, with their receivers.
-    queues: [RefCell<Vec<(NodeId, Vec<u8>)>>; NODES],
+    queues: [RefCell<Queue>; NODES],
     network: MemoryNetwork<NoopRawMutex, NODES, FRAME, { NODES * QUEUE }>,
     random: RefCell<Random>,
     has_work: Signal<NoopRawMutex, ()>,

@@ -8,10 +8,10 @@ use quoring::plain::{Link, Received, Sending};
 use quoring::{NodeId, Transport};
 
 /// A transport that takes and returns each frame in one poll, as the memory network does.
-pub(crate) struct Polled<T> {
-    pub(crate) transport: T,
+pub struct Polled<T> {
+    pub transport: T,
     /// Is woken when a frame has arrived.
-    pub(crate) interrupt: Waker,
+    pub interrupt: Waker,
 }
 
 impl<T: Transport> Link for Polled<T> {

@@ -4,10 +4,11 @@ use std::task::Poll;
 
 use embassy_futures::block_on;
 use quoring::plain::{PolledStore, Write, WriteError};
-use quoring::{Clock, Duration, LogIndex, LogStore, Recovery, Snapshot, SnapshotError};
+use quoring::{Clock, Duration, Instant, LogIndex, LogStore, Recovery, Snapshot, SnapshotError};
 use quoring_flash_log::ReadError;
 
 use super::{Error, Fault, Store};
+use crate::executor;
 
 const FAILURE: WriteError = SnapshotError::Store(None);
 
@@ -19,7 +20,7 @@ impl PolledStore for Store {
     fn poll_write(&mut self, write: &Write<'_>) -> Poll<Result<bool, WriteError>> {
         let end = match self.write_end {
             Some(end) => end,
-            None => self.clock.now() + self.begin_write(write)?,
+            None => self.interrupt_after(self.begin_write(write)?),
         };
         self.write_end = Some(end);
         let is_append = matches!(write, Write::Append(_));
@@ -27,10 +28,7 @@ impl PolledStore for Store {
             return Poll::Pending;
         }
         let fails = is_append && self.fault.get() == Fault::Fails;
-        let polled = if fails { Poll::Ready(Err(FAILURE)) } else { self.log.borrow_mut().poll_write(write) };
-        if self.log.borrow_mut().take_erased() {
-            self.has_erased.set(true);
-        }
+        let polled = if fails { Poll::Ready(Err(FAILURE)) } else { self.poll_log(write) };
         if polled.is_ready() {
             self.write_end = None;
             self.unfinished.update(|count| count - usize::from(is_append));
@@ -53,6 +51,36 @@ impl PolledStore for Store {
 }
 
 impl Store {
+    /// Continues a write of the log, and spends its time.
+    fn poll_log(&mut self, write: &Write<'_>) -> Poll<Result<bool, WriteError>> {
+        let mut log = self.log.borrow_mut();
+        // An erase in the background has ended.
+        if log.take_erased() {
+            self.has_erased.set(true);
+            return Poll::Pending;
+        }
+        let before = log.medium().counters();
+        let polled = log.poll_write(write);
+        let background = self.timing.borrow_mut().as_mut().and_then(|spend| spend(before, log.medium().counters()));
+        match background {
+            Some(end) => self.write_end = Some(end),
+            None => self.has_erased.update(|has_erased| has_erased | log.take_erased()),
+        }
+        polled
+    }
+
+    /// Lets the node be polled when a write of this length ends, and returns that time.
+    fn interrupt_after(&self, time: Duration) -> Instant {
+        let (clock, end) = (self.clock.clone(), self.clock.now() + time);
+        if let Some(interrupt) = self.interrupt.borrow().clone().filter(|_| time > Duration::ZERO) {
+            executor().spawn(async move {
+                clock.sleep_until(end).await;
+                interrupt.wake();
+            });
+        }
+        end
+    }
+
     /// Counts a write, and returns how long it takes.
     fn begin_write(&self, write: &Write<'_>) -> Result<Duration, WriteError> {
         match write {

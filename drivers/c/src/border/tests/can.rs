@@ -1,22 +1,15 @@
 //! Boards in C and in Rust on the model of a CAN bus, with the frames that the guide promises.
 
-#[allow(dead_code)]
-#[path = "../../../../tests/can/bus.rs"]
-mod bus;
 mod c_board;
-#[allow(dead_code)]
-#[path = "../../../../tests/can/timing.rs"]
-mod timing;
 
 use quoring::mutex::NoopRawMutex;
 use quoring::transport::can::{Can, CanBuffers, CanConfig, SealedCan};
 use quoring::transport::sealed::SipMac;
 use quoring::{Config, NodeSet};
+use quoring_kit::can_bus::{Bus, Controller, Format, Port};
 use quoring_kit::{Boxed, CLUSTER, Drive, MIXED, Nodes, Random, clock, leak, ms, node_id, reset_time, sleep, until};
 
-use self::bus::{Bus, Controller, Port};
 use self::c_board::CBoard;
-use self::timing::Format;
 
 const FIRST_ID: u16 = 0x680;
 const BIT_RATE: u32 = 500_000;

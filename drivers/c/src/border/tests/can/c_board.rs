@@ -10,9 +10,9 @@ use std::task::{Context, Poll, Waker};
 use embassy_futures::select::select;
 use quoring::transport::can::{CanFrame, CanPort};
 use quoring::{Clock, Instant};
+use quoring_kit::can_bus::{Port, standard};
 use quoring_kit::{CLUSTER, clock, executor, leak, ms, now, until_every};
 
-use super::bus::{Port, standard};
 use super::{BIT_RATE, DATA_BIT_RATE, DRIFT, FIRST_ID, KEY, Setup, WITNESS};
 use crate::additions::can::{FD, RawCan, RawCanFrame};
 use crate::border::tests::board::{self, Devices};

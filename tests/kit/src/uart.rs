@@ -3,10 +3,11 @@
 use embassy_sync::pipe::Pipe;
 use embedded_io_async::{ErrorKind, ErrorType, Read, Write};
 use quoring::mutex::NoopRawMutex;
-use quoring_kit::leak;
+
+use crate::leak;
 
 /// A transmitter, as a function that takes bytes and returns how many. A flush does not wait.
-pub(crate) struct Transmitter<F>(pub(crate) F);
+pub struct Transmitter<F>(pub F);
 
 impl<F> ErrorType for Transmitter<F> {
     type Error = ErrorKind;
@@ -23,7 +24,7 @@ impl<F: AsyncFnMut(&[u8]) -> usize> Write for Transmitter<F> {
 }
 
 /// A receiver, as a function that fills a buffer.
-pub(crate) struct Receiver<F>(pub(crate) F);
+pub struct Receiver<F>(pub F);
 
 impl<F> ErrorType for Receiver<F> {
     type Error = ErrorKind;
@@ -36,8 +37,8 @@ impl<F: AsyncFnMut(&mut [u8]) -> Result<usize, ErrorKind>> Read for Receiver<F> 
 }
 
 /// One direction of a line.
-pub(crate) type Wire<const SIZE: usize = 1024> = &'static Pipe<NoopRawMutex, SIZE>;
+pub type Wire<const SIZE: usize = 1024> = &'static Pipe<NoopRawMutex, SIZE>;
 
-pub(crate) fn wire<const SIZE: usize>() -> Wire<SIZE> {
+pub fn wire<const SIZE: usize>() -> Wire<SIZE> {
     leak(Pipe::new())
 }

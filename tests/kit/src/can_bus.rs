@@ -1,6 +1,7 @@
 //! A model of a CAN bus and its controllers: arbitration, acknowledgement, error counters, bus-off,
-//! full queues, lost and doubled frames, and the traffic of other devices. The boards of
-//! `benches/standby` use it, too.
+//! full queues, lost and doubled frames, and the traffic of other devices.
+
+mod timing;
 
 use std::cell::{RefCell, RefMut};
 use std::collections::VecDeque;
@@ -11,9 +12,9 @@ use embassy_sync::signal::Signal;
 use quoring::mutex::NoopRawMutex;
 use quoring::transport::can::{BusState, CanFrame, CanPort, ExtendedId, Id, StandardId};
 use quoring::{Clock, Duration, Instant};
-use quoring_kit::{Random, clock, executor, leak, ms, now};
 
-use super::timing::{Format, nanoseconds};
+pub use self::timing::{Format, nanoseconds};
+use crate::{Processor, Random, clock, executor, leak, ms, now};
 
 pub fn standard(raw: u16) -> Id {
     StandardId::new(raw).unwrap().into()
@@ -345,5 +346,31 @@ impl CanPort for Port {
 
     fn state(&mut self) -> BusState {
         self.bus.controller(self.place).state()
+    }
+}
+
+/// The driver of a controller whose interrupts cause a poll of a plain node.
+pub struct InterruptingPort {
+    pub port: Port,
+    pub processor: &'static Processor,
+}
+
+impl CanPort for InterruptingPort {
+    fn poll_send(&mut self, _: &mut Context<'_>, frame: &CanFrame) -> Poll<()> {
+        let interrupt = self.processor.interrupt();
+        // After a driver has blocked, the frame must wait until the virtual time has caught up.
+        if self.processor.now() > now() {
+            interrupt.wake();
+            return Poll::Pending;
+        }
+        self.port.poll_send(&mut Context::from_waker(&interrupt), frame)
+    }
+
+    fn poll_receive(&mut self, _: &mut Context<'_>) -> Poll<CanFrame> {
+        self.port.poll_receive(&mut Context::from_waker(&self.processor.interrupt()))
+    }
+
+    fn state(&mut self) -> BusState {
+        self.port.state()
     }
 }
