@@ -197,8 +197,9 @@ fn sessions_survive_a_snapshot_from_the_leader_and_a_restart() {
         assert!(away.application().restored.get() > 0);
         away.reboot();
         assert!(sessions.iter_mut().all(|session| session.propose(b"second").wait().is_ok()));
-        cluster.commit(1000..1200);
-        assert!(away.application().saved.get() > 0 && cluster.applied().len() == 1204);
+        // More than a log holds, because a leader delays its snapshots for a follower that returns.
+        cluster.commit(1000..1400);
+        assert!(away.application().saved.get() > 0 && cluster.applied().len() == 1404);
         assert!(cluster.iter().all(|node| table(node, 2) == table(leader, 2)), "all nodes write the same bytes");
     });
 }
