@@ -129,6 +129,9 @@ fn released_stm32g474(commit: &str) -> Result<u64> {
     let examples = extract(commit, chips::EXAMPLES)?;
     let manifest = examples.join("stm32g474/Cargo.toml");
     redirect(&manifest, "../../..", "drivers")?;
+    // With the same version, cargo would take what it has built of another copy for this one.
+    let package = fs::read_to_string(&manifest)?;
+    fs::write(&manifest, package.replacen(r#"version = "0.1.0""#, &format!(r#"version = "0.1.0-at-{commit}""#), 1))?;
     // The other examples still have their relative paths, which lead nowhere here.
     let workspace = fs::read_to_string(examples.join("Cargo.toml"))?;
     let members = workspace.lines().find(|line| line.starts_with("members")).context("no members")?;
