@@ -192,6 +192,6 @@ mod tests {
     #[cfg(not(feature = "std"))]
     #[test]
     fn storage_has_no_unused_bytes() {
-        assert_eq!(size_of::<Storage<64, 16>>(), (64 * 8 + 16 * 4 + 11 * 4_usize).next_multiple_of(8));
+        assert_eq!(size_of::<Storage<64, 16>>(), (64 * 8 + 16 * 4 + 10 * 4_usize).next_multiple_of(8));
     }
 }

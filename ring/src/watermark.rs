@@ -33,9 +33,6 @@ pub(crate) struct CoreMarks {
     pub(crate) last: AtomicU32,
     /// The low half of the commit index. It only increases and never exceeds `last`.
     pub(crate) committed: AtomicU32,
-    /// The low half of an index. From this one on, all records up to `accepted` are entries without
-    /// gaps between them. It is stored before `accepted` and `committed`.
-    pub(crate) unbroken: AtomicU32,
     /// The term of this node while it leads, otherwise 0. It is cleared before anything of another
     /// leader is written.
     pub(crate) leading: AtomicU32,
@@ -79,7 +76,6 @@ impl Watermarks {
                 accepted: zero(),
                 last: zero(),
                 committed: zero(),
-                unbroken: zero(),
                 leading: zero(),
             }),
             flushed: Line::new(zero()),
@@ -94,10 +90,10 @@ impl Watermarks {
     }
 
     #[cfg(all(test, not(loom)))]
-    pub(crate) fn all(&self) -> [&AtomicU32; 11] {
-        let CoreMarks { tail, accepted, last, committed, unbroken, leading } = &*self.core;
+    pub(crate) fn all(&self) -> [&AtomicU32; 10] {
+        let CoreMarks { tail, accepted, last, committed, leading } = &*self.core;
         let [high, even, odd] = self.lease.words();
-        [tail, accepted, last, committed, unbroken, leading, high, even, odd, &self.flushed, &self.applied]
+        [tail, accepted, last, committed, leading, high, even, odd, &self.flushed, &self.applied]
     }
 
     /// Sets all watermarks to the state in which a ring starts.
@@ -107,7 +103,6 @@ impl Watermarks {
         }
         self.core.last.store(origin.last as u32, Relaxed);
         self.core.committed.store(origin.committed as u32, Relaxed);
-        self.core.unbroken.store((origin.last as u32).wrapping_add(1), Relaxed);
         self.core.leading.store(0, Relaxed);
         self.lease.set(0);
         self.applied.store(origin.applied as u32, Relaxed);

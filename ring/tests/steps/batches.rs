@@ -86,7 +86,7 @@ fn a_span_ends_before_an_entry_that_is_damaged_or_not_accepted() {
     assert!(ring.reader.copy(3, &mut [0; 32]).is_ok() && ring.reader.copy(4, &mut [0; 32]).is_err());
 }
 
-/// Each size of a copy and of a checksum has code of its own on hosts.
+/// Checksums of different sizes take different code on hosts.
 #[test]
 fn commands_of_every_size_arrive_unchanged() {
     let (mut leader, mut follower) = (empty::<2048, 8>(), empty::<2048, 8>());
@@ -141,4 +141,21 @@ fn commands_take_no_slot_of_an_entry_that_is_not_durable() {
     assert_eq!(ring.writer.append_commands(&records(5, 1, 16), 1), 16);
     ring.flusher.publish(ring.writer.accepted());
     assert_eq!(ring.writer.append_commands(&records(5, 1, 16), 1), 0);
+}
+
+#[test]
+fn a_batch_is_appended_as_its_entries_are_or_not_at_all() {
+    let entries = [(Kind::Command, None, &b"on"[..]), (Kind::Session, Some([7; 16]), b"off")];
+    let (mut batched, mut single) = (empty::<16, 4>(), empty::<16, 4>());
+    batched.writer.set_next_flags(5);
+    assert!(batched.writer.append_batch(1, entries.into_iter(), 80, 2));
+    assert!(!batched.writer.append_batch(1, entries.into_iter(), 80, 2), "only the first entry would fit");
+    single.writer.set_next_flags(5);
+    single.writer.append(Kind::Command, 1, 1, b"on").unwrap();
+    single.writer.append_parts(Kind::Session, 1, 2, &[7; 16], b"off").unwrap();
+    let [found, expected] = [batched, single].map(|ring| {
+        let mut bytes = [0; 128];
+        (ring.flusher.gather(&mut bytes).bytes, bytes, ring.writer.last())
+    });
+    assert_eq!(found, expected);
 }
