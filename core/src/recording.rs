@@ -227,12 +227,7 @@ impl<'a> RecordedRaft<'a> {
 
     /// Records a call that has its own kind of part, and passes it to the core.
     fn part<R>(&mut self, kind: u8, arguments: &impl Serialize, call: impl FnOnce(&mut Raft<'a>) -> R) -> R {
-        let record = |this: &mut Self| {
-            if let Some(recorder) = this.recorder {
-                write(recorder, kind, arguments);
-            }
-        };
-        self.recorded(None, record, call)
+        self.recorded(None, |this| write(this.recorder, kind, arguments), call)
     }
 
     /// Lets `record` write a part, and makes the call. Records the progress of the other tasks
@@ -264,9 +259,7 @@ impl<'a> RecordedRaft<'a> {
     fn record(&mut self, now: Option<Instant>, input: Input<'_>) {
         let now = now.unwrap_or(self.now).max(self.now);
         let elapsed = now.0 - core::mem::replace(&mut self.now, now).0;
-        if let Some(recorder) = self.recorder {
-            write(recorder, INPUT, &TimedInput { elapsed, input });
-        }
+        write(self.recorder, INPUT, &TimedInput { elapsed, input });
     }
 
     fn requests<'c>(&mut self, now: Instant, requests: impl Iterator<Item = (RequestId, &'c [u8])>) {
@@ -278,14 +271,15 @@ impl<'a> RecordedRaft<'a> {
 
 /// Records that the application rejects a command.
 pub(crate) fn record_rejection(config: &Config, command: &[u8], rejection: Rejection) {
-    if let Some(recorder) = config.recorder {
+    if config.recorder.is_some() {
         let input = Input::Rejected((config.crc)(0, command), rejection);
-        write(recorder, INPUT, &TimedInput { elapsed: 0, input });
+        write(config.recorder, INPUT, &TimedInput { elapsed: 0, input });
     }
 }
 
 /// Writes a part of a recording.
-fn write(recorder: &dyn Recorder, kind: u8, content: &impl Serialize) {
+fn write(recorder: Option<&dyn Recorder>, kind: u8, content: &impl Serialize) {
+    let Some(recorder) = recorder else { return };
     let content = (kind, content);
     let Ok(length) = postcard::serialize_with_flavor(&content, postcard::ser_flavors::Size::default()) else { return };
     recorder.begin(length, kind == START);

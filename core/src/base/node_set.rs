@@ -119,15 +119,8 @@ impl NodeSet {
     /// Returns whether these nodes include a majority of `voters`.
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub const fn is_quorum_of(self, voters: Self) -> bool {
-        if cfg!(target_pointer_width = "64") {
-            return self.intersection(voters).len() * 2 > voters.len();
-        }
-        self.outvotes_others(voters)
-    }
-
-    /// Like `is_quorum_of`, but removes pairs of opposite votes. That is faster on a chip without
-    /// an instruction that counts bits.
-    const fn outvotes_others(self, voters: Self) -> bool {
+        // Pairs of opposite votes cancel each other. That is faster on a chip without an
+        // instruction that counts bits.
         let (mut yes, mut no) = (voters.0 & self.0, voters.0 & !self.0);
         while yes != 0 && no != 0 {
             (yes, no) = (yes & (yes - 1), no & (no - 1));
@@ -189,11 +182,11 @@ mod tests {
     }
 
     #[test]
-    fn chips_find_the_same_quorums_as_hosts() {
+    fn quorums_are_those_that_counting_finds() {
         let sets = || (0..64).chain([u32::MAX, u32::MAX << 16, u32::MAX << 15]).map(NodeSet);
         for (nodes, voters) in sets().flat_map(|nodes| sets().map(move |voters| (nodes, voters))) {
             let is_majority = nodes.intersection(voters).len() * 2 > voters.len();
-            assert_eq!(nodes.outvotes_others(voters), is_majority, "{nodes:?} of {voters:?}");
+            assert_eq!(nodes.is_quorum_of(voters), is_majority, "{nodes:?} of {voters:?}");
         }
     }
 }

@@ -20,13 +20,13 @@ use super::replication::follower::Following;
 use super::replication::leader::Leading;
 use super::replication::progress::Progress;
 use super::replication::stored_commit::StoredCommit;
-use super::snapshots::stored::Snapshots;
+use super::snapshots::install::Snapshots;
 use super::state::State;
-#[cfg(feature = "time")]
-use super::updates::cluster_clock::ClusterClock;
+use super::updates::capabilities::Reports;
 #[cfg(feature = "digests")]
 use super::updates::digests::Digests;
-use super::updates::reports::Reports;
+#[cfg(feature = "time")]
+use super::updates::time::ClusterClock;
 use crate::base::instance;
 use crate::base::late::Late;
 use crate::base::members::{CAN_CHANGE, Members};

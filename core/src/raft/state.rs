@@ -16,12 +16,12 @@ use super::rejoin::support::OwnSupport;
 use super::replication::follower::Following;
 use super::replication::leader::Leading;
 use super::replication::stored_commit::StoredCommit;
-use super::snapshots::stored::Snapshots;
-#[cfg(feature = "time")]
-use super::updates::cluster_clock::ClusterClock;
+use super::snapshots::install::Snapshots;
+use super::updates::capabilities::Reports;
 #[cfg(feature = "digests")]
 use super::updates::digests::Digests;
-use super::updates::reports::Reports;
+#[cfg(feature = "time")]
+use super::updates::time::ClusterClock;
 use crate::base::node_set::NodeSet;
 use crate::base::types::{EntryId, Instant, LogIndex, NodeId};
 use crate::log::Membership;

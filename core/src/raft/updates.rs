@@ -1,12 +1,9 @@
 //! What all nodes must agree on while their firmware changes: capabilities, time and state.
 
-mod capabilities;
-#[cfg(feature = "time")]
-pub(super) mod cluster_clock;
+pub(super) mod capabilities;
 #[cfg(feature = "digests")]
 mod compare;
 #[cfg(feature = "digests")]
 pub(super) mod digests;
-pub(super) mod reports;
 #[cfg(feature = "time")]
-mod time;
+pub(super) mod time;

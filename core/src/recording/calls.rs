@@ -129,32 +129,24 @@ impl<'a> RecordedRaft<'a> {
     }
 
     pub fn restore_promise(&mut self, now: Instant, promise: crate::Duration) {
-        if let Some(recorder) = self.recorder.filter(|_| promise.0 > 0) {
-            write(recorder, PROMISE, &promise);
-        }
+        write(self.recorder.filter(|_| promise.0 > 0), PROMISE, &promise);
         self.raft.restore_promise(now, promise);
     }
 
     pub fn restore_commit(&mut self, index: LogIndex) {
-        if let Some(recorder) = self.recorder {
-            write(recorder, STORED_COMMIT, &index);
-        }
+        write(self.recorder, STORED_COMMIT, &index);
         self.raft.restore_commit(index);
     }
 
     pub fn use_generations(&mut self, generations: &crate::LogGenerations) {
-        if let Some(recorder) = self.recorder {
-            write(recorder, GENERATIONS, generations);
-        }
+        write(self.recorder, GENERATIONS, generations);
         self.raft.use_generations(generations);
     }
 
     // Snapshots.
 
     pub fn handle_snapshot_generations(&mut self, last: EntryId, generations: &crate::Generations) {
-        if let Some(recorder) = self.recorder {
-            write(recorder, SNAPSHOT_GENERATIONS, &(last, generations));
-        }
+        write(self.recorder, SNAPSHOT_GENERATIONS, &(last, generations));
         self.raft.handle_snapshot_generations(last, generations);
     }
 

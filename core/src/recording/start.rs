@@ -54,7 +54,7 @@ impl Start {
             seed: config.seed,
             origin: config.origin,
         };
-        write(recorder, START, &start);
+        write(Some(recorder), START, &start);
     }
 
     /// Returns the configuration of the node, with another check of commands.

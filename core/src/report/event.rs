@@ -347,45 +347,25 @@ impl Refusals {
     /// Returns the name and the value of each counter, in the order of the fields. Printing them
     /// takes a tenth of the code that `Debug` takes.
     pub fn iter(&self) -> impl Iterator<Item = (&'static str, u32)> {
-        const REASONS: &[&str] = &[
-            "damaged",
-            "version",
-            "cluster",
-            "receiver",
-            "sender",
-            "stale_term",
-            "stale_response",
-            "invalid",
-            "record",
-            "disruptive",
-            "chunk",
-            "ring_full",
-            "busy",
-            "election",
-            "lost_events",
-            "voters",
-        ];
-        let Self { damaged, version, cluster, receiver, sender, stale_term, stale_response, invalid, record, .. } =
-            *self;
-        let Self { disruptive, chunk, ring_full, busy, election, lost_events, voters, .. } = *self;
-        REASONS.iter().copied().zip([
-            damaged,
-            version,
-            cluster,
-            receiver,
-            sender,
-            stale_term,
-            stale_response,
-            invalid,
-            record,
-            disruptive,
-            chunk,
-            ring_full,
-            busy,
-            election,
-            lost_events,
-            voters,
-        ])
+        [
+            ("damaged", self.damaged),
+            ("version", self.version),
+            ("cluster", self.cluster),
+            ("receiver", self.receiver),
+            ("sender", self.sender),
+            ("stale_term", self.stale_term),
+            ("stale_response", self.stale_response),
+            ("invalid", self.invalid),
+            ("record", self.record),
+            ("disruptive", self.disruptive),
+            ("chunk", self.chunk),
+            ("ring_full", self.ring_full),
+            ("busy", self.busy),
+            ("election", self.election),
+            ("lost_events", self.lost_events),
+            ("voters", self.voters),
+        ]
+        .into_iter()
     }
 }
 

@@ -41,21 +41,7 @@ pub const CHUNK_HEADER: usize = HEADER + 64;
 pub const FORWARD_HEADER: usize = HEADER + 24;
 
 pub(super) const VOTE_SIZE: usize = HEADER + 16;
-const VOTE_RESPONSE_SIZE: usize = HEADER + 8;
 pub(super) const APPEND_RESPONSE_SIZE: usize = HEADER + 24;
-const APPEND_REFUSAL_SIZE: usize = HEADER + 32;
-const SNAPSHOT_RESPONSE_SIZE: usize = HEADER + 24;
-const CONFIRM_SIZE: usize = HEADER + 12;
-const READ_SIZE: usize = HEADER + 8;
-const READ_RESPONSE_SIZE: usize = HEADER + 16;
-const TIMEOUT_NOW_SIZE: usize = HEADER + 8;
-const FORWARD_RESPONSE_SIZE: usize = HEADER + 16;
-const RECOVER_SIZE: usize = HEADER + 32;
-const DUPLICATE_ID_SIZE: usize = HEADER + 4;
-#[cfg(feature = "witness")]
-const WITNESS_REQUEST_SIZE: usize = HEADER + 12;
-#[cfg(feature = "witness")]
-const WITNESS_RESPONSE_SIZE: usize = HEADER + 20;
 #[cfg(feature = "digests")]
 pub(super) const STATE_DIGEST_SIZE: usize = HEADER + 16;
 
@@ -65,23 +51,23 @@ pub(super) fn fixed_size(kind: u8) -> Option<usize> {
     Some(match kind {
         APPEND => APPEND_HEADER,
         APPEND_RESPONSE => APPEND_RESPONSE_SIZE,
-        APPEND_REFUSAL => APPEND_REFUSAL_SIZE,
+        APPEND_REFUSAL => HEADER + 32,
         PRE_VOTE | VOTE | TRANSFER_VOTE | VOTE_FOR_LOG => VOTE_SIZE,
-        PRE_VOTE_RESPONSE | VOTE_RESPONSE => VOTE_RESPONSE_SIZE,
+        PRE_VOTE_RESPONSE | VOTE_RESPONSE => HEADER + 8,
         INSTALL_SNAPSHOT => CHUNK_HEADER,
-        SNAPSHOT_RESPONSE => SNAPSHOT_RESPONSE_SIZE,
-        CONFIRM | CONFIRM_RESPONSE => CONFIRM_SIZE,
-        READ => READ_SIZE,
-        READ_RESPONSE => READ_RESPONSE_SIZE,
-        TIMEOUT_NOW => TIMEOUT_NOW_SIZE,
+        SNAPSHOT_RESPONSE => HEADER + 24,
+        CONFIRM | CONFIRM_RESPONSE => HEADER + 12,
+        READ => HEADER + 8,
+        READ_RESPONSE => HEADER + 16,
+        TIMEOUT_NOW => HEADER + 8,
         FORWARD => FORWARD_HEADER,
-        FORWARD_RESPONSE => FORWARD_RESPONSE_SIZE,
-        RECOVER | RECOVER_RESPONSE => RECOVER_SIZE,
-        DUPLICATE_ID => DUPLICATE_ID_SIZE,
+        FORWARD_RESPONSE => HEADER + 16,
+        RECOVER | RECOVER_RESPONSE => HEADER + 32,
+        DUPLICATE_ID => HEADER + 4,
         #[cfg(feature = "witness")]
-        WITNESS_REQUEST => WITNESS_REQUEST_SIZE,
+        WITNESS_REQUEST => HEADER + 12,
         #[cfg(feature = "witness")]
-        WITNESS_RESPONSE => WITNESS_RESPONSE_SIZE,
+        WITNESS_RESPONSE => HEADER + 20,
         _ => return None,
     })
 }
