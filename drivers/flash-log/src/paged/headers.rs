@@ -88,9 +88,9 @@ impl PageHeader {
         seal(&fields, crc)
     }
 
-    /// Decodes a header. Returns `None` if it is invalid, and `Err` with the version if that is not
-    /// supported.
-    pub(super) fn decode(bytes: &[u8; HEADER], crc: Crc32c) -> Option<Result<Self, u8>> {
+    /// Decodes 64 bytes, also for tools that search a dump. Returns `None` if they are no page
+    /// header, and `Err` with the version of the format if that is not supported.
+    pub fn parse(bytes: &[u8; HEADER], crc: Crc32c) -> Option<Result<Self, u8>> {
         let version = opened(bytes, PAGE_MAGIC, crc)?;
         if version != VERSION {
             return Some(Err(version));
@@ -168,7 +168,9 @@ impl SnapshotHeader {
         seal(&fields, crc)
     }
 
-    pub(super) fn decode(bytes: &[u8; HEADER], crc: Crc32c) -> Option<Self> {
+    /// Decodes 64 bytes, also for tools that search a dump. Returns `None` if they are no snapshot
+    /// header of a supported version.
+    pub fn parse(bytes: &[u8; HEADER], crc: Crc32c) -> Option<Self> {
         if opened(bytes, SLOT_MAGIC, crc)? != VERSION {
             return None;
         }

@@ -85,27 +85,11 @@ pub fn find_page_header<M: Medium>(medium: &mut M, crc: Crc32c) -> Result<Option
     for number in 0..geometry.pages {
         let mut bytes = Aligned([0; HEADER]);
         medium.read(number * geometry.page, &mut bytes.0)?;
-        if let Some(Ok(header)) = PageHeader::decode(&bytes.0, crc) {
+        if let Some(Ok(header)) = PageHeader::parse(&bytes.0, crc) {
             return Ok(Some(header));
         }
     }
     Ok(None)
-}
-
-impl PageHeader {
-    /// Decodes 64 bytes, for tools that search a dump. Returns `None` if they are no page header,
-    /// and `Err` with the version of the format if that is not supported.
-    pub fn parse(bytes: &[u8; HEADER], crc: Crc32c) -> Option<Result<Self, u8>> {
-        Self::decode(bytes, crc)
-    }
-}
-
-impl SnapshotHeader {
-    /// Decodes 64 bytes, for tools that search a dump. Returns `None` if they are no snapshot
-    /// header of a supported version.
-    pub fn parse(bytes: &[u8; HEADER], crc: Crc32c) -> Option<Self> {
-        Self::decode(bytes, crc)
-    }
 }
 
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>

@@ -231,7 +231,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
 
     fn header_copy(&mut self, at: u32) -> Result<ReadHeader, M::Error> {
         let crc = self.format.crc;
-        Ok(self.array(at)?.and_then(|bytes| PageHeader::decode(bytes, crc)))
+        Ok(self.array(at)?.and_then(|bytes| PageHeader::parse(bytes, crc)))
     }
 
     /// Begins a sequential write at `at`.
