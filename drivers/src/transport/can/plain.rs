@@ -8,9 +8,10 @@ use quoring_ports::{Link, Received, Sending};
 
 use super::codec::tags::TagOf;
 use super::link::outbox::Payload;
-use super::link::pump::{Pump, PumpResult};
+use super::link::pump::Pump;
 use super::link::receive::Delivery;
 use super::link::status::count;
+use super::link::transmit::Pause;
 use super::{Can, CanPort};
 use crate::clock::Clock;
 
@@ -54,10 +55,10 @@ impl<'b, M: RawMutex, P: CanPort, C: Clock> Can<'b, M, P, C> {
         pump.link.gathering = 0;
         let mut context = Context::from_waker(Waker::noop());
         match pump.poll(&mut context, &mut Delivery { now, buffer, tag_of }, &|_, _, _| None) {
-            PumpResult::Message(len) => Received::Frame(len),
-            PumpResult::Yield => Received::NothingUntil(now),
-            PumpResult::WaitUntil(Instant(u64::MAX)) => Received::Nothing,
-            PumpResult::WaitUntil(end) => Received::NothingUntil(end),
+            Ok(len) => Received::Frame(len),
+            Err(Pause::Yield) => Received::NothingUntil(now),
+            Err(Pause::Until(Instant(u64::MAX))) => Received::Nothing,
+            Err(Pause::Until(end)) => Received::NothingUntil(end),
         }
     }
 

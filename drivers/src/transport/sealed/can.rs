@@ -40,33 +40,25 @@ impl<'b, M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> SealedCa
     ///
     /// # Errors
     /// See [`SealError`].
-    pub fn new(can: Can<'b, M, P, C>, clock: C, config: &Config, mac: K, key: [u8; 16]) -> Result<Self, SealError> {
+    pub fn new(mut can: Can<'b, M, P, C>, clock: C, config: &Config, mac: K, key: [u8; 16]) -> Result<Self, SealError> {
         let key = check(PEERS, &clock, config, &mac, &key)?;
-        let mut link = Self { sealed: Sealed::without_peers(can, clock, config, mac, key) };
-        link.complete(config);
-        Ok(link)
+        can.use_tags();
+        Ok(Self { sealed: Sealed::checked(can, clock, config, mac, key) })
     }
 
     /// Creates the transport in its place in the memory of the C library.
     #[doc(hidden)]
     pub fn new_in<'p>(
         place: &'p mut MaybeUninit<Self>,
-        can: Can<'b, M, P, C>,
+        mut can: Can<'b, M, P, C>,
         clock: C,
         config: &Config,
         mac: K,
         key: [u8; 16],
     ) -> Result<&'p mut Self, SealError> {
         let key = check(PEERS, &clock, config, &mac, &key)?;
-        let link = place.write(Self { sealed: Sealed::without_peers(can, clock, config, mac, key) });
-        link.complete(config);
-        Ok(link)
-    }
-
-    /// Ends the construction: assigns the peers, and makes short forms carry tags.
-    fn complete(&mut self, config: &Config) {
-        self.sealed.assign_peers(config);
-        self.sealed.link.use_tags();
+        can.use_tags();
+        Ok(place.write(Self { sealed: Sealed::checked(can, clock, config, mac, key) }))
     }
 
     /// Returns the transport with the keys and their counters. Do not receive with it.
@@ -128,8 +120,8 @@ impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Transport fo
         let sealed = &self.sealed;
         loop {
             let len = {
-                let mut receiving =
-                    pin!(sealed.link.receive_sealed(buffer, |message| tag_of(&sealed.state, &sealed.cipher, message)));
+                let tag_of = |message: &mut [u8]| tag_of(&sealed.state, &sealed.cipher, message);
+                let mut receiving = pin!(sealed.link.run(buffer, tag_of, |_, _, _| None));
                 let mut sending = pin!(sealed.send_hellos());
                 let received = poll_fn(|cx| {
                     if sealed.has_hellos.load(Ordering::Relaxed) {

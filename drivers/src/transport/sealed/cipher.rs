@@ -43,17 +43,17 @@ impl Cipher for SipMac {
 
     #[inline]
     fn derive(&self, key: &[u8; 16], context: &[u8; 32]) -> [u8; 16] {
-        derive(siphash_1_3, key, context)
+        derive(siphash::<1>, key, context)
     }
 
     #[inline]
     fn seal(&self, key: &[u8; 16], message: &mut [u8]) -> [u8; 8] {
-        siphash_1_3(key, message).to_le_bytes()
+        siphash::<1>(key, message).to_le_bytes()
     }
 
     #[inline]
     fn open(&self, key: &[u8; 16], message: &mut [u8], tag: &[u8; 8]) -> bool {
-        equal(&siphash_1_3(key, message).to_le_bytes(), tag)
+        equal(&siphash::<1>(key, message).to_le_bytes(), tag)
     }
 }
 
@@ -62,17 +62,17 @@ impl Cipher for SipMac24 {
 
     #[inline]
     fn derive(&self, key: &[u8; 16], context: &[u8; 32]) -> [u8; 16] {
-        derive(siphash_2_4, key, context)
+        derive(siphash::<2>, key, context)
     }
 
     #[inline]
     fn seal(&self, key: &[u8; 16], message: &mut [u8]) -> [u8; 8] {
-        siphash_2_4(key, message).to_le_bytes()
+        siphash::<2>(key, message).to_le_bytes()
     }
 
     #[inline]
     fn open(&self, key: &[u8; 16], message: &mut [u8], tag: &[u8; 8]) -> bool {
-        equal(&siphash_2_4(key, message).to_le_bytes(), tag)
+        equal(&siphash::<2>(key, message).to_le_bytes(), tag)
     }
 }
 
@@ -82,16 +82,6 @@ fn derive(hash: fn(&[u8; 16], &[u8]) -> u64, key: &[u8; 16], context: &[u8; 32])
     other[31] ^= 0x80;
     let [low, high] = [context, &other].map(|context| hash(key, context));
     (u128::from(high) << 64 | u128::from(low)).to_le_bytes()
-}
-
-#[inline] // Compiled with the settings of the program, as the rest of the drivers.
-fn siphash_1_3(key: &[u8; 16], bytes: &[u8]) -> u64 {
-    siphash::<1>(key, bytes)
-}
-
-#[inline]
-fn siphash_2_4(key: &[u8; 16], bytes: &[u8]) -> u64 {
-    siphash::<2>(key, bytes)
 }
 
 /// Compares two tags in constant time.

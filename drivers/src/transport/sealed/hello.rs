@@ -124,24 +124,19 @@ impl Hello {
 
     /// Decodes a hello without a check of its tag. Returns `None` if it is none.
     pub(super) fn decode(bytes: &[u8; HELLO]) -> Option<Self> {
-        let [key, ids, mine @ .., _, _] = bytes.as_chunks::<4>().0 else { return None };
-        let &[VERSION, stage, from, to] = ids else { return None };
+        let &[[a, b, c, d, VERSION, stage, from, to], mine, yours, _tag] = bytes.as_chunks().0 else { return None };
         let stage = match stage {
             0 => SessionStage::Offered,
             1 => SessionStage::Begun,
             2 => SessionStage::Taken,
             _ => return None,
         };
-        let number = |low: &[u8; 4], high: &[u8; 4]| {
-            u64::from(u32::from_le_bytes(*high)) << 32 | u64::from(u32::from_le_bytes(*low))
-        };
-        let [mine_low, mine_high, yours_low, yours_high] = mine else { return None };
         Some(Self {
-            key: u32::from_le_bytes(*key),
+            key: u32::from_le_bytes([a, b, c, d]),
             from: NodeId::new(from)?,
             to: NodeId::new(to)?,
-            mine: number(mine_low, mine_high),
-            yours: number(yours_low, yours_high),
+            mine: u64::from_le_bytes(mine),
+            yours: u64::from_le_bytes(yours),
             stage,
         })
     }

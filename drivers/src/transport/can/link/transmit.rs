@@ -26,21 +26,24 @@ const LONGEST_GATHERING: Duration = Duration::from_millis(2);
 /// By how many entries a follower may be behind, so that the others still wait for it.
 const SMALL_LAG: u32 = 4;
 
-/// The reason why there is no frame to send.
-pub(crate) enum NoFrame {
-    Empty,
+/// What the link waits for, when it has no frame to send and no message to deliver.
+pub(crate) enum Pause {
     /// The other tasks should run first.
-    Gathering,
-    /// A message waits until then.
+    Yield,
+    /// It waits until it is woken, but no longer than this.
     Until(Instant),
+}
+
+impl Pause {
+    pub(crate) const UNTIL_WOKEN: Self = Self::Until(Instant(u64::MAX));
 }
 
 impl CanLink<'_> {
     /// Returns the frame to send next. It stays the same until [`ready`](Self::ready) is cleared.
     /// `scratch` has space for a message.
-    pub(crate) fn next_frame(&mut self, now: Instant, scratch: &mut [u8]) -> Result<&CanFrame, NoFrame> {
+    pub(crate) fn next_frame(&mut self, now: Instant, scratch: &mut [u8]) -> Result<&CanFrame, Pause> {
         if let Some(end) = self.pauses_until(now) {
-            return Err(NoFrame::Until(end));
+            return Err(Pause::Until(end));
         }
         if self.ready.is_none() && self.receivers != 0 {
             // Single frames for other peers do not wait for the end of a long message.
@@ -64,7 +67,7 @@ impl CanLink<'_> {
                 self.begin_message(now, index, scratch);
             }
         }
-        self.ready.as_ref().ok_or(NoFrame::Empty)
+        self.ready.as_ref().ok_or(Pause::UNTIL_WOKEN)
     }
 
     /// Returns whether anything waits to be sent.
@@ -88,23 +91,23 @@ impl CanLink<'_> {
     }
 
     /// Returns the peer whose first message leaves next. The peers take turns.
-    fn next_peer(&mut self, now: Instant) -> Result<usize, NoFrame> {
+    fn next_peer(&mut self, now: Instant) -> Result<usize, Pause> {
         if self.gathering > 0 {
             self.gathering -= 1;
             let is_new = |peer: &CanPeer| now < peer.queued_at + LONGEST_GATHERING;
             if self.peers.iter().any(is_new) {
-                return Err(NoFrame::Gathering);
+                return Err(Pause::Yield);
             }
         }
-        let mut reason = NoFrame::Empty;
+        let mut pause = Pause::UNTIL_WOKEN;
         let waits = |index: &usize| self.peers.get(*index).is_some_and(|peer| peer.outbox.len() > 0);
         for index in (self.turn..self.peers.len()).chain(0..self.turn).filter(waits) {
             match self.delayed_until(index).filter(|end| now < *end) {
-                Some(end) => reason = NoFrame::Until(end),
+                Some(end) => pause = Pause::Until(end),
                 None => return Ok(self.peer_out_of_step(index).or_else(|| self.peer_behind(index)).unwrap_or(index)),
             }
         }
-        Err(reason)
+        Err(pause)
     }
 
     /// Returns until when the only message for a peer can wait: it is a commit index, and another
