@@ -21,10 +21,6 @@ impl TestFlash {
 impl Medium for TestFlash {
     type Error = mock::Error;
 
-    fn wears_out(&self) -> bool {
-        true
-    }
-
     fn geometry(&self) -> Geometry {
         self.0.borrow().geometry()
     }

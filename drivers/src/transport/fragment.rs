@@ -180,19 +180,15 @@ impl<'b, M: RawMutex, T: Transport, const FRAGMENT: usize, const FRAME: usize, c
         if T::BROADCASTS && fragment.get(HEADER).is_some_and(|receiver| *receiver != self.own.get()) {
             return None;
         }
-        let added = match fragment {
-            [first, number, ..] => match assemblies.of.get_mut(usize::from(first / MESSAGES)) {
-                Some(assembly) => {
-                    let payload = fragment.get(Self::HEADER..).unwrap_or_default();
-                    let payload = payload.get(..Self::PART).unwrap_or(payload);
-                    let added = assembly.add(first % MESSAGES, *number, payload, Self::PART);
-                    if added.is_complete { Some((added, assembly.copy(buffer, self.crc))) } else { Some((added, None)) }
-                }
-                None => None,
-            },
-            _ => None,
-        };
-        let (added, len) = added.unwrap_or((Added::REFUSED, None));
+        let (mut added, mut len) = (Added::REFUSED, None);
+        if let [first, number, ..] = *fragment
+            && let Some(assembly) = assemblies.of.get_mut(usize::from(first / MESSAGES))
+        {
+            let payload = fragment.get(Self::HEADER..).unwrap_or_default();
+            let payload = payload.get(..Self::PART).unwrap_or(payload);
+            added = assembly.add(first % MESSAGES, number, payload, Self::PART);
+            len = if added.is_complete { assembly.copy(buffer, self.crc) } else { None };
+        }
         let frames = u32::from(added.is_superseded) + u32::from(added.is_complete && len.is_none());
         self.dropped.lock(|dropped| {
             let counts = dropped.get();

@@ -98,14 +98,11 @@ impl<M: RawMutex, R: Read, W: Write> Serial<M, R, W> {
                 continue;
             };
             let begun = mem::replace(&mut input.is_in_frame, byte != DELIMITER);
-            match frame.feed(byte, self.crc) {
-                None => continue,
+            match frame.receive(byte, self.crc, begun, &FullDuplex) {
                 Some(Ok(len)) => return len,
-                // Two delimiters in a row are no frame.
-                Some(Err(fault)) if begun => self.count(fault),
-                Some(Err(_)) => {}
+                Some(Err(fault)) => self.count(fault),
+                None => {}
             }
-            frame.restart();
         }
     }
 }
@@ -149,7 +146,6 @@ impl<M: RawMutex, R: Read, W: Write, const PEERS: usize, const FRAME: usize> Tra
         *next = line + 1;
         complete.get(line).expected().map(Cell::take);
         let frame = frames.get_mut(line).expected().ok_or(Error::Closed)?;
-        frame.restart();
         buffer.iter_mut().zip(&frame.buffer).take(len).for_each(|(to, from)| *to = *from);
         Ok(len.min(buffer.len()))
     }
