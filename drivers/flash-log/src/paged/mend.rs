@@ -10,7 +10,7 @@ use quoring_ring::{Checksum, HEADER, Kind, Record, extend};
 use super::buffers::Buffers;
 use super::format::TRAILER;
 use super::io::Io;
-use super::scan::PageScan;
+use super::scan::{BatchParts, PageScan};
 
 /// The wrong bits that all reads correct, each until its page is erased. There can be several,
 /// because a weak bit is not found at a start at which it reads as it should.
@@ -100,10 +100,9 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     }
 
     /// Returns whether the last batch of a scan can be kept despite a wrong checksum. `found` was
-    /// computed in the place of the checksum in its header. An interrupted write of the last word
-    /// can damage the part from the offset `tail` of the medium on.
-    pub(super) fn mend(&mut self, scan: &PageScan, tail: u32, found: u32) -> Result<bool, M::Error> {
-        let (start, end) = (scan.first_record(), scan.base + scan.at);
+    /// computed in the place of the checksum in its header.
+    pub(super) fn mend(&mut self, scan: &PageScan, parts: &BatchParts, found: u32) -> Result<bool, M::Error> {
+        let BatchParts { start, tail, end } = *parts;
         let prefix = scan.header.prefix;
         if self.is_blank(tail, end)? {
             // It has never read as whole, and the word before the tail may be a weak one.

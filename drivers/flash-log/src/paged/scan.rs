@@ -62,6 +62,15 @@ pub(super) enum Scanned {
     End,
 }
 
+/// The offsets in the medium of the parts of a batch.
+pub(super) struct BatchParts {
+    /// The first record.
+    pub(super) start: u32,
+    /// The part that an interrupted write of the last word can damage.
+    pub(super) tail: u32,
+    pub(super) end: u32,
+}
+
 impl PageScan {
     /// Begins a scan of page `number`, whose checksums start from `seed`.
     pub(super) const fn new(format: &Format, number: usize, seed: u32) -> Self {
@@ -229,7 +238,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         if let Some(found) = found
             && scan.mends
             && self.was_last(scan)?
-            && self.mend(scan, tail, found)?
+            && self.mend(scan, &BatchParts { start, tail, end }, found)?
         {
             scan.has_mended = true;
             return Ok(Scanned::Batch);

@@ -3,6 +3,7 @@
 use core::fmt;
 
 use quoring_core::{LogIndex, RequestId, Response, Term};
+use quoring_ring::Expected;
 
 use super::{Committed, Current};
 use crate::asynchronous::Platform;
@@ -53,8 +54,9 @@ impl<P: Platform> Entry<'_, '_, P> {
     /// Completes the entry, and sends `response` to the client if it waits on this node. A response
     /// is cut after [`RESPONSE_LIMIT`](crate::RESPONSE_LIMIT) bytes.
     pub fn respond(self, response: &[u8]) {
+        let cut = response.get(..response.len().min(crate::RESPONSE_LIMIT)).expected().unwrap_or_default();
         self.committed.current = Current::None;
-        self.committed.finish(&Response::truncated(response));
+        self.committed.finish(&Response::new(cut).expected().unwrap_or(Response::EMPTY));
     }
 }
 
