@@ -53,6 +53,9 @@ const NO_FRAME: FrameId = FrameId::MAX;
 /// The number in place of a replaced board if there is none, or if it cannot return.
 const NO_BOARD: StateId = StateId::MAX;
 
+/// The number of the boards that send frames of the founding. No replacement has it.
+const FOUNDING_BOARD: u8 = 7;
+
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct ClusterState {
     nodes: [StateId; IDS],
@@ -261,6 +264,9 @@ impl Explorer {
             }
             assert!(!self.facts(&first, id).is_recovering, "the new board of node {id} does not count");
         }
+        if let Some(id) = self.bounds.late_founding {
+            first.delayed[0] = self.founding_request(id);
+        }
         // What has led to the first states is not explored.
         self.worlds.counts = counts;
         let with_crash = |mut state: ClusterState, id: Id| {
@@ -270,6 +276,30 @@ impl Explorer {
         let crashing = self.ids().filter(|&id| witness != Some(id));
         let with_another = |state| crashing.clone().map(move |id| with_crash(state, id));
         (0..self.bounds.crashes).fold(vec![first], |all, _| all.into_iter().flat_map(with_another).collect())
+    }
+
+    /// Returns the second request that a node got when all boards were blank.
+    fn founding_request(&mut self, to: Id) -> FrameId {
+        let (from, witness, ids) = (Id::from(to == 0), self.bounds.witness, self.ids());
+        let table = &mut self.table;
+        let blank = |table: &mut Table, id| {
+            let first = table.first(id);
+            table.step(first, Input::Replace(FOUNDING_BOARD)).0
+        };
+        let mut founder = blank(table, from);
+        for id in ids.filter(|&id| id != from) {
+            let request = table.step(founder, Input::Send(id, Cause::Tick)).1.expect("a first request");
+            let peer = blank(table, id);
+            let (peer, mut response) = table.step(peer, Input::Receive(request));
+            if witness != Some(id) {
+                response = table.step(peer, Input::Send(from, Cause::RecoveryRequest)).1;
+            }
+            // The first frame of a blank board does not count, because its id may not be unique.
+            let receive = Input::Receive(response.expect("a response"));
+            founder = (0..2).fold(founder, |founder, _| table.step(founder, receive).0);
+        }
+        assert!(table.facts(founder).asks_again, "all nodes have responded");
+        table.step(founder, Input::Send(to, Cause::Tick)).1.expect("a second request")
     }
 
     /// Returns why a node may send a frame to another one now.

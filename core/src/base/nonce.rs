@@ -56,12 +56,6 @@ pub(crate) const fn asks_for_seat(nonce: u32) -> bool {
     knows_generations(nonce) && nonce & SEAT != 0
 }
 
-/// Returns whether this is the second request of a node that founds a cluster: it has heard all
-/// nodes, and knows of no bootstrap id.
-pub(crate) const fn founds_cluster(nonce: u32, bootstrap_id: u32) -> bool {
-    knows_generations(nonce) && nonce & FIRST == 0 && bootstrap_id == 0
-}
-
 /// Returns the number with which a leader asks its witness in this round.
 #[cfg(feature = "witness")]
 pub(crate) fn of_leader(log: &LogGenerations, witness: NodeId, leader: NodeId, round: u32) -> u32 {

@@ -17,6 +17,9 @@ pub struct Bounds {
     /// A node whose board is replaced under the first leader before the exploration begins. The new
     /// board counts already, and the old one may return.
     pub replaced: Option<Id>,
+    /// A node to which a request from the founding of the cluster is still on its way. That is one
+    /// of the two frames that can be delayed.
+    pub late_founding: Option<Id>,
     /// The last term in which a node starts an election. A leader may hand over once more.
     pub last_term: u32,
     /// The number of commands in a log.

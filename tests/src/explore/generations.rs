@@ -25,7 +25,8 @@
 //! # What is not checked
 //! - Schedules against the assumption `notAllLost` of `Boards.lean`. They end there (`all lost`).
 //! - Two boards with one id that run at once. They take turns, and restart each time.
-//! - Founding, clusters in which some nodes lack generations, snapshots, reads and leases.
+//! - Founding, except that a late request of it must not spare a new board its generation.
+//! - Clusters in which some nodes lack generations, snapshots, reads and leases.
 //! - Full logs, with which the leader of two voters may commit entries of earlier terms.
 
 mod claim;

@@ -22,6 +22,7 @@ const TWO_TERMS: Bounds = Bounds {
     has_leader: true,
     has_generations: false,
     replaced: None,
+    late_founding: None,
     last_term: 3,
     commands: 0,
     delays: 0,

@@ -11,6 +11,7 @@ mod fitness;
 mod forged_messages;
 mod formats;
 mod forwarding;
+mod founders;
 mod full_log;
 mod generations;
 mod handover;

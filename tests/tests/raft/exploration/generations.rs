@@ -56,6 +56,28 @@ fn a_new_board_takes_its_seat_by_the_rules() {
     search(Bounds { witness: Some(2), ..replaced }, &["takeSeat", "witnessTakesSeat", "witnessAcknowledges"]);
 }
 
+/// A board that counts without a generation of its own violates `takeSeat` or `witnessTakesSeat`.
+#[test]
+fn a_late_request_of_the_founding_makes_no_board_a_founder() {
+    let replaced = Bounds { replacements: 1, last_term: 2, late_founding: Some(1), ..THREE };
+    search(Bounds { voters: 2, ..replaced }, &["takeSeat"]);
+    search(replaced, &["takeSeat"]);
+}
+
+#[test]
+fn a_late_request_of_the_founding_makes_no_witness_a_founder() {
+    let replaced = Bounds { replacements: 1, last_term: 2, witness: Some(2), late_founding: Some(2), ..THREE };
+    search(replaced, &["takeSeat", "witnessTakesSeat"]);
+}
+
+#[test]
+fn random_schedules_with_a_late_request_of_the_founding_follow_the_rules() {
+    let changed = Bounds { spares: 1, changes: 2, delays: 1, replacements: 3, ..EVERYTHING };
+    let clusters = [(2, None, 1), (3, None, 1), (2, None, 2), (3, Some(2), 2)];
+    let clusters = clusters.map(|(voters, witness, id)| Bounds { voters, witness, late_founding: Some(id), ..changed });
+    walk(&clusters, &["takeSeat", "witnessTakesSeat"]);
+}
+
 #[test]
 fn an_old_board_that_returns_follows_the_rules() {
     search(OLD_BOARD, &["old board votes", "giveUpSeat"]);

@@ -1,0 +1,50 @@
+//! Founders: the blank boards of a new cluster. They replace no board, so they need no generation,
+//! and follow the rules of `ask_all.rs` also if the first entry arrives before they have finished.
+//!
+//! # The rules
+//! 1. A board becomes a founder when all configured nodes have responded to its own request that
+//!    their logs are empty. The request of another node proves nothing: it may be delayed, or its
+//!    sender may have missed the beginning of the cluster.
+//! 2. A board that learns the bootstrap id from a node with a log is no founder any more. The empty
+//!    logs may have been those of spares.
+//! 3. A witness sends no requests, so the leader decides for it. It is a founder if it responded to
+//!    the first request of that node, and all logs were still empty at the second one.
+//!
+//! # Why a founder replaces no board
+//! A response repeats the nonce, so each other node was blank at some time after this board had
+//! started. Suppose that the cluster had begun before. Then all its boards were replaced since, and
+//! none of them counts without a generation. The founder needs the response of a voter that counts.
+//! That response names the generation, and the board then asks for a seat.
+//!
+//! # Why the cluster begins
+//! The first leader is elected by a majority that has finished while there was no entry. These
+//! nodes can give a seat to any board that was too late to become a founder.
+
+use crate::raft::Raft;
+
+impl Raft<'_> {
+    /// Records that all configured nodes have responded, and that none of them has an entry.
+    pub(super) fn note_empty_logs(&mut self) {
+        self.state.recovering.support.is_founder = !self.has_heard_log();
+    }
+
+    /// Records the challenge of a blank witness, unless this node has begun its second request.
+    #[cfg(feature = "witness")]
+    pub(crate) fn note_blank_witness(&mut self, challenge: u32) {
+        if !self.state.hard.is_voter && !self.state.recovering.is_second && !self.knows_entry() {
+            self.state.recovering.support.first_witness = challenge;
+        }
+    }
+
+    /// Returns whether the blank witness with this challenge is a founder.
+    #[cfg(feature = "witness")]
+    pub(crate) fn is_founding_witness(&self, challenge: u32) -> bool {
+        challenge == self.state.recovering.support.first_witness && !self.state.generations.is_used()
+    }
+
+    /// Takes no witness for a founder any more.
+    #[cfg(feature = "witness")]
+    pub(crate) const fn forget_founding_witness(&mut self) {
+        self.state.recovering.support.first_witness = 0;
+    }
+}
