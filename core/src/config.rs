@@ -13,6 +13,7 @@ use crate::raft::replication::in_flight::IN_FLIGHT;
 
 /// The application's check of a command before it enters the log. It must depend on the command
 /// alone; checks that depend on the application's state belong where the command is applied.
+/// It sees only the application's commands, and none of the entries that Quoring itself appends.
 pub type Admit = fn(command: &[u8]) -> Result<(), Rejection>;
 
 /// The configuration of a node: its id, its cluster, and its timeouts.

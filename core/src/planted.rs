@@ -157,6 +157,16 @@ pub enum Planted {
     HelloAlwaysAnswered,
     /// Accepts frames with a wrong tag.
     OpensUnsealed,
+    /// A board from the factory assigns client ids before it knows whether it is a spare.
+    InheritSession,
+    /// A command that is refused for want of a place uses up its number.
+    RefusalUsesNumber,
+    /// Reports a command as rejected although an earlier attempt may have stored it.
+    RejectStored,
+    /// Asks the application whether it admits the empty entries of sessions.
+    AdmitOwnEntries,
+    /// Goes on with a log that is too small for the longest command even after a purge.
+    StayBusy,
 }
 
 impl Planted {

@@ -20,9 +20,7 @@ impl Raft<'_> {
             _ if self.needs_recovery_responses() => Some(self.recovery_wait()),
             _ if self.state.is_recovering => Some(Wait::Log),
             _ if self.waits_for_application(now) => Some(Wait::Application),
-            _ if self.state.store.client_space() < self.state.store.largest && !self.waits_for_follower() => {
-                Some(Wait::Snapshot)
-            }
+            _ if self.client_space() < self.state.store.largest && !self.waits_for_follower() => Some(Wait::Snapshot),
             Role::Leader => self.leader_wait(now).or_else(|| self.fitness_wait(now)),
             _ if self.state.leader.is_some() => self.fitness_wait(now),
             _ => Some(Wait::Leader { silent: self.silent(now, self.members().electorate()) }),

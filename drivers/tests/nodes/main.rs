@@ -27,6 +27,7 @@ mod same_id;
 mod session_clients;
 mod session_guard;
 mod sessions;
+mod small_logs;
 mod snapshots;
 mod start;
 mod streams;

@@ -23,6 +23,8 @@ pub struct TestApplication {
     pub requests: RefCell<Vec<Option<RequestId>>>,
     /// Whether it drops commands without a response.
     pub is_unresponsive: Cell<bool>,
+    /// Whether it only counts commands, so that its snapshots stay small.
+    pub forgets: Cell<bool>,
     /// Whether it declines to take snapshots.
     pub declines: Cell<bool>,
     /// Whether it applies commands while it writes a snapshot.
@@ -138,7 +140,9 @@ impl TestApplication {
     fn store(&self, command: &[u8], request: Option<RequestId>) -> Option<Response> {
         self.requests.borrow_mut().push(request);
         let len = u8::try_from(command.len()).expect("commands of tests are short");
-        self.state.borrow_mut().extend([len].iter().chain(command));
+        if !self.forgets.get() {
+            self.state.borrow_mut().extend([len].iter().chain(command));
+        }
         self.count.update(|count| count + 1);
         (!self.is_unresponsive.get()).then(|| response(self.count.get()))
     }

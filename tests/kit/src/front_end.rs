@@ -74,6 +74,7 @@ impl<const T: usize> Slot<T> {
         fn status() -> Status;
         fn tolerates_failure() -> bool;
         fn waits_for() -> Option<Wait>;
+        fn worn_pages() -> u16;
     }
 
     forward! { node:

@@ -96,7 +96,7 @@ pub struct Device {
     pub snapshots: Cell<usize>,
     /// The last entry that the node allows the store to remove.
     pub purgeable: Cell<LogIndex>,
-    /// The number of pages that the store reports as worn out.
+    /// The number of pages that the store reports as worn out, besides those that are.
     pub worn: Cell<u16>,
     /// The number of calls for snapshots, to write or to read, before one of them fails.
     pub snapshot_calls_left: Cell<Option<usize>>,
@@ -164,6 +164,13 @@ impl Store {
     pub fn set_image(&self, image: &[u8]) {
         let mut log = self.log.borrow_mut();
         *log.medium_mut() = MockFlash::from_image(log.medium().geometry(), image);
+    }
+
+    /// Wears out the last bit of a page. The log notices that when it next uses the page.
+    pub fn wear_out(&self, page: u32) {
+        let mut log = self.log.borrow_mut();
+        let size = log.medium().geometry().page;
+        log.medium_mut().wear_out_bit((page + 1) * size - 1, 0);
     }
 
     /// Replaces the log and its medium while no node uses the store.
@@ -260,7 +267,7 @@ impl LogStore for Store {
     }
 
     fn worn_pages(&self) -> u16 {
-        self.worn.get()
+        self.worn.get() + self.log.borrow().worn_pages()
     }
 
     fn take_erased(&mut self) -> bool {

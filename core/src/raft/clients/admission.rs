@@ -39,7 +39,7 @@ pub(crate) enum Fill {
     Low,
     /// At least half full.
     Half,
-    /// At least three quarters full, or too full for the largest entry.
+    /// At least three quarters full, or too full for the largest entry or a waiting batch.
     AlmostFull,
 }
 
@@ -83,12 +83,22 @@ impl StoreSpace {
     /// Returns whether entries of clients with this many bytes fit after half of the log was
     /// purged.
     pub(super) fn fits_half_full_log(&self, bytes: usize, ring: usize) -> bool {
-        bytes <= Self::of_bytes(self.capacity, self.capacity / 2, ring, self.largest).clients
+        bytes <= self.in_half_full_log(ring)
     }
 
-    /// Returns the space for new proposals of clients, records that are not durable yet included.
-    pub(crate) const fn client_space(&self) -> usize {
-        self.clients
+    /// Returns the space that clients have in a log that is half full.
+    pub(super) fn in_half_full_log(&self, ring: usize) -> usize {
+        Self::of_bytes(self.capacity, self.capacity / 2, ring, self.largest).clients
+    }
+
+    /// Notes that clients need this many bytes at once, and returns whether they lack them. A batch
+    /// can be larger than any entry, so the log then counts as almost full until the next write.
+    pub(super) const fn note_need(&mut self, bytes: usize) -> bool {
+        let lacks_space = bytes > self.clients;
+        if lacks_space {
+            self.fill = Fill::AlmostFull;
+        }
+        lacks_space
     }
 }
 

@@ -6,11 +6,12 @@ use super::admission::{ClientLimit, Fill, StoreSpace};
 use crate::base::types::EntryId;
 use crate::config::ConfigError;
 use crate::log::capacity::Capacity;
+use crate::planted::Planted;
 use crate::raft::Raft;
 
 impl Raft<'_> {
     /// Checks that the store is large enough: half of its log takes the largest entry, and
-    /// `record_limit` takes its record.
+    /// `record_limit` takes its record. Call it at the start, and whenever the log has shrunk.
     ///
     /// # Errors
     /// [`ConfigError::LogTooSmall`], [`ConfigError::RecordTooSmall`].
@@ -40,6 +41,21 @@ impl Raft<'_> {
             self.request_snapshot();
         }
         self.count_growth(before.saturating_sub(self.state.store.control));
+    }
+
+    /// Returns the space for new proposals of clients, records that are not durable yet included.
+    ///
+    /// A purge may free less than half of the log, because the newest page stays. When there is
+    /// nothing more to purge, clients get the difference from the reserve for a leader's entries.
+    /// Otherwise a long command would wait for ever.
+    pub(crate) fn client_space(&self) -> usize {
+        let store = &self.state.store;
+        // The attempt itself may have appended an entry with the time.
+        let is_purged = self.last() <= self.purgeable().next();
+        if !is_purged || self.has_fault(Planted::StayBusy) {
+            return store.clients;
+        }
+        store.in_half_full_log(self.ring.capacity()).min(store.commands).max(store.clients)
     }
 
     /// Returns how many bytes of entries from a leader the store can take now, but at least one
