@@ -134,9 +134,10 @@ impl<'a> SessionTable<'a> {
             // Only the entry of an inquiry can say that: the request may still come before it.
             Some(Some(Err(Lost::NotStored))) => None,
             Some(outcome) => outcome,
-            // A request that opens a session may always be applied. And a node that lags behind may
-            // not know the session yet.
-            None if request.sequence == 0 || is_opened_after(index, request) => None,
+            // A request that opens a session may always be applied, and so may a probe.
+            None if request.sequence == 0 || request.sequence == RequestId::PROBE.sequence => None,
+            // A node that lags behind may not know the session yet.
+            None if is_opened_after(index, request) => None,
             // The session has expired. A late copy of the request that opened it may have opened
             // another one.
             None => Some(Err(Lost::SessionExpired)),

@@ -73,6 +73,10 @@ impl RequestId {
     /// The size of the encoded form in bytes.
     pub const SIZE: usize = 16;
 
+    /// A *probe*, without its client: an [`Inquiry`] about a number that no command has. Its client
+    /// has no session, and only learns that the entry was committed.
+    pub const PROBE: Self = Inquiry::Odd.about(Self { client: ClientId::NONE, sequence: u32::MAX, session: 0 });
+
     /// Encodes the bytes before the command.
     pub const fn encode(&self) -> [u8; Self::SIZE] {
         (self.client.0 as u128 | (self.sequence as u128) << 64 | (self.session as u128) << 96).to_le_bytes()

@@ -98,12 +98,18 @@ pub(crate) trait FrontEnd<'a>: Sized {
 
     /// Returns whether this node has a protocol fault, for a test. Normal builds have none.
     fn has_fault(&mut self, fault: Planted) -> bool {
-        #[cfg(feature = "planted-faults")]
-        let planted = self.with_core(|raft| raft.config().planted);
-        #[cfg(not(feature = "planted-faults"))]
-        let planted = None;
-        planted == Some(fault)
+        cfg!(feature = "planted-faults") && self.with_core(|raft| has_fault(raft, fault))
     }
+}
+
+/// Returns whether a core has a protocol fault, for a test. Normal builds have none.
+#[cfg_attr(not(feature = "planted-faults"), expect(unused_variables))]
+pub(crate) fn has_fault(raft: &Core<'_>, fault: Planted) -> bool {
+    #[cfg(feature = "planted-faults")]
+    let planted = raft.config().planted;
+    #[cfg(not(feature = "planted-faults"))]
+    let planted = None;
+    planted == Some(fault)
 }
 
 /// What the applier must know before it copies committed entries.

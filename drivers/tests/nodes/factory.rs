@@ -2,7 +2,7 @@
 
 use quoring::{Bootstrap, Config, Event, LogIndex, NodeSet};
 use quoring_core::wire::Message;
-use quoring_kit::{CLUSTER, Member, Nodes, Setup, ms, node_id, on_both_front_ends, sleep, until};
+use quoring_kit::{CLUSTER, Drive, Member, Nodes, Setup, ms, node_id, on_both_front_ends, response, sleep, until};
 
 /// Stops a node, and gives it a medium as it comes from the factory.
 pub(crate) fn provision(node: Member) {
@@ -90,5 +90,24 @@ fn a_board_that_began_blank_does_not_take_itself_for_a_spare() {
         assert_eq!(cluster[2].status().last, LogIndex(1));
         sleep(ms(1000));
         assert!(!cluster[2].events().iter().any(|event| matches!(event, Event::Recovering { .. })));
+    });
+}
+
+/// Both boards open a session at their first start, before they have heard another node.
+#[test]
+fn a_spare_from_the_factory_does_not_go_on_in_the_session_of_the_old_board() {
+    on_both_front_ends(|| {
+        let cluster = from_the_factory();
+        let send = |commands: [&[u8]; 2]| {
+            let mut session = cluster[2].begin_session();
+            commands.map(|command| session.propose(command).wait())
+        };
+        cluster.reboot();
+        assert_eq!(send([b"a", b"b"]), [Ok(response(1)), Ok(response(2))]);
+        cluster[2].kill();
+        sleep(ms(5000));
+        provision(cluster[2]);
+        cluster[2].reboot();
+        assert_eq!(send([b"c", b"d"]), [Ok(response(3)), Ok(response(4))]);
     });
 }

@@ -22,6 +22,7 @@ mod plain;
 mod procedures;
 mod random_faults;
 mod reads;
+mod refusals;
 mod replication_loops;
 mod same_id;
 mod session_clients;

@@ -127,7 +127,7 @@ fn a_session_reports_why_a_command_is_refused() {
         let resume = |sequence, id| leak(node.resume_session(id, sequence));
         assert_eq!(session.propose(b"bad").wait(), Err(Refused::Rejected(BAD).into()));
         assert_eq!(session.propose(&vec![0; limit + 1]).wait(), Err(Refused::TooLarge { limit }.into()));
-        assert_eq!((session.propose(&vec![0; limit]).wait(), session.next_sequence()), (Ok(response(1)), 4));
+        assert_eq!((session.propose(&vec![0; limit]).wait(), session.next_sequence()), (Ok(response(1)), 2));
         // A session that is used up, and two that are unknown.
         let id @ SessionId { client, opened } = session.id();
         let unknown = [SessionId { client: ClientId(client.0 + 1), opened }, SessionId { client, opened: opened + 1 }];

@@ -39,7 +39,8 @@ impl<'a> Raft<'a> {
         self.forward_buffer = buffer;
     }
 
-    /// Returns a client id that no other client has ever had.
+    /// Returns a client id that no other client has ever had, if this node
+    /// [has its own ids](Self::has_own_client_ids). A leader always has.
     pub fn new_client_id(&mut self) -> ClientId {
         self.ensure_new_incarnation();
         if self.state.forwarder.client_count == ClientId::NUMBERS {

@@ -123,8 +123,10 @@ impl<'a, P: Platform> Node<'a, P> {
     /// Resumes a session that was opened earlier or on another node. `next` is the number of its
     /// next command; the first command of a session has number 1.
     ///
-    /// That command may have been sent before. So if it expires or is taken back, its outcome is
-    /// unknown: [`Lost::LeadershipLost`](crate::Lost::LeadershipLost).
+    /// That command may have been sent before. So if it expires, is taken back or cannot be sent
+    /// from this node, it ends as [`Lost`](crate::Lost). It is rejected only when the leader has
+    /// confirmed that no earlier attempt takes effect. [`Refused::TooManyPending`] says nothing
+    /// about earlier attempts: send the same command again.
     pub const fn resume_session(&self, id: SessionId, next: u32) -> Session<'a, P> {
         Session::resume(self.shared, id, next)
     }

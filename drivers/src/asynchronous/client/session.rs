@@ -6,7 +6,7 @@ use core::pin::Pin;
 use core::task::{Context, Poll};
 
 use embassy_futures::select::{Either, select};
-use quoring_core::{Instant, Refused, Response};
+use quoring_core::{Instant, Planted, Refused, Response};
 use quoring_ports::Clock;
 use quoring_ring::Expected;
 
@@ -16,7 +16,8 @@ use crate::asynchronous::client::read::ReadBarrier;
 #[cfg(feature = "session-guard")]
 use crate::asynchronous::shared::session_guard::OpenTurn;
 use crate::asynchronous::shared::{Shared, State};
-use crate::engine::clients::{ClientSession, Command, Deadline, ProposeError, SessionId, SessionStep};
+use crate::engine::clients::{ClientSession, Command, Deadline, ProposeError, ResumableSession, SessionId};
+use crate::engine::has_fault;
 
 /// A session of a client with the cluster. The cluster remembers the number of the last command
 /// and its response, so a command that is sent again does not take effect again.
@@ -25,7 +26,7 @@ use crate::engine::clients::{ClientSession, Command, Deadline, ProposeError, Ses
 /// new one needs space, the session that was used the longest time ago expires.
 pub struct Session<'a, P: Platform> {
     shared: &'a Shared<'a, P>,
-    session: ClientSession,
+    client: ResumableSession,
 }
 
 impl<'a, P: Platform> Session<'a, P> {
@@ -33,32 +34,29 @@ impl<'a, P: Platform> Session<'a, P> {
         if shared.sessions == 0 {
             return Err(Refused::Unsupported.into());
         }
-        let mut opened = Self { shared, session: ClientSession::CLOSED };
-        loop {
-            ReadBarrier::recovered(shared).await?;
-            #[cfg(feature = "session-guard")]
-            let _turn = OpenTurn::take(shared).await?;
-            if shared.step(|state| opened.session.begin_opening(&mut state.raft, shared.sessions)) {
-                PendingRequest::new(&mut opened, Command::NONE)?.await?;
-                return Ok(opened);
-            }
-        }
+        ReadBarrier::recovered(shared).await?;
+        #[cfg(feature = "session-guard")]
+        let _turn = OpenTurn::take(shared).await?;
+        let mut opened = Self { shared, client: ResumableSession::CLOSED };
+        opened.client.session.begin_opening(shared.sessions);
+        PendingRequest::new(&mut opened, Command::NONE)?.await?;
+        Ok(opened)
     }
 
     pub(crate) const fn resume(shared: &'a Shared<'a, P>, id: SessionId, next: u32) -> Self {
-        Self { shared, session: ClientSession::resume(id, next) }
+        Self { shared, client: ResumableSession::resume(id, next) }
     }
 
     /// Returns the id of the session. Store it together with
     /// [`next_sequence`](Self::next_sequence) to [resume](crate::Node::resume_session) the session
     /// on another node or after a restart.
     pub const fn id(&self) -> SessionId {
-        self.session.id()
+        self.client.session.id()
     }
 
-    /// Returns the number of the next command.
+    /// Returns the number of the next command. A command that is refused uses up none.
     pub const fn next_sequence(&self) -> u32 {
-        self.session.next_sequence()
+        self.client.session.next_sequence()
     }
 
     /// Tells this node that the client has all its responses, so that a new session need not wait
@@ -83,8 +81,7 @@ impl<'a, P: Platform> Session<'a, P> {
     /// # Errors
     /// See [`ProposeError`].
     pub async fn propose(&mut self, command: &[u8]) -> Result<Response, ProposeError> {
-        self.session.begin_command()?;
-        PendingRequest::new(self, Command { bytes: command, deadline: None })?.await
+        self.begin(Command { bytes: command, deadline: None })?.await
     }
 
     /// Sends a command as [`propose`](Self::propose) does, but a leader accepts it before the
@@ -98,10 +95,9 @@ impl<'a, P: Platform> Session<'a, P> {
     /// [`Refused::Expired`]: the command will never take effect. [`Refused::Unsupported`]: the
     /// leader has Quoring 0.1.0 or 0.1.1. For the others, see [`ProposeError`].
     pub async fn propose_before(&mut self, command: &[u8], deadline: Instant) -> Result<Response, ProposeError> {
-        self.session.begin_command()?;
         let clock = self.shared.clock;
         let deadline = Deadline::new(deadline);
-        let mut request = PendingRequest::new(self, Command { bytes: command, deadline: Some(&deadline) })?;
+        let mut request = self.begin(Command { bytes: command, deadline: Some(&deadline) })?;
         // The timer only makes sure that there is a poll at the deadline.
         match select(&mut request, clock.sleep_until(deadline.time)).await {
             Either::First(outcome) => outcome,
@@ -117,38 +113,46 @@ impl<'a, P: Platform> Session<'a, P> {
     /// [`Refused::Canceled`]: the command will never take effect. For the others, see
     /// [`ProposeError`].
     pub async fn propose_unless(&mut self, command: &[u8], cancel: impl Future) -> Result<Response, ProposeError> {
-        self.session.begin_command()?;
-        let mut request = PendingRequest::new(self, Command { bytes: command, deadline: None })?;
+        let mut request = self.begin(Command { bytes: command, deadline: None })?;
         if let Either::Second(outcome) = select(cancel, &mut request).await {
             return outcome;
         }
-        match request.session.withdraw(Refused::Canceled) {
+        match request.client.withdraw() {
             Some(error) => Err(error),
             None => request.await,
         }
+    }
+
+    fn begin<'r>(&'r mut self, command: Command<'r>) -> Result<PendingRequest<'r, 'a, P>, ProposeError> {
+        self.shared.with(|state| self.client.begin_command(&state.raft, command.bytes))?;
+        PendingRequest::new(self, command)
     }
 }
 
 /// The request that a session has begun, and the slot in which its client waits.
 struct PendingRequest<'r, 'a, P: Platform> {
     waiter: Waiter<'a, P>,
-    session: &'r mut ClientSession,
+    client: &'r mut ResumableSession,
     command: Command<'r>,
     /// How many snapshots had been restored at the last poll.
     restores: u32,
 }
 
 impl<'r, 'a, P: Platform> PendingRequest<'r, 'a, P> {
-    fn new(Session { shared, session }: &'r mut Session<'a, P>, command: Command<'r>) -> Result<Self, Refused> {
+    fn new(Session { shared, client }: &'r mut Session<'a, P>, command: Command<'r>) -> Result<Self, ProposeError> {
         let slot = shared.with(|state| {
             if state.raft.is_halted() {
-                return Err(Refused::Halted);
+                return Err(client.refuse(Refused::Halted));
             }
-            let slot = state.waiter_table.free_slot().ok_or(Refused::TooManyPending)?;
-            state.wait_for_session(slot, session);
+            let free = state.waiter_table.free_slot();
+            if free.is_none() && has_fault(&state.raft, Planted::RefusalUsesNumber) {
+                return Err(Refused::TooManyPending.into());
+            }
+            let slot = free.ok_or_else(|| client.refuse(Refused::TooManyPending))?;
+            state.wait_for_session(slot, &client.session);
             Ok(slot)
         })?;
-        Ok(Self { waiter: Waiter { shared, slot }, session, command, restores: 0 })
+        Ok(Self { waiter: Waiter { shared, slot }, client, command, restores: 0 })
     }
 }
 
@@ -156,21 +160,21 @@ impl<P: Platform> Future for PendingRequest<'_, '_, P> {
     type Output = Result<Response, ProposeError>;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let Self { waiter, session, command, restores } = self.get_mut();
+        let Self { waiter, client, command, restores } = self.get_mut();
         // Before the check: a change in between must wake this task.
         waiter.register(cx);
         let now = waiter.shared.now();
         waiter.shared.step(|state| {
             if let Some(outcome) = state.waiter_table.outcome(waiter.slot)
-                && session.handle_outcome(outcome.as_ref().map_err(|lost| *lost)) != SessionStep::Unsent
+                && let Some(result) = client.handle_outcome(&state.raft, outcome)
             {
-                return Poll::Ready(outcome.map_err(ProposeError::Lost));
+                return Poll::Ready(result);
             }
             if core::mem::replace(restores, state.restores) != state.restores {
-                session.handle_restored();
+                client.session.handle_restored();
             }
-            session.poll(&mut state.raft, now, *command)?;
-            state.wait_for_session(waiter.slot, session);
+            client.poll(&mut state.raft, now, *command)?;
+            state.wait_for_session(waiter.slot, &client.session);
             Poll::Pending
         })
     }

@@ -11,27 +11,29 @@
 //!
 //! # How
 //! An expired command never enters a log, so appliers, replays and snapshots have nothing to
-//! decide. The client uses *inquiries*: entries without an effect, whose outcome is that of the
-//! command, or [`NotStored`](quoring_core::Lost::NotStored) if it has not been applied.
+//! decide. The client uses two kinds of entries without an effect. A *probe* only shows that a
+//! majority commits. The outcome of an *inquiry* is that of the command, or
+//! [`NotStored`](Lost::NotStored) if it has not been applied.
 //!
 //! ```text
 //!   New --> Probing --(1)--> Ready --(2)--> Sent --(3)--> Inquiring
 //!                              ^------------(4)---------------'
 //! ```
 //!
-//! 1. An inquiry is applied. A node that is cut off gets no further, even if it still leads.
+//! 1. A probe is applied. A node that is cut off gets no further, even if it still leads. An
+//!    earlier command may have had the same number, but none of its inquiries can follow the probe.
 //! 2. The command is appended here, or forwarded with a time limit. There is only this one attempt.
 //! 3. The attempt is lost, or the deadline has come.
-//! 4. Another inquiry is applied without the command. It went to the same leader after the attempt,
-//!    or to a later one. So no log that has the inquiry can have that attempt behind it.
+//! 4. An inquiry is applied without the command. It went to the same leader after the attempt, or
+//!    to a later one. So no log that has the inquiry can have that attempt behind it.
 //!
 //! At the deadline, the command expires in any state before `Sent`.
 
-use quoring_core::{Inquiry, Instant, Refused};
+use quoring_core::{Inquiry, Instant, Lost, Refused, Response};
 
 use super::ProposeError;
 use super::error::lost;
-use super::submission::Submission;
+use super::submission::{Submission, has_passed};
 use crate::engine::Core;
 
 /// The time by which a command must be in a log.
@@ -39,7 +41,7 @@ use crate::engine::Core;
 pub(crate) struct Deadline {
     pub(crate) time: Instant,
     /// Only the constructor names this function, so only a program with deadlines links it.
-    advance: AdvanceExpiry,
+    pub(super) advance: AdvanceExpiry,
 }
 
 type AdvanceExpiry =
@@ -71,19 +73,8 @@ impl Deadline {
 impl Expiry {
     pub(super) const NEW: Self = Self { phase: ExpiryPhase::New, inquiry: Inquiry::Odd };
 
-    /// Takes the submission as far as it can go, and may replace it by an inquiry. Also call it at
-    /// the deadline.
-    pub(super) fn poll(
-        &mut self,
-        deadline: &Deadline,
-        submission: &mut Submission,
-        raft: &mut Core<'_>,
-        now: Instant,
-        command: &[u8],
-    ) -> Result<(), ProposeError> {
-        (deadline.advance)(self, deadline, submission, raft, now, command)
-    }
-
+    /// Takes the submission as far as it can go, and may replace it by a probe or an inquiry. Also
+    /// call it at the deadline.
     fn advance(
         &mut self,
         deadline: &Deadline,
@@ -97,12 +88,12 @@ impl Expiry {
         }
         if self.phase == ExpiryPhase::New {
             self.phase = ExpiryPhase::Probing;
-            self.inquire(submission);
+            *submission = Submission::PROBE;
         }
         if self.phase == ExpiryPhase::Sent && (!submission.is_submitted(raft, command)? || now >= deadline.time) {
             self.phase = ExpiryPhase::Inquiring;
             self.inquiry = self.inquiry.next();
-            self.inquire(submission);
+            *submission = Submission::new(self.inquiry.about(submission.key().request));
         }
         match self.phase {
             ExpiryPhase::New | ExpiryPhase::Sent => {}
@@ -118,14 +109,15 @@ impl Expiry {
         Ok(())
     }
 
-    /// Replaces the submission of the command by an inquiry about it.
-    fn inquire(self, submission: &mut Submission) {
-        *submission = Submission::new(self.inquiry.about(submission.key().request));
-    }
-
-    /// Notes that an inquiry was applied without the command, which is to be submitted next.
-    pub(super) const fn handle_not_stored(&mut self) {
+    /// Takes the outcome of the request on its way. Returns whether it was a probe, or an inquiry
+    /// without the command. The command is then to be submitted next.
+    pub(super) fn handle_outcome(&mut self, outcome: Result<&Response, Lost>) -> bool {
+        let is_unsent = match self.phase {
+            ExpiryPhase::Probing => has_passed(outcome),
+            _ => matches!(outcome, Err(Lost::NotStored)),
+        };
         self.phase = ExpiryPhase::Ready;
+        is_unsent
     }
 
     /// Returns whether the client no longer watches for the command's own entry.
