@@ -15,12 +15,14 @@
 //!      the node has no place
 //! ```
 //!
-//! 1. The leader rejects the repeat. So it also rejects an earlier attempt that is still on its way,
-//!    and no other leader takes a frame of its term. This node is not asked, because its firmware
-//!    may be another one.
+//! 1. The leader rejects the repeat. So it also rejects an earlier attempt that is still on its
+//!    way, and no other leader takes a frame of its term. This node is not asked, because its
+//!    firmware may be another one.
 //! 2. A probe is applied. No inquiry from before the resumption can be taken for the next one then.
 //! 3. An inquiry has the response, if the command was in the log. Otherwise the command is refused,
 //!    or lost if the term has changed meanwhile.
+
+use core::mem;
 
 use quoring_core::{Inquiry, Instant, Lost, Planted, Refused, Rejection, Response, Term};
 use quoring_ring::continue_crc32c;
@@ -70,7 +72,7 @@ impl ResumableSession {
             return Err(Refused::TooLarge { limit }.into());
         }
         self.session.begin_command()?;
-        let Repeat::Expected(expected) = core::mem::replace(&mut self.repeat, Repeat::None) else { return Ok(()) };
+        let Repeat::Expected(expected) = mem::replace(&mut self.repeat, Repeat::None) else { return Ok(()) };
         let checksum = continue_crc32c(raft.config().crc, 0, command);
         if expected.is_some_and(|expected| expected != checksum) {
             // The client has given the repeat up. With its number, this command could get its
@@ -89,19 +91,17 @@ impl ResumableSession {
     pub(crate) fn poll(&mut self, raft: &mut Core<'_>, now: Instant, command: Command<'_>) -> Result<(), ProposeError> {
         let sent = if self.is_settling() { Command::NONE } else { command };
         let Err(error) = self.session.poll(raft, now, sent) else { return Ok(()) };
-        match (error, self.repeat) {
-            (ProposeError::Refused(Refused::Rejected(rejection)), Repeat::Sending(_))
-                if !has_fault(raft, Planted::RejectStored) =>
-            {
-                self.repeat = Repeat::Probing(raft.term(), rejection);
-                self.session.begin_request(Submission::PROBE);
-                self.session.is_number_used = true;
-                self.poll(raft, now, command)
-            }
-            (ProposeError::Refused(Refused::Rejected(_)), Repeat::Sending(_)) => Err(error),
-            (ProposeError::Refused(refused), _) => Err(self.refuse(refused)),
-            (ProposeError::Lost(_), _) => Err(error),
+        let ProposeError::Refused(refused) = error else { return Err(error) };
+        let (Refused::Rejected(rejection), Repeat::Sending(_)) = (refused, self.repeat) else {
+            return Err(self.refuse(refused));
+        };
+        if has_fault(raft, Planted::RejectStored) {
+            return Err(error);
         }
+        self.repeat = Repeat::Probing(raft.term(), rejection);
+        self.session.is_number_used = true;
+        self.session.begin_request(Submission::PROBE);
+        self.poll(raft, now, command)
     }
 
     /// Takes the outcome of the awaited request. Returns the result of the call, if it has ended.
@@ -131,10 +131,11 @@ impl ResumableSession {
 
     /// Takes the command back, and returns its error; `None` if it has left this node.
     pub(crate) fn withdraw(&mut self) -> Option<ProposeError> {
-        self.session.withdraw(Refused::Canceled).then(|| self.refuse(Refused::Canceled))
+        let is_withdrawn = self.session.withdraw(Refused::Canceled);
+        is_withdrawn.then(|| self.refuse(Refused::Canceled))
     }
 
-    /// Ends a request that no attempt of this call has stored, and returns the error for its client.
+    /// Ends a request that no attempt of this call has stored, and returns its error.
     pub(crate) fn refuse(&mut self, refused: Refused) -> ProposeError {
         let error = match (self.repeat, refused) {
             (Repeat::None, _) => refused.into(),
