@@ -65,6 +65,10 @@ pub const APPLICATION_TIMEOUT: u8 = 9;
 pub const STORED_COMMIT: u8 = 10;
 /// The first byte of a part that contains the arguments of [`Raft::handle_unlisted_node`].
 pub const UNLISTED_NODE: u8 = 11;
+/// The only byte of a part that stands for [`Raft::require_commission`].
+pub const REQUIRE_COMMISSION: u8 = 12;
+/// The first byte of a part that contains the argument of [`Raft::commission`].
+pub const COMMISSION: u8 = 13;
 
 /// An item of a recording.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

@@ -192,6 +192,7 @@ impl State {
             random,
             snapshots: Snapshots::new(recovered),
             pause_doublings: 0,
+            needs_commission: false,
             read_rounds: ReadRounds::default(),
             following: Following::default(),
             leading: Leading::default(),

@@ -69,6 +69,8 @@ pub struct State {
     /// How often the pause after a declined snapshot has doubled since the last one was saved. This
     /// byte fills a gap here, whereas `Snapshots` would grow by eight.
     pub(crate) pause_doublings: u8,
+    /// Whether a new cluster begins only when a person confirms it. This fills the same gap.
+    pub(crate) needs_commission: bool,
     /// The last entry that is durable in the log or in a snapshot.
     pub(crate) durable: LogIndex,
     /// The last entry that was removed from the log. Its term is 0 if it is unknown. A durable

@@ -3,14 +3,14 @@
 use quoring_ring::Kind;
 
 use super::{
-    APPLICATION_TIMEOUT, CLOCK_STOP, DIGEST, FIT_UNTIL, GENERATIONS, Input, PROMISE, RecordedRaft,
-    SNAPSHOT_GENERATIONS, STORED_COMMIT, TRANSFER_AT_ONCE, UNLISTED_NODE, write,
+    APPLICATION_TIMEOUT, CLOCK_STOP, COMMISSION, DIGEST, FIT_UNTIL, GENERATIONS, Input, PROMISE, REQUIRE_COMMISSION,
+    RecordedRaft, SNAPSHOT_GENERATIONS, STORED_COMMIT, TRANSFER_AT_ONCE, UNLISTED_NODE, write,
 };
 use crate::wire::{FrameError, StateDigest};
 use crate::{
-    Capabilities, Capacity, Chunk, ChunkBatch, ChunkResult, ClientId, CloseReason, EntryId, Event, Fingerprint,
-    Handled, Instant, LogIndex, LogState, Members, MembersError, NodeId, Raft, ReadRound, Refused, RequestId,
-    RingBatch, Snapshot, StoreBatch, Timestamp, TransferError, Transmit,
+    Capabilities, Capacity, Chunk, ChunkBatch, ChunkResult, ClientId, CloseReason, CommissionError, EntryId, Event,
+    Fingerprint, Handled, Instant, LogIndex, LogState, Members, MembersError, NodeId, Raft, ReadRound, Refused,
+    RequestId, RingBatch, Snapshot, StoreBatch, Timestamp, TransferError, Transmit,
 };
 
 /// The methods of [`Raft`] that change it. Their documentation is there.
@@ -77,6 +77,14 @@ impl<'a> RecordedRaft<'a> {
 
     pub fn suspect_leader(&mut self, now: Instant) {
         self.input(Some(now), Input::SuspectLeader, |raft| raft.suspect_leader(now));
+    }
+
+    pub fn require_commission(&mut self) {
+        self.part(REQUIRE_COMMISSION, &(), Raft::require_commission);
+    }
+
+    pub fn commission(&mut self, now: Instant) -> Result<(), CommissionError> {
+        self.part(COMMISSION, &now, |raft| raft.commission(now))
     }
 
     pub fn handle_clock_stop(&mut self) {

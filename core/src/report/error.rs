@@ -181,3 +181,29 @@ impl fmt::Display for Lost {
 }
 
 impl core::error::Error for Lost {}
+
+/// The reason why a node refuses a commission. It does not remember the call.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub enum CommissionError {
+    /// The node does not wait for a commission: the cluster has begun, a node has not responded
+    /// yet, or none is required. `waits_for` says what it waits for.
+    NotWaiting,
+    /// The cluster waits for a commission, but another node takes the call.
+    OtherNode {
+        /// That node.
+        node: NodeId,
+    },
+}
+
+impl fmt::Display for CommissionError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NotWaiting => f.write_str("this node does not wait for a commission"),
+            Self::OtherNode { node } => write!(f, "another node begins the cluster; commission node {node}"),
+        }
+    }
+}
+
+impl core::error::Error for CommissionError {}

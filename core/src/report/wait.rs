@@ -86,6 +86,12 @@ pub enum Wait {
         /// The nodes. A follower knows only of itself.
         unfit: NodeSet,
     },
+    /// All nodes have responded that their logs are empty. A new cluster begins when a person
+    /// confirms that with `commission`. Only a node that has called `require_commission` waits so.
+    Commission {
+        /// The node that takes the call.
+        node: NodeId,
+    },
 }
 
 /// Writes the wait as the end of a sentence whose subject is the node, with the way out.
@@ -154,6 +160,9 @@ impl fmt::Display for Wait {
             }
             Self::Application => f.write_str("waits for its application to apply an entry: restart it if it hangs"),
             Self::Fitness { unfit } => write!(f, "waits for {} to become fit: check the control loop", Nodes(unfit)),
+            Self::Commission { node } => {
+                write!(f, "finds all logs empty: commission node {node} only if the cluster is to begin anew")
+            }
             Self::Restart => f.write_str("has stopped: remove the cause, and start it again"),
         }
     }

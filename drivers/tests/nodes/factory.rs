@@ -33,6 +33,29 @@ fn two_of_three_boards_begin_the_cluster_and_the_third_one_joins_it() {
     });
 }
 
+/// The late board cannot know that it replaces none. This is a known limit.
+#[test]
+fn a_board_that_first_starts_late_elects_no_leader_with_only_one_other() {
+    on_both_front_ends(|| {
+        let cluster = from_the_factory();
+        // Otherwise the requests of the first election would wait for it.
+        cluster[2].isolate();
+        cluster[0].reboot();
+        cluster[1].reboot();
+        let leader = cluster.leader();
+        let follower = cluster[1 - leader.number];
+        leader.commit(b"one");
+        until(|| follower.history() == "one");
+        leader.kill();
+        cluster.links.heal();
+        cluster[2].reboot();
+        sleep(ms(30_000));
+        assert!(cluster[2].status().is_recovering && !follower.leads());
+        leader.reboot();
+        until(|| cluster[2].history() == "one" && !cluster[2].status().is_recovering);
+    });
+}
+
 /// Only the leader and the old board have the second command. The spare hears the longer log of the
 /// third node.
 #[test]

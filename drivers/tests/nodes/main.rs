@@ -3,6 +3,7 @@
 mod application;
 mod client_outcomes;
 mod clocks;
+mod commission;
 mod constant_memory;
 mod contracts;
 mod detached_save;

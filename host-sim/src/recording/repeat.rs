@@ -108,6 +108,8 @@ pub(crate) enum RecordedItem<'i> {
     Input(Input<'i>),
     Digest(StateDigest),
     ClockStop,
+    RequireCommission,
+    Commission(Instant),
     UnlistedNode(Instant, NodeId),
     TransferAtOnce(Instant, Option<NodeId>),
     FitUntil(Instant, Instant),
@@ -132,6 +134,10 @@ impl<'i> RecordedItem<'i> {
                 Some((0, Self::Digest(StateDigest { index, value }), rest))
             }
             (&CLOCK_STOP, rest) => Some((0, Self::ClockStop, rest)),
+            (&quoring_core::recording::REQUIRE_COMMISSION, rest) => Some((0, Self::RequireCommission, rest)),
+            (&quoring_core::recording::COMMISSION, bytes) => {
+                postcard::take_from_bytes(bytes).ok().map(|(now, rest)| (0, Self::Commission(now), rest))
+            }
             (&UNLISTED_NODE, bytes) => postcard::take_from_bytes(bytes)
                 .ok()
                 .map(|((now, node), rest)| (0, Self::UnlistedNode(now, node), rest)),
@@ -239,6 +245,8 @@ impl Board {
                 RecordedItem::Input(input) => self.sent.extend(core.take(now, &input).map(|frame| (now.0, frame))),
                 RecordedItem::Digest(digest) => core.raft.handle_digest(digest),
                 RecordedItem::ClockStop => core.raft.handle_clock_stop(),
+                RecordedItem::RequireCommission => core.raft.require_commission(),
+                RecordedItem::Commission(now) => _ = core.raft.commission(now),
                 RecordedItem::UnlistedNode(now, node) => core.raft.handle_unlisted_node(now, node),
                 RecordedItem::TransferAtOnce(now, to) => _ = core.raft.transfer_at_once(now, to),
                 RecordedItem::FitUntil(now, deadline) => core.raft.set_fit_until(now, deadline),

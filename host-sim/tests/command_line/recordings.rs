@@ -98,7 +98,7 @@ fn a_node_is_repeated_bit_for_bit_through_all_faults() {
 }
 
 #[test]
-fn a_digest_a_stop_of_the_clock_and_an_unlisted_node_are_recorded_and_repeated() {
+fn the_calls_with_parts_of_their_own_are_recorded_and_repeated() {
     let (parts, ..) = record(3, 1, FaultSet::None);
     let start: Start = postcard::from_bytes(&parts[0][1..]).unwrap();
     let recorder: &Unlimited = Box::leak(Box::default());
@@ -112,11 +112,14 @@ fn a_digest_a_stop_of_the_clock_and_an_unlisted_node_are_recorded_and_repeated()
     raft.handle_digest(StateDigest { index: LogIndex(9), value: 7 });
     raft.handle_clock_stop();
     raft.handle_unlisted_node(quoring_core::Instant(100), NodeId::new(20).unwrap());
+    raft.require_commission();
+    assert!(raft.commission(quoring_core::Instant(101)).is_err());
     let parts = recorder.0.lock().unwrap().clone();
     assert_eq!(parts[1], [2, 9, 7]);
     assert!(parts.contains(&vec![6]));
     assert!(parts.contains(&vec![11, 100, 20]));
-    assert_eq!(repeated(text(&parts)).inputs, 3);
+    assert!(parts.contains(&vec![12]) && parts.contains(&vec![13, 101]));
+    assert_eq!(repeated(text(&parts)).inputs, 5);
 }
 
 #[test]

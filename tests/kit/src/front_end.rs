@@ -4,7 +4,8 @@ use std::cell::Cell;
 
 use quoring::plain::RequestError;
 use quoring::{
-    Capabilities, Duration, Event, FirmwareError, Generations, Halt, Instant, LogTag, Members, MembersError, Node,
+    Capabilities, CommissionError, Duration, Event, FirmwareError, Generations, Halt, Instant, LogTag, Members,
+    MembersError, Node,
 };
 use quoring::{NodeId, OutputLease, ProposeError, Refusals, Refused, Response, Status, TimeError, TransferError, Wait};
 
@@ -78,6 +79,8 @@ impl<const T: usize> Slot<T> {
     }
 
     forward! { node:
+        fn commission() -> Result<(), CommissionError>;
+        fn require_commission();
         fn set_application_timeout(timeout: Duration);
         fn set_fit_until(deadline: Instant);
         fn suspect_leader();

@@ -4,6 +4,7 @@
 mod accidents;
 mod capacity_limits;
 mod catch_up;
+mod commission;
 mod elections;
 mod exploration;
 mod fair_admission;

@@ -5,8 +5,8 @@ use core::future::{Future, poll_fn};
 use core::sync::atomic::Ordering;
 
 use quoring_core::{
-    Duration, EntryId, Event, Generations, Instant, LogTag, Members, NodeId, PeerStatus, Refusals, Refused, Response,
-    Role, Status, Term,
+    CommissionError, Duration, EntryId, Event, Generations, Instant, LogTag, Members, NodeId, PeerStatus, Refusals,
+    Refused, Response, Role, Status, Term,
 };
 
 use crate::asynchronous::Platform;
@@ -271,6 +271,28 @@ impl<'a, P: Platform> Node<'a, P> {
     pub fn suspect_leader(&self) {
         let now = self.shared.now();
         self.shared.step(|state| state.raft.suspect_leader(now));
+    }
+
+    /// Lets blank nodes begin a new cluster only when a person confirms it with
+    /// [`commission`](Self::commission). They cannot tell a first start from the loss of all logs.
+    ///
+    /// Call it on all nodes and spares at each start, before the node's tasks run. It has no effect
+    /// on a node that has a log or recovers one.
+    pub fn require_commission(&self) {
+        self.shared.with(|state| state.raft.require_commission());
+    }
+
+    /// Begins a new cluster with an empty state, if [`waits_for`](Self::waits_for) returns
+    /// [`Wait::Commission`](crate::Wait::Commission) with the id of this node.
+    ///
+    /// Call it only for a button or a service command. If power fails before the first entry is
+    /// stored, the nodes wait for another call.
+    ///
+    /// # Errors
+    /// See [`CommissionError`]. The node does not remember the call.
+    pub fn commission(&self) -> Result<(), CommissionError> {
+        let now = self.shared.now();
+        self.shared.step(|state| state.raft.commission(now))
     }
 
     /// Returns a handle that shows whether this node may drive outputs. Interrupts can use it.

@@ -1,0 +1,53 @@
+//! The first start that a person confirms. Blank boards cannot tell a first start from the loss of
+//! all logs, or from a second board in the place of the only one with a log.
+//!
+//! No blank board votes without a bootstrap id, and only the lowest voter with a log chooses one:
+//! see `ask_all.rs`. With a commission, it does so in the call of a person instead of by itself.
+//! Nothing else remembers that call, so it cannot begin a later cluster.
+
+use crate::base::types::{Instant, NodeId};
+use crate::raft::Raft;
+use crate::report::error::CommissionError;
+use crate::report::event::Role;
+use crate::wire::Recover;
+
+impl Raft<'_> {
+    /// Lets blank nodes begin a new cluster only after [`commission`](Self::commission). Call it on
+    /// all nodes, right after [`new`](Self::new). It has no effect on a node with a log.
+    pub const fn require_commission(&mut self) {
+        self.state.needs_commission = true;
+    }
+
+    /// Begins a new cluster, if this node reports [`Wait::Commission`](crate::Wait::Commission)
+    /// with its own id.
+    ///
+    /// # Errors
+    /// See [`CommissionError`]. The node does not remember the call.
+    pub fn commission(&mut self, now: Instant) -> Result<(), CommissionError> {
+        self.now = now;
+        let is_new = self.state.role != Role::Halted && self.seems_new();
+        let node = self.node_to_commission().filter(|_| is_new).ok_or(CommissionError::NotWaiting)?;
+        if node != self.config.id {
+            return Err(CommissionError::OtherNode { node });
+        }
+        // Without random numbers, the id would otherwise be that of a cluster which was lost.
+        self.state.random.add_entropy(now.0);
+        self.choose_bootstrap_id();
+        self.finish_recovery();
+        Ok(())
+    }
+
+    /// Returns the node on which a person must confirm the start of a cluster that seems new, if
+    /// nothing else is missing.
+    pub(super) fn node_to_commission(&self) -> Option<NodeId> {
+        let is_due = self.state.needs_commission && self.state.envelope.bootstrap_id == 0 && self.has_asked_all();
+        self.config.without_witness(self.config.voters).iter().next().filter(|_| is_due)
+    }
+
+    /// Returns whether the bootstrap id of a voter without entries shows that its cluster may
+    /// begin. A commission needs a response to this node: a request may be of a cluster that was
+    /// lost since.
+    pub(super) const fn shows_commission(&self, state: &Recover) -> bool {
+        !self.state.needs_commission || state.nonce == self.state.recovering.nonce
+    }
+}
