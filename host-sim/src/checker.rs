@@ -23,7 +23,7 @@ mod witness;
 use std::fmt;
 
 use quoring_core::wire::{Append, Frame, Message};
-use quoring_core::{EntryId, Members, Refused, RequestId, Role, Snapshot, Status};
+use quoring_core::{EntryId, Members, RequestId, Role, Snapshot, Status};
 use quoring_ring::{Kind, Records};
 
 pub(crate) use self::boards::RemovedBoard;
@@ -41,7 +41,7 @@ use self::stream::StreamChecker;
 use self::submission::SubmissionChecker;
 use self::witness::WitnessChecker;
 use crate::node::id_of;
-use crate::node::{Command, DurableRecord, Op, PendingWrite, RecoveredState, RecoveryResult, Reply, Route, SubmitMode};
+use crate::node::{Command, DurableRecord, PendingWrite, RecoveredState, RecoveryResult, Reply, Route, SubmitMode};
 
 /// The result of a check, with a description of the violation.
 pub(crate) type CheckResult = Result<(), String>;
@@ -74,8 +74,8 @@ named_enum! {
         Leases = "leases",
         /// The clients' commands and reads are linearizable.
         Linearizability = "linearizability",
-        /// A command of a session takes effect once, and all responses to it are equal. A
-        /// submission to a plain node takes effect at most once, and not if it is refused.
+        /// A command of a session takes effect once, and all responses to it are equal. No
+        /// command takes effect if it is refused, after its deadline, or outside its term.
         Sessions = "sessions",
         /// The items of a stream that take effect are a prefix, and each has its own response.
         Streams = "streams",
@@ -233,6 +233,7 @@ impl Checkers {
         logs.witness = election.leader(term).and_then(|leader| Some((witness.voter_for(leader, term)?, id_of(leader))));
         report.check(Checker::Commit, commit.check_status(node, status, logs));
         self.sessions.follow(commit);
+        self.submissions.on_status(status, report.now);
         report.check(Checker::LeaderCompleteness, self.nodes[node].completeness.check(status, &logs[node], commit));
     }
 
@@ -389,12 +390,14 @@ impl Checkers {
         } else if let Some(request) = request {
             report.check(Checker::Sessions, self.sessions.check_apply(index, &request));
         }
-        if let Some(Route::Submission(ticket)) = route {
-            report.check(Checker::Sessions, self.submissions.check_apply(ticket, index));
+        if let Some(ticket) = route.and_then(Route::ticket) {
+            report.check(Checker::Sessions, self.submissions.check_apply(ticket, id));
+            if let Some((request, (node, start))) = request.zip(self.submissions.sender(ticket)) {
+                report.check(Checker::Sessions, self.sessions.check_owner(request.client, node, start));
+            }
         }
         let is_strict = |leader| self.lax_nodes >> leader & 1 == 0;
-        let is_forbidden = command.is_some_and(|command| command.op == Op::Forbidden);
-        if is_forbidden && self.election.leader(term).is_some_and(is_strict) {
+        if Command::is_forbidden(bytes) && self.election.leader(term).is_some_and(is_strict) {
             let what = format!("is a forbidden command that the leader of term {term} should have rejected");
             report.check(Checker::Contracts, Err(format!("entry {index} {what}")));
         }
@@ -412,24 +415,19 @@ impl Checkers {
         }
         let (checker, result) = match mode {
             SubmitMode::Proposal => (Checker::Linearizability, Ok(())),
-            SubmitMode::Session { session, number } => {
+            SubmitMode::Session { session, number, .. } => {
                 (Checker::Sessions, self.sessions.check_response(session, number, claimed))
             }
             SubmitMode::StreamItem { stream, item } => (Checker::Streams, self.streams.check_response(stream, item)),
-            SubmitMode::Submission(ticket) => (Checker::Sessions, self.submissions.check_response(ticket, claimed)),
+            SubmitMode::Submission | SubmitMode::AtStart => (Checker::Sessions, Ok(())),
         };
         report.check(checker, result);
+        if let Some(ticket) = Command::ticket(command) {
+            report.check(checker, self.submissions.check_response(ticket, claimed));
+        }
         if let Some((index, reply)) = index.zip(reply) {
             report.check(checker, self.linearizability.check_response(index, command, reply));
         }
-    }
-
-    /// A plain node refuses a submission. A rejection is final only if no node is lax.
-    pub(crate) fn check_refusal(&mut self, ticket: u32, refused: Refused) -> CheckResult {
-        if matches!(refused, Refused::Rejected(_)) && self.lax_nodes != 0 {
-            return Ok(());
-        }
-        self.submissions.check_refusal(ticket)
     }
 
     /// Checks that a read that had to wait for entry `wanted` sees it, if the application has

@@ -16,7 +16,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::{HashMap, VecDeque};
 use std::rc::Rc;
 
-use quoring_core::{NodeSet, RequestId};
+use quoring_core::{NodeSet, RequestId, Term};
 
 pub(crate) use self::history::HistoryWriter;
 use self::history::Process;
@@ -26,13 +26,13 @@ use self::stream::ClientStream;
 pub use self::workload::Workload;
 pub(crate) use self::workload::line_limit;
 use self::workload::start_time;
-use crate::node::{Command, Effect, ITEM_SIZE, Op, Query, REGISTERS, Reply, Route, id_of};
+use crate::node::{Command, Effect, ITEM_SIZE, Op, Proviso, Query, REGISTERS, Reply, Route, TICKET_SIZE, id_of};
 use crate::node::{Request, RequestBody, RequestKey, RequestKind, RequestOutcome, Response, SubmitMode};
 use crate::prng::Prng;
 use crate::world::{Micros, SimEvent, Source, World};
 use crate::{Checker, Options};
 
-/// A client repeats a request that has no response after this time, at another node.
+/// A client that is not patient repeats a request at another node after this time.
 pub(crate) const REQUEST_TIMEOUT: Micros = 1_500_000;
 /// After a command was applied out of order this often, its client repeats it only when the earlier
 /// ones are complete. Otherwise, useless repetitions could take all of a nearly full log.
@@ -70,7 +70,13 @@ pub(crate) struct Client {
     kind: ClientKind,
     /// Its kind at asynchronous nodes.
     usual_kind: ClientKind,
+    /// Whether it has no timeout for its calls, even while there are faults.
+    is_patient: bool,
     session: ClientSession,
+    /// The number of `Session` objects that it has had.
+    handle: u32,
+    /// The term of the node that has responded last.
+    term: Term,
     stream: Option<ClientStream>,
     /// The number of its next command.
     next: u32,
@@ -119,7 +125,7 @@ struct PendingCommand {
 enum CommandState {
     /// To be sent at this time or later.
     Waiting(Micros),
-    /// Sent. The client repeats it at this time.
+    /// Sent. The client repeats it at this time, which may be `Micros::MAX`.
     Sent(Micros),
     Done,
 }
@@ -154,7 +160,10 @@ impl Clients {
                 id: id as u8,
                 kind,
                 usual_kind: kind,
+                is_patient: prng.below(2) == 0,
                 session: ClientSession::default(),
+                handle: 0,
+                term: Term::ZERO,
                 stream: None,
                 next: 0,
                 window: VecDeque::new(),
@@ -173,6 +182,11 @@ impl Clients {
     /// Whether all commands and reads are complete.
     pub(crate) fn are_done(&self) -> bool {
         self.done() == self.shared.workload.entries() && self.each.iter().all(|client| client.reads.is_empty())
+    }
+
+    /// Whether a client has begun a command that is not complete.
+    pub(crate) fn are_waiting(&self) -> bool {
+        self.each.iter().any(|client| !client.window.is_empty())
     }
 
     /// Returns the number of completed commands.
@@ -229,7 +243,7 @@ impl Client {
                 (_, ClientKind::Stream | ClientKind::Submitter) => break,
             }
         }
-        let expiries = self.window.iter().filter_map(PendingCommand::expiry);
+        let expiries = self.window.iter().filter_map(PendingCommand::expiry).filter(|&time| time < Micros::MAX);
         let due = expiries.chain(waiting).chain(next_start).min();
         if let Some(due) = due.filter(|&due| self.wake_at <= now || due < self.wake_at) {
             self.wake_at = due;
@@ -243,7 +257,7 @@ impl Client {
         let (world, shared, id) = (Rc::clone(&self.world), Rc::clone(&self.shared), self.id);
         // The request id takes space in the entry, and a longer frame would be lost.
         let only_proposes = self.kind == ClientKind::Proposer && !world.variant.has_plain_nodes();
-        let head = if only_proposes { 0 } else { RequestId::SIZE + ITEM_SIZE };
+        let head = if only_proposes { TICKET_SIZE } else { RequestId::SIZE + ITEM_SIZE };
         let limit = (world.size.command - head).min(world.network.borrow().longest_frame - COMMAND_OVERHEAD);
         while self.window.len() < if self.usual_kind == ClientKind::Session { 1 } else { shared.window } {
             let (sequence, number) = (self.next, u64::from(self.next) * shared.count + u64::from(id));
@@ -286,26 +300,59 @@ impl Client {
     fn propose(&mut self, position: usize) {
         let cancel_after = self.draw_cancel();
         let node = if self.prng.chance(self.world.rates.wrong_node) { self.any_node() } else { self.node };
-        if let Some(command) = self.draw_invalid_command(Route::Proposal) {
-            self.send_unawaited(node, RequestBody::Apply(SubmitMode::Proposal, command));
+        if let Some(command) = self.draw_invalid_command() {
+            self.send_unawaited(node, RequestBody::Apply(SubmitMode::Proposal, self.with_ticket(&command)));
         }
-        let command = Rc::clone(&self.window[position].command);
+        let command = self.with_ticket(&self.window[position].command);
         self.send(position, node, RequestBody::Apply(SubmitMode::Proposal, command), cancel_after);
+    }
+
+    /// Returns the command with a new ticket. A line may leave no space for one.
+    fn with_ticket(&self, command: &[u8]) -> Rc<[u8]> {
+        match self.shared.workload {
+            Workload::Lines(_) => command.into(),
+            Workload::Registers(_) => Command::with_route(command, Route::Ticket(self.world.new_ticket())).into(),
+        }
     }
 
     /// Sends a request for the command at this position of the window.
     fn send(&mut self, position: usize, node: usize, body: RequestBody, cancel_after: Option<Micros>) {
+        let expiry = self.timeout_at(node).map_or(Micros::MAX, |timeout| self.world.now() + timeout);
+        let proviso = if let RequestBody::Apply(mode, _) = body { self.draw_proviso(mode) } else { None };
         let (client, PendingCommand { sequence, attempts, state, .. }) = (self.id.into(), &mut self.window[position]);
-        (*attempts, *state) = (*attempts + 1, CommandState::Sent(self.world.now() + REQUEST_TIMEOUT));
+        (*attempts, *state) = (*attempts + 1, CommandState::Sent(expiry));
         let key = RequestKey { client, kind: RequestKind::Command, sequence: *sequence, attempt: *attempts };
-        self.world.send_request(Request { key, node, body, cancel_after });
+        self.world.send_request(Request { key, node, body, cancel_after, proviso });
     }
 
     fn send_unawaited(&mut self, node: usize, body: RequestBody) {
         self.unawaited += 1;
         let (client, attempt) = (self.id.into(), self.unawaited);
         let key = RequestKey { client, kind: RequestKind::Unawaited, sequence: 0, attempt };
-        self.world.send_request(Request { key, node, body, cancel_after: Some(REQUEST_TIMEOUT) });
+        self.world.send_request(Request::new(key, node, body, Some(REQUEST_TIMEOUT)));
+    }
+
+    /// Returns the timeout of a call on this node. A call on a lasting member must end by itself,
+    /// and after the faults all clients rely on that.
+    fn timeout_at(&self, node: usize) -> Option<Micros> {
+        let is_patient = self.is_patient || self.world.have_faults_ended.get();
+        (!is_patient || !self.world.is_lasting_member(node)).then_some(REQUEST_TIMEOUT)
+    }
+
+    /// Decides whether the next call has a proviso, and which of those that this mode offers.
+    fn draw_proviso(&mut self, mode: SubmitMode) -> Option<Proviso> {
+        if !self.prng.chance(self.world.rates.proviso) {
+            return None;
+        }
+        let span = self.prng.octaves(100, 1_000_000);
+        let all = [Proviso::Within(span), Proviso::WithdrawAfter(span / 8), Proviso::InTerm(self.term)];
+        let offered = match mode {
+            SubmitMode::Submission => &all[..],
+            SubmitMode::Session { .. } => &all[..2],
+            SubmitMode::Proposal => &all[2..],
+            SubmitMode::StreamItem { .. } | SubmitMode::AtStart => return None,
+        };
+        Some(offered[self.prng.below(offered.len() as u64) as usize])
     }
 
     /// Returns a random one of the nodes that serve clients.
@@ -321,9 +368,9 @@ impl Client {
     }
 
     /// Decides whether to send an invalid command, and returns it: it is too large or forbidden.
-    fn draw_invalid_command(&mut self, route: Route) -> Option<Rc<[u8]>> {
+    fn draw_invalid_command(&mut self) -> Option<Rc<[u8]>> {
         self.prng.chance(self.world.rates.invalid).then(|| {
-            let mut command = Command::with_route(&Command::proposal(self.id, u32::MAX, Op::Forbidden), route);
+            let mut command = Command::proposal(self.id, u32::MAX, Op::Forbidden);
             if self.prng.below(2) == 0 {
                 command.resize(self.world.size.command + 1, 0);
             }
@@ -337,6 +384,7 @@ impl Client {
         let is_meant =
             |sent: &PendingCommand| (sent.sequence, sent.attempts) == (sequence, attempt) && sent.expiry().is_some();
         let Some(position) = self.window.iter().position(is_meant) else { return };
+        self.term = self.world.slots[response.node].status.get().map_or(self.term, |status| status.term);
         let verdict = match self.kind {
             _ if response.outcome == RequestOutcome::OtherFrontEnd => self.change_front_end(response.node),
             ClientKind::Submitter => self.receive_submission(position, response),
@@ -395,7 +443,7 @@ impl Client {
         let (node, cancel_after, number) = (self.any_node(), self.draw_cancel(), self.begin_read());
         self.reads.insert(number, process);
         let key = RequestKey { client: self.id.into(), kind: RequestKind::Read, sequence: number, attempt: 0 };
-        self.world.send_request(Request { key, node, body: RequestBody::Read(query, number), cancel_after });
+        self.world.send_request(Request::new(key, node, RequestBody::Read(query, number), cancel_after));
     }
 
     /// Registers a read that begins now, and returns its number.

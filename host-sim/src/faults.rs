@@ -86,6 +86,10 @@ pub(crate) struct FaultRates {
     pub(crate) reopen: u32,
     /// It reads after a command. Above a million there are more reads than commands.
     pub(crate) read: u32,
+    /// It gives a command a deadline, takes it back, or binds it to a term.
+    pub(crate) proviso: u32,
+    /// The firmware sends a command at its start.
+    pub(crate) greeting: u32,
 }
 
 /// A period with its own faults.
@@ -136,9 +140,13 @@ impl FaultPlan {
         }
         // The text selects the stream of random numbers. Another text would change all runs.
         let clients = &mut Prng::new(seed, "whims of clients");
-        let [invalid, reopen, read] = [20_000, 100_000, 3_000_000]
+        let [invalid, reopen, read] = [200_000, 100_000, 3_000_000]
             .map(|most| if clients.below(5) == 0 { 0 } else { clients.octaves(most / 50, most) as u32 });
-        let rates = FaultRates { delay, slow_apply, abort, cancel, wrong_node, invalid, reopen, read };
+        let provisos = &mut Prng::new(seed, "provisos");
+        let proviso = if all && provisos.below(2) == 0 { provisos.octaves(20_000, 500_000) as u32 } else { 0 };
+        let greeting = if all { provisos.below(3) as u32 * 500_000 } else { 0 };
+        let rates =
+            FaultRates { delay, slow_apply, abort, cancel, wrong_node, invalid, reopen, read, proviso, greeting };
         let lax_nodes = if clients.below(2) == 0 { 0 } else { clients.next() as u32 };
         let max_injections = prng.between(1, 5);
         let (delay, store_latency) = (prng.octaves(50, 2 * MILLISECOND), prng.octaves(20, 2 * MILLISECOND));
@@ -346,11 +354,11 @@ mod tests {
             let injections = epochs(seed, set, 5).flat_map(|epoch| epoch.injections);
             injections.map(|(.., injection)| std::mem::discriminant(&injection)).collect()
         };
-        // Three more are those of boards, three those of dead ends, and one makes a node unfit.
+        // Four more are those of boards, three those of dead ends, and one makes a node unfit.
         let sets = [FaultSet::None, FaultSet::Net, FaultSet::Crash, FaultSet::All];
         let count = |set| (0..20).flat_map(|seed| kinds(seed, set)).collect::<HashSet<_>>().len();
-        assert_eq!(sets.map(count), [0, 0, 3, KINDS + 7]);
-        assert!((0..20).filter(|&seed| kinds(seed, FaultSet::All).len() < KINDS + 7).count() > 10);
+        assert_eq!(sets.map(count), [0, 0, 3, KINDS + 8]);
+        assert!((0..20).filter(|&seed| kinds(seed, FaultSet::All).len() < KINDS + 8).count() > 10);
         assert!((0..20).any(|seed| BoardFaults::new(seed, FaultSet::All, 5).is_provisioned));
     }
 

@@ -8,7 +8,7 @@
 //! | `clock`, `chip`, `bus`, `store` | the devices below the drivers; links are part of the world |
 //! | `application`, `snapshots` | the application |
 //! | `subject` | a user's application, which runs beside it |
-//! | `inbox`, `requests`, `streams` | the service for clients |
+//! | `inbox`, `requests`, `sessions`, `streams` | the service for clients |
 //! | `plain` | a node with a main loop in place of the tasks, with the same devices |
 //! | `witness` | a node that is a witness, with the same devices |
 
@@ -21,6 +21,7 @@ mod executor;
 mod inbox;
 mod plain;
 mod requests;
+mod sessions;
 mod snapshots;
 mod store;
 mod streams;
@@ -58,6 +59,7 @@ pub(crate) use self::subject::Subjects;
 use self::variant::Scheduler;
 pub(crate) use self::variant::{FrontEnd, Variant};
 pub(crate) use self::witness::*;
+use crate::client::{OPERATOR, REQUEST_TIMEOUT};
 use crate::faults::NEW;
 use crate::log_memory::LogMemory;
 use crate::prng::Prng;
@@ -250,6 +252,9 @@ impl NodeSpec {
             Err(StartError::Config(ConfigError::Members { .. } | ConfigError::Witness)) if self.is_misconfigured => {
                 world.count_fault(Fault::WrongVoters);
             }
+            Err(StartError::Config(ConfigError::LogTooSmall)) if world.chips[id].borrow().worn_pages() > 0 => {
+                world.slots[id].halt.set(Some(Halt::WornOut));
+            }
             // The recovery checker decides whether the node had a reason.
             Err(StartError::Store(_) | StartError::Recovery(_)) => {}
             Err(error) => world.report_failure(id, format!("did not start: {error:?}")),
@@ -263,6 +268,18 @@ impl NodeSpec {
         world.observe(id, |checkers| checkers.on_start(id, status));
         world.network.borrow_mut().set_open(id, true);
         world.slots[id].inbox.borrow_mut().is_open |= !self.is_quarantined;
+        if self.prng.clone().chance(world.rates.greeting) {
+            self.greet();
+        }
+    }
+
+    /// Lets the firmware send a command before its node has heard any other.
+    fn greet(&self) {
+        let ticket = self.world.new_ticket();
+        let command = Command::with_route(&Command::proposal(0, u32::MAX, Op::Greeting), Route::Ticket(ticket));
+        let key = RequestKey { client: OPERATOR, kind: RequestKind::Unawaited, sequence: ticket, attempt: 0 };
+        let body = RequestBody::Apply(SubmitMode::AtStart, command.into());
+        self.world.receive_request(Request::new(key, self.node, body, Some(REQUEST_TIMEOUT)));
     }
 
     fn show_event(&self, event: Event) {

@@ -9,9 +9,11 @@ mod boards;
 mod end;
 mod id_conflict;
 mod members;
+mod minority;
 mod old_boards;
 mod power;
 mod resets;
+mod spares;
 
 use std::rc::Rc;
 use std::task::{Context, Waker};
@@ -36,6 +38,8 @@ const FAULT_SPAN: (Micros, Micros) = (10_000_000, 30_000_000);
 /// The time in which everything must be done after the last fault, plus a time for each command.
 const HEALING_SPAN: Micros = 15_000_000;
 const HEALING_SPAN_PER_ENTRY: Micros = 40_000;
+/// With a dead minority, the clients go on for this long after the faults.
+const SPAN_WITH_MAJORITY: Micros = 4_000_000;
 /// More steps than this within one microsecond are an endless loop.
 const MAX_STEPS_AT_ONCE: u64 = 200_000;
 /// The pause before a fault is tried again that needs the right moment.
@@ -59,6 +63,10 @@ pub(crate) struct Simulation {
     /// No fault begins before this time, because a second board has just stopped.
     quiet_until: Micros,
     failover: Option<Failover>,
+    /// The members that stay off until the end.
+    dead: NodeSet,
+    /// The number of complete commands, and since when a client has waited for the next one.
+    last_completion: (u64, Micros),
     next_epoch: Micros,
     steps: u64,
     /// The time when it last advanced, and the number of steps until then.
@@ -99,13 +107,16 @@ enum Phase {
 impl Simulation {
     pub(crate) fn new(options: Options, front_ends: FrontEnds, trace: Trace, history: HistoryWriter) -> Self {
         let Options { seed, nodes, faults, ref workload, .. } = options;
-        let plan = FaultPlan::new(seed, faults, nodes);
+        let mut plan = FaultPlan::new(seed, faults, nodes);
+        // Every node must get the whole text.
+        plan.dead_ends.has_dead_minority &= matches!(workload, Workload::Registers(_));
         let membership = MembershipPlan::new(seed, faults, nodes, choose_witness(&options));
         let world = Rc::new(World::new(&options, front_ends, &plan, membership.first_voters, trace));
         let mut prng = Prng::new(seed, "cluster");
         let span = (workload.entries() * FAULT_SPAN_PER_ENTRY).clamp(FAULT_SPAN.0, FAULT_SPAN.1);
         let span = if faults == FaultSet::None { 0 } else { span };
-        let clients = Clients::new(&world, &options, (span, prng.octaves(1, 64)), history);
+        let clients_span = if plan.dead_ends.has_dead_minority { span + SPAN_WITH_MAJORITY } else { span };
+        let clients = Clients::new(&world, &options, (clients_span, prng.octaves(1, 64)), history);
         Self {
             world,
             slots: (0..=nodes).map(|_| NodeSlot::default()).collect(),
@@ -118,6 +129,8 @@ impl Simulation {
             rollback: None,
             quiet_until: 0,
             failover: None,
+            dead: NodeSet::EMPTY,
+            last_completion: (0, Micros::MAX),
             next_epoch: 0,
             steps: 0,
             last_progress: (0, 0),
@@ -141,6 +154,7 @@ impl Simulation {
         }
         self.world.schedule(0, SimEvent::EpochStart);
         self.clients.use_nodes(self.with_log(NodeSet::first(self.options.nodes as u32)));
+        self.note_lasting_members();
         self.clients.each.iter_mut().for_each(Client::act);
         if !self.operator.is_done {
             self.operator.pause(&self.world);
@@ -184,7 +198,7 @@ impl Simulation {
             Phase::Healing(deadline) => match self.unfinished() {
                 None => return true,
                 Some(what) if now > deadline => self.stuck(&format!("not everything was done in time; {what}")),
-                Some(_) => {}
+                Some(_) => self.watch_commands(),
             },
         }
         false
@@ -223,7 +237,8 @@ impl Simulation {
             slot.running = None;
             self.world.chips[node].borrow_mut().has_failed = false;
             let outage = self.prng.octaves(1_000, 500_000);
-            if self.world.checkers.borrow().nodes[node].is_damaged {
+            let is_worn_out = self.world.slots[node].halt.take() == Some(quoring::Halt::WornOut);
+            if is_worn_out || self.world.checkers.borrow().nodes[node].is_damaged {
                 self.restart_blank(node, outage);
             } else {
                 self.world.schedule_after(outage, SimEvent::NodeStart(node));
@@ -347,7 +362,12 @@ impl Simulation {
                 self.crash(node, outage);
                 self.corrupt(node, tail);
             }
-            Injection::StopClock { span } => world.slots[node].clock.borrow_mut().stop(now, now + span),
+            Injection::WearOut { spared } => self.wear_out(node, spared),
+            Injection::StopClock { span } => {
+                world.slots[node].clock.borrow_mut().stop(now, now + span);
+                let from = &mut world.checkers.borrow_mut().submissions.clocks_run_from;
+                *from = (now + span).max(*from);
+            }
             Injection::ChangeClockRate { ppm } => {
                 world.count_fault(Fault::ClockRateChanges);
                 self.slots[node].clock_ppm = ppm;
@@ -380,7 +400,7 @@ impl Simulation {
         }
     }
 
-    /// Ends the faults: repairs links and stores, and starts all nodes that are down.
+    /// Ends the faults: repairs links and stores, and starts the nodes that are down.
     fn heal(&mut self) {
         let (world, now) = (Rc::clone(&self.world), self.world.now());
         let faulting_span = self.plan.dead_ends.last_faulting_span(&world.hardware);
@@ -389,10 +409,12 @@ impl Simulation {
         let deadline = now + faulting_span + saving_span + HEALING_SPAN + entries * HEALING_SPAN_PER_ENTRY;
         world.trace(Source::Simulator, "faults end", format_args!("everything must be done before {deadline} us"));
         self.phase = Phase::Healing(deadline);
+        world.have_faults_ended.set(true);
         self.clear_faults();
         self.begin_faulting_command(faulting_span);
         // Every node must get the whole text.
         self.operator.finish(&world, matches!(self.options.workload, Workload::Lines(_)), self.unfit_voters());
+        self.note_lasting_members();
         for (node, slot) in self.slots.iter().enumerate().take(self.options.nodes) {
             if slot.running.is_none() {
                 world.schedule(now + self.prng.octaves(1, 200_000), SimEvent::NodeStart(node));

@@ -29,7 +29,9 @@ pub(crate) use self::timeline::{Micros, SimEvent, Timeline};
 pub(crate) use self::trace::{Source, Trace, decode_frame};
 use crate::checker::{CheckResult, Checkers};
 use crate::faults::{FaultPlan, FaultRates, choose_witness};
-use crate::node::{Application, Chip, Inbox, LocalClock, NodeSize, PendingWrite, RecoveryResult, Subjects, Variant};
+use crate::node::{
+    Application, Chip, Inbox, LocalClock, NodeSize, PendingWrite, RecoveryResult, Subjects, Variant, id_of,
+};
 use crate::simulation::IdConflict;
 use crate::{Action, Checker, Counts, Fault, FrontEnds, FurtherFault, Options, PlantedFault, Workload};
 
@@ -58,6 +60,9 @@ pub(crate) struct World {
     pub(crate) subjects: RefCell<Option<Subjects>>,
     /// Clients send only reads before this time.
     pub(crate) writes_paused_until: Cell<Micros>,
+    pub(crate) have_faults_ended: Cell<bool>,
+    /// The nodes that are members from now on. There are none while the members may change.
+    pub(crate) lasting_members: Cell<NodeSet>,
     /// The first entry whose command resets a node, and the time when the firmware is corrected.
     pub(crate) faulting: Cell<Option<(u64, Micros)>>,
     pub(crate) checkers: RefCell<Checkers>,
@@ -135,6 +140,8 @@ impl World {
             slots: (0..slots).map(|_| SharedSlot::default()).collect(),
             subjects: options.subject.clone().map(|source| Subjects::new(source, slots)).into(),
             writes_paused_until: Cell::new(0),
+            have_faults_ended: Cell::new(false),
+            lasting_members: Cell::default(),
             faulting: Cell::new(None),
             checkers: Checkers::new(options.nodes, state, plan.lax_nodes, witness)
                 .with_generations(!options.holds_generations())
@@ -157,6 +164,14 @@ impl World {
     /// Returns the id of the node in this slot.
     pub(crate) fn node_id(&self, slot: usize) -> usize {
         if slot == self.nodes() { self.conflict.get().map_or(slot, |conflict| conflict.node) } else { slot }
+    }
+
+    pub(crate) fn is_lasting_member(&self, node: usize) -> bool {
+        self.lasting_members.get().contains(id_of(node))
+    }
+
+    pub(crate) fn new_ticket(&self) -> u32 {
+        self.observe(None, |checkers| checkers.submissions.new_ticket())
     }
 
     pub(crate) fn count_fault(&self, fault: Fault) {

@@ -2,9 +2,10 @@
 //! the newest one has a log that counts.
 
 use quoring_core::{Members, NodeId, Term};
+use quoring_ring::Records;
 
 use super::{Checkers, DurableLog, WatchedNode};
-use crate::node::id_of;
+use crate::node::{DurableRecord, id_of};
 
 /// A board or a witness that was removed while it had a seat.
 pub(crate) struct RemovedBoard {
@@ -78,6 +79,13 @@ impl Checkers {
             self.logs.forget_lost_log(node);
         }
         self.nodes[node].returned_at = Some(self.seats(node));
+    }
+
+    /// The blank board of the node gets these records in the factory. It has no seat by that: the
+    /// log of its predecessor counts until it has recovered.
+    pub(crate) fn on_spare_prepared(&mut self, node: usize, records: &[u8]) {
+        let log = &mut self.logs.each[node];
+        Records::new(records).flatten().for_each(|record| log.append(DurableRecord::of(&record, log.last())));
     }
 
     /// Returns the members in the logs of the old boards that still believe that they have a seat.

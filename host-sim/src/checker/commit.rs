@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use quoring_core::{Generations, Members, NodeSet, Role, Status};
+use quoring_core::{Generations, Members, NodeId, NodeSet, Role, Status};
 use quoring_ring::Kind;
 
 use super::{CheckResult, DurableLog, DurableLogs, EntryDigest};
@@ -49,6 +49,11 @@ impl CommitChecker {
     /// there are none.
     pub(crate) fn configuration(&self) -> (u64, Members) {
         self.configurations.last().copied().unwrap_or_default()
+    }
+
+    /// Whether a committed configuration has lacked this node.
+    pub(crate) fn has_left_out(&self, node: NodeId) -> bool {
+        self.configurations.iter().any(|(_, members)| !members.all().contains(node))
     }
 
     /// Returns the index of the last entry that was committed before this term.

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use super::CheckResult;
-use crate::node::{Command, Effect, Op, Query, Reply, Route};
+use crate::node::{Command, Effect, Op, Query, Reply};
 
 /// The operations of the clients, and a model of the application.
 #[derive(Default)]
@@ -105,9 +105,9 @@ impl LinearizabilityChecker {
         let next = self.query(index, Query::CommandCount(client)) as u32;
         let held = |register| self.query(index, Query::Register(register));
         let (register, value) = match op {
-            Op::Forbidden => return Effect::None,
-            _ if route != Route::Session && sequence < next => return Effect::Duplicate,
-            _ if route != Route::Session && sequence > next => return Effect::OutOfOrder(next),
+            Op::Forbidden | Op::Greeting => return Effect::None,
+            _ if route.is_checked() && sequence < next => return Effect::Duplicate,
+            _ if route.is_checked() && sequence > next => return Effect::OutOfOrder(next),
             Op::Put { register, value } => (Some(register), value),
             Op::CompareAndSet { register, expected, value } if held(register) == expected => (Some(register), value),
             Op::Get { register } | Op::CompareAndSet { register, .. } => (None, held(register)),
@@ -133,6 +133,7 @@ impl LinearizabilityChecker {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::node::Route;
 
     fn put(client: u8, sequence: u32, value: u64) -> Vec<u8> {
         Command::proposal(client, sequence, Op::Put { register: 0, value })
@@ -153,7 +154,7 @@ mod tests {
     fn only_the_response_of_the_model_passes() {
         let (first, get) = (put(0, 0, 7), Command::proposal(1, 0, Op::Get { register: 0 }));
         let (gap, forbidden) = (put(0, 2, 8), Command::proposal(2, 0, Op::Forbidden));
-        let in_session = Command::with_route(&put(0, 3, 9), Route::Session);
+        let in_session = Command::with_route(&put(0, 3, 9), Route::Session(0));
         let history = after(&[&first, &get, &first, &gap, &forbidden, &in_session]);
         assert_eq!(history.effects, 3);
         for (place, command, (client, sequence, index, effect), passes) in [

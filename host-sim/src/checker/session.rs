@@ -97,12 +97,17 @@ impl SessionChecker {
         self.open.get(&session.client).filter(|open| open.opened == session.opened)
     }
 
-    /// Checks a new client id. It must be unique, and its incarnation must not occur in two starts
-    /// of the node.
+    /// Checks a new client id, which must be unique.
     pub(crate) fn check_new_id(&mut self, client: ClientId, node: usize, start: u64) -> CheckResult {
+        require!(self.ids.insert(client), "used the id of session {client} a second time")?;
+        self.check_owner(client, node, start)
+    }
+
+    /// Checks a client id that this start of a node has drawn. Its incarnation must not occur in
+    /// another start, whatever the board.
+    pub(super) fn check_owner(&mut self, client: ClientId, node: usize, start: u64) -> CheckResult {
         let (owner, incarnation) = (client.node().map(|id| id.get().into()), client.incarnation());
         require!(owner == Some(node), "opened session {client}, whose id belongs to another node")?;
-        require!(self.ids.insert(client), "used the id of session {client} a second time")?;
         let first = *self.incarnations.entry((node, incarnation)).or_insert(start);
         require!(first == start, "used incarnation {incarnation} in start {start}, and also in start {first}")
     }

@@ -22,6 +22,8 @@ pub(crate) fn run_text(outcome: &Outcome, front_ends: FrontEnds) -> String {
         &format!("FAILED; to see all events: {}", replay_command(options, front_ends))
     } else if counts.total() == 0 && options.faults != FaultSet::None {
         "OK, but no fault took effect"
+    } else if counts.further(FurtherFault::DeadNodes) > 0 {
+        "OK: every node that is not dead has applied every command once, and no check failed"
     } else {
         "OK: every node has applied every command once, and no check failed"
     };

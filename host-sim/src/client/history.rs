@@ -35,7 +35,7 @@ impl HistoryWriter {
             Some(Op::Put { register, value }) => ("put", Some(register), value.into()),
             Some(Op::Get { register }) => ("get", Some(register), Value::Null),
             Some(Op::CompareAndSet { register, expected, value }) => ("cas", Some(register), json!([expected, value])),
-            Some(Op::Line(_) | Op::Forbidden) | None => ("line", None, Value::Null),
+            Some(Op::Line(_) | Op::Forbidden | Op::Greeting) | None => ("line", None, Value::Null),
         };
         self.begin(now, op, key, value)
     }

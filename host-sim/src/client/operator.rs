@@ -74,7 +74,7 @@ impl Operator {
     pub(crate) fn transfer(&mut self, world: &World, node: usize, to: Option<usize>) {
         self.transfers += 1;
         let key = RequestKey { client: OPERATOR, kind: RequestKind::Unawaited, sequence: 0, attempt: self.transfers };
-        world.send_request(Request { key, node, body: RequestBody::Transfer(to), cancel_after: None });
+        world.send_request(Request::new(key, node, RequestBody::Transfer(to), None));
     }
 
     /// The faults have ended: begins the last change. `all` says whether all nodes must vote after
@@ -156,7 +156,7 @@ impl Operator {
         world.trace(Source::Operator, "request", format_args!("to {}: {target}", self.node));
         let key = RequestKey { client: OPERATOR, kind: RequestKind::Command, sequence: 0, attempt: self.requests };
         let body = RequestBody::SetMembers(target);
-        world.send_request(Request { key, node: self.node, body, cancel_after: None });
+        world.send_request(Request::new(key, self.node, body, None));
         if until < Micros::MAX {
             self.act_after(world, until.saturating_sub(world.now()).max(1));
         }

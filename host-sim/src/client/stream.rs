@@ -2,7 +2,7 @@
 //! stream closes, the client opens another and repeats all unanswered commands. The application
 //! recognizes those that it has applied.
 
-use super::{Client, REQUEST_TIMEOUT, Verdict};
+use super::{Client, Verdict};
 use crate::node::{Command, RequestBody, RequestOutcome, Route, SubmitMode};
 use crate::world::Micros;
 
@@ -23,10 +23,10 @@ impl Client {
     /// Sends the command at this position, or opens a stream first. Returns false if the client can
     /// send nothing more now.
     pub(super) fn send_in_stream(&mut self, position: usize) -> bool {
-        let invalid_command = self.draw_invalid_command(Route::Proposal);
+        let invalid_command = self.draw_invalid_command();
         if self.stream.is_none() {
             let number = self.shared.streams.replace(self.shared.streams.get() + 1);
-            let cancel_after = self.draw_cancel().or(Some(REQUEST_TIMEOUT));
+            let cancel_after = self.draw_cancel().or(self.timeout_at(self.node));
             self.send(position, self.node, RequestBody::OpenStream(number), cancel_after);
             self.stream = Some(ClientStream { number, node: self.node, next: None });
         }

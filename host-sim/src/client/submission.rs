@@ -3,10 +3,8 @@
 //! A client that meets a plain node submits its commands there, and returns to its usual way when
 //! it meets an asynchronous one. The application recognizes the commands that it has applied.
 
-use std::rc::Rc;
-
-use super::{Client, ClientKind, ClientSession, REQUEST_TIMEOUT, Verdict};
-use crate::node::{Command, RequestBody, Response, Route, SubmitMode};
+use super::{Client, ClientKind, ClientSession, Verdict};
+use crate::node::{RequestBody, Response, SubmitMode};
 use crate::world::Micros;
 
 impl Client {
@@ -27,17 +25,15 @@ impl Client {
     }
 
     pub(super) fn submit(&mut self, position: usize) {
-        if let Some(command) = self.draw_invalid_command(Route::Proposal) {
+        if let Some(command) = self.draw_invalid_command() {
             self.send_unawaited(self.node, self.submission(&command));
         }
-        let cancel_after = self.draw_cancel().or(Some(REQUEST_TIMEOUT));
+        let cancel_after = self.draw_cancel().or(self.timeout_at(self.node));
         self.send(position, self.node, self.submission(&self.window[position].command), cancel_after);
     }
 
     fn submission(&self, command: &[u8]) -> RequestBody {
-        let ticket = self.world.checkers.borrow_mut().submissions.new_ticket();
-        let command = Command::with_route(command, Route::Submission(ticket));
-        RequestBody::Apply(SubmitMode::Submission(ticket), Rc::from(command))
+        RequestBody::Apply(SubmitMode::Submission, self.with_ticket(command))
     }
 
     pub(super) fn receive_submission(&mut self, position: usize, response: &Response) -> Verdict {

@@ -1,6 +1,6 @@
 //! Faults of boards: blank replacements, old boards that return, media that are rolled back to an
-//! earlier state, wrong configurations and duplicate ids. And updates of their firmware, which
-//! knows new commands.
+//! earlier state, wrong configurations, duplicate ids and worn pages. And updates of their
+//! firmware, which knows new commands.
 
 use super::{Injection, MILLISECOND, SECOND};
 use crate::FaultSet;
@@ -11,8 +11,10 @@ use crate::world::Micros;
 pub(crate) struct BoardFaults {
     nodes: usize,
     /// The epochs, per million, in which a board is replaced by a blank one; a medium is copied, to
-    /// be rolled back later; and a node restarts with wrong voters.
-    rates: [u32; 3],
+    /// be rolled back later; a node restarts with wrong voters; and pages of a log wear out.
+    rates: [u32; 4],
+    /// The number of pages of such a log that do not wear out. A log needs at least three.
+    spared_pages: u16,
     /// Whether boards that were replaced are put back later.
     pub(crate) has_returns: bool,
     /// Whether all starts of a node look alike, as on a chip without random numbers: its clock
@@ -22,6 +24,8 @@ pub(crate) struct BoardFaults {
     pub(crate) in_ram: bool,
     /// Whether the bootstrap record is written to all media before the first start.
     pub(crate) is_provisioned: bool,
+    /// Whether it is then also written to spares.
+    pub(crate) has_prepared_spares: bool,
     /// Whether the cluster is split as soon as it has its first leader, and a node that voted for
     /// the leader is replaced on the other side.
     pub(crate) disturbs_bootstrap: bool,
@@ -50,21 +54,32 @@ impl BoardFaults {
             .then(|| (prng.below(nodes as u64) as usize, prng.octaves(SECOND, 10 * SECOND)));
         let start_alike = Prng::new(seed, "starts").below(2) == 0;
         let has_returns = all && !in_ram && Prng::new(seed, "old boards").below(2) == 0;
-        if has_returns {
+        let has_prepared_spares = all && Prng::new(seed, "spares").below(2) == 0;
+        if has_returns || has_prepared_spares && is_provisioned {
             rates[0] = rates[0].max(300_000);
         }
+        let wear = &mut Prng::new(seed, "wear");
+        let wear_rate = if all && !in_ram && wear.below(4) == 0 { 400_000 } else { 0 };
+        let rates = [rates[0], rates[1], rates[2], wear_rate];
         Self {
             nodes,
             rates,
+            spared_pages: [0, 3, 3, 3, 4, 6][wear.below(6) as usize],
             has_returns,
             start_alike,
             in_ram,
             is_provisioned,
+            has_prepared_spares,
             disturbs_bootstrap,
             duplicate_id,
             long_delay_rate,
             prng,
         }
+    }
+
+    pub(crate) const fn has_wear(&self) -> bool {
+        let [.., wear_rate] = self.rates;
+        wear_rate > 0
     }
 
     pub(super) fn add_injections(&mut self, length: Micros, injections: &mut Vec<(Micros, usize, Injection)>) {
@@ -82,7 +97,8 @@ impl BoardFaults {
                     Injection::ReplaceBoard { outage, again, moves: prng.below(2) == 0 }
                 }
                 1 => Injection::BackUpMedium { outage, age: prng.octaves(50 * MILLISECOND, 2 * SECOND) },
-                _ => Injection::ChangeVoters { outage },
+                2 => Injection::ChangeVoters { outage },
+                _ => Injection::WearOut { spared: self.spared_pages },
             };
             injections.push((at, node, injection));
         }
@@ -97,6 +113,8 @@ pub(crate) const NEW: u8 = 2;
 pub(crate) struct FirmwarePlan {
     pub(crate) updates: Vec<Option<Micros>>,
     pub(crate) has_time_stamps: bool,
+    /// Whether each start of a node has an election timeout of its own.
+    pub(crate) has_unequal_timeouts: bool,
 }
 
 impl FirmwarePlan {
@@ -104,7 +122,8 @@ impl FirmwarePlan {
         let mut prng = Prng::new(seed, "firmware");
         let is_updated = set != FaultSet::None && prng.below(2) == 0;
         let updates = (0..nodes).map(|_| is_updated.then(|| prng.octaves(1_000, 8_000_000))).collect();
-        Self { updates, has_time_stamps: set != FaultSet::None && prng.below(3) == 0 }
+        let has_time_stamps = set != FaultSet::None && prng.below(3) == 0;
+        Self { updates, has_time_stamps, has_unequal_timeouts: set == FaultSet::All && prng.below(6) == 0 }
     }
 
     /// Returns the command version of a node that starts now; 0 in runs without updates.

@@ -106,8 +106,22 @@ named_enum! {
         SlowFrames = "slow_frames",
         /// The control loop of a node said for a while that it was not fit.
         UnfitNodes = "unfit_nodes",
+        /// A command expired before a leader had accepted it.
+        ExpiredCommands = "expired_commands",
+        /// A client took a command back.
+        WithdrawnCommands = "withdrawn_commands",
+        /// A leader refused a command that was bound to an earlier term.
+        EndedTerms = "ended_terms",
+        /// A board was replaced by one that was prepared in the factory.
+        PreparedSpares = "prepared_spares",
+        /// A page of a log wore out.
+        WornPages = "worn_pages",
+        /// A node started with a longer election timeout than the usual one.
+        LongerTimeouts = "longer_timeouts",
+        /// A member stayed off when the faults had ended.
+        DeadNodes = "dead_nodes",
     }
-    const ALL: [Self; 6];
+    const ALL: [Self; 13];
 }
 
 impl FurtherFault {

@@ -26,6 +26,8 @@ pub(crate) enum Injection {
     HangStore { span: Micros },
     /// The node loses power, and bits of its chip flip: in the last write, or anywhere.
     FlipBits { tail: bool, outage: Micros },
+    /// Each page of the log wears out at its next erase, except for this many.
+    WearOut { spared: u16 },
     /// The clock stops for a while.
     StopClock { span: Micros },
     /// The clock changes its rate.
@@ -65,7 +67,7 @@ impl Injection {
     pub(crate) const fn spares_witness(self) -> bool {
         matches!(self, Self::StopClock { .. } | Self::ChangeClockRate { .. } | Self::TransferLeadership { .. })
             || matches!(self, Self::BackUpMedium { .. } | Self::RollBackMedium { .. })
-            || matches!(self, Self::ChangeVoters { .. } | Self::AddDuplicateId { .. })
+            || matches!(self, Self::ChangeVoters { .. } | Self::AddDuplicateId { .. } | Self::WearOut { .. })
     }
 }
 
@@ -87,6 +89,7 @@ impl fmt::Display for Injection {
             Self::HangStore { span } => format!("the store hangs until a power loss after {}", time(span)),
             Self::FlipBits { tail: true, outage } => loss(outage, ", and flipped bits in the last write"),
             Self::FlipBits { tail: false, outage } => loss(outage, ", and flipped bits in the log"),
+            Self::WearOut { spared } => format!("all but {spared} pages of the log begin to wear out"),
             Self::StopClock { span } => format!("the clock stops for {}", time(span)),
             Self::ChangeClockRate { ppm } => format!("the clock runs {ppm:+} ppm fast"),
             Self::Pause { span } => format!("no task runs for {}", time(span)),

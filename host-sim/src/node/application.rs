@@ -9,12 +9,12 @@
 //! ```text
 //!   command   client u8 | sequence u32 | route u4, operation u4 | arguments | filler
 //!             in a stream, before the arguments: stream u32 | item u32
-//!             in a submission, before the arguments: ticket u32
+//!             with a ticket, before the arguments: ticket u32
 //!             arguments of put: register u8, value u64
 //!                          get: register u8
 //!                          compare-and-set: register u8, expected u64, value u64
 //!                          line: the bytes of the line, without filler
-//!                          forbidden: none
+//!                          forbidden, greeting: none
 //!   reply     tag u8 | client u8 | sequence u32 | value u64 | index u64
 //!   state     next sequence u32 x 8 | registers u64 x 4 | lines u64 | digest u64 | alarm u64 |
 //!             journal | text
@@ -39,10 +39,11 @@ pub(crate) const MAX_JOURNAL: usize = 1024;
 /// Size in bytes of the stream and item numbers in a command.
 pub(crate) const ITEM_SIZE: usize = 8;
 /// Size in bytes of the ticket in a command.
-const TICKET_SIZE: usize = 4;
+pub(crate) const TICKET_SIZE: usize = 4;
 /// Offset in a command of the byte with its route and operation.
 const OP_OFFSET: usize = COMMAND_HEADER - 1;
 const FORBIDDEN: u8 = 5;
+const GREETING: u8 = 6;
 const OP: u8 = 0x07;
 const NEW_FORM: u8 = 0x08;
 
@@ -58,15 +59,16 @@ pub(crate) struct Command<'b> {
 /// The way by which a command reached the log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Route {
-    /// Proposed at the leader, or sent in a session that its client may have to leave.
+    /// Proposed at the leader, without space for a ticket.
     Proposal,
-    /// Sent in a session. The application applies it without checking its number.
-    Session,
+    /// Sent in a session, with a ticket. The application applies it without checking its number.
+    Session(u32),
     /// Sent as an item of a stream. Streams are numbered over the whole simulation, items within
     /// their stream. A command that is sent again in another stream is another item.
     Stream { stream: u32, item: u32 },
-    /// Submitted to a plain node, with a ticket that no other attempt has.
-    Submission(u32),
+    /// Sent in any other way, with a ticket. A ticket names what the node takes for one command,
+    /// so a client that repeats a command takes a new one, unless it resumes a session.
+    Ticket(u32),
 }
 
 /// A question about the application's state.
@@ -78,7 +80,7 @@ pub(crate) enum Query {
 }
 
 /// An operation. Its result is the new value of the register, or the number of lines. A forbidden
-/// one does nothing, and a strict node rejects it.
+/// one does nothing, and a strict node rejects it. A greeting does nothing either.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Op<'b> {
     Put { register: u8, value: u64 },
@@ -86,6 +88,7 @@ pub(crate) enum Op<'b> {
     CompareAndSet { register: u8, expected: u64, value: u64 },
     Line(&'b [u8]),
     Forbidden,
+    Greeting,
 }
 
 /// The application's response to a command.
@@ -107,7 +110,7 @@ pub(crate) enum Effect {
     Duplicate,
     /// Nothing: the client's command with this number must come first.
     OutOfOrder(u32),
-    /// Nothing: the command is forbidden.
+    /// Nothing: the command is forbidden, or a greeting.
     None,
 }
 
@@ -135,9 +138,25 @@ pub(crate) struct Application {
     pub(crate) has_alarms: bool,
 }
 
-/// Rejects forbidden commands. Strict nodes call this before they store a command.
+/// The check of a lax node. It rejects what is no command, such as an empty entry.
+pub(crate) fn admit_any_command(command: &[u8]) -> Result<(), Rejection> {
+    Command::decode(command).map(drop).ok_or(Rejection(0))
+}
+
+/// The check of a strict node. It also rejects forbidden commands.
 pub(crate) fn admit(command: &[u8]) -> Result<(), Rejection> {
-    if command.get(OP_OFFSET).is_some_and(|op| op & OP == FORBIDDEN) { Err(Rejection(FORBIDDEN)) } else { Ok(()) }
+    if Command::is_forbidden(command) { Err(Rejection(FORBIDDEN)) } else { admit_any_command(command) }
+}
+
+impl Route {
+    pub(crate) const fn ticket(self) -> Option<u32> {
+        if let Self::Session(ticket) | Self::Ticket(ticket) = self { Some(ticket) } else { None }
+    }
+
+    /// Whether the application checks the number of the command.
+    pub(crate) const fn is_checked(self) -> bool {
+        !matches!(self, Self::Session(_))
+    }
 }
 
 impl Application {
@@ -152,9 +171,9 @@ impl Application {
         let (Command { client, sequence, route, op }, machine) = (Command::decode(command)?, &mut self.machine);
         let next = machine.next.get_mut(usize::from(client))?;
         let effect = match sequence.cmp(next) {
-            _ if op == Op::Forbidden => Effect::None,
-            std::cmp::Ordering::Less if route != Route::Session => Effect::Duplicate,
-            std::cmp::Ordering::Greater if route != Route::Session => Effect::OutOfOrder(*next),
+            _ if matches!(op, Op::Forbidden | Op::Greeting) => Effect::None,
+            std::cmp::Ordering::Less if route.is_checked() => Effect::Duplicate,
+            std::cmp::Ordering::Greater if route.is_checked() => Effect::OutOfOrder(*next),
             _ => {
                 *next += 1;
                 let value = machine.execute(op, &mut self.text)?;
@@ -245,7 +264,7 @@ impl StateMachine {
                 self.lines += 1;
                 self.lines
             }
-            Op::Forbidden => return None,
+            Op::Forbidden | Op::Greeting => return None,
         })
     }
 }
@@ -259,6 +278,7 @@ impl<'b> Command<'b> {
             Op::CompareAndSet { register, expected, value } => (3, &[register], &[expected, value]),
             Op::Line(line) => (4, line, &[]),
             Op::Forbidden => (FORBIDDEN, &[], &[]),
+            Op::Greeting => (GREETING, &[], &[]),
         };
         let words: Vec<u8> = words.iter().flat_map(|word| word.to_le_bytes()).collect();
         [&[client][..], &sequence.to_le_bytes(), &[code], bytes, &words].concat()
@@ -269,9 +289,9 @@ impl<'b> Command<'b> {
         let number = |at: usize| Some(u32::from_le_bytes(*rest.get(at..)?.first_chunk()?));
         let (route, rest) = match op >> 4 {
             0 => (Route::Proposal, rest),
-            1 => (Route::Session, rest),
+            1 => (Route::Session(number(0)?), &rest[TICKET_SIZE..]),
             2 => (Route::Stream { stream: number(0)?, item: number(4)? }, &rest[ITEM_SIZE..]),
-            3 => (Route::Submission(number(0)?), &rest[TICKET_SIZE..]),
+            3 => (Route::Ticket(number(0)?), &rest[TICKET_SIZE..]),
             _ => return None,
         };
         let word = |at: usize| Some(u64::from_le_bytes(*rest.get(at..)?.first_chunk()?));
@@ -282,18 +302,27 @@ impl<'b> Command<'b> {
             3 => Op::CompareAndSet { register: register()?, expected: word(1)?, value: word(9)? },
             4 => Op::Line(rest),
             FORBIDDEN => Op::Forbidden,
+            GREETING => Op::Greeting,
             _ => return None,
         };
         Some(Self { client, sequence: u32::from_le_bytes([s0, s1, s2, s3]), route, op })
+    }
+
+    pub(crate) fn is_forbidden(bytes: &[u8]) -> bool {
+        Command::decode(bytes).is_some_and(|command| command.op == Op::Forbidden)
+    }
+
+    pub(crate) fn ticket(bytes: &[u8]) -> Option<u32> {
+        Command::decode(bytes)?.route.ticket()
     }
 
     /// Returns a command that was encoded as a proposal, encoded for another route.
     pub(crate) fn with_route(bytes: &[u8], route: Route) -> Vec<u8> {
         let (code, numbers): (u8, &[_]) = match route {
             Route::Proposal => (0, &[]),
-            Route::Session => (1, &[]),
+            Route::Session(ticket) => (1, &[ticket.to_le_bytes()]),
             Route::Stream { stream, item } => (2, &[stream.to_le_bytes(), item.to_le_bytes()]),
-            Route::Submission(ticket) => (3, &[ticket.to_le_bytes()]),
+            Route::Ticket(ticket) => (3, &[ticket.to_le_bytes()]),
         };
         let (head, rest) = (&bytes[..OP_OFFSET], &bytes[COMMAND_HEADER..]);
         [head, &[code << 4 | bytes[OP_OFFSET]], numbers.as_flattened(), rest].concat()
@@ -322,7 +351,7 @@ impl<'b> Command<'b> {
         let op = head.get(OP_OFFSET).copied().unwrap_or(0);
         let numbers = match op >> 4 {
             2 => ITEM_SIZE,
-            3 => TICKET_SIZE,
+            1 | 3 => TICKET_SIZE,
             _ => 0,
         };
         let rest = rest.get(numbers..).unwrap_or_default();

@@ -11,7 +11,7 @@ use quoring::store::paged::Owner;
 use super::{ChipError, ChipOperation, id_of};
 use crate::log_memory::{FlashLog, LogMemory};
 use crate::world::{CLUSTER, Micros, World, uncounted};
-use crate::{Checker, Fault, PlantedFault};
+use crate::{Checker, Fault, FurtherFault, PlantedFault};
 
 pub(crate) struct Bus {
     world: Rc<World>,
@@ -104,7 +104,13 @@ impl Bus {
         if chip.borrow().is_writing {
             self.fail_write_if_due()?;
         }
-        uncounted(|| chip.borrow_mut().finish()).map_err(|error| self.report_misuse(error))
+        let worn_pages = chip.borrow().worn_pages();
+        let finished = uncounted(|| chip.borrow_mut().finish());
+        if chip.borrow().worn_pages() > worn_pages {
+            self.world.count_further(FurtherFault::WornPages);
+            self.world.trace(self.node, "worn page", format_args!("number {}", worn_pages + 1));
+        }
+        finished.map_err(|error| self.report_misuse(error))
     }
 
     /// Begins to wait for the queued operations. Returns when they are done, unless the chip hangs.

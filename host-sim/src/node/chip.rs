@@ -33,6 +33,8 @@ pub(crate) struct Chip {
     pub(crate) latency: Micros,
     /// All durations are multiplied by this factor.
     pub(crate) slowness: u64,
+    /// When the last operation ends that has met such a factor.
+    pub(crate) slow_until: Micros,
     /// The chip does not finish any operation before this time.
     pub(crate) stalled_until: Micros,
     pub(crate) fails_next: bool,
@@ -40,6 +42,9 @@ pub(crate) struct Chip {
     pub(crate) has_failed: bool,
     /// The number of flipped bits that the chip may still hold.
     pub(crate) flipped_bits: u32,
+    /// The pages that wear out at their next erase, and those that have done so, one bit each.
+    wearing_pages: u32,
+    worn_pages: u32,
     /// The number of changes that the node did not make: losses of power and bit flips.
     outside_changes: u64,
     pub(crate) operations: Vec<ChipOperation>,
@@ -84,10 +89,13 @@ impl Chip {
             flash: MockFlash::new(geometry).with_seed(prng.next()).with_weak_bits(),
             latency,
             slowness: 1,
+            slow_until: 0,
             stalled_until: 0,
             fails_next: false,
             has_failed: false,
             flipped_bits: 0,
+            wearing_pages: 0,
+            worn_pages: 0,
             outside_changes: 0,
             operations: Vec::new(),
             reads: 0,
@@ -112,6 +120,7 @@ impl Chip {
         self.is_writing = false;
         self.has_failed = false;
         self.flipped_bits = 0;
+        (self.wearing_pages, self.worn_pages) = (0, 0);
     }
 
     pub(crate) fn contents(&self) -> ChipContents {
@@ -120,6 +129,23 @@ impl Chip {
 
     pub(crate) const fn has_bit_rot(&self) -> bool {
         self.flipped_bits > 0
+    }
+
+    /// Whether the chip may cost its node the log at any time.
+    pub(crate) const fn is_failing(&self) -> bool {
+        self.has_bit_rot() || self.wearing_pages != 0
+    }
+
+    pub(crate) const fn worn_pages(&self) -> u32 {
+        self.worn_pages.count_ones()
+    }
+
+    /// Lets the pages of the log wear out at their next erases, except for `spared` random ones.
+    pub(crate) fn wear_out(&mut self, log_pages: u16, spared: u16) {
+        let all = u32::MAX >> (32 - log_pages);
+        while (all & !self.wearing_pages).count_ones() > spared.into() {
+            self.wearing_pages |= 1 << self.prng.below(log_pages.into());
+        }
     }
 
     pub(crate) fn is_blank(&self) -> bool {
@@ -217,11 +243,14 @@ impl Chip {
     pub(super) fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), mock::Error> {
         self.reads += 1;
         self.flash.read(offset, bytes)?;
+        let erased = self.flash.geometry().erased;
+        // A write changes only bits that are erased, which a worn one is not.
+        let program = |old: u8, new: u8| erased.map_or(new, |erased| (old ^ erased | new ^ erased) ^ erased);
         for operation in &self.operations {
             if let ChipOperation::Write { offset: start, bytes: written } = operation {
                 let target = bytes.iter_mut().skip(start.saturating_sub(offset) as usize);
                 let source = written.iter().skip(offset.saturating_sub(*start) as usize);
-                target.zip(source).for_each(|(to, &byte)| *to = byte);
+                target.zip(source).for_each(|(to, &byte)| *to = program(*to, byte));
             }
         }
         Ok(())
@@ -248,7 +277,7 @@ impl Chip {
                 }
                 self.flash.write(*offset, bytes)
             }
-            ChipOperation::Erase { offset } => self.flash.erase_now(*offset),
+            ChipOperation::Erase { offset } => self.flash.erase_now(*offset).map(|()| self.age(*offset)),
             ChipOperation::Sync => {
                 self.flash.sync_now()?;
                 if self.is_appending {
@@ -257,6 +286,16 @@ impl Chip {
                 }
                 Ok(())
             }
+        }
+    }
+
+    /// Leaves a bit behind in the page that was just erased, if it wears out.
+    fn age(&mut self, offset: u32) {
+        let size = self.flash.geometry().page;
+        let page = 1_u32.unbounded_shl(offset / size) & self.wearing_pages & !self.worn_pages;
+        if page != 0 {
+            self.worn_pages |= page;
+            self.flash.wear_out_bit(offset + self.prng.below(size.into()) as u32, self.prng.below(8) as u8);
         }
     }
 
@@ -301,7 +340,11 @@ impl Chip {
             ChipOperation::Erase { .. } => usual() * ERASE_FACTOR,
             _ => usual(),
         });
-        now + slowness * (changes.sum::<Micros>() + usual() * self.reads / READ_SPEEDUP)
+        let end = now + slowness * (changes.sum::<Micros>() + usual() * self.reads / READ_SPEEDUP);
+        if slowness > 1 {
+            self.slow_until = end;
+        }
+        end
     }
 }
 

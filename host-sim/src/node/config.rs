@@ -5,7 +5,7 @@ use std::pin::Pin;
 use quoring::store::paged::PagedLog;
 use quoring::{Config, Duration, NodeSet, Position};
 
-use super::{Bus, NodeMemory, NodeSpec, admit, id_of, run_node};
+use super::{Bus, NodeMemory, NodeSpec, admit, admit_any_command, id_of, run_node};
 use crate::faults::{FaultPlan, choose_witness};
 use crate::log_memory::FlashLog;
 use crate::prng::Prng;
@@ -75,7 +75,7 @@ impl Options {
             heartbeat_interval: HEARTBEAT,
             snapshot_after: hardware.snapshot_after,
             lease_drift: plan.lease_drift,
-            admit: if plan.lax_nodes >> node & 1 == 0 { admit } else { |_| Ok(()) },
+            admit: if plan.lax_nodes >> node & 1 == 0 { admit } else { admit_any_command },
             seed: prng.next(),
             origin: Position::new(before_wrap.wrapping_neg() & !1),
             #[cfg(feature = "planted-faults")]

@@ -7,9 +7,9 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 
-use quoring::{Members, SessionId};
+use quoring::{Members, SessionId, Term};
 
-use super::{Query, Reply};
+use super::{Command, Query, Reply};
 use crate::world::{Micros, SimEvent, World, uncounted};
 
 /// The time that a request or a response takes between a client and a node.
@@ -42,12 +42,31 @@ pub(crate) struct Request {
     pub(crate) body: RequestBody,
     /// The client cancels the request after this time.
     pub(crate) cancel_after: Option<Micros>,
+    pub(crate) proviso: Option<Proviso>,
+}
+
+/// A condition under which a command must not take effect.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Proviso {
+    /// It expires after this time.
+    Within(Micros),
+    /// The client takes it back after this time, unless it has left the node.
+    WithdrawAfter(Micros),
+    /// Only the leader of this term may accept it.
+    InTerm(Term),
+}
+
+impl Request {
+    pub(crate) const fn new(key: RequestKey, node: usize, body: RequestBody, cancel_after: Option<Micros>) -> Self {
+        Self { key, node, body, cancel_after, proviso: None }
+    }
 }
 
 #[derive(Clone, Debug)]
 pub(crate) enum RequestBody {
     Apply(SubmitMode, Rc<[u8]>),
-    OpenSession,
+    /// Open a session, and keep it under this handle.
+    OpenSession(u32),
     OpenStream(u32),
     CloseStream(u32),
     /// Answer a query. The number identifies the read for the checkers.
@@ -57,22 +76,32 @@ pub(crate) enum RequestBody {
     SetMembers(Members),
 }
 
+impl RequestBody {
+    pub(crate) fn ticket(&self) -> Option<u32> {
+        if let Self::Apply(_, command) = self { Command::ticket(command) } else { None }
+    }
+}
+
 /// The way in which a command is submitted to a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum SubmitMode {
     /// As a proposal, which only the leader accepts.
     Proposal,
-    /// As the command with this number of a session.
+    /// As the command with this number of a session. Calls with the same `handle` use the same
+    /// `Session`.
     Session {
         session: SessionId,
         number: u32,
+        handle: u32,
     },
     StreamItem {
         stream: u32,
         item: u32,
     },
-    /// With this ticket, to a plain node.
-    Submission(u32),
+    /// To a plain node.
+    Submission,
+    /// By the firmware itself, at its start. An asynchronous node opens a session for it.
+    AtStart,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -106,7 +135,7 @@ pub(crate) enum RequestOutcome {
     SessionExpired,
     /// The node is down, or lost power before it responded.
     Disconnected,
-    /// The command is too large or forbidden. It was not stored.
+    /// The node has refused the command for good.
     Refused,
     /// Only a node with the other front end serves such requests.
     OtherFrontEnd,

@@ -91,6 +91,7 @@ impl MainLoop<'_, '_> {
         let Self { spec, node, state, requests, .. } = self;
         let slot = &spec.world.slots[spec.node];
         requests.begin_new(node);
+        requests.withdraw(node);
         if let Some(deadline) = spec.fit_until() {
             node.set_fit_until(deadline);
         }

@@ -10,14 +10,15 @@ use std::pin::pin;
 use std::task::Poll;
 
 use embassy_futures::select::{Either, select};
-use quoring::{EntryId, Halt, Lost, NodeId, Proposal, ProposeError, Refused, Response, Role, SessionId};
+use quoring::{EntryId, Halt, Lost, NodeId, Proposal, ProposeError, Refused, Response, Role};
 
-use super::inbox::{QueueKind, Request, RequestBody, RequestOutcome, SubmitMode};
+use super::inbox::{Proviso, QueueKind, Request, RequestBody, RequestOutcome, SubmitMode};
+use super::sessions::{KeptSessions, send_in_new_session};
 use super::{Command, NodeSpec, Query, Reply, Sim, SimNode, WaitingTask};
 use crate::client::REQUEST_TIMEOUT;
 use crate::faults::NEW;
 use crate::world::{Micros, World, uncounted};
-use crate::{Action, Checker, Fault, PlantedFault};
+use crate::{Action, Checker, Fault, FurtherFault, PlantedFault};
 
 /// The number of requests that a node works on at a time. It is larger than the number of proposals
 /// that fit into the node's memory, so that the node must refuse some.
@@ -27,6 +28,7 @@ pub(crate) const WORKERS: usize = 16;
 pub(crate) struct Workers<'a> {
     each: [Worker<'a>; WORKERS],
     dispatcher: WaitingTask,
+    sessions: KeptSessions<'a>,
 }
 
 #[derive(Default)]
@@ -44,10 +46,15 @@ pub(crate) async fn dispatch_requests<'a>(spec: &NodeSpec, node: SimNode<'a>, wo
         let worker = workers.dispatcher.wait_for(|| workers.each.iter().find(|worker| !worker.is_busy.get())).await;
         let request = world.next_request(id, QueueKind::Others).await;
         // A request that can be cancelled waits for space in the node; any other is refused at
-        // once.
+        // once, and so is one that is bound to a term.
+        let is_at_once = request.cancel_after.is_none() || request.proviso.is_some();
         let pending = match &request.body {
-            RequestBody::Apply(SubmitMode::Proposal, command) if request.cancel_after.is_none() => {
-                let proposal = node.try_propose(&in_newest_form(node, command));
+            RequestBody::Apply(SubmitMode::Proposal, command) if is_at_once => {
+                world.on_submit(spec, &request);
+                let proposal = match request.proviso {
+                    Some(Proviso::InTerm(term)) => node.try_propose_in_term(term, &in_newest_form(node, command)),
+                    _ => node.try_propose(&in_newest_form(node, command)),
+                };
                 if proposal.is_ok() {
                     world.check_accepted_size(id, command.len());
                 }
@@ -61,7 +68,7 @@ pub(crate) async fn dispatch_requests<'a>(spec: &NodeSpec, node: SimNode<'a>, wo
                 worker.job.replace(Some((request, pending)));
                 worker.waker.wake();
             }
-            Err(error) => world.respond(id, request.key, world.refuse(id, error)),
+            Err(error) => world.respond(id, request.key, world.refuse_command(id, &request.body, error)),
         }
     }
 }
@@ -76,7 +83,7 @@ pub(crate) async fn run_worker<'a>(spec: &NodeSpec, node: SimNode<'a>, workers: 
         let (request, pending) = worker.waker.wait_for(|| worker.job.take()).await;
         let outcome = match pending {
             Some(pending) => Some(await_response(spec, &request.body, pending).await),
-            None => world.unless_cancelled(&request, execute(spec, node, &request)).await,
+            None => world.unless_cancelled(&request, execute(spec, node, &workers.sessions, &request)).await,
         };
         world.respond(id, request.key, outcome.unwrap_or(RequestOutcome::Unknown));
         worker.is_busy.set(false);
@@ -95,31 +102,20 @@ async fn await_response(spec: &NodeSpec, body: &RequestBody, pending: Proposal<'
 }
 
 /// Makes the call of the node's API that the request asks for.
-async fn execute(spec: &NodeSpec, node: SimNode<'_>, request: &Request) -> RequestOutcome {
+async fn execute<'a>(spec: &NodeSpec, node: SimNode<'a>, kept: &KeptSessions<'a>, request: &Request) -> RequestOutcome {
     let (world, id, body) = (&*spec.world, spec.node, &request.body);
     match body {
-        RequestBody::Apply(SubmitMode::Session { session, number }, command) => {
-            match node.resume_session(*session, *number).propose(&in_newest_form(node, command)).await {
-                Ok(response) => world.acknowledge(id, body, None, response),
-                Err(error) => world.fail_command(id, Some((*session, *number)), error),
-            }
+        &RequestBody::Apply(SubmitMode::Session { session, number, handle }, _) => {
+            kept.send(spec, node, request, (session, number, handle)).await
         }
-        RequestBody::Apply(SubmitMode::Submission(_), _) => RequestOutcome::OtherFrontEnd,
+        RequestBody::Apply(SubmitMode::AtStart, _) => send_in_new_session(spec, node, request).await,
+        RequestBody::Apply(SubmitMode::Submission, _) => RequestOutcome::OtherFrontEnd,
         RequestBody::Apply(_, command) => match node.propose(&in_newest_form(node, command)).await {
             Ok(response) => world.acknowledge(id, body, None, response),
             Err(ProposeError::Lost(_)) => RequestOutcome::Unknown,
-            Err(ProposeError::Refused(error)) => world.refuse(id, error),
+            Err(ProposeError::Refused(error)) => world.refuse_command(id, body, error),
         },
-        RequestBody::OpenSession => match node.session().await {
-            Ok(session) => {
-                let (session, start) = (session.id(), spec.start_count);
-                world.count_action(Action::SessionsOpened);
-                world.trace(id, "session", format_args!("{session} opened"));
-                world.check(Checker::Sessions, id, |all| all.sessions.check_new_id(session.client, id, start));
-                RequestOutcome::SessionOpened(session)
-            }
-            Err(error) => world.fail_command(id, None, error),
-        },
+        RequestBody::OpenSession(handle) => kept.open(spec, node, request.key.client, *handle).await,
         RequestBody::Read(query, number) => read(spec, node, *query, (request.key.client as u8, *number)).await,
         RequestBody::Transfer(to) => {
             let to = to.and_then(|to| NodeId::new(to as u8));
@@ -225,7 +221,32 @@ impl World {
         RequestOutcome::Applied(reply)
     }
 
-    /// Returns the outcome for the client of a refused command.
+    /// Tells the checkers that this node gets a command now, and on what condition.
+    pub(super) fn on_submit(&self, spec: &NodeSpec, request: &Request) {
+        let Some(ticket) = request.body.ticket() else { return };
+        self.observe(spec.node, |checkers| checkers.submissions.on_call(ticket, self.now(), request.proviso));
+    }
+
+    /// Reports a refused command to the checkers, and returns the outcome for the client.
+    pub(super) fn refuse_command(&self, id: usize, body: &RequestBody, refused: Refused) -> RequestOutcome {
+        if let Some(ticket) = body.ticket() {
+            self.trace(id, "refuse", format_args!("ticket {ticket}: {refused:?}"));
+            self.check(Checker::Sessions, id, |checkers| checkers.submissions.check_refusal(ticket));
+        }
+        match (refused, body) {
+            (Refused::Rejected(_), RequestBody::Apply(_, command)) if Command::is_forbidden(command) => {}
+            (Refused::Rejected(_) | Refused::Unsupported, RequestBody::Apply(..)) => {
+                self.report_failure(id, format_args!("refused a valid command: {refused}"));
+            }
+            (Refused::Expired, _) => self.count_further(FurtherFault::ExpiredCommands),
+            (Refused::Canceled, _) => self.count_further(FurtherFault::WithdrawnCommands),
+            (Refused::TermEnded, _) => self.count_further(FurtherFault::EndedTerms),
+            _ => {}
+        }
+        self.refuse(id, refused)
+    }
+
+    /// Returns the outcome for the client of a refused request.
     pub(crate) fn refuse(&self, id: usize, error: Refused) -> RequestOutcome {
         match error {
             Refused::NotLeader { leader } => RequestOutcome::NotLeader(Some(leader.get().into())),
@@ -238,29 +259,6 @@ impl World {
             }
             Refused::Halted => RequestOutcome::Disconnected,
             _ => RequestOutcome::Busy,
-        }
-    }
-
-    /// Returns the outcome for the client of a session command that failed.
-    fn fail_command(&self, id: usize, session: Option<(SessionId, u32)>, error: ProposeError) -> RequestOutcome {
-        match (error, session) {
-            (ProposeError::Refused(Refused::Unsupported), _) => {
-                self.report_failure(id, "sessions are not supported");
-                RequestOutcome::Disconnected
-            }
-            (ProposeError::Refused(refused), _) => self.refuse(id, refused),
-            (ProposeError::Lost(Lost::SessionExpired), Some((session, _))) => {
-                self.count_action(Action::SessionsExpired);
-                self.trace(id, "session", format_args!("{session} expired"));
-                self.check(Checker::Sessions, id, |checkers| checkers.sessions.check_expired(session));
-                RequestOutcome::SessionExpired
-            }
-            (ProposeError::Lost(Lost::Superseded), Some((session, number))) => {
-                self.check(Checker::Sessions, id, |checkers| checkers.sessions.check_superseded(session, number));
-                RequestOutcome::Unknown
-            }
-            (ProposeError::Lost(Lost::Halted), _) => RequestOutcome::Disconnected,
-            (ProposeError::Lost(_), _) => RequestOutcome::Unknown,
         }
     }
 

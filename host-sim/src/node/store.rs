@@ -7,6 +7,7 @@ use std::fmt;
 use std::rc::Rc;
 
 use embassy_futures::block_on;
+use quoring::store::medium::Defect;
 use quoring::store::{ReadError, paged};
 use quoring::{Capacity, LogStore, SnapshotError};
 use quoring_core::{Bootstrap, EntryId, HardState, LogIndex, Recovered, Recovery, Snapshot, Term};
@@ -162,6 +163,14 @@ impl LogStore for SimStore<'_> {
         self.log.capacity()
     }
 
+    fn worn_pages(&self) -> u16 {
+        self.log.worn_pages()
+    }
+
+    fn defect(error: &Error) -> Option<Defect> {
+        FlashLog::<Bus>::defect(error)
+    }
+
     fn purge(&mut self, index: LogIndex) {
         self.log.purge(index);
     }
@@ -254,8 +263,13 @@ impl World {
         let is_voter = |bootstrap: &Bootstrap| bootstrap.voters.contains(id_of(node));
         let Some(bootstrap) = self.bootstrap.filter(|bootstrap| is_new && is_voter(bootstrap)) else { return };
         let records = bootstrap.records(CLUSTER, DEFAULT_CRC32C);
-        assert!(self.append_unseen(node, |_| records.to_vec()), "a new chip has space for the bootstrap records");
+        self.prepare(node, &records);
         self.record_durable(node, &records);
+    }
+
+    /// Writes the bootstrap records to a blank chip.
+    pub(crate) fn prepare(self: &Rc<Self>, node: usize, records: &[u8]) {
+        assert!(self.append_unseen(node, |_| records.to_vec()), "a new chip has space for the bootstrap records");
     }
 
     /// Appends records to the log on a chip, without its node. `batch` gets the last index.

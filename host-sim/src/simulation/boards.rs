@@ -5,7 +5,7 @@
 //! A node cannot recognize by itself that its medium was rolled back. It is safe only if a leader
 //! notices first. So the simulator rolls a medium back only when the leader knows that the node has
 //! acknowledged more, and still has the missing entries. It injects nothing else, and lets no
-//! client use the node, until the node knows.
+//! client use the node, until the node knows. Known limit: "A node starts from a copy of a log".
 
 use std::rc::Rc;
 
@@ -45,6 +45,7 @@ impl Simulation {
         }
         self.remove_board(node);
         self.restart_blank(node, outage);
+        self.prepare_spare(node);
         if moves && let Some(cut) = self.plan.change_sides(node) {
             self.world.set_blocked(cut);
         }
@@ -77,6 +78,18 @@ impl Simulation {
         world.schedule_after(self.prng.octaves(5_000, 200_000), SimEvent::Injection((leader + 1) % nodes, injection));
     }
 
+    /// Lets pages of the node's log wear out, if the cluster can do without that log.
+    pub(super) fn wear_out(&self, node: usize, spared: u16) {
+        // Only flash that is in use wears out.
+        let is_in_use = self.world.checkers.borrow().logs[node].end() > 1;
+        // Known limit: "Too many logs are lost". The node could come to rely on a witness before
+        // it halts.
+        let can_wear = self.world.hardware.geometry.erased.is_some() && self.world.witness.is_none();
+        if can_wear && is_in_use && self.may_lose_log(node) {
+            self.world.chips[node].borrow_mut().wear_out(self.world.hardware.layout.log_pages, spared);
+        }
+    }
+
     pub(super) fn restart_blank(&mut self, node: usize, outage: Micros) {
         self.cut_power(node);
         self.insert_medium(node, None);
@@ -106,7 +119,7 @@ impl Simulation {
         }
         self.crash(node, outage);
         let world = &self.world;
-        if world.checkers.borrow().has_full_log(node) && !world.chips[node].borrow().has_bit_rot() {
+        if world.checkers.borrow().has_full_log(node) && !world.chips[node].borrow().is_failing() {
             let flash = world.chips[node].borrow().contents();
             self.slots[node].backup = Some((flash, world.checkers.borrow().logs[node].clone()));
             world.schedule_after(outage + age, SimEvent::Injection(node, Injection::RollBackMedium { tries: 40 }));

@@ -5,8 +5,14 @@ use std::rc::Rc;
 use quoring_core::{Duration, Status};
 
 use super::Simulation;
+use crate::client::REQUEST_TIMEOUT;
+use crate::node::ELECTION_TIMEOUT;
 use crate::world::Micros;
 use crate::{Action, Checker, NodeOutcome, Options, Outcome, Workload};
+
+/// After the faults, clients wait at most this long for the next complete command, plus the time
+/// for a few snapshots. The last call that has a timeout ends first, and then elections may fail.
+const MAX_STALL: Micros = REQUEST_TIMEOUT + 10 * ELECTION_TIMEOUT.0;
 
 /// A leader has failed, and no other one has committed an entry yet. This is watched in runs in
 /// which nothing else fails.
@@ -53,6 +59,24 @@ impl Simulation {
         }
     }
 
+    /// Checks that commands keep being completed, once the faults have ended and the members last.
+    pub(super) fn watch_commands(&mut self) {
+        let (world, done) = (&self.world, self.clients.done());
+        let is_faulting = world.faulting.get().is_some_and(|(_, until)| world.now() < until);
+        let is_slow = world.chips.iter().any(|chip| world.now() < chip.borrow().slow_until);
+        let has_fault = is_faulting || is_slow || self.are_faults_paused();
+        let is_calm = !has_fault && !world.lasting_members.get().is_empty();
+        let (before, since) = self.last_completion;
+        let saving_span = world.hardware.saving_span(32, self.plan.store_latency);
+        if done > before || !is_calm || !self.clients.are_waiting() {
+            self.last_completion = (done, Micros::MAX);
+        } else if since == Micros::MAX {
+            self.last_completion.1 = world.now();
+        } else if world.now() > since + MAX_STALL + saving_span {
+            self.stuck(&format!("no command was completed for {} us", world.now() - since));
+        }
+    }
+
     /// Reports that the cluster does not get on.
     pub(super) fn stuck(&self, why: &str) {
         let describe = |Status { role, term, last, durable, committed, applied, .. }| {
@@ -66,9 +90,9 @@ impl Simulation {
         self.world.report(Checker::Liveness, None, what);
     }
 
-    /// Returns the members that have a log.
+    /// Returns the members that have a log and are not dead.
     fn replicas(&self) -> impl Iterator<Item = usize> {
-        self.with_log(self.members().all()).iter().map(|node| node.get().into())
+        self.with_log(self.members().all().difference(self.dead)).iter().map(|node| node.get().into())
     }
 
     /// Returns the first thing that must still happen before the run ends.
@@ -87,7 +111,7 @@ impl Simulation {
             "a member has not recovered"
         } else if self.replicas().any(has_alarm) {
             "a timer has not fired"
-        } else if !self.is_witness_ready() {
+        } else if self.dead.is_empty() && !self.is_witness_ready() {
             "the witness is blank, or the leader still needs its vote"
         } else if self.world.slots.iter().any(|slot| !slot.inbox.borrow().is_idle()) {
             "a node has not answered a request"

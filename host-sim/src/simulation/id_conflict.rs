@@ -4,7 +4,8 @@
 //! neither vote nor acknowledge anything. It may do so only if the first board is silent for some
 //! heartbeat intervals, because then the second one looks like a replacement. So the simulator
 //! injects nothing else in the meantime, and removes a second board that recovers after such a
-//! silence.
+//! silence. Known limits: "Two boards have one id", and for a first board that is heard again after
+//! such a recovery, "A replaced board comes back with its log". `old_boards.rs` tests that return.
 
 use std::rc::Rc;
 
@@ -55,7 +56,7 @@ impl Simulation {
     /// Starts a second board with the id of `node`, when that node follows a leader or is one.
     pub(super) fn add_second_board(&mut self, node: usize, tries: u32) {
         // If the other boards are blank, too, they may have heard nothing of the first one. No rule
-        // can then keep them from beginning a new cluster.
+        // can then keep them from beginning a new cluster. Known limit: "Two boards have one id".
         let has_log = |other: usize| other != node && self.world.checkers.borrow().logs[other].end() > 0;
         let is_known = self.options.nodes == 1 || (0..self.options.nodes).any(has_log);
         if is_known && self.is_in_majority(node) && self.can_notice_second_board(node) {
@@ -118,7 +119,8 @@ impl Simulation {
         let is_in_the_way = (0..world.nodes()).any(has_halted) || now > began + 2 * STOP_TIMEOUT;
         if instances[0] == instances[1] && (is_voter || is_late) {
             // Both boards have drawn the same instance number, so no node can tell them apart. A
-            // board without random numbers would draw it again at each start.
+            // board without random numbers would draw it again at each start. Known limit: "Two
+            // boards have one id".
             self.remove_second_board();
         } else if is_voter && !may_be_gone {
             let what = format!("recovered although node {node}, which has the same id, is running");
@@ -136,7 +138,7 @@ impl Simulation {
         match halt {
             Halt::DuplicateId => self.world.count_fault(Fault::DuplicateIds),
             // It has the firmware of a node that was no member when the others were updated.
-            Halt::Firmware { .. } if self.operator.plan.has_changes => self.world.count_fault(Fault::OldFirmware),
+            _ if self.has_missed_update(slot, halt) => self.world.count_fault(Fault::OldFirmware),
             _ => self.world.report_failure(slot, halt),
         }
         self.remove_second_board();

@@ -16,8 +16,8 @@ impl Simulation {
         if members.voters.is_empty() { Members::voters(self.operator.plan.first_voters) } else { members }
     }
 
-    /// Whether the node may lose its log now. Nodes without a full log, or with bit rot, must stay
-    /// a minority of the voters in every configuration that may be in force.
+    /// Whether the node may lose its log now. Nodes without a full log, or with a failing chip,
+    /// must stay a minority of the voters in every configuration that may be in force.
     pub(super) fn may_lose_log(&self, node: usize) -> bool {
         let (checkers, nodes) = (self.world.checkers.borrow(), 0..self.options.nodes);
         let are_others_empty = nodes.clone().all(|other| other == node || checkers.logs[other].end() == 0);
@@ -25,7 +25,13 @@ impl Simulation {
             // A blank node that has heard of this log begins no new cluster until it restarts.
             return false;
         }
-        let lost = self.lost_logs(NodeSet::EMPTY.with(id_of(node)));
+        let has_other_spare = nodes.clone().any(|other| other != node && self.has_prepared_spare(other));
+        // Known limit: "The timeout is shortened without a stored promise".
+        let needs_promise = self.plan.firmware.has_unequal_timeouts && self.plan.lease_drift.is_some();
+        if has_other_spare || needs_promise || !self.dead.is_empty() {
+            return false;
+        }
+        let lost = self.lost_logs_with(NodeSet::EMPTY.with(id_of(node)));
         // The newest configuration of the leader may not be durable anywhere yet.
         let newest = self.newest_leader().map(|leader| leader.members);
         let newer = nodes.filter_map(|node| checkers.newer_members(node)).chain(newest);
@@ -38,25 +44,31 @@ impl Simulation {
     /// Whether old boards with these members in their logs could be half of the voters beside blank
     /// ones, if `node` lost its log. No rule can tell that from a correct replacement.
     pub(super) fn could_elect_old_board(&self, members: Members, node: usize) -> bool {
-        let lost = self.lost_logs(NodeSet::EMPTY.with(id_of(node)));
+        let lost = self.lost_logs_with(NodeSet::EMPTY.with(id_of(node)));
         let is_lost = |voters: NodeSet| voters.len().is_multiple_of(2) && lost.is_quorum_of(voters);
         is_lost(members.voters) || is_lost(members.outgoing)
     }
 
     /// Whether voters stop that lose most of their logs just before they come into force. Only a
-    /// cluster without generations and without a witness gets over that.
+    /// cluster without generations and without a witness gets over that, and only if the logs do
+    /// not wear out a little later. Known limit: "Most of the new voters lose their logs".
     fn must_spare_new_voters(&self) -> bool {
-        self.world.witness.is_some() || !self.options.holds_generations()
+        self.world.witness.is_some() || !self.options.holds_generations() || self.plan.boards.has_wear()
     }
 
-    /// Returns the nodes without a full log or with bit rot, and these `others`. The witness is
-    /// among them if it may count for the log of one of them.
-    fn lost_logs(&self, others: NodeSet) -> NodeSet {
+    /// Returns the nodes without a full log or with a failing chip. The witness is among them if it
+    /// may count for the log of one of them.
+    pub(super) fn lost_logs(&self) -> NodeSet {
+        self.lost_logs_with(NodeSet::EMPTY)
+    }
+
+    /// Returns the same if these `others` lost their logs, too.
+    pub(super) fn lost_logs_with(&self, others: NodeSet) -> NodeSet {
         let checkers = self.world.checkers.borrow();
         // A board with only the records of the factory may take itself for a spare, and recover.
         let is_unused = |node: usize| self.world.bootstrap.is_some() && checkers.logs[node].end() == 1;
-        let has_bit_rot = |node: usize| self.world.chips[node].borrow().has_bit_rot();
-        let may_lose_seat = |node: usize| is_unused(node) || has_bit_rot(node) || checkers.may_lose_seat(node);
+        let is_failing = |node: usize| self.world.chips[node].borrow().is_failing();
+        let may_lose_seat = |node: usize| is_unused(node) || is_failing(node) || checkers.may_lose_seat(node);
         let is_lost = |&node: &usize| !checkers.has_full_log(node) || may_lose_seat(node);
         let lost = others.union((0..self.options.nodes).filter(is_lost).map(id_of).collect());
         let has_only_log = lost.iter().any(|node| checkers.may_have_only_log(node.get().into()));
@@ -78,10 +90,10 @@ impl Simulation {
     /// Returns the nodes that must not be most of the voters that the operator asks for. The leader
     /// itself waits for blank boards, but it cannot know of a loss that a node has yet to notice.
     pub(super) fn unfit_voters(&self) -> NodeSet {
-        let lost = if self.must_spare_new_voters() { self.lost_logs(NodeSet::EMPTY) } else { NodeSet::EMPTY };
+        let lost = if self.must_spare_new_voters() { self.lost_logs() } else { NodeSet::EMPTY };
         let checkers = self.world.checkers.borrow();
-        let is_hidden = lost.iter().any(|node| checkers.claims_seat(node.get().into()));
-        if is_hidden { lost } else { NodeSet::EMPTY }
+        let is_hidden = |node: usize| checkers.claims_seat(node) || self.world.chips[node].borrow().is_failing();
+        if lost.iter().any(|node| is_hidden(node.get().into())) { lost } else { NodeSet::EMPTY }
     }
 
     pub(super) fn on_operator_timer(&mut self, timer: u32) {
@@ -95,6 +107,19 @@ impl Simulation {
         self.operator.receive(&self.world, response);
         if self.operator.is_done {
             self.clients.use_nodes(self.with_log(self.members().all()));
+        }
+        self.note_lasting_members();
+    }
+
+    /// Tells the clients who the members are, if these cannot change any more. If the faults have
+    /// ended, too, it is time for the minority that dies.
+    pub(super) fn note_lasting_members(&mut self) {
+        if !self.operator.is_done || self.operator.targets().next().is_some() {
+            return;
+        }
+        self.world.lasting_members.set(self.members().all());
+        if self.world.have_faults_ended.get() && std::mem::take(&mut self.plan.dead_ends.has_dead_minority) {
+            self.kill_minority();
         }
     }
 

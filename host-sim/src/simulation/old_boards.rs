@@ -19,7 +19,7 @@ impl Simulation {
     pub(super) fn remove_board(&mut self, node: usize) {
         self.switch_off(node);
         let chip = self.world.chips[node].borrow();
-        let may_return = self.plan.boards.has_returns && !chip.has_bit_rot();
+        let may_return = self.plan.boards.has_returns && !chip.is_failing() && !self.has_prepared_spare(node);
         let Some(board) = self.world.checkers.borrow().seated_board(node).filter(|_| may_return) else { return };
         self.slots[node].old_boards.push((chip.contents(), board));
         let injection = Injection::ReturnBoard { outage: self.prng.octaves(100, 400 * MILLISECOND) };

@@ -2,21 +2,23 @@
 
 use std::rc::Rc;
 
-use quoring::Halt;
+use quoring::{Duration, Halt};
 
 use super::Simulation;
 use crate::checker::Corruption;
+use crate::faults::NEW;
 use crate::node::{
-    Application, FrontEnd, LocalClock, NodeFuture, NodeSpec, ReadySet, describe_recovery, run_plain, run_witness,
+    Application, FrontEnd, LocalClock, NodeFuture, NodeSpec, ReadySet, describe_recovery, id_of, run_plain, run_witness,
 };
 use crate::prng::Prng;
 use crate::world::{Micros, SimEvent};
-use crate::{Checker, Fault, NodeRole};
+use crate::{Checker, Fault, FurtherFault, NodeRole};
 
 impl Simulation {
     pub(super) fn start(&mut self, node: usize) {
         let slot = &mut self.slots[node];
-        if slot.running.is_some() {
+        let is_dead = node < self.options.nodes && self.dead.contains(id_of(node));
+        if slot.running.is_some() || is_dead {
             return;
         }
         let (world, now, ready) = (Rc::clone(&self.world), self.world.now(), ReadySet::default());
@@ -41,6 +43,11 @@ impl Simulation {
         config.seed *= u64::from(!start_alike || is_witness);
         config.time_stamps = self.plan.firmware.has_time_stamps || self.options.subject.is_some();
         config.command_version = self.plan.firmware.command_version(world.node_id(node), now);
+        if self.plan.firmware.has_unequal_timeouts && self.prng.below(2) == 0 {
+            world.count_further(FurtherFault::LongerTimeouts);
+            config.election_timeout = Duration(config.election_timeout.0 * self.prng.between(11, 25) / 10);
+            world.trace(node, "timeout", format_args!("{} us", config.election_timeout.0));
+        }
         let before = std::mem::replace(&mut slot.command_version, config.command_version);
         if config.command_version > before && slot.starts > 1 {
             world.count_fault(Fault::FirmwareUpdates);
@@ -169,18 +176,25 @@ impl Simulation {
         self.world.trace(node, "halt", halt);
         let has_duplicate_id = self.world.conflict.get().is_some_and(|conflict| conflict.node == node);
         let (mut at, mut outage) = (1_000, 1_000);
-        if std::mem::take(&mut self.world.chips[node].borrow_mut().has_failed) {
+        let is_of_store =
+            matches!(halt, Halt::Append | Halt::Read(_) | Halt::Corrupt(_) | Halt::Snapshot | Halt::Maintenance);
+        let is_worn_out = *halt == Halt::WornOut;
+        if is_worn_out && self.world.chips[node].borrow().worn_pages() > 0 {
+            // Known limit: "A page wears out".
+            return self.restart_blank(node, outage);
+        } else if (is_of_store || is_worn_out) && std::mem::take(&mut self.world.chips[node].borrow_mut().has_failed) {
+            // The log takes a page that fails twice for a worn one, until the next start.
             (at, outage) = (self.prng.octaves(1_000, 500_000), self.prng.octaves(1_000, 500_000));
         } else if self.slots[node].is_repair_planned {
             // Each of its tasks reports the halt.
             return;
-        } else if self.world.chips[node].borrow().has_bit_rot() {
+        } else if is_of_store && self.world.chips[node].borrow().has_bit_rot() {
             return self.restart_blank(node, outage);
         } else if *halt == Halt::DuplicateId && has_duplicate_id && self.operator.plan.has_changes {
             // A node that was removed keeps asking both boards for votes. If it started after them,
             // it does not know which was first.
             self.remove_second_board();
-        } else if matches!(halt, Halt::Firmware { .. }) && self.operator.plan.has_changes {
+        } else if self.has_missed_update(node, halt) {
             // The node was no member when the others got new firmware. Now it gets it too.
             self.world.count_fault(Fault::OldFirmware);
             self.plan.firmware.updates[node] = Some(0);
@@ -189,5 +203,12 @@ impl Simulation {
         }
         self.slots[node].is_repair_planned = true;
         self.world.schedule_after(at, SimEvent::PowerLoss(node, outage));
+    }
+
+    /// Whether the board in this slot halts because it has old firmware, and its node has not
+    /// always been a member. The cluster waits for the firmware of all others.
+    pub(super) fn has_missed_update(&self, slot: usize, halt: &Halt) -> bool {
+        let is_old = *halt == Halt::Firmware { command_version: NEW.into() } && self.slots[slot].command_version < NEW;
+        is_old && self.world.checkers.borrow().commit.has_left_out(id_of(self.world.node_id(slot)))
     }
 }

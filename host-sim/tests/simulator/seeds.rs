@@ -49,7 +49,11 @@ fn twenty_seeds_pass_and_include_every_fault_and_action() {
 
 #[test]
 fn old_boards_and_lasting_faults_do_not_stop_the_cluster() {
-    let runs = clean(1..=60, Options { witness: WitnessRuns::All, ..small_ring(3, 300) });
+    let mut runs = clean(1..=60, Options { witness: WitnessRuns::All, ..small_ring(3, 300) });
+    // No page wears out beside a witness.
+    let mut others =
+        (1..=200).flat_map(|seed| clean([seed], Options { witness: WitnessRuns::None, ..small_ring(3, 300) }));
+    runs.extend(others.find(|run| run.counts.further(FurtherFault::WornPages) > 0));
     for fault in FurtherFault::all() {
         assert!(runs.iter().any(|run| run.counts.further(fault) > 0), "{fault:?} did not occur");
     }

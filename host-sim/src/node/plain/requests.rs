@@ -3,14 +3,15 @@
 use std::task::Poll;
 
 use quoring::plain::{self, RequestError};
-use quoring::{Lost, Refused, Response, Role, Status};
+use quoring::{Duration, Lost, Refused, Response, Role, Status};
 
 use super::SimPlainNode;
+use crate::Action;
 use crate::client::REQUEST_TIMEOUT;
 use crate::faults::NEW;
-use crate::node::{CLIENTS, Command, NodeSpec, QueueKind, Request, RequestBody, RequestOutcome, SubmitMode, id_of};
+use crate::node::{CLIENTS, Command, NodeSpec, Proviso, QueueKind, id_of};
+use crate::node::{Request, RequestBody, RequestOutcome, SubmitMode};
 use crate::world::{Micros, uncounted};
-use crate::{Action, Checker};
 
 /// The requests of clients that wait for their results.
 pub(super) struct Requests<'s> {
@@ -24,6 +25,8 @@ struct OpenRequest {
     request: Request,
     handle: plain::Request,
     began_at: Micros,
+    /// When its client tries to take it back; `Micros::MAX` for never.
+    withdraw_at: Micros,
 }
 
 impl<'s> Requests<'s> {
@@ -36,32 +39,68 @@ impl<'s> Requests<'s> {
         let (world, id) = (&self.spec.world, self.spec.node);
         let take = |kind| world.take_if(id, kind, |_| true);
         while let Some(request) = take(QueueKind::Others).or_else(|| take(QueueKind::Streams)) {
-            match self.begin(node, &request.body) {
-                Ok(handle) => self.open.push(OpenRequest { request, handle, began_at: world.now() }),
+            let (began_at, withdraw_at) = match request.proviso {
+                Some(Proviso::WithdrawAfter(span)) => (world.now(), world.now() + span),
+                _ => (world.now(), Micros::MAX),
+            };
+            match self.begin(node, &request) {
+                Ok(handle) => self.open.push(OpenRequest { request, handle, began_at, withdraw_at }),
                 Err(outcome) => world.respond(id, request.key, outcome),
             }
         }
     }
 
-    fn begin(&self, node: &mut SimPlainNode<'_, '_>, body: &RequestBody) -> Result<plain::Request, RequestOutcome> {
-        let begun = match body {
-            RequestBody::Apply(SubmitMode::Submission(ticket), command) => self.submit(node, *ticket, command),
+    /// Takes back the commands whose clients want that now, if they have not left the node.
+    pub(super) fn withdraw(&mut self, node: &mut SimPlainNode<'_, '_>) {
+        let (world, id) = (&self.spec.world, self.spec.node);
+        self.open.retain_mut(|open| {
+            if world.now() < open.withdraw_at {
+                return true;
+            }
+            open.withdraw_at = Micros::MAX;
+            match node.cancel(open.handle) {
+                Ok(()) => world.respond(id, open.request.key, refuse(self.spec, &open.request.body, Refused::Canceled)),
+                Err(RequestError::TooLate) => return true,
+                Err(error) => world.report_failure(id, error),
+            }
+            false
+        });
+    }
+
+    fn begin(&self, node: &mut SimPlainNode<'_, '_>, request: &Request) -> Result<plain::Request, RequestOutcome> {
+        let begun = match &request.body {
+            RequestBody::Apply(SubmitMode::Submission | SubmitMode::AtStart, command) => {
+                // A command that is bound to a term has no result.
+                self.submit(node, request, command).transpose().ok_or(RequestOutcome::Unknown)?
+            }
             RequestBody::Read(..) => node.read(),
             RequestBody::Transfer(to) => node.transfer(to.map(id_of)),
             RequestBody::SetMembers(members) => node.set_members(*members),
             _ => return Err(RequestOutcome::OtherFrontEnd),
         };
-        begun.map_err(|refused| refuse(self.spec, body, refused))
+        begun.map_err(|refused| refuse(self.spec, &request.body, refused))
     }
 
-    fn submit(&self, node: &mut SimPlainNode<'_, '_>, ticket: u32, command: &[u8]) -> Result<plain::Request, Refused> {
+    fn submit(
+        &self,
+        node: &mut SimPlainNode<'_, '_>,
+        request: &Request,
+        command: &[u8],
+    ) -> Result<Option<plain::Request>, Refused> {
         let (world, id) = (&self.spec.world, self.spec.node);
-        if self.keeps_order {
-            world.observe(id, |checkers| checkers.submissions.on_queued(ticket, (id, self.spec.start_count)));
-        }
+        world.on_submit(self.spec, request);
         let new_form = (node.command_version() >= NEW).then(|| uncounted(|| Command::in_new_form(command)));
-        let handle = node.submit(new_form.as_deref().unwrap_or(command))?;
+        let command = new_form.as_deref().unwrap_or(command);
+        let handle = match request.proviso {
+            Some(Proviso::InTerm(term)) => node.try_propose_in_term(term, command).map(|_| None)?,
+            Some(Proviso::Within(span)) => Some(node.submit_within(command, Duration(span))?),
+            Some(Proviso::WithdrawAfter(_)) | None => Some(node.submit(command)?),
+        };
         world.check_accepted_size(id, command.len());
+        if let Some(ticket) = handle.and(request.body.ticket()) {
+            let sender = (id, self.spec.start_count);
+            world.observe(id, |checkers| checkers.submissions.on_queued(ticket, sender, self.keeps_order));
+        }
         Ok(handle)
     }
 
@@ -71,7 +110,7 @@ impl<'s> Requests<'s> {
         self.open.retain(|open| {
             let outcome = match node.result(open.handle) {
                 Poll::Ready(result) => outcome(self.spec, &open.request, status, result),
-                Poll::Pending if open.is_given_up(world.now(), status) => {
+                Poll::Pending if open.is_given_up(self.spec, status) => {
                     node.forget(open.handle).unwrap_or_else(|error| world.report_failure(id, error));
                     world.count_cancellation(&open.request);
                     RequestOutcome::Unknown
@@ -83,9 +122,9 @@ impl<'s> Requests<'s> {
         });
     }
 
-    /// Returns when the next client cancels its request.
+    /// Returns when the next client cancels its request, or takes it back.
     pub(super) fn next_timeout(&self) -> Micros {
-        self.open.iter().map(OpenRequest::timeout).min().unwrap_or(Micros::MAX)
+        self.open.iter().map(|open| open.timeout().min(open.withdraw_at)).min().unwrap_or(Micros::MAX)
     }
 }
 
@@ -94,11 +133,13 @@ impl OpenRequest {
         self.request.cancel_after.map_or(Micros::MAX, |span| self.began_at + span)
     }
 
-    /// Returns whether the client gives up. A removed node hears no leader, so a read on a node
-    /// without a leader has a timeout. All other reads must end by themselves.
-    fn is_given_up(&self, now: Micros, status: &Status) -> bool {
-        let lacks_leader = matches!(self.request.body, RequestBody::Read(..)) && status.leader.is_none();
-        now >= self.timeout() || lacks_leader && now >= self.began_at + REQUEST_TIMEOUT
+    /// Returns whether the client gives up. A removed node hears no leader, so a read there has a
+    /// timeout. All other reads must end by themselves.
+    fn is_given_up(&self, spec: &NodeSpec, status: &Status) -> bool {
+        let may_be_removed = status.leader.is_none() && !spec.world.is_lasting_member(spec.node);
+        let has_timeout = may_be_removed && matches!(self.request.body, RequestBody::Read(..));
+        let now = spec.world.now();
+        now >= self.timeout() || has_timeout && now >= self.began_at + REQUEST_TIMEOUT
     }
 }
 
@@ -142,12 +183,10 @@ fn outcome(
 }
 
 fn refuse(spec: &NodeSpec, body: &RequestBody, refused: Refused) -> RequestOutcome {
-    if let RequestBody::Apply(SubmitMode::Submission(ticket), _) = *body {
-        spec.world.check(Checker::Sessions, spec.node, |checkers| checkers.check_refusal(ticket, refused));
-    }
+    let outcome = spec.world.refuse_command(spec.node, body, refused);
     match refused {
         // A removed node keeps its requests until it is added again, so try another one.
         Refused::TooManyPending => RequestOutcome::NotLeader(None),
-        _ => spec.world.refuse(spec.node, refused),
+        _ => outcome,
     }
 }

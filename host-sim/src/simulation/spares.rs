@@ -1,0 +1,34 @@
+//! Spare boards that were prepared in the factory, as the first boards were.
+//!
+//! Known limit: "Spares were prepared at the factory". So there is one such spare at a time, and
+//! all other boards have their logs until it knows that it is a spare.
+
+use quoring::DEFAULT_CRC32C;
+
+use super::Simulation;
+use crate::FurtherFault;
+use crate::node::id_of;
+use crate::world::CLUSTER;
+
+impl Simulation {
+    /// Writes the records of the factory to the blank board of `node`, in runs with such spares.
+    pub(super) fn prepare_spare(&mut self, node: usize) {
+        let Some(bootstrap) = self.world.bootstrap.filter(|_| self.plan.boards.has_prepared_spares) else { return };
+        let (voters, own) = (bootstrap.voters, id_of(node));
+        let has_predecessor = self.world.checkers.borrow().logs.lost_log(node).is_some_and(|log| log.end() > 1);
+        let is_single = voters.len() > 1 && self.lost_logs().without(own).is_empty();
+        if voters.contains(own) && has_predecessor && is_single {
+            let records = bootstrap.records(CLUSTER, DEFAULT_CRC32C);
+            self.world.count_further(FurtherFault::PreparedSpares);
+            self.world.trace(node, "medium", "prepared in the factory");
+            self.world.prepare(node, &records);
+            self.world.checkers.borrow_mut().on_spare_prepared(node, &records);
+        }
+    }
+
+    /// Whether the node has a prepared spare that takes itself for a first board.
+    pub(super) fn has_prepared_spare(&self, node: usize) -> bool {
+        let logs = &self.world.checkers.borrow().logs;
+        logs[node].is_voter && logs[node].end() == 1 && logs.lost_log(node).is_some()
+    }
+}
