@@ -56,7 +56,8 @@ impl Simulation {
     /// Starts a second board with the id of `node`, when that node follows a leader or is one.
     pub(super) fn add_second_board(&mut self, node: usize, tries: u32) {
         // If the other boards are blank, too, they may have heard nothing of the first one. No rule
-        // can then keep them from beginning a new cluster. Known limit: "Two boards have one id".
+        // can then keep them from beginning a new cluster. Known limit: "Blank boards begin a
+        // second cluster".
         let has_log = |other: usize| other != node && self.world.checkers.borrow().logs[other].end() > 0;
         let is_known = self.options.nodes == 1 || (0..self.options.nodes).any(has_log);
         if is_known && self.is_in_majority(node) && self.can_notice_second_board(node) {
