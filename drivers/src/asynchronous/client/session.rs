@@ -39,7 +39,8 @@ impl<'a, P: Platform> Session<'a, P> {
         let _turn = OpenTurn::take(shared).await?;
         let mut opened = Self { shared, client: ResumableSession::CLOSED };
         opened.client.session.begin_opening(shared.sessions);
-        PendingRequest::new(&mut opened, Command::NONE)?.await?;
+        let slot = opened.take_slot()?;
+        PendingRequest::new(&mut opened, slot, Command::NONE).await?;
         Ok(opened)
     }
 
@@ -81,7 +82,8 @@ impl<'a, P: Platform> Session<'a, P> {
     /// # Errors
     /// See [`ProposeError`].
     pub async fn propose(&mut self, command: &[u8]) -> Result<Response, ProposeError> {
-        self.begin(Command { bytes: command, deadline: None })?.await
+        let slot = self.begin_command(command)?;
+        PendingRequest::new(self, slot, Command { bytes: command, deadline: None }).await
     }
 
     /// Sends a command as [`propose`](Self::propose) does, but a leader accepts it before the
@@ -95,9 +97,10 @@ impl<'a, P: Platform> Session<'a, P> {
     /// [`Refused::Expired`]: the command will never take effect. [`Refused::Unsupported`]: the
     /// leader has Quoring 0.1.0 or 0.1.1. For the others, see [`ProposeError`].
     pub async fn propose_before(&mut self, command: &[u8], deadline: Instant) -> Result<Response, ProposeError> {
+        let slot = self.begin_command(command)?;
         let clock = self.shared.clock;
         let deadline = Deadline::new(deadline);
-        let mut request = self.begin(Command { bytes: command, deadline: Some(&deadline) })?;
+        let mut request = PendingRequest::new(self, slot, Command { bytes: command, deadline: Some(&deadline) });
         // The timer only makes sure that there is a poll at the deadline.
         match select(&mut request, clock.sleep_until(deadline.time)).await {
             Either::First(outcome) => outcome,
@@ -113,7 +116,8 @@ impl<'a, P: Platform> Session<'a, P> {
     /// [`Refused::Canceled`]: the command will never take effect. For the others, see
     /// [`ProposeError`].
     pub async fn propose_unless(&mut self, command: &[u8], cancel: impl Future) -> Result<Response, ProposeError> {
-        let mut request = self.begin(Command { bytes: command, deadline: None })?;
+        let slot = self.begin_command(command)?;
+        let mut request = PendingRequest::new(self, slot, Command { bytes: command, deadline: None });
         if let Either::Second(outcome) = select(cancel, &mut request).await {
             return outcome;
         }
@@ -123,9 +127,27 @@ impl<'a, P: Platform> Session<'a, P> {
         }
     }
 
-    fn begin<'r>(&'r mut self, command: Command<'r>) -> Result<PendingRequest<'r, 'a, P>, ProposeError> {
-        self.shared.with(|state| self.client.begin_command(&state.raft, command.bytes))?;
-        PendingRequest::new(self, command)
+    /// Numbers a command, and returns the slot in which its client waits.
+    fn begin_command(&mut self, command: &[u8]) -> Result<usize, ProposeError> {
+        self.shared.with(|state| self.client.begin_command(&state.raft, command))?;
+        self.take_slot()
+    }
+
+    /// Takes a slot for the request that has begun, or refuses the request.
+    fn take_slot(&mut self) -> Result<usize, ProposeError> {
+        let client = &mut self.client;
+        self.shared.with(|state| {
+            if state.raft.is_halted() {
+                return Err(client.refuse(Refused::Halted));
+            }
+            let free = state.waiter_table.free_slot();
+            if free.is_none() && has_fault(&state.raft, Planted::RefusalUsesNumber) {
+                return Err(Refused::TooManyPending.into());
+            }
+            let slot = free.ok_or_else(|| client.refuse(Refused::TooManyPending))?;
+            state.wait_for_session(slot, &client.session);
+            Ok(slot)
+        })
     }
 }
 
@@ -139,20 +161,8 @@ struct PendingRequest<'r, 'a, P: Platform> {
 }
 
 impl<'r, 'a, P: Platform> PendingRequest<'r, 'a, P> {
-    fn new(Session { shared, client }: &'r mut Session<'a, P>, command: Command<'r>) -> Result<Self, ProposeError> {
-        let slot = shared.with(|state| {
-            if state.raft.is_halted() {
-                return Err(client.refuse(Refused::Halted));
-            }
-            let free = state.waiter_table.free_slot();
-            if free.is_none() && has_fault(&state.raft, Planted::RefusalUsesNumber) {
-                return Err(Refused::TooManyPending.into());
-            }
-            let slot = free.ok_or_else(|| client.refuse(Refused::TooManyPending))?;
-            state.wait_for_session(slot, &client.session);
-            Ok(slot)
-        })?;
-        Ok(Self { waiter: Waiter { shared, slot }, client, command, restores: 0 })
+    const fn new(Session { shared, client }: &'r mut Session<'a, P>, slot: usize, command: Command<'r>) -> Self {
+        Self { waiter: Waiter { shared, slot }, client, command, restores: 0 }
     }
 }
 
