@@ -36,8 +36,10 @@ impl Simulation {
         let newest = self.newest_leader().map(|leader| leader.members);
         let newer = nodes.filter_map(|node| checkers.newer_members(node)).chain(newest);
         let wanted = self.operator.targets().filter(|_| self.must_spare_new_voters());
+        // Pages may wear out much later, when the last change has made all nodes voters.
+        let all = self.plan.boards.has_wear().then(|| Members::voters((0..self.options.nodes).map(id_of).collect()));
         let goes_on = |members: Members| !lost.is_quorum_of(members.voters) && !lost.is_quorum_of(members.outgoing);
-        newer.chain([self.members()]).chain(wanted).all(goes_on)
+        newer.chain([self.members()]).chain(wanted).chain(all).all(goes_on)
             && !checkers.members_of_old_boards().any(|members| self.could_elect_old_board(members, node))
     }
 
