@@ -28,6 +28,29 @@ fn lose_majority(cluster: Nodes, survivor: Member, repair: impl Fn(LogTag)) -> L
 }
 
 #[test]
+fn the_token_rises_after_a_rescue_from_a_node_that_has_missed_many_terms() {
+    on_both_front_ends(|| {
+        let (cluster, [first, second, survivor]) = Setup::tuned(|config| config.lease_drift = Some(0)).elect();
+        let token = |node: Member| {
+            until(|| node.output_lease().holds(now()));
+            node.output_lease().token(now())
+        };
+        cluster.commit(0..5);
+        let tag = survivor.log_tag();
+        survivor.kill();
+        for [holder, successor] in [[first, second], [second, first]].repeat(3) {
+            token(holder);
+            assert_eq!(holder.request_transfer(Some(successor.id)).wait(), Ok(successor.as_successor()));
+        }
+        let before = token(first);
+        cluster.kill();
+        assert_eq!(continue_alone(survivor, tag), Repair::Done);
+        survivor.reboot();
+        assert!(token(survivor) > before);
+    });
+}
+
+#[test]
 fn a_log_is_continued_once_and_no_other_log_is() {
     on_both_front_ends(|| {
         let cluster = Setup::small().start();
@@ -97,6 +120,37 @@ fn a_blank_board_that_restarts_while_it_copies_a_continued_log_recovers() {
             until(|| !blank.status().is_recovering);
             cluster.agree_with(leader);
         }
+    });
+}
+
+/// Both take the id of the lost cluster from the entries that they have copied, and hear each other
+/// before they hear the survivor.
+#[test]
+fn two_blank_boards_that_restart_while_they_copy_a_continued_log_recover() {
+    on_both_front_ends(|| {
+        let cluster = Setup::tuned(|config| config.snapshot_after = 1000).logs(64 * 1024, 64 * 1024).start();
+        let [blank @ .., survivor] = cluster.starting_at(0);
+        cluster.commit(0..40);
+        let tag = survivor.log_tag();
+        cluster.kill();
+        assert_eq!(continue_alone(survivor, tag), Repair::Done);
+        survivor.reboot();
+        blank.into_iter().for_each(Slot::replace);
+        cluster.links.filter(move |_, to, message| {
+            let is_late = matches!(message, Message::Append(append) if append.prev.0 > 15);
+            !is_late || cluster[to].status().last == LogIndex::ZERO
+        });
+        sleep(ms(10_000));
+        let members = blank.iter().fold(Members::voters(set(&[survivor])), |all, node| all.with_learner(node.id));
+        assert_eq!(survivor.set_members(members).wait(), Ok(()));
+        sleep(ms(10_000));
+        assert!(blank.iter().all(|node| (1..40).contains(&node.status().last.0)));
+        cluster.kill();
+        cluster.links.heal();
+        blank.into_iter().for_each(Slot::reboot);
+        sleep(ms(5000));
+        survivor.reboot();
+        until(|| blank.iter().all(|node| node.status().last.0 > 40));
     });
 }
 
