@@ -41,7 +41,7 @@ impl Raft<'_> {
     /// nothing else is missing.
     pub(super) fn node_to_commission(&self) -> Option<NodeId> {
         let is_due = self.state.needs_commission && self.state.envelope.bootstrap_id == 0 && self.has_asked_all();
-        self.config.without_witness(self.config.voters).iter().next().filter(|_| is_due)
+        self.lowest_voter().filter(|_| is_due)
     }
 
     /// Returns whether the bootstrap id of a voter without entries shows that its cluster may

@@ -39,7 +39,7 @@ impl<'a, P: Platform> Session<'a, P> {
         let _turn = OpenTurn::take(shared).await?;
         let mut opened = Self { shared, client: ResumableSession::CLOSED };
         opened.client.session.begin_opening(shared.sessions);
-        let slot = opened.take_slot()?;
+        let slot = shared.with(|state| take_slot(state, &mut opened.client))?;
         PendingRequest::new(&mut opened, slot, Command::NONE).await?;
         Ok(opened)
     }
@@ -129,26 +129,25 @@ impl<'a, P: Platform> Session<'a, P> {
 
     /// Numbers a command, and returns the slot in which its client waits.
     fn begin_command(&mut self, command: &[u8]) -> Result<usize, ProposeError> {
-        self.shared.with(|state| self.client.begin_command(&state.raft, command))?;
-        self.take_slot()
-    }
-
-    /// Takes a slot for the request that has begun, or refuses the request.
-    fn take_slot(&mut self) -> Result<usize, ProposeError> {
-        let client = &mut self.client;
         self.shared.with(|state| {
-            if state.raft.is_halted() {
-                return Err(client.refuse(Refused::Halted));
-            }
-            let free = state.waiter_table.free_slot();
-            if free.is_none() && has_fault(&state.raft, Planted::RefusalUsesNumber) {
-                return Err(Refused::TooManyPending.into());
-            }
-            let slot = free.ok_or_else(|| client.refuse(Refused::TooManyPending))?;
-            state.wait_for_session(slot, &client.session);
-            Ok(slot)
+            self.client.begin_command(&state.raft, command)?;
+            take_slot(state, &mut self.client)
         })
     }
+}
+
+/// Takes a slot for the request that has begun, or refuses the request.
+fn take_slot(state: &mut State<'_>, client: &mut ResumableSession) -> Result<usize, ProposeError> {
+    if state.raft.is_halted() {
+        return Err(client.refuse(Refused::Halted));
+    }
+    let free = state.waiter_table.free_slot();
+    if free.is_none() && has_fault(&state.raft, Planted::RefusalUsesNumber) {
+        return Err(Refused::TooManyPending.into());
+    }
+    let slot = free.ok_or_else(|| client.refuse(Refused::TooManyPending))?;
+    state.wait_for_session(slot, &client.session);
+    Ok(slot)
 }
 
 /// The request that a session has begun, and the slot in which its client waits.

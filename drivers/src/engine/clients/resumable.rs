@@ -80,7 +80,7 @@ impl ResumableSession {
             return Ok(self.session.begin_command()?);
         }
         self.repeat = Repeat::Sending(checksum);
-        self.session.must_check = false;
+        self.session.skip_check();
         Ok(())
     }
 
@@ -99,8 +99,7 @@ impl ResumableSession {
             return Err(error);
         }
         self.repeat = Repeat::Probing(raft.term(), rejection);
-        self.session.is_number_used = true;
-        self.session.begin_request(Submission::PROBE);
+        self.session.begin_settling(Submission::PROBE);
         self.poll(raft, now, command)
     }
 
@@ -117,7 +116,7 @@ impl ResumableSession {
         match (self.repeat, outcome) {
             (Repeat::Probing(term, rejection), _) if has_passed(reported) => {
                 self.repeat = Repeat::Inquiring(term, rejection);
-                self.session.begin_request(Submission::new(Inquiry::Odd.about(self.session.request)));
+                self.session.begin_settling(Submission::new(Inquiry::Odd.about(self.session.request)));
                 None
             }
             (Repeat::Inquiring(term, rejection), Err(Lost::NotStored)) if term == raft.term() => {
