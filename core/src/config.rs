@@ -139,6 +139,11 @@ pub enum ConfigError {
 }
 
 impl Config {
+    /// How long a store may erase in the background, however short the election timeout is. A
+    /// leader waits for that: its heartbeats go on meanwhile, and an election would wait for
+    /// erases, too.
+    pub const LONGEST_ERASE: Duration = Duration::from_millis(2000);
+
     /// Returns a configuration with an election timeout of one second, which fits most networks.
     pub const fn new(id: NodeId, cluster: ClusterId, voters: NodeSet) -> Self {
         Self {

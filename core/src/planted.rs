@@ -167,6 +167,20 @@ pub enum Planted {
     AdmitOwnEntries,
     /// Goes on with a log that is too small for the longest command even after a purge.
     StayBusy,
+    /// Keeps the output after a lapse if it is fit again at the next heartbeat.
+    StayAfterLapse,
+    /// Never tells its leader that it is on probation.
+    ForgetLapses,
+    /// Waits as long for a clean successor as for one on probation.
+    PauseForCleanNode,
+    /// Hands over to the preferred node at once, however often that has failed.
+    HandBackAtOnce,
+    /// Takes no notice when it loses its link.
+    IgnoreLinkLoss,
+    /// Gives up the lease with each entry that changes the members.
+    EndLeaseInChange,
+    /// Steps down while a store erases for longer than the election timeout.
+    StepDownInErase,
 }
 
 impl Planted {

@@ -69,6 +69,10 @@ pub const UNLISTED_NODE: u8 = 11;
 pub const REQUIRE_COMMISSION: u8 = 12;
 /// The first byte of a part that contains the argument of [`Raft::commission`].
 pub const COMMISSION: u8 = 13;
+/// The first byte of a part that contains the argument of [`Raft::handle_link_loss`].
+pub const LINK_LOSS: u8 = 14;
+/// The first byte of a part that contains the argument of [`Raft::set_has_job`].
+pub const HAS_JOB: u8 = 15;
 
 /// An item of a recording.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

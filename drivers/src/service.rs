@@ -1,6 +1,7 @@
 //! A whole node for a program on `tokio` or any other executor: a log in a folder, authenticated
 //! UDP, and your application. The [guide](crate::guide::tokio) has a complete program.
 
+mod jobs;
 mod locked;
 mod thread;
 
@@ -17,6 +18,7 @@ use std::{fmt, io};
 use async_lock::OnceCell;
 use embassy_futures::select::{Either, select};
 
+use self::jobs::Jobs;
 use self::locked::Locked;
 pub use self::thread::ServicePlatform;
 use crate::clock::system::SystemClock;
@@ -73,6 +75,7 @@ struct Running<A> {
     clock: SystemClock,
     application: Mutex<A>,
     session: async_lock::Mutex<Option<Session<'static, ServicePlatform>>>,
+    jobs: Jobs,
     /// Why the node has stopped.
     failure: OnceCell<String>,
 }
@@ -122,16 +125,19 @@ impl<A: Application + Send> Service<A> {
     /// of the job is dropped, and the next holder calls `job` anew. Its argument is higher for
     /// each later holder, so that a server can refuse what an earlier holder still sends.
     ///
-    /// Returns the result of the job if that ends.
+    /// Returns the result of the job if that ends, and the lease then stays here. If the job panics
+    /// or this future is dropped, the lease passes to a machine on which such a call waits.
     ///
     /// # Errors
     /// The node has stopped.
     pub async fn run_exclusively<F: Future>(&self, mut job: impl FnMut(Term) -> F) -> io::Result<F::Output> {
+        let call = self.0.jobs.open_call();
         let turns = async {
             loop {
                 if let Some(token) = self.token()
                     && let Some(result) = self.while_holding(token, job(token)).await
                 {
+                    call.end();
                     return result;
                 }
                 self.pause().await;

@@ -265,7 +265,7 @@ impl Model {
         let heard = self.peers.iter().filter(|(_, peer)| now - peer.heard_at <= self.timeout).map(|(id, _)| *id);
         let heard = heard.collect::<NodeSet>().with(self.id);
         let is_slower = self.peers.values().any(|peer| peer.matched > self.durable());
-        if now - self.flush_seen.1 > self.timeout && is_slower || !self.is_quorum(heard) {
+        if now - self.flush_seen.1 > self.timeout.max(Config::LONGEST_ERASE) && is_slower || !self.is_quorum(heard) {
             return self.become_follower(now, None);
         }
         // A transfer may first wait for the end of a lease.

@@ -11,6 +11,8 @@ use super::members::CAN_CHANGE;
 ///  | sessions | command version | 0 | limits | handover | generations | time | members | clients |
 ///  +----------+-----------------+---+--------+----------+-------------+------+---------+---------+
 /// ```
+/// In its reports, a follower also sets bit 6 while it is unfit, and bit 7 while it is on
+/// probation.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "recording", derive(serde::Serialize, serde::Deserialize))]
@@ -24,7 +26,7 @@ const RAISES_IDS: u32 = 0x20;
 const UNFIT: u32 = 0x40;
 /// In a configuration: the node keeps the cluster from its first new generation. It is never sent.
 const HOLDS_GENERATIONS: u32 = 0x40;
-/// In a configuration: the command version is the highest one to report. The bit is never sent.
+/// In a configuration: the command version is the highest one to report. It is never sent.
 #[cfg(feature = "versions")]
 const HELD: u32 = 0x80;
 
@@ -43,6 +45,8 @@ impl Capabilities {
     pub const HANDOVER: Self = Self(16);
     /// As a leader, checks the time limits of forwarded commands.
     pub const TIME_LIMITS: Self = Self(32);
+    /// In the report of a follower: it has failed at the output lately.
+    pub(crate) const ON_PROBATION: Self = Self(0x80);
     /// All features of this version, with any number of sessions.
     pub const ALL: Self = Self(
         Self::CLIENTS.0
@@ -66,6 +70,11 @@ impl Capabilities {
     /// Returns whether the set contains all features of `other`, and knows its command version.
     pub const fn has(self, other: Self) -> bool {
         self.0 & other.0 & FEATURES == other.0 & FEATURES && self.command_version() >= other.command_version()
+    }
+
+    /// Returns whether the set contains one of the features of `other`.
+    pub(crate) const fn has_any(self, other: Self) -> bool {
+        self.0 & other.0 != 0
     }
 
     /// Returns the number of sessions that the node can keep.

@@ -3,6 +3,7 @@
 
 pub(crate) mod fitness;
 mod output;
+mod probation;
 mod promise;
 mod read_index;
 pub(crate) mod read_rounds;

@@ -3,8 +3,8 @@
 use quoring_ring::Kind;
 
 use super::{
-    APPLICATION_TIMEOUT, CLOCK_STOP, COMMISSION, DIGEST, FIT_UNTIL, GENERATIONS, Input, PROMISE, REQUIRE_COMMISSION,
-    RecordedRaft, SNAPSHOT_GENERATIONS, STORED_COMMIT, TRANSFER_AT_ONCE, UNLISTED_NODE, write,
+    APPLICATION_TIMEOUT, CLOCK_STOP, COMMISSION, DIGEST, FIT_UNTIL, GENERATIONS, HAS_JOB, Input, LINK_LOSS, PROMISE,
+    REQUIRE_COMMISSION, RecordedRaft, SNAPSHOT_GENERATIONS, STORED_COMMIT, TRANSFER_AT_ONCE, UNLISTED_NODE, write,
 };
 use crate::wire::{FrameError, StateDigest};
 use crate::{
@@ -42,6 +42,10 @@ impl<'a> RecordedRaft<'a> {
 
     pub fn handle_unlisted_node(&mut self, now: Instant, node: NodeId) {
         self.part(UNLISTED_NODE, &(now, node), |raft| raft.handle_unlisted_node(now, node));
+    }
+
+    pub fn handle_link_loss(&mut self, now: Instant) {
+        self.part(LINK_LOSS, &now, |raft| raft.handle_link_loss(now));
     }
 
     pub fn handle_send_failure(&mut self, peer: NodeId) {
@@ -89,6 +93,10 @@ impl<'a> RecordedRaft<'a> {
 
     pub fn handle_clock_stop(&mut self) {
         self.part(CLOCK_STOP, &(), Raft::handle_clock_stop);
+    }
+
+    pub fn set_has_job(&mut self, has_job: bool) {
+        self.part(HAS_JOB, &has_job, |raft| raft.set_has_job(has_job));
     }
 
     pub fn set_fit_until(&mut self, now: Instant, deadline: Instant) {

@@ -158,15 +158,17 @@ pub enum Event {
 pub enum StepDownReason {
     /// No quorum responded for an election timeout (Raft thesis, section 6.2).
     NoQuorum,
-    /// The leader's store has written nothing for an election timeout, and a peer has more durable
-    /// entries.
+    /// The leader's store has written nothing for an election timeout and at least 2 s, and a peer
+    /// has more durable entries.
     StoreStalled,
     /// The no-op entry of the new term did not fit into the log.
     LogFull,
-    /// A quorum responds, but nothing was committed for eight election timeouts.
+    /// A quorum responds, but nothing was committed for eight election timeouts and at least 2 s.
     NoCommit,
     /// The application applies no entries, and another node can drive the outputs.
     ApplicationStalled,
+    /// The node keeps losing its link, and another one has no such trouble.
+    LinkLost,
 }
 
 /// Writes the event as the end of a sentence whose subject is the node, as in `leads term 3`.
@@ -224,6 +226,7 @@ impl fmt::Display for StepDownReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::NoQuorum => "no quorum responds",
+            Self::LinkLost => "it keeps losing its link",
             Self::StoreStalled => "its store has stopped writing",
             Self::LogFull => "its log is full",
             Self::NoCommit => "nothing is committed",

@@ -92,6 +92,10 @@ pub enum Wait {
         /// The node that takes the call.
         node: NodeId,
     },
+    /// This node has lost its link or the output three times, with less than 60 election timeouts
+    /// in between. It leaves the output to other nodes if it can. The wait ends when as much time
+    /// has passed without such a lapse.
+    Lapses,
 }
 
 /// Writes the wait as the end of a sentence whose subject is the node, with the way out.
@@ -162,6 +166,9 @@ impl fmt::Display for Wait {
             Self::Fitness { unfit } => write!(f, "waits for {} to become fit: check the control loop", Nodes(unfit)),
             Self::Commission { node } => {
                 write!(f, "finds all logs empty: commission node {node} only if the cluster is to begin anew")
+            }
+            Self::Lapses => {
+                f.write_str("keeps losing its link or the output: check transceiver, cable, control loop and timeouts")
             }
             Self::Restart => f.write_str("has stopped: remove the cause, and start it again"),
         }

@@ -54,6 +54,11 @@ pub trait Link {
     fn take_unlisted_node(&mut self) -> Option<NodeId> {
         None
     }
+
+    /// See [`Transport::take_link_loss`].
+    fn take_link_loss(&mut self) -> bool {
+        false
+    }
 }
 
 /// The result of [`Link::try_send`].

@@ -74,6 +74,13 @@ pub trait Transport {
         None
     }
 
+    /// Returns whether this node has lost the link since the last call, by a fault that is probably
+    /// its own, as when a CAN controller goes bus-off. A leader to which that happens leaves the
+    /// output to another node.
+    fn take_link_loss(&self) -> bool {
+        false
+    }
+
     /// Waits for the next frame, copies it into `buffer`, and returns its length. A frame that is
     /// longer than `buffer` is dropped or cut.
     ///
@@ -110,6 +117,10 @@ impl<T: Transport> Transport for &T {
 
     fn take_unlisted_node(&self) -> Option<NodeId> {
         T::take_unlisted_node(self)
+    }
+
+    fn take_link_loss(&self) -> bool {
+        T::take_link_loss(self)
     }
 
     fn pipelines(&self) -> bool {

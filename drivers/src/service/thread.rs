@@ -11,8 +11,9 @@ use std::{format, io, thread};
 
 use async_io::block_on;
 use async_lock::OnceCell;
-use embassy_futures::select::{Either, select};
+use embassy_futures::select::{Either3, select3};
 
+use super::jobs::Jobs;
 use super::locked::Locked;
 use super::{Running, ServiceConfig};
 use crate::clock::OnBoard;
@@ -90,7 +91,8 @@ fn open<A>(settings: ServiceConfig, application: A) -> Result<Opened<A>, Box<dyn
     let memory = Box::leak(Box::new(ServiceMemory::new()));
     let (node, committed, runner) = block_on(crate::new(config, store, transport, on_machine, memory))?;
     let application = Mutex::new(application);
-    let running = Running { node, clock, application, session: None.into(), failure: OnceCell::new() };
+    let running =
+        Running { node, clock, application, session: None.into(), jobs: Jobs::new(node), failure: OnceCell::new() };
     Ok((Box::leak(Box::new(running)), committed, runner))
 }
 
@@ -105,8 +107,8 @@ async fn run<A: Application>((running, mut committed, runner): Opened<A>) -> Str
             }
         }
     };
-    match select(runner.run(), apply).await {
-        Either::First(halt) => halt.to_string(),
-        Either::Second(error) => error.to_string(),
+    match select3(runner.run(), apply, running.jobs.watch_leader()).await {
+        Either3::First(halt) => halt.to_string(),
+        Either3::Second(error) => error.to_string(),
     }
 }

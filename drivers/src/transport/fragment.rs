@@ -230,6 +230,10 @@ impl<M: RawMutex, T: Transport, const FRAGMENT: usize, const FRAME: usize, const
         self.link.take_unlisted_node()
     }
 
+    fn take_link_loss(&self) -> bool {
+        self.link.take_link_loss()
+    }
+
     fn pipelines(&self) -> bool {
         self.link.pipelines()
     }

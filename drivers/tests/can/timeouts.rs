@@ -2,9 +2,11 @@
 
 use std::cell::Cell;
 
-use quoring_kit::{Drive, executor, leak, ms, node_id, now, sleep, until, until_every};
+use quoring::transport::can::Can;
+use quoring_kit::{Drive, Random, executor, leak, ms, node_id, now, sleep, until, until_every};
 
 use crate::bench::{Bench, CLASSIC, FD, Setup};
+use crate::link::Link;
 use crate::neighbours::flood;
 use crate::{Duration, Instant};
 
@@ -119,5 +121,23 @@ fn the_lease_lasts_while_a_node_catches_up() {
             }
         });
         assert!(shortest > Duration(0), "{setup:?}");
+    }
+}
+
+/// Each message travels in full, and to each follower on its own. A renewal waits behind them.
+#[test]
+fn with_full_tags_the_lease_lasts_under_load_with_the_timeout_of_the_guide() {
+    let full_tags = |setup: Setup, node, port| setup.seal(node, Link::new(setup.can(node, port), Can::status));
+    let send_commands = |bench: &Bench| {
+        let leader = bench.leader();
+        for client in 1..=8 {
+            let mut random = Random::new(client);
+            leader.spawn(async move { while leader.propose(&random.bytes(64)).await.is_ok() {} });
+        }
+        sleep(ms(3000));
+    };
+    for (timeout, lasts) in [(400, true), (200, false)] {
+        let bench = Setup { timeout: Some(timeout), ..CLASSIC.with_lease().sealed() }.start_with(full_tags);
+        assert_eq!(shortest_lease(&bench, send_commands) > Duration(0), lasts, "{timeout} ms");
     }
 }

@@ -5,12 +5,10 @@ use quoring::{Clock, Lost, ProposeError, Refused};
 use quoring_core::wire::Message;
 use quoring_kit::{Drive, Setup, clock, elect, idle, leak, ms, now, on_both_front_ends, response, sleep};
 
-use crate::{BAD, Outcome, on_leader_and_follower, reject_bad};
-
-const TOO_LATE: Outcome = Err(ProposeError::Refused(Refused::Expired));
+use crate::{BAD, TOO_LATE, forwards, on_leader_and_follower, reject_bad};
 
 fn forwards_close(message: &Message<'_>) -> bool {
-    matches!(message, Message::Forward(forward) if forward.items.ends_with(b"close"))
+    forwards(message, b"close")
 }
 
 #[test]

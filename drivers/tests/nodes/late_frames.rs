@@ -1,13 +1,12 @@
 //! Commands that expire, on a network that delays frames.
 
-use quoring::{Capabilities, Duration, Instant, Members, ProposeError, Refused};
+use quoring::{Capabilities, Duration, Instant, Members, Refused};
 use quoring_kit::{Drive, Gateway, Nodes, Plug, Setup, leak, ms, now, on_both_front_ends, response};
 use quoring_kit::{sleep, until, until_every};
 
-use crate::{EXPIRED, Outcome, set};
+use crate::{EXPIRED, TOO_LATE, set};
 
 pub(crate) const WITHIN: Duration = ms(100);
-const TOO_LATE: Outcome = Err(ProposeError::Refused(Refused::Expired));
 const SESSIONS: usize = 3;
 
 /// Less than the time that a frame is on the way.

@@ -29,6 +29,7 @@ mod same_id;
 mod session_clients;
 mod session_guard;
 mod sessions;
+mod slow_application;
 mod small_logs;
 mod snapshots;
 mod start;
@@ -58,6 +59,7 @@ use quoring_kit::*;
 type Outcome = Result<Response, ProposeError>;
 
 const EXPIRED: Outcome = Err(ProposeError::Lost(Lost::SessionExpired));
+const TOO_LATE: Outcome = Err(ProposeError::Refused(Refused::Expired));
 
 /// The reason that [`reject_bad`] gives.
 const BAD: Rejection = Rejection(7);
@@ -75,6 +77,11 @@ fn without_clients(config: &mut Config) {
 /// Returns whether the nodes of this run have streams.
 fn has_streams() -> bool {
     front_end() == FrontEnd::Asynchronous
+}
+
+/// Returns whether the message takes this command to the leader.
+fn forwards(message: &Message<'_>, command: &[u8]) -> bool {
+    matches!(message, Message::Forward(forward) if forward.items.ends_with(command))
 }
 
 fn set(nodes: &[Member]) -> NodeSet {

@@ -3,7 +3,6 @@
 use crate::*;
 
 const REJECTED: Outcome = Err(ProposeError::Refused(Refused::Rejected(BAD)));
-const TOO_LATE: Outcome = Err(ProposeError::Refused(Refused::Expired));
 const NO_PLACE: Outcome = Err(ProposeError::Refused(Refused::TooManyPending));
 const UNKNOWN: Outcome = Err(ProposeError::Lost(Lost::LeadershipLost));
 
@@ -56,10 +55,6 @@ fn admit_sees_no_entry_of_the_library() {
             },
         );
     });
-}
-
-fn forwards(message: &Message<'_>, command: &[u8]) -> bool {
-    matches!(message, Message::Forward(forward) if forward.items.ends_with(command))
 }
 
 #[test]

@@ -105,18 +105,42 @@ fn a_transfer_to_an_unreachable_node_times_out_and_waiting_clients_go_on() {
     });
 }
 
+fn preferring_node_2(setup: Setup) -> Nodes {
+    let setup = setup.program(async |node, committed| {
+        node.spawn(node.prefer_leader(node_id(2)));
+        node.apply(committed).await;
+    });
+    let setup = setup.plain_program(|node| {
+        node.main_loop().node().prefer_leader(Some(node_id(2)));
+        node.round()
+    });
+    setup.start()
+}
+
+#[test]
+fn a_preferred_node_that_keeps_failing_waits_twice_as_long_each_time_until_it_has_been_steady() {
+    const TIMEOUT: Duration = ms(50);
+    on_both_front_ends(|| {
+        let cluster = preferring_node_2(Setup::tuned(|config| {
+            (config.election_timeout, config.heartbeat_interval) = (TIMEOUT, ms(10));
+        }));
+        until(|| cluster[2].leads());
+        // Otherwise it could win the election after its restart.
+        cluster.links.filter(|from, _, message| from != 2 || !matches!(message, Message::PreVote(_)));
+        let waits = [0, 60, 120, 240, 480, 960, 1920, 1920].map(|wait| (1, wait));
+        for (leads_for, wait) in waits.into_iter().chain([(601, 0), (590, 60)]) {
+            (0..leads_for).for_each(|_| sleep(TIMEOUT));
+            cluster[2].reboot();
+            let waited = until_every(TIMEOUT, || cluster[2].leads()).0 / TIMEOUT.0;
+            assert!((wait..wait + 6).contains(&waited), "{waited} election timeouts instead of {wait}");
+        }
+    });
+}
+
 #[test]
 fn the_preferred_node_leads_whenever_it_can() {
     on_both_front_ends(|| {
-        let setup = Setup::new().program(async |node, committed| {
-            node.spawn(node.prefer_leader(node_id(2)));
-            node.apply(committed).await;
-        });
-        let setup = setup.plain_program(|node| {
-            node.main_loop().node().prefer_leader(Some(node_id(2)));
-            node.round()
-        });
-        let cluster = setup.start();
+        let cluster = preferring_node_2(Setup::new());
         for _ in 0..2 {
             sleep(ms(3000));
             assert_eq!(cluster.leader(), cluster[2]);

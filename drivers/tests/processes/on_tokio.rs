@@ -84,6 +84,40 @@ async fn the_job_is_dropped_on_one_machine_and_begun_on_another() {
     assert!(matches!(next, [None, Some(_)]), "{next:?}");
 }
 
+/// Asks for a job that ends at once, and waits until it has.
+async fn run_once(service: Counter) {
+    let ran = tokio::time::timeout(TIMEOUT, service.run_exclusively(|_| async {})).await;
+    ran.expect("the machine gets the lease").unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_lease_leaves_a_machine_without_a_job_and_stays_where_a_job_has_ended() {
+    let mut services = Vec::new();
+    for settings in settings::<3>("lost-job") {
+        services.push(start(settings).await.unwrap());
+    }
+    services[0].propose(b"add").await.unwrap();
+    let leader = usize::from(await_some("a leader", || services[0].node().status().leader).get());
+    let [first, second, third] = [0, 1, 2].map(|next| services[(leader + next) % 3]);
+
+    // The leader has never asked for a job, and then the job panics.
+    let panics = tokio::spawn(async move { second.run_exclusively(|_| async { panic!("as planned") }).await });
+    assert!(tokio::time::timeout(TIMEOUT, panics).await.expect("the job begins").unwrap_err().is_panic());
+
+    let (sender, mut begun) = unbounded_channel();
+    let job = move |_| {
+        _ = sender.send(());
+        pending::<()>()
+    };
+    let aborted = tokio::spawn(async move { third.run_exclusively(job).await });
+    tokio::time::timeout(TIMEOUT, begun.recv()).await.expect("the job begins");
+    aborted.abort();
+    run_once(first).await;
+
+    let waited = tokio::time::timeout(Duration::from_secs(3), second.run_exclusively(|_| async {})).await;
+    assert!(waited.is_err(), "the job is not begun anew");
+}
+
 #[tokio::test]
 async fn no_call_hangs_after_the_application_has_panicked() {
     let [settings] = settings("panic");

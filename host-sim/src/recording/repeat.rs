@@ -111,6 +111,8 @@ pub(crate) enum RecordedItem<'i> {
     RequireCommission,
     Commission(Instant),
     UnlistedNode(Instant, NodeId),
+    LinkLoss(Instant),
+    HasJob(bool),
     TransferAtOnce(Instant, Option<NodeId>),
     FitUntil(Instant, Instant),
     ApplicationTimeout(quoring_core::Duration),
@@ -137,6 +139,12 @@ impl<'i> RecordedItem<'i> {
             (&quoring_core::recording::REQUIRE_COMMISSION, rest) => Some((0, Self::RequireCommission, rest)),
             (&quoring_core::recording::COMMISSION, bytes) => {
                 postcard::take_from_bytes(bytes).ok().map(|(now, rest)| (0, Self::Commission(now), rest))
+            }
+            (&quoring_core::recording::LINK_LOSS, bytes) => {
+                postcard::take_from_bytes(bytes).ok().map(|(now, rest)| (0, Self::LinkLoss(now), rest))
+            }
+            (&quoring_core::recording::HAS_JOB, bytes) => {
+                postcard::take_from_bytes(bytes).ok().map(|(has_job, rest)| (0, Self::HasJob(has_job), rest))
             }
             (&UNLISTED_NODE, bytes) => postcard::take_from_bytes(bytes)
                 .ok()
@@ -248,6 +256,8 @@ impl Board {
                 RecordedItem::RequireCommission => core.raft.require_commission(),
                 RecordedItem::Commission(now) => _ = core.raft.commission(now),
                 RecordedItem::UnlistedNode(now, node) => core.raft.handle_unlisted_node(now, node),
+                RecordedItem::LinkLoss(now) => core.raft.handle_link_loss(now),
+                RecordedItem::HasJob(has_job) => core.raft.set_has_job(has_job),
                 RecordedItem::TransferAtOnce(now, to) => _ = core.raft.transfer_at_once(now, to),
                 RecordedItem::FitUntil(now, deadline) => core.raft.set_fit_until(now, deadline),
                 RecordedItem::ApplicationTimeout(timeout) => core.raft.set_application_timeout(timeout),

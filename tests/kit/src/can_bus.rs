@@ -50,6 +50,8 @@ pub struct Controller {
     pub wakes_sender: bool,
     /// Whether its transmitter is broken, so that each of its frames has a bit error.
     pub is_broken: bool,
+    /// One of so many of its frames has a bit error; 0 for none.
+    pub bad_frames: usize,
     /// Until when its interrupts are off, as while flash is erased. It then keeps three frames.
     pub stalled_until: Instant,
     pub overruns: u32,
@@ -233,7 +235,8 @@ impl Bus {
             // The error flag of a passive controller does not disturb the other frame.
             let differs = sender.waiting[at].1 != frame;
             *collisions += u32::from(differs);
-            is_destroyed |= sender.is_broken || differs && sender.state() == BusState::Active;
+            is_destroyed |=
+                sender.is_broken || one_in(sender.bad_frames) || differs && sender.state() == BusState::Active;
         }
         for (at, controller) in parts {
             match at {

@@ -165,6 +165,10 @@ impl<T: Transport, const TRAILER: usize> Transport for Link<T, TRAILER> {
         self.transport.take_unlisted_node()
     }
 
+    fn take_link_loss(&self) -> bool {
+        self.transport.take_link_loss()
+    }
+
     fn pipelines(&self) -> bool {
         !self.links.0.is_one_at_a_time.get() && self.transport.pipelines()
     }
@@ -189,6 +193,7 @@ pub struct Boxed {
     set_incarnation: &'static dyn Fn(u32),
     pipelines: &'static dyn Fn() -> bool,
     take_unlisted_node: &'static dyn Fn() -> Option<NodeId>,
+    take_link_loss: &'static dyn Fn() -> bool,
     send: &'static SendFn,
     receive: &'static ReceiveFn,
     /// The usual network. It is used without the functions above, which allocate.
@@ -208,6 +213,7 @@ impl Boxed {
             set_incarnation: leak(move |incarnation| link.set_incarnation(incarnation)),
             pipelines: leak(move || link.pipelines()),
             take_unlisted_node: leak(move || link.take_unlisted_node()),
+            take_link_loss: leak(move || link.take_link_loss()),
             send: Box::leak(send),
             receive: Box::leak(receive),
             usual: None,
@@ -257,6 +263,10 @@ impl Transport for Boxed {
 
     fn take_unlisted_node(&self) -> Option<NodeId> {
         (self.take_unlisted_node)()
+    }
+
+    fn take_link_loss(&self) -> bool {
+        (self.take_link_loss)()
     }
 
     fn pipelines(&self) -> bool {

@@ -5,18 +5,18 @@ use quoring_tests::{Cluster, Id, Settings, THREE, ms, node, set};
 
 use crate::handover::{LEASED, driven, time_without_driver};
 
-const UNFIT: Instant = Instant(0);
-const FIT: Instant = Instant(u64::MAX);
+pub(crate) const UNFIT: Instant = Instant(0);
+pub(crate) const FIT: Instant = Instant(u64::MAX);
 
-fn set_fit_until(cluster: &mut Cluster, nodes: &[Id], deadline: Instant) {
+pub(crate) fn set_fit_until(cluster: &mut Cluster, nodes: &[Id], deadline: Instant) {
     nodes.iter().for_each(|&id| cluster.call(id, |raft, now| raft.set_fit_until(now, deadline)));
 }
 
-fn driver(cluster: &Cluster) -> Option<Id> {
+pub(crate) fn driver(cluster: &Cluster) -> Option<Id> {
     cluster.running().find(|node| node.lease_end() > cluster.now).map(|node| node.id)
 }
 
-fn waits_for(cluster: &mut Cluster, id: Id) -> Option<Wait> {
+pub(crate) fn waits_for(cluster: &mut Cluster, id: Id) -> Option<Wait> {
     cluster.call(id, |raft, now| raft.waits_for(now))
 }
 
@@ -131,7 +131,7 @@ fn a_fault_that_moves_with_the_output_does_not_chase_it_around() {
         cluster.run(50);
     }
     let handovers = cluster[0].status().term.0 - 1;
-    assert!(handovers <= 3 * 3, "each of three nodes may hand over once in ten seconds: {handovers}");
+    assert!(handovers <= 2 + 30 / 3, "two clean nodes take over at once, and then one in three seconds: {handovers}");
 }
 
 #[test]

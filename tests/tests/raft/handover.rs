@@ -171,3 +171,32 @@ fn each_drop_of_the_lease_is_counted_once() {
         assert_eq!(drops(&mut cluster), count, "{script}");
     }
 }
+
+#[test]
+fn the_output_stays_on_while_members_are_added_and_exchanged() {
+    for phase in 0..5 {
+        let mut cluster = driven(Settings { lease_drift: Some(100), ..Settings::of(3, 1) });
+        for members in ["0 1 2 learners 3", "0 1 3", "0", "0 1 2 3"] {
+            cluster.play(&format!("run {}", 20 * phase + 3));
+            for _ in 0..3 {
+                cluster.play(&format!("ask-for {members}"));
+                assert_eq!(time_without_driver(&mut cluster, 1000), ms(0), "{members}");
+            }
+            assert!(!cluster[0].status().members.is_joint());
+        }
+        assert_eq!((cluster[0].status().members.voters, drops(&mut cluster)), (set(&[0, 1, 2, 3]), 0));
+    }
+}
+
+/// The stores of the leader, or of its followers, erase for many election timeouts.
+#[test]
+fn a_leader_waits_two_seconds_for_an_erase_and_no_longer() {
+    let settings = Settings { election_timeout: ms(100), heartbeat_interval: ms(10), ..LEASED };
+    for nodes in ["0", "1 2"] {
+        let mut cluster = driven(settings);
+        cluster.play(&format!("hold disk {nodes}; propose 0 x"));
+        assert_eq!(time_without_driver(&mut cluster, 1950), ms(0), "{nodes}");
+        cluster.run(100);
+        assert!(!cluster[0].is_leader(), "{nodes}");
+    }
+}

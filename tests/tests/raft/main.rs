@@ -21,6 +21,7 @@ mod members;
 mod members_recovery;
 mod output_lease;
 mod pair_commit;
+mod probation;
 mod random_traces;
 mod reads;
 mod recovery;

@@ -99,7 +99,7 @@ pub(crate) fn assert_next_lease_after(end: Instant, cluster: &mut Cluster, other
 /// leader is cut off.
 #[test]
 fn new_voters_wait_for_the_end_of_a_lease_that_they_have_not_granted() {
-    assert_finds(Planted::ForgetOldLease, "two outputs are on", |planted| {
+    assert_finds(Planted::ForgetOldLease, "still holds a lease", |planted| {
         let mut cluster = Cluster::with_leader(Settings { lease_drift: Some(0), planted, ..Settings::of(3, 2) });
         cluster.play("run 3000; ask-for 0 1 2 learners 3 4; run 3000");
         cluster.run_losing(1200, |frame| frame.to >= 3 && frame.is("confirm-leadership"));
@@ -203,13 +203,14 @@ fn a_leader_stops_driving_when_it_learns_of_a_later_term() {
     assert!(!cluster[0].is_leader() && cluster[0].lease_end() <= cluster.now);
 }
 
-/// The voters of the old configuration have granted it.
+/// Each later leader still needs the voters that have granted it.
 #[test]
-fn a_leader_gives_up_its_lease_when_it_appends_a_configuration() {
+fn a_leader_keeps_its_lease_when_it_appends_a_configuration() {
     let mut cluster = driven();
+    let end = cluster[0].lease_end();
     cluster.play("ask-for 0 1 2 learners 3");
     assert!(cluster[0].status().members.learners.contains(node(3)));
-    assert!(cluster[0].lease_end() <= cluster.now);
+    assert_eq!(cluster[0].lease_end(), end);
 }
 
 /// A timer may drive the output until then.

@@ -89,7 +89,7 @@ fn every_planted_fault_is_detected() {
     for fault in Planted::OF_REPLICATION.into_iter().filter(|fault| !elsewhere.contains(fault)) {
         let detects = |reference| {
             let broken = |seed| Settings { planted: Some(fault), ..roomy(seed) };
-            (0..250).any(|seed| failure(broken(seed), reference, &generate(seed)).is_some())
+            (0..1000).any(|seed| failure(broken(seed), reference, &generate(seed)).is_some())
         };
         // The model has no read rounds; only the oracle checks them.
         assert!(fault == Planted::StaleLease || detects(Reference::Model), "the model does not detect {fault:?}");

@@ -22,6 +22,9 @@ impl Raft<'_> {
         // A lease that is given up counts as a drop, even if its end is still ahead.
         if self.has_output_dropped(if end == Instant(0) { Instant(u64::MAX) } else { self.now }) {
             count(&mut self.lease_drops);
+            if self.has_output_dropped(self.now) || self.now >= self.state.fitness.until() {
+                self.note_lapse();
+            }
         }
         self.state.leading.drive_until(end);
         self.ring.set_lease(end.0);

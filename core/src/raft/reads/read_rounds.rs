@@ -37,7 +37,7 @@ pub(crate) struct ReadRounds {
     /// The nodes whose last confirmation in this term promised enough for a lease.
     pub(super) lease_voters: NodeSet,
     /// No other leader can be elected before this time.
-    pub(super) lease_end: Instant,
+    pub(crate) lease_end: Instant,
 }
 
 impl ReadRounds {

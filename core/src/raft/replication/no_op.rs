@@ -40,7 +40,7 @@ const TERMS: usize = 8;
 
 /// The heartbeat ticks for which a leader with a half-full log waits for a snapshot. Some stores
 /// have none.
-const SNAPSHOT_TICKS: u8 = 16;
+const SNAPSHOT_TICKS: u32 = 16;
 
 impl Raft<'_> {
     /// Returns whether the log ends with a no-op that the next leader may replace.

@@ -245,7 +245,8 @@ impl<'a, P: Platform> Node<'a, P> {
     ///
     /// If this node leads and `preferred` is up to date, this node hands over to it. If that fails,
     /// it tries again after ten election timeouts, because no commands are accepted during a
-    /// transfer.
+    /// transfer. If `preferred` loses the leadership again and again, it gets it back only after
+    /// [a wait that doubles](crate::guide::control#a-board-that-keeps-failing).
     pub async fn prefer_leader(&self, preferred: NodeId) {
         let mut preference = Preference::new(preferred);
         let mut watch = self.watch();
@@ -312,11 +313,17 @@ impl<'a, P: Platform> Node<'a, P> {
     /// - An unfit node asks for votes three election timeouts later than the others. If only it has
     ///   the newest entries, it wins after that delay, passes them on, and hands over.
     /// - A leader that is being removed drives on until one of the new voters is fit.
-    /// - A fault of a shared actuator shows on whichever node drives. So a node hands over at most
-    ///   once in ten election timeouts, unless it was a fit leader for a timeout in between.
+    /// - A leader whose deadline has run out hands over even if it is fit again, and the cluster
+    ///   [prefers other nodes](crate::guide::control#a-board-that-keeps-failing) for a while.
     pub fn set_fit_until(&self, deadline: Instant) {
         let now = self.shared.now();
         self.shared.step(|state| state.raft.set_fit_until(now, deadline));
+    }
+
+    /// See [`Raft::set_has_job`](quoring_core::Raft::set_has_job).
+    #[cfg(feature = "service")]
+    pub(crate) fn set_has_job(&self, has_job: bool) {
+        self.shared.step(|state| state.raft.set_has_job(has_job));
     }
 
     /// Makes this node unfit while its application has had an entry to apply for longer than

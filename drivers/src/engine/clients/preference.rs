@@ -1,27 +1,64 @@
 //! A preferred leader: each other node that leads hands over to it.
+//!
+//! The preferred node may fail each time that it drives, and forgets that if it resets. So the
+//! other nodes count how often it has lost the leadership, and make it wait longer each time.
 
-use quoring_core::{Duration, Instant, NodeId, PeerStatus};
+use quoring_core::{Duration, Instant, NodeId, PeerStatus, Planted};
 
 use super::{NextPoll, Routine, Transfer};
-use crate::engine::Core;
+use crate::engine::{Core, has_fault};
 
 /// For how many election timeouts a leader waits after a failed transfer, during which it has
 /// accepted no commands.
-const PAUSE_AFTER_FAILURE: u64 = 10;
+const PAUSE_AFTER_FAILURE: u32 = 10;
+/// For how many election timeouts the preferred node waits after its second loss.
+const FIRST_WAIT: u32 = 60;
+/// The wait doubles with each further loss up to this one.
+const MAX_LOSSES: u8 = 7;
+/// After it has led for this many election timeouts, its earlier losses are forgotten.
+const STEADY: u32 = 600;
 
 pub(crate) struct Preference {
     preferred: NodeId,
     /// The transfer that is under way.
     transfer: Option<Transfer>,
+    /// Whether the last known leader is the preferred node, and since when that is so or not so.
+    leads: bool,
+    since: Instant,
+    /// How often it has lost the leadership.
+    losses: u8,
 }
 
 impl Preference {
     pub(crate) const fn new(preferred: NodeId) -> Self {
-        Self { preferred, transfer: None }
+        Self { preferred, transfer: None, leads: false, since: Instant(0), losses: 0 }
     }
 
     pub(crate) const fn preferred(&self) -> NodeId {
         self.preferred
+    }
+
+    /// Notes when the preferred node begins and ceases to lead.
+    fn watch_leader(&mut self, raft: &Core<'_>, now: Instant) {
+        if raft.leader().is_none_or(|leader| (leader == self.preferred) == self.leads) {
+            return;
+        }
+        if self.leads {
+            let was_steady = now - self.since >= timeouts(raft, STEADY);
+            self.losses = if was_steady { 1 } else { (self.losses + 1).min(MAX_LOSSES) };
+        }
+        self.leads = !self.leads;
+        self.since = now;
+    }
+
+    /// Returns whether the preferred node has waited long enough since its last loss.
+    fn has_waited(&self, raft: &Core<'_>, now: Instant) -> bool {
+        if has_fault(raft, Planted::HandBackAtOnce) {
+            return true;
+        }
+        // The first loss may be an ordinary restart.
+        let Some(doublings) = self.losses.checked_sub(2) else { return true };
+        now - self.since >= timeouts(raft, FIRST_WAIT << doublings)
     }
 
     /// Returns whether the preferred node responds, and has all committed entries.
@@ -33,12 +70,14 @@ impl Preference {
 
 impl Routine for Preference {
     fn poll(&mut self, raft: &mut Core<'_>, now: Instant) -> NextPoll {
-        let timeout = raft.config().election_timeout;
+        self.watch_leader(raft, now);
         let mut transfer = match self.transfer.take() {
             Some(transfer) => transfer,
             None if raft.leads().is_none() || raft.config().id == self.preferred => return NextPoll::AfterElection,
-            None if self.is_up_to_date(raft, now) => Transfer::planned(Some(self.preferred)),
-            None => return NextPoll::At(now + timeout),
+            None if self.has_waited(raft, now) && self.is_up_to_date(raft, now) => {
+                Transfer::planned(Some(self.preferred))
+            }
+            None => return NextPoll::At(now + raft.config().election_timeout),
         };
         match transfer.poll(raft, now) {
             None => {
@@ -46,7 +85,11 @@ impl Routine for Preference {
                 NextPoll::AfterProgress
             }
             Some(Ok(_)) => NextPoll::AfterElection,
-            Some(Err(_)) => NextPoll::At(now + Duration(timeout.0.saturating_mul(PAUSE_AFTER_FAILURE))),
+            Some(Err(_)) => NextPoll::At(now + timeouts(raft, PAUSE_AFTER_FAILURE)),
         }
     }
+}
+
+fn timeouts(raft: &Core<'_>, count: u32) -> Duration {
+    Duration(raft.config().election_timeout.0.saturating_mul(count.into()))
 }

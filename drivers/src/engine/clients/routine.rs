@@ -16,6 +16,6 @@ pub(crate) enum NextPoll {
     At(Instant),
     /// When its read or its transfer may get further.
     AfterProgress,
-    /// When the role of the node has changed.
+    /// When the role of the node or its leader has changed.
     AfterElection,
 }

@@ -44,6 +44,10 @@ impl<M: RawMutex, P: CanPort, C: Clock> Link for Can<'_, M, P, C> {
     fn take_unlisted_node(&mut self) -> Option<NodeId> {
         self.pump_mut().link.unlisted.take()
     }
+
+    fn take_link_loss(&mut self) -> bool {
+        core::mem::take(&mut self.pump_mut().link.has_gone_off)
+    }
 }
 
 impl<'b, M: RawMutex, P: CanPort, C: Clock> Can<'b, M, P, C> {

@@ -103,6 +103,10 @@ impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Transport fo
         self.sealed.take_unlisted_node()
     }
 
+    fn take_link_loss(&self) -> bool {
+        self.sealed.take_link_loss()
+    }
+
     fn needs_incarnation(&self) -> bool {
         Transport::needs_incarnation(&self.sealed)
     }
@@ -177,6 +181,10 @@ impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Link for Sea
 
     fn take_unlisted_node(&mut self) -> Option<NodeId> {
         Link::take_unlisted_node(&mut self.sealed)
+    }
+
+    fn take_link_loss(&mut self) -> bool {
+        Link::take_link_loss(&mut self.sealed)
     }
 }
 

@@ -75,6 +75,10 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transpo
         self.sealed.take_unlisted_node()
     }
 
+    fn take_link_loss(&self) -> bool {
+        self.sealed.take_link_loss()
+    }
+
     fn pipelines(&self) -> bool {
         self.sealed.pipelines()
     }

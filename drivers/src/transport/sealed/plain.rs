@@ -56,6 +56,10 @@ impl<M: RawMutex, T: Link, C: Clock, const PEERS: usize, K: Cipher> Link for Sea
     fn take_unlisted_node(&mut self) -> Option<NodeId> {
         self.state.get_mut().get_mut().unlisted.take().or_else(|| self.link.take_unlisted_node())
     }
+
+    fn take_link_loss(&mut self) -> bool {
+        self.link.take_link_loss()
+    }
 }
 
 impl<M: RawMutex, T: Link, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PEERS, K> {
