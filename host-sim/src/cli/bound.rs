@@ -17,9 +17,13 @@ pub(crate) struct Bound {
     /// The heartbeat interval. The default is a tenth of the election timeout.
     #[arg(long, value_name = "TIME", value_parser = time)]
     heartbeat: Option<Duration>,
-    /// The longest time for a frame and its response.
+    /// The longest time for a frame and its response, with the time that they wait behind others.
     #[arg(long, value_name = "TIME", value_parser = time)]
     round_trip: Duration,
+    /// Three nodes share one line on which frames can collide, as with RS-485. Heartbeats must then
+    /// be two round trips apart, or an election finds the line busy.
+    #[arg(long)]
+    half_duplex: bool,
     /// The longest time that the store takes for a small record. Without --erase, include an erase
     /// if it can occur at that moment.
     #[arg(long, value_name = "TIME", value_parser = time)]
@@ -52,6 +56,9 @@ pub(crate) struct Bound {
 impl Bound {
     /// Prints the bounds. Returns whether the timeout holds, and they are as short as wanted.
     pub(super) fn execute(self) -> Result<bool> {
+        let least = self.shortest_interval();
+        let is_too_often = self.heartbeat.is_some_and(|interval| interval < least);
+        ensure!(!is_too_often, "--heartbeat must be at least {} on this line: two round trips", readable(least));
         let shortest = self.shortest_timeout();
         let config = self.config(self.timeout.unwrap_or(shortest));
         self.check(&config)?;
@@ -121,24 +128,36 @@ impl Bound {
 
     /// Returns the longest election timeout whose gap is `within` this time, if that one holds.
     fn longest_timeout(&self, config: &Config, within: Duration) -> Option<Duration> {
-        // The heartbeat interval keeps its share of the timeout, so the gap is a linear function.
-        let scaled = |factor: f64| Config {
-            election_timeout: Duration((config.election_timeout.0 as f64 * factor) as u64),
-            heartbeat_interval: Duration((config.heartbeat_interval.0 as f64 * factor) as u64),
-            ..*config
+        let solve = |keeps_share: bool| {
+            // The gap is a linear function of the factor.
+            let scaled = |factor: f64| {
+                let times = |time: Duration| Duration((time.0 as f64 * factor) as u64);
+                let interval = if keeps_share { times(config.heartbeat_interval) } else { self.shortest_interval() };
+                Config { election_timeout: times(config.election_timeout), heartbeat_interval: interval, ..*config }
+            };
+            let [fixed, whole] = [0.0, 1.0].map(|factor| self.gap(&scaled(factor)).0);
+            let longest = scaled(within.0.saturating_sub(fixed) as f64 / (whole - fixed) as f64);
+            self.holds(&longest).then_some(longest.election_timeout)
         };
-        let fixed = self.gap(&scaled(0.0));
-        let longest = scaled(within.0.saturating_sub(fixed.0) as f64 / (self.gap(config).0 - fixed.0) as f64);
-        self.holds(&longest).then_some(longest.election_timeout)
+        // The heartbeat interval keeps its share of the timeout, if the line allows that.
+        solve(true).or_else(|| solve(false).filter(|_| self.half_duplex))
     }
 
     fn holds(&self, config: &Config) -> bool {
-        config.election_timeout >= self.needed_timeout(config)
+        config.election_timeout >= self.needed_timeout(config) && config.heartbeat_interval >= self.shortest_interval()
+    }
+
+    const fn shortest_interval(&self) -> Duration {
+        if self.half_duplex { Duration(2 * self.round_trip.0) } else { Duration::ZERO }
     }
 
     fn needed_timeout(&self, config: &Config) -> Duration {
-        let stall = if self.background { self.write } else { self.longest_write() };
-        config.needed_timeout(self.round_trip, stall)
+        if !self.background {
+            return config.needed_timeout(self.round_trip, self.longest_write());
+        }
+        let needed = config.needed_timeout(self.round_trip, self.write);
+        // A leader waits only so long for a store that erases.
+        if self.longest_write() > Config::LONGEST_ERASE { needed.max(self.longest_write()) } else { needed }
     }
 
     /// Returns the longest time without a leader, or with a lease without a driver.
@@ -152,9 +171,10 @@ impl Bound {
     }
 
     fn config(&self, election_timeout: Duration) -> Config {
+        let usual_interval = Duration(election_timeout.0 / 10).max(self.shortest_interval());
         Config {
             election_timeout,
-            heartbeat_interval: self.heartbeat.unwrap_or(Duration(election_timeout.0 / 10)),
+            heartbeat_interval: self.heartbeat.unwrap_or(usual_interval),
             lease_drift: self.lease.then_some(self.drift),
             witness: NodeId::new(2).filter(|_| self.witness),
             ..Config::new(NodeId::default(), ClusterId(0), NodeSet::first(3))

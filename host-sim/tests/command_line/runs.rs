@@ -273,6 +273,10 @@ fn bound_calculates_the_shortest_timeout_with_which_the_output_stays() {
     assert_eq!(shortest("--heartbeat 1s"), 3_000_000);
     assert_eq!(shortest("--lease --drift 0 --heartbeat 10ms"), 4 * 90_000 + 2 * 10_000 + 10 * 2000);
     assert_eq!(shortest("--lease --drift 0 --heartbeat 10ms --background"), 4 * 5000 + 2 * 10_000 + 10 * 2000);
+    assert_eq!(shortest("--lease --drift 0 --heartbeat 10ms --background --half-duplex"), 60_000);
+    bound("--half-duplex --heartbeat 3ms").refused("two round trips");
+    let long_erase = quoring(format!("{BOUND} --write 5ms --erase 3s --background")).json(0);
+    assert_eq!(long_erase["shortest_timeout_us"], 3_005_000);
     let usual = shortest("--lease");
     assert!(shortest("--lease --drift 60000") > usual * 112 / 100);
     assert_eq!(bound(&format!("--lease --timeout {usual}us")).code, 0);
