@@ -9,7 +9,9 @@ mod election;
 mod linearizability;
 mod log_matching;
 mod messages;
+mod output;
 mod recovery;
+mod rescue;
 mod session;
 mod snapshot;
 mod state_machine;
@@ -33,6 +35,8 @@ use self::election::ElectionChecker;
 use self::linearizability::LinearizabilityChecker;
 pub(crate) use self::log_matching::{DurableLog, DurableLogs, EntryDigest, VOTER, vote_for};
 pub(crate) use self::messages::check_sender;
+use self::output::OutputChecker;
+pub(crate) use self::output::{GapPromise, MarginalBoards};
 pub(crate) use self::recovery::Corruption;
 use self::session::SessionChecker;
 use self::state_machine::StateMachineChecker;
@@ -70,7 +74,8 @@ named_enum! {
         Watermarks = "watermarks",
         /// A snapshot covers only committed entries, and only covered entries are purged.
         Snapshots = "snapshots",
-        /// No leader is elected while an earlier one holds a lease, and no two outputs are on.
+        /// No leader is elected while an earlier one holds a lease, no two outputs are on, and the
+        /// token rises.
         Leases = "leases",
         /// The clients' commands and reads are linearizable.
         Linearizability = "linearizability",
@@ -89,7 +94,8 @@ named_enum! {
         /// A node with sealed links receives only what another node has sent to this start of it,
         /// and nothing twice. Nobody else ends a session.
         Seals = "seals",
-        /// After the last fault, everything gets done in time.
+        /// After the last fault, everything gets done in time. The output is driven as the guide
+        /// promises.
         Liveness = "liveness",
         /// No code panics.
         NoPanic = "no panic",
@@ -146,9 +152,12 @@ pub(crate) struct Checkers {
     pub(crate) streams: StreamChecker,
     pub(crate) submissions: SubmissionChecker,
     pub(crate) witness: WitnessChecker,
+    pub(crate) output: OutputChecker,
     pub(crate) nodes: Vec<WatchedNode>,
     /// Whether blank boards get new generations. They then vote and acknowledge without a seat.
     has_generations: bool,
+    /// The index of the entry that the last rescue has added, or 0.
+    pub(crate) rescue_index: u64,
     pipelines: messages::Pipelines,
     catch_up: CatchUpChecker,
     /// The nodes that accept forbidden commands, one bit each.
@@ -272,6 +281,7 @@ impl Checkers {
     // The medium of a node.
 
     pub(crate) fn on_durable(&mut self, node: usize, record: DurableRecord<'_>) {
+        let may_empty_log = self.may_empty_log(node);
         let Self { report, logs, election, commit, nodes, has_generations, .. } = self;
         match record {
             DurableRecord::Vote { term, flags, incarnation } => {
@@ -293,6 +303,10 @@ impl Checkers {
                 }
                 report.check(Checker::ElectionSafety, election.check_vote(voter, term, vote));
                 logs.append_vote(node, term, flags, incarnation);
+            }
+            DurableRecord::Reset { index: 0, .. } if may_empty_log => {
+                logs.each[node].append(record);
+                commit.compared.remove(&node);
             }
             DurableRecord::Reset { index, term } => {
                 report.check(Checker::Snapshots, snapshot::check_covered(&logs[node], index, "reset its log to"));

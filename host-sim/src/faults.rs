@@ -18,6 +18,7 @@ mod injection;
 mod membership;
 mod script;
 mod second_leader;
+mod standby;
 
 pub(crate) use self::boards::{BoardFaults, FirmwarePlan, NEW};
 pub use self::counts::{Action, Counts, Fault, FurtherFault};
@@ -27,6 +28,7 @@ pub(crate) use self::injection::Injection;
 pub(crate) use self::membership::MembershipPlan;
 pub(crate) use self::script::Scene;
 pub(crate) use self::second_leader::LeaseAttacks;
+pub(crate) use self::standby::{Defect, StandbyPlan, Trouble};
 use crate::prng::Prng;
 use crate::world::{LinkProfile, Micros};
 use crate::{FaultSet, Options, WitnessRuns, Workload};
@@ -61,6 +63,7 @@ pub(crate) struct FaultPlan {
     pub(crate) boards: BoardFaults,
     pub(crate) dead_ends: DeadEnds,
     unfit_nodes: UnfitNodes,
+    pub(crate) standby: Option<StandbyPlan>,
     pub(crate) firmware: FirmwarePlan,
     /// The scenes that are still to come, if the epochs are not random.
     pub(crate) script: Option<std::slice::Iter<'static, Scene>>,
@@ -174,10 +177,26 @@ impl FaultPlan {
             boards,
             dead_ends: DeadEnds::new(seed, set, nodes),
             unfit_nodes: UnfitNodes::new(seed, set, nodes),
+            standby: None,
             firmware: FirmwarePlan::new(seed, set, nodes),
             script: None,
             prng,
         }
+    }
+
+    /// Adds marginal boards or routine work. Both need a lease.
+    pub(crate) fn with_standby(mut self, standby: Option<StandbyPlan>) -> Self {
+        self.standby = standby;
+        if standby.is_some() {
+            self.lease_drift.get_or_insert(MAX_DRIFT);
+            self.weights[STOP_CLOCK] = 0;
+        }
+        self
+    }
+
+    /// Whether the boards renew fitness deadlines.
+    pub(crate) fn has_control_loops(&self) -> bool {
+        self.unfit_nodes.has_some() || self.standby.is_some_and(|standby| standby.has_control_loops)
     }
 
     /// Returns the size in bytes of the longest frame that arrives, if links lose longer ones.
@@ -224,6 +243,10 @@ impl FaultPlan {
             let injections = vec![(self.prng.below(length), 0, failure)];
             let (length, blocked) = (length + 2 * SECOND, self.blocked.clone());
             return Epoch { length, links, blocked, injections, pauses_writes: false };
+        }
+        if self.standby.is_some_and(|standby| standby.trouble == Trouble::Erases) {
+            let (length, injections) = standby::draw_erases(&mut self.prng, self.nodes);
+            return Epoch { length, links, blocked: self.blocked.clone(), injections, pauses_writes: false };
         }
         if let Some(epoch) = self.lease_attacks.as_mut().and_then(|attacks| attacks.epoch(leader, links)) {
             return epoch;

@@ -64,7 +64,7 @@ use crate::faults::NEW;
 use crate::log_memory::LogMemory;
 use crate::prng::Prng;
 use crate::world::{SimEvent, SimLink, World, uncounted};
-use crate::{Action, Checker, Fault, FurtherFault, PlantedFault};
+use crate::{Action, Checker, Fault, PlantedFault};
 
 pub(crate) fn id_of(node: usize) -> NodeId {
     NodeId::new(node as u8).unwrap_or_default()
@@ -155,6 +155,12 @@ async fn run_tasks<'a>(spec: &NodeSpec, node: SimNode<'a>, committed: Committed<
     tasks.spawn("stream", serve_streams(spec, node, &items, Prng::new(prng.next(), "stream")));
     tasks.spawn("collector", collect(spec, &items));
     (0..WORKERS).for_each(|number| tasks.spawn("client", run_worker(spec, node, &workers, number)));
+    if let Some(preferred) = world.preferred {
+        tasks.spawn("preference", async move {
+            node.prefer_leader(preferred).await;
+            std::future::pending().await
+        });
+    }
     poll_fn(|_| {
         step(spec, &mut prng, &node, &mut tasks);
         Poll::Pending
@@ -165,13 +171,14 @@ async fn run_tasks<'a>(spec: &NodeSpec, node: SimNode<'a>, committed: Committed<
 /// Polls one task, and shows the result to the checkers.
 fn step(spec: &NodeSpec, prng: &mut Prng, node: &SimNode<'_>, tasks: &mut Executor<'_>) {
     let (world, id) = (&spec.world, spec.node);
+    if let Some(deadline) = world.slots[id].fit_until.take() {
+        node.set_fit_until(deadline);
+        world.drive_output(id, node.output_lease());
+    }
     let Some(task) = tasks.choose(prng) else { return };
     if prng.chance(world.rates.delay) {
         world.count_fault(Fault::TaskDelays);
         return world.schedule_after(prng.octaves(1, 5_000), SimEvent::Wake(tasks.tasks[task].waker.clone()));
-    }
-    if let Some(deadline) = spec.fit_until() {
-        node.set_fit_until(deadline);
     }
     let mut seen = None;
     let allocated = measure(|| {
@@ -185,7 +192,7 @@ fn step(spec: &NodeSpec, prng: &mut Prng, node: &SimNode<'_>, tasks: &mut Execut
         spec.show_event(event);
     }
     spec.show_status(&status, lease);
-    world.drive_output(id, node.output_lease().end());
+    world.drive_output(id, node.output_lease());
     world.slots[id].halt.update(|before| halt.or(before));
     world.trace_output(id, node.output_lease().end());
 }
@@ -305,17 +312,6 @@ impl NodeSpec {
         world.slots[id].lease.set(lease.map(|end| (status.term, end)));
         world.observe(id, |checkers| checkers.on_status(id, status));
         world.check_leases();
-    }
-
-    /// Returns what the control loop has to tell the node now.
-    fn fit_until(&self) -> Option<Instant> {
-        let unfit_until = &self.world.slots[self.node].unfit_until;
-        if self.world.now() < unfit_until.get()? {
-            return Some(Instant(0));
-        }
-        unfit_until.set(None);
-        self.world.count_further(FurtherFault::UnfitNodes);
-        Some(Instant(u64::MAX))
     }
 
     fn fire_timer(&self, now: Timestamp) {

@@ -12,8 +12,10 @@ mod members;
 mod minority;
 mod old_boards;
 mod power;
+mod rescue;
 mod resets;
 mod spares;
+mod standby;
 
 use std::rc::Rc;
 use std::task::{Context, Waker};
@@ -26,7 +28,7 @@ pub(crate) use self::id_conflict::IdConflict;
 use self::old_boards::OldBoard;
 use self::resets::ResetLoop;
 use crate::client::{Client, Clients, HistoryWriter, OPERATOR, Operator};
-use crate::faults::{FaultPlan, Injection, MembershipPlan, choose_witness};
+use crate::faults::{FaultPlan, Injection, MembershipPlan, StandbyPlan, Trouble, choose_witness};
 use crate::node::{Chip, NodeFuture, ReadySet};
 use crate::prng::Prng;
 use crate::world::{Micros, SimEvent, SlowLink, Source, Trace, World};
@@ -42,6 +44,8 @@ const HEALING_SPAN_PER_ENTRY: Micros = 40_000;
 const SPAN_WITH_MAJORITY: Micros = 4_000_000;
 /// More steps than this within one microsecond are an endless loop.
 const MAX_STEPS_AT_ONCE: u64 = 200_000;
+/// After the faults, a node is off for at most this long.
+const LAST_OUTAGE: Micros = 200_000;
 /// The pause before a fault is tried again that needs the right moment.
 const RETRY: Micros = 50_000;
 
@@ -63,6 +67,8 @@ pub(crate) struct Simulation {
     /// No fault begins before this time, because a second board has just stopped.
     quiet_until: Micros,
     failover: Option<Failover>,
+    /// The longest time without a driver that is promised, until the first one drives.
+    longest_gap: Option<Micros>,
     /// The members that stay off until the end.
     dead: NodeSet,
     /// The number of complete commands, and since when a client has waited for the next one.
@@ -85,6 +91,8 @@ struct NodeSlot {
     /// The node loses power during its next write, for this long.
     crash_in_write: Option<Micros>,
     paused_until: Micros,
+    /// When the checks of its control loop pass again.
+    unfit_until: Micros,
     /// Whether the store has failed and the node will be restarted.
     is_repair_planned: bool,
     backup: Option<Backup>,
@@ -107,10 +115,15 @@ enum Phase {
 impl Simulation {
     pub(crate) fn new(options: Options, front_ends: FrontEnds, trace: Trace, history: HistoryWriter) -> Self {
         let Options { seed, nodes, faults, ref workload, .. } = options;
-        let mut plan = FaultPlan::new(seed, faults, nodes);
+        let standby = StandbyPlan::new(&options);
+        let other_faults = if standby.is_some_and(|standby| standby.is_calm) { FaultSet::None } else { faults };
+        let mut plan = FaultPlan::new(seed, other_faults, nodes).with_standby(standby);
         // Every node must get the whole text.
         plan.dead_ends.has_dead_minority &= matches!(workload, Workload::Registers(_));
-        let membership = MembershipPlan::new(seed, faults, nodes, choose_witness(&options));
+        let membership = match standby {
+            Some(StandbyPlan { trouble: Trouble::Changes, .. }) => MembershipPlan::routine(seed, nodes),
+            _ => MembershipPlan::new(seed, other_faults, nodes, choose_witness(&options)),
+        };
         let world = Rc::new(World::new(&options, front_ends, &plan, membership.first_voters, trace));
         let mut prng = Prng::new(seed, "cluster");
         let span = (workload.entries() * FAULT_SPAN_PER_ENTRY).clamp(FAULT_SPAN.0, FAULT_SPAN.1);
@@ -129,6 +142,7 @@ impl Simulation {
             rollback: None,
             quiet_until: 0,
             failover: None,
+            longest_gap: None,
             dead: NodeSet::EMPTY,
             last_completion: (0, Micros::MAX),
             next_epoch: 0,
@@ -152,7 +166,18 @@ impl Simulation {
         if let Some((node, moment)) = self.plan.boards.duplicate_id {
             self.world.schedule(moment, SimEvent::Injection(node, Injection::AddDuplicateId { tries: 100 }));
         }
+        // The operator must add the other boards again.
+        for &(moment, rescue) in self.plan.boards.rescues.iter().filter(|_| self.operator.plan.has_changes) {
+            self.world.schedule(moment, SimEvent::Injection(0, rescue));
+        }
         self.world.schedule(0, SimEvent::EpochStart);
+        if let Some(standby) = self.plan.standby {
+            self.world.trace(Source::Simulator, "standby", format_args!("{standby:?}"));
+        }
+        if self.world.has_control_loops || self.plan.standby.is_some() {
+            self.world.schedule(0, SimEvent::ControlCycle);
+        }
+        self.promise_output();
         self.clients.use_nodes(self.with_log(NodeSet::first(self.options.nodes as u32)));
         self.note_lasting_members();
         self.clients.each.iter_mut().for_each(Client::act);
@@ -188,6 +213,7 @@ impl Simulation {
         let now = self.world.now();
         if self.last_progress.0 != now {
             self.last_progress = (now, self.steps);
+            self.watch_output();
         }
         if self.steps - self.last_progress.1 > MAX_STEPS_AT_ONCE {
             self.stuck(&format!("these tasks wake each other endlessly: {}", self.world.recent_polls()));
@@ -309,7 +335,10 @@ impl Simulation {
             SimEvent::EpochStart if self.next_epoch > world.now() => world.schedule(self.next_epoch, event),
             SimEvent::PowerLoss(node, outage) => self.crash(node, outage),
             SimEvent::EpochStart => self.begin_epoch(),
+            // A board that starts now could be taken for the second board that has just stopped.
+            SimEvent::NodeStart(_) if world.now() < self.quiet_until => world.schedule(self.quiet_until, event),
             SimEvent::NodeStart(node) => self.start(node),
+            SimEvent::ControlCycle => self.run_control_cycle(),
             SimEvent::Wake(waker) => waker.wake(),
             SimEvent::PauseEnd => {}
         }
@@ -379,6 +408,7 @@ impl Simulation {
             }
             Injection::ReplaceBoard { outage, again, moves } => self.replace_board(node, outage, again, moves),
             Injection::ReturnBoard { outage } => self.return_board(node, outage),
+            Injection::Rescue { outage, has_partner } => self.rescue(outage, has_partner),
             Injection::BackUpMedium { outage, age } => self.back_up_medium(node, outage, age),
             Injection::RollBackMedium { tries } => self.roll_back_medium(node, tries),
             Injection::ChangeVoters { outage } => {
@@ -386,7 +416,7 @@ impl Simulation {
                 self.slots[node].is_misconfigured = true;
             }
             Injection::AddDuplicateId { tries } => self.add_second_board(node, tries),
-            Injection::MakeUnfit { span } => world.slots[node].unfit_until.set(Some(now + span)),
+            Injection::MakeUnfit { span } => self.make_unfit(node, span),
             Injection::TransferLeadership { to } => self.operator.transfer(&world, node, to),
             Injection::FaultingCommand { span } => self.begin_faulting_command(span),
             Injection::ResetLoop { uptime, span, all } => self.begin_reset_loop((!all).then_some(node), uptime, span),
@@ -417,7 +447,7 @@ impl Simulation {
         self.note_lasting_members();
         for (node, slot) in self.slots.iter().enumerate().take(self.options.nodes) {
             if slot.running.is_none() {
-                world.schedule(now + self.prng.octaves(1, 200_000), SimEvent::NodeStart(node));
+                world.schedule(now + self.prng.octaves(1, LAST_OUTAGE), SimEvent::NodeStart(node));
             }
         }
     }
@@ -426,14 +456,13 @@ impl Simulation {
     fn clear_faults(&mut self) {
         let (world, now) = (&self.world, self.world.now());
         self.power_loss = None;
-        world.slots.iter().for_each(|slot| slot.unfit_until.update(|until| until.and(Some(now))));
         world.faulting.set(None);
         world.network.borrow_mut().profile = self.plan.fair_links();
         world.network.borrow_mut().slow_link = None;
         world.set_blocked(vec![0; self.slots.len()]);
         for (slot, chip) in self.slots.iter_mut().zip(&world.chips) {
             (slot.crash, slot.crash_in_write, slot.paused_until) = (None, None, now);
-            slot.reset_loop = None;
+            (slot.reset_loop, slot.unfit_until) = (None, now);
             let chip = &mut *chip.borrow_mut();
             (chip.slowness, chip.stalled_until, chip.fails_next) = (1, now, false);
         }

@@ -19,7 +19,7 @@ use std::fmt::Display;
 use std::rc::Rc;
 
 use allocation_counter::{AllocationInfo, opt_out};
-use quoring::{Bootstrap, ClusterId, Halt, Instant, NodeSet, Status, Term};
+use quoring::{Bootstrap, ClusterId, Halt, Instant, NodeId, NodeSet, OutputLease, Status, Term};
 
 pub(crate) use self::attacker::{Attacker, SimLink, unsealed};
 pub(crate) use self::hardware::{Hardware, LOG_PAGES};
@@ -51,6 +51,10 @@ pub(crate) struct World {
     pub(crate) bootstrap: Option<Bootstrap>,
     pub(crate) size: NodeSize,
     pub(crate) rates: FaultRates,
+    /// Whether the boards renew fitness deadlines.
+    pub(crate) has_control_loops: bool,
+    /// The node that all nodes prefer as their leader.
+    pub(crate) preferred: Option<NodeId>,
     /// Two boards with one id, while there are any. The second board has the slot after the last
     /// node.
     pub(crate) conflict: Cell<Option<IdConflict>>,
@@ -91,8 +95,12 @@ pub(crate) struct SharedSlot {
     pub(crate) lease: Cell<Option<(Term, Instant)>>,
     /// When its timer switches the output off: the latest end of its output lease so far.
     pub(crate) output_end: Cell<Instant>,
-    /// When the checks of its control loop pass again; `None` if the node knows that they do.
-    pub(crate) unfit_until: Cell<Option<Micros>>,
+    /// The deadline that its control loop has set, until the node is told.
+    pub(crate) fit_until: Cell<Option<Instant>>,
+    /// Whether it has lost its link, until the node is told.
+    pub(crate) has_lost_link: Cell<bool>,
+    /// The token and the end of its output lease that the checker knows.
+    shown_output: Cell<Option<(Term, Instant)>>,
     /// The end of its output lease that the trace shows.
     pub(crate) traced_output: Cell<Instant>,
     pub(crate) application: RefCell<Application>,
@@ -135,6 +143,8 @@ impl World {
             bootstrap: is_provisioned.then_some(Bootstrap { id: seed as u32 | 1, voters }),
             size,
             rates: plan.rates,
+            has_control_loops: plan.has_control_loops(),
+            preferred: plan.standby.and_then(|standby| standby.preferred).map(id_of),
             conflict: Cell::new(None),
             chips: (0..slots).map(|slot| Chip::new(seed, slot, hardware.geometry, plan.store_latency).into()).collect(),
             slots: (0..slots).map(|_| SharedSlot::default()).collect(),
@@ -245,8 +255,29 @@ impl World {
         self.recent_tasks.borrow().join(", ")
     }
 
+    /// Does what the firmware does with its output lease after each poll.
+    pub(crate) fn drive_output(&self, node: usize, lease: OutputLease<'_>) {
+        let end = lease.end();
+        self.set_timer(node, end);
+        self.show_output(node, lease.token(Instant(end.0.saturating_sub(1))).map(|token| (token, end)));
+    }
+
+    /// Shows the token and the end of a node's output lease to the checker, if they have changed.
+    pub(crate) fn show_output(&self, node: usize, lease: Option<(Term, Instant)>) {
+        let (slot, now) = (&self.slots[node], self.now());
+        if slot.shown_output.replace(lease) == lease {
+            return;
+        }
+        let lease = lease.map(|(token, end)| (token, slot.clock.borrow().world_time(end.0)));
+        let Some((token, end)) = lease.filter(|&(_, end)| now < end) else {
+            return self.checkers.borrow_mut().output.on_output_off(node, now);
+        };
+        self.check(Checker::Liveness, node, |all| all.output.check_gap(now).and(all.output.check_successor(node, now)));
+        self.check(Checker::Leases, node, |all| all.output.check_token(node, token, now, end));
+    }
+
     /// Sets the timer of a node's output to `end`, and checks that no other output is on then.
-    pub(crate) fn drive_output(&self, node: usize, end: Instant) {
+    fn set_timer(&self, node: usize, end: Instant) {
         if end <= self.slots[node].output_end.get() {
             return;
         }

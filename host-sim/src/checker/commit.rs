@@ -82,18 +82,7 @@ impl CommitChecker {
         let (log, needs_witness) = find_on_quorum(committed, &status.members, logs)?;
         self.with_witness += if needs_witness { committed - self.last() } else { 0 };
         // The entries before it are in all logs that hold it.
-        for (index, entry) in (self.last() + 1..=committed).map_while(|index| Some((index, log.get(index)?))) {
-            if matches!(entry.kind, Kind::Command | Kind::Session | Kind::Stream) {
-                self.last_command = index;
-            }
-            self.configurations.extend(entry.members.map(|members| (index, members)));
-            if let Some(entry) = entry.generation {
-                let mut generations = self.generations_at(index);
-                generations.set(entry);
-                self.generations.push((index, generations));
-            }
-            self.entries.push((*entry, term));
-        }
+        self.add_entries(log, committed, term);
         // A leader must commit earlier entries through one of its own term (Raft figure 8). With
         // two voters, it is enough that it has such an entry.
         let has_own_entry = logs[node].get(logs[node].last()).is_some_and(|entry| entry.term == term);
@@ -106,6 +95,22 @@ impl CommitChecker {
             || status.members.electorate().len() <= 2 && has_own_entry;
         let what = format_args!("committed entry {committed} of the earlier term {end} by counting replicas");
         require!(status.role != Role::Leader || is_safe, "the leader of term {term} {what}")
+    }
+
+    /// Takes the entries of this log up to `committed` as committed in `term`.
+    pub(super) fn add_entries(&mut self, log: &DurableLog, committed: u64, term: u32) {
+        for (index, entry) in (self.last() + 1..=committed).map_while(|index| Some((index, log.get(index)?))) {
+            if matches!(entry.kind, Kind::Command | Kind::Session | Kind::Stream) {
+                self.last_command = index;
+            }
+            self.configurations.extend(entry.members.map(|members| (index, members)));
+            if let Some(entry) = entry.generation {
+                let mut generations = self.generations_at(index);
+                generations.set(entry);
+                self.generations.push((index, generations));
+            }
+            self.entries.push((*entry, term));
+        }
     }
 
     /// Checks a write of entry `index`, which truncates the log if the entry is not the next one.

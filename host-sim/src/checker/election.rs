@@ -46,6 +46,11 @@ impl ElectionChecker {
         self.leaders.len() as u64
     }
 
+    /// Returns the highest term that has had a leader, or 0.
+    pub(super) fn newest_term(&self) -> u32 {
+        self.leaders.last_key_value().map_or(0, |(&term, _)| term)
+    }
+
     pub(super) fn leader(&self, term: u32) -> Option<usize> {
         self.leaders.get(&term).copied()
     }
@@ -58,7 +63,7 @@ impl ElectionChecker {
 
     /// Checks a lease that holds for this time: meanwhile, no later term may have a leader.
     pub(crate) fn check_lease(&self, Term(term): Term, Duration(rest): Duration) -> CheckResult {
-        let newest = self.leaders.last_key_value().map_or(0, |(&term, _)| term);
+        let newest = self.newest_term();
         let is_safe = rest == 0 || term >= newest;
         require!(is_safe, "holds a lease of term {term} for another {rest} us, although term {newest} has a leader")
     }

@@ -119,12 +119,16 @@ impl DurableLog {
         self.last() >= other.end() && own.is_some() && own == others
     }
 
-    /// Returns the last index of a node that starts with this log. It is the end of the snapshot if
-    /// the log does not reach it or contradicts it.
-    pub(super) fn last_after_restart(&self) -> u64 {
+    /// Whether the log does not reach the end of its snapshot, or contradicts it.
+    pub(crate) fn needs_reset(&self) -> bool {
         let covered = self.snapshot.map_or(EntryId::ZERO, |snapshot| snapshot.last);
         let is_in_log = self.get(covered.index.0).is_some_and(|entry| entry.term == covered.term.0);
-        if covered == self.base || is_in_log { self.last() } else { covered.index.0 }
+        covered != self.base && !is_in_log
+    }
+
+    /// Returns the last index of a node that starts with this log.
+    pub(super) fn last_after_restart(&self) -> u64 {
+        if self.needs_reset() { self.covered() } else { self.last() }
     }
 
     pub(crate) fn members_after_restart(&self) -> Option<Members> {
@@ -282,6 +286,12 @@ impl DurableLogs {
     /// The board with the lost log is back, and still has its seat.
     pub(super) fn forget_lost_log(&mut self, node: usize) {
         self.lost_copies[node].extend(self.lost_logs[node].take());
+    }
+
+    /// The cluster that had the lost logs is gone.
+    pub(super) fn forget_lost_logs(&mut self) {
+        self.lost_logs.fill(None);
+        self.lost_copies.fill(Vec::new());
     }
 
     /// Whether a vote record with these flags ends the node's recovery.

@@ -1,6 +1,6 @@
 //! Faults of boards: blank replacements, old boards that return, media that are rolled back to an
-//! earlier state, wrong configurations, duplicate ids and worn pages. And updates of their
-//! firmware, which knows new commands.
+//! earlier state, wrong configurations, duplicate ids, worn pages and rescues. And updates of
+//! their firmware, which knows new commands.
 
 use super::{Injection, MILLISECOND, SECOND};
 use crate::FaultSet;
@@ -31,6 +31,8 @@ pub(crate) struct BoardFaults {
     pub(crate) disturbs_bootstrap: bool,
     /// A node whose id is also given to a second board, and the time at which that board starts.
     pub(crate) duplicate_id: Option<(usize, Micros)>,
+    /// The rescues with their times, for a run in which an operator changes the members.
+    pub(crate) rescues: Vec<(Micros, Injection)>,
     /// Frames, per million, that take seconds: longer than a restart.
     pub(crate) long_delay_rate: u32,
     prng: Prng,
@@ -72,6 +74,7 @@ impl BoardFaults {
             has_prepared_spares,
             disturbs_bootstrap,
             duplicate_id,
+            rescues: if all && !in_ram { draw_rescues(seed) } else { Vec::new() },
             long_delay_rate,
             prng,
         }
@@ -103,6 +106,17 @@ impl BoardFaults {
             injections.push((at, node, injection));
         }
     }
+}
+
+/// Draws one to three rescues for a third of the seeds.
+fn draw_rescues(seed: u64) -> Vec<(Micros, Injection)> {
+    let prng = &mut Prng::new(seed, "rescues");
+    let count = if prng.below(3) == 0 { prng.between(1, 3) } else { 0 };
+    let rescue = |_| {
+        let (moment, outage) = (prng.between(SECOND, 10 * SECOND), prng.octaves(100, 400 * MILLISECOND));
+        (moment, Injection::Rescue { outage, has_partner: prng.below(3) == 0 })
+    };
+    (0..count).map(rescue).collect()
 }
 
 /// The command version of new firmware. Old firmware has the one before.

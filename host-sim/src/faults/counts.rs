@@ -120,8 +120,12 @@ named_enum! {
         LongerTimeouts = "longer_timeouts",
         /// A member stayed off when the faults had ended.
         DeadNodes = "dead_nodes",
+        /// All logs but one were lost, and the cluster was rescued from that one.
+        Rescues = "rescues",
+        /// A marginal board flickered, overheated, reset under load, or lost its link.
+        Defects = "defects",
     }
-    const ALL: [Self; 13];
+    const ALL: [Self; 15];
 }
 
 impl FurtherFault {

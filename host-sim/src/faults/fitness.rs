@@ -21,6 +21,10 @@ impl UnfitNodes {
         Self { nodes, rate, prng }
     }
 
+    pub(super) const fn has_some(&self) -> bool {
+        self.rate > 0
+    }
+
     pub(super) fn add_injections(&mut self, length: Micros, injections: &mut Vec<(Micros, usize, Injection)>) {
         for node in 0..self.nodes {
             if self.prng.chance(self.rate) {

@@ -5,7 +5,8 @@ use std::fmt;
 use super::MILLISECOND;
 use crate::world::Micros;
 
-/// A fault that is injected at a node. `FailLeader` and `PowerLoss` choose their nodes themselves.
+/// A fault that is injected at a node. `FailLeader`, `PowerLoss` and `Rescue` choose their nodes
+/// themselves.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Injection {
     /// The node loses power after this many steps.
@@ -43,6 +44,9 @@ pub(crate) enum Injection {
     ReplaceBoard { outage: Micros, again: Option<Micros>, moves: bool },
     /// A board that the node had before takes the place of its present one.
     ReturnBoard { outage: Micros },
+    /// All nodes lose power, and all but one lose their logs. The cluster is rescued from that one,
+    /// with a blank second voter if it `has_partner`.
+    Rescue { outage: Micros, has_partner: bool },
     /// The node loses power, and its medium is copied. The medium is rolled back when the copy is
     /// this old.
     BackUpMedium { outage: Micros, age: Micros },
@@ -97,6 +101,7 @@ impl fmt::Display for Injection {
             Self::TransferLeadership { to: None } => "request to transfer leadership".into(),
             Self::ReplaceBoard { outage, .. } => format!("the board is replaced by a blank one in {}", time(outage)),
             Self::ReturnBoard { outage } => format!("an old board is put back in {}", time(outage)),
+            Self::Rescue { outage, .. } => format!("all nodes are off for {}, for a rescue", time(outage)),
             Self::BackUpMedium { outage, .. } => loss(outage, ", and a copy of the medium"),
             Self::RollBackMedium { .. } => "the medium is rolled back to its copy".into(),
             Self::ChangeVoters { outage } => loss(outage, ", then other voters in the configuration"),

@@ -21,6 +21,8 @@ pub(crate) struct MembershipPlan {
     longest_pause: Micros,
     /// Changes that the operator gives up early, to ask for other members.
     give_up_rate: u32,
+    /// Whether the leader always stays a voter.
+    keeps_leader: bool,
     prng: Prng,
 }
 
@@ -37,6 +39,7 @@ impl MembershipPlan {
             weights: [(); _].map(|()| if prng.below(3) == 0 { 0 } else { prng.octaves(4, 64) as u32 }),
             longest_pause: prng.octaves(50 * MILLISECOND, 8 * SECOND),
             give_up_rate: if prng.below(3) == 0 { 0 } else { prng.octaves(20_000, 600_000) as u32 },
+            keeps_leader: false,
             prng,
         };
         if has_changes && plan.prng.below(4) > 0 {
@@ -44,6 +47,11 @@ impl MembershipPlan {
             plan.first_voters = plan.with_voters(voters, NodeSet::EMPTY).voters;
         }
         plan
+    }
+
+    /// Returns a plan with changes that all keep the leader.
+    pub(crate) fn routine(seed: u64, nodes: usize) -> Self {
+        Self { has_changes: true, keeps_leader: true, ..Self::new(seed, FaultSet::All, nodes, None) }
     }
 
     pub(crate) const fn pause(&mut self) -> Micros {
@@ -58,27 +66,28 @@ impl MembershipPlan {
 
     pub(crate) fn next_members(&mut self, current: &Members, leader: Option<usize>) -> Members {
         let (voters, others) = (current.voters, self.nodes.difference(current.voters));
-        let leader = leader.map(id_of).into_iter().collect();
+        let leaders = leader.map(id_of).into_iter().collect();
+        let kept = if self.keeps_leader { leader.map_or(self.nodes, |_| leaders) } else { NodeSet::EMPTY };
         let target = match self.prng.weighted(&self.weights) {
             // Another node replaces a voter; more nodes vote; fewer do; the leader is removed.
             Some(0) => voters.difference(self.one_of(voters)).union(self.one_of(others)),
             Some(1) => voters.union(self.some_of(others)),
             Some(2) => self.some_of(voters),
-            Some(3) => voters.difference(leader),
+            Some(3) => voters.difference(leaders),
             // No voter remains one; a voter becomes a learner; the new voters are random.
             Some(4) => self.some_of(others),
             Some(5) => {
                 let learner = self.one_of(voters);
-                return self.with_voters(voters.difference(learner), current.learners.union(learner));
+                return self.with_voters(voters.difference(learner).union(kept), current.learners.union(learner));
             }
             _ => self.some_of(self.nodes),
         };
         let learners = if self.prng.below(2) == 0 { NodeSet::EMPTY } else { self.some_of(self.nodes) };
-        self.with_voters(target, learners)
+        self.with_voters(target.union(kept), learners)
     }
 
     pub(crate) fn last_members(&mut self, all: bool) -> Members {
-        if all || self.prng.below(2) == 0 {
+        if all || self.keeps_leader || self.prng.below(2) == 0 {
             return Members::voters(self.nodes);
         }
         let (voters, learners) = (self.some_of(self.nodes), self.some_of(self.nodes));

@@ -176,6 +176,11 @@ impl Chip {
         self.stalled_until > now
     }
 
+    /// Whether it is still slow, or hangs until a loss of power that is yet to come.
+    pub(crate) fn has_lasting_fault(&self, now: Micros) -> bool {
+        now < self.slow_until || self.is_stuck && !self.is_idle()
+    }
+
     /// Ends the hang. Returns whether it had kept a write or an erase from finishing.
     pub(crate) const fn end_hang(&mut self) -> bool {
         if !std::mem::replace(&mut self.is_stuck, false) {

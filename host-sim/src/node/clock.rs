@@ -3,7 +3,7 @@
 
 use std::rc::Rc;
 
-use quoring::{Clock, Instant};
+use quoring::{Clock, Duration, Instant};
 
 use crate::Fault;
 use crate::world::{Micros, World};
@@ -96,6 +96,11 @@ impl Clock for SimClock {
 
     fn seed(&self) -> u64 {
         self.seed
+    }
+
+    /// A simulated chip may really erase in one or two milliseconds.
+    fn shortest_erase(&self) -> Option<Duration> {
+        Some(Duration::ZERO)
     }
 
     async fn sleep_until(&self, deadline: Instant) {

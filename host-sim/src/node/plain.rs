@@ -1,7 +1,7 @@
 //! A simulated node with the plain front end: one main loop around `quoring::plain::PlainNode`.
 //!
 //! The loop polls only at the time that the node has asked for, when a frame arrives, and after a
-//! request. Neither the chip nor a busy link wakes it.
+//! request or a control cycle. Neither the chip nor a busy link wakes it.
 
 mod requests;
 mod state;
@@ -64,6 +64,7 @@ pub(crate) async fn run_plain(spec: NodeSpec) {
     let started = PlainNode::start_in(&spec.config, &mut store, &mut link, clock, parts);
     let Some(mut node) = spec.check_start(started) else { return };
     node.compare_states(DIGEST_INTERVAL, OnDifference::Report);
+    node.prefer_leader(world.preferred);
     spec.connect(&node.status());
     let state = State::new(&spec, Prng::new(prng.next(), "application"));
     let requests = Requests::new(&spec, sizes.parallel);
@@ -92,7 +93,7 @@ impl MainLoop<'_, '_> {
         let slot = &spec.world.slots[spec.node];
         requests.begin_new(node);
         requests.withdraw(node);
-        if let Some(deadline) = spec.fit_until() {
+        if let Some(deadline) = slot.fit_until.take() {
             node.set_fit_until(deadline);
         }
         let polled = node.poll(state);
@@ -102,7 +103,7 @@ impl MainLoop<'_, '_> {
         }
         let status = node.status();
         spec.show_status(&status, node.lease_end());
-        spec.world.drive_output(spec.node, node.output_lease().end());
+        spec.world.drive_output(spec.node, node.output_lease());
         state.show_early_commands();
         spec.world.trace_output(spec.node, node.output_lease().end());
         if !slot.has_faulted.get() {

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use embassy_futures::block_on;
 use quoring::store::medium::Defect;
 use quoring::store::{ReadError, paged};
-use quoring::{Capacity, LogStore, SnapshotError};
+use quoring::{Capacity, Config, LogStore, LogTag, NodeSet, Repair, SnapshotError, StartError};
 use quoring_core::{Bootstrap, EntryId, HardState, LogIndex, Recovered, Recovery, Snapshot, Term};
 use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind, Record, Records, extend};
 
@@ -270,6 +270,20 @@ impl World {
     /// Writes the bootstrap records to a blank chip.
     pub(crate) fn prepare(self: &Rc<Self>, node: usize, records: &[u8]) {
         assert!(self.append_unseen(node, |_| records.to_vec()), "a new chip has space for the bootstrap records");
+    }
+
+    /// Continues the log of a node that is off with these voters, as the firmware does in a rescue.
+    pub(crate) fn continue_log(self: &Rc<Self>, node: usize, voters: NodeSet) -> Result<Repair, StartError<Error>> {
+        let (memory, config) = (LogMemory::default(), Config::new(id_of(node), CLUSTER, voters));
+        let mut log = Bus::instant(self, node).open(&memory);
+        let mut call = |tag| block_on(quoring::continue_log(&mut log, &config, tag, voters));
+        // A call with a wrong tag changes nothing, and returns the right one.
+        let first = call(LogTag::NONE)?;
+        let Repair::OtherLog(tag) = first else { return Ok(first) };
+        self.chips[node].borrow_mut().is_appending = true;
+        let repair = call(tag);
+        self.chips[node].borrow_mut().is_appending = false;
+        repair
     }
 
     /// Appends records to the log on a chip, without its node. `batch` gets the last index.

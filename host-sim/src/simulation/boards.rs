@@ -37,7 +37,7 @@ impl Simulation {
     /// board that is without its log already.
     pub(super) fn replace_board(&mut self, node: usize, outage: Micros, again: Option<Micros>, moves: bool) {
         let replaceable: NodeSet = (0..self.options.nodes).filter(|&node| self.may_lose_log(node)).map(id_of).collect();
-        let any = self.prng.pick_bit(replaceable.bits().into()).map(|node| node as usize);
+        let any = self.pick_one(replaceable);
         let Some(node) = Some(node).filter(|&node| replaceable.contains(id_of(node))).or(any) else { return };
         self.world.count_fault(Fault::ReplacedBoards);
         if self.world.checkers.borrow().logs.lost_log(node).is_some() {

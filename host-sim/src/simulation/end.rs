@@ -2,9 +2,10 @@
 
 use std::rc::Rc;
 
-use quoring_core::{Duration, Status};
+use quoring_core::Status;
 
 use super::Simulation;
+use crate::checker::GapPromise;
 use crate::client::REQUEST_TIMEOUT;
 use crate::node::ELECTION_TIMEOUT;
 use crate::world::Micros;
@@ -38,9 +39,7 @@ impl Simulation {
         if !self.is_witness_ready() || !nodes.all(|node| world.slots[node].status.get().is_some_and(is_ready)) {
             return;
         }
-        let (node, links) = (usize::from(leader.id.get()), self.plan.fair_links());
-        // A write takes several operations of the chip, each of up to twice its latency.
-        let (round_trip, write) = (Duration(2 * (links.delay + links.jitter)), Duration(16 * self.plan.store_latency));
+        let (node, (round_trip, write)) = (usize::from(leader.id.get()), self.longest_steps());
         let config = self.options.config(node, &world.hardware, &self.plan, &mut self.prng);
         let (began, committed) = (world.now(), world.checkers.borrow().commit.last());
         let deadline = began + config.failover_bound(round_trip, write).0;
@@ -59,15 +58,21 @@ impl Simulation {
         }
     }
 
-    /// Checks that commands keep being completed, once the faults have ended and the members last.
+    /// Checks that commands keep being completed and that the output is driven, once the faults
+    /// have ended and the members last.
     pub(super) fn watch_commands(&mut self) {
         let (world, done) = (&self.world, self.clients.done());
         let is_faulting = world.faulting.get().is_some_and(|(_, until)| world.now() < until);
-        let is_slow = world.chips.iter().any(|chip| world.now() < chip.borrow().slow_until);
+        let is_slow = world.chips.iter().any(|chip| chip.borrow().has_lasting_fault(world.now()));
         let has_fault = is_faulting || is_slow || self.are_faults_paused();
         let is_calm = !has_fault && !world.lasting_members.get().is_empty();
         let (before, since) = self.last_completion;
         let saving_span = world.hardware.saving_span(32, self.plan.store_latency);
+        if self.plan.lease_drift.is_some() && !self.has_few_faults() {
+            let promise = &mut world.checkers.borrow_mut().output.promise;
+            let from_now = GapPromise { from: world.now(), longest: MAX_STALL + saving_span };
+            *promise = promise.or(Some(from_now)).filter(|_| is_calm);
+        }
         if done > before || !is_calm || !self.clients.are_waiting() {
             self.last_completion = (done, Micros::MAX);
         } else if since == Micros::MAX {
@@ -115,6 +120,8 @@ impl Simulation {
             "the witness is blank, or the leader still needs its vote"
         } else if self.world.slots.iter().any(|slot| !slot.inbox.borrow().is_idle()) {
             "a node has not answered a request"
+        } else if self.plan.lease_drift.is_some() && !self.world.checkers.borrow().output.is_driven(self.world.now()) {
+            "nobody drives the output"
         } else if self.world.conflict.get().is_some() {
             "two boards have the same id"
         } else {

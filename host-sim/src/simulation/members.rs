@@ -16,6 +16,11 @@ impl Simulation {
         if members.voters.is_empty() { Members::voters(self.operator.plan.first_voters) } else { members }
     }
 
+    /// Returns the members that the node finds in its log when it starts.
+    pub(super) fn members_in_log(&self, node: usize) -> NodeSet {
+        self.world.checkers.borrow().logs[node].members_after_restart().unwrap_or_default().all()
+    }
+
     /// Whether the node may lose its log now. Nodes without a full log, or with a failing chip,
     /// must stay a minority of the voters in every configuration that may be in force.
     pub(super) fn may_lose_log(&self, node: usize) -> bool {
@@ -81,7 +86,7 @@ impl Simulation {
     /// member is missing that its log names.
     pub(super) fn configure_members(&mut self, node: usize, config: &mut Config) -> bool {
         let is_wrong = std::mem::take(&mut self.slots[node].is_misconfigured) && matches!(self.phase, Phase::Faults(_));
-        let named = self.world.checkers.borrow().logs[node].members_after_restart().unwrap_or_default().all();
+        let named = self.members_in_log(node);
         let others = (1..self.options.nodes).map(|next| id_of((node + next) % self.options.nodes));
         let missing: NodeSet = others.filter(|&other| is_wrong && named.contains(other)).take(1).collect();
         config.voters = self.operator.plan.first_voters.difference(missing);
@@ -123,6 +128,11 @@ impl Simulation {
         if self.world.have_faults_ended.get() && std::mem::take(&mut self.plan.dead_ends.has_dead_minority) {
             self.kill_minority();
         }
+    }
+
+    /// Returns a random one of these nodes.
+    pub(super) fn pick_one(&mut self, nodes: NodeSet) -> Option<usize> {
+        self.prng.pick_bit(nodes.bits().into()).map(|node| node as usize)
     }
 
     /// Returns these nodes without the witness.

@@ -2,9 +2,9 @@
 
 use std::rc::Rc;
 
-use quoring::{Duration, Halt};
+use quoring::{Duration, Halt, Instant};
 
-use super::Simulation;
+use super::{LAST_OUTAGE, Simulation};
 use crate::checker::Corruption;
 use crate::faults::NEW;
 use crate::node::{
@@ -37,6 +37,9 @@ impl Simulation {
         world.slots[node].application.replace(Application::new(world.hardware.journal));
         world.reset_subject(node);
         world.slots[node].halt.set(None);
+        world.slots[node].has_lost_link.set(false);
+        // A board with a control loop is unfit until its first cycle.
+        world.slots[node].fit_until.set(world.has_control_loops.then_some(Instant(0)));
         let mut config = self.options.config(world.node_id(node), &world.hardware, &self.plan, &mut self.prng);
         let choice = config.seed;
         // A witness does not start without a random number.
@@ -69,6 +72,8 @@ impl Simulation {
 
     /// Cuts the power of a node. A log in RAM is lost.
     pub(super) fn crash(&mut self, node: usize, outage: Micros) {
+        // A loss of power that was scheduled during the faults may come after their end.
+        let outage = if self.world.have_faults_ended.get() { outage.min(LAST_OUTAGE) } else { outage };
         if self.slots[node].running.is_some() && self.plan.boards.in_ram && self.may_lose_log(node) {
             self.world.count_fault(Fault::RamLogsLost);
             return self.restart_blank(node, outage);
@@ -113,6 +118,7 @@ impl Simulation {
         world.slots[node].status.set(None);
         world.slots[node].lease.set(None);
         world.slots[node].output_end.take();
+        world.show_output(node, None);
         true
     }
 

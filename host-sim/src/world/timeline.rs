@@ -24,6 +24,8 @@ pub(crate) enum SimEvent {
     /// A node loses power for this long.
     PowerLoss(usize, Micros),
     NodeStart(usize),
+    /// The control loops of all boards run.
+    ControlCycle,
     PauseEnd,
     Wake(Waker),
 }
@@ -63,6 +65,12 @@ impl World {
 
     pub(crate) fn schedule_after(&self, pause: Micros, event: SimEvent) {
         self.schedule(self.now() + pause, event);
+    }
+
+    /// Drops the frames on their way that are lost.
+    pub(crate) fn drop_frames(&self, is_lost: impl Fn(&Delivery) -> bool) {
+        let upcoming = &mut self.timeline.borrow_mut().upcoming;
+        upcoming.retain(|_, event| !matches!(event, SimEvent::FrameArrival(frame) if is_lost(frame)));
     }
 
     /// Waits until this time. Dropping the future cancels the wait.

@@ -84,6 +84,14 @@ const FAULTS: &[(PlantedFault, &[Checker], u64)] = &[
     (InCore(Core::RejectStored), &[Checker::Sessions], 126),
     (InCore(Core::AdmitOwnEntries), &[Checker::Contracts], 1),
     (InCore(Core::StayBusy), &[Checker::Liveness], 41),
+    // Faults that leave the output off, or with a marginal board.
+    (InCore(Core::StayAfterLapse), &[Checker::Liveness], 1),
+    (InCore(Core::ForgetLapses), &[Checker::Liveness], 1),
+    (InCore(Core::PauseForCleanNode), &[Checker::Liveness], 1),
+    (InCore(Core::HandBackAtOnce), &[Checker::Liveness], 1),
+    (InCore(Core::IgnoreLinkLoss), &[Checker::Liveness], 1),
+    (InCore(Core::EndLeaseInChange), &[Checker::Liveness], 1),
+    (InCore(Core::StepDownInErase), &[Checker::Liveness], 1),
 ];
 
 /// Faults that show only if a node loses the only copy of some entries, or if the witness is

@@ -60,6 +60,14 @@ fn old_boards_and_lasting_faults_do_not_stop_the_cluster() {
 }
 
 #[test]
+fn a_rescued_cluster_completes_all_commands() {
+    for nodes in 2..=5 {
+        let mut runs = (1..=500).flat_map(|seed| clean([seed], small_ring(nodes, 300)));
+        assert!(runs.any(|run| run.counts.further(FurtherFault::Rescues) > 1), "{nodes} nodes");
+    }
+}
+
+#[test]
 fn a_ring_that_is_always_full_does_not_stop_the_cluster() {
     clean(1..=20, small_ring(3, 500));
 }
