@@ -25,6 +25,8 @@ pub(crate) struct Cluster {
     pub(crate) network: Network,
     pub(crate) random: Random,
     pub(crate) timeout: Duration,
+    setup: Setup,
+    configs: [Config; BOARDS],
 }
 
 impl Cluster {
@@ -37,18 +39,21 @@ impl Cluster {
         let network = Network::start(&setup, seed);
         let boards = boards.plain().logs(8 * 1024, 0).build();
         let timeout = setup.election_timeout();
-        let cluster = Self { boards, output: shared(), latencies: shared(), network, random, timeout };
-        boards.iter().try_for_each(|board| cluster.power_on(board, setup, &configs[board.number]))?;
+        let cluster = Self { boards, output: shared(), latencies: shared(), network, random, timeout, setup, configs };
+        for board in boards.iter() {
+            setup.chip.mount(board, setup.snapshot_pages(), Random::new(configs[board.number].seed));
+            cluster.power_on(board)?;
+        }
         cluster.await_driver(|_| true)?;
         run_for(Duration(4 * timeout.0 + ms(200).0));
         Ok(cluster)
     }
 
-    fn power_on(&self, board: Member, setup: Setup, config: &Config) -> Result<()> {
-        let Self { output, network, latencies, .. } = *self;
+    pub(crate) fn power_on(&self, board: Member) -> Result<()> {
+        let Self { output, network, latencies, setup, .. } = *self;
+        let config = &self.configs[board.number];
         board.processor.poll_time.set(POLL);
         board.plug_in(network.connect(config, &board.processor)?);
-        setup.chip.mount(board, setup.snapshot_pages(), Random::new(config.seed));
         board.set_plain_program(move |board| {
             let mut state = State(vec![0; setup.state]);
             Box::new(move || {

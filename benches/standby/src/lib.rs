@@ -2,13 +2,14 @@
 //!
 //! A [`Setup`] names the link, the chip of the log and the timeouts. `cluster.rs` starts such
 //! boards in the kit of the tests, `measure.rs` disturbs them, and `table.rs` has the rows of
-//! `benches/RESULTS.md`.
+//! `benches/RESULTS.md`. `marginal.rs` has those for boards that are only half broken.
 
 mod board;
 mod chip;
 mod cluster;
 mod ethernet;
 mod link;
+pub mod marginal;
 mod measure;
 mod output;
 mod setup;

@@ -87,7 +87,7 @@ fn takeover(setup: Setup, incident: Incident, seed: u64) -> Result<Duration> {
     cluster.await_driver(|new| *new != old)?;
     let output = cluster.output.borrow();
     Ok(match incident {
-        Incident::Handover => Duration(output.gaps.iter().map(|gap| gap.0).sum()),
+        Incident::Handover => output.time_without_driver(),
         // A board that hangs drives on for a while, but that does not count.
         Incident::PowerCut | Incident::Unfit | Incident::Hang => output.begin - begin,
     })

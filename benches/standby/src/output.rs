@@ -32,6 +32,16 @@ impl Output {
         }
     }
 
+    /// Returns for how long the board has driven without a gap, if it drives.
+    pub(crate) fn has_driven(&self, board: usize) -> Option<Duration> {
+        (self.driver() == Some(board)).then(|| now() - self.begin)
+    }
+
+    /// Returns the sum of the gaps, the present one included.
+    pub(crate) fn time_without_driver(&self) -> Duration {
+        Duration(self.gaps.iter().map(|gap| gap.0).sum::<u64>() + (now() - self.end).0)
+    }
+
     pub(crate) fn driver(&self) -> Option<usize> {
         self.board.filter(|_| now() < self.end)
     }

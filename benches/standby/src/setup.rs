@@ -65,12 +65,15 @@ impl Setup {
     pub(crate) fn config(&self, board: usize) -> Config {
         let mut config = Config::new(node_id(board), CLUSTER, NodeSet::first(BOARDS as u32));
         config.lease_drift = Some(1000);
+        let mut shortest_interval = Duration::ZERO;
         if self.link == Link::Rs485 {
             config.max_in_flight = 1;
+            // As with `quoring bound --half-duplex`.
+            shortest_interval = Duration(2 * self.link.round_trip().0);
         }
         let with = |election_timeout: Duration| Config {
             election_timeout,
-            heartbeat_interval: Duration(election_timeout.0 / self.heartbeats),
+            heartbeat_interval: Duration(election_timeout.0 / self.heartbeats).max(shortest_interval),
             ..config
         };
         let suffices =

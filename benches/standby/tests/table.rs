@@ -2,7 +2,7 @@
 
 use quoring::Duration;
 use quoring_kit::{STEADY, ms, short_or_full};
-use quoring_standby::{Chip, Incident, Link, Setup, calm, table, takeovers};
+use quoring_standby::{Chip, Incident, Link, Setup, calm, marginal, table, takeovers};
 
 /// Returns the setups with the timeout that `quoring bound` prints.
 fn shortest_timeouts() -> impl Iterator<Item = Setup> {
@@ -33,6 +33,20 @@ fn the_published_table_is_about_what_is_measured() {
 }
 
 #[test]
+fn the_published_shares_with_marginal_boards_are_about_what_is_measured() {
+    let published = quoring_results::read(marginal::NAME).unwrap();
+    assert_eq!(published.len(), marginal::SCENARIOS.len());
+    for (scenario, stated) in marginal::SCENARIOS.into_iter().zip(published) {
+        let found = scenario.row().unwrap();
+        let differ = |column: usize| {
+            let [stated, found] = [&stated[column], &found[column]].map(|cell| quoring_results::number(cell));
+            (stated - found).abs() > 0.25
+        };
+        assert!(stated[0] == found[0] && !differ(1) && !differ(2), "{found:?}: run `standby marginal --write`");
+    }
+}
+
+#[test]
 fn the_output_never_drops_with_the_shortest_timeout() {
     const HOUR: Duration = ms(3_600_000);
     for setup in shortest_timeouts() {
@@ -55,13 +69,20 @@ fn the_output_never_drops_during_snapshots_of_several_pages() {
     }
 }
 
-/// The bound assumes that no frame is lost, but on RS-485 frames collide.
 #[test]
 fn another_board_drives_within_the_bound() {
-    for setup in shortest_timeouts().filter(|setup| setup.link != Link::Rs485) {
+    for setup in shortest_timeouts() {
         let worst = takeovers(setup, Incident::PowerCut, short_or_full(5, table::RUNS)).unwrap().worst;
         assert!(worst <= setup.takeover_bound(), "{worst:?} for {}", table::title(setup));
     }
+}
+
+/// Frames collide there, so the worst case is rare.
+#[test]
+fn the_bound_holds_in_many_runs_on_rs485() {
+    let setup = Setup::new(Link::Rs485, Chip::FRAM);
+    let worst = takeovers(setup, Incident::PowerCut, short_or_full(50, 1000)).unwrap().worst;
+    assert!(worst <= setup.takeover_bound(), "{worst:?}");
 }
 
 /// Repeats of the first entry, and the messages for a dead leader, must not fill the bus.
