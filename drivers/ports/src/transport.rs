@@ -74,8 +74,8 @@ pub trait Transport {
         None
     }
 
-    /// Returns whether this node has lost the link since the last call, by a fault that is probably
-    /// its own, as when a CAN controller goes bus-off. A leader to which that happens leaves the
+    /// Returns whether errors have taken this node off the link since the last call, or nearly so,
+    /// as when a CAN controller becomes error passive. A leader to which that happens leaves the
     /// output to another node.
     fn take_link_loss(&self) -> bool {
         false

@@ -170,3 +170,107 @@ fn a_long_stall_of_all_applications_changes_nothing_by_default() {
     cluster.play("release application 0 1 2; run 5000");
     assert_eq!(cluster[0].status().term.0, 1);
 }
+
+fn with_application_timeouts() -> Cluster {
+    let mut cluster = driven(LEASED);
+    (0..3).for_each(|id| cluster.call(id, |raft, _| raft.set_application_timeout(ms(500))));
+    cluster
+}
+
+#[test]
+fn an_application_that_always_has_work_or_waits_for_its_store_does_not_hang() {
+    let mut cluster = with_application_timeouts();
+    cluster.play("hold application 0");
+    (0..10).for_each(|_| _ = cluster.play("apply 0; propose 0 x; run 300"));
+    cluster.play("release application 0; run 200; hold disk 0; propose 0 x; run 1900");
+    assert_eq!((driver(&cluster), cluster[0].status().term.0), (Some(0), 1));
+}
+
+#[test]
+fn a_leader_whose_application_hangs_stops_driving_even_without_a_successor() {
+    let mut cluster = with_application_timeouts();
+    cluster.play("hold application 0 1 2; propose 0 x; run 2000");
+    assert_eq!((cluster.leader(), driver(&cluster)), (Some(0), None));
+}
+
+#[test]
+fn a_leader_whose_application_hangs_does_not_step_down_for_unfit_nodes() {
+    let mut cluster = driven(LEASED);
+    cluster.play("hold application 1 2; propose 0 x; run 1000; hold application 0; propose 0 y; run 30000");
+    assert_eq!((cluster.leader(), cluster[0].status().term.0), (Some(0), 1));
+}
+
+#[test]
+fn a_planned_handover_does_not_end_the_watch_over_the_application() {
+    let mut cluster = with_application_timeouts();
+    cluster.play("transfer 0 to 1; run 1500; transfer 1 to 0; run 1500; hold application 0; propose 0 x");
+    assert_eq!(time_without_driver(&mut cluster, 2000), ms(0));
+    assert_eq!(driver(&cluster), Some(1));
+}
+
+#[test]
+fn a_leader_that_is_fit_again_drives_at_once() {
+    let mut cluster = driven(LEASED);
+    set_fit_until(&mut cluster, &[0, 1, 2], UNFIT);
+    cluster.run(2000);
+    set_fit_until(&mut cluster, &[0], FIT);
+    assert_eq!(driver(&cluster), Some(0));
+}
+
+#[test]
+fn an_unfit_leader_hands_over_to_no_node_that_lacks_its_first_entry_or_has_not_reported() {
+    for lost in ["append *>2", "confirm-leadership *>2"] {
+        let mut cluster = driven(LEASED);
+        cluster.play(&format!("transfer 0 to 1; run 1500 losing {lost}"));
+        set_fit_until(&mut cluster, &[0], UNFIT);
+        cluster.play(&format!("run 200 losing {lost}"));
+        set_fit_until(&mut cluster, &[1], UNFIT);
+        for _ in 0..50 {
+            cluster.play(&format!("run 100 losing {lost}"));
+            assert_eq!(cluster.call(1, |raft, _| raft.transfer_target()), None, "{lost}");
+        }
+        assert_eq!(cluster.leader(), Some(1), "{lost}");
+    }
+}
+
+#[test]
+fn a_leader_without_a_lease_learns_that_a_follower_is_fit_again() {
+    let mut cluster = Cluster::with_leader(THREE);
+    set_fit_until(&mut cluster, &[1, 2], UNFIT);
+    cluster.play("read 0; run 200");
+    assert!(matches!(waits_for(&mut cluster, 0), Some(Wait::Fitness { .. })));
+    set_fit_until(&mut cluster, &[1, 2], FIT);
+    cluster.run(300);
+    assert_eq!(waits_for(&mut cluster, 0), None);
+}
+
+#[test]
+fn a_successor_whose_deadline_has_just_passed_does_not_take_over() {
+    let mut cluster = driven(LEASED);
+    let deadline = cluster.now + ms(1);
+    set_fit_until(&mut cluster, &[1], deadline);
+    cluster.play("wait 2; transfer 0 at-once to 1; deliver timeout-now");
+    assert_eq!(cluster[1].status().term.0, 1);
+}
+
+#[test]
+fn only_a_fit_leader_waits_for_a_successor_that_could_drive_at_once() {
+    for (deadline, result) in [(FIT, Err(TransferError::NoSuccessor)), (UNFIT, Ok(node(1)))] {
+        let mut cluster = driven(LEASED);
+        cluster.play("cut 0; run 600");
+        set_fit_until(&mut cluster, &[0], deadline);
+        assert_eq!(cluster.call(0, |raft, now| raft.transfer(now, None)), result);
+    }
+}
+
+#[test]
+fn an_unfit_node_delays_only_its_first_election() {
+    let mut cluster = driven(LEASED);
+    set_fit_until(&mut cluster, &[1, 2], UNFIT);
+    cluster.play("crash 0");
+    while cluster[1].status().term.0 == 1 {
+        cluster.play("run 10 losing vote-granted");
+    }
+    cluster.play("run 2000 losing vote-granted");
+    assert!(cluster[1].status().term.0 > 2);
+}

@@ -200,3 +200,57 @@ fn a_leader_waits_two_seconds_for_an_erase_and_no_longer() {
         assert!(!cluster[0].is_leader(), "{nodes}");
     }
 }
+
+#[test]
+fn a_peer_that_has_just_responded_is_the_first_choice_and_a_quiet_one_the_second() {
+    for (cut, successor) in [("1", 2), ("1 2", 1)] {
+        let mut cluster = driven(LEASED);
+        cluster.play(&format!("cut {cut}; run 300"));
+        assert_eq!(cluster.call(0, |raft, now| raft.transfer(now, None)), Ok(node(successor)));
+    }
+}
+
+#[test]
+fn neither_the_witness_nor_a_peer_that_needs_a_snapshot_is_a_successor() {
+    let mut cluster = driven(Settings { witness: Some(2), ..LEASED });
+    cluster.play("crash 1");
+    for _ in 0..500 {
+        cluster.run(10);
+        assert!(cluster.call(0, |raft, now| raft.transfer_at_once(now, Some(node(2)))).is_err());
+    }
+
+    let mut cluster = driven(LEASED);
+    cluster.play("cut 1; propose 0 x 3 times; run 200; save 0; purge 0; save 2; purge 2; restart 0 2; run 4000");
+    cluster.play("hold chunks 1; heal; run 1500");
+    let leader = cluster.leader().expect("a leader");
+    assert_eq!(cluster.call(leader, |raft, now| raft.transfer(now, Some(node(1)))), Err(TransferError::NoSuccessor));
+}
+
+#[test]
+fn a_planned_handover_begins_when_the_lease_ends_between_two_heartbeats() {
+    let mut cluster = driven(LEASED);
+    let deadline = cluster.now + ms(1030);
+    cluster.call(0, |raft, now| raft.set_fit_until(now, deadline));
+    cluster.play("run 1010; transfer 0");
+    assert_eq!(time_without_driver(&mut cluster, 200), ms(0));
+}
+
+#[test]
+fn a_second_transfer_replaces_one_that_has_begun_without_a_plan() {
+    let mut cluster = driven(LEASED);
+    cluster.play("hold replicator 0>1; transfer 0 at-once to 1; transfer 0 to 2; release replicator 0>1");
+    assert_eq!(cluster.frames("timeout-now 0>2").len(), 1);
+    cluster.play("timeout 0");
+    assert_eq!(cluster.frames("timeout-now 0>1").len(), 0);
+}
+
+#[test]
+fn a_leader_that_gives_up_its_plan_extends_the_output_at_once() {
+    let mut cluster = driven(LEASED);
+    let end = cluster[0].lease_end();
+    cluster.play("transfer 0 to 1; cut 1");
+    while cluster.call(0, |raft, _| raft.transfer_target()).is_some() {
+        cluster.play("settle; timeout 0");
+    }
+    assert!(cluster[0].lease_end() > end);
+}

@@ -133,7 +133,7 @@ fn a_leader_whose_application_has_hung_is_on_probation() {
 #[test]
 fn a_holder_that_can_hand_over_does_so_when_it_has_lost_its_link() {
     let mut cluster = with_control_loops();
-    cluster.call(0, |raft, now| raft.handle_link_loss(now));
+    (0..3).for_each(|_| cluster.call(0, |raft, now| raft.handle_link_loss(now)));
     assert_eq!(time_without_driver(&mut cluster, 2000), ms(0));
     assert_eq!(driver(&cluster), Some(1));
 }
@@ -164,16 +164,35 @@ fn a_leader_that_has_stepped_down_for_its_link_lets_the_others_campaign_first() 
 }
 
 #[test]
-fn rare_losses_of_the_link_and_losses_of_all_nodes_change_nothing() {
-    for (nodes, pause) in [(&[0][..], 61_000), (&[2, 1, 0], 0)] {
-        let mut cluster = driven(LEASED);
-        for _ in 0..5 {
-            nodes.iter().for_each(|&id| lose_link(&mut cluster, id));
-            assert_eq!(time_without_driver(&mut cluster, 100), ms(0));
-            cluster.run(pause);
-        }
-        assert_eq!(cluster[0].status().term.0, 1);
+fn rare_losses_of_the_link_change_nothing() {
+    let mut cluster = driven(LEASED);
+    for _ in 0..4 {
+        lose_link(&mut cluster, 0);
+        cluster.run(61_000);
     }
+    assert_eq!(cluster[0].status().term.0, 1);
+}
+
+#[test]
+fn if_all_nodes_keep_losing_the_link_the_leadership_stays_once_each_has_had_it() {
+    let mut cluster = driven(LEASED);
+    let terms = [15, 50].map(|losses| {
+        for _ in 0..losses {
+            (0..3).for_each(|id| lose_link(&mut cluster, id));
+            cluster.run(2000);
+        }
+        cluster[0].status().term.0
+    });
+    assert!(terms[0] >= 3 && terms[0] == terms[1], "{terms:?}");
+    assert_eq!([0, 1, 2].map(|id| waits_for(&mut cluster, id)), [Some(Wait::Lapses); 3]);
+}
+
+#[test]
+fn a_node_that_has_not_reported_yet_does_not_count_as_clean() {
+    let mut cluster = with_control_loops();
+    cluster.play("cut 2");
+    assert_eq!(fail_holder(&mut cluster), 1);
+    assert_eq!(cluster.call(1, |raft, now| raft.transfer_at_once(now, None)), Ok(node(0)));
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! Probation: the cluster remembers which nodes have failed at the output, and prefers the others.
 //!
-//! 1. A *lapse* is a drop of the output that the node has not asked for, or a loss of its link. A
-//!    node is on probation for 60 election timeouts after a lapse, and after it has handed over as
-//!    an unfit leader. It tells its leader. Other nodes are *clean*.
+//! 1. A *lapse* is a drop of the output that the node has not asked for, or a loss of its link
+//!    while it leads or is on probation. A node is on probation for 60 election timeouts after a
+//!    lapse, and after it has handed over by itself. It tells its leader. Other nodes are *clean*.
 //! 2. A leader that has had a lapse in its term hands over to a clean node, even if it is fit
 //!    again.
 //! 3. All nodes may have the same fault, such as a broken actuator. So a node on probation gets the
@@ -28,15 +28,20 @@ const SHORTEST_OFFICE: u32 = 3;
 const REPEATED_LAPSES: u8 = 3;
 
 impl Raft<'_> {
-    /// Tells this node that it has lost its link by a fault that is probably its own, as when its
-    /// CAN controller goes bus-off.
+    /// Tells this node that errors have taken it off its link, or nearly so. That is a lapse if it
+    /// leads or is on probation.
     pub fn handle_link_loss(&mut self, now: Instant) {
         if self.has_fault(Planted::IgnoreLinkLoss) {
             return;
         }
         self.now = now;
+        let leads = self.state.role == Role::Leader;
+        // The errors that a follower sees may all be those of its leader.
+        if !leads && now >= self.state.fitness.probation_end {
+            return;
+        }
         self.note_lapse();
-        let cannot_hand_over = self.state.role == Role::Leader && !self.state.fitness.is_used();
+        let cannot_hand_over = leads && !self.state.fitness.is_used();
         if cannot_hand_over && self.keeps_failing(now) && self.has_fit_follower(Capabilities::ON_PROBATION) {
             self.step_down(StepDownReason::LinkLost);
             self.delay_campaign();

@@ -46,7 +46,7 @@ impl<M: RawMutex, P: CanPort, C: Clock> Link for Can<'_, M, P, C> {
     }
 
     fn take_link_loss(&mut self) -> bool {
-        core::mem::take(&mut self.pump_mut().link.has_gone_off)
+        core::mem::take(&mut self.pump_mut().link.has_lost_link)
     }
 }
 
