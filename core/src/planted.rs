@@ -169,7 +169,7 @@ pub enum Planted {
     StayBusy,
     /// Keeps the output after a lapse if it is fit again at the next heartbeat.
     StayAfterLapse,
-    /// Never tells its leader that it is on probation.
+    /// Is never on probation, and hands over to the first of equal successors.
     ForgetLapses,
     /// Waits as long for a clean successor as for one on probation.
     PauseForCleanNode,

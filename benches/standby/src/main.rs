@@ -49,7 +49,7 @@ fn main() -> Result<()> {
 fn publish_marginal() -> Result<()> {
     let mut rows = vec![marginal::HEAD.map(String::from).to_vec()];
     for scenario in marginal::SCENARIOS {
-        rows.push(scenario.row()?);
+        rows.push(scenario.row(marginal::RUNS)?);
     }
     quoring_results::publish(marginal::NAME, &rows)
 }

@@ -1,6 +1,6 @@
 //! Boards that are only half broken, and for how much of the time the output has a driver then.
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use quoring::{Duration, Instant};
 use quoring_kit::{ms, node_id, now};
 
@@ -16,6 +16,9 @@ pub const HEAD: [&str; 5] = ["boards", "% driven", "% by a healthy board", "gaps
 /// The cycle of the control loops and their fitness deadline, as in the guide.
 const CYCLE: Duration = ms(10);
 const DEADLINE: Duration = ms(30);
+
+/// How many runs there are for each row. The heartbeats have another phase in each.
+pub const RUNS: u64 = 4;
 
 /// The length of a run.
 const TEN_MINUTES: Duration = ms(600_000);
@@ -78,12 +81,18 @@ impl Scenario {
         Self { title, defect, count: 1, is_preferred: false }
     }
 
-    /// Measures the row.
+    /// Measures the row: of so many runs, that in which healthy boards drive the least.
     ///
     /// # Errors
     /// The cluster does not begin.
-    pub fn row(self) -> Result<Vec<String>> {
-        let mut rack = Rack::start(self)?;
+    pub fn row(self, runs: u64) -> Result<Vec<String>> {
+        let rows = (1..=runs).map(|seed| self.run(seed)).collect::<Result<Vec<_>>>()?;
+        let healthy_share = |row: &Vec<String>| quoring_results::number(&row[2]);
+        rows.into_iter().min_by(|one, other| healthy_share(one).total_cmp(&healthy_share(other))).context("no run")
+    }
+
+    fn run(self, seed: u64) -> Result<Vec<String>> {
+        let mut rack = Rack::start(self, seed)?;
         let (cycles, mut healthy_cycles) = (TEN_MINUTES.0 / CYCLE.0, 0);
         for _ in 0..cycles {
             (0..BOARDS).try_for_each(|board| rack.run_cycle(board))?;
@@ -103,8 +112,8 @@ impl Scenario {
 }
 
 impl Rack {
-    fn start(scenario: Scenario) -> Result<Self> {
-        let cluster = Cluster::start(Setup::new(Link::Can, Chip::FRAM).with_timeout(1000), 1)?;
+    fn start(scenario: Scenario, seed: u64) -> Result<Self> {
+        let cluster = Cluster::start(Setup::new(Link::Can, Chip::FRAM).with_timeout(1000), seed)?;
         // The lease that has no deadline yet runs out meanwhile.
         for _ in 0..cluster.timeout.0 / CYCLE.0 {
             cluster.boards.iter().for_each(|board| board.set_fit_until(now() + DEADLINE));

@@ -33,16 +33,13 @@ fn the_published_table_is_about_what_is_measured() {
 }
 
 #[test]
-fn the_published_shares_with_marginal_boards_are_about_what_is_measured() {
+fn a_board_drives_beside_marginal_ones_for_the_published_share_of_the_time() {
     let published = quoring_results::read(marginal::NAME).unwrap();
     assert_eq!(published.len(), marginal::SCENARIOS.len());
     for (scenario, stated) in marginal::SCENARIOS.into_iter().zip(published) {
-        let found = scenario.row().unwrap();
-        let differ = |column: usize| {
-            let [stated, found] = [&stated[column], &found[column]].map(|cell| quoring_results::number(cell));
-            (stated - found).abs() > 0.25
-        };
-        assert!(stated[0] == found[0] && !differ(1) && !differ(2), "{found:?}: run `standby marginal --write`");
+        let found = scenario.row(short_or_full(1, marginal::RUNS)).unwrap();
+        let is_lower = |at: usize| quoring_results::number(&found[at]) < quoring_results::number(&stated[at]) - 0.1;
+        assert!(stated[0] == found[0] && !is_lower(1) && !is_lower(2), "{found:?} instead of {stated:?}");
     }
 }
 

@@ -47,7 +47,9 @@ impl Simulation {
         let driven = world.checkers.borrow().output.has_driven(node, now);
         let is_due = match defect {
             // Each board has its own phase.
-            Defect::Flickers { period } | Defect::LosesLink { period } => (now + 7 * CYCLE * node as u64) % period == 0,
+            Defect::Flickers { period } | Defect::LosesLink { period } => {
+                (now + 7 * CYCLE * node as u64).is_multiple_of(period)
+            }
             Defect::Overheats { after, .. } | Defect::BrownsOut { after } => driven >= Some(after),
         };
         let is_sound = self.slots[node].running.is_some() && now >= self.slots[node].unfit_until;
@@ -88,7 +90,7 @@ impl Simulation {
     /// Whether the faults of this run are so few that the guide promises a longest gap.
     pub(super) fn has_few_faults(&self) -> bool {
         let is_calm = self.plan.standby.is_some_and(|standby| standby.is_calm);
-        is_calm || matches!(self.options.faults, FaultSet::None | FaultSet::Leader)
+        is_calm || matches!(self.options.faults, FaultSet::None | FaultSet::Leader) && self.plan.script.is_none()
     }
 
     /// Sets what the guide promises for the faults of this run.

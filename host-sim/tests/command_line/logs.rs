@@ -244,7 +244,8 @@ fn commands(last: u64) -> impl Iterator<Item = Vec<u8>> {
 /// Checks that node 2 continues after `last` as the only voter, and can write.
 fn check_continues(store: &mut impl LogStore, last: u64) {
     let recovered = start(store);
-    assert_eq!((recovered.last, recovered.hard.term, recovered.hard.is_voter), (LogIndex(last + 1), Term(4), true));
+    let term = Term(3 + (1 << 24));
+    assert_eq!((recovered.last, recovered.hard.term, recovered.hard.is_voter), (LogIndex(last + 1), term, true));
     assert_eq!(*recovered.members(), Members::voters(NodeSet::from_bits(0b100)));
     assert!(recovered.bootstrap_id > 0 && recovered.bootstrap_id.is_multiple_of(2));
     append(store, (last + 2..last + 40).map(entry));

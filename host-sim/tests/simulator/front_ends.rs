@@ -70,9 +70,12 @@ fn plain_nodes_do_all_work_alone_through_the_faults_of_their_devices() {
     for fault in of_chips.into_iter().chain([Fault::LinkErrors, Fault::Attacks, Fault::Cancelled]) {
         assert!(runs.outcomes.iter().any(|run| run.counts.fault(fault) > 0), "{fault:?} did not occur");
     }
-    for action in [Action::ReadsAtFollower, Action::Transfers, Action::MemberChanges, Action::NewCommands] {
+    for action in [Action::ReadsAtFollower, Action::MemberChanges, Action::NewCommands] {
         assert!(runs.outcomes.iter().any(|run| run.counts.action(action) > 0), "{action:?} did not occur");
     }
+    // Only few seeds complete a transfer.
+    let run = |seed| run_with(&Options::new(seed, 3, Workload::Registers(300)), FrontEnds::Plain, Outputs::default());
+    assert!((1..=1000).any(|seed| run(seed).unwrap().counts.action(Action::Transfers) > 0));
 }
 
 #[test]

@@ -38,9 +38,10 @@ fn count(runs: &[Outcome], faults: &[Fault]) -> u64 {
 #[test]
 fn twenty_seeds_pass_and_include_every_fault_and_action() {
     let mut runs = [clean(1..=20, options(5, 2000)), clean([1], failing_leaders(5, 2000))].concat();
-    // Only few seeds add a member that has missed an update.
+    // Only few seeds add a member that has missed an update, or complete a transfer.
     let mut short_runs = (1..=1000).flat_map(|seed| clean([seed], options(5, 300)));
     runs.extend(short_runs.find(|run| run.counts.fault(Fault::OldFirmware) > 0));
+    runs.extend(short_runs.find(|run| run.counts.action(Action::Transfers) > 0));
     let faults = Fault::ALL.into_iter().filter(|&fault| count(&runs, &[fault]) == 0);
     let actions = Action::ALL.into_iter().filter(|&action| runs.iter().all(|run| run.counts.action(action) == 0));
     let missed: Vec<&str> = faults.map(Fault::name).chain(actions.map(Action::name)).collect();

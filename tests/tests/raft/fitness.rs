@@ -181,7 +181,7 @@ fn with_application_timeouts() -> Cluster {
 fn an_application_that_always_has_work_or_waits_for_its_store_does_not_hang() {
     let mut cluster = with_application_timeouts();
     cluster.play("hold application 0");
-    (0..10).for_each(|_| _ = cluster.play("apply 0; propose 0 x; run 300"));
+    (0..10).for_each(|_| cluster.play("apply 0; propose 0 x; run 300"));
     cluster.play("release application 0; run 200; hold disk 0; propose 0 x; run 1900");
     assert_eq!((driver(&cluster), cluster[0].status().term.0), (Some(0), 1));
 }
