@@ -272,7 +272,7 @@ impl ProofState {
         self.candidate[usize::from(who)].votes |= bit(voter);
     }
 
-    /// `witnessVote` and `witnessJoins`: the witness has a new vote.
+    /// `witnessVote`, `witnessFollowsSponsor` and `witnessJoins`: the witness has a new vote.
     fn witness_vote(&mut self, change: &Change<'_>) {
         let Change { before, after, .. } = *change;
         let Some(who) = after.vote.filter(|_| (before.term, before.vote) != (after.term, after.vote)) else { return };
@@ -286,7 +286,9 @@ impl ProofState {
             change.check("witnessJoins", "laterTerm", is_later);
         } else if candidate.term == term {
             change.check("witnessVote", "laterTerm", is_later);
-            change.check("witnessVote", "upToDate", last_node == who || last_term < change.logs[candidate.log].last.0);
+            let is_newer = last_term < change.logs[candidate.log].last.0;
+            let has_sponsor = candidate.votes & bit(last_node) != 0;
+            change.check("witnessVote", "upToDate", last_node == who || is_newer || has_sponsor);
         }
         candidate.votes |= if candidate.term == term { bit(change.id) } else { 0 };
         self.last_vote = (term, who);

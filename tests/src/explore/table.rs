@@ -286,12 +286,13 @@ impl Table {
         let vote = Some(vote).filter(|_| restarts == 0 && self.settings.voters.contains(node(id)));
         // All starts have different instance numbers, and all boards different challenges.
         let seed = 2 * u64::from(restarts) + 1 + (u64::from(number) << 16);
+        let mut config = Config { seed, ..self.settings.config(id) };
         if !self.settings.has_generations {
-            return Witness::new(node(id), CLUSTER, DEFAULT_CRC32C, seed, vote);
+            config.hold_generations();
         }
         let stored = vote.map(|vote| vote.encode(CLUSTER, DEFAULT_CRC32C));
         let record = stored.and_then(|bytes| WitnessRecord::decode(&bytes, CLUSTER, DEFAULT_CRC32C));
-        Witness::from_record(&Config { seed, ..self.settings.config(id) }, record)
+        Witness::from_record(&config, record)
     }
 }
 

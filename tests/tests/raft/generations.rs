@@ -1,7 +1,7 @@
 //! Boards are replaced, and the old ones come back with their logs. The rules are in
 //! `core/src/raft/rejoin/seat.rs`.
 
-use quoring_core::{Event, Generations, Planted, Wait};
+use quoring_core::{Event, Generations, Planted, Wait, Witness};
 use quoring_tests::disk::Disk;
 use quoring_tests::{Cluster, Id, Settings, THREE, assert_finds, node, set};
 
@@ -270,6 +270,22 @@ fn the_witness_votes_like_the_node_that_it_stands_for() {
     assert!(cluster[1].status().last < cluster[0].status().last);
     cluster.play("replace 2 3; run 60000; work");
     assert!(cluster.running().all(|node| !node.status().is_recovering), "{cluster}");
+}
+
+/// The same while the other nodes are off, in a cluster without generations.
+#[test]
+fn a_restart_of_the_node_that_the_witness_stands_for_does_not_stop_a_majority() {
+    for (nodes, others) in [(3, "2"), (4, "2 3")] {
+        let settings =
+            Settings { witness: Some(nodes), has_generations: false, ..Settings::of(u32::from(nodes) + 1, 0) };
+        let mut cluster = Cluster::started(settings);
+        cluster.witness = Some(Witness::from_record(&settings.config(nodes), None));
+        cluster.play(&format!("elect 0; run 5000; crash {others}; run 3000; work"));
+        cluster.play("hold disk 1; propose 1 y; settle; restart 1; release disk 1");
+        assert!(cluster[1].status().last < cluster[0].status().last);
+        cluster.play("run 10000; work");
+        assert_eq!((cluster.leader(), generations(&cluster, 0)), (Some(0), &[][..]));
+    }
 }
 
 /// Nodes 0 and 1 commit with the witness. Nodes 2 and 3 lack that entry, and vote for each other.
