@@ -1,6 +1,6 @@
 //! The cluster remembers which nodes have failed at the output, and prefers the others.
 
-use quoring_core::Wait;
+use quoring_core::{Role, Wait};
 use quoring_tests::{Cluster, Id, ms, node};
 
 use crate::fitness::{FIT, UNFIT, driver, set_fit_until, waits_for};
@@ -161,6 +161,31 @@ fn a_leader_that_has_stepped_down_for_its_link_lets_the_others_campaign_first() 
     (0..3).for_each(|_| lose_link(&mut cluster, 0));
     let deadline = cluster.call(0, |raft, _| raft.poll_timeout());
     assert!(deadline > Some(cluster.now + ms(3000)));
+}
+
+/// Node 0 has heard and followed another leader since it stepped down.
+#[test]
+fn two_nodes_that_keep_losing_the_link_do_not_take_turns() {
+    for phase in 0..10 {
+        let mut cluster = driven(LEASED);
+        cluster.run(phase * 10);
+        (0..3).for_each(|_| lose_link(&mut cluster, 0));
+        cluster.play("run 2500 losing request-pre-vote 2>*");
+        assert_eq!(driver(&cluster), Some(1));
+        (0..3).for_each(|_| lose_link(&mut cluster, 1));
+        // Node 0 would be elected if it asked for votes in this time.
+        cluster.play("run 1500 losing request-pre-vote 2>*; run 3000");
+        assert_eq!(driver(&cluster), Some(2), "{phase}");
+    }
+}
+
+#[test]
+fn a_node_that_keeps_losing_the_link_does_not_campaign_at_a_hint() {
+    let mut cluster = driven(LEASED);
+    (0..3).for_each(|_| lose_link(&mut cluster, 0));
+    cluster.play("run 2500; cut 0; run 1100");
+    cluster.call(0, |raft, now| raft.suspect_leader(now));
+    assert_eq!((cluster[0].status().role, cluster[0].status().leader), (Role::Follower, None));
 }
 
 #[test]

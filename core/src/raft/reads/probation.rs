@@ -10,9 +10,12 @@
 //! 4. A program that never sets its fitness may lack the code for a handover. Its leader steps down
 //!    for a clean node if it keeps losing its link. It stays after other lapses, which may be those
 //!    of its followers, because nobody drives for an election timeout when it steps down.
+//! 5. A node that keeps failing campaigns as late as an unfit one. Otherwise, two such nodes could
+//!    take turns beside a healthy one.
 //!
 //! These rules only choose among leaders, so safety does not depend on them.
 
+use super::fitness::Fitness;
 use crate::base::capabilities::Capabilities;
 use crate::base::types::{Instant, NodeId};
 use crate::planted::Planted;
@@ -27,6 +30,18 @@ const SHORTEST_OFFICE: u32 = 3;
 /// A node keeps failing if it has had this many lapses in one probation.
 const REPEATED_LAPSES: u8 = 3;
 
+impl Fitness {
+    /// Returns whether the probation after the last lapse or handover still runs.
+    fn remembers_lapse(&self, now: Instant) -> bool {
+        now < self.probation_end
+    }
+
+    /// Returns until when the node counts as one that keeps failing.
+    pub(super) const fn keeps_failing_until(&self) -> Instant {
+        if self.lapses >= REPEATED_LAPSES { self.probation_end } else { Instant(0) }
+    }
+}
+
 impl Raft<'_> {
     /// Tells this node that errors have taken it off its link, or nearly so. That is a lapse if it
     /// leads or is on probation.
@@ -37,14 +52,13 @@ impl Raft<'_> {
         self.now = now;
         let leads = self.state.role == Role::Leader;
         // The errors that a follower sees may all be those of its leader.
-        if !leads && now >= self.state.fitness.probation_end {
+        if !leads && !self.state.fitness.remembers_lapse(now) {
             return;
         }
         self.note_lapse();
         let cannot_hand_over = leads && !self.state.fitness.is_used();
         if cannot_hand_over && self.keeps_failing(now) && self.has_fit_follower(Capabilities::ON_PROBATION) {
             self.step_down(StepDownReason::LinkLost);
-            self.delay_campaign();
         }
     }
 
@@ -59,7 +73,7 @@ impl Raft<'_> {
     #[inline(never)]
     pub(super) fn note_lapse(&mut self) {
         let fitness = &mut self.state.fitness;
-        fitness.lapses = if self.now < fitness.probation_end { fitness.lapses.saturating_add(1) } else { 1 };
+        fitness.lapses = if fitness.remembers_lapse(self.now) { fitness.lapses.saturating_add(1) } else { 1 };
         self.state.leading.has_lapsed = true;
         self.begin_probation();
     }
@@ -72,12 +86,12 @@ impl Raft<'_> {
         if self.has_fault(Planted::ForgetLapses) {
             return false;
         }
-        self.state.fitness.has_job.map_or(self.now < self.state.fitness.probation_end, |has_job| !has_job)
+        self.state.fitness.has_job.map_or(self.state.fitness.remembers_lapse(self.now), |has_job| !has_job)
     }
 
     /// Returns whether this node has had one lapse after the other until lately.
     pub(crate) fn keeps_failing(&self, now: Instant) -> bool {
-        self.state.fitness.lapses >= REPEATED_LAPSES && now < self.state.fitness.probation_end
+        now < self.state.fitness.keeps_failing_until()
     }
 
     /// Returns whether this leader would rather have a clean node lead, although it is fit.
