@@ -462,7 +462,8 @@ impl Simulation {
         world.set_blocked(vec![0; self.slots.len()]);
         for (slot, chip) in self.slots.iter_mut().zip(&world.chips) {
             (slot.crash, slot.crash_in_write, slot.paused_until) = (None, None, now);
-            (slot.reset_loop, slot.unfit_until) = (None, now);
+            slot.reset_loop = None;
+            slot.unfit_until = now;
             let chip = &mut *chip.borrow_mut();
             (chip.slowness, chip.stalled_until, chip.fails_next) = (1, now, false);
         }

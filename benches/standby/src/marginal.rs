@@ -93,7 +93,8 @@ impl Scenario {
 
     fn run(self, seed: u64) -> Result<Vec<String>> {
         let mut rack = Rack::start(self, seed)?;
-        let (cycles, mut healthy_cycles) = (TEN_MINUTES.0 / CYCLE.0, 0);
+        let cycles = TEN_MINUTES.0 / CYCLE.0;
+        let mut healthy_cycles = 0;
         for _ in 0..cycles {
             (0..BOARDS).try_for_each(|board| rack.run_cycle(board))?;
             run_for(CYCLE);

@@ -1,7 +1,7 @@
 //! Whether this machine has a job for the lease. A leader without one gives way to a machine that
 //! has one.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::ServicePlatform;
 use crate::Node;
@@ -40,14 +40,19 @@ impl Jobs {
         let mut watch = self.node.watch();
         loop {
             let status = watch.changed().await;
-            if status.leader.is_some_and(|leader| leader != status.id) {
+            let has_ended = self.calls().has_ended;
+            if has_ended && status.leader.is_some_and(|leader| leader != status.id) {
                 self.change(|calls| calls.has_ended = false);
             }
         }
     }
 
+    fn calls(&self) -> MutexGuard<'_, Calls> {
+        self.calls.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn change(&self, change: impl FnOnce(&mut Calls)) {
-        let mut calls = self.calls.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut calls = self.calls();
         change(&mut calls);
         self.node.set_has_job(calls.open > 0 || calls.has_ended);
     }

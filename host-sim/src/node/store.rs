@@ -274,7 +274,8 @@ impl World {
 
     /// Continues the log of a node that is off with these voters, as the firmware does in a rescue.
     pub(crate) fn continue_log(self: &Rc<Self>, node: usize, voters: NodeSet) -> Result<Repair, StartError<Error>> {
-        let (memory, config) = (LogMemory::default(), Config::new(id_of(node), CLUSTER, voters));
+        let memory = LogMemory::default();
+        let config = Config::new(id_of(node), CLUSTER, voters);
         let mut log = Bus::instant(self, node).open(&memory);
         let mut call = |tag| block_on(quoring::continue_log(&mut log, &config, tag, voters));
         // A call with a wrong tag changes nothing, and returns the right one.

@@ -39,7 +39,8 @@ impl Simulation {
         if !self.is_witness_ready() || !nodes.all(|node| world.slots[node].status.get().is_some_and(is_ready)) {
             return;
         }
-        let (node, (round_trip, write)) = (usize::from(leader.id.get()), self.longest_steps());
+        let node = usize::from(leader.id.get());
+        let (round_trip, write) = self.longest_steps();
         let config = self.options.config(node, &world.hardware, &self.plan, &mut self.prng);
         let (began, committed) = (world.now(), world.checkers.borrow().commit.last());
         let deadline = began + config.failover_bound(round_trip, write).0;
