@@ -12,7 +12,7 @@ function(quoring_add_sources name folder)
   target_link_libraries(quoring::${name} INTERFACE quoring::quoring)
 endfunction()
 
-foreach(quoring_family G0 G4 L4 F4 H7)
+foreach(quoring_family F1 F4 G0 G4 H7 L4)
   string(TOLOWER "stm32${quoring_family}" quoring_port)
   quoring_add_sources(${quoring_port} stm32 *.c)
   target_compile_definitions(quoring::${quoring_port} INTERFACE QUORING_STM32${quoring_family})
@@ -29,4 +29,9 @@ target_link_libraries(quoring::pico INTERFACE
 quoring_add_sources(fram fram *.c)
 quoring_add_sources(linux linux *.c)
 quoring_add_sources(rig ../testing rig*.c)
-quoring_add_sources(check_port ../testing check_port.c)
+quoring_add_sources(check_port ../testing check_*.c)
+
+# The guard is for devices without a node, so it does not bring the library.
+add_library(quoring::guard INTERFACE IMPORTED ${quoring_SCOPE})
+target_sources(quoring::guard INTERFACE "${CMAKE_CURRENT_LIST_DIR}/guard/quoring_guard.c")
+target_include_directories(quoring::guard INTERFACE "${CMAKE_CURRENT_LIST_DIR}/guard")

@@ -5,22 +5,25 @@
 #include "stm32_test.h"
 
 #define BY_KIND(f4, h7, others) (FAMILY == F4 ? (f4) : FAMILY == H7 ? (h7) : (others))
-#define LOCK BY_KIND(1u << 31, 1u, 1u << 31)
+#define ON_F1(f1, others) (FAMILY == F1 ? (f1) : (others))
+#define LOCK ON_F1(1u << 7, BY_KIND(1u << 31, 1u, 1u << 31))
 #define ECCD (1u << 31)
 
-enum { FLASH = BY_KIND(0x40023C00, 0x52002000, 0x40022000), WORD = BY_KIND(4, 32, 8) };
-enum { KEYR = BY_KIND(4, 4, 8), SR = BY_KIND(0x0C, 0x10, 0x10), CR = BY_KIND(0x10, 0x0C, 0x14) };
+enum { FLASH = BY_KIND(0x40023C00, 0x52002000, 0x40022000), WORD = ON_F1(2, BY_KIND(4, 32, 8)) };
+enum { KEYR = ON_F1(4, BY_KIND(4, 4, 8)), SR = ON_F1(0x0C, BY_KIND(0x0C, 0x10, 0x10)) };
+enum { CR = ON_F1(0x10, BY_KIND(0x10, 0x0C, 0x14)), F1_AR = 0x14 };
 enum { CLEAR = FAMILY == H7 ? 0x14 : SR, OPTIONS = BY_KIND(0x14, 0x1C, 0x20), ECCR = 0x18 };
-enum { PG = BY_KIND(1, 2, 1), ERASE = BY_KIND(2, 4, 2), START = BY_KIND(1 << 16, 1 << 7, 1 << 16) };
-enum { BUSY = FAMILY == G0 ? 1 << 18 : BY_KIND(1 << 16, 4, 1 << 16), WRPERR = BY_KIND(16, 1 << 17, 16) };
-enum { CACHE = FAMILY == G0 ? 1 << 9 : 1 << 10, DBECCERR = 1 << 26, ECCC = 1 << 30, LINE = 32 };
+enum { PG = BY_KIND(1, 2, 1), ERASE = BY_KIND(2, 4, 2), START = ON_F1(1 << 6, BY_KIND(1 << 16, 1 << 7, 1 << 16)) };
+enum { BUSY = FAMILY == G0 ? 1 << 18 : ON_F1(1, BY_KIND(1 << 16, 4, 1 << 16)), WRPERR = BY_KIND(16, 1 << 17, 16) };
+enum { CACHE = FAMILY == G0 ? 1 << 9 : ON_F1(0, 1 << 10), DBECCERR = 1 << 26, ECCC = 1 << 30, LINE = 32 };
 
 bool is_protected;
+bool is_stuck;
 bool has_nmi_handler;
 
 static chip_t chip;
 static uint32_t words[512 * KIB];
-static bool is_written[512 * KIB];
+static bool is_written[1024 * KIB]; /* for each half of a word */
 static struct {
     uint32_t registers[0x200];
     uint32_t busy_reads;
@@ -65,6 +68,7 @@ void barrier(void)
     bool is_taken = state.is_nmi_pending && has_nmi_handler;
     state.is_nmi_pending = false;
     if (is_taken) assert(quoring_stm32_nmi());
+    timer_take_interrupt();
 }
 
 static uint32_t *controller_of(uint32_t offset) { return state.registers + (FAMILY == H7 && offset >= 1024 * KIB ? 0x100 : 0); }
@@ -107,14 +111,17 @@ static bool begins_to_change(uint32_t offset, uint32_t size)
     return !(controller_of(offset)[SR] & WRPERR);
 }
 
-static void write_memory(uint32_t offset, uint32_t value)
+static void write_memory(uint32_t offset, uint32_t value, uint32_t size)
 {
+    assert(size == ON_F1(2, 4));
     assert((controller_of(offset)[CR] & (PG | ERASE | LOCK)) == PG);
-    if (!begins_to_change(offset, 4)) return;
-    assert(!is_written[offset / 4]);
-    is_written[offset / 4] = true;
-    words[offset / 4] = value;
+    if (!begins_to_change(offset, size)) return;
+    assert(!is_written[offset / 2]);
+    is_written[offset / 2] = true;
+    memcpy((uint8_t *)words + offset, &value, size);
 }
+
+void put_half(uint32_t address, uint16_t value) { write_memory(address - MEMORY, value, 2); }
 
 static void erase(uint32_t bank, uint32_t control)
 {
@@ -125,18 +132,25 @@ static void erase(uint32_t bank, uint32_t control)
         from_kib = f4_sectors[control >> 3 & 15];
         kib = f4_sectors[(control >> 3 & 15) + 1] - from_kib;
     }
+    if (FAMILY == F1) {
+        kib = chip.kib <= 128 ? 1 : 2;
+        from_kib = (state.registers[F1_AR] - MEMORY) / (kib * KIB) * kib;
+    }
     if (FAMILY != H7) bank = (control >> (FAMILY == G0 ? 13 : FAMILY == F4 ? 7 : 11) & 1) ^ chip.is_swapped;
     uint32_t offset = (from_kib + bank * chip.second_bank_kib) * KIB;
     if (!begins_to_change(offset, kib * KIB)) return;
     memset(&words[offset / 4], 0xFF, kib * KIB);
-    memset(&is_written[offset / 4], 0, kib * KIB / 4);
+    memset(&is_written[offset / 2], 0, kib * KIB / 2);
     if (state.torn - offset < kib * KIB) state.torn = 0;
 }
 
 static void write_controller(uint32_t bank, uint32_t at, uint32_t value)
 {
     uint32_t *registers = state.registers + 0x100 * bank;
-    if (at == KEYR) {
+    assert(!is_stuck || at == 0);
+    if (FAMILY == F1 && at == F1_AR) {
+        registers[at] = value;
+    } else if (at == KEYR) {
         assert(registers[CR] & LOCK);
         if (registers[KEYR] == 0x45670123 && value == 0xCDEF89AB) registers[CR] &= ~LOCK;
         registers[KEYR] = value;
@@ -157,13 +171,17 @@ uint32_t get(uint32_t address)
 {
     if (address - MEMORY < sizeof words) return read_memory(address - MEMORY);
     if (is_can_address(address)) return can_get(address);
+    if (is_timer_address(address)) return timer_get(address);
     if (address - FLASH < 0x200) {
+        if (address % 0x100 == SR && is_stuck) return BUSY;
         if (address % 0x100 != SR || state.busy_reads == 0) return state.registers[address - FLASH];
         state.busy_reads--;
         return BUSY;
     }
-    if (address == BY_KIND(0x1FFF7A20u, 0x1FF1E880u, 0x1FFF75E0u)) return FAMILY == F4 ? chip.kib << 16 : 0xFFFF0000 | chip.kib;
-    if (address == (FAMILY == H7 ? 0x5C001000 : 0xE0042000)) return 0x10006000 | chip.device;
+    if (address == ON_F1(0x1FFFF7E0u, BY_KIND(0x1FFF7A20u, 0x1FF1E880u, 0x1FFF75E0u))) {
+        return FAMILY == F4 ? chip.kib << 16 : 0xFFFF0000 | chip.kib;
+    }
+    if (address == (FAMILY == H7 ? 0x5C001000 : 0xE0042000)) return ON_F1(0, 0x10006000 | chip.device);
     if (address == 0x40021060) return state.clocks;
     if (address == 0x40010000) return (state.clocks & chip.is_swapped) << 8;
     assert(address == 0xE000ED14);
@@ -172,7 +190,8 @@ uint32_t get(uint32_t address)
 
 void put(uint32_t address, uint32_t value)
 {
-    if (address - MEMORY < sizeof words) write_memory(address - MEMORY, value);
+    if (address - MEMORY < sizeof words) write_memory(address - MEMORY, value, 4);
+    else if (is_timer_address(address)) timer_put(address, value);
     else if (is_can_address(address)) can_put(address, value);
     else if (address - FLASH < 0x200) write_controller((address - FLASH) / 0x100, address % 0x100, value);
     else if (address == 0x40021060) state.clocks = value;

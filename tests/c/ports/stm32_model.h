@@ -6,13 +6,12 @@
 
 uint32_t get(uint32_t address);
 void put(uint32_t address, uint32_t value);
+void put_half(uint32_t address, uint16_t value);
 void barrier(void);
 void mask_faults(void);
 void unmask_faults(void);
-
-/* Only Renode has interrupts and sleep. */
-static inline uint32_t mask_interrupts(void) { return 0; }
-static inline void restore_interrupts(uint32_t mask) { (void)mask; }
-static inline void wait_for_interrupt(void) {}
+uint32_t mask_interrupts(void);
+void restore_interrupts(uint32_t mask);
+void wait_for_interrupt(void);
 
 #endif

@@ -1,4 +1,4 @@
-/* Tests the port for one family of STM32 on the model. */
+/* Tests the port for one family of STM32 on the model. This file has the tests of the flash. */
 #include "stm32_test.h"
 
 #include <assert.h>
@@ -17,19 +17,19 @@ static const chip_t chips[] = {
     {G4, 0x469, 512, 1 << 22, 256, true, 252, 10},  {L4, 0x462, 512, 1 << 21, 0, false, 502, 10},
     {L4, 0x415, 1024, 0, 512, true, 508, 10},       {L4, 0x461, 512, 1 << 21, 256, false, 252, 10},
     {F4, 0x413, 512, 0, 0, false, 16, 240},         {F4, 0x419, 2048, 0, 1024, false, 896, 256},
-    {H7, 0x450, 2048, 0, 1024, false, 768, 640},
+    {F4, 0x463, 1024, 1 << 30, 0, false, 384, 640}, {H7, 0x450, 2048, 0, 1024, false, 768, 640},
+    {F1, 0x410, 128, 0, 0, false, 121, 7},          {F1, 0x414, 256, 0, 0, false, 246, 10},
 };
 
 static const chip_t unsupported[] = {
     {G4, 0x469, 512, 0, 0, false, 400, 40},
     {L4, 0x470, 2048, 1 << 22, 0, false, 400, 40},
     {F4, 0x419, 1024, 1 << 30, 0, false, 384, 640},
+    {F1, 0x430, 1024, 0, 0, false, 508, 10},
     {H7, 0x480, 2048, 0, 0, false, 1024, 640},
 };
 
 static quoring_flash_t flash;
-static quoring_can_t can;
-static uint32_t heard_id;
 
 static uint64_t now_us(void *context)
 {
@@ -55,10 +55,15 @@ static int erase(uint32_t offset)
 
 static void only_whole_pages_of_the_chip_are_taken(const chip_t *chip)
 {
-    assert(open_flash(chip->log_from_kib + 1, chip->log_kib) == QUORING_E_PAGE);
-    assert(open_flash(chip->log_from_kib, chip->log_kib - 1) == QUORING_E_PAGE);
+    uint32_t log = MEMORY + chip->log_from_kib * KIB;
+    assert(quoring_stm32_flash(&flash, log + KIB / 2, chip->log_kib * KIB) == QUORING_E_PAGE);
+    assert(quoring_stm32_flash(&flash, log, chip->log_kib * KIB - KIB / 2) == QUORING_E_PAGE);
     assert(open_flash(0, chip->kib + 128) == QUORING_E_PAGE);
     assert(open_flash(chip->log_from_kib, 0) == QUORING_E_LOG_SPACE);
+    assert(open_flash(chip->log_from_kib, chip->log_kib) == QUORING_OK);
+    if (FAMILY == F4) return;
+    assert(open_flash(chip->log_from_kib, 4 * flash.page_size / KIB) == QUORING_E_LOG_SPACE);
+    assert(strstr(quoring_text(QUORING_E_LOG_SPACE), "five pages"));
     assert(open_flash(chip->log_from_kib, chip->log_kib) == QUORING_OK);
 }
 
@@ -113,66 +118,18 @@ static void a_missing_handler_of_the_nmi_is_noticed(const chip_t *chip)
     assert(open_flash(chip->log_from_kib, chip->log_kib) == QUORING_E_CALLBACK);
 }
 
-static void check_bit(bit_t bit, uint32_t cycles)
+static void a_controller_that_stays_busy_is_an_error(void)
 {
-    assert(bit.length == cycles);
-    assert(100 * bit.sample >= 75 * cycles);
-    assert(100 * bit.sample <= 92 * cycles);
-}
-
-static void each_bit_rate_is_exact_or_refused(void)
-{
-    static const uint32_t clocks[] = {8000000, 16000000, 36000000, 42000000, 45000000, 80000000, 170000000};
-    for (const uint32_t *hz = clocks; hz < clocks + COUNT(clocks); hz++) {
-        for (uint32_t rate = 125000; rate <= 1000000; rate *= 2) {
-            assert(quoring_stm32_can(&(quoring_can_t){.bit_rate = rate}, *hz, NULL) == QUORING_OK);
-            check_bit(can_nominal_bit(), *hz / rate);
-        }
-        assert(quoring_stm32_can(&(quoring_can_t){.bit_rate = 83333}, *hz, NULL) == QUORING_E_BUS);
-        assert(quoring_stm32_can(&(quoring_can_t){.bit_rate = 0}, *hz, NULL) == QUORING_E_BUS);
-    }
-    can = (quoring_can_t){.bit_rate = 500000, .data_bit_rate = 2000000, .flags = QUORING_CAN_FD};
-    assert(quoring_stm32_can(&can, 80000000, NULL) == (HAS_FDCAN ? QUORING_OK : QUORING_E_BUS));
-    if (HAS_FDCAN) check_bit(can_data_bit(), 40);
-}
-
-static void frames_arrive_whole_and_in_order_also_after_bus_off(uint8_t flags)
-{
-    can = (quoring_can_t){.first_id = flags & QUORING_CAN_EXTENDED ? 0x1ABCDE00 : 0x680, .bit_rate = 500000, .flags = flags};
-    assert(quoring_stm32_can(&can, 16000000, NULL) == QUORING_OK);
-    quoring_can_frame_t frame = {.id = can.first_id + 31, .size = flags & QUORING_CAN_FD ? 64 : 7};
-    for (uint8_t at = 0; at < frame.size; at++) frame.data[at] = at + 1;
-    while (can.send(NULL, &frame) == QUORING_OK) frame.id--;
-    can_fail_bus();
-    assert(can.state(NULL) == QUORING_BUS_OFF);
-    can_run_bus();
-    assert(can.state(NULL) == QUORING_BUS_ACTIVE);
-    for (uint32_t number = 0; number < 3; number++) {
-        quoring_can_frame_t received;
-        assert(can.receive(NULL, &received) == QUORING_OK);
-        assert(received.id == can.first_id + 31 - number);
-        assert(received.size == frame.size);
-        assert(memcmp(received.data, frame.data, frame.size) == 0);
-    }
-    assert(can.receive(NULL, &frame) == QUORING_BUSY);
-}
-
-static void hear(const quoring_can_frame_t *frame, uint8_t flags)
-{
-    assert(flags == QUORING_CAN_EXTENDED);
-    heard_id = frame->id;
-}
-
-static void the_same_number_in_29_bits_goes_to_the_listener(void)
-{
-    quoring_can_frame_t frame = {.id = 0x680, .size = 1};
-    can = (quoring_can_t){.first_id = 0x680, .bit_rate = 500000};
-    assert(quoring_stm32_can(&can, 16000000, hear) == QUORING_OK);
-    assert(quoring_stm32_can_send(&(quoring_can_frame_t){.size = 9}, 0) == QUORING_E_TOO_LARGE);
-    assert(quoring_stm32_can_send(&frame, QUORING_CAN_EXTENDED) == QUORING_OK);
-    can_run_bus();
-    assert(heard_id == 0x680);
-    assert(can.receive(NULL, &frame) == QUORING_BUSY);
+    const uint8_t zeros[32] = {0};
+    is_stuck = true;
+    assert(flash.write(NULL, 0, zeros, sizeof zeros) == QUORING_E_FLASH);
+    assert(erase(0) == QUORING_E_FLASH);
+    is_stuck = false;
+    assert(flash.erase(NULL, 0) == QUORING_BUSY);
+    is_stuck = true;
+    assert(flash.write(NULL, 0, zeros, sizeof zeros) == QUORING_E_FLASH);
+    is_stuck = false;
+    assert(erase(0) == QUORING_OK);
 }
 
 int main(void)
@@ -180,11 +137,14 @@ int main(void)
     for (const chip_t *chip = chips; chip < chips + COUNT(chips); chip++) {
         if (chip->family != FAMILY) continue;
         reset_chip(chip);
+        flash = (quoring_flash_t){0};
         only_whole_pages_of_the_chip_are_taken(chip);
         the_flash_keeps_the_rules_of_the_header();
         a_read_shows_each_change_at_once_and_after_an_abandoned_erase();
         protected_flash_is_an_error();
-        if (FAMILY == F4) continue;
+        /* The wait of the others is longer than a test should be. */
+        if (FAMILY != F4 && FAMILY != H7) a_controller_that_stays_busy_is_an_error();
+        if (FAMILY == F1 || FAMILY == F4) continue;
         for (uint32_t page = 0; page < 5; page++) a_torn_word_is_an_error_until_it_is_erased(chip, page);
         if (FAMILY != H7) a_missing_handler_of_the_nmi_is_noticed(chip);
     }
@@ -193,8 +153,6 @@ int main(void)
         reset_chip(chip);
         assert(open_flash(chip->log_from_kib, chip->log_kib) == QUORING_E_PAGE);
     }
-    each_bit_rate_is_exact_or_refused();
-    if (!HAS_FDCAN) return 0;
-    for (uint8_t flags = 0; flags < 4; flags++) frames_arrive_whole_and_in_order_also_after_bus_off(flags);
-    the_same_number_in_29_bits_goes_to_the_listener();
+    test_can();
+    test_timer();
 }

@@ -23,7 +23,8 @@ static inline int quoring_divide_pages(quoring_flash_t *flash, uint32_t pages)
 {
     if (pages > 2 && flash->snapshot_pages == 0) flash->snapshot_pages = 1;
     uint32_t taken = 2u * flash->snapshot_pages;
-    if (pages < taken + 2 || pages > UINT16_MAX) return QUORING_E_LOG_SPACE;
+    uint32_t fewest = taken == 0 ? 2 : taken + 3;
+    if (pages < fewest || pages > UINT16_MAX) return QUORING_E_LOG_SPACE;
     flash->log_pages = (uint16_t)(pages - taken);
     return QUORING_OK;
 }
@@ -33,6 +34,15 @@ static inline bool quoring_is_own_frame(const quoring_can_t *can, uint32_t id, u
 {
     bool has_same_format = ((flags ^ can->flags) & QUORING_CAN_EXTENDED) == 0;
     return has_same_format && (id & QUORING_CAN_MASK) == can->first_id;
+}
+
+/* Returns when to withdraw a frame that must not arrive after `end_us`. A controller finishes a
+ * frame that it has begun, and the port may act up to `latency_us` late. */
+static inline uint64_t quoring_withdrawal_time(const quoring_can_t *can, uint64_t end_us, uint32_t latency_us)
+{
+    uint32_t longest_frame_bits = can->flags & QUORING_CAN_FD ? 750 : 160;
+    uint32_t margin_us = longest_frame_bits * 1000000 / can->bit_rate + latency_us;
+    return end_us > margin_us ? end_us - margin_us : 0;
 }
 
 #endif

@@ -1,9 +1,9 @@
-/* The port for STM32G0, G4, L4, F4 and H7. It uses only registers, so it works beside any HAL.
+/* The port for STM32F1, F4, G0, G4, H7 and L4. It uses only registers, so it works beside any HAL.
  *
- * Compile its sources with one of QUORING_STM32G0, QUORING_STM32G4, QUORING_STM32L4,
- * QUORING_STM32F4 and QUORING_STM32H7 defined. Your program sets up the clocks and the pins, and
- * enables the clocks of TIM2 and of the CAN controller. Each part below works without the others.
- * The chapter "Ports for C" says on what it has run.
+ * Compile its sources with the name of the family defined, such as QUORING_STM32G0. Your program
+ * sets up the clocks and the pins, and enables the clocks of TIM2 and of the CAN controller. The
+ * first three parts below work without each other. The chapter "Ports for C" says on what the port
+ * has run.
  */
 #ifndef QUORING_STM32_H
 #define QUORING_STM32_H
@@ -15,7 +15,9 @@ extern "C" {
 #endif
 
 /* ---- Clock, sleep and output, on TIM2 -----------------------------------------------------------
- * TIM2 needs no interrupt handler. It stands still in Stop and Standby, so do not use these modes.
+ * These functions need no interrupt handler. TIM2 stands still in Stop and Standby, so do not use
+ * these modes. On the F1, whose timers have 16 bits, the port also takes TIM3, so enable its clock.
+ * The time then has steps of 100 us.
  */
 
 /* Starts TIM2, and sets the clock and the chip id in `config`. `timer_hz` is the timer's input:
@@ -32,18 +34,21 @@ void quoring_stm32_sleep_until(uint64_t time_us);
 /* Makes the next sleep return at once. Call it in an interrupt that has work for the loop. */
 void quoring_stm32_wake(void);
 
-/* Keeps the pin of TIM2's channel 2 high until this time, for a minute at most. The timer ends the
- * output by itself, also if the program hangs. The pin floats after a reset, so pull it down. */
+/* Keeps the pin of TIM2's channel 2 high until this time, for a minute at most, or 6 s on the F1.
+ * The timer ends the output by itself, also if the program hangs or crashes. The pin floats after a
+ * reset, so pull it down. */
 void quoring_stm32_drive_until(uint64_t end_us);
 
 /* ---- Flash ----------------------------------------------------------------------------------- */
 
 /* Fills `flash` for the pages from `address` on, which your linker script leaves free. If sectors
  * differ in size, as on the F4, it uses as much of each as the smallest one has. The F4 needs a
- * supply of 2.7 V. No other code may write or erase flash while the node erases.
+ * supply of 2.7 V, and the F1 its oscillator HSI. For an F105 or F107, define STM32F105xC or
+ * STM32F107xC, as STM32CubeMX does. No other code may write or erase flash while the node erases.
  *
+ * Returns QUORING_E_LOG_SPACE for fewer than five pages, unless they are the two of a witness.
  * Returns QUORING_E_PAGE if the range is not whole pages of this chip, and for the L4+, the H7A3
- * and H7Bx, a G47x or G48x with one bank, and an F4 with the option DB1M. */
+ * and H7Bx, a G47x or G48x with one bank, an F4 with the option DB1M, and an F1's second bank. */
 int quoring_stm32_flash(quoring_flash_t *flash, uint32_t address, uint32_t size);
 
 /* On the G0, G4 and L4, a word in which power failed raises the NMI. Begin its handler with
@@ -58,7 +63,15 @@ bool quoring_stm32_nmi(void);
  * It is for a `read` of your own. */
 int quoring_stm32_read(uint32_t address, void *bytes, size_t size);
 
-/* ---- CAN, on FDCAN1 of the G0, G4 and H7, or CAN1 of the L4 and F4 --------------------------- */
+/* ---- CAN, on FDCAN1 of the G0, G4 and H7, or CAN1 of the F1, F4 and L4 -----------------------
+ * With CAN FD, all devices on the bus need the same sample points. The port aims at 87.5 %, and at
+ * 75 % for the data. For others, compile it with QUORING_STM32_SAMPLE_POINT and
+ * QUORING_STM32_DATA_SAMPLE_POINT, such as 800 for 80 %.
+ */
+
+/* The H7's controllers share one memory, of which the port takes this many words. If the HAL runs
+ * FDCAN2, use this number as its `MessageRAMOffset`. */
+#define QUORING_STM32_CAN_WORDS 768
 
 /* Takes a frame of another device, in the interrupt. `flags` are those of quoring_can_t. */
 typedef void quoring_stm32_listener_t(const quoring_can_frame_t *frame, uint8_t flags);
@@ -68,16 +81,45 @@ typedef void quoring_stm32_listener_t(const quoring_can_frame_t *frame, uint8_t 
  * crystal. Without a `listener`, the controller drops the frames of other devices.
  *
  * Returns QUORING_E_BUS if the clock is no multiple of a bit rate or less than 8 times as high, if
- * the controller does not respond, or if it has no CAN FD. */
+ * it cannot give a sample point that you have stated, if the controller does not respond, or if it
+ * has no CAN FD. */
 int quoring_stm32_can(quoring_can_t *can, uint32_t clock_hz, quoring_stm32_listener_t *listener);
 
 /* Call it in the handler of FDCAN1_IT0, or in those of CAN1_TX and CAN1_RX0 with equal priorities.
  * quoring_stm32_can() enables these interrupts. */
 void quoring_stm32_can_interrupt(void);
 
-/* Sends a frame of your own, from any task or interrupt. Returns QUORING_BUSY if there is no space,
- * and QUORING_E_TOO_LARGE if its format cannot hold it. */
+/* Sends a frame of your own, from any task or interrupt. Frames leave in order, and the cluster
+ * leaves one of the three mailboxes to you. Returns QUORING_BUSY if there is no space, and
+ * QUORING_E_TOO_LARGE if its format cannot hold it.
+ *
+ * The frame waits for as long as nobody acknowledges it, even for hours. So do not drive an output
+ * with this function, but with quoring_stm32_can_send_until(). */
 int quoring_stm32_can_send(const quoring_can_frame_t *frame, uint8_t flags);
+
+/* ---- Frames that must not arrive late -----------------------------------------------------------
+ * The chapter "Other devices on the bus" explains them, and names their limits.
+ */
+
+/* Prepares quoring_stm32_can_send_until(). Call it when the clock and the flash are in `config`,
+ * and while interrupts are on. It takes channel 3 of TIM2, and raises that timer's interrupt once.
+ * Without the next function in its handler, the board hangs there or gets QUORING_E_CALLBACK. */
+int quoring_stm32_withdrawal(quoring_config_t *config);
+
+/* Call it in the handler of TIM2, which must have the same priority as those of CAN. */
+void quoring_stm32_timer_interrupt(void);
+
+/* Does quoring_stm32_can_send(), and withdraws the frame if it cannot arrive by `end_us`, such as
+ * quoring_drive_end(). Frames are withdrawn all at once, at the earliest of their times, and before
+ * an erase of the node, which can stop all interrupts. So call it in the node's loop or task: an
+ * interrupt could send just before an erase. Returns QUORING_E_EXPIRED if it is too late already,
+ * and QUORING_E_CALLBACK without quoring_stm32_withdrawal(). */
+int quoring_stm32_can_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
+
+/* Withdraws all frames that wait in the controller. The cluster repeats its own. Call it first in
+ * HardFault_Handler and Error_Handler, and before you erase flash yourself, because the interrupt
+ * of TIM2 cannot run then. */
+void quoring_stm32_can_withdraw(void);
 
 #ifdef __cplusplus
 }

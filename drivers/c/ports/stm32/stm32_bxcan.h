@@ -1,11 +1,11 @@
 /* The part of stm32_can.c for bxCAN. It takes the filter bank 0 and the FIFO 0. */
 
-enum { CAN = 0x40006400, TX_IRQ = 19, RX0_IRQ = 20, MAILBOXES = 3 };
+enum { CAN = 0x40006400, TX_IRQ = 19, RX0_IRQ = 20 };
 enum { MCR = 0x00, MSR = 0x04, TSR = 0x08, RF0R = 0x0C, IER = 0x14, ESR = 0x18, BTR = 0x1C };
 enum { TX_MAILBOX = 0x180, RX_MAILBOX = 0x1B0 };
 enum { FMR = 0x200, FM1R = 0x204, FS1R = 0x20C, FFA1R = 0x214, FA1R = 0x21C, F0R1 = 0x240, F0R2 = 0x244 };
 enum { MCR_INRQ = 1, MCR_TXFP = 1 << 2, MCR_RFLM = 1 << 3, MCR_ABOM = 1 << 6, MSR_INAK = 1, MSR_SLAK = 1 << 1 };
-enum { TSR_ALL_RQCP = 0x010101, TSR_TME0 = 1 << 26, RF0R_FMP = 3, RF0R_RFOM = 1 << 5 };
+enum { TSR_ALL_RQCP = 0x010101, TSR_ALL_ABRQ = 0x808080, TSR_TME0 = 1 << 26, RF0R_FMP = 3, RF0R_RFOM = 1 << 5 };
 enum { IER_TMEIE = 1, IER_FMPIE0 = 1 << 1, ESR_EPVF = 1 << 1, ESR_BOFF = 1 << 2 };
 enum { ID_TXRQ = 1, ID_RTR = 1 << 1, ID_IDE = 1 << 2 };
 
@@ -32,7 +32,7 @@ static bool start_controller(uint32_t clock_hz)
 {
     /* Frames leave in order, a full FIFO drops the newest one, and bus-off ends by itself. */
     const uint32_t mode = MCR_TXFP | MCR_RFLM | MCR_ABOM;
-    timing_t bit = find_timing(clock_hz, bus.bit_rate, 19, 8);
+    timing_t bit = find_timing(clock_hz, bus.bit_rate, 17000 / SAMPLE_POINT, SAMPLE_POINT, IS_SAMPLE_POINT_STATED);
     if (bit.prescaler == 0 || bit.prescaler > 1024 || (bus.flags & QUORING_CAN_FD)) return false;
     put(CAN + MCR, mode | MCR_INRQ);
     if (!reaches(CAN + MSR, MSR_INAK | MSR_SLAK, MSR_INAK)) return false;
@@ -61,10 +61,18 @@ static bool take_frame(quoring_can_frame_t *frame, uint8_t *flags)
     return true;
 }
 
+/* Returns one bit for each mailbox in which a frame waits. */
+static uint32_t full_mailboxes(void) { return ~get(CAN + TSR) / TSR_TME0 & 7; }
+
+static uint32_t identifier_in(uint32_t number) { return get(CAN + TX_MAILBOX + 16 * number) & ~(uint32_t)ID_TXRQ; }
+
+/* A frame that is on the bus is finished, but not repeated. */
+static void empty_mailboxes(void) { put(CAN + TSR, TSR_ALL_ABRQ); }
+
 static bool give_frame(const quoring_can_frame_t *frame, uint8_t flags)
 {
     for (uint32_t number = 0; number < MAILBOXES; number++) {
-        if (!(get(CAN + TSR) & (uint32_t)TSR_TME0 << number)) continue;
+        if (full_mailboxes() >> number & 1) continue;
         uint32_t mailbox = CAN + TX_MAILBOX + 16 * number;
         put(mailbox + 4, frame->size);
         put_data(mailbox + 8, frame, 8);

@@ -1,5 +1,6 @@
 /* The queue of received frames and the bit timing. The header for each kind of controller provides
- * start_controller(), acknowledge_interrupt(), take_frame(), give_frame() and bus_state(). */
+ * start_controller(), acknowledge_interrupt(), take_frame(), give_frame(), bus_state(), encode(),
+ * full_mailboxes(), identifier_in() and empty_mailboxes(). */
 #include <string.h>
 
 #include "stm32_chip.h"
@@ -9,6 +10,25 @@
 #define QUORING_STM32_FRAMES 32
 #endif
 
+/* The sample points, in thousandths of a bit. One that the program states must be met exactly. */
+#ifdef QUORING_STM32_SAMPLE_POINT
+enum { SAMPLE_POINT = QUORING_STM32_SAMPLE_POINT, IS_SAMPLE_POINT_STATED = true };
+#if QUORING_STM32_SAMPLE_POINT < 700 || QUORING_STM32_SAMPLE_POINT > 900
+#error "QUORING_STM32_SAMPLE_POINT counts thousandths of a bit, from 700 to 900. Write 800 for 80 %."
+#endif
+#else
+enum { SAMPLE_POINT = 875, IS_SAMPLE_POINT_STATED = false };
+#endif
+
+#ifdef QUORING_STM32_DATA_SAMPLE_POINT
+enum { DATA_SAMPLE_POINT = QUORING_STM32_DATA_SAMPLE_POINT, IS_DATA_SAMPLE_POINT_STATED = true };
+#if QUORING_STM32_DATA_SAMPLE_POINT < 700 || QUORING_STM32_DATA_SAMPLE_POINT > 900
+#error "QUORING_STM32_DATA_SAMPLE_POINT counts thousandths of a bit, from 700 to 900. Write 800 for 80 %."
+#endif
+#else
+enum { DATA_SAMPLE_POINT = 750, IS_DATA_SAMPLE_POINT_STATED = false };
+#endif
+
 /* A bit has one quantum for its edge, and some before and after the sample. */
 typedef struct {
     uint32_t prescaler; /* 0 if the rate is impossible */
@@ -16,18 +36,22 @@ typedef struct {
     uint32_t after;
 } timing_t;
 
+enum { MAILBOXES = 3 };
+
 static quoring_can_t bus;
 static quoring_stm32_listener_t *listener;
 static quoring_can_frame_t queue[QUORING_STM32_FRAMES];
 static volatile uint32_t queued; /* the interrupt advances it */
 static volatile uint32_t taken;  /* the node advances it */
 
-/* Finds the exact timing with the most quanta, of which one in `part` comes after the sample. */
-static timing_t find_timing(uint32_t clock_hz, uint32_t bit_rate, uint32_t most_quanta, uint32_t part)
+/* Finds the timing with the most quanta that gives exactly this rate. */
+static timing_t find_timing(uint32_t clock_hz, uint32_t bit_rate, uint32_t most_quanta, uint32_t point, bool is_stated)
 {
     uint32_t cycles = bit_rate != 0 && clock_hz % bit_rate == 0 ? clock_hz / bit_rate : 0;
     for (uint32_t quanta = most_quanta; quanta >= 8; quanta--) {
-        uint32_t after = quanta < 2 * part ? 2 : quanta / part;
+        uint32_t thousandths = quanta * (1000 - point);
+        uint32_t after = thousandths < 2000 ? 2 : thousandths / 1000;
+        if (is_stated && after * 1000 != thousandths) continue;
         if (cycles % quanta == 0) return (timing_t){cycles / quanta, quanta - 1 - after, after};
     }
     return (timing_t){0, 0, 0};
@@ -60,7 +84,7 @@ static void get_data(uint32_t address, quoring_can_frame_t *frame)
     }
 }
 
-#if defined(QUORING_STM32F4) || defined(QUORING_STM32L4)
+#if defined(QUORING_STM32F1) || defined(QUORING_STM32F4) || defined(QUORING_STM32L4)
 #include "stm32_bxcan.h"
 #else
 #include "stm32_fdcan.h"
@@ -92,10 +116,31 @@ int quoring_stm32_can_send(const quoring_can_frame_t *frame, uint8_t flags)
     return is_taken ? QUORING_OK : QUORING_BUSY;
 }
 
+const quoring_can_t *quoring_stm32_bus(void) { return &bus; }
+
+bool quoring_stm32_can_holds(uint32_t id, uint8_t flags)
+{
+    for (uint32_t number = 0; number < MAILBOXES; number++) {
+        if ((full_mailboxes() >> number & 1) && identifier_in(number) == encode(id, flags)) return true;
+    }
+    return false;
+}
+
+void quoring_stm32_can_withdraw(void)
+{
+    if (bus.bit_rate == 0) return;
+    uint32_t mask = mask_interrupts();
+    if (full_mailboxes() != 0) empty_mailboxes();
+    restore_interrupts(mask);
+}
+
 static int send_frame(void *context, const quoring_can_frame_t *frame)
 {
     (void)context;
-    return quoring_stm32_can_send(frame, bus.flags);
+    /* The last of the three mailboxes is for the program. */
+    uint32_t full = full_mailboxes();
+    bool has_two = full & (full - 1);
+    return has_two ? QUORING_BUSY : quoring_stm32_can_send(frame, bus.flags);
 }
 
 static int receive_frame(void *context, quoring_can_frame_t *frame)

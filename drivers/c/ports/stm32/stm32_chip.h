@@ -9,22 +9,30 @@
 enum { FLASH = 0x40022000, UID = 0x1FFF7590, TIM2_IRQ = 15 };
 #elif defined(QUORING_STM32G4) || defined(QUORING_STM32L4)
 enum { FLASH = 0x40022000, UID = 0x1FFF7590, TIM2_IRQ = 28 };
+#elif defined(QUORING_STM32F1)
+enum { FLASH = 0x40022000, UID = 0x1FFFF7E8, TIM2_IRQ = 28 };
 #elif defined(QUORING_STM32F4)
 enum { FLASH = 0x40023C00, UID = 0x1FFF7A10, TIM2_IRQ = 28 };
 #elif defined(QUORING_STM32H7)
 enum { FLASH = 0x52002000, UID = 0x1FF1E800, TIM2_IRQ = 28 };
 #else
-#error "Define the family: QUORING_STM32G0, QUORING_STM32G4, QUORING_STM32L4, QUORING_STM32F4 or QUORING_STM32H7."
+#error "Define the family: QUORING_STM32F1, QUORING_STM32F4, QUORING_STM32G0, QUORING_STM32G4, QUORING_STM32H7 or QUORING_STM32L4."
 #endif
 
 #define NVIC_ISER 0xE000E100u
+#define NVIC_ISPR 0xE000E200u
 #define NVIC_ICPR 0xE000E280u
+#define DBGMCU_IDCODE 0xE0042000u /* of the F4, G4 and L4 */
+
+/* For functions of which the compiler would make copies that take more flash than the calls. */
+#define NOT_INLINED __attribute__((noinline))
 
 #ifdef QUORING_STM32_MODEL
 #include QUORING_STM32_MODEL /* the tests replace the functions below */
 #else
 static inline uint32_t get(uint32_t address) { return *(volatile uint32_t *)address; }
 static inline void put(uint32_t address, uint32_t value) { *(volatile uint32_t *)address = value; }
+static inline void put_half(uint32_t address, uint16_t value) { *(volatile uint16_t *)address = value; }
 static inline void barrier(void) { __asm__ volatile("dsb\n isb" ::: "memory"); }
 static inline void wait_for_interrupt(void) { __asm__ volatile("dsb\n wfi" ::: "memory"); }
 static inline void restore_interrupts(uint32_t mask) { __asm__ volatile("msr primask, %0" ::"r"(mask) : "memory"); }
@@ -42,10 +50,11 @@ static inline void unmask_faults(void) { __asm__ volatile("cpsie f" ::: "memory"
 #endif
 #endif
 
-/* The bits of FLASH_ACR for the cache that holds data from flash. The H7 has another one. */
+/* The bits of FLASH_ACR for the cache that holds data from flash. The F1 has none, and the H7
+ * has another one. */
 #if defined(QUORING_STM32G0)
 enum { CACHE_ENABLE = 1 << 9, CACHE_RESET = 1 << 11 };
-#elif defined(QUORING_STM32H7)
+#elif defined(QUORING_STM32F1) || defined(QUORING_STM32H7)
 enum { CACHE_ENABLE = 0, CACHE_RESET = 0 };
 #else
 enum { CACHE_ENABLE = 1 << 10, CACHE_RESET = 1 << 12 };
@@ -70,5 +79,16 @@ static inline void resume_cache(uint32_t enable)
 
 /* Returns whether a torn word would be caught. */
 bool quoring_stm32_is_guarded(void);
+
+/* Returns the settings of the bus. Their `bit_rate` is 0 before quoring_stm32_can(). */
+const quoring_can_t *quoring_stm32_bus(void);
+
+/* Returns whether a frame with this identifier waits in the controller. */
+bool quoring_stm32_can_holds(uint32_t id, uint8_t flags);
+
+/* Lets TIM2 interrupt at this time or earlier. Returns false if it is too late for that. Call it
+ * with interrupts masked. */
+bool quoring_stm32_set_alarm(uint64_t time_us);
+void quoring_stm32_clear_alarm(void);
 
 #endif

@@ -1,12 +1,13 @@
 /* The part of stm32_can.c for FDCAN. The G0 and G4 have a fixed layout of its memory. The H7 gets
- * the same one with a longer receive FIFO, in the first 3 KiB of the memory of its controllers. */
+ * the same one with a longer receive FIFO, in the first QUORING_STM32_CAN_WORDS of the memory of its
+ * controllers. */
 
-enum { ELEMENT = 72, TX_FRAMES = 3, STANDARD_FILTER = 0, EXTENDED_FILTER = 0x70, RX_FIFO = 0xB0 };
+enum { ELEMENT = 72, STANDARD_FILTER = 0, EXTENDED_FILTER = 0x70, RX_FIFO = 0xB0 };
 
 #ifdef QUORING_STM32H7
 enum { CAN = 0x4000A000, RAM = 0x4000AC00, CAN_IRQ = 19, RX_FRAMES = 32, TX_FIFO = RX_FIFO + RX_FRAMES * ELEMENT };
 enum { SIDFC = 0x84, XIDFC = 0x88, RXF0C = 0xA0, RXESC = 0xBC, TXESC = 0xC8 };
-enum { RXF0S = 0xA4, RXF0A = 0xA8, TXBAR = 0xD0, TXBTIE = 0xE0, IR_TC = 1 << 9, IR_BO = 1 << 25 };
+enum { RXF0S = 0xA4, RXF0A = 0xA8, TXBRP = 0xCC, TXBAR = 0xD0, TXBTIE = 0xE0, IR_TC = 1 << 9, IR_BO = 1 << 25 };
 #else
 #ifdef QUORING_STM32G0
 enum { RAM = 0x4000B400 };
@@ -14,7 +15,7 @@ enum { RAM = 0x4000B400 };
 enum { RAM = 0x4000A400 };
 #endif
 enum { CAN = 0x40006400, CAN_IRQ = 21, TX_FIFO = 0x278 };
-enum { RXF0S = 0x90, RXF0A = 0x94, TXBAR = 0xCC, TXBTIE = 0xDC, IR_TC = 1 << 7, IR_BO = 1 << 19 };
+enum { RXF0S = 0x90, RXF0A = 0x94, TXBRP = 0xC8, TXBAR = 0xCC, TXBTIE = 0xDC, IR_TC = 1 << 7, IR_BO = 1 << 19 };
 #endif
 
 enum { DBTP = 0x0C, CCCR = 0x18, NBTP = 0x1C, PSR = 0x44, TDCR = 0x48, IR = 0x50, IE = 0x54, ILE = 0x5C };
@@ -27,12 +28,15 @@ enum { ELEMENT_XTD = 1 << 30, ELEMENT_BRS = 1 << 20, ELEMENT_FDF = 1 << 21 };
 /* The bytes of a frame for each length code. */
 static const uint8_t sizes[16] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 12, 16, 20, 24, 32, 48, 64};
 
+/* Returns an identifier as the memory holds it. */
+static uint32_t encode(uint32_t id, uint8_t flags) { return flags & QUORING_CAN_EXTENDED ? ELEMENT_XTD | id : id << 18; }
+
 static void lay_out_memory(void)
 {
     const uint32_t by_mask = 2u << 30;
     uint32_t filtering = GFC_REJECT_REMOTE | (listener ? 0 : GFC_REJECT_OTHERS);
     /* The memory has error correction, so each word is written before the controller reads it. */
-    for (uint32_t at = 0; at < TX_FIFO + TX_FRAMES * ELEMENT; at += 4) put(RAM + at, 0);
+    for (uint32_t at = 0; at < TX_FIFO + MAILBOXES * ELEMENT; at += 4) put(RAM + at, 0);
     if (bus.flags & QUORING_CAN_EXTENDED) {
         const uint32_t to_fifo = 1u << 29;
         put(RAM + EXTENDED_FILTER, to_fifo | bus.first_id);
@@ -46,7 +50,7 @@ static void lay_out_memory(void)
     put(CAN + SIDFC, 1 << 16 | STANDARD_FILTER);
     put(CAN + XIDFC, 1 << 16 | EXTENDED_FILTER);
     put(CAN + RXF0C, RX_FRAMES << 16 | RX_FIFO);
-    put(CAN + TXBC, TX_FRAMES << 24 | TX_FIFO);
+    put(CAN + TXBC, MAILBOXES << 24 | TX_FIFO);
     put(CAN + RXESC, 7); /* elements for 64 bytes */
     put(CAN + TXESC, 7);
 #else
@@ -57,7 +61,7 @@ static void lay_out_memory(void)
 
 static bool set_data_rate(uint32_t clock_hz)
 {
-    timing_t bit = find_timing(clock_hz, bus.data_bit_rate, 43, 4);
+    timing_t bit = find_timing(clock_hz, bus.data_bit_rate, 33000 / DATA_SAMPLE_POINT, DATA_SAMPLE_POINT, IS_DATA_SAMPLE_POINT_STATED);
     if (bit.prescaler == 0 || bit.prescaler > 32) return false;
     /* Fast bits are shorter than the delay of the transceiver, which the controller can measure. */
     uint32_t compensation = bit.prescaler <= 2 ? DBTP_TDC : 0;
@@ -69,7 +73,7 @@ static bool set_data_rate(uint32_t clock_hz)
 
 static bool start_controller(uint32_t clock_hz)
 {
-    timing_t bit = find_timing(clock_hz, bus.bit_rate, 256, 8);
+    timing_t bit = find_timing(clock_hz, bus.bit_rate, 256, SAMPLE_POINT, IS_SAMPLE_POINT_STATED);
     if (bit.prescaler == 0 || bit.prescaler > 512) return false;
     put(CAN + CCCR, CCCR_INIT);
     if (!reaches(CAN + CCCR, CCCR_INIT, CCCR_INIT)) return false;
@@ -82,7 +86,7 @@ static bool start_controller(uint32_t clock_hz)
     }
     put(CAN + CCCR, CCCR_INIT | CCCR_CCE | mode);
     lay_out_memory();
-    put(CAN + TXBTIE, (1 << TX_FRAMES) - 1);
+    put(CAN + TXBTIE, (1 << MAILBOXES) - 1);
     put(CAN + IE, IR_RF0N | IR_TC | IR_BO);
     put(CAN + ILE, 1);
     put(CAN + CCCR, mode);
@@ -115,6 +119,22 @@ static bool take_frame(quoring_can_frame_t *frame, uint8_t *flags)
     return true;
 }
 
+/* Returns one bit for each mailbox in which a frame waits. */
+static uint32_t full_mailboxes(void) { return get(CAN + TXBRP); }
+
+static uint32_t identifier_in(uint32_t number) { return get(RAM + TX_FIFO + number * ELEMENT); }
+
+/* The frames of a FIFO cannot be cancelled, but access to the configuration empties all FIFOs. */
+static void empty_mailboxes(void)
+{
+    uint32_t mode = get(CAN + CCCR) & (CCCR_FDOE | CCCR_BRSE);
+    put(CAN + CCCR, mode | CCCR_INIT);
+    reaches(CAN + CCCR, CCCR_INIT, CCCR_INIT);
+    put(CAN + CCCR, mode | CCCR_INIT | CCCR_CCE);
+    put(CAN + CCCR, mode);
+    reaches(CAN + CCCR, CCCR_INIT, 0);
+}
+
 static bool give_frame(const quoring_can_frame_t *frame, uint8_t flags)
 {
     uint32_t status = get(CAN + TXFQS);
@@ -123,7 +143,7 @@ static bool give_frame(const quoring_can_frame_t *frame, uint8_t flags)
     uint32_t element = RAM + TX_FIFO + index * ELEMENT;
     uint32_t code = 0;
     while (sizes[code] < frame->size) code++;
-    put(element, flags & QUORING_CAN_EXTENDED ? ELEMENT_XTD | frame->id : frame->id << 18);
+    put(element, encode(frame->id, flags));
     put(element + 4, code << 16 | (flags & QUORING_CAN_FD ? ELEMENT_FDF | ELEMENT_BRS : 0));
     put_data(element + 8, frame, sizes[code]);
     put(CAN + TXBAR, 1u << index);

@@ -1,5 +1,6 @@
-/* Writes and erases the flash. The header for each kind of controller provides its registers and
- * find_page(), which describes the page that begins at an offset, if there is one. */
+/* Writes and erases the flash. The header for each kind of controller provides its registers, the
+ * number of polls that outlasts an erase, and find_page(), which describes the page that begins at
+ * an offset, if there is one. */
 #include <string.h>
 
 #include "stm32_chip.h"
@@ -7,12 +8,13 @@
 enum { FLASH_MEMORY = 0x08000000, KIB = 1024 };
 
 typedef struct {
-    uint32_t size;       /* 0 if there is no such page */
-    uint32_t controller; /* the address of its registers */
-    uint32_t selection;  /* the bits of CR that name it for an erase */
+    uint32_t size;      /* 0 if there is no such page */
+    uint32_t selection; /* the bits of CR that name it for an erase */
 } page_t;
 
-#if defined(QUORING_STM32F4)
+#if defined(QUORING_STM32F1)
+#include "stm32_flash_f1.h"
+#elif defined(QUORING_STM32F4)
 #include "stm32_flash_f4.h"
 #elif defined(QUORING_STM32H7)
 #include "stm32_flash_h7.h"
@@ -30,23 +32,41 @@ static struct {
     uint32_t offset;
 } operation;
 
-/* Returns the offset in the chip of the page that holds an offset of the node. */
-static uint32_t page_of(uint32_t offset)
+/* Returns the offset in the chip for an offset of the node. */
+static uint32_t in_chip(uint32_t offset)
 {
-    if (HAS_EQUAL_PAGES) return first_page + offset - offset % page_size;
     uint32_t page = first_page;
-    for (; offset >= page_size; offset -= page_size) page += find_page(page).size;
-    return page;
+    for (; !HAS_EQUAL_PAGES && offset >= page_size; offset -= page_size) page += find_page(page).size;
+    return page + offset;
 }
 
-static uint32_t address_of(uint32_t offset) { return FLASH_MEMORY + page_of(offset) + offset % page_size; }
+static uint32_t address_of(uint32_t offset) { return FLASH_MEMORY + in_chip(offset); }
 
-static bool is_busy(void) { return get(operation.controller + SR) & SR_BUSY; }
-
-static void begin(uint32_t controller, uint32_t control)
+/* Returns the address of the registers for an offset in the chip. */
+static uint32_t controller_of(uint32_t offset)
 {
+#ifdef QUORING_STM32H7
+    return FLASH + 0x100 * (offset / BANK);
+#else
+    (void)offset;
+    return FLASH;
+#endif
+}
+
+static bool is_busy(uint32_t controller) { return get(controller + SR) & SR_BUSY; }
+
+/* A stray write to the flash can leave the controller of a G0 busy until the next reset. */
+NOT_INLINED static bool becomes_ready(uint32_t controller)
+{
+    uint32_t polls = LONGEST_WAIT;
+    while (polls > 0 && is_busy(controller)) polls--;
+    return polls > 0;
+}
+
+static bool begin(uint32_t controller, uint32_t control)
+{
+    if (!becomes_ready(controller)) return false;
     operation.controller = controller;
-    while (is_busy()) {}
     /* Keys for a controller that is unlocked would lock it until the next reset. */
     if (get(controller + CR) & CR_LOCK) {
         put(controller + KEYR, 0x45670123);
@@ -56,6 +76,7 @@ static void begin(uint32_t controller, uint32_t control)
     operation.cache = suspend_cache();
     put(controller + CR, control);
     barrier();
+    return true;
 }
 
 /* Waits for the operation, if there is one, and returns its result. */
@@ -64,11 +85,13 @@ static int finish(void)
     uint32_t controller = operation.controller;
     if (!controller) return QUORING_OK;
     barrier();
-    while (is_busy()) {}
-    uint32_t errors = get(controller + SR) & SR_ERRORS;
-    put(controller + CLEAR, errors);
-    put(controller + CR, CR_IDLE);
-    put(controller + CR, CR_IDLE | CR_LOCK);
+    uint32_t errors = SR_ERRORS;
+    if (becomes_ready(controller)) {
+        errors &= get(controller + SR);
+        put(controller + CLEAR, errors);
+        put(controller + CR, CR_IDLE);
+        put(controller + CR, CR_IDLE | CR_LOCK);
+    }
     resume_cache(operation.cache);
     operation.controller = 0;
     return errors ? QUORING_E_FLASH : QUORING_OK;
@@ -87,19 +110,27 @@ static int read_flash(void *context, uint32_t offset, void *bytes, size_t size)
     return QUORING_OK;
 }
 
+static void put_word(uint32_t address, const uint8_t *bytes)
+{
+#ifdef QUORING_STM32F1
+    put_half(address, (uint16_t)(bytes[0] | bytes[1] << 8));
+#else
+    uint32_t word[WORD / 4];
+    memcpy(word, bytes, WORD);
+    for (uint32_t part = 0; part < WORD / 4; part++) {
+        put(address + 4 * part, word[part]);
+        barrier();
+    }
+#endif
+}
+
 static int write_flash(void *context, uint32_t offset, const void *bytes, size_t size)
 {
     (void)context;
     finish();
     for (uint32_t at = 0; at < size; at += WORD) {
-        uint32_t word[WORD / 4];
-        uint32_t address = address_of(offset + at);
-        memcpy(word, (const uint8_t *)bytes + at, WORD);
-        begin(find_page(page_of(offset + at)).controller, CR_WRITE);
-        for (uint32_t part = 0; part < WORD / 4; part++) {
-            put(address + 4 * part, word[part]);
-            barrier();
-        }
+        if (!begin(controller_of(in_chip(offset + at)), CR_WRITE)) return QUORING_E_FLASH;
+        put_word(address_of(offset + at), (const uint8_t *)bytes + at);
         int result = finish();
         if (result != QUORING_OK) return result;
     }
@@ -112,13 +143,17 @@ static int erase_flash(void *context, uint32_t offset)
     (void)context;
     if (offset != operation.offset) finish();
     if (!operation.controller) {
-        page_t page = find_page(page_of(offset));
+        page_t page = find_page(in_chip(offset));
+        uint32_t controller = controller_of(in_chip(offset));
         operation.offset = offset;
-        begin(page.controller, CR_ERASE | page.selection);
-        put(page.controller + CR, CR_ERASE | page.selection | CR_START);
+        if (!begin(controller, CR_ERASE | page.selection)) return QUORING_E_FLASH;
+#ifdef QUORING_STM32F1
+        put(controller + AR, address_of(offset));
+#endif
+        put(controller + CR, CR_ERASE | page.selection | CR_START);
         barrier();
     }
-    return is_busy() ? QUORING_BUSY : finish();
+    return is_busy(operation.controller) ? QUORING_BUSY : finish();
 }
 
 int quoring_stm32_flash(quoring_flash_t *flash, uint32_t address, uint32_t size)

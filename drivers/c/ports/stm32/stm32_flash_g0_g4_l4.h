@@ -1,7 +1,7 @@
 /* The part of stm32_flash.c for the G0, G4 and L4. An erase names the physical bank, so it must
  * know whether a boot loader has swapped the banks. */
 
-enum { WORD = 8, HAS_EQUAL_PAGES = true, PAGE = 2 * KIB, FLASH_KIB = 0x1FFF75E0 };
+enum { WORD = 8, HAS_EQUAL_PAGES = true, LONGEST_WAIT = 1 << 21, PAGE = 2 * KIB, FLASH_KIB = 0x1FFF75E0 };
 enum { KEYR = 0x08, SR = 0x10, CLEAR = SR, CR = 0x14, OPTR = 0x20 };
 enum { SR_ERRORS = 0x3FA, CR_IDLE = 0, CR_WRITE = 1, CR_ERASE = 2, CR_START = 1 << 16 };
 #define CR_LOCK (1u << 31)
@@ -27,7 +27,6 @@ static banks_t find_banks(uint32_t total)
 
 #else
 
-#define DBGMCU_IDCODE 0xE0042000u
 enum { SR_BUSY = 1 << 16, CR_BANK_2 = 1 << 11, OPTR_DUALBANK = 1 << 21, OPTR_DBANK = 1 << 22 };
 enum { RCC_APB2ENR = 0x40021060, SYSCFGEN = 1, SYSCFG_MEMRMP = 0x40010000, FB_MODE = 1 << 8 };
 enum { G47X_G48X = 0x469, L47X_L48X = 0x415, L49X_L4AX = 0x461, L4RX_L4SX = 0x470, L4PX_L4QX = 0x471 };
@@ -66,7 +65,7 @@ static page_t find_page(uint32_t offset)
     banks_t banks = find_banks((get(FLASH_KIB) & 0xFFFF) * KIB);
     bool is_in_second = banks.second != 0 && offset >= banks.second;
     if (is_in_second) offset -= banks.second;
-    if (offset >= banks.size || offset % PAGE != 0) return (page_t){0, 0, 0};
+    if (offset >= banks.size || offset % PAGE != 0) return (page_t){0, 0};
     uint32_t bank = is_in_second != banks.are_swapped ? CR_BANK_2 : 0;
-    return (page_t){PAGE, FLASH, bank | offset / PAGE << 3};
+    return (page_t){PAGE, bank | offset / PAGE << 3};
 }

@@ -1,7 +1,7 @@
 /* The part of stm32_flash.c for the H7. Each bank has its own registers, which change places with
  * it if the banks are swapped. */
 
-enum { WORD = 32, HAS_EQUAL_PAGES = true, SECTOR = 128 * KIB, BANK = 1024 * KIB };
+enum { WORD = 32, HAS_EQUAL_PAGES = true, LONGEST_WAIT = 1 << 29, SECTOR = 128 * KIB, BANK = 1024 * KIB };
 enum { KEYR = 0x04, CR = 0x0C, SR = 0x10, CLEAR = 0x14 };
 enum { SR_BUSY = 1 | 1 << 2, SR_ERRORS = 0x006E0000 };
 enum { CR_IDLE = 3 << 4 /* 64 bits at a time */, CR_WRITE = CR_IDLE | 2, CR_ERASE = CR_IDLE | 4 };
@@ -10,7 +10,7 @@ enum { DBGMCU_IDC = 0x5C001000, H74X_H75X = 0x450, H72X_H73X = 0x483, FLASH_KIB 
 
 static page_t find_page(uint32_t offset)
 {
-    const page_t none = {0, 0, 0};
+    const page_t none = {0, 0};
     uint32_t device = get(DBGMCU_IDC) & 0xFFF;
     if (device != H74X_H75X && device != H72X_H73X) return none;
     uint32_t banks = device == H74X_H75X ? 2 : 1;
@@ -18,5 +18,5 @@ static page_t find_page(uint32_t offset)
     uint32_t bank = offset / BANK;
     offset %= BANK;
     if (bank >= banks || offset >= bank_size || offset % SECTOR != 0) return none;
-    return (page_t){SECTOR, FLASH + 0x100 * bank, offset / SECTOR << 8};
+    return (page_t){SECTOR, offset / SECTOR << 8};
 }

@@ -14,7 +14,7 @@ static void copy(uint32_t address, uint8_t *bytes, size_t size)
     barrier(); /* a fault comes before the caller goes on */
 }
 
-#if defined(QUORING_STM32F4) /* It has no error correction. */
+#if defined(QUORING_STM32F1) || defined(QUORING_STM32F4) /* They have no error correction. */
 
 bool quoring_stm32_nmi(void) { return false; }
 bool quoring_stm32_is_guarded(void) { return true; }

@@ -1,34 +1,59 @@
-/* TIM2 counts microseconds. Its channel 1 ends a sleep, and its channel 2 is the output. */
+/* TIM2 is the clock. Its channel 1 ends a sleep, channel 2 is the output, and channel 3 is the alarm
+ * for frames that wait. */
 #include "stm32_chip.h"
 
-enum {
-    CR1 = 0x40000000,
-    DIER = CR1 + 0x0C,
-    SR = CR1 + 0x10,
-    EGR = CR1 + 0x14,
-    CCMR1 = CR1 + 0x18,
-    CCER = CR1 + 0x20,
-    CNT = CR1 + 0x24,
-    PSC = CR1 + 0x28,
-    ARR = CR1 + 0x2C,
-    CCR1 = CR1 + 0x34,
-    CCR2 = CR1 + 0x38
-};
-enum { CR1_CEN = 1, DIER_CC1IE = 1 << 1, EGR_UG = 1, CCER_CC2E = 1 << 4 };
+enum { TIM2 = 0x40000000, TIM3 = 0x40000400 };
+enum { CR1 = 0x00, CR2 = 0x04, SMCR = 0x08, DIER = 0x0C, SR = 0x10, EGR = 0x14, CCMR1 = 0x18, CCER = 0x20 };
+enum { CNT = 0x24, PSC = 0x28, ARR = 0x2C, CCR1 = 0x34, CCR2 = 0x38, CCR3 = 0x3C };
+enum { CR1_CEN = 1, DIER_CC1IE = 1 << 1, DIER_CC3IE = 1 << 3, SR_CC1IF = 1 << 1, SR_CC3IF = 1 << 3 };
+enum { EGR_UG = 1, CCER_CC2E = 1 << 4 };
 enum { LOW_AT_MATCH = 2 << 12, LOW = 4 << 12, HIGH = 5 << 12 }; /* modes of channel 2 in CCMR1 */
 enum { MEGAHERTZ = 1000000, UID_BYTES = 12 };
 
-/* Switching the output on takes less time than this. */
-enum { SHORTEST_DRIVE_US = 100 };
+#ifdef QUORING_STM32F1
 
-static uint64_t last_us;
+/* TIM2 has 16 bits, and TIM3 counts its wraps. The ticks are long, so that a lease fits into one
+ * period of TIM2. */
+enum { TICK_US = 100, LONGEST_DRIVE_US = 6000000, CR2_MMS_UPDATE = 2 << 4, SMCR_COUNTS_TIM2 = 1 << 4 | 7 };
+
+static bool start_upper_half(void)
+{
+    put(TIM2 + CR2, CR2_MMS_UPDATE);
+    put(TIM3 + SMCR, SMCR_COUNTS_TIM2);
+    put(TIM3 + CR1, CR1_CEN);
+    return get(TIM3 + CR1) == CR1_CEN;
+}
+
+static uint32_t read_counter(void)
+{
+    for (;;) {
+        uint32_t upper = get(TIM3 + CNT);
+        uint32_t lower = get(TIM2 + CNT);
+        (void)get(TIM3 + CNT); /* TIM3 follows a wrap a few cycles later */
+        if (get(TIM3 + CNT) == upper) return upper << 16 | lower;
+    }
+}
+
+#else
+
+enum { TICK_US = 1, LONGEST_DRIVE_US = QUORING_LONGEST_DRIVE_US };
+
+static bool start_upper_half(void) { return true; }
+static uint32_t read_counter(void) { return get(TIM2 + CNT); }
+
+#endif
+
+/* Switching the output on takes less time than this. */
+enum { SHORTEST_DRIVE = 100 / TICK_US };
+
+static uint64_t ticks;
 static volatile bool is_woken;
 
 uint64_t quoring_stm32_now_us(void)
 {
     uint32_t mask = mask_interrupts();
-    last_us += get(CNT) - (uint32_t)last_us;
-    uint64_t now = last_us;
+    ticks += read_counter() - (uint32_t)ticks;
+    uint64_t now = ticks * TICK_US;
     restore_interrupts(mask);
     return now;
 }
@@ -42,14 +67,14 @@ static uint64_t now_us(void *context)
 int quoring_stm32_clock(quoring_config_t *config, uint32_t timer_hz)
 {
     if (timer_hz == 0 || timer_hz % MEGAHERTZ != 0) return QUORING_E_ARGUMENT;
-    put(DIER, 0);
-    put(CCMR1, LOW);
-    put(CCER, CCER_CC2E);
-    put(PSC, timer_hz / MEGAHERTZ - 1);
-    put(ARR, UINT32_MAX);
-    put(EGR, EGR_UG); /* loads the prescaler */
-    put(CR1, CR1_CEN);
-    if (get(CR1) != CR1_CEN) return QUORING_E_CLOCK_STOOD;
+    put(TIM2 + DIER, 0);
+    put(TIM2 + CCMR1, LOW);
+    put(TIM2 + CCER, CCER_CC2E);
+    put(TIM2 + PSC, timer_hz / MEGAHERTZ * TICK_US - 1);
+    put(TIM2 + ARR, UINT32_MAX);
+    put(TIM2 + EGR, EGR_UG); /* loads the prescaler */
+    put(TIM2 + CR1, CR1_CEN);
+    if (get(TIM2 + CR1) != CR1_CEN || !start_upper_half()) return QUORING_E_CLOCK_STOOD;
     put(NVIC_ISER, 1u << TIM2_IRQ);
     config->now_us = now_us;
     config->chip_id = (const void *)UID;
@@ -57,20 +82,29 @@ int quoring_stm32_clock(quoring_config_t *config, uint32_t timer_hz)
     return QUORING_OK;
 }
 
+/* The next two functions need interrupts masked. This one reads the clock, and returns the ticks
+ * until a time, at most those of `longest_us`. */
+NOT_INLINED static uint32_t ticks_until(uint64_t time_us, uint32_t longest_us)
+{
+    return quoring_time_left(quoring_stm32_now_us(), time_us, longest_us) / TICK_US;
+}
+
+static uint32_t ticks_since_reading(void) { return read_counter() - (uint32_t)ticks; }
+
 void quoring_stm32_wake(void) { is_woken = true; }
 
-/* A masked interrupt ends the sleep, too. That of the timer is taken back before it can run. */
+/* A masked interrupt ends the sleep, too. That of channel 1 is taken back before it can run. */
 void quoring_stm32_sleep_until(uint64_t time_us)
 {
     uint32_t mask = mask_interrupts();
-    uint64_t now = quoring_stm32_now_us();
-    uint32_t left = quoring_time_left(now, time_us, QUORING_LONGEST_SLEEP_US);
-    put(CCR1, (uint32_t)now + left);
-    put(SR, 0);
-    put(DIER, DIER_CC1IE);
-    if (!is_woken && get(CNT) - (uint32_t)now < left) wait_for_interrupt();
-    put(DIER, 0);
-    (void)get(DIER); /* waits until the write has reached the timer */
+    uint32_t alarm = get(TIM2 + DIER);
+    uint32_t left = ticks_until(time_us, QUORING_LONGEST_SLEEP_US);
+    put(TIM2 + CCR1, (uint32_t)ticks + left);
+    put(TIM2 + SR, SR_CC3IF); /* a 1 leaves a flag as it is */
+    put(TIM2 + DIER, alarm | DIER_CC1IE);
+    if (!is_woken && ticks_since_reading() < left) wait_for_interrupt();
+    put(TIM2 + DIER, alarm);
+    (void)get(TIM2 + DIER); /* waits until the write has reached the timer */
     barrier();
     put(NVIC_ICPR, 1u << TIM2_IRQ);
     barrier();
@@ -82,14 +116,27 @@ void quoring_stm32_sleep_until(uint64_t time_us)
 void quoring_stm32_drive_until(uint64_t end_us)
 {
     uint32_t mask = mask_interrupts();
-    uint64_t now = quoring_stm32_now_us();
-    uint32_t left = quoring_time_left(now, end_us, QUORING_LONGEST_DRIVE_US);
-    if (left > SHORTEST_DRIVE_US) {
-        put(CCR2, (uint32_t)now + left);
-        put(CCMR1, HIGH);
-        put(CCMR1, LOW_AT_MATCH);
+    uint32_t left = ticks_until(end_us, LONGEST_DRIVE_US);
+    if (left > SHORTEST_DRIVE) {
+        put(TIM2 + CCR2, (uint32_t)ticks + left);
+        put(TIM2 + CCMR1, HIGH);
+        put(TIM2 + CCMR1, LOW_AT_MATCH);
     }
-    /* A match that was missed would come again only after 71 minutes. */
-    if (get(CNT) - (uint32_t)now + SHORTEST_DRIVE_US >= left) put(CCMR1, LOW);
+    /* A match that was missed would come again only after a whole period of the counter. */
+    if (ticks_since_reading() + SHORTEST_DRIVE >= left) put(TIM2 + CCMR1, LOW);
     restore_interrupts(mask);
+}
+
+bool quoring_stm32_set_alarm(uint64_t time_us)
+{
+    uint32_t left = ticks_until(time_us, LONGEST_DRIVE_US);
+    put(TIM2 + CCR3, (uint32_t)ticks + left);
+    put(TIM2 + DIER, DIER_CC3IE);
+    return ticks_since_reading() < left;
+}
+
+void quoring_stm32_clear_alarm(void)
+{
+    put(TIM2 + DIER, 0);
+    put(TIM2 + SR, SR_CC1IF);
 }

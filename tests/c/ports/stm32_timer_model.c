@@ -1,0 +1,109 @@
+/* The model's TIM2 and TIM3, and the interrupt of TIM2. */
+#include <assert.h>
+
+#include "stm32_test.h"
+
+#define NVIC_ISPR 0xE000E200u
+#define NVIC_ICPR 0xE000E280u
+#define COUNTER_MASK (FAMILY == F1 ? 0xFFFFu : 0xFFFFFFFFu)
+
+enum { TIM2 = 0x40000000, TIM3 = 0x400, CR1 = 0, CR2 = 4, SMCR = 8, DIER = 0x0C, SR = 0x10, EGR = 0x14 };
+enum { CCMR1 = 0x18, CNT = 0x24, PSC = 0x28, CCR1 = 0x34, OUTPUT = 2 };
+enum { LOW_AT_MATCH = 2, LOW = 4, HIGH = 5 };
+
+uint64_t true_us;
+bool is_output_on;
+bool has_timer_handler = true;
+
+static uint32_t registers[2 * TIM3];
+static uint32_t tick_us = 1, tick_phase;
+static uint64_t wrap_us; /* when TIM2 has last wrapped */
+static bool is_masked, is_pending, is_in_handler;
+
+static bool is_raised(void) { return is_pending || (registers[SR] & registers[DIER]); }
+
+void timer_take_interrupt(void)
+{
+    if (is_masked || is_in_handler || !is_raised()) return;
+    is_pending = false;
+    is_in_handler = true;
+    if (has_timer_handler) quoring_stm32_timer_interrupt();
+    is_in_handler = false;
+}
+
+uint32_t mask_interrupts(void)
+{
+    bool was_masked = is_masked;
+    is_masked = true;
+    return was_masked;
+}
+
+void restore_interrupts(uint32_t mask)
+{
+    is_masked = mask;
+    timer_take_interrupt();
+}
+
+static void tick(void)
+{
+    registers[CNT] = (registers[CNT] + 1) & COUNTER_MASK;
+    if (registers[CNT] == 0) wrap_us = true_us;
+    for (uint32_t channel = 1; channel <= 4; channel++) {
+        if (registers[CNT] != (registers[CCR1 + 4 * (channel - 1)] & COUNTER_MASK)) continue;
+        registers[SR] |= 1u << channel;
+        if (channel == OUTPUT && registers[CCMR1] >> 12 == LOW_AT_MATCH) is_output_on = false;
+    }
+}
+
+/* It follows a wrap of TIM2 only after the next access. */
+static void count_wrap(void)
+{
+    bool is_chained = registers[CR2] == 0x20 && registers[TIM3 + SMCR] == 0x17 && registers[TIM3 + CR1];
+    if (is_chained && wrap_us) registers[TIM3 + CNT] = (registers[TIM3 + CNT] + 1) & 0xFFFF;
+    wrap_us = 0;
+}
+
+void timer_run(uint64_t us)
+{
+    for (uint64_t end = true_us + us; true_us < end;) {
+        count_wrap();
+        true_us++;
+        if (registers[CR1] && ++tick_phase % tick_us == 0) tick();
+        timer_take_interrupt();
+    }
+}
+
+void wait_for_interrupt(void)
+{
+    assert(is_masked);
+    while (!is_raised()) timer_run(1);
+}
+
+bool is_timer_address(uint32_t address) { return address - TIM2 < 2 * TIM3 || address == NVIC_ISPR || address == NVIC_ICPR; }
+
+uint32_t timer_get(uint32_t address)
+{
+    if (address == TIM2 + CNT) timer_run(1);
+    uint32_t value = registers[address - TIM2];
+    if (address == TIM2 + TIM3 + CNT) count_wrap();
+    return value;
+}
+
+/* A counter of 32 bits begins a second before it wraps. */
+static void load_prescaler(void)
+{
+    assert(registers[PSC] <= 0xFFFF);
+    tick_us = (registers[PSC] + 1) / (TIMER_HZ / SECOND);
+    registers[CNT] = FAMILY == F1 ? 0 : (uint32_t)-SECOND;
+}
+
+void timer_put(uint32_t address, uint32_t value)
+{
+    uint32_t at = address - TIM2;
+    assert(FAMILY == F1 || at - TIM3 >= TIM3);
+    if (address == NVIC_ISPR || address == NVIC_ICPR) is_pending = address == NVIC_ISPR;
+    else if (at == SR) registers[at] &= value;
+    else if (at == EGR) load_prescaler();
+    else registers[at] = value;
+    if (at == CCMR1 && value >> 12 != LOW_AT_MATCH) is_output_on = value >> 12 == HIGH;
+}
