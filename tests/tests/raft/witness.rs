@@ -260,3 +260,20 @@ fn a_witness_that_refuses_a_vote_keeps_its_last_one() {
     assert_eq!(cluster.witness.as_ref().and_then(Witness::vote), before);
     assert_eq!(cluster.frames("vote-refused 2>0").len(), 1);
 }
+
+/// The witness stands for node 0, and cannot tell the spare from the board that it replaces.
+#[test]
+fn a_spare_from_the_factory_does_not_win_with_the_vote_that_its_predecessor_had() {
+    for settings in [THREE, THREE.without_generations()] {
+        let mut cluster = Cluster::new(Settings { witness: Some(2), ..settings });
+        (0..2).for_each(|id| cluster[id].disk = Disk::from_the_factory(THREE.voters));
+        cluster.play("start; run 10000; work");
+        let leader = cluster.leader().expect("a leader");
+        let other = 1 - leader;
+        cluster.play(&format!("crash {other}; run 3000; work"));
+        cluster.replace(leader, Disk::from_the_factory(THREE.voters));
+        cluster.play("run 20000");
+        assert_eq!(cluster.leader(), None, "{cluster}");
+        assert!(cluster[leader].status().is_recovering, "{cluster}");
+    }
+}
