@@ -333,7 +333,11 @@ impl Simulation {
             }
             SimEvent::OperatorTimer(timer) => self.on_operator_timer(timer),
             SimEvent::EpochStart if self.next_epoch > world.now() => world.schedule(self.next_epoch, event),
-            SimEvent::PowerLoss(node, outage) => self.crash(node, outage),
+            SimEvent::PowerLoss(node, outage) => {
+                // It may come after the other faults. A stall then counts from this last one.
+                self.last_completion.1 = Micros::MAX;
+                self.crash(node, outage);
+            }
             SimEvent::EpochStart => self.begin_epoch(),
             // A board that starts now could be taken for the second board that has just stopped.
             SimEvent::NodeStart(_) if world.now() < self.quiet_until => world.schedule(self.quiet_until, event),
