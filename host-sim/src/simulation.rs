@@ -334,8 +334,7 @@ impl Simulation {
             SimEvent::OperatorTimer(timer) => self.on_operator_timer(timer),
             SimEvent::EpochStart if self.next_epoch > world.now() => world.schedule(self.next_epoch, event),
             SimEvent::PowerLoss(node, outage) => {
-                // It may come after the other faults. A stall then counts from this last one.
-                self.last_completion.1 = Micros::MAX;
+                world.disturbed_until.update(|until| until.max(world.now()));
                 self.crash(node, outage);
             }
             SimEvent::EpochStart => self.begin_epoch(),

@@ -65,6 +65,9 @@ pub(crate) struct World {
     /// Clients send only reads before this time.
     pub(crate) writes_paused_until: Cell<Micros>,
     pub(crate) have_faults_ended: Cell<bool>,
+    /// When the last late frame arrives, or the last loss of power came. Both are faults, and can
+    /// come seconds after the end of the others.
+    pub(crate) disturbed_until: Cell<Micros>,
     /// The nodes that are members from now on. There are none while the members may change.
     pub(crate) lasting_members: Cell<NodeSet>,
     /// The first entry whose command resets a node, and the time when the firmware is corrected.
@@ -151,6 +154,7 @@ impl World {
             subjects: options.subject.clone().map(|source| Subjects::new(source, slots)).into(),
             writes_paused_until: Cell::new(0),
             have_faults_ended: Cell::new(false),
+            disturbed_until: Cell::new(0),
             lasting_members: Cell::default(),
             faulting: Cell::new(None),
             checkers: Checkers::new(options.nodes, state, plan.lax_nodes, witness)

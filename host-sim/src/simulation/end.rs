@@ -65,7 +65,8 @@ impl Simulation {
         let (world, done) = (&self.world, self.clients.done());
         let is_faulting = world.faulting.get().is_some_and(|(_, until)| world.now() < until);
         let is_slow = world.chips.iter().any(|chip| chip.borrow().has_lasting_fault(world.now()));
-        let has_fault = is_faulting || is_slow || self.are_faults_paused();
+        let is_disturbed = world.now() <= world.disturbed_until.get();
+        let has_fault = is_faulting || is_slow || is_disturbed || self.are_faults_paused();
         let is_calm = !has_fault && !world.lasting_members.get().is_empty();
         let (before, since) = self.last_completion;
         let saving_span = world.hardware.saving_span(32, self.plan.store_latency);

@@ -294,6 +294,9 @@ impl World {
                 self.count_fault(fault);
                 self.trace_line(Source::Network, fault.name(), &format_args!("{from} -> {to}"));
             }
+            if faults.contains(&Fault::LongDelays) {
+                copies.iter().for_each(|(at, _)| self.disturbed_until.update(|until| until.max(*at)));
+            }
             let fault = faults.last().map(|fault| fault.name());
             if let Some(frame) = traced.clone().map(|frame| SentFrame { to, fault, ..frame }) {
                 let arrivals = copies.iter().map(|(at, _)| Some(*at)).chain(copies.is_empty().then_some(None));
