@@ -39,6 +39,12 @@ typedef struct {
     uint64_t (*step)(void *context, uint8_t id, quoring_t *node, uint64_t now_us);
     /* Acts as the operator of the machine on some board: presses a button, or submits a command. */
     void (*operate)(void *context, uint8_t id, quoring_t *node, uint32_t random);
+    /* Takes a frame on CAN that is not the cluster's, as the listener of a port does. A board that
+     * erases or hangs misses it. */
+    void (*hear)(void *context, uint8_t id, const quoring_can_frame_t *frame, uint8_t flags);
+    /* For firmware that waits for something before it starts its node. After a power-on, it runs in
+     * each cycle until it returns true, and `boot` follows. Meanwhile, `hear` runs, too. */
+    bool (*is_ready)(void *context, uint8_t id, uint64_t now_us);
 } quoring_rig_config_t;
 
 enum {
@@ -48,7 +54,12 @@ enum {
     QUORING_FAULT_BLANK = 8,     /* a blank board replaces one, while the cluster is healthy */
     QUORING_FAULT_DRIFT = 16,    /* the clocks differ by up to `lease_drift_ppm` */
     QUORING_FAULT_FIRMWARE = 32, /* boards get the new firmware, and go back until all have it */
-    QUORING_FAULT_ALL = 63
+    QUORING_FAULT_ALL = 63,      /* all of the above */
+
+    QUORING_FAULT_HANG = 64,         /* the loop of a board stops, and then goes on or is reset */
+    QUORING_FAULT_TRANSCEIVER = 128, /* many frames of a board have errors, up to bus-off */
+    QUORING_FAULT_DEVICE = 256,      /* another device loses its power or its link */
+    QUORING_FAULT_MACHINE = 511      /* all faults */
 };
 
 /* Returns a rig whose boards are switched on by the first run, which also reports wrong settings.
@@ -77,7 +88,58 @@ const char *quoring_rig_finish(quoring_rig_t *rig);
 /* Returns the time of the board that runs now, for firmware that has its own function for that. */
 uint64_t quoring_rig_now_us(void);
 
+/* Restarts the board that runs now, after the present callback. Before that, the rig stops its node
+ * and calls `repair`, unless that is NULL. It may erase or rescue the log, and returns the result. */
+typedef int quoring_rig_repair_t(void *memory, size_t size, const quoring_config_t *config);
+void quoring_rig_restart(quoring_rig_repair_t *repair);
+
+/* ---- Other devices, and your own frames, on CAN ------------------------------------------------
+ * Each board and each device has three mailboxes, of which the cluster takes two at most. A frame
+ * stays there until another controller acknowledges it, or until its sender restarts. */
+
+/* A drive, a sensor or a panel. Its clock begins at 0 with each start. Callbacks may be NULL. */
+typedef struct {
+    void *context;
+    uint32_t cycle_us; /* the time between two calls of `step`; 0 for 10 ms */
+    void (*start)(void *context, uint32_t random); /* at each power-on */
+    void (*step)(void *context, uint64_t now_us);
+    /* Takes each frame that is not the cluster's. */
+    void (*hear)(void *context, const quoring_can_frame_t *frame, uint8_t flags, uint64_t now_us);
+} quoring_rig_device_t;
+
+/* Adds one of up to 8 devices, before the first run. Returns its id, which follows those of the
+ * boards. The functions for power, plug, hang, transceiver and faults take it, too. */
+uint8_t quoring_rig_add_device(quoring_rig_t *rig, const quoring_rig_device_t *device);
+
+/* Send a frame from the board or device that runs now, as the functions of the ports do. The second
+ * one withdraws all frames of the sender if this one cannot arrive by `end_us`. */
+int quoring_rig_send(const quoring_can_frame_t *frame, uint8_t flags);
+int quoring_rig_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
+
+/* What only the rig knows about a frame. */
+typedef struct {
+    uint8_t sender;
+    uint32_t token;     /* of the sender when it sent the frame; 0 if it did not hold the lease */
+    uint64_t waited_us; /* from then until now */
+    uint64_t late_us;   /* since the lease with that token has ended; 0 if it has not, or was none */
+} quoring_rig_origin_t;
+
+/* Returns that for the frame that a callback `hear` has got. Use it for checks only. */
+quoring_rig_origin_t quoring_rig_origin(void);
+
+/* Fails the run with this sentence, to which the rig adds the seed, the time and the active faults.
+ * Call it in any callback in which a rule of your product is broken. */
+void quoring_rig_fail(const char *sentence);
+
 /* ---- For scenarios of your own, between two runs --------------------------------------------- */
+
+/* Returns the time since the first run began. Callbacks may call this function and the next. */
+uint64_t quoring_rig_time_us(const quoring_rig_t *rig);
+
+/* Returns the QUORING_FAULT_... bits that act on a board or a device now, also those that you have
+ * caused. POWER means that it is off, BLANK that it has not got the log since it was replaced, and
+ * FIRMWARE that it has the new one. DEVICE is never set. */
+uint32_t quoring_rig_faults(const quoring_rig_t *rig, uint8_t id);
 
 /* Returns the node of a board; NULL if it is off or the witness. The named variables are that
  * board's until the next call of the rig. */
@@ -90,6 +152,13 @@ uint8_t quoring_rig_driver(const quoring_rig_t *rig);
 void quoring_rig_power(quoring_rig_t *rig, uint8_t id, bool is_on, uint8_t firmware);
 
 void quoring_rig_plug(quoring_rig_t *rig, uint8_t id, bool is_in);
+
+/* Stops or resumes the loop. The timers that end the output and withdraw frames run on. A restart
+ * ends the hang, too. */
+void quoring_rig_hang(quoring_rig_t *rig, uint8_t id, bool hangs);
+
+/* Lets this percentage of the sender's frames have an error; 0 mends the transceiver. */
+void quoring_rig_transceiver(quoring_rig_t *rig, uint8_t id, uint8_t error_percent);
 
 /* Puts a blank board in the place of this one, and switches it on. */
 void quoring_rig_replace(quoring_rig_t *rig, uint8_t id);

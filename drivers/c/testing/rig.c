@@ -20,9 +20,12 @@ quoring_rig_t *quoring_rig_new(const quoring_rig_config_t *config)
     if (!config->cycle_us) rig->config.cycle_us = 10 * MS;
     if (!config->operate_us) rig->config.operate_us = 200 * MS;
     rig->random = config->seed;
+    rig->stations = config->nodes;
+    for (uint8_t id = 0; id < MAX_STATIONS; id++) {
+        rig->boards[id].rig = rig;
+        rig->boards[id].id = id;
+    }
     EACH_BOARD(board, rig) {
-        board->rig = rig;
-        board->id = (uint8_t)(board - rig->boards);
         board->chip_id = qrig_random(rig, UINT32_MAX);
         board->chip.random = board->chip_id;
     }
@@ -32,10 +35,10 @@ quoring_rig_t *quoring_rig_new(const quoring_rig_config_t *config)
 void quoring_rig_free(quoring_rig_t *rig)
 {
     if (!rig) return;
-    EACH_BOARD(board, rig) {
-        qrig_power_off(board);
-        free(board->chip.bytes);
-        free(board->chip.is_written);
+    EACH_STATION(station, rig) {
+        qrig_power_off(station);
+        free(station->chip.bytes);
+        free(station->chip.is_written);
     }
     qrig_free_history(rig);
     qrig_free_variables(rig);
@@ -64,12 +67,12 @@ bool qrig_advance(quoring_rig_t *rig, uint64_t us)
     uint64_t end = rig->now + earlier(us, NEVER - rig->now);
     while (!rig->failure[0]) {
         uint64_t next = run_operator(rig);
-        EACH_BOARD(board, rig) {
-            if (qrig_next_turn(board) <= rig->now) qrig_take_turn(board);
+        EACH_STATION(station, rig) {
+            if (qrig_next_turn(station) <= rig->now) qrig_take_turn(station);
         }
         next = earlier(next, qrig_run_faults(rig));
         next = earlier(next, qrig_run_bus(rig));
-        EACH_BOARD(board, rig) next = earlier(next, qrig_next_turn(board));
+        EACH_STATION(station, rig) next = earlier(next, qrig_next_turn(station));
         if (rig->now == end) break;
         rig->now = earlier(later(next, rig->now + 1), end);
     }
@@ -78,12 +81,17 @@ bool qrig_advance(quoring_rig_t *rig, uint64_t us)
 
 /* ---- Scenarios ------------------------------------------------------------------------------- */
 
-static board_t *board_with(quoring_rig_t *rig, uint8_t id)
+static board_t *one_of(quoring_rig_t *rig, uint8_t count, uint8_t id)
 {
-    if (id < rig->config.nodes) return &rig->boards[id];
+    if (id < count) return &rig->boards[id];
     qrig_fail(rig, "the test names board %u, which the rig does not have.", id);
     return NULL;
 }
+
+static board_t *board_with(quoring_rig_t *rig, uint8_t id) { return one_of(rig, rig->config.nodes, id); }
+static board_t *station_with(quoring_rig_t *rig, uint8_t id) { return one_of(rig, rig->stations, id); }
+
+uint64_t quoring_rig_time_us(const quoring_rig_t *rig) { return rig->now; }
 
 quoring_t *quoring_rig_node(quoring_rig_t *rig, uint8_t id)
 {
@@ -97,7 +105,7 @@ quoring_t *quoring_rig_node(quoring_rig_t *rig, uint8_t id)
 
 void quoring_rig_power(quoring_rig_t *rig, uint8_t id, bool is_on, uint8_t firmware)
 {
-    board_t *board = board_with(rig, id);
+    board_t *board = station_with(rig, id);
     if (!board) return;
     if (firmware >= FIRMWARES) {
         qrig_fail(rig, "`firmware` must be QUORING_OLD_FIRMWARE or QUORING_NEW_FIRMWARE.");
@@ -111,10 +119,26 @@ void quoring_rig_power(quoring_rig_t *rig, uint8_t id, bool is_on, uint8_t firmw
 
 void quoring_rig_plug(quoring_rig_t *rig, uint8_t id, bool is_in)
 {
-    board_t *board = board_with(rig, id);
+    board_t *board = station_with(rig, id);
     if (!board) return;
     board->is_unplugged = !is_in;
     board->plug_back = NEVER;
+}
+
+void quoring_rig_hang(quoring_rig_t *rig, uint8_t id, bool hangs)
+{
+    board_t *board = station_with(rig, id);
+    if (!board) return;
+    board->is_hung = hangs && board->is_on;
+    board->hang_end = NEVER;
+}
+
+void quoring_rig_transceiver(quoring_rig_t *rig, uint8_t id, uint8_t error_percent)
+{
+    board_t *board = station_with(rig, id);
+    if (!board) return;
+    board->error_percent = error_percent;
+    board->errors_end = NEVER;
 }
 
 void quoring_rig_replace(quoring_rig_t *rig, uint8_t id)
@@ -122,6 +146,7 @@ void quoring_rig_replace(quoring_rig_t *rig, uint8_t id)
     board_t *board = board_with(rig, id);
     if (!board) return;
     board->chip_size = 0;
+    board->is_replaced = true;
     board->chip_id = qrig_random(rig, UINT32_MAX);
     qrig_power_on(board);
 }

@@ -13,19 +13,26 @@
 #define NEVER UINT64_MAX
 #define EACH_BOARD(board, rig) \
     for (board_t *board = (rig)->boards; board < (rig)->boards + (rig)->config.nodes; board++)
+/* A station is a board or another device. */
+#define EACH_STATION(station, rig) \
+    for (board_t *station = (rig)->boards; station < (rig)->boards + (rig)->stations; station++)
 
 enum { MS = 1000, SECOND = 1000 * MS };
-enum { MAX_BOARDS = 8, FIRMWARES = 2, MAILBOXES = 3 };
+enum { MAX_BOARDS = 8, MAX_DEVICES = 8, MAX_STATIONS = MAX_BOARDS + MAX_DEVICES, FIRMWARES = 2 };
 
+/* A board, or a device that is no node. A device has no node, no flash and no output. */
 typedef struct {
     quoring_rig_t *rig;
     uint8_t id;
+    bool is_on;
+    quoring_rig_device_t device;
     uint8_t firmware;
     uint32_t chip_id;
     quoring_config_t config;
     quoring_app_t app; /* as `boot` has set it; that of `config` has the rig's callbacks */
     void (*on_deadline)(void *context, uint64_t time_us); /* as `boot` has set it, too */
-    void *memory; /* NULL while it is off */
+    void *memory; /* NULL until its node or witness starts */
+    size_t memory_size;
     quoring_t *node;
     quoring_witness_t *witness;
     qrig_chip_t chip; /* it has failed if the power of the board has, within this turn */
@@ -42,8 +49,17 @@ typedef struct {
     uint32_t clock_reads; /* since the rig has entered it */
 
     bool is_unplugged;
+    bool is_hung;
+    bool is_replaced; /* and has not got the log yet */
     bool cuts_next_erase;
-    uint64_t power_back, plug_back;
+    uint8_t error_percent;
+    uint64_t power_back, plug_back, hang_end, errors_end; /* NEVER if the test decides */
+
+    unsigned errors; /* the transmit error counter of its CAN controller */
+    uint64_t bus_off_end;
+
+    bool must_restart;
+    quoring_rig_repair_t *repair;
 
     bool is_applying;
     bool has_restored;   /* with the callback `restore`, since its start */
@@ -66,7 +82,7 @@ typedef struct {
 typedef struct variable {
     struct variable *next;
     void *address;
-    bytes_t first, copies[MAX_BOARDS];
+    bytes_t first, copies[MAX_STATIONS];
 } variable_t;
 
 struct quoring_rig {
@@ -74,7 +90,8 @@ struct quoring_rig {
     uint64_t now;
     uint64_t random;
     char failure[640];
-    board_t boards[MAX_BOARDS];
+    board_t boards[MAX_STATIONS]; /* the devices follow the boards */
+    uint8_t stations;
     variable_t *variables;
     uint64_t next_operation;
     uint64_t last_drive; /* when a board last said that it drives */
@@ -82,6 +99,7 @@ struct quoring_rig {
     board_t *sender; /* of the frame on the CAN bus, or NULL */
     unsigned sent_mailbox;
     uint64_t frame_end;
+    quoring_rig_origin_t origin; /* of the frame that is being delivered */
 
     uint32_t faults;
     uint64_t next_fault;
@@ -96,6 +114,7 @@ struct quoring_rig {
 
 static inline uint64_t earlier(uint64_t one, uint64_t other) { return one < other ? one : other; }
 static inline uint64_t later(uint64_t one, uint64_t other) { return one > other ? one : other; }
+static inline bool is_device(const board_t *station) { return station->id >= station->rig->config.nodes; }
 
 /* rig.c */
 #if defined(__GNUC__)
@@ -114,6 +133,10 @@ void qrig_power_off(board_t *board);
 uint64_t qrig_next_turn(const board_t *board);
 void qrig_take_turn(board_t *board);
 void qrig_operate(board_t *board);
+
+/* rig_device.c */
+void qrig_start_device(board_t *device);
+void qrig_step_device(board_t *device);
 
 /* rig_clock.c */
 uint64_t qrig_board_time(const board_t *board);
@@ -135,14 +158,24 @@ void qrig_connect_flash(board_t *board);
 
 /* rig_link.c */
 int qrig_connect_link(board_t *board);
-void qrig_drop_frames(board_t *board);
-/* Does what is due on the CAN bus, and returns when its frame ends. */
+bool qrig_is_connected(const board_t *station);
+/* Returns how often a station gets a frame that is sent to it: once, unless a fault interferes. */
+unsigned qrig_copies_for(board_t *station);
+
+/* rig_bus.c */
+int qrig_connect_can(board_t *board);
+void qrig_reset_controller(board_t *station);
+/* Tells the waiting frames of a board until when their lease lasts. */
+void qrig_note_lease(board_t *board);
+/* Does what is due on the CAN bus, and returns when the next thing is. */
 uint64_t qrig_run_bus(quoring_rig_t *rig);
 
 /* rig_history.c */
 void qrig_watch_app(board_t *board);
 void qrig_check_first_state(board_t *board);
 void qrig_check_state(board_t *board, const quoring_status_t *status);
+/* Forgets the entries after this one, which a rescue may have lost. */
+void qrig_forget_history(quoring_rig_t *rig, uint64_t last);
 void qrig_free_history(quoring_rig_t *rig);
 
 /* rig_faults.c */
@@ -153,7 +186,7 @@ uint64_t qrig_run_faults(quoring_rig_t *rig);
 
 /* rig_recovery.c */
 board_t *qrig_leader(quoring_rig_t *rig);
-/* Returns a board that is off or unplugged, recovers, or follows no leader; NULL for none. */
+/* Returns a board that has a fault, recovers, or follows no leader; NULL for none. */
 board_t *qrig_unhealthy_board(quoring_rig_t *rig);
 
 #endif

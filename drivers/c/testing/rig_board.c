@@ -3,6 +3,9 @@
 
 enum { TURN_US = 20 };
 
+/* A rescue raises the term by more than this, and nothing else does. */
+enum { TERMS_OF_A_RESCUE = 1000000 };
+
 static bool is_witness(const board_t *board)
 {
     return board->config.additions.witness_code && board->config.additions.witness_id == board->id;
@@ -18,8 +21,12 @@ quoring_status_t qrig_status(board_t *board)
 
 void qrig_power_off(board_t *board)
 {
-    qrig_drop_frames(board);
+    qrig_reset_controller(board);
     free(board->memory);
+    board->is_on = false;
+    board->is_hung = false;
+    board->hang_end = NEVER;
+    board->must_restart = false;
     board->memory = NULL;
     board->node = NULL;
     board->witness = NULL;
@@ -59,23 +66,37 @@ static int configure(board_t *board)
 
 static int start_witness(board_t *board)
 {
-    size_t size = quoring_witness_memory(&board->config);
-    board->memory = qrig_resize(NULL, size);
-    return quoring_witness_start(&board->witness, board->memory, size, &board->config);
+    board->memory_size = quoring_witness_memory(&board->config);
+    board->memory = qrig_resize(NULL, board->memory_size);
+    return quoring_witness_start(&board->witness, board->memory, board->memory_size, &board->config);
 }
 
 static int start_node(board_t *board)
 {
     const quoring_rig_config_t *test = &board->rig->config;
     qrig_watch_app(board);
-    size_t size = quoring_memory(&board->config);
-    board->memory = qrig_resize(NULL, size);
-    int result = quoring_start(&board->node, board->memory, size, &board->config);
+    board->memory_size = quoring_memory(&board->config);
+    board->memory = qrig_resize(NULL, board->memory_size);
+    int result = quoring_start(&board->node, board->memory, board->memory_size, &board->config);
     if (result != QUORING_OK) return result;
     qrig_check_own_state(board);
     qrig_check_first_state(board);
     if (test->started) test->started(test->context, board->id, board->node);
     return QUORING_OK;
+}
+
+static void start_if_ready(board_t *board)
+{
+    const quoring_rig_config_t *test = &board->rig->config;
+    if (test->is_ready && !test->is_ready(test->context, board->id, qrig_read_clock(board))) {
+        board->next_turn = board->rig->now + test->cycle_us;
+        return;
+    }
+    int result = configure(board);
+    if (result == QUORING_OK) result = is_witness(board) ? start_witness(board) : start_node(board);
+    if (result == QUORING_OK) return;
+    qrig_fail(board->rig, "board %u does not start: %s.", board->id, quoring_text(result));
+    qrig_power_off(board);
 }
 
 void qrig_power_on(board_t *board)
@@ -86,11 +107,30 @@ void qrig_power_on(board_t *board)
     board->base_time = board->rig->now;
     board->base_clock = 0;
     board->next_turn = board->rig->now;
-    int result = configure(board);
-    if (result == QUORING_OK) result = is_witness(board) ? start_witness(board) : start_node(board);
-    if (result == QUORING_OK) return;
-    qrig_fail(board->rig, "board %u does not start: %s.", board->id, quoring_text(result));
-    qrig_power_off(board);
+    board->is_on = true;
+    if (is_device(board)) qrig_start_device(board);
+    else start_if_ready(board);
+}
+
+void quoring_rig_restart(quoring_rig_repair_t *repair)
+{
+    board_t *board = qrig_entered();
+    if (!board || !board->node) return;
+    board->must_restart = true;
+    board->repair = repair;
+}
+
+static void restart(board_t *board)
+{
+    quoring_status_t before = qrig_status(board);
+    int result = board->repair ? board->repair(board->memory, board->memory_size, &board->config) : QUORING_OK;
+    bool has_lost_power = board->chip.has_failed;
+    if (result != QUORING_OK && !has_lost_power) {
+        qrig_fail(board->rig, "the repair of board %u has failed: %s.", board->id, quoring_text(result));
+    }
+    qrig_power_on(board);
+    if (qrig_status(board).term > before.term + TERMS_OF_A_RESCUE) qrig_forget_history(board->rig, before.committed);
+    if (has_lost_power) qrig_cut_power(board);
 }
 
 /* ---- The output ------------------------------------------------------------------------------ */
@@ -123,7 +163,8 @@ static void drive_until(board_t *board, uint64_t end_clock)
 
 uint64_t qrig_next_turn(const board_t *board)
 {
-    if (!board->memory) return NEVER;
+    if (!board->is_on || board->is_hung) return NEVER;
+    if (board->must_restart) return board->erase_end;
     return later(earlier(board->next_turn, qrig_first_time(&board->inbox)), board->erase_end);
 }
 
@@ -139,13 +180,14 @@ static bool inspect(board_t *board)
     int halt = board->witness ? quoring_witness_halt(board->witness) : (int)status.halt;
     if (halt) qrig_fail(board->rig, "board %u has halted: %s.", board->id, quoring_text(halt));
     if (!halt && board->node) qrig_check_state(board, &status);
+    if (!status.is_recovering) board->is_replaced = false;
+    qrig_note_lease(board);
     return !halt;
 }
 
-void qrig_take_turn(board_t *board)
+static void run_loop(board_t *board)
 {
     quoring_rig_t *rig = board->rig;
-    qrig_enter(board);
     uint64_t next_clock = board->witness ? quoring_witness_poll(board->witness) : quoring_poll(board->node);
     if (!inspect(board)) return;
     if (board->node && rig->config.step) {
@@ -160,10 +202,19 @@ void qrig_take_turn(board_t *board)
     board->next_turn = later(qrig_time_at(board, next_clock), rig->now + TURN_US);
 }
 
+void qrig_take_turn(board_t *board)
+{
+    qrig_enter(board);
+    if (is_device(board)) qrig_step_device(board);
+    else if (!board->memory) start_if_ready(board);
+    else if (board->must_restart) restart(board);
+    else run_loop(board);
+}
+
 void qrig_operate(board_t *board)
 {
     quoring_rig_t *rig = board->rig;
-    if (!board->node) return;
+    if (!board->node || board->is_hung) return;
     qrig_enter(board);
     rig->config.operate(rig->config.context, board->id, board->node, qrig_random(rig, UINT32_MAX));
     board->next_turn = rig->now;

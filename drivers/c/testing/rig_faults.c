@@ -1,7 +1,12 @@
 /* The random faults. They stay clear of the known limits, so each failure is the firmware's. */
 #include "rig.h"
 
-enum { KINDS = 6, CHECKS_BEFORE_BLANK = 3 };
+#include <stdio.h>
+
+enum { KINDS = 9, CHECKS_BEFORE_BLANK = 3 };
+
+/* The faults that have an end of their own, and would disturb the replacement of a board. */
+enum { PASSING = QUORING_FAULT_POWER | QUORING_FAULT_PLUG | QUORING_FAULT_LOSS | QUORING_FAULT_HANG | QUORING_FAULT_TRANSCEIVER };
 
 static uint64_t end_of_fault(quoring_rig_t *rig) { return rig->now + 1 + qrig_random(rig, 4 * qrig_timeout(rig)); }
 
@@ -11,16 +16,23 @@ void qrig_cut_power(board_t *board)
     board->power_back = end_of_fault(board->rig);
 }
 
-/* What the test itself has switched off or unplugged stays so. */
+/* What the test itself has caused stays as it is. */
+static void end_now(const quoring_rig_t *rig, uint64_t *end)
+{
+    if (*end != NEVER) *end = rig->now;
+}
+
 static void end_faults(quoring_rig_t *rig, uint32_t kinds)
 {
     if (kinds & QUORING_FAULT_LOSS) rig->loss_end = 0;
     if (kinds & QUORING_FAULT_BLANK) rig->checks_to_blank = 0;
-    EACH_BOARD(board, rig) {
+    EACH_STATION(board, rig) {
         if (kinds & QUORING_FAULT_DRIFT) qrig_set_drift(board, 0);
-        if (kinds & QUORING_FAULT_PLUG && board->plug_back != NEVER) board->plug_back = rig->now;
-        if (kinds & QUORING_FAULT_POWER) {
-            if (board->power_back != NEVER) board->power_back = rig->now;
+        if (kinds & QUORING_FAULT_HANG) end_now(rig, &board->hang_end);
+        if (kinds & QUORING_FAULT_TRANSCEIVER) end_now(rig, &board->errors_end);
+        if (kinds & (is_device(board) ? QUORING_FAULT_DEVICE : QUORING_FAULT_PLUG)) end_now(rig, &board->plug_back);
+        if (kinds & (is_device(board) ? QUORING_FAULT_DEVICE : QUORING_FAULT_POWER)) {
+            end_now(rig, &board->power_back);
             board->chip.writes_to_cut = 0;
             board->cuts_next_erase = false;
         }
@@ -29,7 +41,7 @@ static void end_faults(quoring_rig_t *rig, uint32_t kinds)
 
 void qrig_set_faults(quoring_rig_t *rig, uint32_t faults)
 {
-    rig->faults = faults & QUORING_FAULT_ALL;
+    rig->faults = faults & QUORING_FAULT_MACHINE;
     end_faults(rig, ~faults);
 }
 
@@ -48,7 +60,7 @@ static void fail_power(board_t *board)
     case 2: board->cuts_next_erase = true; break;
     default:
         EACH_BOARD(each, board->rig) {
-            if (each->memory) qrig_cut_power(each);
+            if (each->is_on) qrig_cut_power(each);
         }
     }
 }
@@ -64,7 +76,7 @@ static void change_firmware(quoring_rig_t *rig)
     board_t *any = &rig->boards[qrig_random(rig, rig->config.nodes)];
     bool may_go_back = rig->boards[0].firmware == QUORING_OLD_FIRMWARE && any->firmware == QUORING_NEW_FIRMWARE;
     if (may_go_back && qrig_random(rig, 2)) next = any;
-    if (!next || !next->memory) return;
+    if (!next || !next->is_on) return;
     next->firmware = next->firmware == QUORING_OLD_FIRMWARE ? QUORING_NEW_FIRMWARE : QUORING_OLD_FIRMWARE;
     qrig_power_on(next);
 }
@@ -81,22 +93,52 @@ static void approach_blank_board(quoring_rig_t *rig)
     rig->next_fault = rig->now + qrig_timeout(rig);
 }
 
+static void pull_plug(board_t *station)
+{
+    if (!station->is_unplugged) station->plug_back = end_of_fault(station->rig);
+    station->is_unplugged = true;
+}
+
+static void fail_device(quoring_rig_t *rig)
+{
+    unsigned devices = rig->stations - rig->config.nodes;
+    if (devices == 0) return;
+    board_t *device = &rig->boards[rig->config.nodes + qrig_random(rig, devices)];
+    if (!device->is_on) return;
+    if (qrig_random(rig, 2)) qrig_cut_power(device);
+    else pull_plug(device);
+}
+
+/* A watchdog ends half of the hangs. */
+static void end_hang(board_t *board)
+{
+    quoring_rig_hang(board->rig, board->id, false);
+    if (qrig_random(board->rig, 2)) qrig_power_on(board);
+}
+
 static void begin_fault(quoring_rig_t *rig)
 {
     uint32_t kind = 0;
     while (!(kind & rig->faults)) kind = 1u << qrig_random(rig, KINDS);
     board_t *board = choose_board(rig);
     rig->next_fault = end_of_fault(rig);
-    if (!board->memory) return;
+    if (!board->is_on) return;
     switch (kind) {
     case QUORING_FAULT_POWER: fail_power(board); break;
-    case QUORING_FAULT_PLUG:
-        if (!board->is_unplugged) board->plug_back = end_of_fault(rig);
-        board->is_unplugged = true;
+    case QUORING_FAULT_PLUG: pull_plug(board); break;
+    case QUORING_FAULT_DEVICE: fail_device(rig); break;
+    case QUORING_FAULT_HANG:
+        if (!board->is_hung) board->hang_end = end_of_fault(rig);
+        board->is_hung = true;
+        break;
+    case QUORING_FAULT_TRANSCEIVER:
+        if (board->error_percent) break;
+        board->errors_end = end_of_fault(rig);
+        board->error_percent = (uint8_t)(1 + qrig_random(rig, 100));
         break;
     case QUORING_FAULT_LOSS: rig->loss_end = end_of_fault(rig); break;
     case QUORING_FAULT_BLANK:
-        end_faults(rig, QUORING_FAULT_POWER | QUORING_FAULT_PLUG | QUORING_FAULT_LOSS);
+        end_faults(rig, PASSING);
         rig->checks_to_blank = CHECKS_BEFORE_BLANK;
         break;
     case QUORING_FAULT_DRIFT: qrig_set_drift(board, board->drift_ppm ? 0 : board->config.lease_drift_ppm); break;
@@ -111,10 +153,48 @@ uint64_t qrig_run_faults(quoring_rig_t *rig)
         else begin_fault(rig);
     }
     uint64_t next = rig->faults ? rig->next_fault : NEVER;
-    EACH_BOARD(board, rig) {
+    EACH_STATION(board, rig) {
         if (board->power_back <= rig->now) qrig_power_on(board);
         if (board->plug_back <= rig->now) quoring_rig_plug(rig, board->id, true);
+        if (board->hang_end <= rig->now) end_hang(board);
+        if (board->errors_end <= rig->now) quoring_rig_transceiver(rig, board->id, 0);
         next = earlier(next, earlier(board->power_back, board->plug_back));
+        next = earlier(next, earlier(board->hang_end, board->errors_end));
     }
     return next;
+}
+
+/* ---- What the test learns of the faults ------------------------------------------------------ */
+
+uint32_t quoring_rig_faults(const quoring_rig_t *rig, uint8_t id)
+{
+    if (id >= rig->stations) return 0;
+    const board_t *board = &rig->boards[id];
+    uint32_t faults = 0;
+    if (!board->is_on) faults |= QUORING_FAULT_POWER;
+    if (board->is_unplugged) faults |= QUORING_FAULT_PLUG;
+    if (rig->now < rig->loss_end) faults |= QUORING_FAULT_LOSS;
+    if (board->is_replaced) faults |= QUORING_FAULT_BLANK;
+    if (board->drift_ppm) faults |= QUORING_FAULT_DRIFT;
+    if (board->firmware == QUORING_NEW_FIRMWARE) faults |= QUORING_FAULT_FIRMWARE;
+    if (board->is_hung) faults |= QUORING_FAULT_HANG;
+    if (board->error_percent) faults |= QUORING_FAULT_TRANSCEIVER;
+    return faults;
+}
+
+void quoring_rig_fail(const char *sentence)
+{
+    static const char *const names[] = {"is off", "is unplugged", "loses frames", "is blank", "drifts", "has new firmware",
+                                        "hangs", "has a bad transceiver"};
+    if (!qrig_entered()) qrig_exit(sentence);
+    quoring_rig_t *rig = qrig_entered()->rig;
+    char text[sizeof rig->failure] = "";
+    EACH_STATION(station, rig) {
+        for (unsigned kind = 0; kind < sizeof names / sizeof *names; kind++) {
+            if (!(quoring_rig_faults(rig, station->id) >> kind & 1)) continue;
+            size_t used = strlen(text);
+            snprintf(text + used, sizeof text - used, " %s %u %s.", is_device(station) ? "Device" : "Board", station->id, names[kind]);
+        }
+    }
+    qrig_fail(rig, "%s%s", sentence, text);
 }

@@ -17,16 +17,25 @@ static entry_t *entry_at(quoring_rig_t *rig, uint64_t index)
     return &rig->history[index];
 }
 
+static void clear_entry(entry_t *entry)
+{
+    free(entry->command.bytes);
+    for (int firmware = 0; firmware < FIRMWARES; firmware++) {
+        free(entry->outcomes[firmware].state.bytes);
+        free(entry->outcomes[firmware].response.bytes);
+    }
+    memset(entry, 0, sizeof *entry);
+}
+
+void qrig_forget_history(quoring_rig_t *rig, uint64_t last)
+{
+    for (uint64_t index = last + 1; index < rig->history_size; index++) clear_entry(&rig->history[index]);
+    rig->last_command = earlier(rig->last_command, last);
+}
+
 void qrig_free_history(quoring_rig_t *rig)
 {
-    for (size_t index = 0; index < rig->history_size; index++) {
-        entry_t *entry = &rig->history[index];
-        free(entry->command.bytes);
-        for (int firmware = 0; firmware < FIRMWARES; firmware++) {
-            free(entry->outcomes[firmware].state.bytes);
-            free(entry->outcomes[firmware].response.bytes);
-        }
-    }
+    for (size_t index = 0; index < rig->history_size; index++) clear_entry(&rig->history[index]);
     EACH_BOARD(board, rig) free(board->seen_state.bytes);
     free(rig->history);
     free(rig->saved.bytes);

@@ -52,6 +52,12 @@ typedef struct {
     uint64_t time; /* at which it arrives, or may leave its mailbox */
     uint32_t can_id;
     bytes_t data;
+
+    /* For the frames of the application. */
+    uint8_t flags;
+    uint32_t token;
+    uint64_t lease_end;
+    uint64_t withdrawal; /* 0 for never */
 } qrig_frame_t;
 
 /* Frames in the order of their times. */
@@ -60,8 +66,8 @@ typedef struct {
     unsigned count;
 } qrig_queue_t;
 
-/* A full queue loses the frame. */
-void qrig_push(qrig_queue_t *queue, uint64_t time, uint32_t can_id, const void *bytes, size_t size);
+/* Returns the frame in the queue. A full queue loses it, and the result is NULL. */
+qrig_frame_t *qrig_push(qrig_queue_t *queue, uint64_t time, uint32_t can_id, const void *bytes, size_t size);
 void qrig_drop(qrig_queue_t *queue, unsigned at);
 void qrig_clear(qrig_queue_t *queue);
 /* Returns the time of the first frame; UINT64_MAX if there is none. */

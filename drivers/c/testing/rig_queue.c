@@ -4,13 +4,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-void qrig_push(qrig_queue_t *queue, uint64_t time, uint32_t can_id, const void *bytes, size_t size)
+qrig_frame_t *qrig_push(qrig_queue_t *queue, uint64_t time, uint32_t can_id, const void *bytes, size_t size)
 {
-    if (queue->count == QRIG_QUEUE_FRAMES) return;
+    if (queue->count == QRIG_QUEUE_FRAMES) return NULL;
     unsigned at = queue->count++;
     for (; at > 0 && queue->frames[at - 1].time > time; at--) queue->frames[at] = queue->frames[at - 1];
     queue->frames[at] = (qrig_frame_t){.time = time, .can_id = can_id};
     qrig_copy(&queue->frames[at].data, bytes, size);
+    return &queue->frames[at];
 }
 
 void qrig_drop(qrig_queue_t *queue, unsigned at)

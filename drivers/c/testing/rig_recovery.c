@@ -21,7 +21,7 @@ board_t *qrig_unhealthy_board(quoring_rig_t *rig)
 {
     board_t *leader = qrig_leader(rig);
     EACH_BOARD(board, rig) {
-        if (!leader || !board->memory || board->is_unplugged) return board;
+        if (!leader || !board->memory || board->is_unplugged || board->is_hung || board->error_percent) return board;
         quoring_status_t status = qrig_status(board);
         if (is_member(board, leader) && (status.is_recovering || status.leader != leader->id)) return board;
     }
@@ -99,9 +99,11 @@ const char *quoring_rig_finish(quoring_rig_t *rig)
 {
     if (rig->failure[0]) return rig->failure;
     qrig_set_faults(rig, 0);
-    EACH_BOARD(board, rig) {
-        quoring_rig_plug(rig, board->id, true);
-        if (!board->memory) qrig_power_on(board);
+    EACH_STATION(station, rig) {
+        quoring_rig_plug(rig, station->id, true);
+        quoring_rig_hang(rig, station->id, false);
+        quoring_rig_transceiver(rig, station->id, 0);
+        if (!station->is_on) qrig_power_on(station);
     }
     rig->next_operation = NEVER;
     if (recover(rig)) check_restart(rig);

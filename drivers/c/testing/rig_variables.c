@@ -16,7 +16,7 @@ void quoring_rig_variable(quoring_rig_t *rig, void *address, size_t size)
     variable_t *variable = qrig_resize(NULL, sizeof *variable);
     *variable = (variable_t){.next = rig->variables, .address = address};
     qrig_copy(&variable->first, address, size);
-    EACH_BOARD(board, rig) qrig_copy(&variable->copies[board->id], address, size);
+    for (int id = 0; id < MAX_STATIONS; id++) qrig_copy(&variable->copies[id], address, size);
     rig->variables = variable;
 }
 
@@ -47,7 +47,7 @@ void qrig_free_variables(quoring_rig_t *rig)
     while (rig->variables) {
         variable_t *variable = rig->variables;
         rig->variables = variable->next;
-        EACH_BOARD(board, rig) free(variable->copies[board->id].bytes);
+        for (int id = 0; id < MAX_STATIONS; id++) free(variable->copies[id].bytes);
         free(variable->first.bytes);
         free(variable);
     }
