@@ -5,7 +5,7 @@
 #include <string.h>
 
 enum { MAX_WORD = 32, MAX_SHIFT = 7, BLOCK = 256, LONG_WRITE = BLOCK + MAX_WORD, GUARD = 0x5A };
-enum { WITNESS_PAGES = 2, CLOCK_READS = 10000000, BUSY_LIMIT_US = 30000000 };
+enum { WITNESS_PAGES = 2, CLOCK_READS = 10000000, READS_PER_IDLE = 100000, BUSY_LIMIT_US = 30000000 };
 
 typedef enum { BLANK, PATTERN } content_t;
 
@@ -73,6 +73,13 @@ static bool read_clock(check_t *check)
     return check->now >= before || fail(check, QUORING_E_CLOCK, "the clock went back: extend its counter to 64 bits");
 }
 
+/* Lets lower tasks run, and the time of a simulator pass. */
+static void idle(const check_t *check)
+{
+    const quoring_additions_t *additions = &check->config->additions;
+    if (additions->idle) additions->idle(additions->idle_context);
+}
+
 static bool check_clock_runs(check_t *check)
 {
     if (!read_clock(check)) return false;
@@ -80,6 +87,7 @@ static bool check_clock_runs(check_t *check)
     for (uint32_t reads = 0; reads < CLOCK_READS; reads++) {
         if (!read_clock(check)) return false;
         if (check->now > begin) return true;
+        if (reads % READS_PER_IDLE == 0) idle(check);
     }
     return fail(check, QUORING_E_CLOCK_STOOD, "the clock does not run: start its timer first");
 }
@@ -117,8 +125,7 @@ static bool await(check_t *check, int (*attempt)(const check_t *), const char *c
         if (!read_clock(check)) return false;
         check->busy_us = check->now - begin;
         if (result != QUORING_BUSY) return succeeds(check, result, cause);
-        const quoring_additions_t *additions = &check->config->additions;
-        if (additions->idle) additions->idle(additions->idle_context); /* a lower task may erase */
+        idle(check);
     }
     return fail(check, QUORING_E_FLASH, "`erase` or `sync` stays busy: the error code of a HAL is often 1, which means "
                 "QUORING_BUSY, so return a negative number");

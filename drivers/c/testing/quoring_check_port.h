@@ -1,9 +1,9 @@
-/* Checks the callbacks of a port on the board. Compile check_port.c with your firmware. It needs no
- * allocator and no printf. The manual is drivers/guide/c-testing.md. */
+/* Checks the callbacks of a port on the board. Compile check_port.c and check_pair.c with your
+ * firmware. They need no allocator and no printf. The manual is drivers/guide/c-testing.md. */
 #ifndef QUORING_CHECK_PORT_H
 #define QUORING_CHECK_PORT_H
 
-#include "quoring.h"
+#include "quoring_can.h"
 
 #ifdef __cplusplus
 extern "C" {
@@ -23,6 +23,32 @@ int quoring_check_port(const quoring_config_t *config, uint32_t shortest_erase_u
 /* Does the same, but first destroys whatever the flash holds. Never leave it in a product. */
 int quoring_erase_and_check_port(const quoring_config_t *config, uint32_t shortest_erase_us,
                                  char *text, size_t size);
+
+/* ---- Two boards on a CAN bus ----------------------------------------------------------------- */
+
+/* Set it to zeros first. */
+typedef struct {
+    const quoring_config_t *config; /* with the `id` 0 or 1, clock, flash and `lease_drift_ppm` */
+    const quoring_can_t *can;       /* with its callbacks */
+
+    /* Leave these NULL if the output is no pin. The check switches it on for half a second, so
+     * disconnect the load. Without `set_interrupts`, they stay on meanwhile. */
+    void (*drive_until)(uint64_t end_us);
+    bool (*is_output_on)(void); /* reads the pin */
+    void (*set_interrupts)(bool are_on);
+
+    /* Set it if an erase stalls the chip, and the election timeout allows for that. */
+    bool may_lose_frames_in_erase;
+} quoring_pair_t;
+
+/* Checks that frames keep their order, that 16 can wait for the node, that none is lost during an
+ * erase, that the two clocks differ by no more than you have declared, and that the timer ends the
+ * output. Call it on both boards within a minute, with the watchdog off and no node on the bus. It
+ * takes half a minute, and erases the first page, which must be blank.
+ *
+ * Returns QUORING_OK or an error. `text` gets a sentence with the cause or with the measurements,
+ * cut to `size` bytes; 256 are enough. */
+int quoring_check_pair(const quoring_pair_t *pair, char *text, size_t size);
 
 #ifdef __cplusplus
 }
