@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "quoring_check_port.h"
 #include "quoring_task.h"
@@ -22,6 +24,7 @@ typedef struct {
 } board_t;
 
 bool is_output_on;
+bool is_halted;
 
 static const port_t *port;
 static board_t boards[NODES]; /* the first one has the port */
@@ -31,6 +34,7 @@ static queue_t finished_callers = {.capacity = QUORING_TASK_CALLERS};
 static bool is_unplugged;
 static bool must_restart;
 static int erases;
+static int frames_for_drive;
 
 /* ---- The flash chip -------------------------------------------------------------------------- */
 
@@ -77,7 +81,8 @@ static quoring_config_t configure(uint8_t id)
     board_t *board = &boards[id];
     quoring_app_t app = {.context = board, .apply = apply, .state = &board->sum, .state_size = sizeof board->sum};
     board->sum = 0;
-    return (quoring_config_t){.size = sizeof config, .cluster = 1, .nodes = NODES, .id = id, .frame = 240, .app = app};
+    return (quoring_config_t){.size = sizeof config, .cluster = 1, .nodes = NODES, .id = id, .frame = 240,
+                              .lease_drift_ppm = 200, .app = app};
 }
 
 static uint64_t now_us(void *context) { return true_us; }
@@ -134,8 +139,10 @@ static void start_peer(uint8_t id)
 
 bool bench_send(const packet_t *packet)
 {
-    if (!is_unplugged) pass_to_peers(boards, packet);
-    return !is_unplugged;
+    if (is_unplugged) return false;
+    if (packet->id == DRIVE_ID) frames_for_drive++;
+    else pass_to_peers(boards, packet);
+    return true;
 }
 
 void bench_step(void)
@@ -231,6 +238,80 @@ static void the_output_ends_in_time_whenever_an_erase_begins(void)
     assert(!is_output_on);
 }
 
+static int send_to_drive(uint64_t end_us)
+{
+    assert(quoring_task_lock());
+    int result = port->send_until(&(quoring_can_frame_t){.id = DRIVE_ID, .size = 1}, 0, end_us);
+    quoring_task_unlock();
+    return result;
+}
+
+static void a_frame_that_leaves_in_time_arrives_once(void)
+{
+    frames_for_drive = 0;
+    for (int frame = 0; frame < 20; frame++) {
+        assert(send_to_drive(config.now_us(NULL) + SECOND / 5) == QUORING_OK);
+        sleep_ticks(2);
+    }
+    assert(frames_for_drive == 20);
+    assert(send_to_drive(config.now_us(NULL)) == QUORING_E_EXPIRED);
+    assert(port->send_until(&(quoring_can_frame_t){.size = 9}, 0, UINT64_MAX) == QUORING_E_TOO_LARGE);
+}
+
+/* The node's thread stands meanwhile, because this one holds its mutex. */
+static void a_frame_is_withdrawn_while_the_node_hangs_whenever_an_erase_begins(void)
+{
+    for (uint32_t early_us = ERASE_US / 2; early_us < 3 * ERASE_US; early_us += TICK_US) {
+        frames_for_drive = 0;
+        is_unplugged = true;
+        sleep_ticks(SECOND / TICK_US); /* the cluster fills its share of the mailboxes */
+        uint64_t end = true_us + SECOND;
+        assert(quoring_task_lock());
+        assert(send_to_drive(config.now_us(NULL) + SECOND) == QUORING_OK);
+        assert(send_to_drive(config.now_us(NULL) + 9 * SECOND) == QUORING_OK);
+        compute(SECOND - early_us);
+        stall(early_us < ERASE_US ? early_us : ERASE_US);
+        while (true_us < end) compute(STEP_US);
+        is_unplugged = false;
+        compute(SECOND / 10);
+        quoring_task_unlock();
+        assert(submit(PATIENCE_US) == QUORING_OK);
+        assert(frames_for_drive == 0);
+    }
+}
+
+static bool another_board_drives(void) { return quoring_may_drive(boards[1].node, true_us) || quoring_may_drive(boards[2].node, true_us); }
+
+void bench_halt(void)
+{
+    is_halted = true;
+    is_unplugged = false;
+    while (!another_board_drives()) stall(STEP_US);
+    assert(!is_output_on);
+    assert(frames_for_drive == 0);
+    exit(0);
+}
+
+/* Each crash has a process of its own. A frame waits behind a loose plug when it comes. */
+static void the_output_of_a_holder_that_crashes_is_off_before_the_next_board_drives(void)
+{
+    for (int id = 1; id < NODES; id++) quoring_prefer_leader(boards[id].node, 0);
+    while (!quoring_may_drive(boards->node, config.now_us(NULL))) sleep_ticks(1);
+    for (void (*const *crash)(void) = port->crashes; *crash; crash++) {
+        if (fork() == 0) {
+            is_unplugged = true;
+            frames_for_drive = 0;
+            if (port->has_can) assert(send_to_drive(quoring_drive_end(boards->node)) == QUORING_OK);
+            port->drive_until(quoring_drive_end(boards->node));
+            assert(is_output_on);
+            (*crash)();
+            abort();
+        }
+        int status;
+        assert(wait(&status) > 0 && status == 0);
+    }
+}
+
 static void the_clock_runs_through_stalls_and_wraps(void)
 {
     uint64_t offset = config.now_us(NULL) - true_us;
@@ -260,6 +341,9 @@ static void run_tests(void *context)
     if (port->has_can) the_node_goes_on_after_bus_off();
     if (port->own_test) port->own_test();
     the_output_ends_in_time_whenever_an_erase_begins();
+    if (port->has_can) a_frame_that_leaves_in_time_arrives_once();
+    if (port->has_can) a_frame_is_withdrawn_while_the_node_hangs_whenever_an_erase_begins();
+    the_output_of_a_holder_that_crashes_is_off_before_the_next_board_drives();
     the_clock_runs_through_stalls_and_wraps();
     sleep_ticks(SECOND / TICK_US);
     assert(boards[1].sum == locked_sum());
@@ -278,19 +362,11 @@ static void open_port(void)
     assert(submit(SECOND) == QUORING_E_TRY_AGAIN);
 }
 
-/* The check waits for the clock in a loop, which takes time on a real chip. */
-static uint64_t slow_now_us(void *context)
-{
-    compute(STEP_US);
-    return config.now_us(context);
-}
-
+/* As in Zephyr's simulator, time passes only while the check lets other threads run. */
 static void check_port(void)
 {
     char text[256];
-    quoring_config_t checked = config;
-    checked.now_us = slow_now_us;
-    int result = quoring_erase_and_check_port(&checked, ERASE_US / 2, text, sizeof text);
+    int result = quoring_erase_and_check_port(&config, ERASE_US / 2, text, sizeof text);
     fputs(text, stderr);
     assert(result == QUORING_OK);
 }

@@ -1,5 +1,6 @@
 /* A mock of ESP-IDF, with the port on it: `esp-idf twai` or `esp-idf radio`. Errors are positive,
- * an erase stops all but interrupts in RAM, and TWAI stays off until it is started again. */
+ * an erase stops all but interrupts in RAM, TWAI stays off until it is started again, and a panic or
+ * a restart leaves the pins and the controller as they are. */
 #include <assert.h>
 #include <string.h>
 
@@ -9,10 +10,13 @@
 #include "esp_now.h"
 #include "esp_partition.h"
 #include "esp_random.h"
+#include "esp_rom_gpio.h"
 #include "esp_timer.h"
 #include "quoring_esp.h"
+#include "soc/gpio_reg.h"
+#include "soc/soc.h"
 
-enum { FLASH_FAILED = 0x6001, PIN = 7 };
+enum { FLASH_FAILED = 0x6001, PIN = 7, TX_PIN = 4, TWAI_SIGNAL = 74 };
 
 static queue_t outgoing = {.capacity = 1, .item_size = sizeof(packet_t)};
 
@@ -63,34 +67,70 @@ void esp_fill_random(void *bytes, size_t size)
 /* ---- Timer and pin --------------------------------------------------------------------------- */
 
 extern char __start_iram[], __stop_iram[];
-static esp_timer_create_args_t timer;
-static uint64_t alarm_us; /* 0 while the timer is stopped */
+typedef struct {
+    esp_timer_create_args_t settings;
+    uint64_t alarm_us; /* 0 while it is stopped */
+} alarm_t;
+
+static alarm_t alarms[2];
+static alarm_t *alarms_end = alarms;
 static bool is_pin_output;
+static uint32_t tx_signal, tx_level;
+
+static void check_is_in_ram(void (*function)(void *))
+{
+    assert((char *)function >= __start_iram);
+    assert((char *)function < __stop_iram);
+}
 
 int64_t esp_timer_get_time(void) { return (int64_t)true_us; }
 
 esp_err_t esp_timer_create(const esp_timer_create_args_t *settings, esp_timer_handle_t *handle)
 {
-    assert(!timer.callback);
-    assert((char *)settings->callback >= __start_iram);
-    assert((char *)settings->callback < __stop_iram);
-    timer = *settings;
-    *handle = &timer;
+    assert(alarms_end < alarms + 2);
+    check_is_in_ram(settings->callback);
+    alarms_end->settings = *settings;
+    *handle = alarms_end++;
     return ESP_OK;
 }
 
 esp_err_t esp_timer_start_once(esp_timer_handle_t handle, uint64_t us)
 {
-    if (alarm_us) return ESP_ERR_INVALID_STATE;
-    alarm_us = true_us + us;
+    alarm_t *alarm = handle;
+    if (alarm->alarm_us) return ESP_ERR_INVALID_STATE;
+    alarm->alarm_us = true_us + us;
     return ESP_OK;
 }
 
 esp_err_t esp_timer_stop(esp_timer_handle_t handle)
 {
-    if (!alarm_us) return ESP_ERR_INVALID_STATE;
-    alarm_us = 0;
+    alarm_t *alarm = handle;
+    if (!alarm->alarm_us) return ESP_ERR_INVALID_STATE;
+    alarm->alarm_us = 0;
     return ESP_OK;
+}
+
+static void run_timers(void)
+{
+    for (alarm_t *alarm = alarms; alarm < alarms_end && !is_halted; alarm++) {
+        if (!alarm->alarm_us || true_us <= alarm->alarm_us) continue;
+        if (is_stalled && alarm->settings.dispatch_method != ESP_TIMER_ISR) continue;
+        alarm->alarm_us = 0;
+        alarm->settings.callback(NULL);
+    }
+}
+
+uint32_t *gpio_register(uint32_t address)
+{
+    assert(address == GPIO_FUNC0_OUT_SEL_CFG_REG + 4 * TX_PIN);
+    return &tx_signal;
+}
+
+void esp_rom_gpio_connect_out_signal(uint32_t pin, uint32_t signal, bool inverts, bool inverts_enable)
+{
+    assert(pin == TX_PIN);
+    assert(tx_level == 1); /* a dominant level would block the bus */
+    tx_signal = signal;
 }
 
 esp_err_t gpio_config(const gpio_config_t *mode)
@@ -101,8 +141,9 @@ esp_err_t gpio_config(const gpio_config_t *mode)
 
 esp_err_t gpio_set_level(gpio_num_t pin, uint32_t level)
 {
-    if (pin != PIN) return ESP_ERR_INVALID_ARG;
-    is_output_on = is_pin_output && level;
+    if (pin == TX_PIN) tx_level = level;
+    else if (pin == PIN) is_output_on = is_pin_output && level;
+    else return ESP_ERR_INVALID_ARG;
     return ESP_OK;
 }
 
@@ -131,6 +172,8 @@ esp_err_t twai_driver_install(const twai_general_config_t *general, const twai_t
 {
     if (messages.capacity > 0) return ESP_ERR_INVALID_STATE;
     assert(timing->bit_rate == BIT_RATE);
+    assert(general->intr_flags & ESP_INTR_FLAG_IRAM);
+    tx_signal = TWAI_SIGNAL;
     messages.capacity = general->rx_queue_len;
     outgoing.capacity = general->tx_queue_len + 1;
     enabled_alerts = general->alerts_enabled;
@@ -140,13 +183,14 @@ esp_err_t twai_driver_install(const twai_general_config_t *general, const twai_t
 
 esp_err_t twai_driver_uninstall(void) { return change_state(TWAI_STATE_STOPPED, TWAI_STATE_STOPPED); }
 esp_err_t twai_start(void) { return change_state(TWAI_STATE_STOPPED, TWAI_STATE_RUNNING); }
+esp_err_t twai_stop(void) { return change_state(TWAI_STATE_RUNNING, TWAI_STATE_STOPPED); }
 esp_err_t twai_initiate_recovery(void) { return change_state(TWAI_STATE_BUS_OFF, TWAI_STATE_RECOVERING); }
 esp_err_t twai_read_alerts(uint32_t *causes, uint32_t ticks) { return queue_take(&alerts, NULL, ticks) ? ESP_OK : ESP_ERR_TIMEOUT; }
 esp_err_t twai_receive(twai_message_t *message, uint32_t ticks) { return queue_take(&messages, message, ticks) ? ESP_OK : ESP_ERR_TIMEOUT; }
 
 esp_err_t twai_get_status_info(twai_status_info_t *status)
 {
-    *status = (twai_status_info_t){.state = state};
+    *status = (twai_status_info_t){.state = state, .msgs_to_tx = (uint32_t)outgoing.count};
     return ESP_OK;
 }
 
@@ -162,7 +206,7 @@ esp_err_t twai_transmit(const twai_message_t *message, uint32_t ticks)
 static void deliver_frame(const packet_t *packet)
 {
     uint32_t bits = packet->id << 21 | packet->bytes[0] << 8 | packet->bytes[1];
-    if (state != TWAI_STATE_RUNNING || is_stalled || ((bits ^ acceptance.acceptance_code) & ~acceptance.acceptance_mask)) return;
+    if (state != TWAI_STATE_RUNNING || is_halted || ((bits ^ acceptance.acceptance_code) & ~acceptance.acceptance_mask)) return;
     twai_message_t message = {.identifier = packet->id, .data_length_code = (uint8_t)packet->size};
     memcpy(message.data, packet->bytes, packet->size);
     queue_put(&messages, &message);
@@ -217,6 +261,31 @@ static void run_wifi(void *context)
     }
 }
 
+/* ---- Crashes, as the linker leads them through the port -------------------------------------- */
+
+void __wrap_panicHandler(void *frame);
+void __wrap_xt_unhandled_exception(void *frame);
+void __wrap_esp_restart_noos(void);
+esp_err_t __wrap_esp_light_sleep_start(void);
+
+/* The other core runs on for a moment. */
+__attribute__((noreturn)) static void halt(void)
+{
+    quoring_esp_drive_until(UINT64_MAX);
+    bench_halt();
+}
+
+void __real_panicHandler(void *frame) { halt(); }
+void __real_xt_unhandled_exception(void *frame) { halt(); }
+void __real_esp_restart_noos(void) { halt(); }
+esp_err_t __real_esp_light_sleep_start(void) { bench_halt(); }
+
+static void let_the_watchdog_bite(void) { __wrap_panicHandler(NULL); }
+static void fail_an_assertion(void) { __wrap_xt_unhandled_exception(NULL); }
+static void sleep_lightly(void) { __wrap_esp_light_sleep_start(); }
+
+static void (*const crashes[])(void) = {let_the_watchdog_bite, fail_an_assertion, __wrap_esp_restart_noos, sleep_lightly, NULL};
+
 /* ---- The program ----------------------------------------------------------------------------- */
 
 static port_t port;
@@ -224,13 +293,13 @@ static port_t port;
 void run_hardware(void)
 {
     bench_step();
-    if (alarm_us && true_us > alarm_us && (!is_stalled || timer.dispatch_method == ESP_TIMER_ISR)) {
-        alarm_us = 0;
-        timer.callback(NULL);
-    }
-    assert(alarm_us || !is_output_on);
+    run_timers();
+    assert(alarms[0].alarm_us || !is_output_on);
+    /* A controller that does not hear its own bits counts errors. */
+    bool is_cut_off = port.has_can && tx_signal != TWAI_SIGNAL;
+    if (is_cut_off && outgoing.count > 0 && true_us % (3 * SECOND / 10) == 0) fail_bus();
     if (change_state(TWAI_STATE_RECOVERING, TWAI_STATE_STOPPED) == ESP_OK) alert(TWAI_ALERT_BUS_RECOVERED);
-    if (outgoing.count > 0 && !is_stalled && (bench_send((packet_t *)outgoing.items) || !port.has_can)) {
+    if (outgoing.count > 0 && !is_cut_off && (bench_send((packet_t *)outgoing.items) || !port.has_can)) {
         queue_take(&outgoing, NULL, 0);
         alert(TWAI_ALERT_TX_SUCCESS);
     }
@@ -243,9 +312,9 @@ static void open_port(quoring_config_t *config, quoring_can_t *can)
     assert(quoring_esp_open(config, "quoring") == QUORING_OK);
     assert(quoring_esp_output(-1) == QUORING_E_ARGUMENT);
     assert(quoring_esp_output(PIN) == QUORING_OK);
-    assert(quoring_esp_twai(&(quoring_can_t){.bit_rate = 83333}, 4, 5, NULL) == QUORING_E_BUS);
+    assert(quoring_esp_twai(&(quoring_can_t){.bit_rate = 83333}, TX_PIN, 5, NULL) == QUORING_E_BUS);
     assert(quoring_esp_now(&(quoring_config_t){.frame = 256}) == QUORING_E_FRAME);
-    assert((port.has_can ? quoring_esp_twai(can, 4, 5, NULL) : quoring_esp_now(config)) == QUORING_OK);
+    assert((port.has_can ? quoring_esp_twai(can, TX_PIN, 5, NULL) : quoring_esp_now(config)) == QUORING_OK);
 }
 
 static void run_node(void *context) { bench_run(&port); }
@@ -253,7 +322,8 @@ static void run_node(void *context) { bench_run(&port); }
 int main(int count, char **words)
 {
     bool has_can = strcmp(words[1], "twai") == 0;
-    port = (port_t){has_can, open_port, quoring_esp_drive_until, has_can ? deliver_frame : deliver_datagram, fail_bus, NULL};
+    port = (port_t){has_can, open_port, quoring_esp_drive_until, quoring_esp_twai_send_until, crashes,
+                    has_can ? deliver_frame : deliver_datagram, fail_bus, NULL};
     spawn(run_node, NULL, 1);
     spawn(run_wifi, NULL, 23);
     run_threads();

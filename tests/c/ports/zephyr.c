@@ -1,5 +1,6 @@
 /* A mock of Zephyr, with the port on it. The flash driver spins and needs alignment, the counter
- * has 24 bits, and the CAN controller sends its newest frame first. */
+ * has 24 bits, the CAN controller sends its newest frame first, only the first filter that fits gets
+ * a frame, and a fatal error or a reboot leaves the pin as it is. */
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -10,6 +11,7 @@
 #include <zephyr/drivers/flash.h>
 #include <zephyr/drivers/gpio.h>
 #include <zephyr/drivers/hwinfo.h>
+#include <zephyr/pm/policy.h>
 #include <zephyr/shell/shell.h>
 #include <zephyr/storage/flash_map.h>
 
@@ -41,6 +43,12 @@ void k_spin_unlock(struct k_spinlock *lock, k_spinlock_key_t key)
     masks = key;
 }
 
+static unsigned locked_states;
+static char console[256];
+
+void pm_policy_state_lock_get(enum pm_state state, uint8_t substate) { locked_states |= 1u << state; }
+void printk(const char *text) { strncat(console, text, sizeof console - strlen(console) - 1); }
+
 ssize_t hwinfo_get_device_id(uint8_t *bytes, size_t size)
 {
     memset(bytes, 0x42, MIN(size, 12));
@@ -59,6 +67,8 @@ int entropy_get_entropy(const struct device *device, uint8_t *bytes, uint16_t si
 enum { FIRST_FULL_PAGE = 4 * PAGE };
 static struct flash_area partition;
 static bool is_erasing;
+off_t described_offset;
+size_t described_size;
 
 int flash_area_open(uint8_t id, const struct flash_area **area)
 {
@@ -148,10 +158,15 @@ int gpio_pin_set_dt(const struct gpio_dt_spec *pin, int level)
 
 enum { MAILBOXES = 3 };
 static enum can_state state = CAN_STATE_STOPPED;
-static struct can_filter filter;
-static can_rx_callback_t on_received;
-static can_tx_callback_t on_sent;
-static packet_t mailboxes[MAILBOXES];
+static struct {
+    struct can_filter filter;
+    can_rx_callback_t callback;
+} filters[2];
+static struct {
+    packet_t packet;
+    can_tx_callback_t callback;
+    void *context;
+} mailboxes[MAILBOXES];
 static int full_mailboxes;
 static bool fails_at_next_frame;
 static uint64_t recovery_us;
@@ -171,6 +186,18 @@ int can_start(const struct device *device)
     return 0;
 }
 
+int can_stop(const struct device *device)
+{
+    assert(masks == 0);
+    if (state == CAN_STATE_STOPPED) return -EALREADY;
+    state = CAN_STATE_STOPPED;
+    while (full_mailboxes > 0) {
+        full_mailboxes--;
+        mailboxes[full_mailboxes].callback(NULL, -ENETDOWN, mailboxes[full_mailboxes].context);
+    }
+    return 0;
+}
+
 int can_get_state(const struct device *device, enum can_state *result, void *errors)
 {
     *result = state;
@@ -180,13 +207,25 @@ int can_get_state(const struct device *device, enum can_state *result, void *err
 int can_add_rx_filter(const struct device *device, can_rx_callback_t callback, void *context, const struct can_filter *wanted)
 {
     if (wanted->mask > CAN_STD_ID_MASK) return -EINVAL;
-    if (on_received) return -ENOSPC;
-    filter = *wanted;
-    on_received = callback;
-    return 0;
+    int id = filters[0].callback ? 1 : 0;
+    if (filters[id].callback) return -ENOSPC;
+    filters[id].filter = *wanted;
+    filters[id].callback = callback;
+    return id;
 }
 
-void can_remove_rx_filter(const struct device *device, int id) { on_received = NULL; }
+void can_remove_rx_filter(const struct device *device, int id) { filters[id].callback = NULL; }
+
+static void pass_to_filter(struct can_frame *frame)
+{
+    for (int id = 0; id < 2; id++) {
+        const struct can_filter *filter = &filters[id].filter;
+        bool has_same_format = !(frame->flags & CAN_FRAME_IDE) == !(filter->flags & CAN_FILTER_IDE);
+        if (!filters[id].callback || !has_same_format || ((frame->id ^ filter->id) & filter->mask)) continue;
+        filters[id].callback(NULL, frame, NULL);
+        return;
+    }
+}
 
 int can_send(const struct device *device, const struct can_frame *frame, k_timeout_t timeout, can_tx_callback_t callback, void *context)
 {
@@ -194,21 +233,22 @@ int can_send(const struct device *device, const struct can_frame *frame, k_timeo
     assert(frame->flags == 0);
     if (state != CAN_STATE_ERROR_ACTIVE) return -ENETUNREACH;
     if (full_mailboxes == MAILBOXES) return -EAGAIN;
-    packet_t *packet = &mailboxes[full_mailboxes++];
+    packet_t *packet = &mailboxes[full_mailboxes].packet;
     *packet = (packet_t){.id = frame->id, .size = frame->dlc};
     memcpy(packet->bytes, frame->data, packet->size);
-    on_sent = callback;
+    mailboxes[full_mailboxes].callback = callback;
+    mailboxes[full_mailboxes++].context = context;
     return 0;
 }
 
 /* A classic frame of 8 bytes may have the length code 15. A remote frame follows each frame. */
 static void deliver(const packet_t *packet)
 {
-    if (state != CAN_STATE_ERROR_ACTIVE || is_stalled || ((packet->id ^ filter.id) & filter.mask)) return;
+    if (state != CAN_STATE_ERROR_ACTIVE || is_stalled) return;
     struct can_frame frame = {.id = packet->id, .dlc = packet->size == 8 ? 15 : (uint8_t)packet->size};
     memcpy(frame.data, packet->bytes, packet->size);
-    on_received(NULL, &frame, NULL);
-    on_received(NULL, &(struct can_frame){.id = packet->id, .dlc = 8, .flags = CAN_FRAME_RTR}, NULL);
+    pass_to_filter(&frame);
+    pass_to_filter(&(struct can_frame){.id = packet->id, .dlc = 8, .flags = CAN_FRAME_RTR});
 }
 
 static void run_controller(void)
@@ -220,9 +260,9 @@ static void run_controller(void)
         full_mailboxes = 0;
         state = CAN_STATE_BUS_OFF;
         recovery_us = true_us + STEP_US;
-    } else if (bench_send(&mailboxes[full_mailboxes - 1])) {
+    } else if (bench_send(&mailboxes[full_mailboxes - 1].packet)) {
         full_mailboxes--;
-        on_sent(NULL, 0, NULL);
+        if (!is_halted) mailboxes[full_mailboxes].callback(NULL, 0, mailboxes[full_mailboxes].context);
     }
 }
 
@@ -255,11 +295,66 @@ static void the_shell_shows_the_node(void)
     assert(shows("counters", "can_"));
 }
 
+/* ---- The other tests of this port ------------------------------------------------------------ */
+
+static uint32_t heard_ids;
+
+static void hear(const quoring_can_frame_t *frame, uint8_t flags) { heard_ids += frame->id + flags; }
+
+static void the_listener_gets_the_frames_of_other_devices(void)
+{
+    masks++;
+    pass_to_filter(&(struct can_frame){.id = FIRST_ID, .flags = CAN_FRAME_IDE});
+    pass_to_filter(&(struct can_frame){.id = 0x100});
+    pass_to_filter(&(struct can_frame){.id = 0x200, .flags = CAN_FRAME_RTR});
+    masks--;
+    assert(heard_ids == FIRST_ID + QUORING_CAN_EXTENDED + 0x100);
+}
+
+static void a_lease_that_is_shorter_than_the_stall_is_reported(void)
+{
+    quoring_zephyr_drive_until(quoring_zephyr_now_us() + SECOND);
+    quoring_zephyr_drive_until(0);
+    assert(console[0] == 0);
+    quoring_zephyr_drive_until(quoring_zephyr_now_us() + CONFIG_QUORING_STALL_MS * USEC_PER_MSEC);
+    assert(!is_output_on && strstr(console, "CONFIG_QUORING_STALL_MS"));
+}
+
+static void run_own_tests(void)
+{
+    assert(locked_states >> PM_STATE_SUSPEND_TO_IDLE == 7);
+    the_shell_shows_the_node();
+    the_listener_gets_the_frames_of_other_devices();
+    a_lease_that_is_shorter_than_the_stall_is_reported();
+}
+
+/* ---- Crashes, as the linker leads them through the port -------------------------------------- */
+
+void __wrap_z_fatal_error(unsigned int reason, const void *registers);
+void __wrap_sys_reboot(int type);
+void __wrap_sys_poweroff(void);
+
+FUNC_NORETURN static void reset_controller_and_halt(void)
+{
+    full_mailboxes = 0;
+    bench_halt();
+}
+
+void __real_z_fatal_error(unsigned int reason, const void *registers) { bench_halt(); }
+void __real_sys_reboot(int type) { reset_controller_and_halt(); }
+void __real_sys_poweroff(void) { reset_controller_and_halt(); }
+
+static void fail_an_assertion(void) { __wrap_z_fatal_error(0, NULL); }
+static void reboot(void) { __wrap_sys_reboot(0); }
+
+static void (*const crashes[])(void) = {fail_an_assertion, reboot, __wrap_sys_poweroff, NULL};
+
 /* ---- The program ----------------------------------------------------------------------------- */
 
 void run_hardware(void)
 {
     bench_step();
+    if (is_halted) run_controller();
     if (is_stalled) return;
     if (alarm_us && true_us >= alarm_us) {
         alarm_us = 0;
@@ -271,6 +366,8 @@ void run_hardware(void)
 static int open_at(quoring_config_t *config, off_t offset, size_t size)
 {
     partition = (struct flash_area){.fa_off = offset, .fa_size = size};
+    described_offset = offset;
+    described_size = size;
     return quoring_zephyr_open(config);
 }
 
@@ -282,11 +379,15 @@ static void open_port(quoring_config_t *config, quoring_can_t *can)
     assert(open_at(config, FIRST_FULL_PAGE - PAGE, PAGES * PAGE) == QUORING_E_PAGE);
     assert(open_at(config, FIRST_FULL_PAGE + 8, PAGES * PAGE) == QUORING_E_PAGE);
     assert(open_at(config, FIRST_FULL_PAGE, PAGES * PAGE - 8) == QUORING_E_PAGE);
-    assert(open_at(config, FIRST_FULL_PAGE, PAGE) == QUORING_E_LOG_SPACE);
+    assert(open_at(config, FIRST_FULL_PAGE, 4 * PAGE) == QUORING_E_LOG_SPACE);
+    described_offset += PAGE;
+    assert(quoring_zephyr_open(config) == QUORING_E_FLASH);
     assert(open_at(config, FIRST_FULL_PAGE, PAGES * PAGE) == QUORING_OK);
     assert(quoring_zephyr_output() == QUORING_OK);
     assert(quoring_zephyr_can(&(quoring_can_t){.flags = QUORING_CAN_FD}) == QUORING_E_BUS);
-    assert(quoring_zephyr_can(can) == QUORING_OK);
+    /* The first start has the filter for the cluster, and the second has the listener. */
+    static int starts;
+    assert(quoring_zephyr_can_with_listener(can, starts++ == 0 ? NULL : hear) == QUORING_OK);
     assert(shows("status", "no node runs"));
 }
 
@@ -294,15 +395,17 @@ static void fail_bus(void) { fails_at_next_frame = true; }
 
 void quoring_main(void)
 {
-    bench_run(&(port_t){true, open_port, quoring_zephyr_drive_until, deliver, fail_bus, the_shell_shows_the_node});
+    bench_run(&(port_t){true, open_port, quoring_zephyr_drive_until, quoring_zephyr_can_send_until, crashes, deliver,
+                        fail_bus, run_own_tests});
 }
 
 static void enter(void *thread) { ((struct k_thread *)thread)->entry(NULL, NULL, NULL); }
 
 int main(void)
 {
-    extern struct k_thread quoring_thread, quoring_eraser;
+    extern struct k_thread quoring_thread, quoring_eraser, quoring_withdrawer;
     spawn(enter, &quoring_thread, -quoring_thread.priority);
     spawn(enter, &quoring_eraser, -quoring_eraser.priority);
+    spawn(enter, &quoring_withdrawer, -quoring_withdrawer.priority);
     run_threads();
 }

@@ -56,9 +56,15 @@ set(port "${root}/ports/zephyr")
 zephyr_include_directories("${port}" "${root}/ports/common" "${root}/testing")
 zephyr_library_named(quoring_port)
 zephyr_library_sources("${port}/zephyr_clock.c" "${port}/zephyr_flash.c" "${port}/zephyr_kernel.c"
-  "${root}/ports/common/quoring_task.c" "${root}/testing/check_port.c")
+  "${port}/zephyr_stop.c" "${root}/ports/common/quoring_task.c" "${root}/testing/check_port.c"
+  "${root}/testing/check_pair.c")
+# zephyr_stop.c switches the output off before these functions.
+zephyr_link_libraries(-Wl,--wrap=z_fatal_error,--wrap=sys_reboot,--wrap=sys_poweroff)
 if(CONFIG_CAN)
   zephyr_library_sources("${port}/zephyr_can.c")
+endif()
+if(CONFIG_QUORING_WITHDRAWAL)
+  zephyr_library_sources("${port}/zephyr_withdrawal.c")
 endif()
 if(CONFIG_QUORING_SHELL)
   zephyr_library_sources("${port}/zephyr_shell.c")

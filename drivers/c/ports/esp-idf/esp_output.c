@@ -4,15 +4,11 @@
 #include "esp_timer.h"
 #include "freertos/FreeRTOS.h"
 
-#include "../common/quoring_port.h"
-#include "quoring_esp.h"
+#include "esp_parts.h"
 
 #if !CONFIG_ESP_TIMER_SUPPORTS_ISR_DISPATCH_METHOD || !CONFIG_GPIO_CTRL_FUNC_IN_IRAM
 #error "The output needs CONFIG_ESP_TIMER_SUPPORTS_ISR_DISPATCH_METHOD and CONFIG_GPIO_CTRL_FUNC_IN_IRAM."
 #endif
-
-/* The timer is set earlier by this, for the time that its start and its interrupt take. */
-enum { LATENCY_US = 1000 };
 
 static portMUX_TYPE guard = portMUX_INITIALIZER_UNLOCKED;
 static esp_timer_handle_t timer;
@@ -33,6 +29,7 @@ int quoring_esp_output(int pin)
     const gpio_config_t mode = {.pin_bit_mask = 1ull << pin, .mode = GPIO_MODE_OUTPUT};
     if (gpio_config(&mode) != ESP_OK) return QUORING_E_ARGUMENT;
     output = (gpio_num_t)pin;
+    quoring_esp_stop.end_output = end_output;
     return timer || esp_timer_create(&settings, &timer) == ESP_OK ? QUORING_OK : QUORING_E_MEMORY;
 }
 
@@ -44,5 +41,6 @@ void quoring_esp_drive_until(uint64_t end_us)
     uint32_t left = quoring_time_left((uint64_t)esp_timer_get_time() + LATENCY_US, end_us, QUORING_LONGEST_DRIVE_US);
     gpio_set_level(output, left > 0);
     if (left > 0 && esp_timer_start_once(timer, left) != ESP_OK) end_output(NULL);
+    if (quoring_esp_stop.has_begun) end_output(NULL);
     portEXIT_CRITICAL(&guard);
 }

@@ -5,10 +5,11 @@
 #include "freertos/FreeRTOS.h"
 #include "freertos/task.h"
 
-#include "../common/quoring_port.h"
-#include "quoring_esp.h"
+#include "esp_parts.h"
 
-enum { SENT_FRAMES = 2, RECEIVED_FRAMES = 64, WATCHER_STACK = 2048, PASSIVE_ERRORS = 128 };
+/* The cluster leaves the rest of the queue to the program. */
+enum { FRAMES_OF_CLUSTER = 2, SENT_FRAMES = 4 };
+enum { RECEIVED_FRAMES = 64, WATCHER_STACK = 2048, PASSIVE_ERRORS = 128 };
 
 static const struct {
     uint32_t bit_rate;
@@ -20,7 +21,9 @@ static const struct {
     {1000000, TWAI_TIMING_CONFIG_1MBITS()},
 };
 
-static quoring_can_t bus;
+quoring_esp_controller_t quoring_esp_controller;
+
+static const quoring_can_t *const bus = &quoring_esp_controller.bus;
 static quoring_esp_listener_t *listener;
 static TaskHandle_t watcher;
 
@@ -34,14 +37,24 @@ static void watch(void *context)
     }
 }
 
-static int send_frame(void *context, const quoring_can_frame_t *frame)
+int quoring_esp_transmit(const quoring_can_frame_t *frame, uint8_t flags)
 {
-    (void)context;
     twai_message_t message = {.flags = 0, .identifier = frame->id, .data_length_code = frame->size};
-    message.extd = (bus.flags & QUORING_CAN_EXTENDED) != 0;
+    message.extd = (flags & QUORING_CAN_EXTENDED) != 0;
     memcpy(message.data, frame->data, frame->size);
     esp_err_t error = twai_transmit(&message, 0);
     return error == ESP_OK ? QUORING_OK : error == ESP_ERR_TIMEOUT ? QUORING_BUSY : QUORING_E_BUS;
+}
+
+static int send_frame(void *context, const quoring_can_frame_t *frame)
+{
+    (void)context;
+    twai_status_info_t status;
+    bool is_running = twai_get_status_info(&status) == ESP_OK && status.state == TWAI_STATE_RUNNING;
+    if (is_running && status.msgs_to_tx >= FRAMES_OF_CLUSTER) return QUORING_BUSY;
+    int result = quoring_esp_transmit(frame, bus->flags);
+    if (result == QUORING_OK) quoring_esp_controller.frames_of_cluster++;
+    return result;
 }
 
 /* The filter cannot tell the two lengths of identifiers apart. */
@@ -55,7 +68,7 @@ static int receive_frame(void *context, quoring_can_frame_t *frame)
         frame->id = message.identifier;
         frame->size = message.data_length_code < 8 ? message.data_length_code : 8;
         memcpy(frame->data, message.data, frame->size);
-        if (quoring_is_own_frame(&bus, frame->id, flags)) return QUORING_OK;
+        if (quoring_is_own_frame(bus, frame->id, flags)) return QUORING_OK;
         if (listener) listener(frame, flags);
     }
     return QUORING_BUSY;
@@ -66,6 +79,7 @@ static int bus_state(void *context)
 {
     (void)context;
     twai_status_info_t status;
+    if (quoring_esp_controller.on_poll) quoring_esp_controller.on_poll();
     if (twai_get_status_info(&status) != ESP_OK) return QUORING_BUS_FAILED;
     if (status.state == TWAI_STATE_BUS_OFF) twai_initiate_recovery();
     if (status.state == TWAI_STATE_STOPPED) twai_start();
@@ -88,16 +102,17 @@ static int install(const twai_timing_config_t *timing, gpio_num_t tx_pin, gpio_n
     general.tx_queue_len = SENT_FRAMES;
     general.rx_queue_len = RECEIVED_FRAMES;
     general.alerts_enabled = TWAI_ALERT_RX_DATA | TWAI_ALERT_TX_SUCCESS | TWAI_ALERT_BUS_OFF | TWAI_ALERT_BUS_RECOVERED;
-#ifdef CONFIG_TWAI_ISR_IN_IRAM
+#ifdef CONFIG_TWAI_ISR_IN_IRAM /* the component selects it */
     general.intr_flags |= ESP_INTR_FLAG_IRAM; /* it then receives during an erase */
 #endif
-    int shift = bus.flags & QUORING_CAN_EXTENDED ? 3 : 21;
+    int shift = bus->flags & QUORING_CAN_EXTENDED ? 3 : 21;
     const twai_filter_config_t filter = {
-        .acceptance_code = bus.first_id << shift,
+        .acceptance_code = bus->first_id << shift,
         .acceptance_mask = listener ? UINT32_MAX : ~(QUORING_CAN_MASK << shift), /* the ignored bits */
         .single_filter = true,
     };
     if (twai_driver_install(&general, timing, &filter) != ESP_OK) return QUORING_E_BUS;
+    quoring_esp_controller.tx_pin = tx_pin;
     if (xTaskCreate(watch, "quoring_twai", WATCHER_STACK, NULL, uxTaskPriorityGet(NULL), &watcher) != pdPASS) {
         twai_driver_uninstall();
         return QUORING_E_MEMORY;
@@ -114,7 +129,7 @@ int quoring_esp_twai(quoring_can_t *can, int tx_pin, int rx_pin, quoring_esp_lis
     can->send = send_frame;
     can->receive = receive_frame;
     can->state = bus_state;
-    bus = *can;
+    quoring_esp_controller.bus = *can;
     listener = new_listener;
     return watcher ? QUORING_OK : install(timing, (gpio_num_t)tx_pin, (gpio_num_t)rx_pin);
 }

@@ -1,4 +1,4 @@
-/* The port for ESP-IDF 5. CONFIG_QUORING_PORT adds it, with quoring_task.h. The chapter "Ports for
+/* The port for ESP-IDF 5.0.1 to 6. CONFIG_QUORING_PORT adds it, with quoring_task.h. The chapter "Ports for
  * C" says on what it has run. */
 #ifndef QUORING_ESP_H
 #define QUORING_ESP_H
@@ -18,7 +18,9 @@ extern "C" {
  * flag `encrypted`, such as:   quoring, data, undefined, , 40K */
 int quoring_esp_open(quoring_config_t *config, const char *partition_label);
 
-/* Makes a pin the output, and sets it low. It floats after a reset, so pull it down. */
+/* Makes a pin the output, and sets it low. It floats after power-on, so pull it down. A restart by
+ * software leaves pins as they are. So the port sets this one low before a panic, esp_restart() and
+ * a light sleep. Its component passes `--wrap` to the linker for that. */
 int quoring_esp_output(int pin);
 
 /* Keeps that pin high until this time, for a minute at most. An interrupt in RAM ends the output,
@@ -30,11 +32,20 @@ typedef void quoring_esp_listener_t(const quoring_can_frame_t *frame, uint8_t fl
 
 /* Installs the driver `driver/twai.h` for the identifiers and the bit rate in `can`, and fills in
  * the rest of it for quoring_add_can(). Without a `listener`, the controller drops the frames of
- * other devices. Send your own with twai_transmit(). A second call keeps the driver as it is.
+ * other devices. Send your own with twai_transmit(), unless they drive an output. A second call
+ * keeps the driver as it is. That driver aborts at boot if the program also links `esp_twai.h`.
  *
  * Returns QUORING_E_BUS if the driver fails, for CAN FD, and for other rates than 50, 100, 125,
  * 250, 500, 800 and 1000 kbit/s. */
 int quoring_esp_twai(quoring_can_t *can, int tx_pin, int rx_pin, quoring_esp_listener_t *listener);
+
+/* Sends a frame of your own, and withdraws it if it cannot arrive by `end_us`, such as
+ * quoring_drive_end(). All waiting frames are then lost. An interrupt in RAM does that, also during
+ * an erase, and so does a panic. Call it in the node's task, or after quoring_task_lock().
+ *
+ * Returns QUORING_BUSY if there is no space, QUORING_E_EXPIRED if it is too late already,
+ * QUORING_E_TOO_LARGE for more than 8 bytes, and QUORING_E_BUS if the driver refuses it. */
+int quoring_esp_twai_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
 
 /* Makes ESP-NOW the link, and takes its callback for received messages. Start Wi-Fi first: as a
  * station, without power saving, and on the same channel on all boards. All messages are broadcast,

@@ -3,14 +3,22 @@
  *
  *     / {
  *         chosen {
- *             quoring,partition = &storage_partition;   // pages of equal size
+ *             quoring,partition = &storage_partition;   // five pages or more, of equal size
  *             quoring,clock = &counter0;                // counts up, for 60 s or more, from 1 kHz
  *             zephyr,canbus = &can1;
  *         };
  *         zephyr,user { quoring-gpios = <&gpioa 1 GPIO_ACTIVE_HIGH>; };  // the output, on the chip
  *     };
+ *     &timers2 {                                        // an STM32 at 170 MHz
+ *         status = "okay";
+ *         st,prescaler = <169>;                         // or it wraps after 25 s
+ *         counter0: counter { status = "okay"; };
+ *     };
+ *
+ * Most boards have too small a `storage_partition`, so enlarge it in your overlay.
  *
  * The clock is a counter, because the kernel's time can fall behind while an erase stalls the chip.
+ * Counters stand still in deep sleep, so with CONFIG_PM the port locks those states.
  */
 #ifndef QUORING_ZEPHYR_H
 #define QUORING_ZEPHYR_H
@@ -27,7 +35,8 @@ void quoring_main(void);
 
 /* Sets clock and flash in `config`, and does quoring_task_open(). It sets the chip id with
  * CONFIG_HWINFO, and the random number with CONFIG_ENTROPY_GENERATOR. Returns QUORING_E_CLOCK_STOOD
- * for a counter that does not fit, and QUORING_E_FLASH or QUORING_E_PAGE for such a partition. */
+ * for a counter that does not fit, and QUORING_E_FLASH, QUORING_E_PAGE or QUORING_E_LOG_SPACE for
+ * such a partition. Nordic's Partition Manager must leave it where the devicetree has it. */
 int quoring_zephyr_open(quoring_config_t *config);
 
 /* Returns the time. Interrupts may call it. */
@@ -35,14 +44,34 @@ uint64_t quoring_zephyr_now_us(void);
 
 /* With CONFIG_CAN: adds a filter for the identifiers in `can`, and fills in the rest of it for
  * quoring_add_can(). It sets the bit rates and starts the controller, unless that runs already.
- * Your program may have its own filters and frames. Returns QUORING_E_BUS if the driver fails. */
+ * So for other sample points than Zephyr's, start it yourself. Returns QUORING_E_BUS if the driver
+ * fails.
+ *
+ * Your program may send its own frames. Its filters must not accept those of the cluster, because
+ * only one filter gets each frame. To hear all other devices, use the next function. */
 int quoring_zephyr_can(quoring_can_t *can);
+
+/* Takes a frame of another device, in the interrupt. `flags` are those of quoring_can_t. */
+typedef void quoring_zephyr_listener_t(const quoring_can_frame_t *frame, uint8_t flags);
+
+/* Does the same with filters for all frames. Add none of your own. */
+int quoring_zephyr_can_with_listener(quoring_can_t *can, quoring_zephyr_listener_t *listener);
+
+/* With CONFIG_QUORING_WITHDRAWAL: sends a frame of your own from a thread, and withdraws it if it
+ * cannot arrive by `end_us`, such as quoring_drive_end(). A thread of the highest priority restarts
+ * the controller for that, CONFIG_QUORING_STALL_MS and two ticks earlier, and all waiting frames
+ * are lost. If such a frame waits at a fatal error, the port reboots at once.
+ *
+ * Returns QUORING_BUSY if there is no space, QUORING_E_EXPIRED if it is too late already,
+ * QUORING_E_TOO_LARGE if its format cannot hold it, and QUORING_E_BUS if the driver refuses it. */
+int quoring_zephyr_can_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
 
 /* With CONFIG_GPIO and `quoring-gpios`: makes that pin an inactive output. */
 int quoring_zephyr_output(void);
 
 /* Keeps the pin active until this time, for 30 s at most. The interrupt of the counter's first
- * alarm ends the output. An erase can delay it, so it is set CONFIG_QUORING_STALL_MS earlier. */
+ * alarm ends the output. An erase can delay it, so it is set CONFIG_QUORING_STALL_MS earlier.
+ * A fatal error, a reboot and a power-off end the output at once, before any handler of yours. */
 void quoring_zephyr_drive_until(uint64_t end_us);
 
 #ifdef __cplusplus

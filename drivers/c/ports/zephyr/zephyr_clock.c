@@ -2,6 +2,7 @@
 #include <zephyr/drivers/counter.h>
 #include <zephyr/drivers/gpio.h>
 #include <zephyr/kernel.h>
+#include <zephyr/pm/policy.h>
 
 #include "zephyr_parts.h"
 
@@ -35,6 +36,19 @@ static uint64_t now_us(void *context)
     return quoring_zephyr_now_us();
 }
 
+/* The counter stands still in these states, and its interrupt would not end the output. */
+static void forbid_deep_sleep(void)
+{
+#ifdef CONFIG_PM
+    static bool is_forbidden;
+    if (is_forbidden) return;
+    is_forbidden = true;
+    for (int state = PM_STATE_SUSPEND_TO_IDLE; state <= PM_STATE_SOFT_OFF; state++) {
+        pm_policy_state_lock_get((enum pm_state)state, PM_ALL_SUBSTATES);
+    }
+#endif
+}
+
 int quoring_zephyr_clock(quoring_config_t *config)
 {
     if (!device_is_ready(counter) || !counter_is_counting_up(counter)) return QUORING_E_CLOCK_STOOD;
@@ -42,14 +56,21 @@ int quoring_zephyr_clock(quoring_config_t *config)
     if (hz < LOWEST_HZ || counter_get_top_value(counter) / hz < SHORTEST_PERIOD_S) return QUORING_E_CLOCK_STOOD;
     int error = counter_start(counter);
     if (error != 0 && error != -EALREADY) return QUORING_E_CLOCK_STOOD;
+    forbid_deep_sleep();
     config->now_us = now_us;
     return QUORING_OK;
 }
 
-#if defined(CONFIG_GPIO) && DT_NODE_HAS_PROP(DT_PATH(zephyr_user), quoring_gpios)
+#ifdef QUORING_HAS_OUTPUT
 
 static const struct gpio_dt_spec output = GPIO_DT_SPEC_GET(DT_PATH(zephyr_user), quoring_gpios);
 static struct k_spinlock output_lock;
+static bool is_configured;
+
+void quoring_zephyr_end_output(void)
+{
+    if (is_configured) gpio_pin_set_dt(&output, 0);
+}
 
 static void end_output(const struct device *device, uint8_t channel, uint32_t value, void *context)
 {
@@ -57,13 +78,27 @@ static void end_output(const struct device *device, uint8_t channel, uint32_t va
     ARG_UNUSED(channel);
     ARG_UNUSED(value);
     ARG_UNUSED(context);
-    gpio_pin_set_dt(&output, 0);
+    quoring_zephyr_end_output();
 }
 
 int quoring_zephyr_output(void)
 {
     if (!device_is_ready(output.port) || counter_get_num_of_channels(counter) == 0) return QUORING_E_ARGUMENT;
-    return gpio_pin_configure_dt(&output, GPIO_OUTPUT_INACTIVE) == 0 ? QUORING_OK : QUORING_E_ARGUMENT;
+    is_configured = gpio_pin_configure_dt(&output, GPIO_OUTPUT_INACTIVE) == 0;
+    return is_configured ? QUORING_OK : QUORING_E_ARGUMENT;
+}
+
+/* Says once why the output stays off, although its end has just been moved to a later time. */
+static void report_short_lease(uint64_t end_us, bool is_on)
+{
+    static uint64_t last_end_us;
+    static bool is_reported;
+    bool is_renewed = end_us > last_end_us && end_us > quoring_zephyr_now_us();
+    last_end_us = end_us;
+    if (is_on || !is_renewed || is_reported) return;
+    is_reported = true;
+    printk("quoring: the output stays off, because CONFIG_QUORING_STALL_MS is longer than its lease. "
+           "Lengthen the election timeout and the time of fitness.\n");
 }
 
 void quoring_zephyr_drive_until(uint64_t end_us)
@@ -77,6 +112,7 @@ void quoring_zephyr_drive_until(uint64_t end_us)
     bool is_on = left >= USEC_PER_MSEC && alarm.ticks > 1 && counter_set_channel_alarm(counter, 0, &alarm) == 0;
     gpio_pin_set_dt(&output, is_on);
     k_spin_unlock(&output_lock, key);
+    report_short_lease(end_us, is_on);
 }
 
 #endif

@@ -7,12 +7,34 @@
 
 #include "zephyr_parts.h"
 
+#define PARTITION DT_CHOSEN(quoring_partition)
+
 #if !DT_HAS_CHOSEN(quoring_partition)
 #error "Name a partition as `quoring,partition` in the node `chosen` of the devicetree: see quoring_zephyr.h."
-#elif DT_NODE_HAS_COMPAT(DT_CHOSEN(quoring_partition), zephyr_mapped_partition)
-#define AREA_ID DT_MAPPED_PARTITION_ID(DT_CHOSEN(quoring_partition))
+#elif DT_NODE_HAS_COMPAT(PARTITION, zephyr_mapped_partition)
+#define AREA_ID DT_MAPPED_PARTITION_ID(PARTITION)
+#define FLASH_CHIP DT_MEM_FROM_MAPPED_PARTITION(PARTITION)
 #else
-#define AREA_ID DT_FIXED_PARTITION_ID(DT_CHOSEN(quoring_partition))
+#define AREA_ID DT_FIXED_PARTITION_ID(PARTITION)
+#define FLASH_CHIP DT_GPARENT(PARTITION)
+#endif
+
+#if defined(CONFIG_QUORING_STM32_UNGUARDED) && !defined(CONFIG_QUORING_OWN_ECC_GUARD) && \
+    DT_NODE_HAS_COMPAT(FLASH_CHIP, st_stm32_nv_flash)
+#error "On this STM32, a power cut during a write would make each start end in the NMI. Put `quoring,partition` on an external flash, or catch that NMI in the driver and set CONFIG_QUORING_OWN_ECC_GUARD."
+#endif
+
+#if (defined(QUORING_HAS_OUTPUT) || defined(CONFIG_QUORING_WITHDRAWAL)) && !defined(CONFIG_QUORING_ERASE_DOES_NOT_STALL)
+#ifdef CONFIG_QUORING_STM32_TWO_BANKS
+#define SECOND_BANK 0x100000
+#define IS_IN_OTHER_BANK ((DT_REG_ADDR(PARTITION) & SECOND_BANK) && CONFIG_FLASH_LOAD_OFFSET < SECOND_BANK)
+#else
+#define IS_IN_OTHER_BANK false
+#endif
+BUILD_ASSERT(IS_IN_OTHER_BANK || DT_PROP_OR(FLASH_CHIP, max_erase_time, 0) <= CONFIG_QUORING_STALL_MS,
+             "An erase can stall this chip for longer than CONFIG_QUORING_STALL_MS, and two boards would then drive. "
+             "Set that to the max-erase-time of the flash, with a longer election timeout. Or put the partition "
+             "into a bank without code, and set CONFIG_QUORING_ERASE_DOES_NOT_STALL.");
 #endif
 
 static const struct flash_area *area;
@@ -102,6 +124,10 @@ int quoring_zephyr_flash(quoring_flash_t *flash)
 {
     finish_erase();
     if (flash_area_open(AREA_ID, &area) != 0) return QUORING_E_FLASH;
+#ifdef CONFIG_PARTITION_MANAGER_ENABLED
+    /* It numbers the partitions in its own way, so this may be another one. */
+    if (area->fa_off != DT_REG_ADDR(PARTITION) || area->fa_size != DT_REG_SIZE(PARTITION)) return QUORING_E_FLASH;
+#endif
     uint32_t pages = 0;
     for (size_t at = 0; at < area->fa_size; at += page_size) {
         struct flash_pages_info page;

@@ -1,11 +1,28 @@
-/* The parts of quoring_zephyr_open(). */
+/* What the files of the port share. */
 #ifndef QUORING_ZEPHYR_PARTS_H
 #define QUORING_ZEPHYR_PARTS_H
+
+#include <zephyr/kernel.h>
 
 #include "../common/quoring_port.h"
 #include "quoring_zephyr.h"
 
+#if defined(CONFIG_GPIO) && DT_NODE_HAS_PROP(DT_PATH(zephyr_user), quoring_gpios)
+#define QUORING_HAS_OUTPUT
+#endif
+
 int quoring_zephyr_clock(quoring_config_t *config);
 int quoring_zephyr_flash(quoring_flash_t *flash);
+
+/* A fatal error may call these two, so they take no lock. */
+void quoring_zephyr_end_output(void);
+bool quoring_zephyr_has_waiting_frames(void);
+
+/* Returns the settings of the bus. Their `bit_rate` is 0 before quoring_zephyr_can(). */
+const quoring_can_t *quoring_zephyr_bus(void);
+
+/* Gives the controller a frame. The driver calls `on_sent` when it has left or has failed. */
+typedef void quoring_zephyr_sent_t(const struct device *device, int error, void *context);
+int quoring_zephyr_transmit(const quoring_can_frame_t *frame, uint8_t flags, quoring_zephyr_sent_t *on_sent, void *context);
 
 #endif

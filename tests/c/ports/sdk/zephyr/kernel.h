@@ -8,11 +8,19 @@
 #define CONFIG_ENTROPY_HAS_DRIVER 1
 #define CONFIG_GPIO 1
 #define CONFIG_HWINFO 1
+#define CONFIG_PARTITION_MANAGER_ENABLED 1
+#define CONFIG_PM 1
+#define CONFIG_POWEROFF 1
 #define CONFIG_QUORING_CAN_FRAMES 64
 #define CONFIG_QUORING_PRIORITY 2
 #define CONFIG_QUORING_STALL_MS 100
+#define CONFIG_QUORING_WITHDRAWAL 1
+#define CONFIG_REBOOT 1
 
 #define ARG_UNUSED(argument) (void)(argument)
+#define ARRAY_SIZE(array) (sizeof(array) / sizeof *(array))
+#define BUILD_ASSERT _Static_assert
+#define FUNC_NORETURN __attribute__((noreturn))
 #define MIN(a, b) ((a) < (b) ? (a) : (b))
 #define MAX(a, b) ((a) > (b) ? (a) : (b))
 #define USEC_PER_MSEC 1000u
@@ -28,14 +36,32 @@ extern const struct device quoring_clock, zephyr_canbus, zephyr_entropy, zephyr_
 #define DT_NODE_HAS_PROP(node, name) 1
 #define DT_NODE_HAS_COMPAT(node, name) 0
 #define DT_FIXED_PARTITION_ID(node) 0
+#define DT_PROP_OR(node, name, otherwise) 80
+#define DT_REG_ADDR(node) described_offset
+#define DT_REG_SIZE(node) described_size
+extern off_t described_offset;
+extern size_t described_size;
+
+void printk(const char *text);
+#define irq_lock() 0
+
+typedef long atomic_t;
+#define atomic_get(value) (*(value))
+#define atomic_set(value, to) (*(value) = (to))
+#define atomic_inc(value) ((*(value))++)
+#define atomic_dec(value) ((*(value))--)
 
 typedef struct { uint32_t ticks; } k_timeout_t;
 #define K_USEC(us) ((k_timeout_t){((us) + TICK_US - 1) / TICK_US})
 #define K_MSEC(ms) K_USEC(1000 * (ms))
 #define K_NO_WAIT K_USEC(0)
 #define K_FOREVER ((k_timeout_t){FOREVER})
+#define k_ticks_to_us_ceil32(ticks) ((ticks) * TICK_US)
+#define k_sched_lock() (masks++)
+#define k_sched_unlock() (masks--)
 #define k_sleep(timeout) sleep_ticks((timeout).ticks)
 
+#define K_HIGHEST_APPLICATION_THREAD_PRIO (-16)
 struct k_thread { void (*entry)(void *, void *, void *); int priority; };
 #define K_THREAD_DEFINE(name, stack, entry, first, second, third, priority, options, delay) struct k_thread name = {entry, priority}
 

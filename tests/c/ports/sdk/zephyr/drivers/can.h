@@ -14,6 +14,7 @@ typedef void (*can_rx_callback_t)(const struct device *device, struct can_frame 
 uint8_t can_dlc_to_bytes(uint8_t code);
 int can_set_bitrate(const struct device *device, uint32_t bit_rate);
 int can_start(const struct device *device);
+int can_stop(const struct device *device);
 int can_get_state(const struct device *device, enum can_state *state, void *errors);
 int can_add_rx_filter(const struct device *device, can_rx_callback_t callback, void *context, const struct can_filter *filter);
 void can_remove_rx_filter(const struct device *device, int id);

@@ -1,0 +1,80 @@
+/* Frames that must not arrive late. Only a stop of the controller aborts frames, and no interrupt
+ * may call that. So a thread watches the clock while such frames wait. */
+#include <zephyr/drivers/can.h>
+#include <zephyr/kernel.h>
+
+#include "zephyr_parts.h"
+
+/* The thread may come late by an erase, and by a sleep of a millisecond that is rounded up. */
+#define LATENCY_US ((CONFIG_QUORING_STALL_MS + 1) * USEC_PER_MSEC + k_ticks_to_us_ceil32(2))
+
+static const struct device *const controller = DEVICE_DT_GET(DT_CHOSEN(zephyr_canbus));
+static K_MUTEX_DEFINE(mutex);
+static K_SEM_DEFINE(has_frames, 0, 1);
+static atomic_t waiting;
+static uint64_t withdrawal_us; /* the earliest of the waiting frames */
+
+/* A driver may report a frame after the stop, or never. So each frame names the stop before it. */
+static volatile uintptr_t stops;
+
+bool quoring_zephyr_has_waiting_frames(void) { return atomic_get(&waiting) > 0; }
+
+static void on_sent(const struct device *device, int error, void *stop)
+{
+    ARG_UNUSED(device);
+    ARG_UNUSED(error);
+    if ((uintptr_t)stop == stops) atomic_dec(&waiting);
+    quoring_task_wake();
+}
+
+static void withdraw_if_due(void)
+{
+    k_mutex_lock(&mutex, K_FOREVER);
+    bool is_due = quoring_zephyr_has_waiting_frames() && quoring_zephyr_now_us() >= withdrawal_us;
+    int error = is_due ? can_stop(controller) : -EAGAIN;
+    if (error == 0 || error == -EALREADY) {
+        stops++;
+        atomic_set(&waiting, 0);
+    }
+    if (error == 0) can_start(controller);
+    k_mutex_unlock(&mutex);
+}
+
+static void watch(void *first, void *second, void *third)
+{
+    ARG_UNUSED(first);
+    ARG_UNUSED(second);
+    ARG_UNUSED(third);
+    for (;;) {
+        k_sem_take(&has_frames, K_FOREVER);
+        /* One long sleep would lose the time of each erase. */
+        for (; quoring_zephyr_has_waiting_frames(); withdraw_if_due()) k_sleep(K_MSEC(1));
+    }
+}
+
+K_THREAD_DEFINE(quoring_withdrawer, CONFIG_QUORING_WITHDRAWAL_STACK_SIZE, watch, NULL, NULL, NULL,
+                K_HIGHEST_APPLICATION_THREAD_PRIO, 0, 0);
+
+static int send_locked(const quoring_can_frame_t *frame, uint8_t flags, uint64_t time_us)
+{
+    if (quoring_zephyr_now_us() >= time_us) return QUORING_E_EXPIRED;
+    bool is_first = atomic_inc(&waiting) == 0;
+    int result = quoring_zephyr_transmit(frame, flags, on_sent, (void *)stops);
+    if (result != QUORING_OK) atomic_dec(&waiting);
+    else if (is_first || time_us < withdrawal_us) withdrawal_us = time_us;
+    k_sem_give(&has_frames);
+    return result;
+}
+
+int quoring_zephyr_can_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
+{
+    const quoring_can_t *bus = quoring_zephyr_bus();
+    if (bus->bit_rate == 0) return QUORING_E_BUS;
+    if (frame->size > (flags & bus->flags & QUORING_CAN_FD ? 64 : 8)) return QUORING_E_TOO_LARGE;
+    k_mutex_lock(&mutex, K_FOREVER);
+    k_sched_lock(); /* no other thread may run between the look at the clock and the sending */
+    int result = send_locked(frame, flags, quoring_withdrawal_time(bus, end_us, LATENCY_US));
+    k_sched_unlock();
+    k_mutex_unlock(&mutex);
+    return result;
+}
