@@ -106,6 +106,9 @@ pages! {
     /// What authentication protects, and how to install and replace keys.
     security: "guide/security.md"
 
+    /// How the holder of the lease commands a drive on the bus, and how a panel is heard once.
+    devices: "guide/devices.md"
+
     /// Which node may drive an output now, and how soon another one takes over.
     control: "guide/control.md" {
         listings! {

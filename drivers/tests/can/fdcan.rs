@@ -3,6 +3,7 @@
 
 // The port imports these four modules of the real driver. This file stands for all of them.
 pub use crate::can::{self as config, self as enums, self as filter, self as frame};
+pub use crate::registers::IT0InterruptHandler;
 use crate::*;
 
 #[derive(Clone, Copy, PartialEq, Default)]
@@ -29,11 +30,25 @@ pub struct FdCanConfig {
     /// `set_config` replaces these, too.
     bit_rate: u64,
     data_rate: Option<u64>,
+    allows_fd: bool,
+}
+
+pub enum FrameTransmissionConfig {
+    AllowFdCanAndBRS,
 }
 
 impl FdCanConfig {
     pub const fn set_tx_buffer_mode(self, mode: TxBufferMode) -> Self {
         Self { mode, ..self }
+    }
+
+    pub const fn set_frame_transmit(self, _: FrameTransmissionConfig) -> Self {
+        Self { allows_fd: true, ..self }
+    }
+
+    /// It stands for the two functions that take bit timings.
+    pub const fn set_timings(self, bit_rate: u64, data_rate: u64) -> Self {
+        Self { bit_rate, data_rate: Some(data_rate), ..self }
     }
 
     pub const fn set_global_filter(self, global: GlobalFilter) -> Self {
@@ -162,6 +177,7 @@ impl Fdcan {
 
     pub fn set_fd_data_bitrate(&mut self, bit_rate: u32, _compensates_delay: bool) {
         self.config.data_rate = Some(bit_rate.into());
+        self.config.allows_fd = true;
     }
 
     pub const fn into_normal_mode(self) -> Self {
@@ -169,7 +185,8 @@ impl Fdcan {
     }
 
     pub fn buffered_fd<const TX: usize, const RX: usize>(self, _: &mut TxFdBuf<TX>, _: &mut RxFdBuf<RX>) -> Self {
-        let FdCanConfig { mode, global: GlobalFilter(rejects), bit_rate, data_rate } = self.config;
+        let FdCanConfig { mode, global: GlobalFilter(rejects), bit_rate, data_rate, allows_fd } = self.config;
+        let data_rate = data_rate.filter(|_| allows_fd);
         let (Port { bus, place, .. }, filter) = (self.port, self.filter.get());
         assert_eq!(bit_rate, bus.bit_rate);
         let mut controller = Controller::new(move |id| match (id, filter) {

@@ -15,6 +15,7 @@ mod faults;
 mod foreign;
 mod format;
 mod gateways;
+mod guard;
 mod link;
 mod losses;
 mod neighbours;
@@ -22,6 +23,8 @@ mod numbers;
 mod pair;
 mod plain;
 mod ports;
+#[path = "fdcan_registers.rs"]
+pub mod registers;
 mod rules;
 mod same_id;
 #[cfg(target_os = "linux")]
@@ -31,6 +34,7 @@ mod tags;
 mod timeouts;
 mod timing;
 mod update;
+mod withdrawal;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{HashSet, VecDeque};
@@ -43,6 +47,8 @@ use quoring::transport::can::{BusState, Can, CanBuffers, CanConfig, CanFault, Ca
 use quoring::{Config, Duration, Instant, NodeId, NodeSet, Role, Transport};
 use quoring_kit::can_bus::{Bus, Controller, Format, Noise, Order, Port, extended, standard};
 use quoring_kit::*;
+
+pub use crate::registers::{self as interrupt, self as pac, peripherals};
 
 use crate::bench::{Bench, CLASSIC, FD, FOLLOWER_COMMAND_FRAMES, LEADER_COMMAND_FRAMES, Setup, assert_frames};
 use crate::link::Link;

@@ -2,7 +2,7 @@
 
 use crate::*;
 
-quoring::transport::can::fdcan_port!(fdcan);
+quoring::transport::can::fdcan_port!(fdcan, withdraws from FDCAN1);
 
 /// Returns the transport of a node on the port for FDCAN.
 pub fn on_fdcan(setup: Setup, node: usize, port: Port) -> Link {
@@ -67,4 +67,22 @@ fn the_port_for_fdcan_works_on_a_bus_that_needs_delay_compensation() {
     });
     let share = crate::neighbours::disturbance(&bench, crate::neighbours::flood).share;
     assert!(share <= 25.0, "{share} % of the bus");
+}
+
+#[test]
+fn the_port_for_fdcan_keeps_the_timing_of_the_program() {
+    let bench = FD.start_with(|setup, node, port| {
+        let mut can = can::Fdcan::new(port);
+        can.set_config(can.config().set_timings(port.bus.bit_rate, 2_000_000));
+        setup.link(node, fdcan::Port::start_with_own_timing(can, leak(fdcan::queues()), setup.can_config(), 2_000_000))
+    });
+    assert!(bench.idle().1 < 1.1 * FD.start().idle().1);
+}
+
+#[test]
+fn the_port_for_fdcan_also_withdraws_the_frames_in_the_queue_of_its_driver() {
+    crate::withdrawal::check(5, |port| {
+        registers::connect(port);
+        fdcan::Port::start(can::Fdcan::new(port), leak(fdcan::queues()), crate::withdrawal::BUS, 0)
+    });
 }

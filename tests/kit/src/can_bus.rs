@@ -83,6 +83,11 @@ impl Controller {
         !self.waiting.is_empty()
     }
 
+    /// Takes all waiting frames out of the mailboxes, and returns them in the order of their age.
+    pub fn take_waiting(&mut self) -> Vec<CanFrame> {
+        self.waiting.drain(..).map(|(_, frame, _)| frame).collect()
+    }
+
     /// Returns the place of the frame that it tries to send.
     fn next(&self) -> Option<usize> {
         let key = |at: &usize| match (self.order, &self.waiting[*at]) {

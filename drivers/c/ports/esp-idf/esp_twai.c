@@ -102,7 +102,7 @@ static int install(const twai_timing_config_t *timing, gpio_num_t tx_pin, gpio_n
     general.tx_queue_len = SENT_FRAMES;
     general.rx_queue_len = RECEIVED_FRAMES;
     general.alerts_enabled = TWAI_ALERT_RX_DATA | TWAI_ALERT_TX_SUCCESS | TWAI_ALERT_BUS_OFF | TWAI_ALERT_BUS_RECOVERED;
-#ifdef CONFIG_TWAI_ISR_IN_IRAM /* the component selects it */
+#if defined(CONFIG_TWAI_ISR_IN_IRAM) || defined(CONFIG_TWAI_ISR_IN_IRAM_LEGACY) /* the component selects them */
     general.intr_flags |= ESP_INTR_FLAG_IRAM; /* it then receives during an erase */
 #endif
     int shift = bus->flags & QUORING_CAN_EXTENDED ? 3 : 21;

@@ -58,6 +58,23 @@ const char *quoring_linux_can_open(quoring_linux_can_t *port, quoring_can_t *can
 /* Does the same with a raw CAN socket that you have bound, and whose filters you have set. */
 void quoring_linux_can_use(quoring_linux_can_t *port, quoring_can_t *can, int fd);
 
+typedef struct {
+    int fd;
+} quoring_linux_withdrawal_t;
+
+/* Starts a helper process for the next function, which ends when `fd` is closed and no frame waits.
+ * The program needs CAP_NET_ADMIN, and a driver that reports when a frame has left. */
+const char *quoring_linux_withdrawal_open(quoring_linux_withdrawal_t *withdrawal, const char *interface);
+
+/* Sends a frame of your own, from one thread at a time. If it has not left 20 ms before `end_us`,
+ * such as quoring_drive_end(), the helper takes the interface down and up again, and all waiting
+ * frames are lost. It does so also if the program hangs or is killed.
+ *
+ * Returns QUORING_BUSY if there is no space, QUORING_E_EXPIRED if it is too late already,
+ * QUORING_E_TOO_LARGE if its format cannot hold it, and QUORING_E_BUS if the interface refuses it. */
+int quoring_linux_can_send_until(const quoring_linux_withdrawal_t *withdrawal, const quoring_can_frame_t *frame,
+                                 uint8_t flags, uint64_t end_us);
+
 #ifdef __cplusplus
 }
 #endif

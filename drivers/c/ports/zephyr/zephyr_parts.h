@@ -21,6 +21,8 @@ bool quoring_zephyr_has_waiting_frames(void);
 /* Returns the settings of the bus. Their `bit_rate` is 0 before quoring_zephyr_can(). */
 const quoring_can_t *quoring_zephyr_bus(void);
 
+struct device;
+
 /* Gives the controller a frame. The driver calls `on_sent` when it has left or has failed. */
 typedef void quoring_zephyr_sent_t(const struct device *device, int error, void *context);
 int quoring_zephyr_transmit(const quoring_can_frame_t *frame, uint8_t flags, quoring_zephyr_sent_t *on_sent, void *context);

@@ -2,8 +2,11 @@
 
 mod fdcan;
 pub(super) mod polled;
+pub(super) mod shared;
 #[cfg(all(feature = "socketcan", target_os = "linux"))]
 pub(super) mod socket;
+#[cfg(all(feature = "socketcan", target_os = "linux"))]
+pub(super) mod socket_withdrawal;
 mod twai;
 
 use core::task::{Context, Poll};

@@ -30,7 +30,7 @@ const KEY: [u8; 16] = *include_bytes!("../cluster.key"); // `build.rs` has creat
 const CLUSTER: ClusterId = ClusterId::derive(include_bytes!("../cluster.id"));
 const BUS: CanConfig = CanConfig::standard(0x680, 250_000);
 
-quoring::transport::can::twai_port!(twai);
+quoring::transport::can::twai_port!(twai, withdraws from TWAI0);
 
 struct Board;
 impl Platform for Board {

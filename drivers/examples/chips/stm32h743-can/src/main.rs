@@ -28,7 +28,7 @@ const KEY: [u8; 16] = *include_bytes!("../cluster.key"); // `build.rs` has creat
 const CLUSTER: ClusterId = ClusterId::derive(include_bytes!("../cluster.id"));
 const BUS: CanConfig = CanConfig::standard(0x680, 500_000).with_fd();
 
-quoring::transport::can::fdcan_port!(fdcan);
+quoring::transport::can::fdcan_port!(fdcan, withdraws from FDCAN1);
 struct Board;
 impl Platform for Board {
     type Mutex = Mutex;

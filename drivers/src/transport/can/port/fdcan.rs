@@ -16,17 +16,71 @@
 /// rate for the data of CAN FD. The program must give the controller a clock from which the driver
 /// can derive these rates, or the driver panics.
 ///
+/// The driver puts both sample points near 87.5 %, and with CAN FD all devices need the same ones.
+/// For others, set both bit timings with `set_config`, and call `start_with_own_timing` instead.
+///
 /// Above 3 Mbit/s, a controller can send only if it compensates the delay of its transceiver, and
 /// this driver does not switch that on. The port then receives at that rate, but sends its own data
 /// at the nominal one.
+///
+/// With `fdcan_port!(fdcan, withdraws from FDCAN1)`, the port can also
+/// [`Withdraw`](crate::transport::can::Withdraw) frames. Name the controller that it runs on, and
+/// enable the driver's feature `unstable-pac`.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __fdcan_port {
+    ($module:ident, withdraws from $controller:ident) => {
+        $crate::__fdcan_port!($module);
+
+        const _: () = {
+            use ::embassy_stm32::can::IT0InterruptHandler;
+            use ::embassy_stm32::interrupt::typelevel::Handler;
+            use ::embassy_stm32::{pac, peripherals};
+
+            /// Moves the frames in the driver's queue to the controller, as far as that has space.
+            /// Only the driver's interrupt can do that, and it moves one each time.
+            fn drain_queue() {
+                for _ in 0..$module::QUEUED {
+                    // SAFETY: the handler takes the driver's lock, and may run without a cause.
+                    unsafe { <IT0InterruptHandler<peripherals::$controller> as Handler<_>>::on_interrupt() };
+                }
+            }
+
+            /// A FIFO cannot cancel frames, but access to the configuration empties it.
+            fn empty_fifo() {
+                pac::$controller.cccr().modify(|control| control.set_cce(true));
+                pac::$controller.cccr().modify(|control| control.set_cce(false));
+            }
+
+            fn set_stopped(is_stopped: bool) {
+                pac::$controller.cccr().modify(|control| control.set_init(is_stopped));
+                // The controller follows within a frame, unless it has no clock.
+                _ = (0..1_000_000).any(|_| pac::$controller.cccr().read().init() == is_stopped);
+            }
+
+            impl $crate::transport::can::Withdraw for $module::Port {
+                fn is_sending(&mut self) -> bool {
+                    drain_queue();
+                    pac::$controller.txbrp().read().0 != 0
+                }
+
+                fn withdraw(&mut self) {
+                    set_stopped(true);
+                    empty_fifo();
+                    drain_queue();
+                    // After bus-off, the driver's interrupt starts the controller.
+                    set_stopped(true);
+                    empty_fifo();
+                    set_stopped(false);
+                }
+            }
+        };
+    };
     ($module:ident) => {
         mod $module {
             use ::core::task::{Context, Poll, ready};
 
-            use ::embassy_stm32::can::config::{GlobalFilter, TxBufferMode};
+            use ::embassy_stm32::can::config::{FrameTransmissionConfig, GlobalFilter, TxBufferMode};
             use ::embassy_stm32::can::enums::BusErrorMode;
             use ::embassy_stm32::can::filter::{Action, ExtendedFilterSlot, Filter, FilterType, StandardFilterSlot};
             use ::embassy_stm32::can::frame::{FdFrame, Header};
@@ -36,8 +90,11 @@ macro_rules! __fdcan_port {
             /// The highest bit rate at which a controller sends without delay compensation.
             const UNCOMPENSATED: u32 = 3_000_000;
 
+            /// How many frames can wait in the driver, besides those in the controller.
+            pub const QUEUED: usize = 2;
+
             /// The driver's queues of frames.
-            pub type Queues = (TxFdBuf<2>, RxFdBuf<16>);
+            pub type Queues = (TxFdBuf<QUEUED>, RxFdBuf<16>);
 
             /// Returns empty queues.
             pub fn queues() -> Queues {
@@ -46,7 +103,7 @@ macro_rules! __fdcan_port {
 
             /// The port on an FDCAN controller.
             pub struct Port {
-                can: BufferedCanFd<'static, 2, 16>,
+                can: BufferedCanFd<'static, QUEUED, 16>,
                 bus: CanConfig,
                 /// The bit rate for the data that it sends, unless that is the nominal one.
                 fast_rate: Option<u32>,
@@ -56,12 +113,29 @@ macro_rules! __fdcan_port {
                 /// Configures the controller for a bus, and starts it.
                 pub fn start(
                     mut can: CanConfigurator<'static>,
+                    queues: &'static mut Queues,
+                    bus: CanConfig,
+                    data_bit_rate: u32,
+                ) -> Self {
+                    can.set_bitrate(bus.bit_rate());
+                    if bus.is_fd() {
+                        can.set_fd_data_bitrate(data_bit_rate, true);
+                    }
+                    Self::start_with_own_timing(can, queues, bus, data_bit_rate)
+                }
+
+                /// Does the same with the bit timings that the program has set for these rates.
+                pub fn start_with_own_timing(
+                    mut can: CanConfigurator<'static>,
                     (tx, rx): &'static mut Queues,
                     bus: CanConfig,
                     data_bit_rate: u32,
                 ) -> Self {
                     // By default, frames overtake each other, and those of all devices arrive.
-                    let config = can.config().set_tx_buffer_mode(TxBufferMode::Fifo);
+                    let mut config = can.config().set_tx_buffer_mode(TxBufferMode::Fifo);
+                    if bus.is_fd() {
+                        config = config.set_frame_transmit(FrameTransmissionConfig::AllowFdCanAndBRS);
+                    }
                     can.set_config(config.set_global_filter(GlobalFilter::reject_all()));
                     let (first, mask, action) = (bus.first_id(), CanConfig::MASK, Action::StoreInFifo0);
                     if bus.is_extended() {
@@ -70,10 +144,6 @@ macro_rules! __fdcan_port {
                     } else {
                         let filter = FilterType::BitMask { filter: first as u16, mask: mask as u16 & 0x7FF };
                         can.properties().set_standard_filter(StandardFilterSlot::_0, Filter { filter, action });
-                    }
-                    can.set_bitrate(bus.bit_rate());
-                    if bus.is_fd() {
-                        can.set_fd_data_bitrate(data_bit_rate, true);
                     }
                     let fast_rate = (bus.is_fd() && data_bit_rate <= UNCOMPENSATED).then_some(data_bit_rate);
                     Self { can: can.into_normal_mode().buffered_fd(tx, rx), bus, fast_rate }

@@ -4,6 +4,7 @@ use core::task::{Context, Poll};
 
 use embedded_can::Frame;
 
+use super::shared::Withdraw;
 use super::{BusState, CanFrame, CanPort};
 
 /// How many errors and remote frames are skipped in one call. A driver may report an error for as
@@ -17,7 +18,8 @@ const SKIPPED: usize = 4;
 /// Such drivers send the lowest identifier first, so the node uses only one. While another task
 /// blocks, for instance to erase flash, the controller can overflow; the nodes repeat what is lost.
 ///
-/// For the MCP2515, add [`one_at_a_time`](Self::one_at_a_time).
+/// For the MCP2515, add [`one_at_a_time`](Self::one_at_a_time). The port can [`Withdraw`] frames if
+/// the driver can.
 #[derive(Debug)]
 pub struct PolledPort<D> {
     driver: D,
@@ -84,5 +86,15 @@ impl<D: embedded_can::nb::Can> CanPort for PolledPort<D> {
 
     fn failed_writes(&self) -> u32 {
         self.failed_writes
+    }
+}
+
+impl<D: Withdraw> Withdraw for PolledPort<D> {
+    fn is_sending(&mut self) -> bool {
+        self.driver.is_sending()
+    }
+
+    fn withdraw(&mut self) {
+        self.driver.withdraw();
     }
 }

@@ -15,9 +15,25 @@
 /// That filter accepts the identifiers from 0x680 to 0x69F. The port starts the recovery from
 /// bus-off. It wakes no task when the controller can take a frame, so the bus is up to half a frame
 /// idle between two frames of a message.
+///
+/// With `twai_port!(twai, withdraws from TWAI0)`, the port can also
+/// [`Withdraw`](crate::transport::can::Withdraw) frames. Name the controller that it runs on.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __twai_port {
+    ($module:ident, withdraws from $controller:ident) => {
+        $crate::__twai_port!($module);
+
+        impl $crate::transport::can::Withdraw for $module::Port {
+            fn is_sending(&mut self) -> bool {
+                ::esp_hal::peripherals::$controller::regs().status().read().tx_buf_st().bit_is_clear()
+            }
+
+            fn withdraw(&mut self) {
+                ::esp_hal::peripherals::$controller::regs().cmd().write(|command| command.abort_tx().set_bit());
+            }
+        }
+    };
     ($module:ident) => {
         mod $module {
             use ::core::pin::pin;
