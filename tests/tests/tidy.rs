@@ -81,6 +81,7 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
     let failover = first("from the kill of the leader to a write, ms") / 1000.0;
     let small = kb("all flash, on a Cortex-M0");
     let small_ram = kb("statics") + kb("deepest stack of the start");
+    let pump = nth("`pump`, STM32G0B1", 2) / 1000.0;
     vec![
         ("README.md", "main loop takes # kB", small),
         ("README.md", "and # kB of RAM", small_ram),
@@ -92,6 +93,7 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
         ("README.md", "and # | | writes", follower),
         ("README.md", "share one | # and", nth("64 clients: writes per second", 4)),
         ("README.md", "and # | | bytes", nth("64 clients: writes per second", 5)),
+        ("drivers/c/examples/pump/README.md", "takes # kB of flash", pump),
         ("drivers/flash-log/STORE.md", "programs about # bytes", first("8 | 2,048 | 1")),
         ("drivers/guide/c.md", "takes about # kB of flash", relays),
         ("drivers/guide/c.md", "down to # kB of flash", small_relays),
@@ -103,6 +105,7 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
         ("drivers/guide/c.md", "or # kB with a key", kb("with a key: deepest stack of `quoring_start`")),
         ("drivers/guide/c.md", "about # kB of RAM", kb("`quoring_memory`")),
         ("drivers/guide/c.md", "and # kB of stack", kb("deepest stack of `quoring_start`")),
+        ("drivers/guide/c-ports.md", "takes # kB of flash", pump),
         ("drivers/guide/clients.md", "about # kB of flash", first("`session-guard`")),
         ("drivers/guide/control.md", "takes # instructions", first("`OutputLease::holds`")),
         ("drivers/guide/flash.md", "about # instructions", first("reading back")),

@@ -2,7 +2,10 @@
 // lines say. Each board in turn loses power. A button on one of the others must still switch their
 // lamps, and the board must catch up when it is back.
 //
-//   node emulate.js IMAGE
+//   node emulate.js IMAGE [--output]
+//
+// With `--output`, the holder of the lease drives a pin. It crashes at the end, and its pin must
+// be off before that of the next holder goes on.
 //
 // The emulator has no flash controller and no program in its ROM. This file replaces both: it
 // handles calls of the functions in the ROM itself.
@@ -25,6 +28,7 @@ const PROGRAM_TIME = 0.7 * MILLISECOND;
 
 const LAMP = 25;
 const BUTTON = 16;
+const OUTPUT = 17;
 /** The pin that tells a board its number, by number. */
 const STRAPS = [null, 14, 15];
 
@@ -84,7 +88,7 @@ class Board {
   run(until) {
     const { mcu: { core }, clock } = this;
     while (clock.nanos < until) {
-      if (core.waiting) {
+      if (core.waiting || this.hasCrashed) {
         const next = clock.nextAlarm ? clock.nanosToNextAlarm : Infinity;
         clock.tick(Math.max(Math.min(next, until - clock.nanos), 1));
       } else if (core.PC < 0x1000) {
@@ -107,6 +111,10 @@ class Board {
 
   get lamp() {
     return this.mcu.gpio[LAMP].outputValue;
+  }
+
+  get drives() {
+    return this.mcu.gpio[OUTPUT].outputValue;
   }
 
   after(span, action) {
@@ -183,6 +191,20 @@ function expectLamps(ids, lamp, what) {
   console.log(`${(now / SECOND).toFixed(2)} s: ${what}`);
 }
 
+/** Stops the processor of the holder, as a fault does. Its peripherals go on. */
+function crashHolder() {
+  const holder = boards.find((board) => board.drives);
+  if (!holder) throw new Error('no board drives');
+  holder.hasCrashed = true;
+  const limit = now + 10 * SECOND;
+  while (!boards.some((board) => board !== holder && board.drives)) {
+    if (now > limit) throw new Error('no board has taken over');
+    run(TURN);
+  }
+  if (holder.drives) throw new Error('two boards drive');
+  console.log(`${(now / SECOND).toFixed(2)} s: the holder has crashed, and only its successor drives`);
+}
+
 connectAll();
 run(3 * SECOND);
 let lamp = true;
@@ -201,3 +223,4 @@ for (const lost of [0, 1, 2]) {
   run(2 * SECOND);
   expectLamps([0, 1, 2], lamp, `board ${lost} is back`);
 }
+if (process.argv.includes('--output')) crashHolder();

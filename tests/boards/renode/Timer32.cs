@@ -1,5 +1,6 @@
 // TIM2 of an STM32, as far as the port for C uses it. Renode's own model makes a pulse where the
-// real output stays low, and has a fixed clock.
+// real output stays low, and has a fixed clock. With 16 bits, it includes TIM3, which counts the
+// wraps of TIM2.
 using System.Linq;
 using Antmicro.Renode.Core;
 using Antmicro.Renode.Peripherals.Bus;
@@ -8,17 +9,21 @@ namespace Antmicro.Renode.Peripherals.Timers
 {
     public class Timer32 : IDoubleWordPeripheral, IKnownSize
     {
-        public Timer32(IMachine machine)
+        public Timer32(IMachine machine, int bits = 32)
         {
             this.machine = machine;
+            period = 1UL << bits;
+            Size = bits == 32 ? 0x400 : 0x800;
             alarm = new ComparingTimer(machine.ClockSource, InputHz, this, "alarm", limit: 1UL << 40,
-                compare: Period, eventEnabled: true, workMode: Time.WorkMode.Periodic);
+                compare: period, eventEnabled: true, workMode: Time.WorkMode.Periodic);
             alarm.CompareReached += () => CountTo(alarm.Compare);
         }
 
         public GPIO IRQ { get; } = new GPIO();
 
-        public long Size => 0x400;
+        public GPIO Pin { get; } = new GPIO();
+
+        public long Size { get; }
 
         // The level of channel 2.
         public bool IsHigh { get; private set; }
@@ -38,7 +43,8 @@ namespace Antmicro.Renode.Peripherals.Timers
         public uint ReadDoubleWord(long offset)
         {
             CatchUp();
-            return offset == Count ? (uint)(count + FirstCount) : registers[offset];
+            if(offset == UpperCount) return (ushort)((count + FirstCount) / period);
+            return offset == Count ? (uint)((count + FirstCount) % period) : registers[offset];
         }
 
         public void WriteDoubleWord(long offset, uint value)
@@ -61,9 +67,10 @@ namespace Antmicro.Renode.Peripherals.Timers
         private void CountTo(ulong time)
         {
             if(NextMatch(Compare1) <= time) registers[Flags] |= 1 << 1;
+            if(NextMatch(Compare3) <= time) registers[Flags] |= 1 << 3;
             if(NextMatch(Compare2) <= time && Mode == LowAtMatch) SetOutput(false);
             count = System.Math.Max(count, time);
-            alarm.Compare = new[] { Compare1, Compare2 }.Min(NextMatch);
+            alarm.Compare = new[] { Compare1, Compare2, Compare3 }.Min(NextMatch);
             IRQ.Set((registers[Flags] & registers[Interrupts]) != 0);
         }
 
@@ -72,27 +79,29 @@ namespace Antmicro.Renode.Peripherals.Timers
             if(IsHigh) highOutputs--;
             IsHigh = level && (registers[Enable] & 0x30) == 0x10;
             if(IsHigh) highOutputs++;
+            Pin.Set(IsHigh);
             mostHighOutputs = System.Math.Max(mostHighOutputs, highOutputs);
         }
 
-        private ulong NextMatch(int compare) => count + Period - (count + FirstCount - registers[compare]) % Period;
+        private ulong NextMatch(int compare) => count + period - (count + FirstCount - registers[compare]) % period;
 
         private uint Mode => registers[Modes] >> 12 & 7;
 
         private const int Control = 0, Interrupts = 0x0C, Flags = 0x10, Update = 0x14, Modes = 0x18, Enable = 0x20;
-        private const int Count = 0x24, Prescaler = 0x28, Compare1 = 0x34, Compare2 = 0x38;
+        private const int Count = 0x24, Prescaler = 0x28, Compare1 = 0x34, Compare2 = 0x38, Compare3 = 0x3C;
+        private const int UpperCount = 0x400 + Count;
         private const uint LowAtMatch = 2, ForcedLow = 4, ForcedHigh = 5;
         private const int InputHz = 16000000;
-        private const ulong Period = 1UL << 32;
         // The counter wraps after 15 s, not after 71 minutes.
-        private const ulong FirstCount = Period - 15000000;
+        private const ulong FirstCount = (1UL << 32) - 15000000;
 
         private static int highOutputs;
         private static int mostHighOutputs;
 
         private readonly IMachine machine;
         private readonly ComparingTimer alarm;
-        private readonly uint[] registers = new uint[0x400];
+        private readonly uint[] registers = new uint[0x800];
+        private readonly ulong period;
         private ulong count;
     }
 }

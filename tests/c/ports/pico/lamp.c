@@ -1,13 +1,13 @@
-/* A button on any board switches the lamps of all three. A lamp is the port's output, and the
- * program never switches it off: it goes dark only if the one-shot timer works. */
+/* A button on any board switches the lamps of all three, and the holder of the lease drives the
+ * port's output. */
 #include "pico/stdlib.h"
 
 #include "quoring_check_port.h"
 #include "quoring_pico.h"
 
 enum { NODES = 3, FRAME = 256, LOG_PAGES = 3, LOG_OFFSET = 1 << 20, SECTOR = 4096 };
-enum { STRAP_1 = 14, STRAP_2 = 15, BUTTON = 16, LAMP = 25 };
-enum { CYCLE_US = 20000, AFTERGLOW_US = 200000, SHORTEST_ERASE_US = 20000 };
+enum { STRAP_1 = 14, STRAP_2 = 15, BUTTON = 16, OUTPUT = 17, LAMP = 25 };
+enum { CYCLE_US = 20000, DRIFT_PPM = 200, SHORTEST_ERASE_US = 20000 };
 
 static QUORING_MEMORY(memory, NODES, FRAME, LOG_PAGES, 4);
 static bool is_lit;
@@ -34,7 +34,9 @@ static void open_port(quoring_config_t *config)
     uart_init(uart1, 115200);
     hard_assert(quoring_pico_uart(config, uart0, (config->id + 1) % NODES) == QUORING_OK);
     hard_assert(quoring_pico_uart(config, uart1, (config->id + 2) % NODES) == QUORING_OK);
-    hard_assert(quoring_pico_output(LAMP) == QUORING_OK);
+    hard_assert(quoring_pico_output(OUTPUT) == QUORING_OK);
+    gpio_init(LAMP);
+    gpio_set_dir(LAMP, GPIO_OUT);
 
     char text[256];
     int result = quoring_check_port(config, SHORTEST_ERASE_US, text, sizeof text);
@@ -43,7 +45,7 @@ static void open_port(quoring_config_t *config)
 
 int main(void)
 {
-    quoring_config_t config = {.size = sizeof config, .cluster = 1, .nodes = NODES, .frame = FRAME};
+    quoring_config_t config = {.size = sizeof config, .cluster = 1, .nodes = NODES, .frame = FRAME, .lease_drift_ppm = DRIFT_PPM};
     config.id = is_grounded(STRAP_1) + 2 * is_grounded(STRAP_2);
     config.app = (quoring_app_t){.apply = apply, .state = &is_lit, .state_size = sizeof is_lit};
     open_port(&config);
@@ -54,8 +56,8 @@ int main(void)
         if (is_pressed && !was_pressed) quoring_forget(node, quoring_submit(node, "x", 1));
         was_pressed = is_pressed;
         uint64_t next = quoring_poll(node);
-        uint64_t now = time_us_64();
-        if (is_lit) quoring_pico_drive_until(now + AFTERGLOW_US);
-        quoring_pico_sleep_until(MIN(next, now + CYCLE_US));
+        gpio_put(LAMP, is_lit);
+        quoring_pico_drive_until(quoring_drive_end(node));
+        quoring_pico_sleep_until(MIN(next, time_us_64() + CYCLE_US));
     }
 }

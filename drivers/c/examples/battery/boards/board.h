@@ -1,4 +1,5 @@
-/* What STM32CubeMX or your own startup code provides: clocks, pins and the place of the log. */
+/* What STM32CubeMX or your own startup code provides: clocks, pins and the place of the log. The
+ * examples `pump` and `battery` share this folder. */
 #ifndef BOARD_H
 #define BOARD_H
 
@@ -16,10 +17,24 @@ uint8_t board_start(void);
 
 bool board_is_pressed(void);
 
+/* Only the boards of the pump have a second button, and the watchdog. That resets the chip unless
+ * it is fed every second. */
+bool board_is_erase_pressed(void);
+void board_start_watchdog(void);
+void board_feed_watchdog(void);
+
+/* Returns whether the pin of the output is high. */
+bool board_is_output_on(void);
+
+void board_reset(void);
+
 /* Only the board of the witness has it. */
 uint64_t board_random(void);
 
-/* Opens the contactor, and stops with the error in `board_error`, for a debugger. */
+/* The last error, for a debugger. */
+extern volatile int board_error;
+
+/* Switches the output off, and stops with this error. */
 void board_stop(int error);
 
 /* Stops unless the result is QUORING_OK. */

@@ -6,9 +6,17 @@
 
 #define REGISTER(address) (*(volatile uint32_t *)(address))
 
-/* All are on port A. The button and the two jumpers of the id connect their pins to ground. */
-enum { BUTTON = 0, CONTACTOR = 1, ID_1 = 4, ID_2 = 5, CAN_RX = 11, CAN_TX = 12 };
-enum { MODER = 0x00, PUPDR = 0x0C, IDR = 0x10, AFR = 0x20 };
+/* All are on port A. The buttons and the two jumpers of the id connect their pins to ground. */
+enum { BUTTON = 0, OUTPUT = 1, ID_1 = 4, ID_2 = 5, ERASE_BUTTON = 6, CAN_RX = 11, CAN_TX = 12 };
+enum { INPUTS = 1 << BUTTON | 1 << ID_1 | 1 << ID_2 | 1 << ERASE_BUTTON };
+
+/* The pins of the F1 have other registers, so it sets them up itself. */
+#ifdef QUORING_STM32F1
+enum { IDR = 0x08 };
+#else
+enum { IDR = 0x10 };
+#endif
+enum { MODER = 0x00, PUPDR = 0x0C, AFR = 0x20 };
 
 /* Sets bits, and waits until they have reached their register. */
 static inline void enable(uint32_t address, uint32_t bits)
@@ -42,10 +50,10 @@ static inline void set_function(uint32_t port, uint32_t pin, uint32_t function)
 
 static inline void set_pins(uint32_t port, uint32_t timer_function, uint32_t can_function)
 {
-    set_input(port, BUTTON);
-    set_input(port, ID_1);
-    set_input(port, ID_2);
-    set_function(port, CONTACTOR, timer_function);
+    for (uint32_t pin = 0; pin <= ERASE_BUTTON; pin++) {
+        if (INPUTS >> pin & 1) set_input(port, pin);
+    }
+    set_function(port, OUTPUT, timer_function);
     set_function(port, CAN_RX, can_function);
     set_function(port, CAN_TX, can_function);
 }
@@ -54,5 +62,15 @@ static inline bool is_grounded(uint32_t port, uint32_t pin) { return !(REGISTER(
 
 /* Call it after the start of the crystal, during which the pull-ups have charged the pins. */
 static inline uint8_t read_id(uint32_t port) { return is_grounded(port, ID_1) + 2 * is_grounded(port, ID_2); }
+
+/* It counts 4,096 ticks of the internal oscillator divided by 8. */
+static inline void start_watchdog(uint32_t iwdg)
+{
+    REGISTER(iwdg) = 0xCCCC;
+    REGISTER(iwdg) = 0x5555;
+    REGISTER(iwdg + 4) = 1;
+}
+
+static inline void feed_watchdog(uint32_t iwdg) { REGISTER(iwdg) = 0xAAAA; }
 
 #endif

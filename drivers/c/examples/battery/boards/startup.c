@@ -14,6 +14,16 @@ __attribute__((noinline)) void board_stop(int error)
 {
     board_error = error;
     quoring_stm32_drive_until(0);
+#ifdef WITH_WITHDRAWAL
+    quoring_stm32_can_withdraw();
+#endif
+    for (;;) {}
+}
+
+void board_reset(void)
+{
+    const uint32_t aircr = 0xE000ED0C;
+    *(volatile uint32_t *)aircr = 0x05FA0004;
     for (;;) {}
 }
 
@@ -37,13 +47,26 @@ void on_reset(void)
     main();
 }
 
+#ifndef WITH_WITHDRAWAL
+enum { LAST_INTERRUPT = 21 };
+#elif defined(QUORING_STM32G0)
+enum { TIM2_INTERRUPT = 15, LAST_INTERRUPT = 21 };
+#else
+enum { TIM2_INTERRUPT = 28, LAST_INTERRUPT = TIM2_INTERRUPT };
+#endif
+
 /* On each of the chips, the interrupts of CAN are among the numbers 19 to 21. */
 __attribute__((section(".vectors"), used)) static const struct {
     void *stack;
     void (*exceptions[15])(void);
-    void (*interrupts[22])(void);
+    void (*interrupts[LAST_INTERRUPT + 1])(void);
 } vectors = {
     stack_top,
-    {on_reset, on_nmi, on_fault},
-    {[19] = quoring_stm32_can_interrupt, quoring_stm32_can_interrupt, quoring_stm32_can_interrupt},
+    {on_reset, on_nmi, on_fault, on_fault, on_fault, on_fault},
+    {
+        [19] = quoring_stm32_can_interrupt, quoring_stm32_can_interrupt, quoring_stm32_can_interrupt,
+#ifdef WITH_WITHDRAWAL
+        [TIM2_INTERRUPT] = quoring_stm32_timer_interrupt,
+#endif
+    },
 };

@@ -1,8 +1,8 @@
-/* A board with an STM32G0B1CB. */
+/* A board with an STM32G0B1. */
 #include "pins.h"
 
 enum { RCC = 0x40021000, CFGR = RCC + 0x08, IOPENR = RCC + 0x34, APBENR1 = RCC + 0x3C, CCIPR2 = RCC + 0x58 };
-enum { GPIOA = 0x50000000 };
+enum { GPIOA = 0x50000000, IWDG = 0x40003000 };
 
 uint8_t board_start(void)
 {
@@ -16,3 +16,7 @@ uint8_t board_start(void)
 }
 
 bool board_is_pressed(void) { return is_grounded(GPIOA, BUTTON); }
+bool board_is_erase_pressed(void) { return is_grounded(GPIOA, ERASE_BUTTON); }
+bool board_is_output_on(void) { return !is_grounded(GPIOA, OUTPUT); }
+void board_start_watchdog(void) { start_watchdog(IWDG); }
+void board_feed_watchdog(void) { feed_watchdog(IWDG); }

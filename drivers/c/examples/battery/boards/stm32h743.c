@@ -2,7 +2,7 @@
 #include "pins.h"
 
 enum { RCC = 0x58024400, CFGR = RCC + 0x10, AHB4ENR = RCC + 0xE0, APB1LENR = RCC + 0xE8, APB1HENR = RCC + 0xEC };
-enum { GPIOA = 0x58020000 };
+enum { GPIOA = 0x58020000, IWDG = 0x58004800 };
 
 uint8_t board_start(void)
 {
@@ -16,3 +16,7 @@ uint8_t board_start(void)
 }
 
 bool board_is_pressed(void) { return is_grounded(GPIOA, BUTTON); }
+bool board_is_erase_pressed(void) { return is_grounded(GPIOA, ERASE_BUTTON); }
+bool board_is_output_on(void) { return !is_grounded(GPIOA, OUTPUT); }
+void board_start_watchdog(void) { start_watchdog(IWDG); }
+void board_feed_watchdog(void) { feed_watchdog(IWDG); }

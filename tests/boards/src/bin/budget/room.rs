@@ -22,11 +22,15 @@ const STM32G474: u64 = 168 * KIB;
 /// The flash below a log of five pages in a chip with 128 KiB, such as the STM32G0B1.
 const BELOW_SMALL_LOG: u64 = 118 * KIB;
 
+/// The flash below the log of the example `pump`, in a chip with 256 KiB.
+const BELOW_LOG_OF_PUMP: u64 = 232 * KIB;
+
 /// The commits of the releases.
 const RELEASE_0_1_1: &str = "9045e4d4fdfdc5b4649ae8526bde4acb6a07bfe0";
 const RELEASE_0_1_2: &str = "00cd33ff61aa593ac5b246fc12b77b7dfb217e4f";
 
 const BATTERY: &str = "drivers/c/examples/battery";
+const PUMP: &str = "drivers/c/examples/pump";
 
 const TABLE: SizeTable = SizeTable { page: "benches/RESULTS.md", unit: Unit::Bytes };
 
@@ -42,7 +46,7 @@ struct Program {
     extent: Extent,
 }
 
-const PROGRAMS: [Program; 7] = [
+const PROGRAMS: [Program; 8] = [
     Program {
         name: "`stm32g474` of 0.1.1",
         space: STM32G474,
@@ -70,6 +74,14 @@ const PROGRAMS: [Program; 7] = [
         space: BELOW_SMALL_LOG,
         room: 1_500,
         link: || battery(&setup::source(BATTERY), "today"),
+        extent: Extent::Shared,
+    },
+    // Its room is for a boot loader, and for what users add.
+    Program {
+        name: "`pump`, STM32G0B1",
+        space: BELOW_LOG_OF_PUMP,
+        room: 64_000,
+        link: || stm32g0b1(&setup::source(PUMP), "pump", "thumbv6m-none-eabi"),
         extent: Extent::Shared,
     },
     Program {
@@ -146,12 +158,16 @@ fn released_battery(commit: &str) -> Result<u64> {
     battery(&example, commit)
 }
 
-/// Links `battery` for the STM32G0B1, in a build folder of this name.
-fn battery(example: &Path, name: &str) -> Result<u64> {
-    let folder = setup::built("c-boards/battery").join(name);
+fn battery(example: &Path, version: &str) -> Result<u64> {
+    stm32g0b1(example, &format!("battery/{version}"), "thumbv6m-none-eabi-small")
+}
+
+/// Links an example in C for the STM32G0B1, in a build folder of this name.
+fn stm32g0b1(example: &Path, name: &str, library: &str) -> Result<u64> {
+    let folder = setup::built("c-boards").join(name);
     let options = [
         "-DCMAKE_TOOLCHAIN_FILE=boards/arm.cmake".to_owned(),
-        "-DQUORING_TARGET=thumbv6m-none-eabi-small".to_owned(),
+        format!("-DQUORING_TARGET={library}"),
         format!("-DQUORING_CARGO_DIR={}", setup::built("c").display()),
     ];
     flash(&c::build_project(example, &folder, &options, "stm32g0b1")?)

@@ -1,0 +1,24 @@
+/* The frames of the machine, all with 11 bits. The cluster has the identifiers from 0x680 on. */
+#ifndef FRAMES_H
+#define FRAMES_H
+
+enum {
+    LEVEL_ID = 0x181,        /* sensor: the level in the tank, in percent */
+    DRIVE_STATUS_ID = 0x182, /* drive: one bit for each pump with a fault */
+    DRIVE_ID = 0x202,        /* holder: one bit for each pump that runs */
+    KEY_ID = 0x301,          /* panel: see KEY_... */
+    STATUS_ID = 0x310,       /* leader, plus its id: see STATUS_... */
+    CLUSTER_ID = 0x320,      /* each board with a log, plus its id: its `cluster`, in four bytes */
+    SERIAL_ID = 0x32F        /* panel: the serial number of the machine, in four bytes */
+};
+
+/* The keys of the panel. SWAP exchanges the duty pump and the standby pump. */
+enum { START = 1, STOP, SWAP };
+
+/* The bytes of a press. It begins with the header of a guard. */
+enum { KEY_NUMBER = 4, KEY_KEY, KEY_SIZE };
+
+/* The bytes of the status. It begins with the time of that guard, and repeats the last press. */
+enum { STATUS_NUMBER = 3, STATUS_KEY, STATUS_IS_ON, STATUS_DUTY, STATUS_IS_DRIVEN, STATUS_SIZE };
+
+#endif

@@ -1,0 +1,40 @@
+/* The whole machine on the rig: three boards, the sensor, the drive and the panel. */
+#ifndef MACHINE_H
+#define MACHINE_H
+
+#include "pump.h"
+#include "panel.h"
+#include "quoring_test.h"
+
+/* The ids on the rig. The boards have those from 0. */
+enum { SENSOR = NODES, DRIVE, PANEL };
+
+/* The drive stops when it has had no frame for this long. */
+enum { DRIVE_TIMEOUT_US = 3 * SECOND };
+
+/* What lies outside of the boards' RAM. Tests read and change it between two runs. */
+typedef struct {
+    uint8_t level;
+    uint8_t pump_faults;
+    uint8_t running; /* one bit for each pump */
+    unsigned starts; /* of a pump, while none ran */
+    uint64_t drive_timeout_us;
+
+    panel_t panel;
+    uint32_t serial;
+    unsigned confirmed; /* presses */
+
+    uint8_t buttons[NODES];
+    uint32_t stored_cluster[NODES];
+    unsigned power_ons; /* of boards */
+} machine_t;
+
+extern machine_t machine;
+
+/* Returns a new machine with blank boards and an empty tank. */
+quoring_rig_t *machine_new(uint64_t seed);
+
+/* Puts a blank board in the place of this one. */
+void machine_replace(quoring_rig_t *rig, uint8_t id);
+
+#endif

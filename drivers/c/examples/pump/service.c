@@ -1,0 +1,97 @@
+/* What production and a technician need: the id of the machine, the first start, the erasing of a
+ * used spare, and the rescue. */
+#include <string.h>
+
+#include "pump.h"
+
+enum { ALL_BOARDS = (1 << NODES) - 1 };
+enum { ANNOUNCEMENT_US = SECOND, LISTENING_US = 3 * ANNOUNCEMENT_US };
+enum { NO_LEADER_US = 10 * SECOND }; /* a rescue needs this long without a leader */
+
+/* ---- The id of the cluster ------------------------------------------------------------------- */
+
+/* A blank board joins the boards that have a log. In a new machine, it takes the serial number.
+ * It then keeps the id, so it starts without the panel, and with another one. */
+bool service_knows_cluster(uint64_t now_us)
+{
+    uint8_t data[8];
+    pump.cluster = load_cluster();
+    if (pump.cluster != 0) return true;
+    if (!pump_take(&pump.cluster_of_boards, data) && (now_us < LISTENING_US || !pump_take(&pump.serial, data))) return false;
+    memcpy(&pump.cluster, data, sizeof pump.cluster);
+    return pump.cluster != 0 && store_cluster(pump.cluster) == QUORING_OK;
+}
+
+static void announce_cluster(uint64_t now_us)
+{
+    if (now_us < pump.next_announcement_us) return;
+    quoring_can_frame_t frame = {.id = CLUSTER_ID + pump.id, .size = sizeof pump.cluster};
+    memcpy(frame.data, &pump.cluster, sizeof pump.cluster);
+    if (send_until(&frame, now_us + ANNOUNCEMENT_US) != QUORING_BUSY) pump.next_announcement_us = now_us + ANNOUNCEMENT_US;
+}
+
+/* ---- Repairs --------------------------------------------------------------------------------- */
+
+/* If power fails meanwhile, the node does not start, and the button erases once more. */
+static int erase(void *memory, size_t size, const quoring_config_t *config)
+{
+    int result = quoring_format(memory, size, config);
+    return result == QUORING_OK ? store_cluster(0) : result;
+}
+
+static int rescue(void *memory, size_t size, const quoring_config_t *config)
+{
+    return quoring_continue_log(memory, size, config, 1u << pump.id, pump.tag);
+}
+
+static bool are_others_heard(void)
+{
+    for (uint8_t id = 0; id < NODES; id++) {
+        quoring_peer_t peer;
+        if (id != pump.id && (quoring_peer(pump.node, id, &peer) != QUORING_OK || peer.silence_us > SECOND)) return false;
+    }
+    return true;
+}
+
+/* After a rescue, this board is the only voter. It adds the spares when both are there. */
+static void add_spares(const quoring_status_t *status)
+{
+    bool is_due = status->role == QUORING_LEADER && status->voters != ALL_BOARDS && are_others_heard();
+    if (pump_is_over(&pump.adding) && is_due) pump.adding = quoring_set_members(pump.node, ALL_BOARDS, 0);
+}
+
+/* ---- The buttons ----------------------------------------------------------------------------- */
+
+/* Returns the buttons once, when they have been held long enough. A button that is down at the
+ * start does not count, because one that sticks would repeat its repair at each start. */
+static uint8_t held_buttons(uint8_t buttons, uint64_t now_us)
+{
+    if (buttons == 0) pump.buttons_act_us = now_us + HOLD_US;
+    if (pump.buttons_act_us == 0 || now_us < pump.buttons_act_us) return 0;
+    pump.buttons_act_us = 0;
+    return buttons;
+}
+
+repair_t *service_step(uint8_t buttons, uint64_t now_us)
+{
+    uint8_t held = held_buttons(buttons, now_us);
+    if (!pump.node) return held == ERASE_BUTTON ? erase : NULL;
+
+    quoring_status_t status;
+    quoring_status(pump.node, &status);
+    bool has_log = status.last > 0 && !status.is_recovering;
+    if (has_log) announce_cluster(now_us);
+    add_spares(&status);
+
+    /* The buttons do nothing on a board that works. */
+    if (status.leader != QUORING_NO_NODE) {
+        pump.leader_seen_us = now_us;
+        return NULL;
+    }
+    if (held == ERASE_BUTTON) return erase;
+    if (held != BEGIN_BUTTON || quoring_commission(pump.node) == QUORING_OK) return NULL;
+    /* Spares in both other places show that the old cluster is gone, and not merely unplugged. */
+    if (!has_log || !are_others_heard() || now_us - pump.leader_seen_us < NO_LEADER_US) return NULL;
+    pump.tag = quoring_log_tag(pump.node);
+    return rescue;
+}

@@ -1,0 +1,212 @@
+/* Tests the pump in its machine: `pump_test [SEEDS [POWER_CUTS]]`. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "machine.h"
+
+static quoring_rig_t *rig;
+
+static void check(const char *failure)
+{
+    if (!failure) return;
+    fprintf(stderr, "failed: %s\n", failure);
+    exit(1);
+}
+
+static void expect(bool holds, const char *rule)
+{
+    check(holds ? NULL : rule);
+    puts(rule);
+}
+
+static void run(uint64_t us) { check(quoring_rig_run(rig, us, 0)); }
+
+static void press(uint8_t key)
+{
+    panel_press(&machine.panel, key);
+    run(SECOND);
+}
+
+static void hold(uint8_t id, uint8_t button)
+{
+    machine.buttons[id] = button;
+    run(HOLD_US + SECOND / 2);
+    machine.buttons[id] = 0;
+    run(8 * SECOND);
+}
+
+static quoring_status_t status_of(uint8_t id)
+{
+    quoring_status_t status = {.leader = QUORING_NO_NODE};
+    quoring_status(quoring_rig_node(rig, id), &status);
+    return status;
+}
+
+static uint32_t presses_on(uint8_t id)
+{
+    quoring_rig_node(rig, id);
+    return pump.state.presses;
+}
+
+static bool is_whole(void)
+{
+    uint8_t leader = status_of(0).leader;
+    return leader != QUORING_NO_NODE && status_of(leader).voters == 7 && status_of(leader).tolerates_failure;
+}
+
+static void power(uint8_t id, bool is_on) { quoring_rig_power(rig, id, is_on, QUORING_OLD_FIRMWARE); }
+
+/* Makes a machine whose duty pump runs. */
+static void commission(uint64_t seed)
+{
+    quoring_rig_free(rig);
+    rig = machine_new(seed);
+    run(8 * SECOND);
+    check(status_of(0).leader == QUORING_NO_NODE ? NULL : "a new machine waits for a person");
+    hold(0, BEGIN_BUTTON);
+    press(START);
+    check(machine.running == 1 ? NULL : "BEGIN on board 0 and START start the duty pump");
+}
+
+static void test_the_pumps(void)
+{
+    commission(1);
+    machine.level = HIGH_LEVEL;
+    run(SECOND);
+    expect(machine.running == 0, "the pump stops when the tank is full");
+    machine.level = LOW_LEVEL;
+    press(SWAP);
+    expect(machine.running == 2, "SWAP makes the other pump the duty pump");
+    machine.pump_faults = 2;
+    run(SECOND);
+    expect(machine.running == 1, "the standby pump runs while the duty pump has a fault");
+
+    unsigned starts = machine.starts;
+    uint8_t first = quoring_rig_driver(rig);
+    quoring_rig_hang(rig, first, true);
+    run(5 * SECOND);
+    expect(machine.running && machine.starts == starts, "the pump runs on when the holder hangs");
+    power(first, true);
+    run(5 * SECOND);
+
+    first = quoring_rig_driver(rig);
+    quoring_rig_plug(rig, first, false);
+    run(5 * SECOND);
+    press(STOP);
+    quoring_rig_plug(rig, first, true);
+    run(5 * SECOND);
+    expect(!machine.running && machine.starts == starts, "a board with a loose plug does not start the stopped pump");
+}
+
+static void test_the_panel(void)
+{
+    commission(2);
+    power(SENSOR, false);
+    run(DRIVE_TIMEOUT_US + 2 * SECOND);
+    expect(!machine.running && !machine.panel.status[STATUS_IS_DRIVEN], "without the sensor, no board drives");
+    press(STOP);
+    expect(!machine.panel.key && !machine.panel.status[STATUS_IS_ON], "the panel still works then");
+    power(SENSOR, true);
+
+    panel_press(&machine.panel, START);
+    while (!machine.panel.has_number) run(MS);
+    quoring_rig_plug(rig, PANEL, false);
+    run(2 * SECOND);
+    machine.panel.key = 0;
+    quoring_rig_plug(rig, PANEL, true);
+    run(2 * SECOND);
+    expect(!machine.running, "a press that has waited behind a loose plug does not count");
+}
+
+static void test_the_spares(void)
+{
+    commission(3);
+    hold(1, ERASE_BUTTON);
+    hold(1, BEGIN_BUTTON);
+    expect(machine.power_ons == NODES, "the buttons do nothing on a board that works");
+
+    machine.serial++;
+    machine_replace(rig, 2);
+    run(15 * SECOND);
+    expect(is_whole(), "a blank spare learns the id of its machine, also with another panel");
+
+    machine.stored_cluster[2] = 99;
+    quoring_rig_replace(rig, 2);
+    run(15 * SECOND);
+    check(is_whole() ? "a spare from another machine does not count" : NULL);
+    hold(2, ERASE_BUTTON);
+    run(10 * SECOND);
+    expect(is_whole(), "a spare from another machine joins after ERASE");
+}
+
+static void test_the_rescue(void)
+{
+    commission(4);
+    press(SWAP);
+    quoring_rig_plug(rig, 2, false);
+    run(15 * SECOND);
+    hold(2, BEGIN_BUTTON);
+    expect(status_of(2).voters == 7, "BEGIN on an unplugged board makes no second cluster");
+    quoring_rig_plug(rig, 2, true);
+    run(5 * SECOND);
+
+    machine_replace(rig, 0);
+    machine_replace(rig, 1);
+    run(15 * SECOND);
+    hold(0, BEGIN_BUTTON);
+    expect(!machine.running && status_of(0).leader == QUORING_NO_NODE, "two spares do not begin anew beside a log");
+
+    machine.buttons[2] = BEGIN_BUTTON;
+    power(2, true);
+    run(20 * SECOND);
+    expect(!machine.running, "a button that sticks rescues nothing");
+    machine.buttons[2] = 0;
+    run(SECOND);
+    hold(2, BEGIN_BUTTON);
+    run(20 * SECOND);
+    expect(machine.running == 2 && is_whole(), "BEGIN on the last board rescues the machine, and the spares join");
+    check(quoring_rig_finish(rig));
+}
+
+/* The operator presses SWAP whenever the panel is free. */
+static void operate(uint64_t us, uint32_t faults)
+{
+    for (uint64_t end = quoring_rig_time_us(rig) + us; quoring_rig_time_us(rig) < end;) {
+        if (!machine.panel.key) panel_press(&machine.panel, SWAP);
+        check(quoring_rig_run(rig, SECOND / 4, faults));
+    }
+}
+
+static void test_power_cuts(unsigned cuts)
+{
+    commission(5);
+    while (machine.power_ons < NODES + cuts) operate(SECOND, QUORING_FAULT_POWER);
+    check(quoring_rig_finish(rig));
+    bool agree = !machine.panel.key && machine.confirmed > cuts / 2;
+    for (uint8_t id = 0; id < NODES; id++) agree = agree && presses_on(id) == machine.confirmed;
+    check(agree && machine.running == (machine.confirmed % 2 ? 1 : 2) ? NULL : "each press counts once");
+    printf("each of %u presses has counted once, through %u power cuts\n", machine.confirmed, machine.power_ons - 2 * NODES);
+}
+
+static void test_with_faults(uint64_t seed)
+{
+    commission(seed);
+    operate(60 * SECOND, QUORING_FAULT_MACHINE);
+    check(quoring_rig_finish(rig));
+    check(machine.running ? NULL : "a pump runs again after the faults");
+}
+
+int main(int count, char **words)
+{
+    int seeds = count > 1 ? atoi(words[1]) : 10;
+    int cuts = count > 2 ? atoi(words[2]) : 100;
+    test_the_pumps();
+    test_the_panel();
+    test_the_spares();
+    test_the_rescue();
+    test_power_cuts((unsigned)cuts + NODES);
+    for (int seed = 1; seed <= seeds; seed++) test_with_faults((uint64_t)seed);
+    quoring_rig_free(rig);
+    printf("the drive has got no frame without a lease, in %d runs with faults\n", seeds);
+    return 0;
+}

@@ -1,0 +1,76 @@
+// The sensor, the drive and the panel of the example `pump`. The frames are those of its frames.h.
+using System.Linq;
+using Antmicro.Renode.Core;
+using Antmicro.Renode.Core.CAN;
+using Antmicro.Renode.Peripherals.Timers;
+
+namespace Antmicro.Renode.Peripherals.CAN
+{
+    public class PumpDevices : ICAN
+    {
+        public PumpDevices(IMachine machine)
+        {
+            var cycle = new LimitTimer(machine.ClockSource, 1000, this, "cycle", limit: 25, enabled: true, eventEnabled: true);
+            cycle.LimitReached += Report;
+        }
+
+        public event System.Action<CANMessageFrame> FrameSent;
+
+        // One bit for each pump, as the last frame for the drive has said.
+        public int Running { get; private set; }
+
+        // How often a frame has started a pump while none ran, and how many frames have come.
+        public int Starts { get; private set; }
+        public int Frames { get; private set; }
+
+        public int Leader { get; private set; }
+
+        // The key that waits for its answer; 0 for none.
+        public int Key { get; set; }
+
+        public void OnFrameReceived(CANMessageFrame frame)
+        {
+            if(frame.Id == 0x202) Drive(frame.Data[0]);
+            if(frame.Id < 0x310 || frame.Id > 0x312) return;
+            status = frame.Data;
+            Leader = (int)frame.Id - 0x310;
+        }
+
+        public void Reset() {}
+
+        private void Drive(int pumps)
+        {
+            if(pumps != 0 && Running == 0) Starts++;
+            Running = pumps;
+            Frames++;
+        }
+
+        // Renode's frames take no time, so they take turns here. Otherwise a FIFO would overflow.
+        private void Report()
+        {
+            switch(turns++ % 4)
+            {
+            case 0: FrameSent(new CANMessageFrame(0x181, new byte[] { 0 })); break;
+            case 1: FrameSent(new CANMessageFrame(0x182, new byte[] { 0 })); break;
+            case 2: FrameSent(new CANMessageFrame(0x32F, new byte[] { 1, 2, 3, 4 })); break;
+            default: Press(); break;
+            }
+        }
+
+        private void Press()
+        {
+            if(status == null || Key == 0) return;
+            if(status[3] == number && status[4] == Key)
+            {
+                Key = 0;
+                return;
+            }
+            number = (byte)(status[3] + 1);
+            FrameSent(new CANMessageFrame(0x301, new byte[] { 1 }.Concat(status.Take(3)).Append(number).Append((byte)Key).ToArray()));
+        }
+
+        private byte[] status;
+        private byte number;
+        private int turns;
+    }
+}

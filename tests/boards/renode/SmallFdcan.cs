@@ -1,0 +1,110 @@
+// FDCAN of an STM32G0, for classic frames of 11 bits and without filters. Renode has no such
+// controller, and none whose frames wait while nobody acknowledges them.
+using System.Collections.Generic;
+using System.Linq;
+using Antmicro.Renode.Core;
+using Antmicro.Renode.Core.CAN;
+using Antmicro.Renode.Peripherals.Bus;
+using Antmicro.Renode.Peripherals.Memory;
+
+namespace Antmicro.Renode.Peripherals.CAN
+{
+    public class SmallFdcan : IDoubleWordPeripheral, IKnownSize, ICAN
+    {
+        public SmallFdcan(IMachine machine, ArrayMemory memory)
+        {
+            this.machine = machine;
+            this.memory = memory;
+        }
+
+        public event System.Action<CANMessageFrame> FrameSent;
+
+        public GPIO IRQ { get; } = new GPIO();
+
+        public long Size => 0x400;
+
+        public int WaitingFrames => requested - sent;
+
+        public void Plug(bool isIn)
+        {
+            isUnplugged = !isIn;
+            // The hub drops frames while the emulation is paused.
+            machine.ScheduleAction(Time.TimeInterval.FromMilliseconds(1), _ => Send());
+        }
+
+        public void Reset()
+        {
+            control = Init;
+            causes = enabled = 0;
+            requested = sent = stored = taken = 0;
+            IRQ.Unset();
+        }
+
+        public uint ReadDoubleWord(long offset)
+        {
+            switch(offset)
+            {
+            case Control: return control;
+            case Causes: return causes;
+            case ReceiveStatus: return (uint)(taken % Slots << 8 | stored - taken);
+            case SendStatus: return (uint)(requested % Slots << 16 | (WaitingFrames == Slots ? 1 << 21 : 0));
+            case Pending: return (uint)Enumerable.Range(sent, WaitingFrames).Sum(frame => 1 << frame % Slots);
+            default: return 0;
+            }
+        }
+
+        public void WriteDoubleWord(long offset, uint value)
+        {
+            if(offset == Control) control = value;
+            if(offset == Causes) causes &= ~value;
+            if(offset == Enabled) enabled = value;
+            if(offset == Acknowledge) taken++;
+            if(offset == Request) requested++;
+            if((control & Configuration) != 0) requested = sent = stored = taken = 0;
+            Send();
+        }
+
+        public void OnFrameReceived(CANMessageFrame frame)
+        {
+            if(!IsOnBus) return;
+            // Renode's frames take no time, so they can come faster than on any bus.
+            arrived.Enqueue(frame);
+            Send();
+        }
+
+        private void Send()
+        {
+            for(; IsOnBus && WaitingFrames > 0; causes |= Sent)
+            {
+                var element = SendFifo + sent++ % Slots * Element;
+                var length = (int)(memory.ReadDoubleWord(element + 4) >> 16 & 15);
+                FrameSent(new CANMessageFrame(memory.ReadDoubleWord(element) >> 18, memory.ReadBytes(element + 8, length)));
+            }
+            while(arrived.Count > 0 && stored - taken < Slots) Store(arrived.Dequeue());
+            IRQ.Set((causes & enabled) != 0);
+        }
+
+        private void Store(CANMessageFrame frame)
+        {
+            var element = ReceiveFifo + stored++ % Slots * Element;
+            memory.WriteDoubleWord(element, frame.Id << 18);
+            memory.WriteDoubleWord(element + 4, (uint)frame.Data.Length << 16);
+            memory.WriteBytes(element + 8, frame.Data, 0, frame.Data.Length);
+            causes |= Received;
+        }
+
+        private bool IsOnBus => !isUnplugged && (control & Init) == 0;
+
+        private const int Control = 0x18, Causes = 0x50, Enabled = 0x54, ReceiveStatus = 0x90, Acknowledge = 0x94;
+        private const int SendStatus = 0xC4, Pending = 0xC8, Request = 0xCC;
+        private const uint Init = 1, Configuration = 2, Received = 1, Sent = 1 << 7;
+        private const int Slots = 3, Element = 72, ReceiveFifo = 0xB0, SendFifo = 0x278;
+
+        private readonly IMachine machine;
+        private readonly ArrayMemory memory;
+        private readonly Queue<CANMessageFrame> arrived = new Queue<CANMessageFrame>();
+        private uint control = Init, causes, enabled;
+        private int requested, sent, stored, taken;
+        private bool isUnplugged;
+    }
+}

@@ -1,0 +1,135 @@
+"""The boards of the examples in C, with their chips, on one CAN bus."""
+
+import re
+from dataclasses import dataclass
+from pathlib import Path
+
+from monitor import BOOLEANS, HERE, RENODE, Monitor, address_of
+
+CPUS = RENODE / "share/renode-cli/platforms/cpus"
+
+FLASH = 0x0800_0000
+UNDEFINED_INSTRUCTION = 0xDE00
+
+BUTTON = 0
+ERASE_BUTTON = 6
+ID_PINS = (4, 5)
+
+
+@dataclass(frozen=True)
+class Chip:
+    description: Path
+    can: str
+    unique_id: int
+    log: range
+    # They add what the description lacks: the kind of the chip, and the size of its flash.
+    corrections: tuple[str, ...]
+
+
+# Our timer replaces that of Renode.
+TIMER = (
+    "sysbus Unregister timer2",
+    'machine LoadPlatformDescriptionFromString "time: Timers.Timer32 @ sysbus 0x40000000 { IRQ -> nvic@28 }"',
+)
+
+STM32H743 = Chip(
+    description=CPUS / "stm32h743.repl",
+    can="fdcan1",
+    unique_id=0x1FF1_E800,
+    log=range(0x0810_0000, 0x0820_0000),
+    corrections=(*TIMER, 'sysbus Tag <0x5C001000 4> "IDC" 0x20036450', "sysbus WriteWord 0x1FF1E880 2048"),
+)
+STM32F407 = Chip(
+    description=CPUS / "stm32f4.repl",
+    can="can1",
+    unique_id=0x1FFF_7A10,
+    log=range(0x0800_4000, 0x0800_C000),
+    corrections=(*TIMER, "sysbus WriteWord 0x1FFF7A22 1024"),
+)
+STM32G0B1 = Chip(
+    description=HERE / "stm32g0b1.repl",
+    can="can",
+    unique_id=0x1FFF_7590,
+    log=range(0x0803_A000, 0x0804_0000),
+    corrections=("sysbus WriteWord 0x1FFF75E0 256",),
+)
+STM32F103 = Chip(
+    description=HERE / "stm32f103.repl",
+    can="can",
+    unique_id=0x1FFF_F7E8,
+    log=range(0x0803_A000, 0x0804_0000),
+    corrections=("sysbus WriteWord 0x1FFFF7E0 256",),
+)
+
+
+class Board:
+    def __init__(self, monitor: Monitor, number: int, chip: Chip, program: Path) -> None:
+        self.monitor = monitor
+        self.number = number
+        self.program = program
+        self.error = address_of(program, "board_error")
+        # Renode would download the names of the registers.
+        text = chip.description.read_text()
+        description = monitor.folder / chip.description.name
+        description.write_text(re.sub(r".*ApplySVD.*\n", "", text))
+        monitor.ask(f'mach create "board{number}"')
+        self.ask(f'machine LoadPlatformDescription "{description}"')
+        for correction in chip.corrections:
+            self.ask(correction)
+        self.ask(f'sysbus LoadELF "{program}"')
+        self.ask(f'sysbus LoadBinary "{monitor.blank(len(chip.log))}" {chip.log.start}')
+        self.ask(f"sysbus WriteDoubleWord {chip.unique_id} {1000 + number}")
+        self.ask(f"connector Connect sysbus.{chip.can} link")
+        # A reset, also that of the watchdog, clears the inputs and the address of the vector table.
+        levels = {pin: number >> bit & 1 == 0 for bit, pin in enumerate(ID_PINS)} | {BUTTON: True, ERASE_BUTTON: True}
+        inputs = "; ".join(f"gpioPortA OnGPIO {pin} {level}" for pin, level in levels.items())
+        self.ask(f'macro reset "{inputs}; cpu VectorTableOffset {FLASH}"')
+        self.switch_off()
+        self.switch_on()
+
+    def ask(self, command: str) -> str:
+        return self.monitor.ask(f'mach set "board{self.number}"; {command}')
+
+    def switch_on(self) -> None:
+        self.ask("cpu IsHalted false")
+
+    def switch_off(self) -> None:
+        self.ask("machine Reset")
+        self.hang()
+
+    def hang(self) -> None:
+        self.ask("cpu IsHalted true")
+
+    def crash(self) -> None:
+        """Lets the loop meet an undefined instruction once."""
+        address = address_of(self.program, "quoring_stm32_sleep_until")
+        instruction = self.ask(f"sysbus ReadWord {address}")
+        self.ask(f"sysbus WriteWord {address} {UNDEFINED_INSTRUCTION}")
+        self.monitor.run(0.05)
+        self.ask(f"sysbus WriteWord {address} {instruction}")
+
+    def add_devices(self, model: str) -> None:
+        """Puts the other devices of an example on the bus. They get the name `devices`."""
+        self.ask(f'include "{HERE / model}.cs"')
+        self.ask(f'machine LoadPlatformDescriptionFromString "devices: CAN.{model} @ sysbus"')
+        self.ask("connector Connect sysbus.devices link")
+
+    def press(self, seconds: float) -> None:
+        self.ask(f"gpioPortA OnGPIO {BUTTON} False")
+        self.monitor.run(seconds)
+        self.ask(f"gpioPortA OnGPIO {BUTTON} True")
+        self.monitor.run(0.1)
+
+    def last_error(self) -> int:
+        return int.from_bytes(int(self.ask(f"sysbus ReadDoubleWord {self.error}"), 16).to_bytes(4), signed=True)
+
+    def drives(self) -> bool:
+        return BOOLEANS[self.ask("time IsHigh")]
+
+
+def connect_boards(monitor: Monitor, boards: list[tuple[Chip, Path]]) -> list[Board]:
+    """Switches on one board for each chip and program. Their ids count from 0."""
+    monitor.ask('emulation CreateCANHub "link" loopback=false')
+    for model in ("Timer32.cs", "PagedFlash.cs", "SmallFdcan.cs"):
+        monitor.ask(f'include "{HERE / model}"')
+    return [Board(monitor, number, *board) for number, board in enumerate(boards)]
