@@ -68,6 +68,8 @@ pub(crate) struct World {
     /// When the last late frame arrives, or the last loss of power came. Both are faults, and can
     /// come seconds after the end of the others.
     pub(crate) disturbed_until: Cell<Micros>,
+    /// When the last late frame arrives whose sender had only the first entry.
+    pub(crate) first_election_until: Cell<Micros>,
     /// The nodes that are members from now on. There are none while the members may change.
     pub(crate) lasting_members: Cell<NodeSet>,
     /// The first entry whose command resets a node, and the time when the firmware is corrected.
@@ -155,6 +157,7 @@ impl World {
             writes_paused_until: Cell::new(0),
             have_faults_ended: Cell::new(false),
             disturbed_until: Cell::new(0),
+            first_election_until: Cell::new(0),
             lasting_members: Cell::default(),
             faulting: Cell::new(None),
             checkers: Checkers::new(options.nodes, state, plan.lax_nodes, witness)

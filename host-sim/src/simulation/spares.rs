@@ -1,8 +1,8 @@
 //! Spare boards that were prepared in the factory, as the first boards were.
 //!
 //! Known limit: "Spares were prepared at the factory". So there is one such spare at a time, and
-//! all other boards have their logs until it knows that it is a spare. After a rescue, spares are
-//! blank.
+//! all other boards have their logs until it knows that it is a spare. Spares are blank after a
+//! rescue, and while a late request of the first election could still get their vote.
 
 use quoring::DEFAULT_CRC32C;
 
@@ -19,7 +19,8 @@ impl Simulation {
         let has_predecessor = self.world.checkers.borrow().logs.lost_log(node).is_some_and(|log| log.end() > 1);
         let is_single = voters.len() > 1 && self.lost_logs().without(own).is_empty();
         let was_rescued = self.world.checkers.borrow().rescue_index > 0;
-        if voters.contains(own) && has_predecessor && is_single && !was_rescued {
+        let is_past_first_election = self.world.now() > self.world.first_election_until.get();
+        if voters.contains(own) && has_predecessor && is_single && is_past_first_election && !was_rescued {
             let records = bootstrap.records(CLUSTER, DEFAULT_CRC32C);
             self.world.count_further(FurtherFault::PreparedSpares);
             self.world.trace(node, "medium", "prepared in the factory");

@@ -295,7 +295,7 @@ impl World {
                 self.trace_line(Source::Network, fault.name(), &format_args!("{from} -> {to}"));
             }
             if faults.contains(&Fault::LongDelays) {
-                copies.iter().for_each(|(at, _)| self.disturbed_until.update(|until| until.max(*at)));
+                copies.iter().for_each(|(at, _)| self.note_late_frame(from, *at));
             }
             let fault = faults.last().map(|fault| fault.name());
             if let Some(frame) = traced.clone().map(|frame| SentFrame { to, fault, ..frame }) {
@@ -303,6 +303,13 @@ impl World {
                 arrivals.for_each(|arrival| self.record(|| Happening::Frame(SentFrame { arrival, ..frame.clone() })));
             }
             copies.into_iter().for_each(|(at, delivery)| self.schedule(at, SimEvent::FrameArrival(delivery)));
+        }
+    }
+
+    fn note_late_frame(&self, from: usize, arrival: Micros) {
+        self.disturbed_until.update(|until| until.max(arrival));
+        if from < self.nodes() && self.checkers.borrow().logs[from].end() == 1 {
+            self.first_election_until.update(|until| until.max(arrival));
         }
     }
 
