@@ -300,6 +300,8 @@ static void check_all(check_t *check)
 {
     if (meet(check) && check_order(check) && check_depth(check) && check_erase(check) && check_drift(check)) check_output(check);
     send_patiently(check, (message_t){.kind = DONE});
+    /* The caller may stop the controller, so that frame must have left. */
+    for (uint64_t end = after(check, SILENCE_US); is_before(check, end);) idle(check);
 }
 
 /* ---- The report ------------------------------------------------------------------------------ */

@@ -3,7 +3,7 @@
 
 #include "stm32_test.h"
 
-enum { TICK_US = FAMILY == F1 ? 100 : 1, LEASE_US = 50 * MS, ERASE_US = 2 * LEASE_US, FRAME_US = 320 };
+enum { TICK_US = FAMILY == F1 ? 100 : 1, LEASE_US = 50 * MS, ERASE_US = 2 * LEASE_US, STALL_US = 40 * MS, FRAME_US = 320 };
 
 static const quoring_can_frame_t RUN = {.id = 0x202, .size = 1};
 static const quoring_can_frame_t OF_CLUSTER = {.id = 0x680, .size = 8};
@@ -11,6 +11,7 @@ static const quoring_can_frame_t OF_CLUSTER = {.id = 0x680, .size = 8};
 static quoring_config_t config;
 static quoring_can_t can;
 static unsigned frames_during_erase;
+static bool erases_in_background;
 
 static uint64_t after(uint64_t us) { return quoring_stm32_now_us() + us; }
 
@@ -20,6 +21,7 @@ static int send_for(uint64_t us) { return quoring_stm32_can_send_until(&RUN, 0, 
 static int erase_with_stall(void *context, uint32_t offset)
 {
     (void)context, (void)offset;
+    if (erases_in_background) return QUORING_BUSY;
     uint32_t mask = mask_interrupts();
     timer_run(ERASE_US);
     frames_during_erase = can_run_bus();
@@ -136,6 +138,21 @@ static void no_frame_waits_through_an_erase(void)
     assert(frames_during_erase == 0);
 }
 
+/* The loop runs on from the other bank, and then calls a function in the bank that is erased. */
+static void a_frame_that_is_sent_during_an_erase_allows_for_a_stall(void)
+{
+    erases_in_background = true;
+    assert(config.flash.erase(NULL, 0) == QUORING_BUSY);
+    assert(send_for(LEASE_US) == QUORING_OK);
+    timer_run(LEASE_US - STALL_US);
+    uint32_t mask = mask_interrupts();
+    timer_run(STALL_US);
+    assert(can_run_bus() == 0);
+    restore_interrupts(mask);
+    erases_in_background = false;
+    assert(config.flash.erase(NULL, 0) == QUORING_OK);
+}
+
 static void the_handler_of_a_fault_can_withdraw_frames_also_at_bus_off(void)
 {
     assert(send_for(LEASE_US) == QUORING_OK);
@@ -170,6 +187,7 @@ void test_timer(void)
     a_frame_that_has_left_takes_no_others_with_it();
     a_sleep_keeps_the_alarm();
     no_frame_waits_through_an_erase();
+    a_frame_that_is_sent_during_an_erase_allows_for_a_stall();
     the_handler_of_a_fault_can_withdraw_frames_also_at_bus_off();
     the_controller_keeps_its_format_after_a_withdrawal();
 }

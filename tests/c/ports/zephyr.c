@@ -168,7 +168,7 @@ static struct {
     void *context;
 } mailboxes[MAILBOXES];
 static int full_mailboxes;
-static bool fails_at_next_frame;
+static bool fails_at_next_frame, fails_at_next_start;
 static uint64_t recovery_us;
 
 uint8_t can_dlc_to_bytes(uint8_t code) { return code == 15 ? 64 : code; }
@@ -182,6 +182,9 @@ int can_set_bitrate(const struct device *device, uint32_t bit_rate)
 int can_start(const struct device *device)
 {
     if (state != CAN_STATE_STOPPED) return -EALREADY;
+    bool fails = fails_at_next_start;
+    fails_at_next_start = false;
+    if (fails) return -EIO;
     state = CAN_STATE_ERROR_ACTIVE;
     return 0;
 }
@@ -191,6 +194,7 @@ int can_stop(const struct device *device)
     assert(masks == 0);
     if (state == CAN_STATE_STOPPED) return -EALREADY;
     state = CAN_STATE_STOPPED;
+    fails_at_next_start = true; /* as on a shorted bus */
     while (full_mailboxes > 0) {
         full_mailboxes--;
         mailboxes[full_mailboxes].callback(NULL, -ENETDOWN, mailboxes[full_mailboxes].context);

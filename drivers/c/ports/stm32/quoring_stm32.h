@@ -110,15 +110,18 @@ int quoring_stm32_withdrawal(quoring_config_t *config);
 void quoring_stm32_timer_interrupt(void);
 
 /* Does quoring_stm32_can_send(), and withdraws the frame if it cannot arrive by `end_us`, such as
- * quoring_drive_end(). Frames are withdrawn all at once, at the earliest of their times, and before
- * an erase of the node, which can stop all interrupts. So call it in the node's loop or task: an
- * interrupt could send just before an erase. Returns QUORING_E_EXPIRED if it is too late already,
- * and QUORING_E_CALLBACK without quoring_stm32_withdrawal(). */
+ * quoring_drive_end(). When the first of these times comes, all waiting frames are dropped. So they
+ * are before an erase of the node, which can stop all interrupts. Call it in the node's loop or
+ * task, because an interrupt could send just before an erase. On the H7, keep the log in a bank
+ * without code, because the loop could send from its cache and then stall for seconds.
+ *
+ * Returns QUORING_E_EXPIRED if it is too late already, and QUORING_E_CALLBACK without
+ * quoring_stm32_withdrawal(). */
 int quoring_stm32_can_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
 
 /* Withdraws all frames that wait in the controller. The cluster repeats its own. Call it first in
- * HardFault_Handler and Error_Handler, and before you erase flash yourself, because the interrupt
- * of TIM2 cannot run then. */
+ * each handler that ends in a loop, such as HardFault_Handler, and before you erase flash yourself,
+ * because the interrupt of TIM2 cannot run then. */
 void quoring_stm32_can_withdraw(void);
 
 #ifdef __cplusplus

@@ -7,6 +7,11 @@ enum { LATENCY_US = 300 };
 /* On a bus that works, the frames have left within this time. */
 enum { PATIENCE_US = 4000 };
 
+/* A program that runs on during an erase stalls when it reads from that bank. This is the longest
+ * erase of a small page. Those of the F4 and H7 take seconds, which no margin could cover. */
+enum { STALL_US = 40000 };
+
+static bool is_erasing;
 static int (*erase_flash)(void *context, uint32_t offset);
 static volatile bool has_handler;
 
@@ -44,7 +49,7 @@ int quoring_stm32_can_send_until(const quoring_can_frame_t *frame, uint8_t flags
 {
     if (!has_handler) return QUORING_E_CALLBACK;
     if (quoring_stm32_bus()->bit_rate == 0) return QUORING_E_BUS;
-    uint64_t withdrawal_us = quoring_withdrawal_time(quoring_stm32_bus(), end_us, LATENCY_US);
+    uint64_t withdrawal_us = quoring_withdrawal_time(quoring_stm32_bus(), end_us, LATENCY_US + (is_erasing ? STALL_US : 0));
     uint32_t mask = mask_interrupts();
     bool is_first = !is_waiting();
     int result = quoring_stm32_now_us() < withdrawal_us ? quoring_stm32_can_send(frame, flags) : QUORING_E_EXPIRED;
@@ -63,7 +68,6 @@ int quoring_stm32_can_send_until(const quoring_can_frame_t *frame, uint8_t flags
  * when one begins. */
 static int erase_without_frames(void *context, uint32_t offset)
 {
-    static bool is_erasing;
     if (!is_erasing) {
         uint64_t end_us = quoring_stm32_now_us() + PATIENCE_US;
         while (is_waiting() && quoring_stm32_now_us() < end_us) {}

@@ -8,11 +8,15 @@
 /* The thread may come late by an erase, and by a sleep of a millisecond that is rounded up. */
 #define LATENCY_US ((CONFIG_QUORING_STALL_MS + 1) * USEC_PER_MSEC + k_ticks_to_us_ceil32(2))
 
+/* A driver may spin for 10 ms before a start fails, so other threads need time in between. */
+enum { RETRY_MS = 100 };
+
 static const struct device *const controller = DEVICE_DT_GET(DT_CHOSEN(zephyr_canbus));
 static K_MUTEX_DEFINE(mutex);
 static K_SEM_DEFINE(has_frames, 0, 1);
 static atomic_t waiting;
 static uint64_t withdrawal_us; /* the earliest of the waiting frames */
+static bool must_start;
 
 /* A driver may report a frame after the stop, or never. So each frame names the stop before it. */
 static volatile uintptr_t stops;
@@ -36,8 +40,16 @@ static void withdraw_if_due(void)
         stops++;
         atomic_set(&waiting, 0);
     }
-    if (error == 0) can_start(controller);
+    if (error == 0) must_start = true;
     k_mutex_unlock(&mutex);
+}
+
+/* A start can fail while the bus is shorted, which is also when frames wait. */
+static void start_if_stopped(void)
+{
+    if (!must_start) return;
+    int error = can_start(controller);
+    must_start = error != 0 && error != -EALREADY;
 }
 
 static void watch(void *first, void *second, void *third)
@@ -48,7 +60,11 @@ static void watch(void *first, void *second, void *third)
     for (;;) {
         k_sem_take(&has_frames, K_FOREVER);
         /* One long sleep would lose the time of each erase. */
-        for (; quoring_zephyr_has_waiting_frames(); withdraw_if_due()) k_sleep(K_MSEC(1));
+        while (quoring_zephyr_has_waiting_frames() || must_start) {
+            k_sleep(K_MSEC(must_start ? RETRY_MS : 1));
+            withdraw_if_due();
+            start_if_stopped();
+        }
     }
 }
 
