@@ -4,6 +4,8 @@
 #include "pump.h"
 #include "quoring_check_port.h"
 
+enum { SHORTEST_ERASE_US = 10 * MS };
+
 char check_text[256];
 
 static void set_interrupts(bool are_on)
@@ -19,6 +21,7 @@ int main(void)
     board_check(quoring_stm32_clock(&config, BOARD_HZ));
     board_check(quoring_stm32_flash(&config.flash, BOARD_LOG, BOARD_LOG_SIZE));
     board_check(quoring_stm32_can(&can, BOARD_HZ, NULL));
+    board_check(quoring_check_port(&config, SHORTEST_ERASE_US, check_text, sizeof check_text));
 
     /* An erase stalls these chips for 40 ms at most, which the default timeout allows for. */
     const quoring_pair_t pair = {&config, &can, quoring_stm32_drive_until, board_is_output_on, set_interrupts,

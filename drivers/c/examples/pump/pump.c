@@ -5,20 +5,21 @@ enum { DRIVE_CYCLE_US = 50 * MS, STATUS_CYCLE_US = 100 * MS };
 enum { SILENCE_US = 500 * MS };  /* a device that is silent for this long counts as failed */
 enum { FITNESS_US = 200 * MS };  /* three cycles and an erase, with a reserve */
 enum { OLDEST_KEY_MS = 300 };    /* a frame of the panel counts for this long */
-enum { PATIENCE_US = 500 * MS }; /* a leader accepts a press within this time, or never */
+enum { PATIENCE_US = 500 * MS }; /* a leader accepts a command within this time, or never */
 
 pump_t pump;
 const quoring_can_t pump_bus = {.first_id = FIRST_ID, .bit_rate = BIT_RATE};
 
 /* ---- The state ------------------------------------------------------------------------------- */
 
-/* A command is the number of a press, and its key. Two leaders may both submit the same press, so
- * only the next number counts. */
+/* A command of one byte says whether to fill the tank. One of two bytes is the number of a press,
+ * and its key. Two leaders may both submit the same press, so only the next number counts. */
 static size_t apply(void *context, const void *command, size_t size, uint8_t *response)
 {
     (void)response;
     state_t *state = context;
     const uint8_t *bytes = command;
+    if (size == 1) state->is_filling = bytes[0];
     if (size != 2 || bytes[0] != (uint8_t)(state->presses + 1)) return 0;
     state->presses++;
     state->last_key = bytes[1];
@@ -75,7 +76,7 @@ void pump_hear(const quoring_can_frame_t *frame, uint8_t flags)
     if (frame->id == LEVEL_ID) fill(&pump.level.inbox, frame, 1);
     if (frame->id == DRIVE_STATUS_ID) fill(&pump.drive_faults.inbox, frame, 1);
     if (frame->id == KEY_ID) fill(&pump.key, frame, KEY_SIZE);
-    if (frame->id - CLUSTER_ID < NODES) fill(&pump.cluster_of_boards, frame, 4);
+    if (frame->id - CLUSTER_ID < NODES) fill(&pump.announcements[frame->id - CLUSTER_ID], frame, 4);
     if (frame->id == SERIAL_ID) fill(&pump.serial, frame, 4);
 }
 
@@ -95,23 +96,31 @@ static bool refresh(reading_t *reading, uint64_t now_us)
 /* Returns one bit for each pump that should run. */
 static uint8_t choose_pumps(void)
 {
-    if (!pump.state.is_on || !pump.is_filling) return 0;
+    if (!pump.state.is_on || !pump.state.is_filling || pump.level.value >= HIGH_LEVEL) return 0;
     uint8_t duty = pump.state.duty ? 2 : 1;
     uint8_t chosen = pump.drive_faults.value & duty ? 3 - duty : duty;
     return chosen & ~pump.drive_faults.value;
 }
 
-/* All boards follow the level, so each can take over. The drive cannot be changed and checks no
+/* Between the two levels, the direction depends on the past, which the next holder may have missed.
+ * So it is part of the state. */
+static void follow_level(void)
+{
+    uint8_t is_filling = pump.level.value <= LOW_LEVEL || (pump.state.is_filling && pump.level.value < HIGH_LEVEL);
+    if (!pump_is_over(&pump.switching) || is_filling == pump.state.is_filling) return;
+    pump.switching = quoring_submit_within(pump.node, &is_filling, sizeof is_filling, PATIENCE_US);
+}
+
+/* All boards hear the devices, so each can take over. The drive cannot be changed and checks no
  * token, so its frames are withdrawn when the lease ends. */
 static void control(uint64_t now_us)
 {
     bool has_level = refresh(&pump.level, now_us);
     bool has_drive = refresh(&pump.drive_faults, now_us);
     if (has_level && has_drive) quoring_fit_until(pump.node, now_us + FITNESS_US);
-    if (has_level && pump.level.value <= LOW_LEVEL) pump.is_filling = true;
-    if (has_level && pump.level.value >= HIGH_LEVEL) pump.is_filling = false;
 
     if (now_us < pump.next_drive_us || !quoring_may_drive(pump.node, now_us)) return;
+    follow_level();
     const quoring_can_frame_t frame = {.id = DRIVE_ID, .size = 1, .data = {choose_pumps()}};
     if (send_until(&frame, quoring_drive_end(pump.node)) != QUORING_BUSY) pump.next_drive_us = now_us + DRIVE_CYCLE_US;
 }

@@ -21,8 +21,8 @@ typedef struct {
     uint32_t presses;
     uint8_t last_key;
     uint8_t is_on;
-    uint8_t duty;   /* pump 0 or 1 */
-    uint8_t unused; /* in place of padding */
+    uint8_t duty;       /* pump 0 or 1 */
+    uint8_t is_filling; /* from the low level until the high one */
 } state_t;
 
 /* The last frame of one kind. The interrupt fills it while it is empty, and the loop empties it. */
@@ -47,7 +47,7 @@ typedef struct {
     uint8_t id;
 
     reading_t level, drive_faults;
-    bool is_filling;
+    quoring_request_t switching;
     uint64_t next_drive_us;
 
     inbox_t key;
@@ -56,8 +56,10 @@ typedef struct {
     quoring_request_t pressing, reading;
     uint64_t next_status_us;
 
-    inbox_t cluster_of_boards, serial;
+    inbox_t announcements[NODES], serial;
     uint32_t cluster;
+    uint32_t announced; /* the last id that a blank board has heard, and since when */
+    uint64_t announced_us;
     uint64_t next_announcement_us;
     uint64_t buttons_act_us; /* 0 until they are released */
     uint64_t leader_seen_us;

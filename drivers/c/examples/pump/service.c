@@ -10,15 +10,30 @@ enum { NO_LEADER_US = 10 * SECOND }; /* a rescue needs this long without a leade
 
 /* ---- The id of the cluster ------------------------------------------------------------------- */
 
-/* A blank board joins the boards that have a log. In a new machine, it takes the serial number.
- * It then keeps the id, so it starts without the panel, and with another one. */
-bool service_knows_cluster(uint64_t now_us)
+/* Returns the id in an inbox, or 0. */
+static uint32_t take_id(inbox_t *inbox)
 {
     uint8_t data[8];
+    uint32_t id = 0;
+    if (pump_take(inbox, data)) memcpy(&id, data, sizeof id);
+    return id;
+}
+
+/* A blank board joins the boards that have a log, and waits while they disagree: one of them is
+ * from another machine. In a new machine, it takes the serial number. It then keeps the id, so it
+ * starts without the panel, and with another one. */
+bool service_knows_cluster(uint64_t now_us)
+{
     pump.cluster = load_cluster();
     if (pump.cluster != 0) return true;
-    if (!pump_take(&pump.cluster_of_boards, data) && (now_us < LISTENING_US || !pump_take(&pump.serial, data))) return false;
-    memcpy(&pump.cluster, data, sizeof pump.cluster);
+    for (uint8_t board = 0; board < NODES; board++) {
+        uint32_t id = take_id(&pump.announcements[board]);
+        if (id == 0 || id == pump.announced) continue;
+        pump.announced = id;
+        pump.announced_us = now_us;
+    }
+    if (now_us - pump.announced_us < LISTENING_US) return false;
+    pump.cluster = pump.announced != 0 ? pump.announced : take_id(&pump.serial);
     return pump.cluster != 0 && store_cluster(pump.cluster) == QUORING_OK;
 }
 

@@ -98,6 +98,35 @@ static void test_the_pumps(void)
     expect(!machine.running && machine.starts == starts, "a board with a loose plug does not start the stopped pump");
 }
 
+/* Restarts the followers, and then the holder. */
+static void restart_all_in_turn(void)
+{
+    uint8_t holder = quoring_rig_driver(rig);
+    for (uint8_t turn = 1; turn <= NODES; turn++) {
+        power((holder + turn) % NODES, true);
+        run(5 * SECOND);
+    }
+}
+
+static void test_the_levels(void)
+{
+    commission(6);
+    machine.level = (LOW_LEVEL + HIGH_LEVEL) / 2;
+    restart_all_in_turn();
+    expect(machine.running && machine.starts == 1, "boards that have not seen the low level go on filling");
+
+    uint8_t holder = quoring_rig_driver(rig), absent = (holder + 1) % NODES;
+    quoring_rig_plug(rig, absent, false);
+    machine.level = HIGH_LEVEL;
+    run(SECOND);
+    machine.level--;
+    run(SECOND);
+    quoring_rig_plug(rig, absent, true);
+    quoring_prefer_leader(quoring_rig_node(rig, holder), absent);
+    run(10 * SECOND);
+    expect(status_of(absent).leader == absent && machine.starts == 1, "a board that has missed the high level starts no pump");
+}
+
 static void test_the_panel(void)
 {
     commission(2);
@@ -111,11 +140,19 @@ static void test_the_panel(void)
     panel_press(&machine.panel, START);
     while (!machine.panel.has_number) run(MS);
     quoring_rig_plug(rig, PANEL, false);
-    run(2 * SECOND);
-    machine.panel.key = 0;
+    run(6 * SECOND);
+    quoring_rig_plug(rig, PANEL, true);
+    run(4 * SECOND);
+    expect(!machine.running, "a START that has waited behind a loose plug does not count");
+
+    press(START);
+    quoring_rig_plug(rig, PANEL, false);
+    press(STOP);
+    run(60 * SECOND);
+    check(machine.running ? NULL : "the pump runs without the panel");
     quoring_rig_plug(rig, PANEL, true);
     run(2 * SECOND);
-    expect(!machine.running, "a press that has waited behind a loose plug does not count");
+    expect(!machine.running, "a STOP counts however late it comes");
 }
 
 static void test_the_spares(void)
@@ -134,8 +171,10 @@ static void test_the_spares(void)
     quoring_rig_replace(rig, 2);
     run(15 * SECOND);
     check(is_whole() ? "a spare from another machine does not count" : NULL);
+    quoring_rig_plug(rig, 2, false);
     hold(2, ERASE_BUTTON);
-    run(10 * SECOND);
+    quoring_rig_plug(rig, 2, true);
+    run(15 * SECOND);
     expect(is_whole(), "a spare from another machine joins after ERASE");
 }
 
@@ -168,11 +207,27 @@ static void test_the_rescue(void)
     check(quoring_rig_finish(rig));
 }
 
-/* The operator presses SWAP whenever the panel is free. */
+static void test_two_ids(void)
+{
+    commission(7);
+    /* Board 1 announces another id, as a spare does that has the log of another machine. */
+    quoring_rig_node(rig, 1);
+    pump.cluster++;
+    machine_replace(rig, 0);
+    run(15 * SECOND);
+    check(machine.stored_cluster[0] == 0 ? NULL : "a blank spare waits while the others disagree");
+    power(1, true);
+    run(15 * SECOND);
+    expect(is_whole(), "a blank spare takes no id until the others agree on it");
+}
+
+/* The operator presses SWAP whenever the panel is free. It gives no press up here, so that each one
+ * must count. */
 static void operate(uint64_t us, uint32_t faults)
 {
     for (uint64_t end = quoring_rig_time_us(rig) + us; quoring_rig_time_us(rig) < end;) {
         if (!machine.panel.key) panel_press(&machine.panel, SWAP);
+        machine.panel.tries = UINT32_MAX;
         check(quoring_rig_run(rig, SECOND / 4, faults));
     }
 }
@@ -201,9 +256,11 @@ int main(int count, char **words)
     int seeds = count > 1 ? atoi(words[1]) : 10;
     int cuts = count > 2 ? atoi(words[2]) : 100;
     test_the_pumps();
+    test_the_levels();
     test_the_panel();
     test_the_spares();
     test_the_rescue();
+    test_two_ids();
     test_power_cuts((unsigned)cuts + NODES);
     for (int seed = 1; seed <= seeds; seed++) test_with_faults((uint64_t)seed);
     quoring_rig_free(rig);
