@@ -32,6 +32,8 @@ bool service_knows_cluster(uint64_t now_us)
         pump.announced = id;
         pump.announced_us = now_us;
     }
+    /* The listening begins when the bus is heard, which may be long after the power came. */
+    if (pump.announced == 0 && !pump.serial.is_full) pump.announced_us = now_us;
     if (now_us - pump.announced_us < LISTENING_US) return false;
     pump.cluster = pump.announced != 0 ? pump.announced : take_id(&pump.serial);
     return pump.cluster != 0 && store_cluster(pump.cluster) == QUORING_OK;
