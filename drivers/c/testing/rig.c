@@ -4,10 +4,13 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+/* In version 0.1.2, the configuration ends before `hear`. */
+static bool is_known_size(size_t size) { return size == sizeof(quoring_rig_config_t) || size == offsetof(quoring_rig_config_t, hear); }
+
 quoring_rig_t *quoring_rig_new(const quoring_rig_config_t *config)
 {
     quoring_rig_t *rig = memset(qrig_resize(NULL, sizeof *rig), 0, sizeof *rig);
-    if (!config || config->size != sizeof *config || !config->boot) {
+    if (!config || !is_known_size(config->size) || !config->boot) {
         qrig_fail(rig, "the configuration of the rig needs `size` and `boot`.");
         return rig;
     }
@@ -15,7 +18,7 @@ quoring_rig_t *quoring_rig_new(const quoring_rig_config_t *config)
         qrig_fail(rig, "the rig needs 1 to 8 `nodes`.");
         return rig;
     }
-    rig->config = *config;
+    memcpy(&rig->config, config, config->size);
     if (!config->erase_us) rig->config.erase_us = 20 * MS;
     if (!config->cycle_us) rig->config.cycle_us = 10 * MS;
     if (!config->operate_us) rig->config.operate_us = 200 * MS;
