@@ -115,7 +115,11 @@ impl Operator {
         if key.kind != RequestKind::Command {
             return;
         }
-        self.unanswered.remove(&key.attempt);
+        let target = self.unanswered.remove(&key.attempt);
+        if self.is_done && outcome != RequestOutcome::Done {
+            // A request that has outlasted the last one may have left an entry in a log.
+            self.asked.extend(target);
+        }
         let is_awaited = key.attempt == self.requests;
         let Some(change) = self.change.filter(|_| is_awaited) else { return };
         let prng = &mut self.prng;

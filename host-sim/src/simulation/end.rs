@@ -78,10 +78,18 @@ impl Simulation {
         if done > before || !is_calm || !self.clients.are_waiting() {
             self.last_completion = (done, Micros::MAX);
         } else if since == Micros::MAX {
-            self.last_completion.1 = world.now();
+            // A client may wait on a node that saves snapshots while it catches up.
+            self.last_completion.1 = world.now() + world.hardware.saving_span(self.backlog(), self.plan.store_latency);
         } else if world.now() > since + MAX_STALL + saving_span {
             self.stuck(&format!("no command was completed for {} us", world.now() - since));
         }
+    }
+
+    /// Returns how many committed entries the slowest member has yet to apply.
+    fn backlog(&self) -> u64 {
+        let last = self.world.checkers.borrow().commit.last_command;
+        let applied = self.replicas().filter_map(|node| self.status(node)).map(|status| status.applied.0);
+        applied.min().map_or(0, |applied| last.saturating_sub(applied))
     }
 
     /// Reports that the cluster does not get on.
