@@ -1,5 +1,6 @@
 //! What a node tells its driver: outputs, events, errors, and what it waits for.
 
+pub(crate) mod cause;
 pub(crate) mod changes;
 pub(crate) mod error;
 pub(crate) mod event;

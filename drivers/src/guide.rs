@@ -157,6 +157,9 @@ pages! {
     /// What to do when a board dies, a configuration is wrong, or new firmware comes.
     operations: "guide/operations.md"
 
+    /// What is wrong with a node, as a number and as a frame on the bus.
+    diagnosis: "guide/diagnosis.md"
+
     /// How to add, remove and exchange nodes while the cluster runs, and how to use a witness.
     members: "guide/members.md"
 

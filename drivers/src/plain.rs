@@ -12,6 +12,7 @@
 
 mod applier;
 mod clock;
+mod diagnosis;
 mod front_end;
 mod log_writer;
 pub(crate) mod memory;

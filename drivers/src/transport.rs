@@ -39,7 +39,7 @@ pub mod serial;
 #[cfg(feature = "std")]
 pub mod udp;
 
-pub use quoring_ports::Transport;
+pub use quoring_ports::{LinkReport, Transport};
 
 /// The offset of the log entries in a frame that has some. They end before the transport's
 /// [`TRAILER`](Transport::TRAILER). Frames for several peers may have the same entries.

@@ -82,7 +82,7 @@ static void a_fault_of_the_bus_is_named_and_outlived(void)
     CHECK(counter_of(first, "can_bus_offs") == 1);
     suffer(QUORING_BUS_ACTIVE, -5, "errors from the CAN driver");
     CHECK(counter_of(first, "can_failed_writes") > 0);
-    suffer(QUORING_BUS_ACTIVE, QUORING_BUSY, "returns 1 only while busy");
+    suffer(QUORING_BUS_ACTIVE, QUORING_BUSY, "`send` reports busy");
 }
 
 static void frames_that_no_filter_has_stopped_do_no_harm(void)

@@ -12,6 +12,7 @@ use super::hard_state::HardState;
 use super::snapshot::Snapshot;
 use super::term_cache::TermCache;
 #[cfg(feature = "versions")]
+use crate::base::bytes::u64_at;
 use crate::base::capabilities::Capabilities;
 use crate::base::members::{CAN_CHANGE, Members};
 use crate::base::types::{ClusterId, Duration, EntryId, Fingerprint, LogIndex, Term};
@@ -194,7 +195,7 @@ impl Recovery {
                 self.state.hard.apply(&HardState::decode(Term(term), flags, incarnation));
                 if let Some((promise, rest)) = record.payload.split_first_chunk() {
                     self.removed_promise(*promise);
-                    self.removed_commit(LogIndex(rest.first_chunk().map_or(0, |index| u64::from_le_bytes(*index))));
+                    self.removed_commit(LogIndex(rest.first_chunk().map_or(0, u64_at::<0, 8>)));
                 }
                 Ok(RecoveredRecord::Vote)
             }

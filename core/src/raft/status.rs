@@ -82,6 +82,16 @@ impl Raft<'_> {
         self.applied().max(self.covered().index)
     }
 
+    /// Returns the role of this node.
+    pub const fn role(&self) -> Role {
+        self.state.role
+    }
+
+    /// Returns whether this node could drive the output.
+    pub fn is_fit(&self, now: Instant) -> bool {
+        now < self.state.fitness.until() && !self.is_halted()
+    }
+
     /// Returns whether the node has stopped.
     pub fn is_halted(&self) -> bool {
         self.state.role == Role::Halted
@@ -105,6 +115,11 @@ impl Raft<'_> {
     /// Returns the counters of refused messages.
     pub const fn refusals(&self) -> &Refusals {
         &self.refusals
+    }
+
+    /// Returns the maximum size of a frame in bytes.
+    pub const fn frame_limit(&self) -> usize {
+        self.frame_limit
     }
 
     /// Returns the maximum size of a command in bytes.

@@ -1,5 +1,5 @@
-//! What a node waits for. It follows from the state of the protocol, so it takes no memory, and no
-//! code in programs that do not ask.
+//! What a node waits for. It follows from the state of the protocol, so it takes no code in
+//! programs that do not ask.
 
 use super::Raft;
 use crate::base::members::CAN_CHANGE;
@@ -10,21 +10,29 @@ use crate::report::error::Refused;
 use crate::report::event::Role;
 use crate::report::wait::Wait;
 
+/// What has made a frame one of another cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(crate) enum Mismatch {
+    None,
+    /// The id of the cluster.
+    Settings,
+    /// That id or the bootstrap id, which the log has.
+    Log,
+}
+
 impl Raft<'_> {
     /// Returns what this node waits for, or `None` if there is nothing. Only a leader knows of the
     /// state of other nodes.
     pub fn waits_for(&self, now: Instant) -> Option<Wait> {
-        match self.state.role {
-            Role::Halted => Some(Wait::Restart),
-            _ if self.is_outside() => Some(Wait::Membership),
-            _ if self.needs_recovery_responses() => Some(self.recovery_wait()),
-            _ if self.state.is_recovering => Some(Wait::Log),
-            _ if self.waits_for_application(now) => Some(Wait::Application),
-            _ if self.client_space() < self.state.store.largest && !self.waits_for_follower() => Some(Wait::Snapshot),
-            Role::Leader => self.leader_wait(now).or_else(|| self.fitness_wait(now)),
-            _ if self.state.leader.is_some() => self.fitness_wait(now),
-            _ => Some(Wait::Leader { silent: self.silent(now, self.members().electorate()) }),
-        }
+        self.first_wait(now).map(|wait| self.or_mismatch(now, wait))
+    }
+
+    /// Returns the peers that this node should hear, and has not heard for an election timeout. A
+    /// follower hears only its leader, so it misses none.
+    #[doc(hidden)]
+    pub fn missing_peers(&self, now: Instant) -> NodeSet {
+        let is_follower = self.state.leader.is_some_and(|leader| leader != self.config.id);
+        if is_follower { NodeSet::EMPTY } else { self.silent(now, self.members().all()) }
     }
 
     /// Returns whether this node leads, and the cluster would continue without any one of its
@@ -51,6 +59,47 @@ impl Raft<'_> {
     pub(super) fn refusal(&self, usual: Refused) -> Refused {
         let was_removed = self.state.membership.has_removed(self.config.id);
         if was_removed && self.is_outside() { Refused::NotMember } else { usual }
+    }
+
+    fn first_wait(&self, now: Instant) -> Option<Wait> {
+        match self.state.role {
+            Role::Halted => Some(Wait::Restart),
+            _ if self.is_outside() => Some(Wait::Membership),
+            _ if self.needs_recovery_responses() => Some(self.recovery_wait()),
+            _ if self.state.is_recovering => Some(Wait::Log),
+            _ if self.waits_for_application(now) => Some(Wait::Application),
+            _ if self.client_space() < self.state.store.largest && !self.waits_for_follower() => Some(Wait::Snapshot),
+            Role::Leader => self.leader_wait(now).or_else(|| self.fitness_wait(now)),
+            _ if self.state.leader.is_some() => self.fitness_wait(now),
+            _ => Some(Wait::Leader { silent: self.silent(now, self.members().electorate()) }),
+        }
+    }
+
+    /// Returns why the nodes of this wait are missing, if their frames were refused.
+    fn or_mismatch(&self, now: Instant, wait: Wait) -> Wait {
+        let (Wait::Leader { silent: missing }
+        | Wait::Members { silent: missing }
+        | Wait::NewCluster { unanswered: missing }
+        | Wait::Responses { unanswered: missing }) = wait
+        else {
+            return wait;
+        };
+        let with = |mismatch| missing.intersection(self.mismatched(mismatch));
+        // A blank node cannot tell the log of its own cluster from another one.
+        let other_logs = if self.last() > LogIndex::ZERO { with(Mismatch::Log) } else { NodeSet::EMPTY };
+        // Nodes with other voters are heard, but their responses do not count.
+        let heard =
+            if self.refusals.voters > 0 { missing.difference(self.silent(now, missing)) } else { NodeSet::EMPTY };
+        match with(Mismatch::Settings).union(heard) {
+            _ if !other_logs.is_empty() => Wait::OtherCluster { nodes: other_logs },
+            NodeSet::EMPTY => wait,
+            nodes => Wait::OtherSettings { nodes },
+        }
+    }
+
+    #[inline(never)]
+    fn mismatched(&self, mismatch: Mismatch) -> NodeSet {
+        self.nodes_where(|peer| peer.mismatch == mismatch, false)
     }
 
     fn leader_wait(&self, now: Instant) -> Option<Wait> {

@@ -2,6 +2,7 @@
 
 use core::fmt;
 
+use super::cause::{Cause, Trouble};
 use crate::base::node_set::NodeSet;
 use crate::base::types::NodeId;
 
@@ -96,90 +97,55 @@ pub enum Wait {
     /// in between. It leaves the output to other nodes if it can. The wait ends when as much time
     /// has passed without such a lapse.
     Lapses,
+    /// This node misses nodes that are on the link, but their log is of another cluster than its
+    /// own. One of the boards has run elsewhere, as a used spare has, and must be erased.
+    OtherCluster {
+        /// The nodes whose messages it has refused.
+        nodes: NodeSet,
+    },
+    /// This node misses nodes that are on the link, but have another cluster id or other voters.
+    OtherSettings {
+        /// The nodes whose messages it has refused.
+        nodes: NodeSet,
+    },
+}
+
+impl From<Wait> for Trouble {
+    fn from(wait: Wait) -> Self {
+        let (none, only) = (NodeSet::EMPTY, |node| NodeSet::EMPTY.with(node));
+        let (cause, nodes) = match wait {
+            Wait::NewCluster { unanswered } if unanswered.is_empty() => (Cause::NEW_CLUSTER, none),
+            Wait::NewCluster { unanswered } => (Cause::EMPTY_LOG, unanswered),
+            Wait::Responses { unanswered } => (Cause::MISSING_RESPONSES, unanswered),
+            Wait::Log => (Cause::RECOVERING, none),
+            Wait::LostLogs { recovering } => (Cause::LOST_LOGS, recovering),
+            Wait::Membership => (Cause::NOT_MEMBER, none),
+            Wait::Leader { silent } if silent.is_empty() => (Cause::LEADER_UNHEARD, none),
+            Wait::Leader { silent } => (Cause::NO_LEADER, silent),
+            Wait::Snapshot => (Cause::FULL_LOG, none),
+            Wait::NewVoters { silent } => (Cause::MISSING_NEW_VOTERS, silent),
+            Wait::Members { silent } => (Cause::MISSING_MEMBERS, silent),
+            Wait::Followers { behind } => (Cause::CATCHING_UP, behind),
+            Wait::NewerFirmware { nodes } => (Cause::OLD_FIRMWARE, nodes),
+            Wait::Witness { witness } => (Cause::WITNESS, only(witness)),
+            Wait::Restart => (Cause::STOPPED, none),
+            Wait::Configuration { unlisted } => (Cause::UNLISTED_NODE, only(unlisted)),
+            Wait::SmallerState => (Cause::LARGE_STATE, none),
+            Wait::SnapshotRetry => (Cause::SNAPSHOT_FAILED, none),
+            Wait::Application => (Cause::SLOW_APPLICATION, none),
+            Wait::Fitness { unfit } => (Cause::UNFIT, unfit),
+            Wait::Commission { node } => (Cause::COMMISSION, only(node)),
+            Wait::Lapses => (Cause::LAPSES, none),
+            Wait::OtherCluster { nodes } => (Cause::OTHER_LOG, nodes),
+            Wait::OtherSettings { nodes } => (Cause::OTHER_SETTINGS, nodes),
+        };
+        Self { nodes, cause }
+    }
 }
 
 /// Writes the wait as the end of a sentence whose subject is the node, with the way out.
 impl fmt::Display for Wait {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const CHECK: &str = "check power, link, address and key";
-        const REPLACE: &str = "replace a node only if it is dead";
-        match *self {
-            Self::NewCluster { unanswered } if unanswered.is_empty() => f.write_str("begins a new cluster"),
-            Self::NewCluster { unanswered } => write!(
-                f,
-                "has an empty log and waits for {}, to recover or to begin a new cluster: {CHECK}",
-                Nodes(unanswered)
-            ),
-            Self::Responses { unanswered } => {
-                write!(f, "is recovering and waits for a response from {}: {CHECK}; {REPLACE}", Nodes(unanswered))
-            }
-            Self::Log => f.write_str("is recovering and waits for the log from a leader: leave all nodes running"),
-            Self::LostLogs { recovering } => write!(
-                f,
-                "cannot recover the cluster, because {} have lost their logs: bring one of these logs back, or run \
-                 `quoring recover` on a node that still has its log; if none has, restart all nodes",
-                Nodes(recovering)
-            ),
-            Self::Membership => f.write_str(
-                "is not a member (removed, or not added yet): change the members to add it, or switch it off",
-            ),
-            Self::Leader { silent } if silent.is_empty() => f.write_str(
-                "waits for a leader and hears all voters: check their status, and keep this log; only if they have a \
-                 leader, this node was removed",
-            ),
-            Self::Leader { silent } => write!(f, "waits for a leader and does not hear {}: {CHECK}", Nodes(silent)),
-            Self::Snapshot => f.write_str(
-                "has a full log and waits for a snapshot: check that the application runs and saves its state, and \
-                 that the store has space for it",
-            ),
-            Self::NewVoters { silent } => write!(
-                f,
-                "cannot change the members without {}: {CHECK}, or set the previous members to cancel the change",
-                Nodes(silent)
-            ),
-            Self::Members { silent } => {
-                write!(f, "works without {}: {CHECK}; {REPLACE}", Nodes(silent))
-            }
-            Self::Followers { behind } => {
-                write!(f, "waits for {} to catch up: stop no other node until then", Nodes(behind))
-            }
-            Self::NewerFirmware { nodes } => {
-                write!(f, "cannot take in {}: install firmware with Quoring 0.1.2 or later there", Nodes(nodes))
-            }
-            Self::Witness { witness } => write!(
-                f,
-                "waits until the witness, node {witness}, can stand in for every node: stop no node until then"
-            ),
-            Self::Configuration { unlisted } => write!(
-                f,
-                "hears node {unlisted}, which its configuration does not list: install firmware that lists all nodes \
-                 of the cluster"
-            ),
-            Self::SmallerState => f.write_str(
-                "had no space for its last snapshot: make the state smaller before the log is full, or give \
-                 snapshots more pages",
-            ),
-            Self::SnapshotRetry => {
-                f.write_str("could not write its last snapshot: replace the medium if it has worn pages")
-            }
-            Self::Application => f.write_str("waits for its application to apply an entry: restart it if it hangs"),
-            Self::Fitness { unfit } => write!(f, "waits for {} to become fit: check the control loop", Nodes(unfit)),
-            Self::Commission { node } => {
-                write!(f, "finds all logs empty: commission node {node} only if the cluster is to begin anew")
-            }
-            Self::Lapses => {
-                f.write_str("keeps losing its link or the output: check transceiver, cable, control loop and timeouts")
-            }
-            Self::Restart => f.write_str("has stopped: remove the cause, and start it again"),
-        }
-    }
-}
-
-/// Nodes in a sentence, as in `node 3` and `nodes 1, 2`.
-struct Nodes(NodeSet);
-
-impl fmt::Display for Nodes {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "node{} {}", if self.0.len() > 1 { "s" } else { "" }, self.0)
+        Trouble::from(*self).write(f)
     }
 }

@@ -146,11 +146,10 @@ pub(crate) fn kind(bytes: &[u8]) -> u8 {
     bytes.first_chunk::<HEADER>().map_or(0, u8_at::<4, HEADER>) & ((1 << KIND_BITS) - 1)
 }
 
-/// Returns the sender of a frame for node `to`, if only nodes with a bootstrap id send its kind.
-pub(crate) fn member_that_sent(bytes: &[u8], to: NodeId) -> Option<NodeId> {
+/// Returns the sender of a frame, if it is from another node and for node `to`.
+pub(crate) fn sender_to(bytes: &[u8], to: NodeId) -> Option<NodeId> {
     let header = bytes.first_chunk::<HEADER>()?;
-    NodeId::new(u8_at::<6, HEADER>(header))
-        .filter(|_| u8_at::<7, HEADER>(header) == to.get() && has_bootstrap_id(kind(bytes)))
+    NodeId::new(u8_at::<6, HEADER>(header)).filter(|&from| from != to && u8_at::<7, HEADER>(header) == to.get())
 }
 
 /// Returns the instance number of the sender; 0 if the frame is too short.

@@ -12,6 +12,8 @@ mod tests;
 use core::mem::MaybeUninit;
 use core::{ptr, slice};
 
+use quoring::Diagnosis;
+
 pub use self::callbacks::{
     Action, AppFunctions, CanFunctions, ClockFunction, FlashFunctions, IdleFunction, LineFunctions, LinkFunctions,
     TimerFunctions, UserData,
@@ -27,6 +29,10 @@ pub struct In<T>(*const T);
 /// A pointer to space for results, valid during the call.
 #[repr(transparent)]
 pub struct Out<T>(*mut T);
+
+/// A pointer to a value that the caller keeps from one call to the next, valid during the call.
+#[repr(transparent)]
+pub struct Kept<T>(*mut T);
 
 /// A pointer to memory that the caller gives away.
 #[repr(transparent)]
@@ -84,6 +90,17 @@ impl Out<u8> {
     pub fn write_at(&self, offset: usize, bytes: &[u8]) -> Result<(), Code> {
         // SAFETY: the caller has space for them, outside of the node.
         self.check().map(|()| unsafe { self.0.add(offset).copy_from_nonoverlapping(bytes.as_ptr(), bytes.len()) })
+    }
+}
+
+impl Kept<Diagnosis> {
+    /// Lets `change` work on a copy, and writes that back.
+    pub fn update<R>(&self, change: impl FnOnce(&mut Diagnosis) -> R) -> Result<R, Code> {
+        check(self.0.cast::<u8>())?;
+        // SAFETY: the caller has a diagnosis there. It consists of integers, so any are valid.
+        let mut diagnosis = unsafe { self.0.read_unaligned() };
+        let result = change(&mut diagnosis);
+        Out(self.0).write(diagnosis).map(|()| result)
     }
 }
 

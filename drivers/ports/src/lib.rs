@@ -19,6 +19,7 @@
 
 mod clock;
 mod link;
+mod link_report;
 mod log_store;
 mod medium;
 mod pause;
@@ -27,6 +28,7 @@ mod transport;
 
 pub use clock::Clock;
 pub use link::{Link, Received, Sending};
+pub use link_report::LinkReport;
 pub use log_store::{LogStore, ReadError, SnapshotError};
 pub use medium::{Defect, Geometry, Medium, WithoutReadBack};
 #[doc(hidden)]

@@ -2,6 +2,7 @@
 
 use quoring_core::{Instant, NodeId};
 
+use crate::LinkReport;
 #[cfg(doc)]
 use crate::Transport;
 
@@ -58,6 +59,15 @@ pub trait Link {
     /// See [`Transport::take_link_loss`].
     fn take_link_loss(&mut self) -> bool {
         false
+    }
+
+    /// See [`Transport::report`].
+    // A trait object would keep this method in each program.
+    fn report(&self) -> LinkReport
+    where
+        Self: Sized,
+    {
+        LinkReport::NONE
     }
 }
 

@@ -4,6 +4,8 @@ use core::fmt::Debug;
 
 use quoring_core::NodeId;
 
+use crate::LinkReport;
+
 /// The network between nodes. It transports datagrams, here called frames.
 ///
 /// # Contract
@@ -81,6 +83,11 @@ pub trait Transport {
         false
     }
 
+    /// Returns what the transport knows about its own faults, for the diagnosis of the node.
+    fn report(&self) -> LinkReport {
+        LinkReport::NONE
+    }
+
     /// Waits for the next frame, copies it into `buffer`, and returns its length. A frame that is
     /// longer than `buffer` is dropped or cut.
     ///
@@ -121,6 +128,10 @@ impl<T: Transport> Transport for &T {
 
     fn take_link_loss(&self) -> bool {
         T::take_link_loss(self)
+    }
+
+    fn report(&self) -> LinkReport {
+        T::report(self)
     }
 
     fn pipelines(&self) -> bool {

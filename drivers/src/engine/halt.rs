@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-use quoring_core::LogIndex;
+use quoring_core::{Cause, LogIndex};
 use quoring_ports::{Defect, LogStore};
 
 /// The reason why a node has halted. A halted node sends no more messages, and the other nodes
@@ -81,6 +81,22 @@ impl From<Halt> for Halted {
 }
 
 impl Halt {
+    /// Returns the number of this reason in a diagnosis.
+    pub(crate) const fn cause(self) -> Cause {
+        match self {
+            Self::DuplicateId => Cause::DUPLICATE_ID,
+            Self::Append
+            | Self::Read(_)
+            | Self::Snapshot
+            | Self::Maintenance
+            | Self::Corrupt(_)
+            | Self::WornOut
+            | Self::WriteProtected
+            | Self::PageSize => Cause::FLASH_FAILED,
+            _ => Cause::STOPPED,
+        }
+    }
+
     /// Returns the reason that names the defect of the medium, or `self` if none is known.
     pub(crate) fn or_defect(self, store: &impl LogStore, defect: Option<Defect>) -> Self {
         match defect {

@@ -8,7 +8,7 @@ use quoring_core::{Duration, Instant, Wait};
 use super::{Common, Core};
 
 /// The number of election timeouts for which any wait is normal.
-const NORMAL: u64 = 3;
+pub(crate) const NORMAL: u32 = 3;
 
 /// What a program remembers between two calls of
 /// [`PlainNode::report_wait`](crate::plain::PlainNode::report_wait).
@@ -86,7 +86,7 @@ impl WaitReports {
         if report.wait.is_none() {
             return is_new;
         }
-        let is_long = report.duration.0 >= timeout.0.saturating_mul(NORMAL);
+        let is_long = report.duration >= timeout.times(NORMAL);
         is_long && (is_new || report.duration.0 / 2 >= self.reported_duration.0)
     }
 }

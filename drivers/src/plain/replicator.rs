@@ -1,6 +1,6 @@
 //! The turn of the replicators.
 
-use quoring_core::{NodeId, NodeSet};
+use quoring_core::{Instant, NodeId, NodeSet};
 use quoring_ports::{Clock, Link, PolledStore, Sending};
 use quoring_ring::Expected;
 
@@ -22,6 +22,8 @@ pub(super) struct Replicators<'a> {
     first: usize,
     /// The peers whose frames the link has not taken yet.
     waiting: NodeSet,
+    /// When the link was last done with a frame.
+    sent_at: Instant,
 }
 
 /// The frame for one peer.
@@ -75,6 +77,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
             Sending::Failed => front.raft.handle_send_failure(peer),
         }
         replicators.waiting.remove(peer);
+        replicators.sent_at = front.latest_time;
         Ok(true)
     }
 }
@@ -83,11 +86,16 @@ impl<'a> Replicators<'a> {
     pub(super) fn new(each: &'a mut [PeerFrame<'a>], peers: NodeSet, frame_limit: usize) -> Self {
         let mut peers = peers.iter();
         each.iter_mut().for_each(|replicator| replicator.peer = peers.next());
-        Self { each, frame_limit, first: 0, waiting: NodeSet::EMPTY }
+        Self { each, frame_limit, first: 0, waiting: NodeSet::EMPTY, sent_at: Instant(0) }
     }
 
     pub(super) const fn is_link_busy(&self) -> bool {
         !self.waiting.is_empty()
+    }
+
+    /// Returns since when the link has taken no frame, if one waits for it.
+    pub(super) fn busy_since(&self) -> Option<Instant> {
+        self.is_link_busy().then_some(self.sent_at)
     }
 }
 

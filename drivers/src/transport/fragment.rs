@@ -13,6 +13,7 @@ use embassy_sync::blocking_mutex;
 use embassy_sync::blocking_mutex::raw::RawMutex;
 use embassy_sync::mutex::Mutex;
 use quoring_core::NodeId;
+use quoring_ports::LinkReport;
 use quoring_ring::{Crc32c, DEFAULT_CRC32C, Expected};
 
 use self::assembly::{Added, Assembly};
@@ -232,6 +233,10 @@ impl<M: RawMutex, T: Transport, const FRAGMENT: usize, const FRAME: usize, const
 
     fn take_link_loss(&self) -> bool {
         self.link.take_link_loss()
+    }
+
+    fn report(&self) -> LinkReport {
+        self.link.report()
     }
 
     fn pipelines(&self) -> bool {

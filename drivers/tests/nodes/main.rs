@@ -8,6 +8,7 @@ mod constant_memory;
 mod contracts;
 mod detached_save;
 mod device_failures;
+mod diagnosis;
 mod digests;
 mod expiry;
 mod factory;

@@ -3,6 +3,7 @@
  */
 #define QUORING_NO_KEY
 #include "quoring_can.h"
+#include "quoring_diagnosis.h"
 #include "quoring_rs485.h"
 #include "quoring_time.h"
 #include "quoring_updates.h"
@@ -36,6 +37,12 @@ int main(void)
 #endif
 #ifdef WITNESS
     quoring_add_witness(&config, NULL);
+#endif
+#ifdef DIAGNOSIS
+    quoring_diagnose(NULL, NULL);
+#endif
+#ifdef HEALTH
+    quoring_health(NULL, NULL, NULL);
 #endif
 #ifdef TEXTS
     quoring_waits_for(NULL, NULL, 0);

@@ -3,9 +3,10 @@
 use std::cell::Cell;
 
 use quoring::plain::RequestError;
+use quoring::transport::LinkReport;
 use quoring::{
-    Capabilities, CommissionError, Duration, Event, FirmwareError, Generations, Halt, Instant, LogTag, Members,
-    MembersError, Node,
+    Capabilities, CommissionError, Diagnosis, Duration, Event, FirmwareError, Generations, Halt, Health, Instant,
+    LogTag, Members, MembersError, Node,
 };
 use quoring::{NodeId, OutputLease, ProposeError, Refusals, Refused, Response, Status, TimeError, TransferError, Wait};
 
@@ -84,6 +85,14 @@ impl<const T: usize> Slot<T> {
         fn set_application_timeout(timeout: Duration);
         fn set_fit_until(deadline: Instant);
         fn suspect_leader();
+    }
+
+    /// Brings a diagnosis up to date. The link of a plain node adds nothing to it here.
+    pub fn health(&self, diagnosis: &mut Diagnosis) -> Health {
+        match self.started() {
+            Started::Asynchronous(node) => node.health(diagnosis),
+            Started::Plain(main_loop) => main_loop.look().symptoms(LinkReport::NONE).health(diagnosis),
+        }
     }
 
     /// Appends a command outside of any session, and waits for its response.

@@ -10,6 +10,7 @@ use std::rc::Rc;
 
 use quoring::clock::OnBoard;
 use quoring::mutex::NoopRawMutex;
+use quoring::transport::LinkReport;
 use quoring::transport::memory::{MemoryNetwork, MemoryTransport};
 use quoring::transport::sealed::{Cipher, Sealed};
 use quoring::{ClusterId, Config, NodeId, NodeSet, Transport};
@@ -169,6 +170,10 @@ impl<T: Transport, const TRAILER: usize> Transport for Link<T, TRAILER> {
         self.transport.take_link_loss()
     }
 
+    fn report(&self) -> LinkReport {
+        self.transport.report()
+    }
+
     fn pipelines(&self) -> bool {
         !self.links.0.is_one_at_a_time.get() && self.transport.pipelines()
     }
@@ -194,6 +199,7 @@ pub struct Boxed {
     pipelines: &'static dyn Fn() -> bool,
     take_unlisted_node: &'static dyn Fn() -> Option<NodeId>,
     take_link_loss: &'static dyn Fn() -> bool,
+    report: &'static dyn Fn() -> LinkReport,
     send: &'static SendFn,
     receive: &'static ReceiveFn,
     /// The usual network. It is used without the functions above, which allocate.
@@ -214,6 +220,7 @@ impl Boxed {
             pipelines: leak(move || link.pipelines()),
             take_unlisted_node: leak(move || link.take_unlisted_node()),
             take_link_loss: leak(move || link.take_link_loss()),
+            report: leak(move || link.report()),
             send: Box::leak(send),
             receive: Box::leak(receive),
             usual: None,
@@ -267,6 +274,10 @@ impl Transport for Boxed {
 
     fn take_link_loss(&self) -> bool {
         (self.take_link_loss)()
+    }
+
+    fn report(&self) -> LinkReport {
+        (self.report)()
     }
 
     fn pipelines(&self) -> bool {

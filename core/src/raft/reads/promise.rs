@@ -15,6 +15,7 @@
 //! made a promise, but not its length. A node that starts on such a log assumes its present
 //! timeout.
 
+use crate::base::node_set::NodeSet;
 use crate::base::types::{Duration, Instant, NodeId};
 use crate::planted::Planted;
 use crate::raft::Raft;
@@ -34,6 +35,14 @@ impl Raft<'_> {
             return;
         }
         self.lock_votes(now + promise);
+    }
+
+    /// Returns the voters that confirm this leader, but promise too little for its lease.
+    #[doc(hidden)]
+    pub fn voters_without_promise(&self) -> NodeSet {
+        let needs_promises = self.leads().is_some() && self.config.lease_drift.is_some();
+        let confirming = self.nodes_where(|peer| needs_promises && peer.capabilities.is_some(), false);
+        confirming.intersection(self.members().voters).difference(self.state.read_rounds.lease_voters)
     }
 
     /// Returns the length of this node's promise. No lease that it has supported is longer.

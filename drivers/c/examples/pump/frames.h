@@ -9,7 +9,8 @@ enum {
     KEY_ID = 0x301,          /* panel: see KEY_... */
     STATUS_ID = 0x310,       /* leader, plus its id: see STATUS_... */
     CLUSTER_ID = 0x320,      /* each board with a log, plus its id: its `cluster`, in four bytes */
-    SERIAL_ID = 0x32F        /* panel: the serial number of the machine, in four bytes */
+    SERIAL_ID = 0x32F,       /* panel: the serial number of the machine, in four bytes */
+    HEALTH_ID = 0x330        /* each board, plus its id: its health, for `quoring watch` */
 };
 
 /* The keys of the panel. SWAP exchanges the duty pump and the standby pump. */

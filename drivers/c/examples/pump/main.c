@@ -73,12 +73,10 @@ int main(void)
     quoring_t *node;
     board_error = quoring_start(&node, memory, sizeof memory, &config);
     if (node) pump_begin(node);
-    /* A board whose node has not started, or has halted, only waits for its button ERASE. */
+    /* A board whose node has not started, or has halted, waits for its button ERASE. */
     for (;;) {
-        if (pump.node) pump_step(quoring_stm32_now_us());
+        if (node) pump_step(quoring_stm32_now_us());
         serve_buttons();
-        uint64_t next_us = pump.node ? quoring_poll(pump.node) : UINT64_MAX;
-        if (next_us == UINT64_MAX) pump.node = NULL;
-        end_cycle(next_us);
+        end_cycle(node ? quoring_poll(node) : UINT64_MAX);
     }
 }

@@ -6,6 +6,7 @@
 #define QUORING_NO_KEY
 #include "frames.h"
 #include "quoring_can.h"
+#include "quoring_diagnosis.h"
 #include "quoring_guard.h"
 
 enum { NODES = 3, FRAME = 128, FIRST_ID = 0x680, BIT_RATE = 250000 };
@@ -61,6 +62,8 @@ typedef struct {
     uint32_t announced; /* the last id that a blank board has heard, and since when */
     uint64_t announced_us;
     uint64_t next_announcement_us;
+    quoring_diagnosis_t diagnosis;
+    uint64_t next_health_us;
     uint64_t buttons_act_us; /* 0 until they are released */
     uint64_t leader_seen_us;
     uint32_t tag;

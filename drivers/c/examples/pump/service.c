@@ -1,11 +1,12 @@
-/* What production and a technician need: the id of the machine, the first start, the erasing of a
- * used spare, and the rescue. */
+/* What production and a technician need: the id of the machine, the health frame, the first start,
+ * the erasing of a used spare, and the rescue. */
 #include <string.h>
 
 #include "pump.h"
 
 enum { ALL_BOARDS = (1 << NODES) - 1 };
 enum { ANNOUNCEMENT_US = SECOND, LISTENING_US = 3 * ANNOUNCEMENT_US };
+enum { HEALTH_US = SECOND };
 enum { NO_LEADER_US = 10 * SECOND }; /* a rescue needs this long without a leader */
 
 /* ---- The id of the cluster ------------------------------------------------------------------- */
@@ -45,6 +46,16 @@ static void announce_cluster(uint64_t now_us)
     quoring_can_frame_t frame = {.id = CLUSTER_ID + pump.id, .size = sizeof pump.cluster};
     memcpy(frame.data, &pump.cluster, sizeof pump.cluster);
     if (send_until(&frame, now_us + ANNOUNCEMENT_US) != QUORING_BUSY) pump.next_announcement_us = now_us + ANNOUNCEMENT_US;
+}
+
+/* ---- The health frame ------------------------------------------------------------------------ */
+
+static void send_health(uint64_t now_us)
+{
+    if (now_us < pump.next_health_us) return;
+    quoring_can_frame_t frame = {.id = HEALTH_ID + pump.id, .size = 8};
+    quoring_health(pump.node, &pump.diagnosis, frame.data);
+    if (send_until(&frame, now_us + HEALTH_US) != QUORING_BUSY) pump.next_health_us = now_us + HEALTH_US;
 }
 
 /* ---- Repairs --------------------------------------------------------------------------------- */
@@ -94,8 +105,10 @@ repair_t *service_step(uint8_t buttons, uint64_t now_us)
     uint8_t held = held_buttons(buttons, now_us);
     if (!pump.node) return held == ERASE_BUTTON ? erase : NULL;
 
+    send_health(now_us);
     quoring_status_t status;
     quoring_status(pump.node, &status);
+    if (status.halt) return held == ERASE_BUTTON ? erase : NULL;
     bool has_log = status.last > 0 && !status.is_recovering;
     if (has_log) announce_cluster(now_us);
     add_spares(&status);

@@ -18,7 +18,7 @@ use crate::functions::STOPPED;
 use crate::link::{self, AnyLink, NewLink};
 use crate::node::Guarded;
 use crate::settings::{MAX_WORD, Settings};
-use crate::waits::{Sentence, bus_fault};
+use crate::waits::Sentence;
 
 type Witness = PlainWitness<'static, Flash, dyn AnyLink, RawClock>;
 
@@ -109,7 +109,7 @@ pub fn waits_for(handle: WitnessHandle, text: Out<u8>, size: usize) -> Result<()
     let stopped = halt(handle);
     handle.get()?.witness.enter(|witness| match stopped {
         Err(halt) => sentence.tell_halt(halt),
-        Ok(()) => sentence.tell(bus_fault(witness.link()).unwrap_or_default()),
+        Ok(()) => sentence.tell_trouble(witness.link().own_report().fault),
     })
 }
 

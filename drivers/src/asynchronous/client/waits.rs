@@ -1,11 +1,12 @@
-//! Reports of what a node waits for, and for how long.
+//! What is wrong with a node: its diagnosis, and reports of what it waits for.
 
 use core::fmt;
 
 use quoring_core::Wait;
 
+use crate::engine::diagnosis::Symptoms;
 use crate::engine::health::{WaitReport, WaitReports, tolerates_failure, waits_for};
-use crate::{Clock, Node, Platform};
+use crate::{Clock, Diagnosis, Health, Node, Platform, Transport};
 
 /// A handle that reports the waits of a node that last longer than usual. It takes no memory of the
 /// node.
@@ -28,6 +29,21 @@ impl<'a, P: Platform> Node<'a, P> {
     pub fn tolerates_failure(&self) -> bool {
         let now = self.shared.now();
         self.shared.with(|state| tolerates_failure(&self.shared.common, &state.raft, now))
+    }
+
+    /// Brings a diagnosis up to date: what is wrong now, and what was wrong last.
+    pub fn diagnose(&self, diagnosis: &mut Diagnosis) {
+        self.examine(|symptoms| symptoms.update(diagnosis));
+    }
+
+    /// Does the same as [`diagnose`](Self::diagnose), and returns the content of a health frame.
+    pub fn health(&self, diagnosis: &mut Diagnosis) -> Health {
+        self.examine(|symptoms| symptoms.health(diagnosis))
+    }
+
+    fn examine<R>(&self, judge: impl FnOnce(&Symptoms<'_, 'a>) -> R) -> R {
+        let (now, halt, link) = (self.shared.now(), self.halted(), self.transport().report());
+        self.shared.with(|state| judge(&Symptoms { common: &self.shared.common, raft: &state.raft, halt, link, now }))
     }
 
     /// Returns a handle that reports each wait that lasts longer than usual.

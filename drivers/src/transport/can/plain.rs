@@ -4,7 +4,7 @@ use core::task::{Context, Waker};
 
 use embassy_sync::blocking_mutex::raw::RawMutex;
 use quoring_core::{Instant, NodeId};
-use quoring_ports::{Link, Received, Sending};
+use quoring_ports::{Link, LinkReport, Received, Sending};
 
 use super::codec::tags::TagOf;
 use super::link::outbox::Payload;
@@ -47,6 +47,10 @@ impl<M: RawMutex, P: CanPort, C: Clock> Link for Can<'_, M, P, C> {
 
     fn take_link_loss(&mut self) -> bool {
         core::mem::take(&mut self.pump_mut().link.has_lost_link)
+    }
+
+    fn report(&self) -> LinkReport {
+        self.status().into()
     }
 }
 

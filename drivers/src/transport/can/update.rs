@@ -6,6 +6,7 @@ use core::future::pending;
 use embassy_sync::blocking_mutex::raw::RawMutex;
 use embedded_can::Id;
 use quoring_core::NodeId;
+use quoring_ports::LinkReport;
 
 use super::link::CanLink;
 use super::link::config;
@@ -92,6 +93,10 @@ impl<M: RawMutex, P: CanPort, C: Clock, const FRAGMENT: usize, const FRAME: usiz
         } else {
             self.fragments.send(peer, frame).await
         }
+    }
+
+    fn report(&self) -> LinkReport {
+        self.can.status().into()
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Self::Error> {

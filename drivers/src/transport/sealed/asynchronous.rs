@@ -7,6 +7,7 @@ use core::sync::atomic::Ordering;
 use embassy_futures::yield_now;
 use embassy_sync::blocking_mutex::raw::RawMutex;
 use quoring_core::NodeId;
+use quoring_ports::LinkReport;
 
 use super::hello::HELLO;
 use super::{Cipher, Outgoing, SEAL, Sealed};
@@ -45,6 +46,10 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transpo
 
     fn take_link_loss(&self) -> bool {
         self.link.take_link_loss()
+    }
+
+    fn report(&self) -> LinkReport {
+        self.counts().add_to(self.link.report())
     }
 
     fn pipelines(&self) -> bool {

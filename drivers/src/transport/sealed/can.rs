@@ -11,7 +11,7 @@ use embassy_futures::yield_now;
 use embassy_sync::blocking_mutex::Mutex;
 use embassy_sync::blocking_mutex::raw::RawMutex;
 use quoring_core::{Config, NodeId};
-use quoring_ports::{Link, Received, Sending};
+use quoring_ports::{Link, LinkReport, Received, Sending};
 
 use super::{Cipher, SEAL, SealError, Sealed, SealedState, SipMac, SipMac24, check};
 use crate::transport::can::{Can, CanError, CanPort};
@@ -107,6 +107,10 @@ impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Transport fo
         self.sealed.take_link_loss()
     }
 
+    fn report(&self) -> LinkReport {
+        Transport::report(&self.sealed)
+    }
+
     fn needs_incarnation(&self) -> bool {
         Transport::needs_incarnation(&self.sealed)
     }
@@ -185,6 +189,10 @@ impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Link for Sea
 
     fn take_link_loss(&mut self) -> bool {
         Link::take_link_loss(&mut self.sealed)
+    }
+
+    fn report(&self) -> LinkReport {
+        Link::report(&self.sealed)
     }
 }
 

@@ -5,6 +5,7 @@ use core::fmt;
 use embassy_sync::blocking_mutex::raw::RawMutex;
 use quoring_core::NodeId;
 use quoring_core::wire::Envelope;
+use quoring_ports::LinkReport;
 use quoring_ring::ALIGN;
 
 use super::hello::{HELLO, Hello};
@@ -77,6 +78,11 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transpo
 
     fn take_link_loss(&self) -> bool {
         self.sealed.take_link_loss()
+    }
+
+    fn report(&self) -> LinkReport {
+        // It takes frames without a key, so those are no fault.
+        self.sealed.link().report()
     }
 
     fn pipelines(&self) -> bool {

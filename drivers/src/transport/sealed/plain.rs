@@ -4,7 +4,7 @@ use core::sync::atomic::Ordering;
 
 use embassy_sync::blocking_mutex::raw::RawMutex;
 use quoring_core::{Duration, NodeId};
-use quoring_ports::{Link, Received, Sending};
+use quoring_ports::{Link, LinkReport, Received, Sending};
 
 use super::hello::HELLO;
 use super::{Cipher, Outgoing, SEAL, Sealed};
@@ -59,6 +59,10 @@ impl<M: RawMutex, T: Link, C: Clock, const PEERS: usize, K: Cipher> Link for Sea
 
     fn take_link_loss(&mut self) -> bool {
         self.link.take_link_loss()
+    }
+
+    fn report(&self) -> LinkReport {
+        self.counts().add_to(self.link.report())
     }
 }
 

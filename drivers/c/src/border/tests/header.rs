@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::mem::offset_of;
 use std::process::Command;
 
+use quoring::{Cause, Diagnosis, Trouble};
+
 use crate::additions::can::{EXTENDED, FD, RawCan, RawCanFrame};
 use crate::additions::digests::{NO_DIGESTS, RawDigests};
 use crate::additions::rs485::RawRs485;
@@ -20,6 +22,7 @@ use crate::reports::{EVENT_TEXTS, NO_NODE, RawEvent, RawPeer, RawStatus};
 const HEADERS: &str = concat!(
     include_str!("../../../include/quoring.h"),
     include_str!("../../../include/quoring_can.h"),
+    include_str!("../../../include/quoring_diagnosis.h"),
     include_str!("../../../include/quoring_rs485.h"),
     include_str!("../../../include/quoring_time.h"),
     include_str!("../../../include/quoring_updates.h"),
@@ -69,6 +72,9 @@ fn conditions() -> Vec<String> {
     layout!(all, RawPeer, quoring_peer_t: silence_us, matched, send_failures, is_recovering, generation);
     layout!(all, RawEvent, quoring_event_t: number, nodes, r#type = kind, node, exact_type = exact_kind);
     layout!(all, RawCounter, quoring_counter_t: count, name);
+    all.extend(Cause::ALL.iter().map(|(cause, name)| format!("QUORING_CAUSE_{name} == {}", cause.0)));
+    layout!(all, Trouble, quoring_trouble_t: nodes, cause);
+    all.push(format!("sizeof(quoring_diagnosis_t) >= {}", size_of::<Diagnosis>()));
     all
 }
 
@@ -131,6 +137,7 @@ fn the_library_has_all_functions_and_errors_of_the_header() {
     let exported: BTreeSet<_> = exported.iter().map(|name| name.trim_end_matches("_abi1")).collect();
     assert_eq!(names(HEADERS, "quoring_", "("), exported);
     assert_eq!(names(HEADERS, "QUORING_E_", " =").len() + ["OK", "BUSY"].len(), Code::ALL.len());
+    assert_eq!(names(HEADERS, "QUORING_CAUSE_", " =").len(), Cause::ALL.len());
 }
 
 #[test]

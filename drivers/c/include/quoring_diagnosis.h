@@ -1,0 +1,99 @@
+/* What is wrong with a node, as a number with a memory, and as a frame of eight bytes.
+ * drivers/guide/diagnosis.md has the meaning of each number and its remedy. */
+#ifndef QUORING_DIAGNOSIS_H
+#define QUORING_DIAGNOSIS_H
+
+#include "quoring.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* A number keeps its meaning. Later versions may add numbers. */
+enum {
+    QUORING_CAUSE_NONE = 0,
+
+    /* The node has stopped. */
+    QUORING_CAUSE_DUPLICATE_ID = 1,
+    QUORING_CAUSE_FLASH_FAILED = 2,
+    QUORING_CAUSE_STOPPED = 3,
+
+    /* The link. */
+    QUORING_CAUSE_OWN_IDENTIFIERS = 10,
+    QUORING_CAUSE_STRANGER = 11,
+    QUORING_CAUSE_BUS_OFF = 12,
+    QUORING_CAUSE_WAS_BUS_OFF = 13,
+    QUORING_CAUSE_DRIVER_ERRORS = 14,
+    QUORING_CAUSE_ALONE = 15,
+    QUORING_CAUSE_CANNOT_SEND = 16,
+    QUORING_CAUSE_LOST_MESSAGES = 19,
+
+    /* Settings and logs that differ between nodes. */
+    QUORING_CAUSE_OTHER_KEY = 20,
+    QUORING_CAUSE_OTHER_SETTINGS = 21,
+    QUORING_CAUSE_OTHER_LOG = 22,
+    QUORING_CAUSE_UNLISTED_NODE = 23,
+    QUORING_CAUSE_OLD_FIRMWARE = 24,
+    QUORING_CAUSE_NO_PROMISE = 25,
+    QUORING_CAUSE_NOT_MEMBER = 26,
+
+    /* The application and the flash. */
+    QUORING_CAUSE_STUCK_TIMER = 30,
+    QUORING_CAUSE_OTHER_STATE = 31,
+    QUORING_CAUSE_SLOW_APPLICATION = 32,
+    QUORING_CAUSE_WORN_PAGES = 33,
+    QUORING_CAUSE_LARGE_STATE = 34,
+    QUORING_CAUSE_SNAPSHOT_FAILED = 35,
+    QUORING_CAUSE_FULL_LOG = 36,
+    QUORING_CAUSE_UNFIT = 37,
+    QUORING_CAUSE_LAPSES = 38,
+
+    /* The cluster. */
+    QUORING_CAUSE_LOST_LOGS = 40,
+    QUORING_CAUSE_NO_LEADER = 41,
+    QUORING_CAUSE_LEADER_UNHEARD = 42,
+    QUORING_CAUSE_MISSING_MEMBERS = 43,
+    QUORING_CAUSE_MISSING_NEW_VOTERS = 44,
+    QUORING_CAUSE_MISSING_RESPONSES = 45,
+    QUORING_CAUSE_EMPTY_LOG = 46,
+    QUORING_CAUSE_COMMISSION = 47,
+    QUORING_CAUSE_NEW_CLUSTER = 48,
+    QUORING_CAUSE_RECOVERING = 49,
+    QUORING_CAUSE_WITNESS = 50,
+    QUORING_CAUSE_CATCHING_UP = 51,
+
+    /* What follows from most of the others. */
+    QUORING_CAUSE_LOST_LEASE = 60,
+    QUORING_CAUSE_ELECTIONS = 61
+};
+
+typedef struct {
+    uint32_t nodes; /* one bit for each node that it concerns; 0 if only the node itself */
+    uint8_t cause;
+} quoring_trouble_t;
+
+/* Set it to zeros at each start of the node, and leave it to the functions below. */
+typedef struct {
+    quoring_trouble_t present; /* most causes are normal for a moment: see `lasts` */
+    quoring_trouble_t last;    /* the last one that has lasted or was counted, also if it is over */
+    uint16_t count;            /* how often the last one has happened */
+    bool lasts;                /* the present one has been there for three election timeouts */
+    uint8_t memory[45];
+} quoring_diagnosis_t;
+
+/* Brings the diagnosis up to date. Call it about once in each election timeout. It also works on a
+ * node that has stopped. */
+int quoring_diagnose(quoring_t *node, quoring_diagnosis_t *diagnosis);
+
+/* Does the same, and fills the data of a health frame. Send it with an identifier of your own plus
+ * the id of the node, outside of the cluster's 32. `quoring watch` reads such frames. */
+int quoring_health(quoring_t *node, quoring_diagnosis_t *diagnosis, uint8_t data[8]);
+
+/* Writes the sentence for a trouble, with the way out; it is empty for QUORING_CAUSE_NONE. It ends
+ * with a zero, and is cut to `size` bytes; 256 are enough. Only this function links the texts. */
+int quoring_trouble_text(uint8_t cause, uint32_t nodes, char *text, size_t size);
+
+#ifdef __cplusplus
+}
+#endif
+#endif

@@ -1,0 +1,27 @@
+//! What a link knows about its own faults.
+
+use quoring_core::Trouble;
+
+/// The part of a link in the diagnosis of its node. Begin with [`NONE`](Self::NONE), and set what
+/// the link knows. The counts run from the start of the link, and wrap.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub struct LinkReport {
+    /// What keeps the link from working now.
+    pub fault: Trouble,
+    /// Frames of other devices with the addresses of the cluster.
+    pub foreign_frames: u32,
+    /// How often errors have taken the node off the bus.
+    pub bus_offs: u32,
+    /// Messages of which a part was lost or damaged.
+    pub lost_messages: u32,
+    /// Messages with another key, or with none.
+    pub wrong_keys: u32,
+}
+
+impl LinkReport {
+    /// The report of a link that knows of no fault.
+    pub const NONE: Self =
+        Self { fault: Trouble::NONE, foreign_frames: 0, bus_offs: 0, lost_messages: 0, wrong_keys: 0 };
+}
