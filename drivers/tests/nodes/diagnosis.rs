@@ -130,7 +130,7 @@ fn a_node_with_another_cluster_id_is_named_until_it_is_corrected() {
 #[test]
 fn a_board_with_the_log_of_another_machine_is_told_so_and_so_is_the_leader() {
     on_both_front_ends(|| {
-        let ((cluster, [used, ..]), mut diagnoses) = (elect(), Diagnoses::default());
+        let ((cluster, [used, others @ ..]), mut diagnoses) = (elect(), Diagnoses::default());
         used.commit_numbers(0..5);
         let other_machine = used.store.image();
         cluster.iter().for_each(|node| node.kill());
@@ -140,7 +140,7 @@ fn a_board_with_the_log_of_another_machine_is_told_so_and_so_is_the_leader() {
         used.store.set_image(&other_machine);
         used.reboot();
         diagnoses.watch(&cluster);
-        let leader = cluster.leader();
+        let leader = cluster.leader_among(&others);
         assert_eq!(diagnoses.of(leader).present, trouble(Cause::OTHER_LOG, &[used]));
         assert_eq!(used.waits_for(), Some(Wait::OtherCluster { nodes: set(&[leader]) }));
         used.replace();
