@@ -2,6 +2,7 @@
 
 use core::fmt;
 
+use super::bytes::u32_at;
 use super::node_set::NodeSet;
 use super::types::NodeId;
 
@@ -152,7 +153,7 @@ impl Members {
         if !rest.is_empty() || words.len() != fields.len() && words.len() != fields.len() / 2 {
             return None;
         }
-        fields.iter_mut().zip(words).for_each(|(field, word)| *field = u32::from_le_bytes(*word));
+        fields.iter_mut().zip(words).for_each(|(field, word)| *field = u32_at::<0, 4>(word));
         let [bootstrap_id, members @ ..] = fields;
         Some((bootstrap_id, Self::from_bits(members)))
     }

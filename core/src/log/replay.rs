@@ -12,7 +12,7 @@ use super::hard_state::HardState;
 use super::snapshot::Snapshot;
 use super::term_cache::TermCache;
 #[cfg(feature = "versions")]
-use crate::base::bytes::u64_at;
+use crate::base::bytes::{u32_at, u64_at};
 use crate::base::capabilities::Capabilities;
 use crate::base::members::{CAN_CHANGE, Members};
 use crate::base::types::{ClusterId, Duration, EntryId, Fingerprint, LogIndex, Term};
@@ -346,7 +346,7 @@ impl Recovery {
         #[cfg(feature = "versions")]
         match <&[u8; 4]>::try_from(record.payload) {
             Ok(bits) if record.header.kind == Kind::Capabilities && index > covered => {
-                self.capabilities = Some((index, Capabilities::from_bits(u32::from_le_bytes(*bits))));
+                self.capabilities = Some((index, Capabilities::from_bits(u32_at::<0, 4>(bits))));
             }
             _ => self.capabilities = self.capabilities.filter(|(at, _)| *at < index),
         }
