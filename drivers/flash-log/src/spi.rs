@@ -28,12 +28,16 @@ pub enum SpiError<E> {
     WrongSize,
     /// A part of the FRAM is protected. Clear the bits BP0 and BP1 of its status register.
     Protected,
-    /// The flash does not finish a write or an erase. Check its supply, or replace it.
+    /// The flash does not finish a write or an erase. At a start, a boot loader may still be
+    /// erasing it: try again. Otherwise check its supply, or replace it.
     StaysBusy,
     /// The access goes beyond the end of the chip.
     OutOfBounds,
     /// The range of an erase does not consist of whole pages.
     NotAligned,
+    /// The flash takes addresses of four bytes, and the driver cannot change that. The log is
+    /// unchanged. Switch the chip to three bytes first, or use another driver.
+    FourByteAddresses,
 }
 
 impl<E: fmt::Debug> fmt::Display for SpiError<E> {
@@ -43,9 +47,12 @@ impl<E: fmt::Debug> fmt::Display for SpiError<E> {
             Self::NoAnswer => "the chip does not answer: check its supply, its wires and the SPI mode, and wake it",
             Self::WrongSize => "the chip has another size: give it in bytes, not in bits",
             Self::Protected => "the chip is write-protected: clear the bits BP0 and BP1 of its status register",
-            Self::StaysBusy => "the chip stays busy: check its supply, or replace it",
+            Self::StaysBusy => {
+                "the chip stays busy: let an erase of a boot loader end, check its supply, or replace it"
+            }
             Self::OutOfBounds => "the access goes beyond the end of the chip: check the partition",
             Self::NotAligned => "an erase must consist of whole pages",
+            Self::FourByteAddresses => "the chip takes addresses of four bytes: switch it to three, and keep the log",
         })
     }
 }

@@ -9,7 +9,7 @@ enum { MIN_PAGE = 256, REACH_OF_TWO_BYTES = 1 << 16, REACH_OF_THREE_BYTES = 1 <<
 enum { PROBE = 0xA5, PROBE_ADDRESS = 1 };
 
 static const char BUS_FAILS[] = "`transfer` has failed: check the driver of the SPI bus";
-static const char NO_ANSWER[] = "the FRAM does not answer: check power, wires, chip select and the mode of the bus";
+static const char NO_ANSWER[] = "the FRAM does not answer: check power, wires, chip select and the SPI mode, and wake it";
 static const char IS_PROTECTED[] = "the FRAM is write-protected: clear the bits BP0 and BP1 of its status";
 static const char WRONG_SIZE[] = "the FRAM does not have this `size`: give it in bytes, not in bits";
 static const char WRONG_PAGES[] = "the pages need 256 bytes or more, and must leave one page of the FRAM to the port";

@@ -1,5 +1,7 @@
 //! Simulated memory chips on an SPI bus.
 
+mod modes;
+
 use core::cell::{RefCell, RefMut};
 use std::rc::Rc;
 use std::vec::Vec;
@@ -7,6 +9,7 @@ use std::vec::Vec;
 use embedded_hal::spi::{ErrorKind, ErrorType, Operation, SpiDevice};
 use quoring_ports::{Geometry, Medium};
 
+use self::modes::{Attention, Modes, WINBOND};
 use super::{MockFlash, PROGRAM};
 
 // These do not come from the drivers, so that a wrong number there fails a test.
@@ -19,12 +22,18 @@ const ENABLE_WRITE: u8 = 0x06;
 const ERASE: u8 = 0x20;
 const READ_ID: u8 = 0x9F;
 
+/// Stands for a command that the chip has not taken.
+const IGNORED: u8 = 0;
+
 const SECTOR: u32 = 4096;
 
 /// A chip on an SPI bus, simulated byte by byte. Its clones are the same chip.
 ///
 /// Like a real chip, it reports no error. It ignores a write without the write-enable latch or to a
 /// protected block, and the upper bits of an address. Without power, it reads as an open line.
+///
+/// It also takes the commands with which a boot loader puts it to sleep, suspends an erase, or
+/// chooses addresses of four bytes or a bank.
 #[derive(Clone, Debug)]
 pub struct MockSpiChip(Rc<RefCell<Chip>>);
 
@@ -44,7 +53,10 @@ pub enum ChipKind {
 struct Chip {
     kind: ChipKind,
     size: u32,
+    maker: u8,
     cells: MockFlash,
+    modes: Modes,
+    has_only_four_bytes: bool,
     /// The byte that is read while the chip does not drive its output.
     open_line: u8,
     /// The bits BP0 and BP1.
@@ -71,7 +83,10 @@ impl MockSpiChip {
         Self(Rc::new(RefCell::new(Chip {
             kind,
             size,
+            maker: WINBOND,
             cells: MockFlash::new(geometry),
+            modes: Modes::default(),
+            has_only_four_bytes: false,
             open_line: 0xFF,
             protection: 0,
             is_write_enabled: false,
@@ -95,6 +110,25 @@ impl MockSpiChip {
         chip.cells.restore_power();
         chip.is_write_enabled = false;
         chip.busy_polls = 0;
+        chip.modes = Modes::default();
+    }
+
+    /// Sets the first byte of a flash's id, and with it the commands for its addresses. The default
+    /// is Winbond's 0xEF.
+    pub fn set_maker(&self, maker: u8) {
+        self.0.borrow_mut().maker = maker;
+    }
+
+    /// Lets a flash take addresses of four bytes whatever it is told, as the MX25L25735 does.
+    pub fn fix_addresses_at_four_bytes(&self) {
+        self.0.borrow_mut().has_only_four_bytes = true;
+    }
+
+    /// Leaves a flash as a program does that has run from it over two lines: in a continuous read.
+    pub fn begin_continuous_read(&self) {
+        let mut chip = self.0.borrow_mut();
+        // The bits that end it follow the address.
+        chip.modes.attention = Attention::Reading((chip.address_width() + 1).div_ceil(2));
     }
 
     /// Sets the byte that is read while the chip does not answer. The default is 0xFF.
@@ -160,7 +194,7 @@ impl Chip {
                 Some(self.protection << 2 | u8::from(self.is_write_enabled) << 1 | u8::from(self.busy_polls > 0))
             }
             READ_ID if self.kind == ChipKind::Flash => {
-                [0xEF, 0x40, self.size.ilog2() as u8].get(self.received.len() - 1).copied()
+                [self.maker, 0x40, self.size.ilog2() as u8].get(self.received.len() - 1).copied()
             }
             READ => {
                 let (address, data) = self.address_and_data()?;
@@ -173,18 +207,30 @@ impl Chip {
     /// Returns the current command, unless the chip ignores it.
     fn command(&self) -> Option<u8> {
         let command = *self.received.first()?;
-        (self.cells.is_on() && (self.busy_polls == 0 || command == READ_STATUS)).then_some(command)
+        let listens = self.cells.is_on() && self.modes.attention == Attention::Ready;
+        (listens && (self.busy_polls == 0 || command == READ_STATUS)).then_some(command)
+    }
+
+    fn address_width(&self) -> usize {
+        match self.kind {
+            ChipKind::Flash if self.modes.has_four_bytes || self.has_only_four_bytes => 4,
+            ChipKind::Fram | ChipKind::Mram if self.size <= 1 << 16 => 2,
+            _ => 3,
+        }
     }
 
     fn address_and_data(&self) -> Option<(u32, &[u8])> {
-        let width = if self.kind == ChipKind::Flash || self.size > 1 << 16 { 3 } else { 2 };
-        let (address, data) = self.received[1..].split_at_checked(width)?;
-        Some((address.iter().fold(0, |high, &low| high << 8 | u32::from(low)) % self.size, data))
+        let (address, data) = self.received[1..].split_at_checked(self.address_width())?;
+        // A fourth byte shifts the bank out.
+        let bank = u32::from(self.modes.bank);
+        Some((address.iter().fold(bank, |high, &low| high << 8 | u32::from(low)) % self.size, data))
     }
 
     fn deselect(&mut self) {
-        let command = self.command().unwrap_or_default();
+        let command = self.command().unwrap_or(IGNORED);
+        self.modes.attention = self.modes.attention.after(&self.received);
         match command {
+            IGNORED => self.suspend(),
             ENABLE_WRITE if self.received.len() == 1 => self.is_write_enabled = true,
             DISABLE_WRITE => self.is_write_enabled = false,
             READ_STATUS => self.busy_polls = self.busy_polls.saturating_sub(1),
@@ -192,7 +238,7 @@ impl Chip {
                 self.change(command);
                 self.is_write_enabled = self.kind == ChipKind::Mram;
             }
-            _ => {}
+            _ => self.change_mode(),
         }
         self.last_command = command;
         self.received.clear();
@@ -207,7 +253,7 @@ impl Chip {
         let (address, data) = self.address_and_data()?;
         let data = data.to_vec();
         match (self.kind, command) {
-            (ChipKind::Flash, ERASE) if data.is_empty() => {
+            (ChipKind::Flash, ERASE) if data.is_empty() && self.modes.suspended.is_none() => {
                 self.cells.erase_now(self.unprotected(address - address % SECTOR)?).ok()?;
                 self.busy_polls = self.erase_polls;
             }

@@ -22,8 +22,8 @@ pub enum Error<E> {
     /// The batch does not consist of whole records that continue the log. Nothing was written. This
     /// is a bug of the caller.
     Record(RecoveryError),
-    /// Acknowledged data is damaged. Erase the medium and restart the node: it recovers from the
-    /// other nodes before it votes.
+    /// Acknowledged data is damaged. If that stays after a restart, and the partition has not
+    /// moved, erase the medium: the node recovers from the other nodes before it votes.
     Corrupt {
         /// The number of the page.
         page: u32,
@@ -34,9 +34,9 @@ pub enum Error<E> {
     },
     /// The log belongs to another node. Start that node here, or erase the medium.
     WrongOwner(Owner),
-    /// There is no log, and this page holds other data. Nothing was changed. If it happens at each
-    /// start, give the log its own partition, or erase this one with
-    /// [`PagedLog::format`](super::PagedLog::format).
+    /// No log was found, and this page holds other data. Nothing was changed. If the medium had a
+    /// log, the driver may read it at wrong addresses. Otherwise give the log its own partition, or
+    /// erase this one with [`PagedLog::format`](super::PagedLog::format).
     NotBlank(u32),
     /// The medium does not return what was written to it. Nothing was erased. Check its power
     /// supply, its connection and its write protection, and start again.
@@ -129,8 +129,8 @@ impl<E: fmt::Display> fmt::Display for Error<E> {
             Self::Corrupt { page, offset, damage } => {
                 write!(
                     f,
-                    "page {page} is damaged at byte {offset}: {damage}; \
-                     start the node with an empty log, and it recovers from the other nodes"
+                    "page {page} is damaged at byte {offset}: {damage}; restart, and check that the partition \
+                     has not moved; if the damage stays, start the node with an empty log, and it recovers from the other nodes"
                 )
             }
             Self::WrongOwner(owner) => {
@@ -138,7 +138,8 @@ impl<E: fmt::Display> fmt::Display for Error<E> {
             }
             Self::NotBlank(page) => write!(
                 f,
-                "there is no log, and page {page} holds other data: give the log its own partition, or format this one"
+                "no log was found, and page {page} holds other data: if there was a log, keep it, and check the \
+                 partition and the driver's addresses; otherwise give the log its own partition, or format this one"
             ),
             Self::Unreliable => f.write_str(
                 "the medium does not return what was written to it: \

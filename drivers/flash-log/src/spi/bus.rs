@@ -5,7 +5,8 @@ use embedded_hal::spi::{Operation, SpiDevice};
 use super::SpiError;
 
 const WRITE: u8 = 0x02;
-const READ: u8 = 0x03;
+pub(super) const READ: u8 = 0x03;
+const DISABLE_WRITE: u8 = 0x04;
 const READ_STATUS: u8 = 0x05;
 const ENABLE_WRITE: u8 = 0x06;
 
@@ -30,10 +31,10 @@ pub(super) enum AddressWidth {
 }
 
 impl<S: SpiDevice> Bus<S> {
-    /// Sends a command without an address, and returns the chip's answer.
-    pub(super) fn ask<const N: usize>(&mut self, command: u8) -> Result<[u8; N], SpiError<S::Error>> {
+    /// Sends a command, and returns the chip's answer.
+    pub(super) fn ask<const N: usize>(&mut self, command: &[u8]) -> Result<[u8; N], SpiError<S::Error>> {
         let mut answer = [0; N];
-        let operations = &mut [Operation::Write(&[command]), Operation::Read(&mut answer)];
+        let operations = &mut [Operation::Write(command), Operation::Read(&mut answer)];
         self.spi.transaction(operations).map_err(SpiError::Bus)?;
         Ok(answer)
     }
@@ -45,7 +46,7 @@ impl<S: SpiDevice> Bus<S> {
 
     /// Reads the status register.
     pub(super) fn status(&mut self) -> Result<u8, SpiError<S::Error>> {
-        let [status] = self.ask(READ_STATUS)?;
+        let [status] = self.ask(&[READ_STATUS])?;
         if status == 0xFF { Err(SpiError::NoAnswer) } else { Ok(status) }
     }
 
@@ -54,6 +55,11 @@ impl<S: SpiDevice> Bus<S> {
         self.send(&[ENABLE_WRITE])?;
         let status = self.status()?;
         if status & WRITE_ENABLED == 0 { Err(SpiError::NoAnswer) } else { Ok(status) }
+    }
+
+    /// Clears the latch, so that noise on the bus cannot write to the chip.
+    pub(super) fn disable_write(&mut self) -> Result<(), SpiError<S::Error>> {
+        self.send(&[DISABLE_WRITE])
     }
 
     pub(super) fn read(&mut self, address: u32, bytes: &mut [u8]) -> Result<(), SpiError<S::Error>> {

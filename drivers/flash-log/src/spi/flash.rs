@@ -1,5 +1,7 @@
 //! NOR flash on an SPI bus.
 
+mod take_over;
+
 use core::ops::RangeInclusive;
 
 use embedded_hal::spi::SpiDevice;
@@ -42,20 +44,27 @@ pub struct SpiFlash<S> {
 
 impl<S: SpiDevice> SpiFlash<S> {
     /// Takes the first `size` bytes of a chip, 16 MiB at most. Call it when the chip's time for
-    /// powering up has passed. It waits for an erase that began before the processor was reset.
+    /// powering up has passed.
+    ///
+    /// It undoes what a boot loader may have left: sleep, a continuous read, addresses of four
+    /// bytes, and another bank. It also waits for an erase that is running or suspended.
     ///
     /// # Errors
     /// See [`SpiError`].
     pub fn new(spi: S, size: u32) -> Result<Self, SpiError<S::Error>> {
         let mut flash = Self { bus: Bus { spi, size, address_width: AddressWidth::ThreeBytes }, id: [0; 3] };
-        flash.wait(ERASE_POLLS)?;
-        flash.id = flash.bus.ask(READ_ID)?;
-        let [maker, _, size_code] = flash.id;
-        if matches!(maker, 0x00 | 0xFF) {
-            return Err(SpiError::NoAnswer);
+        flash.id = flash.wake()?;
+        let [.., size_code] = flash.id;
+        let may_have_banks = !SIZE_CODES.contains(&size_code);
+        let largest = if may_have_banks { MAX_SIZE } else { 1 << size_code };
+        if size > largest {
+            return Err(SpiError::WrongSize);
         }
-        let largest = if SIZE_CODES.contains(&size_code) { 1 << size_code } else { MAX_SIZE };
-        if size > largest { Err(SpiError::WrongSize) } else { Ok(flash) }
+        flash.finish_suspended_erase()?;
+        if may_have_banks || flash.takes_four_bytes()? {
+            flash.reset_addresses()?;
+        }
+        Ok(flash)
     }
 
     /// Returns the driver of the bus.
@@ -84,7 +93,7 @@ impl<S: SpiDevice> SpiFlash<S> {
     }
 
     fn check_answers(&mut self) -> Result<(), SpiError<S::Error>> {
-        if self.bus.ask(READ_ID)? == self.id { Ok(()) } else { Err(SpiError::NoAnswer) }
+        if self.bus.ask(&[READ_ID])? == self.id { Ok(()) } else { Err(SpiError::NoAnswer) }
     }
 }
 

@@ -10,8 +10,6 @@ use super::SpiError;
 use super::bus::{AddressWidth, Bus, MAX_SIZE};
 use crate::paged::{LayoutError, Owner, PagedLog};
 
-const DISABLE_WRITE: u8 = 0x04;
-
 /// The bits BP0 and BP1 of the status.
 const PROTECTED_BLOCKS: u8 = 0b1100;
 
@@ -91,8 +89,8 @@ impl<S: SpiDevice, const PAGE: u32> Fram<S, PAGE> {
     fn store(&mut self, address: u32, bytes: &[u8]) -> Result<(), SpiError<S::Error>> {
         let is_protected = self.bus.enable_write()? & PROTECTED_BLOCKS != 0;
         let written = if is_protected { Err(SpiError::Protected) } else { self.bus.write(address, bytes) };
-        // Some chips keep the latch, and noise on the bus could then write to them.
-        written.and(self.bus.send(&[DISABLE_WRITE]))
+        // Some chips keep the latch after a write.
+        written.and(self.bus.disable_write())
     }
 
     fn byte_at(&mut self, address: u32) -> Result<u8, SpiError<S::Error>> {

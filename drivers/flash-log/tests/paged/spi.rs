@@ -234,6 +234,95 @@ fn a_start_waits_for_an_erase_from_before_the_reset() {
     assert_eq!(bytes, [0xFF, 0]);
 }
 
+/// Sends commands, as a boot loader does before the node starts.
+fn send(chip: &MockSpiChip, commands: &[&[u8]]) {
+    commands.iter().for_each(|command| chip.clone().write(command).unwrap());
+}
+
+/// Returns a flash whose log has one entry. The first pages of the chip are blank.
+fn flash_with_log(size: u32) -> MockSpiChip {
+    let chip = MockSpiChip::new(ChipKind::Flash, size);
+    add_entry(&chip);
+    chip
+}
+
+/// Starts the log, and appends an entry. Returns the number of entries.
+fn add_entry(chip: &MockSpiChip) -> u64 {
+    let flash = SpiFlash::new(chip.clone(), 2 * FLASH_SIZE).unwrap();
+    let mut log = open(background(Partition::<_, FLASH_SIZE, FLASH_SIZE>::new(flash)));
+    let index = recover(&mut log).unwrap().last + 1;
+    now(log.append(&entry(1, index, b"on"))).unwrap();
+    index
+}
+
+#[test]
+fn a_log_is_found_whatever_addresses_a_boot_loader_has_chosen() {
+    const WINBOND_MACRONIX_GIGADEVICE_MICRON: [u8; 4] = [0xEF, 0xC2, 0xC8, 0x20];
+    const SPANSION_ISSI: [u8; 2] = [0x01, 0x9D];
+    for size in [16 << 20, 32 << 20] {
+        let (chip, mut entries) = (flash_with_log(size), 2..);
+        let makers = WINBOND_MACRONIX_GIGADEVICE_MICRON.map(|maker| (maker, 0xC5));
+        for (maker, write_bank) in makers.into_iter().chain(SPANSION_ISSI.map(|maker| (maker, 0x17))) {
+            chip.set_maker(maker);
+            for choice in [&[0xB7][..], &[write_bank, 1]] {
+                send(&chip, &[&[0x06], choice]);
+                assert_eq!(Some(add_entry(&chip)), entries.next(), "{size} bytes of {maker:#x} after {choice:x?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_flash_that_keeps_addresses_of_four_bytes_is_named_and_left_unchanged() {
+    let chip = flash_with_log(32 << 20);
+    let operations = chip.cells().operations();
+    chip.fix_addresses_at_four_bytes();
+    assert_eq!(SpiFlash::new(chip.clone(), 2 * FLASH_SIZE).err(), Some(SpiError::FourByteAddresses));
+    assert_eq!(chip.cells().operations(), operations);
+}
+
+#[test]
+fn a_log_is_found_on_a_flash_that_sleeps_or_is_in_a_continuous_read() {
+    for open_line in OPEN_LINES {
+        let chip = flash_with_log(1 << 20);
+        chip.set_open_line(open_line);
+        send(&chip, &[&[0xB9]]);
+        assert_eq!(add_entry(&chip), 2);
+        chip.begin_continuous_read();
+        assert_eq!(add_entry(&chip), 3);
+        send(&chip, &[&[0xB7]]);
+        chip.begin_continuous_read();
+        assert_eq!(add_entry(&chip), 4);
+    }
+}
+
+#[test]
+fn a_start_finishes_an_erase_that_a_boot_loader_has_suspended() {
+    let chip = used_flash();
+    send(&chip, &[&[0x06], &[0x20, 0, 0, 0], &[0x75]]);
+    flash(&chip).erase(4096, 8192).unwrap();
+    assert_eq!(erased_pages(&chip), [0, 1]);
+}
+
+#[test]
+fn a_start_leaves_a_flash_closed_to_stray_writes() {
+    let chip = MockSpiChip::new(ChipKind::Flash, 32 << 20);
+    flash(&chip);
+    send(&chip, &[&[0x02, 0, 0, 0, 7]]);
+    assert_eq!(chip.cells().image()[0], 0xFF);
+}
+
+#[test]
+fn mram_that_sleeps_is_named_and_left_unchanged() {
+    for open_line in OPEN_LINES {
+        let chip = MockSpiChip::new(ChipKind::Mram, FRAM_SIZE);
+        chip.set_open_line(open_line);
+        send(&chip, &[&[0xB9]]);
+        assert_eq!(TestFram::new(chip.clone(), FRAM_SIZE).err(), Some(SpiError::NoAnswer));
+        assert_eq!(chip.cells().operations(), 0);
+    }
+}
+
 #[test]
 fn an_erase_without_an_end_fails_the_log() {
     let chip = MockSpiChip::new(ChipKind::Flash, FLASH_SIZE);
