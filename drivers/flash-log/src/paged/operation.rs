@@ -24,8 +24,8 @@ pub(super) enum Operation {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Erase {
     base: u32,
-    /// Its [used neighbours](Io::used_neighbours), which must survive the erase.
-    neighbours: u8,
+    /// Its [used neighbours](Io::used_neighbours) that are not known to have survived the erase.
+    pub(super) neighbours: u8,
     /// Whether an erase of flash has ended of which the node has not been told yet.
     is_untold: bool,
 }
@@ -63,7 +63,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         // Other media than flash take no time for it.
         self.erase.is_untold = self.format.geometry.erased.is_some();
         result?;
-        self.check_erase(self.erase.base, self.erase.neighbours)
+        self.check_erase(self.erase.base)
     }
 
     /// Waits until the medium has done the operation.

@@ -54,7 +54,7 @@ pub(super) enum PageState {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Health {
     Good,
-    /// The driver has returned an error for it.
+    /// The driver has returned an error for it, or an erase has cleared too little.
     Refused,
     /// It was erased once since then.
     OnTrial,
@@ -63,6 +63,14 @@ pub(super) enum Health {
 }
 
 impl Health {
+    /// Returns the health of the page after a failed write or erase.
+    pub(super) const fn after_failure(self) -> Self {
+        match self {
+            Self::Good => Self::Refused,
+            Self::Refused | Self::OnTrial | Self::Worn => Self::Worn,
+        }
+    }
+
     /// Returns the health of the page in its next use.
     pub(super) const fn after_erase(self) -> Self {
         match self {

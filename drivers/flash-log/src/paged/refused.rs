@@ -2,6 +2,9 @@
 //!
 //! Nothing of such an operation counts, and its page takes no write until it is erased. A page that
 //! refuses again after that is worn. So a passing fault costs an erase, and a lasting one a page.
+//!
+//! An erase that has cleared too little gets a second attempt, too. If that fails as well, the
+//! cause is the page size or a write protection, and the log stops.
 
 use quoring_ports::Medium;
 
@@ -26,21 +29,14 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         state: PageState,
     ) -> Result<Operation, Failure<M::Error>> {
         self.count_refusal(failure)?;
-        if self.pages.get(number).health == Health::Good {
-            self.pages.update(number, |page| page.health = Health::Refused);
-            self.pages.set_state(number, state);
-        } else {
-            self.give_up(number, state)?;
-        }
+        self.set_page_health(number, self.pages.get(number).health.after_failure(), state)?;
         Ok(Operation::Sync)
     }
 
     /// Handles a failed write or erase of a snapshot, which then cannot be finished.
     pub(super) fn handle_snapshot_refusal(&mut self, failure: Failure<M::Error>) -> Result<(), Failure<M::Error>> {
         self.count_refusal(failure)?;
-        self.snapshots.spoil();
-        let is_first = self.pages.snapshot_health == Health::Good;
-        self.set_snapshot_health(if is_first { Health::Refused } else { Health::Worn })
+        self.spoil_snapshot()
     }
 
     /// Handles a failed operation of a write. If it returns `Ok`, the write goes on.
@@ -51,19 +47,31 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     ) -> Result<(), Failure<M::Error>> {
         let Operation::Erase = operation else { return Err(failure) };
         let number = self.io.erased_page();
-        if number >= self.pages.len() {
-            return self.handle_snapshot_refusal(failure);
+        let is_in_log = number < self.pages.len();
+        let health = if is_in_log { self.pages.get(number).health } else { self.pages.snapshot_health };
+        let is_first = health == Health::Good;
+        if !(is_first && self.io.has_erased_too_little(&failure)) {
+            self.count_refusal(failure)?;
         }
-        if self.pages.get(number).health == Health::Good {
-            return self.handle_refusal(failure, number, PageState::Stale).map(drop);
+        if !is_in_log {
+            return self.spoil_snapshot();
         }
-        self.handle_refusal(failure, number, PageState::Worn).map(drop)?;
+        if is_first {
+            return self.set_page_health(number, Health::Refused, PageState::Stale);
+        }
+        self.give_up(number, PageState::Worn)?;
         // Recovery skips a page before the oldest one. Any other could hide later batches.
         let first_rank = self.pages.oldest().map_or(0, |oldest| self.pages.get(oldest).first_rank);
         match self.io.header(number)? {
             Some(Ok(header)) if header.last_rank >= first_rank => Err(self.worn_out()),
             _ => Ok(()),
         }
+    }
+
+    /// Ends the snapshot that is being written, and notes the failure of its pages.
+    fn spoil_snapshot(&mut self) -> Result<(), Failure<M::Error>> {
+        self.snapshots.spoil();
+        self.set_snapshot_health(self.pages.snapshot_health.after_failure())
     }
 
     /// Fails unless another attempt makes sense: the error is that of flash which still answers.

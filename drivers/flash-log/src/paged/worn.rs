@@ -81,7 +81,17 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     /// Gives up a page, or fails if there are too few others to go on. A live page is used until
     /// its records are not needed any more, and a stale one is erased first.
     pub(super) fn give_up(&mut self, number: usize, state: PageState) -> Result<(), Failure<M::Error>> {
-        self.pages.set_worn(number);
+        self.set_page_health(number, Health::Worn, state)
+    }
+
+    /// Notes what a page has shown, and gives it this `state`. Fails if too few pages are left.
+    pub(super) fn set_page_health(
+        &mut self,
+        number: usize,
+        health: Health,
+        state: PageState,
+    ) -> Result<(), Failure<M::Error>> {
+        self.pages.set_health(number, health);
         self.pages.set_state(number, state);
         let left = self.pages.len() - self.pages.worn();
         if left < LEAST { Err(self.worn_out()) } else { Ok(()) }
@@ -110,7 +120,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     }
 }
 
-// Defects that are not wear. No other page would do better, so the log stops.
+// Defects that are not wear. No other page would do better, so the log stops if they last.
 impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     /// Fails if nothing is left of a write at `at`.
     pub(super) fn check_written(&mut self, at: u32) -> Result<(), Failure<M::Error>> {
@@ -139,19 +149,25 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         Ok(matches!(self.readable(base, 2)?, b"QP"))
     }
 
-    /// Checks that an erase has had an effect, on all of the page and on none of its `neighbours`.
-    pub(super) fn check_erase(&mut self, base: u32, neighbours: u8) -> Result<(), Failure<M::Error>> {
+    /// Checks that an erase has had an effect, on all of the page and on none of its neighbours.
+    pub(super) fn check_erase(&mut self, base: u32) -> Result<(), Failure<M::Error>> {
         if !self.medium.wears_out() {
             return Ok(());
         }
         self.forget();
+        self.erase.neighbours &= !self.used_neighbours(base)?;
         if self.has_magic(base)? {
             return Err(self.fail(Error::WriteProtected));
         }
-        if self.is_half_erased(base)? || neighbours & !self.used_neighbours(base)? != 0 {
+        if self.erase.neighbours != 0 || self.is_half_erased(base)? {
             return Err(self.fail(Error::PageSize));
         }
         Ok(())
+    }
+
+    /// Returns whether the check of an erase has failed, although no other page has suffered.
+    pub(super) const fn has_erased_too_little(&self, failure: &Failure<M::Error>) -> bool {
+        matches!(failure, Failure::Noted) && self.erase.neighbours == 0
     }
 
     /// Wear leaves single bits anywhere. Too small an erase leaves all of the second half.

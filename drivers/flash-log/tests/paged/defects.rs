@@ -11,12 +11,14 @@ struct Chip {
     /// The bytes that an erase really clears.
     sector: usize,
     is_protected: bool,
+    /// The number of good erases before a bad one, and the bytes at its beginning that it clears.
+    bad_erase: Option<(u32, usize)>,
 }
 
 impl Chip {
     fn new(sector: usize, erased: Option<u8>) -> Self {
         let geometry = Geometry { word: 4, page: 1024, pages: 8, erased, ordered: erased.is_none() };
-        Self { bytes: vec![erased.unwrap_or(0); 8 * 1024], geometry, sector, is_protected: false }
+        Self { bytes: vec![erased.unwrap_or(0); 8 * 1024], geometry, sector, is_protected: false, bad_erase: None }
     }
 }
 
@@ -40,8 +42,10 @@ impl Medium for Chip {
     }
 
     async fn erase(&mut self, offset: u32) -> Result<(), ()> {
+        let cleared = if let Some((0, cleared)) = self.bad_erase { cleared } else { self.sector };
+        self.bad_erase = self.bad_erase.and_then(|(good, cleared)| Some((good.checked_sub(1)?, cleared)));
         if !self.is_protected {
-            self.bytes[offset as usize / self.sector * self.sector..][..self.sector].fill(0xFF);
+            self.bytes[offset as usize / self.sector * self.sector..][..cleared].fill(0xFF);
         }
         Ok(())
     }
@@ -71,7 +75,9 @@ fn a_write_protected_medium_takes_no_record_and_no_snapshot() {
         run(&mut log, 1..count + 1).unwrap();
         (1..=count % 3).for_each(|index| _ = save(&mut log, (1, index), b"state").unwrap());
         log.medium_mut().is_protected = true;
-        assert_eq!(save(&mut log.clone(), (1, 9), b"state"), Err(SnapshotError::Store(Error::WriteProtected)));
+        let mut saving = log.clone();
+        let attempts = [(); 2].map(|()| save(&mut saving, (1, 9), b"state").unwrap_err());
+        assert!(attempts.contains(&SnapshotError::Store(Error::WriteProtected)), "{attempts:?}");
         assert_eq!(now(log.clone().append(&vote(2, 0x80))), Err(Error::WriteProtected), "{erased:?} {count}");
         assert_eq!(run(&mut log, count + 1..count + 2), Err(Error::WriteProtected), "{erased:?} {count}");
     }
@@ -93,6 +99,52 @@ fn a_wrong_page_size_is_not_taken_for_wear() {
         scan(&mut log).unwrap();
         assert_eq!((run(&mut log, 1..entries + 1), log.worn_pages()), (Err(Error::PageSize), 0), "{sector}");
     }
+}
+
+/// Returns a log whose pages have all been full, and which has 300 entries.
+fn used_log() -> PagedLog<Chip, 8, 256, RECORD> {
+    let mut log = open(Chip::new(1024, Some(0xFF)));
+    scan(&mut log).unwrap();
+    run(&mut log, 1..301).unwrap();
+    log
+}
+
+#[test]
+fn one_erase_that_clears_too_little_is_repeated() {
+    for bad_erase in (0..8).flat_map(|good| [(good, 0), (good, 256), (good, 512)]) {
+        let mut log = used_log();
+        log.medium_mut().bad_erase = Some(bad_erase);
+        for index in 301..480 {
+            assert_eq!(run(&mut log, index..index + 1), Ok(()), "{bad_erase:?}");
+            let mut restarted = open(log.medium().clone());
+            scan(&mut restarted).unwrap();
+            assert_eq!(read(&mut restarted, index), Ok(entry(1, index, &[7; 16])), "{bad_erase:?}");
+        }
+        assert_eq!((log.medium().bad_erase, log.worn_pages()), (None, 0));
+    }
+}
+
+#[test]
+fn one_such_erase_costs_a_snapshot_only_one_attempt() {
+    let (mut log, state) = (used_log(), [7; 900]);
+    (1..=2).for_each(|index| _ = save(&mut log, (1, index), &state).unwrap());
+    let mut with_wrong_size = log.clone();
+    log.medium_mut().bad_erase = Some((0, 512));
+    assert_eq!(save(&mut log, (1, 3), &state), Err(SnapshotError::Mismatch));
+    assert!(save(&mut log, (1, 3), &state).is_ok());
+    assert_eq!(log.worn_pages(), 0);
+
+    with_wrong_size.medium_mut().sector = 512;
+    assert_eq!(save(&mut with_wrong_size, (1, 3), &state), Err(SnapshotError::Mismatch));
+    assert_eq!(save(&mut with_wrong_size, (1, 3), &state), Err(SnapshotError::Store(Error::PageSize)));
+}
+
+/// A second erase would go well, because the neighbour has nothing left to lose.
+#[test]
+fn one_erase_that_takes_a_neighbour_with_it_stops_the_log() {
+    let mut log = used_log();
+    log.medium_mut().bad_erase = Some((0, 2048));
+    assert_eq!(run(&mut log, 301..400), Err(Error::PageSize));
 }
 
 /// Returns a log with three entries, and the bytes of its last batch.
