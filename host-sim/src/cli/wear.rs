@@ -1,9 +1,13 @@
-//! `quoring wear`: calculates how long flash lasts under a log, with the store's own formulas.
+//! `quoring wear`: calculates how long flash lasts under a log.
+
+mod trial;
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use quoring::store::paged::WearEstimate;
-use quoring::{ClusterId, Config, NodeId, NodeSet};
+use quoring::{ClusterId, Config, NodeId, NodeSet, Timestamp};
+use quoring_core::RequestId;
+use quoring_core::wire::APPEND_HEADER;
 use quoring_ring::record_size;
 use serde_json::json;
 
@@ -11,6 +15,15 @@ use super::{page_size, print, size};
 
 const DAY: f64 = 24.0 * 3600.0;
 const YEAR: f64 = 365.25;
+
+/// A log with more pages always has a free one, so it copies no entries and formulas are enough.
+const FEW_PAGES: u16 = 32;
+
+/// The size in bytes of the frame in most programs.
+const USUAL_FRAME: u32 = 256;
+
+/// The longest pause in seconds that the stamp of an entry can express.
+const LONGEST_STAMP: f64 = 0.26;
 
 /// The arguments of `quoring wear`.
 #[derive(Clone, Debug, Args)]
@@ -39,16 +52,86 @@ pub struct Wear {
     /// The number of commands that are written together.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=4096))]
     batch: u32,
+    /// The commands belong to no session or stream, so they are stored without the id of a request:
+    /// they come from `propose` of a `Node`, or from `quoring_propose_in_term`.
+    #[arg(long)]
+    no_session: bool,
+    /// The cluster has time stamps, so a command after a pause needs an entry with the time.
+    #[arg(long)]
+    time: bool,
+    /// The size of the largest message between nodes. Without it, 256 or what a command needs.
+    #[arg(long, value_name = "BYTES", value_parser = frame_size)]
+    frame: Option<u32>,
     /// The size of a snapshot.
     #[arg(long, value_name = "BYTES", requires = "snapshot_every", value_parser = snapshot_size)]
     snapshot_bytes: Option<u32>,
-    /// The number of commands from one snapshot to the next. Without it, snapshots are as frequent
-    /// as on a node with the default settings.
+    /// The node's `snapshot_after`, if it is not the default. A log that fills up gets its snapshot
+    /// earlier.
     #[arg(long, value_name = "COMMANDS", requires = "snapshot_bytes", value_parser = clap::value_parser!(u32).range(1..))]
     snapshot_every: Option<u32>,
     /// Print the result as a JSON object.
     #[arg(long)]
     json: bool,
+}
+
+/// What a node writes to its log.
+struct Load {
+    /// The size in bytes of a command with its id.
+    payload: u16,
+    /// The number of commands that are written together.
+    batch: u32,
+    /// Whether an entry with the time precedes them.
+    has_time_entry: bool,
+    /// The size in bytes of the largest message.
+    frame: u32,
+    snapshot_after: u32,
+}
+
+impl Load {
+    /// Returns the sizes in bytes of the payloads of one batch.
+    fn payloads(&self) -> impl Iterator<Item = u16> {
+        let time = self.has_time_entry.then_some(size_of::<Timestamp>() as u16);
+        time.into_iter().chain(std::iter::repeat_n(self.payload, self.batch as usize))
+    }
+
+    /// Returns the size in bytes of the records of one batch.
+    fn batch_bytes(&self) -> u32 {
+        self.payloads().map(|len| record_size(len.into()) as u32).sum()
+    }
+
+    /// Returns the bytes that the log must have free: for a batch, and for a full frame.
+    fn needed_bytes(&self) -> u32 {
+        self.batch_bytes().max(self.frame - APPEND_HEADER as u32)
+    }
+
+    /// Returns the cycle of a log that copies no entries. Its entries are commands, each with its
+    /// share of the entry with the time.
+    fn cycle(&self, plan: &WearEstimate) -> Option<Cycle> {
+        Cycle::new(plan, self.batch_bytes().div_ceil(self.batch), self.batch)
+    }
+}
+
+/// What one command costs on average.
+struct Costs {
+    /// The erases of pages of the log.
+    erases: f64,
+    /// The bytes that are programmed there.
+    bytes: f64,
+    snapshots: f64,
+}
+
+impl Costs {
+    /// Calculates the costs in a log that copies no entries.
+    fn calculate(plan: &WearEstimate, load: &Load, cycle: &Cycle) -> Self {
+        let commands = cycle.entries as f64;
+        let erases = cycle.pages as f64 / commands;
+        let after = f64::from(load.snapshot_after) * f64::from(load.batch) / load.payloads().count() as f64;
+        // One page stays free, and a snapshot frees whole pages.
+        let commands_in = |share: f64| (share * f64::from(plan.log_pages - 1)).floor() / erases;
+        // A quarter is enough if the log is half full, and any number if three quarters are full.
+        let interval = commands_in(0.5).clamp(after / 4.0, after).min(commands_in(0.75));
+        Self { erases, bytes: cycle.programmed as f64 / commands, snapshots: 1.0 / interval }
+    }
 }
 
 /// The smallest number of pages after which the writes of a log repeat exactly, if it purges its
@@ -103,25 +186,24 @@ impl Wear {
     /// Prints the forecast. It always succeeds if the arguments are possible.
     pub(super) fn execute(self) -> Result<bool> {
         let Self { page, pages, word, entry, batch, rate, starts, .. } = self;
-        let (plan, record) = (WearEstimate { word, page, log_pages: pages }, record_size(entry.into()) as u32);
+        let plan = WearEstimate { word, page, log_pages: pages };
         ensure!(page.is_multiple_of(word.max(16)), "--page must be a multiple of {} bytes", word.max(16));
-        let least = least_page(&plan, record);
-        let advice = format_args!("use --page {least} or more");
-        ensure!(page >= least, "pages of {page} bytes are too small for commands of this size: {advice}");
-        let cycle = Cycle::new(&plan, record, self.batch).context("a command does not fit a page")?;
-        let (entries, a_day) = (cycle.entries as f64, self.rate * DAY);
-        let entries_until_full = entries * f64::from(self.pages) / cycle.pages as f64;
-        let started = f64::from(plan.start_bytes()) / f64::from(self.page - plan.page_overhead());
-        let log_erases = a_day / entries_until_full + self.starts * started / f64::from(self.pages);
-        let every = self.snapshot_every.map_or_else(|| usual_interval(pages, entries / cycle.pages as f64), f64::from);
+        let load = self.load(&plan)?;
+        let cycle = load.cycle(&plan).context("a command does not fit a page")?;
+        let costs =
+            if pages <= FEW_PAGES { trial::measure(&plan, &load)? } else { Costs::calculate(&plan, &load, &cycle) };
+        let (record, a_day, every) = (record_size(load.payload.into()), rate * DAY, 1.0 / costs.snapshots);
+        let entries_until_full = cycle.entries as f64 * f64::from(pages) / cycle.pages as f64;
+        let started = f64::from(plan.start_bytes()) / f64::from(page - plan.page_overhead());
+        let log_erases = (a_day * costs.erases + starts * started) / f64::from(pages);
         let programmed = plan.page_header_bytes() / 2 + self.snapshot_bytes.unwrap_or(0).next_multiple_of(word);
-        let bytes_per_entry = cycle.programmed as f64 / entries + f64::from(programmed) / every;
+        let bytes_per_entry = costs.bytes + f64::from(programmed) / every;
         let snapshot_pages = programmed.div_ceil(page);
         // Two snapshots are written in turn.
         let snapshot_erases = a_day / every / 2.0;
         let most = log_erases.max(snapshot_erases);
         let (amplification, days) = (bytes_per_entry / f64::from(entry.max(1)), f64::from(self.endurance) / most);
-        let (erases, years) = (1000.0 * cycle.pages as f64 / entries, days / YEAR);
+        let (erases, years) = (1000.0 * costs.erases, days / YEAR);
         if self.json {
             let area = |pages: u32, erases: f64| json!({ "pages": pages, "erases_per_page_and_day": erases });
             print(json!({
@@ -135,6 +217,8 @@ impl Wear {
         }
         let advice = if snapshot_erases > log_erases {
             "\n\nThe pages of the snapshots wear out first. A higher `snapshot_after` spares them, if the log has space."
+        } else if costs.erases * entries_until_full > 1.25 * f64::from(pages) {
+            "\n\nThe log is so small that it often copies entries to a new page. More pages spare these erases."
         } else {
             ""
         };
@@ -152,15 +236,28 @@ impl Wear {
         ));
         Ok(true)
     }
-}
 
-/// Returns the commands between two snapshots with the default `snapshot_after`. A quarter of them
-/// is enough if the log is half full, and any number if it is three quarters full.
-fn usual_interval(pages: u16, entries_per_page: f64) -> f64 {
-    let after = f64::from(Config::new(NodeId::default(), ClusterId(0), NodeSet::first(1)).snapshot_after);
-    // One page stays free, and a snapshot frees whole pages.
-    let entries_in = |share: f64| (share * f64::from(pages - 1)).floor() * entries_per_page;
-    entries_in(0.5).clamp(after / 4.0, after).min(entries_in(0.75))
+    /// Returns the load, if the pages are large enough for it.
+    fn load(&self, plan: &WearEstimate) -> Result<Load> {
+        let id = if self.no_session { 0 } else { RequestId::SIZE as u16 };
+        let payload = self.entry.checked_add(id).context("a command with the id of its request exceeds 65535 bytes")?;
+        let record = record_size(payload.into()) as u32;
+        let least_frame = record + APPEND_HEADER as u32;
+        let usual = Some(USUAL_FRAME).filter(|frame| least_page(plan, *frame) <= plan.page);
+        let frame = self.frame.or(usual.filter(|frame| *frame >= least_frame)).unwrap_or(least_frame);
+        ensure!(frame >= least_frame, "the frame is too small for commands of this size: use {least_frame} or more");
+        let (page, least) = (plan.page, least_page(plan, frame));
+        let advice = format_args!("use --page {least} or more");
+        ensure!(page >= least, "pages of {page} bytes are too small for frames of {frame} bytes: {advice}");
+        let node = Config::new(NodeId::default(), ClusterId(0), NodeSet::first(1));
+        Ok(Load {
+            payload,
+            batch: self.batch,
+            has_time_entry: self.time && f64::from(self.batch) / self.rate > LONGEST_STAMP,
+            frame,
+            snapshot_after: self.snapshot_every.unwrap_or(node.snapshot_after),
+        })
+    }
 }
 
 /// Returns the size in bytes of the smallest page for records of this size. One record, an empty
@@ -177,6 +274,11 @@ pub(crate) fn word(text: &str) -> Result<u32, &'static str> {
 
 fn command_size(text: &str) -> Result<u16, String> {
     size(text)?.try_into().map_err(|_| "a command has at most 65535 bytes".into())
+}
+
+fn frame_size(text: &str) -> Result<u32, String> {
+    let frame = Some(size(text)?).filter(|bytes| bytes.is_multiple_of(16) && *bytes <= 1 << 17);
+    frame.ok_or("a frame is a multiple of 16 bytes, up to 128 KiB".into())
 }
 
 fn snapshot_size(text: &str) -> Result<u32, String> {

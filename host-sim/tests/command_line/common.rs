@@ -131,7 +131,7 @@ pub(crate) fn addresses() -> Vec<String> {
 /// A log whose record limit is not in its type, so that it is compiled once.
 pub(crate) type Log = PagedLog<MockFlash, 0, 256, 0, Slices<'static>>;
 
-struct Heap;
+pub(crate) struct Heap;
 
 impl Memory<'static> for Heap {
     fn take<T: 'static>(&mut self, count: usize, new: impl FnMut() -> T) -> Option<&'static mut [T]> {

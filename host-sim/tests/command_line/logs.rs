@@ -358,9 +358,9 @@ fn fill(log: &mut Log, entries: RangeInclusive<u64>, batch: u64) {
 fn the_smallest_page_is_the_one_that_the_store_accepts() {
     let (owner, layout) = (Owner { cluster: CLUSTER, node: node_id(0) }, Layout { log_pages: 3, snapshot_pages: 1 });
     for word in [1, 16, 32, 64, 256] {
-        let log = PagedLog::<_, 3, 256, 64>::new(MockFlash::new(geometry(word, 256, 3)), owner, layout);
+        let log = PagedLog::<_, 3, 256, 96>::new(MockFlash::new(geometry(word, 256, 3)), owner, layout);
         let Err(LayoutError::PageTooSmall(least)) = log else { panic!("{word}") };
-        let wear = format!("wear --page 256 --word {word} --entry 48 --pages 3 --endurance 1 --rate 1");
+        let wear = format!("wear --page 256 --word {word} --entry 4 --frame 96 --pages 3 --endurance 1 --rate 1");
         quoring(wear).refused(&format!("use --page {least} or more"));
     }
     assert_eq!(Cycle::new(&WearEstimate { word: 8, page: 320, log_pages: 4 }, 176, 1), None, "it does not fit");
@@ -380,29 +380,6 @@ fn the_calculated_wear_equals_the_counted_wear() {
         assert_eq!(counted, (laps * cycle.pages, laps * cycle.programmed), "{word}, {page}, {batch}");
         let wear = &log.medium().wear()[..5];
         assert!(wear.iter().max().unwrap() - wear.iter().min().unwrap() <= 1, "{wear:?}");
-    }
-}
-
-/// Compares the forecast with a log that takes snapshots. The difference of up to 0.2 per cent
-/// comes from the last page, which is only partly full.
-#[test]
-fn the_forecast_equals_the_counted_wear() {
-    let load = "--entry 32 --rate 0.5 --batch 2 --snapshot-bytes 900 --snapshot-every 50";
-    let forecast = quoring(format!("wear --json --page 1040 --pages 4 --word 8 --endurance 10000 {load}")).json(0);
-    let mut log = log_with(FLASH, []);
-    for last in (50..=20_000).step_by(50) {
-        fill(&mut log, last - 49..=last, 2);
-        save(&mut log, last, &[0x77; 900]);
-    }
-    let (flash, days) = (log.medium(), 20_000.0 / 0.5 / 86_400.0);
-    let worst = |pages: &[u32]| f64::from(*pages.iter().max().unwrap()) / days;
-    for (counted, forecast) in [
-        (flash.counters().words as f64 * 8.0 / 20_000.0, &forecast["bytes_per_entry"]),
-        (worst(&flash.wear()[..4]), &forecast["log"]["erases_per_page_and_day"]),
-        (worst(&flash.wear()[4..]), &forecast["snapshots"]["erases_per_page_and_day"]),
-        (10_000.0 / worst(flash.wear()), &forecast["days"]),
-    ] {
-        assert!((counted / forecast.as_f64().unwrap() - 1.0).abs() < 0.002, "counted {counted}, forecast {forecast}");
     }
 }
 

@@ -11,3 +11,4 @@ mod protocol;
 mod recordings;
 mod runs;
 mod serve;
+mod wear;

@@ -32,7 +32,7 @@ quoring::transport::can::fdcan_port!(fdcan, withdraws from FDCAN1);
 struct Board;
 impl Platform for Board {
     type Mutex = Mutex;
-    // The second bank: 4 pages for the log, 4 for snapshots. They last 2.6 years at 1 command/s.
+    // The second bank: 4 pages for the log, 4 for snapshots. They last 1.3 years at 1 command/s.
     // `Bank2Region` would erase with interrupts off, and the clock would lose that time.
     type Store = NorLog<Guarded<Partition<Flash<'static, Blocking>, 0x10_0000, 0x10_0000>>, 4, 32, FRAME>;
     type Transport = SealedCan<'static, Mutex, fdcan::Port, Self::Clock, { NODES - 1 }>;
