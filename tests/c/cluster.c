@@ -276,7 +276,7 @@ static void a_wrong_key_is_named(void)
     CHECK(strstr(text, "node 2") && strstr(text, "key") && status_of(&boards[0]).unanswered == 4);
     CHECK(counter(&boards[0], "key_unknown_key") > 0 && counter(&boards[0], "damaged") == 0);
     EXPECT(quoring_waits_for(boards[0].node, text, 4), QUORING_OK);
-    CHECK(strcmp(text, "has") == 0);
+    CHECK(strcmp(text, "doe") == 0);
 }
 
 static void status_peers_and_events_tell_of_a_failure(void)

@@ -12,7 +12,9 @@ use super::hard_state::HardState;
 use super::snapshot::Snapshot;
 use super::term_cache::TermCache;
 #[cfg(feature = "versions")]
-use crate::base::bytes::{u32_at, u64_at};
+use crate::base::bytes::u32_at;
+use crate::base::bytes::u64_at;
+#[cfg(feature = "versions")]
 use crate::base::capabilities::Capabilities;
 use crate::base::members::{CAN_CHANGE, Members};
 use crate::base::types::{ClusterId, Duration, EntryId, Fingerprint, LogIndex, Term};
