@@ -50,7 +50,7 @@ impl<M: RawMutex, P: CanPort, C: Clock> Link for Can<'_, M, P, C> {
     }
 
     fn report(&self) -> LinkReport {
-        self.status().into()
+        self.with(Pump::report)
     }
 }
 

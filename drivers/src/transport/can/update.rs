@@ -96,7 +96,7 @@ impl<M: RawMutex, P: CanPort, C: Clock, const FRAGMENT: usize, const FRAME: usiz
     }
 
     fn report(&self) -> LinkReport {
-        self.can.status().into()
+        self.can.report()
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Self::Error> {

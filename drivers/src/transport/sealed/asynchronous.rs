@@ -49,7 +49,7 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transpo
     }
 
     fn report(&self) -> LinkReport {
-        self.counts().add_to(self.link.report())
+        self.report_above(self.link.report())
     }
 
     fn pipelines(&self) -> bool {

@@ -62,7 +62,7 @@ impl<M: RawMutex, T: Link, C: Clock, const PEERS: usize, K: Cipher> Link for Sea
     }
 
     fn report(&self) -> LinkReport {
-        self.counts().add_to(self.link.report())
+        self.report_above(self.link.report())
     }
 }
 

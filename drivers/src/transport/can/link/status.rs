@@ -1,7 +1,6 @@
 //! What a transport on CAN tells about its bus.
 
-use quoring_core::{Cause, NodeSet, Trouble};
-use quoring_ports::LinkReport;
+use quoring_core::NodeSet;
 
 use crate::transport::can::BusState;
 
@@ -50,24 +49,6 @@ pub struct CanStatus {
     pub wrong_tags: u32,
     /// Whether the node accepts only messages in full, because there were too many wrong tags.
     pub refuses_short_tags: bool,
-}
-
-impl From<CanStatus> for LinkReport {
-    fn from(status: CanStatus) -> Self {
-        let mut report = Self::NONE;
-        report.fault = Trouble::own(match status.bus {
-            BusState::Off => Cause::BUS_OFF,
-            BusState::Failed => Cause::DRIVER_ERRORS,
-            BusState::Passive if status.peers.is_empty() => Cause::ALONE,
-            _ if status.is_blocked => Cause::CANNOT_SEND,
-            _ if status.is_listening && status.duplicate_id_frames > 0 => Cause::OWN_IDENTIFIERS,
-            _ => Cause::NONE,
-        });
-        report.foreign_frames = status.foreign_frames.wrapping_add(status.duplicate_id_frames);
-        report.bus_offs = status.bus_offs;
-        report.lost_messages = status.incomplete;
-        report
-    }
 }
 
 /// Adds one to a counter.
