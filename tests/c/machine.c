@@ -138,6 +138,32 @@ static void a_bad_transceiver_goes_bus_off(void)
     CHECK(quoring_rig_driver(rig) != holder);
 }
 
+static void the_log_of_the_bus_has_each_frame_and_each_error(void)
+{
+    uint8_t holder = new_machine();
+    CHECK(quoring_rig_node(rig, holder));
+    FILE *log = tmpfile();
+    quoring_rig_log_bus(rig, log);
+    CHECK(quoring_rig_send(&RUN, 0) == QUORING_OK);
+    quoring_rig_transceiver(rig, holder, 30);
+    run_for(2 * SECOND);
+    quoring_rig_log_bus(rig, NULL);
+    run_for(SECOND);
+
+    rewind(log);
+    unsigned seconds, us, runs = 0, errors = 0, of_sensor = 0, of_cluster = 0;
+    char frame[32];
+    while (fscanf(log, "(%10u.%6u) can0 %31s\n", &seconds, &us, frame) == 3) {
+        CHECK(seconds * SECOND + us >= 8 * SECOND && seconds * SECOND + us <= 10 * SECOND);
+        runs += strcmp(frame, "202#01") == 0;
+        errors += strcmp(frame, "20000088#0000000000000000") == 0;
+        of_sensor += strcmp(frame, "181#") == 0;
+        of_cluster += strncmp(frame, "69", 2) == 0;
+    }
+    CHECK(feof(log) && runs == 1 && errors > 0 && of_sensor >= 19 && of_cluster > 0);
+    fclose(log);
+}
+
 static void a_board_hears_devices_while_it_is_not_ready(void)
 {
     new_machine();
@@ -179,6 +205,7 @@ int main(void)
     a_frame_waits_behind_a_loose_plug_and_its_origin_tells_how_late_it_is();
     the_output_and_the_frames_of_a_hung_board_end_in_time();
     a_bad_transceiver_goes_bus_off();
+    the_log_of_the_bus_has_each_frame_and_each_error();
     a_board_hears_devices_while_it_is_not_ready();
     a_test_learns_which_faults_are_active();
     quoring_rig_free(rig);

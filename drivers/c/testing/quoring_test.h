@@ -6,6 +6,8 @@
 #ifndef QUORING_TEST_H
 #define QUORING_TEST_H
 
+#include <stdio.h>
+
 #include "quoring_can.h"
 
 #ifdef __cplusplus
@@ -115,6 +117,10 @@ uint8_t quoring_rig_add_device(quoring_rig_t *rig, const quoring_rig_device_t *d
  * one withdraws all frames of the sender if this one cannot arrive by `end_us`. */
 int quoring_rig_send(const quoring_can_frame_t *frame, uint8_t flags);
 int quoring_rig_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
+
+/* Writes all frames and bus errors from now on to this file, as `candump -L` does, for
+ * `quoring watch`. NULL ends that. The rig does not close the file. */
+void quoring_rig_log_bus(quoring_rig_t *rig, FILE *file);
 
 /* What only the rig knows about a frame. */
 typedef struct {

@@ -100,6 +100,7 @@ struct quoring_rig {
     unsigned sent_mailbox;
     uint64_t frame_end;
     quoring_rig_origin_t origin; /* of the frame that is being delivered */
+    FILE *bus_log;               /* or NULL */
 
     uint32_t faults;
     uint64_t next_fault;

@@ -163,6 +163,24 @@ static void pass_to_listener(board_t *station, const quoring_can_frame_t *frame,
     }
 }
 
+/* ---- The log of the bus ---------------------------------------------------------------------- */
+
+/* The error frame with which Linux reports a violation of the protocol. */
+static const quoring_can_frame_t BUS_ERROR = {.id = 0x20000088, .size = 8};
+
+void quoring_rig_log_bus(quoring_rig_t *rig, FILE *file) { rig->bus_log = file; }
+
+static void log_frame(const quoring_rig_t *rig, const quoring_can_frame_t *frame, uint8_t flags)
+{
+    if (!rig->bus_log) return;
+    unsigned long seconds = (unsigned long)(rig->now / SECOND), us = (unsigned long)(rig->now % SECOND);
+    fprintf(rig->bus_log, "(%010lu.%06lu) can0 ", seconds, us);
+    fprintf(rig->bus_log, "%0*lX", flags & QUORING_CAN_EXTENDED ? 8 : 3, (unsigned long)frame->id);
+    fputs(flags & QUORING_CAN_FD ? "##1" : "#", rig->bus_log);
+    for (unsigned at = 0; at < frame->size; at++) fprintf(rig->bus_log, "%02X", frame->data[at]);
+    fputc('\n', rig->bus_log);
+}
+
 /* ---- The bus --------------------------------------------------------------------------------- */
 
 /* The lowest rank wins. An identifier of 11 bits competes with the first bits of a longer one. */
@@ -190,6 +208,7 @@ static void arbitrate(quoring_rig_t *rig)
 static void count_error(board_t *station)
 {
     quoring_rig_t *rig = station->rig;
+    log_frame(rig, &BUS_ERROR, QUORING_CAN_EXTENDED);
     station->errors += ERROR_WEIGHT;
     if (station->errors < BUS_OFF_ERRORS) return;
     station->errors = 0;
@@ -207,6 +226,7 @@ static void deliver(board_t *sender, unsigned mailbox)
     uint64_t late = sent->token && rig->now > sent->lease_end ? rig->now - sent->lease_end : 0;
     rig->origin = (quoring_rig_origin_t){sender->id, sent->token, rig->now - sent->time, late};
     qrig_drop(&sender->mailboxes, mailbox);
+    log_frame(rig, &frame, flags);
     bool has_same_format = ((flags ^ rig->config.can.flags) & QUORING_CAN_EXTENDED) == 0;
     bool is_of_cluster = has_same_format && (frame.id & QUORING_CAN_MASK) == rig->config.can.first_id;
     EACH_STATION(receiver, rig) {

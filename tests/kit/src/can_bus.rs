@@ -1,6 +1,7 @@
 //! A model of a CAN bus and its controllers: arbitration, acknowledgement, error counters, bus-off,
 //! full queues, lost and doubled frames, and the traffic of other devices.
 
+mod candump;
 mod timing;
 
 use std::cell::{RefCell, RefMut};
@@ -139,6 +140,8 @@ pub struct Wires {
     pub is_foreign_first: bool,
     /// The frames of other devices that wait for the bus.
     foreign: Vec<CanFrame>,
+    /// What `candump -L` has written, error frames included. A test begins it with an empty text.
+    pub log: Option<String>,
 }
 
 pub struct Bus {
@@ -224,8 +227,8 @@ impl Bus {
     }
 
     /// Ends a transmission, which has taken `time`, in all controllers.
-    fn finish(&self, Transmission { frame, senders, .. }: Transmission, time: u64) {
-        let Wires { controllers, noise, traffic, collisions, .. } = &mut *self.wires();
+    fn finish(&self, Transmission { frame, format, senders }: Transmission, time: u64) {
+        let Wires { controllers, noise, traffic, collisions, log, .. } = &mut *self.wires();
         let one_in = |count| self.random.borrow_mut().one_in(count);
         // Each controller that has power, and the place of its frame if it has sent one.
         let parts = controllers.iter_mut().enumerate().filter_map(|(place, controller)| {
@@ -267,6 +270,11 @@ impl Bus {
         }
         if is_own && is_acknowledged && !is_destroyed {
             *traffic = Traffic { frames: traffic.frames + 1, busy: traffic.busy + time };
+        }
+        match log {
+            Some(log) if is_destroyed => candump::write_error(log),
+            Some(log) if is_acknowledged => candump::write_frame(log, &frame, format),
+            _ => {}
         }
     }
 }
