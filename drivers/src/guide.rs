@@ -160,6 +160,9 @@ pages! {
     /// What is wrong with a node, as a number and as a frame on the bus.
     diagnosis: "guide/diagnosis.md"
 
+    /// What a CAN adapter shows of a cluster: its story, its faults and its reserve.
+    watch: "guide/watch.md"
+
     /// How to add, remove and exchange nodes while the cluster runs, and how to use a witness.
     members: "guide/members.md"
 

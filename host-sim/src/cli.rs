@@ -1,5 +1,5 @@
 //! The command line. Exit codes: 0 for success; 1 for a violation, a command that was not
-//! committed, or a log that a node would refuse; 2 for wrong usage or input.
+//! committed, a log that a node would refuse, or a finding on a bus; 2 for wrong usage or input.
 
 mod bound;
 mod demonstration;
@@ -12,6 +12,7 @@ mod report;
 mod serve;
 mod story;
 mod sweep;
+mod watch;
 pub mod wear;
 
 use std::fmt;
@@ -34,6 +35,7 @@ use self::replicate::{Replicate, with_lines};
 use self::report::{run_json, run_text};
 use self::serve::{ClientCommand, ControlCommand, Serve};
 use self::sweep::Sweep;
+use self::watch::Watch;
 use self::wear::Wear;
 use crate::dump::ADDRESS_LIMIT;
 use crate::{FaultSet, FrontEnds, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload, run_with};
@@ -79,6 +81,12 @@ enum CliCommand {
     /// Show the contents of a log on flash or in a file, and what a node would do with it. The log
     /// is not changed.
     Inspect(Inspect),
+    /// Read what `candump` has logged on a CAN bus. Tell what the cluster did, and what is wrong.
+    ///
+    /// On a live bus: candump -L can0 | quoring watch --bit-rate 500k --timeout 100ms
+    /// Ctrl-C then prints the findings. The exit code is 1 if there are any.
+    #[command(verbatim_doc_comment)]
+    Watch(Watch),
     /// Let the last node of a cluster go on, after a majority of its voters was lost for good.
     ///
     /// Commands that were committed without this node are lost. First try to bring back the flash
@@ -171,6 +179,7 @@ pub fn main() -> ExitCode {
         CliCommand::Client(command) => command.execute(),
         CliCommand::Control(command) => command.execute(),
         CliCommand::Inspect(command) => command.execute(),
+        CliCommand::Watch(command) => command.execute(),
         CliCommand::Recover(command) => command.execute(),
         CliCommand::Wear(command) => command.execute(),
         CliCommand::Bound(command) => command.execute(),

@@ -25,6 +25,7 @@
 //! | `log_memory` | flash logs whose sizes are chosen at run time |
 //! | `recording` | recordings that boards have made |
 //! | `pictures` | pages and traces that show a run or a log |
+//! | `watch` | the story and the findings in a log of a CAN bus |
 //! | `key_value` | the store behind `quoring serve` |
 //! | `cli` | the command `quoring` |
 
@@ -47,6 +48,7 @@ mod prng;
 mod recording;
 mod run;
 mod simulation;
+mod watch;
 mod world;
 
 pub use check::{check, check_update, check_with};

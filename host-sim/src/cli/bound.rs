@@ -191,7 +191,7 @@ fn readable(Duration(time): Duration) -> String {
     }
 }
 
-fn time(text: &str) -> Result<Duration, String> {
+pub(super) fn time(text: &str) -> Result<Duration, String> {
     let number = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let scale = match text[number.len()..].to_ascii_lowercase().as_str() {
         "us" => 1.0,

@@ -13,6 +13,9 @@ const seconds = (time, digits = 3) => (time / 1e6).toFixed(digits) + " s";
 /// Returns a duration in the unit that suits it.
 const duration = span => span < 1e3 ? `${span} us` : span < 1e6 ? `${+(span / 1e3).toPrecision(3)} ms` : `${+(span / 1e6).toPrecision(3)} s`;
 
+/// Returns the words for the term of a leader. A log of a bus may not show it.
+const termWords = term => term ? ` term ${term}` : "";
+
 /// Returns the lane of a node. It has no power until its first event.
 const laneOf = node => lanes[node] ??= {
   name: node < data.nodes ? `node ${node}` : "second board",
@@ -64,7 +67,7 @@ const readers = {
     if (name === "output lease") return driveUntil(time, node, Math.min(end, time + Number.parseInt(text)));
     if (name === "invoke") [requests, waitingSince] = [requests + 1, waitingSince ?? time];
     if (name === "complete" && --requests === 0 && !isPending) waitingSince = null;
-    const isFault = /^(fault|halt|violation|flash error|store error|store hangs|bit rot)$/.test(name);
+    const isFault = /^(fault|finding|halt|violation|flash error|store error|store hangs|bit rot)$/.test(name);
     text = name === "event" ? text : `${name}: ${text}`;
     events.push({ time, node, name, isFault, text: node === null ? text : `${laneOf(node).name} ${text}` });
   },
@@ -110,7 +113,7 @@ for (const { name, spans } of lanes) {
 
 /// What a reader should know first, in the order of time. Items that are not `main` are details.
 const story = [
-  ...reigns.map(({ from, node, term }) => ({ time: from, main: true, term, text: `Node ${node} leads term ${term}` })),
+  ...reigns.map(({ from, node, term }) => ({ time: from, main: true, term, text: `Node ${node} leads${termWords(term)}` })),
   ...pauses.map(({ from, to }) => ({ time: from, to, main: true, bad: true, text: `No commits for ${duration(to - from)}` })),
   ...gaps.map(({ from, to }) => ({ time: from, to, main: true, bad: true, text: `Nobody drives for ${duration(to - from)}` })),
   ...overlaps.map(({ from, to }) => ({ time: from, to, main: true, bad: true, text: `Two nodes drive for ${duration(to - from)}` })),
@@ -125,6 +128,6 @@ const story = [
   ...events.filter(({ name, isFault, text }) => isFault && !text.includes("power loss")
     || name === "event" && /steps down|installs|new members|has recovered|two nodes/.test(text))
     .map(({ time, name, isFault, text }) => ({
-      time, bad: isFault, main: name === "violation", text: text.replace(" fault:", ":").replace(/^fault: /, ""),
+      time, bad: isFault, main: name === "violation" || name === "finding", text: text.replace(" fault:", ":").replace(/^fault: /, ""),
     })),
 ].sort((a, b) => a.time - b.time);

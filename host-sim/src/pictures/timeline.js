@@ -104,7 +104,7 @@ function drawLane(c, { spans, points }, node, scale) {
       : term === 0 ? withAlpha(colors.quiet, alpha) : termColor(term, alpha);
     bar(c, span, top, height, color(leads ? 1 : solid ? 0.6 : 0.2));
     if (leads) bar(c, span, top + height, floor - top - height, color(0.1));
-    const name = leads ? [`leader of term ${term}`, `leader ${term}`, `${term}`] : [term ? `${role}, term ${term}` : role, role];
+    const name = leads && term ? [`leader of term ${term}`, `leader ${term}`, `${term}`] : [term ? `${role}, term ${term}` : role, role];
     label(c, name, span.from, span.to, top + height / 2 + 1, solid ? "#fff" : colors.text);
     // Four layers: accepted, flushed, committed and applied entries. The later ones cover the
     // earlier ones.
@@ -304,7 +304,7 @@ function drawOverview() {
   for (const { from, to, node, term } of reigns) {
     c.fillStyle = termColor(term);
     c.fillRect(x(from), 0, Math.max(1, x(to) - x(from)), 16);
-    const texts = [`node ${node} leads term ${term}`, `node ${node}`, `${node}`];
+    const texts = [`node ${node} leads${termWords(term)}`, `node ${node}`, `${node}`];
     const text = texts.find(text => c.measureText(text).width + 8 < x(to) - x(from));
     c.fillStyle = "#fff";
     if (text) c.fillText(text, x(from) + 4, 9);

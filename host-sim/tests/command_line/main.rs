@@ -11,4 +11,5 @@ mod protocol;
 mod recordings;
 mod runs;
 mod serve;
+mod watch;
 mod wear;

@@ -1,0 +1,150 @@
+//! `quoring watch`: reads a log of `candump`, and tells what the cluster on that bus did.
+
+mod input;
+
+use std::io::{self, BufWriter, ErrorKind, Write};
+use std::path::PathBuf;
+
+use anyhow::{Context, Result, ensure};
+use clap::Args;
+use quoring::Duration;
+use quoring::transport::can::CanListener;
+
+use self::input::{Arrival, LogInput};
+use super::{bound, print, save};
+use crate::watch::{Identifier, WatchOptions, Watcher, dbc};
+
+/// The largest identifier of 11 bits, and that of 29 bits.
+const LAST_STANDARD: u32 = 0x7FF;
+const LAST_EXTENDED: u32 = 0x1FFF_FFFF;
+
+/// The arguments of `quoring watch`.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct Watch {
+    /// The log. Without it, or with -, standard input is read.
+    #[arg(value_name = "FILE")]
+    log: Option<PathBuf>,
+    /// The first of the cluster's 32 identifiers, such as 0x680. By default it is searched.
+    #[arg(long, value_name = "ID", value_parser = first_identifier)]
+    first_id: Option<Identifier>,
+    /// The identifier of the health frames of node 0. Each other node adds its id.
+    #[arg(long, value_name = "ID", value_parser = identifier)]
+    health_id: Option<Identifier>,
+    /// The bit rate of the bus, such as 500k. The load is then a share of it.
+    #[arg(long, value_name = "RATE", value_parser = bit_rate)]
+    bit_rate: Option<u64>,
+    /// The bit rate for the data of CAN FD, such as 2M.
+    #[arg(long, value_name = "RATE", value_parser = bit_rate, requires = "bit_rate")]
+    data_bit_rate: Option<u64>,
+    /// The election timeout of the nodes, such as 100ms. The default is 1s, unless the log shows
+    /// another one.
+    #[arg(long, value_name = "TIME", value_parser = timeout)]
+    timeout: Option<Duration>,
+    /// Print one line for each frame, too.
+    #[arg(long)]
+    frames: bool,
+    /// Write a web page that shows the roles, the messages and the findings.
+    #[arg(long, value_name = "FILE")]
+    timeline: Option<PathBuf>,
+    /// Print a DBC file for the identifiers of the cluster, and read no log. An identifier has 29
+    /// bits if it is above 0x7FF, or is written with eight digits.
+    #[arg(long, requires = "first_id", conflicts_with_all = ["log", "frames", "timeline"])]
+    dbc: bool,
+}
+
+impl Watch {
+    /// Prints the story and the summary. Returns whether there is no finding.
+    pub(super) fn execute(self) -> Result<bool> {
+        self.check()?;
+        if let Some(first) = self.first_id.filter(|_| self.dbc) {
+            print(dbc::file(first, self.health_id));
+            return Ok(true);
+        }
+        match self.watch() {
+            // The reader has closed its end, as `head` does.
+            Err(error) if error.downcast_ref().is_some_and(|it: &io::Error| it.kind() == ErrorKind::BrokenPipe) => {
+                Ok(true)
+            }
+            result => result,
+        }
+    }
+
+    fn check(&self) -> Result<()> {
+        let Some(health) = self.health_id else { return Ok(()) };
+        let ends = [health, health.plus(CanListener::NODES as u32 - 1)];
+        ensure!(ends[1].to_id().is_some(), "--health-id must leave space for the identifiers of eight nodes");
+        let is_in_block = ends.iter().any(|end| Some(end.block()) == self.first_id);
+        ensure!(!is_in_block, "--health-id must be outside the 32 identifiers of the cluster");
+        Ok(())
+    }
+
+    fn watch(&self) -> Result<bool> {
+        let mut input = LogInput::open(self.log.as_deref())?;
+        let (mut watcher, mut story) = (Watcher::new(self.options()), Vec::new());
+        let mut out = BufWriter::new(io::stdout().lock());
+        loop {
+            match input.next()? {
+                Arrival::Bytes(bytes) => watcher.read(&bytes, &mut story)?,
+                Arrival::Nothing => {
+                    input.without_progress(|| eprintln!("No frames arrive. Ctrl-C prints the findings."))
+                }
+                Arrival::End => break,
+            }
+            if !watcher.has_cluster() {
+                input.hint_of_search();
+            }
+            if !story.is_empty() {
+                input.without_progress(|| out.write_all(&std::mem::take(&mut story)).and_then(|()| out.flush()))?;
+            }
+        }
+        drop(input);
+        let is_clean = watcher.finish(&mut out)?;
+        out.flush().context("cannot print")?;
+        let command = Vec::from_iter(std::env::args().skip(1)).join(" ");
+        if let Some(picture) = watcher.picture(format!("quoring {command}")) {
+            save(self.timeline.as_deref(), || picture.html())?;
+        }
+        Ok(is_clean)
+    }
+
+    fn options(&self) -> WatchOptions {
+        WatchOptions {
+            first_id: self.first_id.map(|id| id.number),
+            health_id: self.health_id.map(|id| id.number),
+            bit_rate: self.bit_rate,
+            data_bit_rate: self.data_bit_rate,
+            timeout: self.timeout.map(|timeout| timeout.0),
+            shows_frames: self.frames,
+            draws: self.timeline.is_some(),
+        }
+    }
+}
+
+/// Parses an identifier. It is hexadecimal also without `0x`, as in a log.
+fn identifier(text: &str) -> Result<Identifier, String> {
+    let digits = text.to_ascii_lowercase().trim_start_matches("0x").replace('_', "");
+    let number = u32::from_str_radix(&digits, 16).ok().filter(|number| *number <= LAST_EXTENDED);
+    let number = number.ok_or("write a hexadecimal identifier of 11 or 29 bits, such as 0x680")?;
+    Ok(Identifier { number, is_extended: number > LAST_STANDARD || digits.len() == 8 })
+}
+
+fn first_identifier(text: &str) -> Result<Identifier, String> {
+    let id = identifier(text)?;
+    if id == id.block() { Ok(id) } else { Err(format!("it must be a multiple of 32, such as {}", id.block())) }
+}
+
+fn bit_rate(text: &str) -> Result<u64, String> {
+    let text = text.to_ascii_lowercase();
+    let number = text.trim_end_matches(|c: char| !c.is_ascii_digit());
+    let scale = match text[number.len()..].trim_start().chars().next() {
+        Some('k') => 1e3,
+        Some('m') => 1e6,
+        _ => 1.0,
+    };
+    let rate = number.parse().ok().map(|number: f64| number * scale).filter(|rate| (5e3..=20e6).contains(rate));
+    rate.map(|rate| rate as u64).ok_or("write 5k to 20M bits a second, such as 500000 or 500k".into())
+}
+
+fn timeout(text: &str) -> Result<Duration, String> {
+    Some(bound::time(text)?).filter(|time| *time >= Duration::from_millis(1)).ok_or("use at least 1ms".into())
+}

@@ -1,0 +1,289 @@
+//! What can be wrong on a bus: each finding with its sentence, its remedy, and what it explains.
+
+use quoring::{Cause, NodeId, NodeSet, Trouble};
+
+use super::log::Identifier;
+use super::words::capitalized;
+
+/// A symptom, and the node that has it or whose identifiers have it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) struct Finding {
+    pub(super) symptom: Symptom,
+    pub(super) node: Option<NodeId>,
+}
+
+/// Where one symptom can follow from another, it comes later.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum Symptom {
+    // The bus is blocked.
+    Repeats,
+    Babbler(Identifier),
+    FullBus,
+
+    // The cause is known.
+    Twins,
+    LikelyTwins,
+    Stranger(Identifier),
+    OtherBlock(Identifier),
+    LacksKey,
+    OnlyKey,
+    OtherKey,
+    OtherCluster,
+    OtherFrame { own: u16, usual: u16 },
+    LacksDrift,
+    OnlyDrift,
+    Halts(Told),
+    BusOff,
+    Restarts,
+
+    // A node does not take part, for one of several causes.
+    Destroyed,
+    Rejoins,
+    Deaf,
+    Unanswered,
+    MissesLeader,
+    Unlisted,
+    NoRenewal,
+    BusErrors,
+    Reports(Told),
+    LosesFrames,
+    Silent,
+    NeverHeard,
+    ClusterSilent,
+    BusSilent,
+    JoinedAgain,
+
+    // What follows from most of the others.
+    NoLogs,
+    NoWinner,
+    Elections,
+    Waits(Told),
+}
+
+/// A trouble from a health frame.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) struct Told {
+    pub(super) cause: Cause,
+    /// The nodes that it concerns, one bit each.
+    pub(super) nodes: u32,
+}
+
+impl Symptom {
+    pub(super) const fn of(self, node: NodeId) -> Finding {
+        Finding { symptom: self, node: Some(node) }
+    }
+
+    pub(super) const fn of_bus(self) -> Finding {
+        Finding { symptom: self, node: None }
+    }
+
+    fn blocks_bus(self) -> bool {
+        self <= Self::FullBus
+    }
+
+    /// Returns whether it can keep its node from taking part.
+    const fn takes_node_out(self) -> bool {
+        !matches!(self, Self::LacksDrift | Self::OnlyDrift | Self::NoRenewal | Self::Reports(_) | Self::LosesFrames)
+    }
+}
+
+impl Finding {
+    /// Returns whether the other finding may follow from this one, if both have the same time.
+    pub(super) fn explains(self, other: Self) -> bool {
+        use Symptom::*;
+        let is_same_node = self.node.is_some() && self.node == other.node;
+        let follows = match other.symptom {
+            // A majority may be left.
+            NoWinner => !matches!(self.symptom, Silent | NeverHeard),
+            Elections | Waits(_) => true,
+            JoinedAgain if matches!(self.symptom, ClusterSilent | BusSilent) => true,
+            NoRenewal => matches!(self.symptom, LacksDrift | OnlyDrift),
+            // A node with a wrong id asks for others, and its own place is empty.
+            NeverHeard if self.symptom == Unlisted => true,
+            NoLogs | Halts(_) | BusSilent => false,
+            ClusterSilent | Babbler(_) | FullBus => self.symptom.blocks_bus(),
+            BusErrors => matches!(self.symptom, Twins | LikelyTwins | Stranger(_) | BusOff | Destroyed | Rejoins),
+            Stranger(_) | OtherFrame { .. } | LacksDrift | OnlyDrift => is_same_node && self.symptom <= LikelyTwins,
+            // Those are about the application or the flash, which the bus does not show.
+            Reports(told) if (Cause::STUCK_TIMER..Cause::LAPSES).contains(&told.cause) => false,
+            Reports(told) if told.cause == Cause::NO_PROMISE => matches!(self.symptom, LacksDrift | OnlyDrift),
+            Reports(_) | LosesFrames => self.symptom.takes_node_out() || is_same_node && self.is_about_losses(),
+            _ => is_same_node && self.symptom.takes_node_out() || self.symptom.blocks_bus(),
+        };
+        follows && self.symptom < other.symptom
+    }
+
+    /// Returns whether the story has told it already, as a plain fact.
+    pub(super) const fn is_in_story(self) -> bool {
+        matches!(self.symptom, Symptom::Silent | Symptom::ClusterSilent | Symptom::BusSilent | Symptom::JoinedAgain)
+    }
+
+    /// Returns what was seen, and what to do.
+    pub(super) fn sentences(self) -> (String, String) {
+        let (seen, remedy) = self.symptom.texts();
+        let node = self.node.map(|node| node.to_string()).unwrap_or_default();
+        let [seen, remedy] = [seen, remedy].map(|text| text.replace('#', &node));
+        (seen, remedy)
+    }
+
+    fn is_about_losses(self) -> bool {
+        matches!(self.symptom, Symptom::Reports(told) if told.cause == Cause::LOST_MESSAGES)
+    }
+}
+
+impl Symptom {
+    /// Returns what was seen, and what to do. `#` stands for the id of the node.
+    fn texts(self) -> (String, String) {
+        let (seen, remedy): (&str, &str) = match self {
+            Self::Repeats => (
+                "Node # repeats one frame without a pause.",
+                "Check that its `send` reports busy (in C: 1) only if it has not taken the frame, and that other \
+                 devices acknowledge its frames.",
+            ),
+            Self::Babbler(id) => (
+                &format!("A device fills the bus with the identifier {id}."),
+                "Find that device, and repair or remove it. Frames with higher identifiers wait until it pauses.",
+            ),
+            Self::FullBus => (
+                "Other devices fill the bus.",
+                "Reduce their traffic, or raise the bit rate. If the bus is not full, check --bit-rate.",
+            ),
+            Self::Twins => (
+                "Two nodes have the id #.",
+                "Give each board its own `id`. If another node is missing, its board is likely the second one.",
+            ),
+            Self::LikelyTwins => (
+                "Node # joins the bus again and again, while another node is never heard.",
+                "Likely both boards have the id #: give each its own `id`. Otherwise check the transceiver and the \
+                 power supply of node #.",
+            ),
+            Self::Stranger(id) => (
+                &format!("Another device sends with the identifier {id}, which belongs to the cluster."),
+                "Move that device, or the `first_id` of all nodes. The cluster needs all its 32 identifiers.",
+            ),
+            Self::OtherBlock(first) => (
+                &format!("Node # sends from {first} on, outside the cluster."),
+                "Give it the `first_id` of the others.",
+            ),
+            Self::LacksKey => ("Node # has no key, but the others have one.", "Give all nodes the same key."),
+            Self::OnlyKey => ("Node # has a key, but the others have none.", "Give all nodes the same key, or none."),
+            Self::OtherKey => (
+                "Node # has another key than the others.",
+                "Give it their key. Check its `cluster`, too: another one looks the same.",
+            ),
+            Self::OtherCluster => (
+                "Node # belongs to another cluster.",
+                "If its board has run elsewhere, as a used spare has, erase that board, and keep the logs of all \
+                 others. Otherwise give it their `cluster`.",
+            ),
+            Self::OtherFrame { own, usual } => (
+                &format!("Node # has a `frame` of {own} bytes, but the others have {usual}."),
+                "Give all nodes the same `frame`, or long messages get lost.",
+            ),
+            Self::LacksDrift => (
+                "Node # has no drift for the lease, but the others have one.",
+                "Give it their `lease_drift` (in C: `lease_drift_ppm`). Until then it neither drives the output, nor \
+                 supports the lease of another node.",
+            ),
+            Self::OnlyDrift => (
+                "Node # has a drift for the lease, but the others have none.",
+                "Give all nodes the same `lease_drift` (in C: `lease_drift_ppm`). Until then nobody drives the output.",
+            ),
+            Self::BusOff => (
+                "Node # goes bus-off.",
+                "Check its transceiver, its cable and its bit rate. With CAN FD, check the sample points, too.",
+            ),
+            Self::Restarts => ("Node # restarts again and again.", "Check its power supply and its watchdog."),
+            Self::Destroyed => (
+                "Bus errors come with the frames of node #, or in their place.",
+                "Check its transceiver, its cable and its bit rate. With CAN FD, check the sample points, too.",
+            ),
+            Self::Rejoins => (
+                "Node # joins the bus again and again.",
+                "It goes bus-off, or it restarts. Check its transceiver, its cable and its bit rate, and then its \
+                 power supply and its watchdog. A second board with its `id` looks the same.",
+            ),
+            Self::Deaf => (
+                "Node # sends, but does not hear the others.",
+                "Check its receive pin, its `receive`, and that its filter accepts all 32 identifiers of the cluster.",
+            ),
+            Self::Unanswered => (
+                "Node # and the others ignore each other's messages.",
+                "It likely belongs to another cluster. Compare its `cluster` and its key with theirs. If those are \
+                 equal and its board has run elsewhere, as a used spare has, erase that board, and keep the logs of \
+                 all others. A log that includes its start tells more.",
+            ),
+            Self::MissesLeader => (
+                "Node # gets replies, but does not answer the leader.",
+                "Check that it receives, and that its filter accepts all 32 identifiers of the cluster. Then check \
+                 that it has the same `frame` as the others.",
+            ),
+            Self::Unlisted => (
+                "Node # sends, but the cluster does not take it in.",
+                "Check its `id`, that the `nodes` of the others list it, that their filters accept its identifiers, \
+                 and that it is a member.",
+            ),
+            Self::NoRenewal => (
+                "Node # leads, but does not renew the lease as the leader before it did.",
+                "Check that it has the `lease_drift` of the others (in C: `lease_drift_ppm`).",
+            ),
+            Self::BusErrors => (
+                "The adapter reports errors on the bus.",
+                "Check the termination, the cables, and the bit rates of the adapter and of all devices.",
+            ),
+            Self::LosesFrames => (
+                "Node # loses frames.",
+                "Check that its receive queue holds 16 frames, also during an erase, and that all nodes have the same \
+                 `frame`. If several nodes lose frames, check gateways, and that the leader's frames leave in order.",
+            ),
+            Self::Silent => (
+                "Node # was silent.",
+                "Unless it was switched off, check its power, its cable, its transceiver and its `id`, and whether \
+                 its program or its flash hangs, or its node has stopped.",
+            ),
+            Self::NeverHeard => (
+                "The others ask for node #, which is never heard.",
+                "Unless it is a spare that is not installed, check its power, its cable, its transceiver and its bit \
+                 rate, and that its board has this `id` and the same `first_id`.",
+            ),
+            Self::ClusterSilent => (
+                "The whole cluster was silent, while other devices were heard.",
+                "Unless it was switched off, check its power and its cable, and that no device fills the bus.",
+            ),
+            Self::BusSilent => (
+                "The log has no frame at all for a while.",
+                "Unless the machine was off, check the power, the bus for a short circuit, and the cable of the \
+                 adapter. A clock that was set forward looks the same.",
+            ),
+            Self::JoinedAgain => (
+                "Node # has restarted, or was bus-off.",
+                "Unless that was intended, check its power supply, its watchdog and its transceiver.",
+            ),
+            Self::NoLogs => (
+                "Nodes without a log wait, and there is no leader.",
+                "A new cluster begins when all its nodes answer, and may need a commission. If this cluster has run \
+                 before, first look for the boards that have its log.",
+            ),
+            Self::NoWinner => (
+                "No node wins an election.",
+                "Check that a majority of the nodes runs and can write its log, and that the timeout is long enough \
+                 for the bus and the flash (`quoring bound`).",
+            ),
+            Self::Elections => (
+                "There was an election, although the leader was heard.",
+                "Check its control loop, the load of the bus, and that the timeout is long enough for the bus and \
+                 the flash (`quoring bound`).",
+            ),
+            Self::Halts(told) | Self::Reports(told) | Self::Waits(told) => return told.texts(),
+        };
+        (seen.into(), remedy.into())
+    }
+}
+
+impl Told {
+    fn texts(self) -> (String, String) {
+        let sentence = Trouble { cause: self.cause, nodes: NodeSet::from_bits(self.nodes) }.to_string();
+        let (seen, remedy) = sentence.split_once(": ").unwrap_or((&sentence, "see the table of causes in the guide"));
+        (format!("Node # {seen} (cause {}).", self.cause.0), capitalized(remedy) + ".")
+    }
+}

@@ -1,0 +1,129 @@
+//! A log of `candump`, as people save it: from its bytes to frames with times that never go back.
+
+mod frame;
+mod line;
+mod other_formats;
+mod stamps;
+mod text;
+
+use anyhow::{Result, bail};
+
+pub(crate) use self::frame::{Identifier, LoggedFrame, Payload};
+use self::line::LogLine;
+use self::stamps::Stamps;
+use self::text::LineSplitter;
+
+/// After so many lines without a frame, the input is no log.
+const LINES_WITHOUT_FRAME: u64 = 200;
+
+/// The most interfaces that are kept apart. The lines of further ones are skipped.
+const INTERFACES: usize = 16;
+
+/// The reader of a log.
+#[derive(Default)]
+pub(crate) struct LogReader {
+    splitter: LineSplitter,
+    lines: ParsedLines,
+}
+
+#[derive(Default)]
+struct ParsedLines {
+    stamps: Stamps,
+    interfaces: Vec<String>,
+    count: u64,
+    skipped: u64,
+    /// The number and the beginning of the first line that was skipped.
+    first_skipped: Option<(u64, String)>,
+    /// What to do, if the skipped lines look like those of another tool.
+    other_format: Option<String>,
+    lacks_stamps: bool,
+}
+
+impl LogReader {
+    /// Reads the next bytes, and appends the frames that they complete.
+    pub(crate) fn read(&mut self, bytes: &[u8], frames: &mut Vec<LoggedFrame>) -> Result<()> {
+        self.splitter.split(bytes, |line| self.lines.parse(line, frames));
+        if self.lines.count >= LINES_WITHOUT_FRAME || self.lines.lacks_stamps { self.lines.check() } else { Ok(()) }
+    }
+
+    /// Appends the last frames. A last line without an end may be cut anywhere, so it is left out.
+    pub(crate) fn finish(&mut self, frames: &mut Vec<LoggedFrame>) -> Result<()> {
+        self.lines.stamps.release(frames);
+        if self.lines.interfaces.is_empty() {
+            self.lines.skip(self.splitter.rest());
+        }
+        self.lines.check()
+    }
+
+    pub(crate) fn interfaces(&self) -> &[String] {
+        &self.lines.interfaces
+    }
+
+    /// Returns sentences about what was left out.
+    pub(crate) fn remarks(&self) -> impl Iterator<Item = String> {
+        let skipped = self.lines.first_skipped.as_ref().map(|(number, text)| match self.lines.skipped {
+            1 => format!("Line {number} is no frame, and was skipped: {text}"),
+            count => format!("{count} lines are no frames, and were skipped. The first is line {number}: {text}"),
+        });
+        let is_cut = !self.splitter.rest().trim_ascii().is_empty();
+        skipped.into_iter().chain(is_cut.then(|| "The last line has no end, and was skipped.".into()))
+    }
+}
+
+impl ParsedLines {
+    fn parse(&mut self, line: &[u8], frames: &mut Vec<LoggedFrame>) {
+        self.count += 1;
+        let Some(LogLine { stamp, interface, id, payload }) = LogLine::parse(line) else {
+            // `candump -e` explains an error frame in lines that begin with a tab.
+            if !line.starts_with(b"\t") {
+                self.skip(line);
+            }
+            return;
+        };
+        self.lacks_stamps |= stamp.is_none();
+        match stamp.and_then(|stamp| Some((stamp, self.interface(interface)?))) {
+            Some((time, interface)) => self.stamps.add(LoggedFrame { time, interface, id, payload }, frames),
+            None => self.skip(line),
+        }
+    }
+
+    fn interface(&mut self, name: &[u8]) -> Option<usize> {
+        let known = self.interfaces.iter().position(|known| known.as_bytes() == name);
+        if known.is_some() || self.interfaces.len() == INTERFACES {
+            return known;
+        }
+        self.interfaces.push(printable(name));
+        Some(self.interfaces.len() - 1)
+    }
+
+    fn skip(&mut self, line: &[u8]) {
+        if line.trim_ascii().is_empty() {
+            return;
+        }
+        self.skipped += 1;
+        self.first_skipped.get_or_insert_with(|| (self.count.max(1), printable(line.trim_ascii())));
+        if self.interfaces.is_empty() && self.other_format.is_none() {
+            self.other_format = other_formats::advice(line);
+        }
+    }
+
+    /// Fails with the likely reason if no line was a frame.
+    fn check(&self) -> Result<()> {
+        match (&self.first_skipped, &self.other_format) {
+            _ if !self.interfaces.is_empty() => Ok(()),
+            _ if self.lacks_stamps => bail!("the frames have no time stamps: log them with `candump -L can0`"),
+            (_, Some(advice)) => bail!("{advice}"),
+            (Some((number, text)), _) => bail!(
+                "this is no log of candump. Line {number} is \"{text}\", and `candump -L can0` writes lines such as \
+                 \"(1700000000.000100) can0 688#3E06040AE6A339DA\""
+            ),
+            (None, _) => bail!("the log is empty: check the interface, its bit rate, and the cable of the adapter"),
+        }
+    }
+}
+
+/// Returns the beginning of a text, without anything that a terminal would obey.
+fn printable(text: &[u8]) -> String {
+    const SHOWN: usize = 60;
+    text.iter().take(SHOWN).map(|&byte| if (b' '..=b'~').contains(&byte) { byte.into() } else { '?' }).collect()
+}

@@ -1,0 +1,122 @@
+//! One line of a log, in the forms that `candump` writes.
+//!
+//! ```text
+//! (1700000000.000100) can0 688#3E06040AE6A339DA                      -L, and 688##13E06 for CAN FD
+//!  (000.000100)  can0  680   [4]  02 01 FF FF                        -ta, -td or -tz
+//!  (2023-11-14 22:13:20.000100)  can0  RX - -  688   [2]  3E 06  '>.'   -tA, -x and -a
+//! ```
+
+use quoring::transport::can::CanFrame;
+
+use super::frame::{Identifier, Payload};
+use crate::world::Micros;
+
+/// The bit with which Linux marks the identifier of an error frame.
+const ERROR_FLAG: u32 = 1 << 29;
+
+/// The most bytes in a classic frame, and in one of CAN FD.
+const CLASSIC_BYTES: usize = 8;
+const FD_BYTES: usize = 64;
+
+pub(super) struct LogLine<'l> {
+    pub(super) stamp: Option<Micros>,
+    pub(super) interface: &'l [u8],
+    pub(super) id: Identifier,
+    pub(super) payload: Payload,
+}
+
+/// The function that makes the payload of a classic frame, or of one of CAN FD.
+type PayloadKind = fn(CanFrame) -> Payload;
+
+impl<'l> LogLine<'l> {
+    pub(super) fn parse(line: &'l [u8]) -> Option<Self> {
+        let (stamp, rest) = match line.trim_ascii_start().strip_prefix(b"(") {
+            Some(rest) => split(rest, b')').and_then(|(text, rest)| Some((Some(stamp(text)?), rest)))?,
+            None => (None, line),
+        };
+        let mut words = rest.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
+        let interface = words.next().filter(|name| name.iter().all(u8::is_ascii_graphic))?;
+        let mut first = words.next()?;
+        if let b"RX" | b"TX" = first {
+            first = words.nth(2)?;
+        }
+        let (id, payload) = match split(first, b'#') {
+            Some((id, data)) => compact_frame(identifier(id)?, data),
+            None => spaced_frame(identifier(first)?, words),
+        }?;
+        Some(Self { stamp, interface, id, payload })
+    }
+}
+
+/// Parses what follows the `#`.
+fn compact_frame(id: Identifier, text: &[u8]) -> Option<(Identifier, Payload)> {
+    match text {
+        [b'R' | b'r', ..] => frame(id, Payload::Classic, [].into_iter()),
+        [b'#', _flags, digits @ ..] => frame(id, Payload::Fd, digits.chunks(2)),
+        // A length code above 8 follows an underscore.
+        [digits @ .., b'_', _] | digits => frame(id, Payload::Classic, digits.chunks(2)),
+    }
+}
+
+/// Parses a length in brackets, which has two digits for CAN FD, and the bytes.
+fn spaced_frame<'l>(id: Identifier, words: impl Iterator<Item = &'l [u8]>) -> Option<(Identifier, Payload)> {
+    let mut words = words.peekable();
+    let digits = words.next()?.strip_prefix(b"[")?.strip_suffix(b"]")?;
+    let kind: PayloadKind = if digits.len() == 1 { Payload::Classic } else { Payload::Fd };
+    let len = if words.peek() == Some(&&b"remote"[..]) { 0 } else { number(digits, 10)? as usize };
+    frame(id, kind, words.chain([&b"cut"[..]]).take(len))
+}
+
+fn frame<'l>(
+    id: Identifier,
+    kind: PayloadKind,
+    pairs: impl Iterator<Item = &'l [u8]>,
+) -> Option<(Identifier, Payload)> {
+    if id.number & ERROR_FLAG != 0 {
+        return Some((Identifier { number: id.number & !ERROR_FLAG, ..id }, Payload::Error));
+    }
+    let (mut bytes, mut len) = ([0; FD_BYTES], 0);
+    for pair in pairs {
+        *bytes.get_mut(len)? = number(pair, 16).filter(|_| pair.len() == 2)? as u8;
+        len += 1;
+    }
+    let payload = kind(CanFrame::new(id.to_id()?, &bytes[..len]));
+    (len <= CLASSIC_BYTES || matches!(payload, Payload::Fd(_))).then_some((id, payload))
+}
+
+fn identifier(digits: &[u8]) -> Option<Identifier> {
+    let number = number(digits, 16).filter(|_| matches!(digits.len(), 3 | 8))?;
+    Some(Identifier { number: number as u32, is_extended: digits.len() == 8 })
+}
+
+/// Parses seconds, or a date and a time of day, with a fraction.
+fn stamp(text: &[u8]) -> Option<Micros> {
+    const DIGITS: usize = 6;
+    let (whole, fraction) = split(text, b'.').or_else(|| split(text, b','))?;
+    let fraction = &fraction[..fraction.len().min(DIGITS)];
+    let micros = number(fraction, 10)? * 10_u64.pow((DIGITS - fraction.len()) as u32);
+    Some(number(whole, 10).or_else(|| seconds_of_date(whole))? * 1_000_000 + micros)
+}
+
+/// Returns the seconds from the year 0 until a time such as `2023-11-14 22:13:20`.
+fn seconds_of_date(text: &[u8]) -> Option<u64> {
+    let mut parts = text.split(|byte| b"- :".contains(byte)).map(|part| number(part, 10).filter(|_| part.len() <= 4));
+    let [year, month, day, hour, minute, second] = [(); 6].map(|()| parts.next().flatten());
+    // The year begins in March, so that a leap day is its last one.
+    let months = (year? * 12 + month?).checked_sub(3)?;
+    let (year, month) = (months / 12, months % 12);
+    let days = year * 365 + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 + day?;
+    Some(((days * 24 + hour?) * 60 + minute?) * 60 + second?)
+}
+
+fn number(digits: &[u8], radix: u32) -> Option<u64> {
+    /// As microseconds, so many digits of seconds still leave room for sums.
+    const MOST_DIGITS: usize = 11;
+    let add =
+        |number: u64, digit: &u8| Some(number * u64::from(radix) + u64::from(char::from(*digit).to_digit(radix)?));
+    (1..=MOST_DIGITS).contains(&digits.len()).then(|| digits.iter().try_fold(0, add))?
+}
+
+fn split(text: &[u8], separator: u8) -> Option<(&[u8], &[u8])> {
+    text.iter().position(|byte| *byte == separator).map(|at| (&text[..at], &text[at + 1..]))
+}

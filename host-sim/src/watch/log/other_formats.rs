@@ -1,0 +1,29 @@
+//! The logs of other tools, and the way from each to a log of `candump`.
+
+/// How a typical line begins, and the suffix by which `can_logconvert` knows the format.
+const CONVERTIBLE: [(&[u8], &str); 8] = [
+    (b"date ", "asc"),
+    (b"base hex", "asc"),
+    (b";$FILEVERSION", "trc"),
+    (b";#####", "trc"),
+    (b"LOGG", "blf"),
+    (b"timestamp,", "csv"),
+    (b"MDF ", "mf4"),
+    (b"UnFinMF ", "mf4"),
+];
+
+/// How gzip, zip, xz and zstd begin.
+const COMPRESSED: [&[u8]; 4] = [b"\x1F\x8B", b"PK\x03\x04", b"\xFD7zXZ", b"\x28\xB5\x2F\xFD"];
+
+/// Returns what to do, if a line is typical of another format.
+pub(super) fn advice(line: &[u8]) -> Option<String> {
+    if COMPRESSED.iter().any(|start| line.starts_with(start)) {
+        return Some("the log is compressed: unpack it, as in `zcat bus.log.gz | quoring watch`".into());
+    }
+    let (_, suffix) = CONVERTIBLE.iter().find(|(start, _)| line.starts_with(start))?;
+    Some(format!(
+        "this log has the format {}: convert it with `can_logconvert bus.{suffix} bus.log`, which \
+         `pip install python-can` installs",
+        suffix.to_uppercase()
+    ))
+}

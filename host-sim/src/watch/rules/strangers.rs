@@ -1,0 +1,128 @@
+//! Frames with the identifiers of the cluster that no working node sends.
+
+use quoring::transport::can::{CanListener, Gist, Heard};
+use quoring::{NodeId, NodeSet};
+
+use super::{NORMAL, PerNode, Series};
+use crate::watch::finding::Symptom;
+use crate::watch::journal::Journal;
+use crate::watch::log::{Identifier, LoggedFrame, Payload};
+
+/// One frame may be damaged in the log. So many show a device.
+const FOREIGN_FRAMES: u32 = 2;
+
+/// For how many timeouts a foreign frame is remembered. The device may send rarely.
+const MEMORY: u64 = 600;
+
+/// So many equal frames in one timeout are no restarts, each of which takes three heartbeats.
+const REPEATS: u32 = 50;
+
+/// So many single frames may be on their way when their receiver says that it cannot read them.
+const IN_FLIGHT: u8 = 16;
+
+/// So many calls and answers are more than those with which a log begins.
+const BASELESS: u32 = 8;
+
+pub(crate) struct Strangers {
+    block: Identifier,
+    foreign: [Series; CanListener::IDENTIFIERS as usize],
+    nodes: PerNode<Utterances>,
+}
+
+/// The nodes that have shown to be nodes, and their leader.
+#[derive(Clone, Copy)]
+pub(crate) struct Standing {
+    pub(crate) known: NodeSet,
+    pub(crate) leader: Option<NodeId>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Utterances {
+    last: Option<Payload>,
+    /// The frames in a row that equal the last one, in this timeout.
+    equal: Series,
+    repeats: bool,
+    /// The calls and answers that do not concern the leader.
+    baseless: Series,
+    /// For each receiver that has asked for whole messages, the single frames since.
+    unheeded: PerNode<Option<u8>>,
+}
+
+impl Strangers {
+    pub(crate) fn new(block: Identifier) -> Self {
+        Self { block, foreign: Default::default(), nodes: PerNode::default() }
+    }
+
+    /// Returns whether a frame may be news from a node.
+    pub(crate) fn admits(
+        &mut self,
+        frame: &LoggedFrame,
+        heard: &Heard,
+        standing: Standing,
+        journal: &mut Journal,
+    ) -> bool {
+        let node = &mut self.nodes[heard.sender];
+        if node.is_repeating(frame, heard, journal) {
+            journal.find(Symptom::Repeats.of(heard.sender), node.equal.first);
+            return false;
+        }
+        let is_baseless = node.is_baseless(heard, standing, journal);
+        if heard.gist != Gist::Foreign && !is_baseless && !self.ignores_hello(heard) {
+            return true;
+        }
+        let series = &mut self.foreign[(frame.id.number - self.block.number) as usize];
+        let before = series.last;
+        if series.add(MEMORY, journal) >= FOREIGN_FRAMES {
+            journal.find(Symptom::Stranger(frame.id).of(heard.sender), before);
+        }
+        false
+    }
+
+    /// Returns whether a sender goes on with single frames that their receiver cannot rebuild. A
+    /// node would send a whole message, so these frames only happen to look like a node's.
+    fn ignores_hello(&mut self, heard: &Heard) -> bool {
+        let unheeded = &mut self.nodes[heard.sender].unheeded;
+        match heard.gist {
+            Gist::Hello { forgotten, .. } => {
+                forgotten.iter().for_each(|node| _ = self.nodes[node].unheeded[heard.sender].get_or_insert(0));
+                false
+            }
+            Gist::Call { .. } | Gist::Answer { .. } if heard.details.is_none() => heard.receivers.iter().any(|node| {
+                unheeded[node] = unheeded[node].map(|count| count.saturating_add(1));
+                unheeded[node] > Some(IN_FLIGHT)
+            }),
+            _ => {
+                *unheeded = PerNode::default();
+                false
+            }
+        }
+    }
+}
+
+impl Utterances {
+    /// Returns whether calls or answers go on, although they do not concern the leader.
+    fn is_baseless(&mut self, heard: &Heard, standing: Standing, journal: &Journal) -> bool {
+        let is_known = standing.known.contains(heard.sender);
+        let has_base = match heard.gist {
+            _ if heard.details.is_some() => true,
+            Gist::Call { .. } => standing.leader == Some(heard.sender),
+            Gist::Answer { .. } => is_known && standing.leader.is_some_and(|leader| heard.receivers.contains(leader)),
+            _ => true,
+        };
+        // A node has a few such frames in each change of the leader.
+        let memory = if is_known { 1 } else { MEMORY };
+        !has_base && self.baseless.add(memory, journal) >= BASELESS && journal.has_passed(NORMAL, self.baseless.first)
+    }
+
+    /// Returns whether a node sends one frame again and again, and no other one.
+    fn is_repeating(&mut self, frame: &LoggedFrame, heard: &Heard, journal: &Journal) -> bool {
+        if self.last.replace(frame.payload) != Some(frame.payload) {
+            (self.equal, self.repeats) = (Series::default(), false);
+        } else if journal.has_passed(1, self.equal.first) {
+            (self.equal, self.repeats) = (Series::default(), self.equal.count >= REPEATS);
+        }
+        self.repeats |= self.equal.add(1, journal) >= REPEATS;
+        // That is the first frame of a node. Others answer each one, so their repeats mean nothing.
+        self.repeats && matches!(heard.gist, Gist::Join { .. })
+    }
+}

@@ -1,0 +1,22 @@
+//! `quoring watch`, with the logs of whole nodes on the model of a bus.
+
+mod faults;
+mod healthy;
+mod inputs;
+mod machine;
+mod outputs;
+
+use quoring_kit::Ended;
+
+use crate::common::command;
+
+/// Runs `quoring watch` with a log on its standard input.
+fn watch(log: impl AsRef<[u8]>, options: &str) -> Ended {
+    Ended::run(&mut command(&format!("watch {options}")), log.as_ref())
+}
+
+/// Returns the first sentence of each finding.
+fn findings(output: &str) -> Vec<&str> {
+    let numbered = output.lines().filter_map(|line| line.split_once(". "));
+    numbered.filter(|(number, _)| number.parse::<u32>().is_ok()).map(|(_, sentence)| sentence).collect()
+}

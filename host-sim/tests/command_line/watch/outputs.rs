@@ -1,0 +1,101 @@
+//! The story, the summary, the lines of frames, the page and the DBC file.
+
+use quoring_kit::{Fault, assert_contains, ms, sleep};
+
+use super::inputs::power_cut;
+use super::machine::{CLASSIC, Product};
+use super::{findings, watch};
+use crate::common::{Expected, contains, quoring, read};
+
+/// Returns the number at this place among those in the row of a table.
+fn cell(output: &str, row: &str, place: usize) -> f64 {
+    let cells = output.lines().find_map(|line| line.strip_prefix(row)).expect(output);
+    cells.split_whitespace().filter_map(|word| word.parse().ok()).nth(place).expect(output)
+}
+
+#[test]
+fn the_story_tells_a_failover_in_the_order_of_its_events() {
+    let output = watch(power_cut(CLASSIC), "").text(1);
+    let mut rest = &*output;
+    for words in ["joins the bus", "Node 0 leads term", "Node 0 falls silent", "leads term", "was not renewed for"] {
+        rest = rest.split_once(words).unwrap_or_else(|| panic!("{words}: {output}")).1;
+    }
+    contains(&output, "The election timeout is 400 ms, as the leader has said.");
+}
+
+#[test]
+fn the_share_of_the_cluster_and_the_reserve_are_those_of_the_model() {
+    let machine = Product { sends_health: false, foreign: 30, ..CLASSIC }.start(31);
+    machine.run(10);
+    machine.take_log();
+    machine.bus.take_traffic();
+    sleep(ms(10_000));
+    let share = machine.bus.take_traffic().busy as f64 / 1e8;
+    let output = watch(machine.take_log(), &machine.product.options()).text(0);
+    assert!((cell(&output, "the cluster", 0) / share - 1.0).abs() < 0.05, "{share}: {output}");
+    assert!((cell(&output, "all devices", 0) - share - 30.0).abs() < 2.0, "{output}");
+    // A heartbeat interval is a tenth of the timeout.
+    assert!((80.0..=90.0).contains(&cell(&output, "lease renewals", 2)), "{output}");
+}
+
+#[test]
+fn a_new_cluster_that_waits_for_a_node_names_it() {
+    let machine = CLASSIC.start(32);
+    machine.switch_off(1);
+    machine.run(20);
+    let output = watch(machine.take_log(), &CLASSIC.options()).text(1);
+    let expected =
+        ["The others ask for node 1, which is never heard.", "Nodes without a log wait, and there is no leader."];
+    assert_eq!(findings(&output), expected);
+}
+
+#[test]
+fn elections_without_a_winner_are_found() {
+    let machine = Product { sends_health: false, ..CLASSIC }.start(33);
+    machine.nodes.led_by_first();
+    machine.run(10);
+    // No vote becomes durable.
+    machine.nodes.iter().for_each(|node| node.store.set_fault(Fault::Hangs));
+    machine.switch_off(0);
+    machine.run(20);
+    let output = watch(machine.take_log(), &machine.product.options()).text(1);
+    assert_eq!(findings(&output).last(), Some(&"No node wins an election."));
+}
+
+#[test]
+fn no_node_is_blamed_if_all_lose_their_power() {
+    let machine = CLASSIC.start(34);
+    machine.run(10);
+    (0..3).for_each(|place| machine.switch_off(place));
+    machine.run(10);
+    (0..3).for_each(|place| machine.restart(place));
+    machine.run(10);
+    let output = watch(machine.take_log(), &CLASSIC.options()).text(1);
+    assert_eq!(findings(&output), ["The whole cluster was silent, while other devices were heard."]);
+}
+
+#[test]
+fn each_frame_gets_a_line_on_request() {
+    let log = power_cut(CLASSIC);
+    let output = watch(&log, "--frames --health-id 0x6C0").text(1);
+    assert_eq!(output.lines().filter(|line| line.contains(" s  0x")).count(), log.lines().count());
+    assert_contains(
+        &output,
+        &["node 0 leads nodes 1 and 2, round ..", "node 1 answers node 0", "health of node 0: leader"],
+    );
+}
+
+#[test]
+fn the_page_has_the_roles_and_the_findings() {
+    watch(power_cut(CLASSIC), "--timeline page.html").assert(1, &["written"]);
+    let page = String::from_utf8(read("page.html")).unwrap();
+    assert_contains(&page, &[r#",0,"leader","#, r#",0,"off","#, r#""finding","Node 0 was silent.""#]);
+}
+
+/// The step `dbc` of the gate loads the file with `cantools`.
+#[test]
+fn the_dbc_file_reserves_each_identifier() {
+    let file = quoring("watch --dbc --first-id 0x680 --health-id 0x18FF0000").text(0);
+    let numbers = file.lines().filter_map(|line| line.strip_prefix("BO_ ")?.split(' ').next()?.parse::<u32>().ok());
+    assert!(numbers.eq((0x680..0x6A0).chain(0x98FF_0000..0x98FF_0008)));
+}
