@@ -75,6 +75,31 @@ static void the_health_frame_has_the_diagnosis(void)
     EXPECT(quoring_diagnose(NULL, &diagnosis), QUORING_E_ARGUMENT);
 }
 
+static void expect_of_leader(board_t *leader, uint8_t cause, const board_t *other)
+{
+    run(10 * SECOND);
+    EXPECT(quoring_diagnose(leader->node, &diagnosis), QUORING_OK);
+    CHECK(diagnosis.present.cause == cause && diagnosis.present.nodes == 1u << other->config.id);
+}
+
+static void another_key_is_named_only_until_it_is_corrected(void)
+{
+    static const uint8_t other_key[16] = {9, 9, 1};
+    new_world(1, 3);
+    memset(&diagnosis, 0, sizeof diagnosis);
+    CONFIGURE(key, KEY);
+    power_on_all();
+    board_t *leader = await_leader(), *odd = other_than(leader);
+    odd->config.key = other_key;
+    EXPECT(power_on(odd), QUORING_OK);
+    expect_of_leader(leader, QUORING_CAUSE_OTHER_KEY, odd);
+    odd->config.key = KEY;
+    EXPECT(power_on(odd), QUORING_OK);
+    run(10 * SECOND);
+    power_off(odd);
+    expect_of_leader(leader, QUORING_CAUSE_MISSING_MEMBERS, odd);
+}
+
 static int (*usual_send)(void *context, uint8_t to, const void *frame, size_t size);
 
 /* As functions of Arduino do. */
@@ -101,6 +126,7 @@ int main(void)
     bus_offs_are_counted_and_remembered();
     a_stranger_in_the_block_is_remembered();
     the_health_frame_has_the_diagnosis();
+    another_key_is_named_only_until_it_is_corrected();
     a_send_that_stays_busy_is_named();
     return 0;
 }

@@ -1,6 +1,6 @@
 //! What a link knows about its own faults.
 
-use quoring_core::Trouble;
+use quoring_core::{NodeSet, Trouble};
 
 /// The part of a link in the diagnosis of its node. Begin with [`NONE`](Self::NONE), and set what
 /// the link knows. The counts run from the start of the link, and wrap.
@@ -16,12 +16,12 @@ pub struct LinkReport {
     pub bus_offs: u32,
     /// Messages of which a part was lost or damaged.
     pub lost_messages: u32,
-    /// Messages with another key, or with none.
-    pub wrong_keys: u32,
+    /// The peers that seem to have another key, or none.
+    pub other_keys: NodeSet,
 }
 
 impl LinkReport {
     /// The report of a link that knows of no fault.
     pub const NONE: Self =
-        Self { fault: Trouble::NONE, foreign_frames: 0, bus_offs: 0, lost_messages: 0, wrong_keys: 0 };
+        Self { fault: Trouble::NONE, foreign_frames: 0, bus_offs: 0, lost_messages: 0, other_keys: NodeSet::EMPTY };
 }

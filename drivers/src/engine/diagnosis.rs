@@ -142,13 +142,13 @@ impl Symptoms<'_, '_> {
             return self.link.fault;
         }
         let Some(wait) = waits_for(self.common, self.raft, self.now) else { return self.other_states() };
-        match Trouble::from(wait) {
-            Trouble {
-                cause: Cause::NO_LEADER | Cause::MISSING_MEMBERS | Cause::MISSING_RESPONSES | Cause::EMPTY_LOG,
-                nodes,
-            } if self.link.wrong_keys > 0 => Trouble { cause: Cause::OTHER_KEY, nodes },
-            trouble => trouble,
-        }
+        let trouble = Trouble::from(wait);
+        let misses_nodes = matches!(
+            trouble.cause,
+            Cause::NO_LEADER | Cause::MISSING_MEMBERS | Cause::MISSING_RESPONSES | Cause::EMPTY_LOG
+        );
+        let nodes = trouble.nodes.intersection(self.link.other_keys);
+        if misses_nodes && !nodes.is_empty() { Trouble { cause: Cause::OTHER_KEY, nodes } } else { trouble }
     }
 
     /// Returns the obstacle, or a trouble that nobody must wait for. A cluster has that one while
