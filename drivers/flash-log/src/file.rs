@@ -1,5 +1,6 @@
 //! A log in a folder, for hosts with a file system.
 
+mod doubt;
 mod error;
 mod folder;
 mod header;
@@ -9,16 +10,17 @@ mod sync_thread;
 #[cfg(test)]
 mod tests;
 
-use std::fmt;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::num::NonZeroU32;
 use std::path::Path;
 use std::sync::Arc;
 use std::task::Poll;
+use std::{fmt, mem};
 
 use quoring_core::{Capacity, ClusterId, EntryId, LogIndex, NodeId, Recovery, Snapshot};
 use quoring_ports::{LogStore, Medium, PolledStore, ReadError, SnapshotError, Write, WriteError};
 
+use self::doubt::Doubt;
 pub use self::error::Error;
 use self::folder::Folder;
 use self::header::{FileHeader, RESERVED};
@@ -54,6 +56,11 @@ pub const LARGEST: usize = quoring_ring::record_size(u16::MAX as usize);
 /// | btrfs after a snapshot of the volume, or with a log that 0.1.0 created | stops the node |
 /// | others that copy on write, such as ZFS | stops the node: give the log a partition of its own |
 ///
+/// # What a start writes
+/// After a failed sync, the system may show data that its disk lacks. So a start writes again what
+/// the last run may have written last: one batch, the newest snapshot, and the headers of free
+/// pages. With `quoring::new`, a start that is refused writes none of it.
+///
 /// # Blocking writes
 /// An append is one write and one `fdatasync`, and a few more when a page is full. They **block the
 /// thread**, unless you use [`with_sync_thread`](Self::with_sync_thread).
@@ -67,6 +74,10 @@ pub struct FileLog<const MAX_RECORD: usize = LARGEST> {
     log: Pages<FileMedium, MAX_RECORD>,
     path: Arc<Path>,
     folder: Folder,
+    /// What the last recovery has left to be written again.
+    doubt: Option<Doubt>,
+    /// Whether the next recovery leaves that to `finish_repairs`.
+    defers_repairs: bool,
 }
 
 type Pages<M, const MAX_RECORD: usize> = PagedLog<M, PAGES, { WORD as usize }, MAX_RECORD>;
@@ -163,12 +174,30 @@ impl<const MAX_RECORD: usize> FileLog<MAX_RECORD> {
         self
     }
 
+    /// Returns the number of the machine that has [claimed](LogStore::claim) the log, or 0.
+    ///
+    /// # Errors
+    /// The file `board` cannot be read.
+    #[doc(hidden)]
+    pub fn board(&self) -> Result<u32, Error> {
+        self.folder.board()
+    }
+
     fn open_as(folder: &Path, header: FileHeader, existing: bool) -> Result<Self, Error> {
         let folder = Folder::open(folder, existing)?;
         let medium = folder.log::<MAX_RECORD>(header)?;
         let path = Arc::clone(&medium.file.path);
         let salt = RandomState::new().build_hasher().finish() as u32;
-        Ok(Self { log: pages(medium, &header)?.with_salt(salt), path, folder })
+        Ok(Self { log: pages(medium, &header)?.with_salt(salt), path, folder, doubt: None, defers_repairs: false })
+    }
+
+    fn begin_recovery(&mut self) -> Result<(), Error> {
+        self.doubt = Some(Doubt::find(&mut self.log)?);
+        Ok(())
+    }
+
+    fn end_recovery(&mut self) -> Result<(), Error> {
+        if mem::take(&mut self.defers_repairs) { Ok(()) } else { self.finish_repairs() }
     }
 }
 
@@ -182,7 +211,18 @@ impl<const MAX_RECORD: usize> LogStore for FileLog<MAX_RECORD> {
     type Error = Error;
 
     async fn recover(&mut self, log: &mut Recovery) -> Result<(), Error> {
-        self.log.recover(log).await.map_err(in_file(&self.path))
+        self.begin_recovery()?;
+        self.log.recover(log).await.map_err(in_file(&self.path))?;
+        self.end_recovery()
+    }
+
+    fn defer_repairs(&mut self) {
+        self.defers_repairs = true;
+    }
+
+    fn finish_repairs(&mut self) -> Result<(), Error> {
+        let Some(doubt) = self.doubt.take() else { return Ok(()) };
+        Ok(self.log.medium_mut().settle(doubt)?)
     }
 
     fn claim(&mut self, board: NonZeroU32) -> Result<(), Error> {
@@ -247,7 +287,9 @@ impl<const MAX_RECORD: usize> LogStore for FileLog<MAX_RECORD> {
 /// log would wait for it in a busy loop.
 impl<const MAX_RECORD: usize> PolledStore for FileLog<MAX_RECORD> {
     fn blocking_recover(&mut self, log: &mut Recovery) -> Result<(), Error> {
-        self.log.blocking_recover(log).map_err(in_file(&self.path))
+        self.begin_recovery()?;
+        self.log.blocking_recover(log).map_err(in_file(&self.path))?;
+        self.end_recovery()
     }
 
     fn poll_write(&mut self, write: &Write<'_>) -> Poll<Result<bool, WriteError>> {

@@ -74,6 +74,20 @@ pub trait LogStore {
     /// feeds a watchdog. The node itself pauses after a write that [has erased](Self::take_erased).
     fn pause_between_erases(&mut self) {}
 
+    /// Lets the next [`recover`](Self::recover) leave its writes to
+    /// [`finish_repairs`](Self::finish_repairs), so that a start which is refused writes nothing. A
+    /// store that wraps another one passes on both calls, or neither.
+    fn defer_repairs(&mut self) {}
+
+    /// Does the writes that were deferred. Called when the start is accepted, before the node acts
+    /// on what it has read.
+    ///
+    /// # Errors
+    /// The medium failed. The node does not start.
+    fn finish_repairs(&mut self) -> Result<(), Self::Error> {
+        Ok(())
+    }
+
     /// Makes `batch`, one or more whole records, durable.
     ///
     /// # Errors

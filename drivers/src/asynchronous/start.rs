@@ -65,6 +65,7 @@ where
         let frame_limit = frame_limit::<P>(FRAME);
         check_frame(store, frame_limit)?;
         store.pause_between_erases();
+        store.defer_repairs();
         let mut log = Recovery::new(config.cluster, config.crc);
         store.recover(&mut log).await.map_err(StartError::Store)?;
         let in_snapshot = snapshots::read_generations(store, log.newest_snapshot()).await;
@@ -82,6 +83,7 @@ where
             forwarder: &mut buffers.forwarder,
         };
         let engine = start(config, &mut log, in_snapshot, store, link, clock, memory)?;
+        store.finish_repairs().map_err(StartError::Store)?;
         let shared = &*shared.fill(Shared::new(
             engine.raft,
             engine.common,

@@ -70,22 +70,31 @@ impl Folder {
         Ok(FileMedium::new(log, &header))
     }
 
-    /// Writes the number of the machine to the file `board`, unless that has another one.
-    pub(super) fn claim(&self, board: u32) -> Result<(), Error> {
-        let file = NamedFile::open(self.path.join("board"))?;
-        // After a loss of power, a new file may be empty or hold zeros.
-        let mut owner = [0; 4];
-        if file.length()? >= owner.len() as u64 {
-            file.read_at(0, &mut owner)?;
+    /// Returns the number of the machine in the file `board`, or 0.
+    pub(super) fn board(&self) -> Result<u32, Error> {
+        let (path, mut number) = (self.path.join("board"), [0; 4]);
+        if is_there(&path)? {
+            let file = NamedFile::open_read_only(path)?;
+            // After a loss of power, a new file may be empty or hold zeros.
+            if file.length()? >= number.len() as u64 {
+                file.read_at(0, &mut number)?;
+            }
         }
-        match u32::from_le_bytes(owner) {
+        Ok(u32::from_le_bytes(number))
+    }
+
+    /// Writes the number of the machine to that file, unless it has another one.
+    pub(super) fn claim(&self, board: u32) -> Result<(), Error> {
+        let path = self.path.join("board");
+        match self.board()? {
             0 => {
+                let file = NamedFile::open(path)?;
                 file.write_at(0, &board.to_le_bytes())?;
                 file.sync_all()?;
                 Ok(self.with_path("sync", sync(&self.path))?)
             }
             owner if owner == board => Ok(()),
-            _ => Err(Error::OtherBoard(file.path)),
+            _ => Err(Error::OtherBoard(path.into())),
         }
     }
 

@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 use std::vec::Vec;
 
+use super::doubt::{Doubt, Rewritten};
 use super::error::Error;
 use super::header::{FileHeader, RESERVED};
 use super::named::{IoError, NamedFile};
@@ -24,10 +25,6 @@ const JOINED: usize = 16 * 1024;
 pub struct FileMedium {
     pub(super) file: NamedFile,
     geometry: Geometry,
-    /// The last sync failed, or there was none. After a failed sync, even one of an earlier
-    /// process, the cache may show data that never reached the disk, and no later sync writes it.
-    /// The next sync therefore rewrites the whole file.
-    doubtful: bool,
     /// The last writes, which the file does not have yet, and their place in it. It never grows
     /// beyond its first capacity.
     pending: Vec<u8>,
@@ -46,22 +43,14 @@ impl FileMedium {
     pub fn open_read_only(path: impl AsRef<Path>) -> Result<Self, Error> {
         let file = NamedFile::open_read_only(path.as_ref())?;
         let header = FileHeader::read(&file)?;
-        Ok(Self { doubtful: false, pending: Vec::new(), ..Self::new(file, &header) })
+        Ok(Self { pending: Vec::new(), ..Self::new(file, &header) })
     }
 
     /// Returns the pages after this header.
     pub(super) fn new(file: NamedFile, header: &FileHeader) -> Self {
         let size = header.size;
         let geometry = Geometry { word: WORD, page: size.page, pages: size.pages(), erased: None, ordered: false };
-        Self {
-            file,
-            geometry,
-            doubtful: true,
-            pending: Vec::with_capacity(JOINED),
-            pending_at: 0,
-            thread: None,
-            report: |_| {},
-        }
+        Self { file, geometry, pending: Vec::with_capacity(JOINED), pending_at: 0, thread: None, report: |_| {} }
     }
 
     /// Starts a thread, which takes the syncs for which `is_wanted` returns `true`.
@@ -72,6 +61,18 @@ impl FileMedium {
         let started = SyncThread::start(move || again.file.sync_data(), is_wanted);
         self.thread = Some(self.file.with_path("start a thread for", started)?);
         Ok(())
+    }
+
+    /// Makes the places in doubt durable. It blocks, also with a sync thread.
+    pub(super) fn settle(&mut self, doubt: Doubt) -> Result<(), IoError> {
+        #[cfg(target_os = "linux")]
+        self.file.fill_holes();
+        if doubt.rewrite(self)? == Rewritten::Changed {
+            let cause = io::Error::other("it has changed during the start; check its disk, and start again");
+            return self.file.with_path("read", Err(cause));
+        }
+        self.flush()?;
+        self.file.sync_data().inspect_err(self.report)
     }
 
     /// Converts an offset in the pages into one in the file. The file never grows.
@@ -127,15 +128,10 @@ impl Medium for FileMedium {
 
     async fn sync(&mut self) -> Result<(), IoError> {
         self.flush()?;
-        if std::mem::replace(&mut self.doubtful, true) {
-            self.file.rewrite().inspect_err(self.report)?;
-        }
         let synced = match &self.thread {
             Some(thread) if (thread.is_wanted)() => self.file.with_path("sync", thread.sync().await),
             _ => self.file.sync_data(),
         };
-        synced.inspect_err(self.report)?;
-        self.doubtful = false;
-        Ok(())
+        synced.inspect_err(self.report)
     }
 }

@@ -90,6 +90,18 @@ impl NamedFile {
         let _ = ioctl_getflags(&self.file).and_then(|flags| ioctl_setflags(&self.file, flags | IFlags::NOCOW));
     }
 
+    /// Reserves the blocks that the file lacks, as after it was moved by a tool that skips zeros. Not
+    /// all file systems can do that.
+    #[cfg(target_os = "linux")]
+    pub(super) fn fill_holes(&self) {
+        use rustix::fs::{FallocateFlags, fallocate};
+        if let Ok(data) = self.file.metadata()
+            && data.blocks() * 512 < data.len()
+        {
+            let _ = fallocate(&self.file, FallocateFlags::empty(), 0, data.len());
+        }
+    }
+
     /// Makes the content durable.
     pub(super) fn sync_data(&self) -> Result<(), IoError> {
         self.with_path("sync", self.file.sync_data())
@@ -102,22 +114,12 @@ impl NamedFile {
 
     /// Returns whether the rest of the file is all zeros.
     pub(super) fn is_zero_from(&self, start: u64) -> Result<bool, IoError> {
-        self.all_chunks(start, |_, bytes| Ok(bytes.iter().all(|&byte| byte == 0)))
-    }
-
-    /// Rewrites the whole file with its own content.
-    pub(super) fn rewrite(&self) -> Result<(), IoError> {
-        self.all_chunks(0, |at, bytes| self.write_at(at, bytes).map(|()| true)).map(drop)
-    }
-
-    /// Returns whether `test` holds for the offset and the bytes of each chunk from `start` on.
-    fn all_chunks(&self, start: u64, test: impl Fn(u64, &[u8]) -> Result<bool, IoError>) -> Result<bool, IoError> {
         const CHUNK: usize = 16 * 1024;
         let (mut chunk, end) = ([0; CHUNK], self.length()?);
         for at in (start..end).step_by(CHUNK) {
             let bytes = &mut chunk[..(end - at).min(CHUNK as u64) as usize];
             self.read_at(at, bytes)?;
-            if !test(at, bytes)? {
+            if bytes.iter().any(|&byte| byte != 0) {
                 return Ok(false);
             }
         }

@@ -246,14 +246,34 @@ fn the_error_for_damage_names_the_file() {
     assert!(error.to_string().starts_with(&*scratch.log().to_string_lossy()), "{error}");
 }
 
-/// After a failed sync, the file may show data that is only in the cache.
+/// A read-only file shows when the log writes.
 #[test]
-fn the_first_sync_rewrites_the_file() {
+fn a_recovery_writes_what_is_in_doubt_at_once_unless_that_is_deferred() {
     let scratch = Scratch::with_log();
-    let mut medium = FileMedium::new(NamedFile::open_read_only(scratch.log()).unwrap(), &HEADER);
-    assert_eq!(block_on(medium.sync()).unwrap_err().action, "write");
-    assert_eq!(block_on(medium.sync()).unwrap_err().action, "write", "until it succeeds");
-    assert!(block_on(FileMedium::open_read_only(scratch.log()).unwrap().sync()).is_ok());
+    let read_only = || {
+        let mut log = open(&scratch.0).unwrap();
+        log.log.medium_mut().file = NamedFile::open_read_only(scratch.log()).unwrap();
+        log
+    };
+    let has_written = |result| matches!(result, Err(Error::Io(IoError { action: "write", .. })));
+    assert!(has_written(recover(read_only()).map(drop)));
+    assert!(has_written(read_only().blocking_recover(&mut Recovery::new(CLUSTER, DEFAULT_CRC32C))));
+
+    let mut log = read_only();
+    log.defer_repairs();
+    assert!(has_written(recover(log).unwrap().0.finish_repairs()));
+}
+
+#[test]
+fn a_start_fails_if_the_file_loses_what_recovery_has_read() {
+    let scratch = Scratch::with_log();
+    let on_disk = scratch.bytes();
+    block_on(scratch.start().unwrap().0.append(&vote())).unwrap();
+    let mut log = open(&scratch.0).unwrap();
+    log.defer_repairs();
+    let (mut log, _) = recover(log).unwrap();
+    fs::write(scratch.log(), on_disk).unwrap();
+    assert_says(&log.finish_repairs().unwrap_err(), "has changed during the start");
 }
 
 #[test]

@@ -1,5 +1,5 @@
 //! Power cuts on a disk with a cache: any of the sectors that were written since the last sync may
-//! be lost.
+//! be lost. After a failed sync, the cache still shows them, but no later sync writes them.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc;
@@ -7,7 +7,9 @@ use std::sync::mpsc;
 use quoring_ports::Geometry;
 
 use super::*;
+use crate::file::doubt::Rewritten;
 use crate::mock;
+use crate::paged::{PageHeader, SnapshotHeader};
 
 const SECTOR: usize = 512;
 const BYTES: usize = (SIZE.pages() * SIZE.page) as usize;
@@ -39,6 +41,18 @@ impl Disk {
         }
         Self::new(left)
     }
+
+    /// Returns the disk after a failed sync, as the next process finds it.
+    fn after_failed_sync(&self, choose: impl FnMut(usize) -> usize) -> Self {
+        Self { cache: self.cache.clone(), ..self.after_loss(choose) }
+    }
+
+    /// Drops some sectors from the cache, unless they wait for a sync.
+    fn evict(&mut self, mut is_dropped: impl FnMut() -> bool) {
+        for sector in (0..BYTES / SECTOR).filter(|sector| !self.unsynced.contains_key(sector) && is_dropped()) {
+            self.cache[sector * SECTOR..][..SECTOR].copy_from_slice(&self.durable[sector * SECTOR..][..SECTOR]);
+        }
+    }
 }
 
 impl Medium for Disk {
@@ -68,8 +82,9 @@ impl Medium for Disk {
 
     async fn sync(&mut self) -> Result<(), Self::Error> {
         self.syncs = self.syncs.checked_sub(1).ok_or(mock::Error::PowerLoss)?;
-        self.durable.clone_from(&self.cache);
-        self.unsynced.clear();
+        for sector in mem::take(&mut self.unsynced).into_keys() {
+            self.durable[sector * SECTOR..][..SECTOR].copy_from_slice(&self.cache[sector * SECTOR..][..SECTOR]);
+        }
         Ok(())
     }
 }
@@ -130,6 +145,18 @@ fn history(random: &mut impl FnMut(usize) -> usize) -> Vec<Change> {
     (0..80).map(next).collect()
 }
 
+/// Returns a history without snapshots, whose many votes make the log merge its pages. The oldest
+/// ones have the fewest entries, so the first merge leaves the newest page alone.
+fn history_of_merges() -> Vec<Change> {
+    let mut content = Content::default();
+    let next = |number: u8| {
+        let before = content.clone();
+        let bytes = [vote().repeat(usize::from(15 - number / 3)), content.add(&[number])].concat();
+        Change { snapshot: None, bytes, contents: vec![before, content.clone()] }
+    };
+    (0..40).map(next).collect()
+}
+
 /// Power fails at each sync of the history, and random sectors survive. The log must hold
 /// everything acknowledged and a prefix of the interrupted operation, and must continue to work.
 #[test]
@@ -156,6 +183,59 @@ fn acknowledged_entries_survive_the_loss_of_unsynced_sectors() {
         }
         if cut.is_none() {
             return assert!(syncs >= 50, "the history has only {syncs} syncs");
+        }
+    }
+}
+
+/// Starts as a `FileLog` does, and calls `meanwhile` after recovery. Returns `None` if the start
+/// fails because the cache has changed.
+fn start_after_doubt(disk: Disk, meanwhile: impl FnOnce(&mut Disk)) -> Option<(Pages<Disk, RECORD>, Recovered)> {
+    let mut log = pages(disk, &HEADER).unwrap().with_salt(8);
+    let doubt = Doubt::find(&mut log).unwrap();
+    let (mut log, found) = recover(log).unwrap();
+    meanwhile(log.medium_mut());
+    let rewritten = doubt.rewrite(log.medium_mut()).unwrap();
+    block_on(log.medium_mut().sync()).unwrap();
+    (rewritten == Rewritten::AsRecovered).then_some((log, found))
+}
+
+/// Returns the headers of all pages and snapshots that these bytes hold.
+fn headers(bytes: &[u8]) -> Vec<impl PartialEq + fmt::Debug> {
+    let parse = |header| (PageHeader::parse(header, DEFAULT_CRC32C), SnapshotHeader::parse(header, DEFAULT_CRC32C));
+    bytes.chunks(SIZE.page as usize).map(|page| parse(page.first_chunk().unwrap())).collect()
+}
+
+/// Each sync of the history fails, and the node starts again with the same cache. The system may
+/// drop sectors from that before the start or during it.
+#[test]
+fn what_a_start_reads_after_a_failed_sync_survives_a_power_cut() {
+    let mut random = random(1);
+    fail_each_sync(&history(&mut random), &mut random);
+    fail_each_sync(&history_of_merges(), &mut random);
+}
+
+fn fail_each_sync(history: &[Change], mut random: impl FnMut(usize) -> usize) {
+    for syncs in 0.. {
+        let (mut log, _) = start_on(Disk::new(vec![0; BYTES]));
+        log.medium_mut().syncs = syncs;
+        let Some(failed) = history.iter().find(|change| !change.succeeds(&mut log)) else { return };
+        for round in 0..24 {
+            let mut disk = log.medium_mut().after_failed_sync(|versions| if round == 0 { 0 } else { random(versions) });
+            disk.evict(|| round % 3 == 1 && random(2) == 0);
+            let Some(mut started) = start_after_doubt(disk, |disk| disk.evict(|| round % 3 == 2 && random(2) == 0))
+            else {
+                assert_eq!(round % 3, 2, "sync {syncs}, {round}: the start fails although nothing has changed");
+                continue;
+            };
+            let mut content =
+                failed.contents.iter().find(|content| content.is_recovered(&mut started)).unwrap().clone();
+            let after_cut = |log: &Pages<Disk, RECORD>| start_on(log.medium().after_loss(|_| 0));
+            let Disk { durable, cache, .. } = started.0.medium();
+            assert_eq!(headers(durable), headers(cache), "sync {syncs}, {round}");
+            assert!(content.is_recovered(&mut after_cut(&started.0)), "sync {syncs}, {round}");
+
+            block_on(started.0.append(&content.add(b"after the start"))).unwrap();
+            assert!(content.is_recovered(&mut after_cut(&started.0)), "sync {syncs}, {round}, afterwards");
         }
     }
 }

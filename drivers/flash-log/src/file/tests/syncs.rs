@@ -1,4 +1,4 @@
-//! Syncs of a file that last long or fail, with and without a thread for them.
+//! Syncs of a file that last long, with and without a thread for them.
 
 use std::io::{self, Seek};
 use std::pin::pin;
@@ -37,22 +37,10 @@ impl SlowDisk {
     }
 }
 
-fn failure() -> io::Result<()> {
-    Err(io::ErrorKind::StorageFull.into())
-}
-
-/// Returns whether the next sync writes the whole file again. The medium is read-only afterwards.
-fn next_sync_rewrites(medium: &mut FileMedium, scratch: &Scratch) -> bool {
-    medium.thread = None;
-    medium.file = NamedFile::open_read_only(scratch.log()).unwrap();
-    block_on(medium.sync()).is_err_and(|error| error.action == "write")
-}
-
 #[test]
 fn a_sync_is_pending_until_the_disk_has_ended_it() {
     let scratch = Scratch::with_log();
     let (mut medium, disk) = SlowDisk::under(&scratch);
-    // The first sync is special: it also rewrites the file.
     for byte in [1, 2] {
         medium.write(0, &[byte; 16]).unwrap();
         // This passes the write on to the file, so that the sync finds nothing in memory.
@@ -113,35 +101,6 @@ fn the_end_of_a_sync_wakes_the_task_that_polled_it_last() {
     drop(waker);
     disk.end_sync(Ok(()));
     woken.recv().expect("the waker is called before it is dropped");
-}
-
-/// The cache may show data that the failed sync has lost, and that no later sync would write.
-#[test]
-fn the_file_is_rewritten_after_a_sync_that_failed_and_only_then() {
-    for result in [Ok(()), failure()] {
-        let scratch = Scratch::with_log();
-        let (mut medium, disk) = SlowDisk::under(&scratch);
-        disk.end_sync(Ok(()));
-        block_on(medium.sync()).unwrap();
-        let fails = result.is_err();
-        medium.write(0, &[1; 16]).unwrap();
-        disk.end_sync(result);
-        drop(disk.results);
-        assert_eq!(block_on(medium.sync()).is_err(), fails);
-        assert_eq!(next_sync_rewrites(&mut medium, &scratch), fails);
-    }
-}
-
-#[test]
-fn the_file_is_rewritten_after_a_sync_whose_result_nobody_took() {
-    let scratch = Scratch::with_log();
-    let (mut medium, disk) = SlowDisk::under(&scratch);
-    disk.end_sync(Ok(()));
-    block_on(medium.sync()).unwrap();
-    medium.write(0, &[1; 16]).unwrap();
-    assert!(poll_once(medium.sync()).is_pending());
-    disk.end_sync(failure());
-    assert!(next_sync_rewrites(&mut medium, &scratch));
 }
 
 #[test]

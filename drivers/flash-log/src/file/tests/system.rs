@@ -9,7 +9,7 @@ use std::path::Path;
 use embassy_futures::block_on;
 use quoring_ports::{LogStore, Medium};
 
-use super::{Error, IoError, Scratch, open};
+use super::{CLUSTER, Error, FileSize, IoError, Log, NODE, SIZE, Scratch, open, recover};
 
 #[test]
 fn a_sync_reaches_the_system_with_and_without_the_thread() {
@@ -41,13 +41,13 @@ fn a_machine_has_claimed_a_log_only_when_its_number_is_durable() {
     assert!(matches!(claimed, Err(Error::Io(IoError { action: "sync", .. }))));
 }
 
-/// A hole in a file gets its blocks when it is written.
 #[test]
-fn the_first_sync_rewrites_the_file_up_to_its_end() {
-    const LENGTH: u64 = 1 << 20;
-    let scratch = Scratch::with_log();
-    let mut medium = scratch.medium();
-    medium.file.file.set_len(LENGTH).unwrap();
-    block_on(medium.sync()).unwrap();
-    assert!(fs::metadata(scratch.log()).unwrap().blocks() * 512 >= LENGTH);
+fn a_start_reserves_the_blocks_that_a_copy_has_left_out() {
+    let (scratch, size) = (Scratch::new(), FileSize { page: 1 << 16, ..SIZE });
+    let start = || recover(Log::open(&scratch.0, CLUSTER, NODE, size).unwrap()).unwrap();
+    drop(start());
+    let file = fs::File::options().write(true).open(scratch.log()).unwrap();
+    file.set_len(size.file() / 2).and_then(|()| file.set_len(size.file())).unwrap();
+    drop(start());
+    assert!(file.metadata().unwrap().blocks() * 512 >= size.file());
 }
