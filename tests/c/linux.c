@@ -68,6 +68,29 @@ static void clock_and_file_keep_the_rules(void)
     remove_file(0);
 }
 
+static int start_as(const char *chip_id)
+{
+    config->chip_id = chip_id;
+    config->chip_id_size = strlen(chip_id);
+    CHECK(!quoring_linux_clock(config));
+    return power_on(world.boards);
+}
+
+static void a_file_starts_only_on_its_board_until_it_is_formatted_or_moved(void)
+{
+    new_world(1, 1);
+    CHECK(!open_file(0));
+    EXPECT(start_as("first"), QUORING_OK);
+    EXPECT(start_as("other"), QUORING_E_OTHER_BOARD);
+    EXPECT(start_as("first"), QUORING_OK);
+    EXPECT(start_as(""), QUORING_OK);
+    EXPECT(start_as("other"), QUORING_OK);
+    EXPECT(start_as("first"), QUORING_E_OTHER_BOARD);
+    EXPECT(quoring_format(world.boards[0].memory, quoring_memory(config), config), QUORING_OK);
+    EXPECT(start_as("first"), QUORING_OK);
+    remove_file(0);
+}
+
 static void a_failed_sync_never_succeeds_later(void)
 {
     CHECK(!open_file(0));
@@ -172,6 +195,7 @@ int main(void)
     CHECK(mkdtemp(folder));
     CHECK(chdir(folder) == 0);
     clock_and_file_keep_the_rules();
+    a_file_starts_only_on_its_board_until_it_is_formatted_or_moved();
     a_failed_sync_never_succeeds_later();
     a_wait_does_not_end_early();
     nodes_agree_over_udp();

@@ -32,6 +32,11 @@ pub fn start(settings: &Settings, arena: &mut Arena, new_link: NewLink) -> Resul
         Ok(node) => places.node.write(node),
         Err(error) => return Err(error.into()),
     };
+    #[cfg(target_os = "linux")]
+    if devices::is_file(&settings.raw.flash) {
+        let board = quoring::Clock::board(&devices::clock(settings)?);
+        crate::owner::claim(node.store_mut().medium_mut(), &settings.raw.flash, board)?;
+    }
     node.store_mut().medium_mut().end_start();
     #[cfg(feature = "digests")]
     crate::additions::digests::begin(node, &settings.raw);
