@@ -45,6 +45,7 @@ pub struct ServiceConfig {
     pub key: [u8; 16],
     /// What tells this machine from others, so that a copy of the log does not start there. `None`
     /// stands for [`machine_id`](crate::clock::system::machine_id), and an empty id for no check.
+    /// A byte order mark before a text does not count, nor does a line break or a zero after it.
     pub machine_id: Option<Vec<u8>>,
 }
 

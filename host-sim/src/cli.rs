@@ -33,11 +33,12 @@ use self::recover::Recover;
 use self::replay::Replay;
 use self::replicate::{Replicate, with_lines};
 use self::report::{run_json, run_text};
-use self::serve::{ClientCommand, ControlCommand, Serve};
+use self::serve::{ClientCommand, ControlCommand, Serve, code_of_refusal};
 use self::sweep::Sweep;
 use self::watch::Watch;
 use self::wear::Wear;
 use crate::dump::ADDRESS_LIMIT;
+use crate::key_value::start::Refusal;
 use crate::{FaultSet, FrontEnds, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload, run_with};
 
 /// Runs clusters of real Quoring nodes on simulated hardware, with random faults, and checks that
@@ -166,7 +167,7 @@ pub fn main() -> ExitCode {
         }
         Err(error) => {
             eprintln!("{}", with_usage(&error.to_string(), std::env::args().nth(1).as_deref()));
-            return ExitCode::from(2);
+            return code_of_refusal();
         }
     };
     let demonstrate = || cli.demonstration.execute();
@@ -190,7 +191,7 @@ pub fn main() -> ExitCode {
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
             crate::key_value::say_last(&format!("error: {error:#}"));
-            ExitCode::from(2)
+            if error.is::<Refusal>() { code_of_refusal() } else { ExitCode::from(2) }
         }
     }
 }

@@ -7,11 +7,12 @@
 //! | `listener.rs`, `service.rs` | the server for clients: connections, sessions and reads |
 //! | `client.rs`, `waiting.rs` | a client that repeats a command until it has a response |
 //! | `operator.rs`, `control.rs` | the commands for a running node, and their socket |
+//! | `reserve.rs` | whether the cluster can spare a node |
 //! | `stop.rs`, `signals.rs` | how a node hands over and ends |
 //! | `names.rs` | how it follows the host names of its peers |
 //! | `status.rs`, `refusals.rs`, `messages.rs` | what an operator reads |
 //!
-//! The other files read what people bring: commands, addresses, keys and folders.
+//! The other files read what people bring: commands, addresses, keys, folders and machines.
 
 #[macro_use]
 mod messages;
@@ -28,15 +29,17 @@ pub(crate) mod input;
 pub(crate) mod key;
 mod link;
 mod listener;
+mod machine;
 mod map;
 mod names;
 pub(crate) mod node;
 mod operator;
 pub(crate) mod options;
 mod refusals;
+mod reserve;
 mod service;
 #[cfg(unix)]
-mod signals;
+pub(crate) mod signals;
 pub(crate) mod start;
 mod status;
 mod stop;

@@ -27,6 +27,7 @@
 //! | `pictures` | pages and traces that show a run or a log |
 //! | `watch` | the story and the findings in a log of a CAN bus |
 //! | `key_value` | the store behind `quoring serve` |
+//! | `duration` | durations as people write them |
 //! | `cli` | the command `quoring` |
 
 #[macro_use]
@@ -37,6 +38,7 @@ mod checker;
 pub mod cli;
 mod client;
 mod dump;
+mod duration;
 mod faults;
 mod image;
 pub mod key_value;

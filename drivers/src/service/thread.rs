@@ -3,6 +3,7 @@
 use std::boxed::Box;
 use std::cell::RefCell;
 use std::error::Error;
+use std::net::{SocketAddr, UdpSocket};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::string::{String, ToString};
 use std::sync::{Arc, Mutex};
@@ -17,11 +18,11 @@ use super::jobs::Jobs;
 use super::locked::Locked;
 use super::{Running, ServiceConfig};
 use crate::clock::OnBoard;
-use crate::clock::system::{SystemClock, machine_id};
+use crate::clock::system::{MachineId, SystemClock, machine_id};
 use crate::mutex::CriticalSectionRawMutex;
 use crate::store::file::FileLog;
 use crate::transport::sealed::{Sealed, SipMac};
-use crate::transport::udp::UdpTransport;
+use crate::transport::udp::{UdpTransport, with_any_port};
 use crate::{Application, Committed, NodeId, Platform, Resources, Runner, SaveError, UpdateError};
 
 /// The largest number of other nodes.
@@ -80,6 +81,7 @@ fn open<A>(settings: ServiceConfig, application: A) -> Result<Opened<A>, Box<dyn
         return Err(format!("a service has at most {} addresses", PEERS + 1).into());
     }
     let &own = addresses.get(usize::from(config.id.get())).ok_or("it has no address; ids count from 0")?;
+    check_reach(own, &addresses)?;
     let nodes: Vec<_> = (0..).filter_map(NodeId::new).zip(addresses).collect();
     let udp = UdpTransport::bind(own, &nodes).map_err(|error| format!("cannot listen at {own}: {error}"))?;
     let clock = SystemClock::new();
@@ -87,13 +89,25 @@ fn open<A>(settings: ServiceConfig, application: A) -> Result<Opened<A>, Box<dyn
     let store = FileLog::open(&folder, config.cluster, config.id, size)?;
     // With the thread, a slow disk does not hold up the heartbeats.
     let store = store.with_sync_thread(|| true)?.with_error_report(|error| DISK_ERROR.set(Some(error.to_string())));
-    let on_machine = OnBoard::new(clock, &settings.machine_id.unwrap_or_else(|| machine_id(&folder)), 0);
+    let machine = settings.machine_id.unwrap_or_else(|| machine_id(&folder));
+    let on_machine = OnBoard::new(clock, &MachineId(&machine).spelled_for(store.board()?), 0);
     let memory = Box::leak(Box::new(ServiceMemory::new()));
     let (node, committed, runner) = block_on(crate::new(config, store, transport, on_machine, memory))?;
     let application = Mutex::new(application);
     let running =
         Running { node, clock, application, session: None.into(), jobs: Jobs::new(node), failure: OnceCell::new() };
     Ok((Box::leak(Box::new(running)), committed, runner))
+}
+
+/// Refuses a loopback address if all other nodes are on other machines.
+fn check_reach(own: SocketAddr, addresses: &[SocketAddr]) -> Result<(), String> {
+    // Only an address of this machine can be bound.
+    let is_here = |address: &&SocketAddr| UdpSocket::bind(with_any_port(**address)).is_ok();
+    if own.ip().is_loopback() && addresses.len() > 1 && addresses.iter().filter(is_here).count() == 1 {
+        let way_out = "use the machine's real address; if its name gave this one, correct /etc/hosts";
+        return Err(format!("{own} is a loopback address, which the other machines cannot reach: {way_out}"));
+    }
+    Ok(())
 }
 
 /// Runs the node until it stops, and returns the reason.

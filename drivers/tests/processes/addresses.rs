@@ -19,6 +19,13 @@ fn a_list_has_the_same_nodes_however_it_is_written() {
 }
 
 #[test]
+fn the_status_of_a_cluster_fails_only_if_no_node_replies() {
+    let (node, dead) = (MockNode::start(|_| Some("ok well".into())), local(free_ports()[0]));
+    run(&["--client", "--peers", &format!("{dead},{}", node.address), "status"], b"").assert(0, &[]);
+    run(&["--client", "--peers", &dead, "status"], b"").assert(1, &["no node replies"]);
+}
+
+#[test]
 fn arguments_that_cannot_work_are_refused_with_a_reason_and_the_usage() {
     for (wrong, reason) in [
         ("--peers ", "no address for node 0"),

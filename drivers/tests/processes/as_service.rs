@@ -2,7 +2,7 @@
 //! and clients that vanish.
 
 use std::io::Read;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 
 use serde_json::{Value, json};
 
@@ -81,6 +81,86 @@ fn nodes_that_are_restarted_in_turn_by_signals_hand_over_and_fail_no_command() {
     }
     assert_contains(&messages, &["transferred leadership"]);
     load.stop(&cluster);
+}
+
+#[test]
+fn a_node_runs_on_after_the_signals_of_a_terminal_and_of_rotated_logs() {
+    let machine = Machine::new("hangup");
+    let mut node = machine.start("exec NODE");
+    let messages = lines_of(node.0.stderr.take());
+    for signal in ["HUP", "USR1", "USR2"] {
+        node.signal(signal);
+        assert!(messages.iter().any(|line| line.contains(&format!("runs on after SIG{signal}"))));
+    }
+    machine.assert_serves();
+    node.signal("QUIT");
+    assert_eq!(node.end(), Some(0));
+}
+
+#[test]
+fn a_node_is_not_spared_while_another_one_is_frozen_or_dead() {
+    let mut cluster = Cluster::start();
+    let [first, second, third] = [0, 1, 2].map(|node| cluster.disk(node));
+    until("all are ready", || control(&first, "ready").code == 0);
+    cluster.process(2).signal("STOP");
+    for folder in [&first, &second] {
+        control(folder, "stop --if-spare").assert(1, &["runs on", "node 2"]);
+    }
+    cluster.kill(2);
+    control(&first, "ready --local").assert(0, &[]);
+    control(&first, "stop --if-spare").assert(1, &["runs on", "node 2"]);
+
+    // It would end at once if it did not wait for node 2.
+    let mut ready = example("key_value", &["--dir", first.to_str().unwrap(), "--control", "ready"]);
+    let mut ready = Process::start(&mut ready);
+    control(&second, "ready --local").assert(0, &[]);
+    sleep(300);
+    assert_eq!(ready.0.try_wait().unwrap(), None);
+    cluster.restart(2);
+    assert_eq!(ready.end(), Some(0));
+    until("it is spared", || control(&first, "stop --if-spare").code == 0);
+
+    // A script can still stop all nodes.
+    control(&second, "ready --local").assert(0, &[]);
+    assert_contains(&control(&second, "stop").assert(0, &[]).output, &["warning", "node 0"]);
+    control(&third, "stop").assert(0, &[]);
+    (0..3).for_each(|node| cluster.await_success(node));
+}
+
+#[test]
+fn a_node_that_cannot_ask_the_others_is_ready_with_a_warning_but_is_not_spared() {
+    let cluster = Cluster::start();
+    // A tap passes on only UDP.
+    (0..3).for_each(|node| cluster.tap(node, |frame| vec![frame]));
+    assert_contains(&control(&cluster.disk(0), "ready").assert(0, &[]).output, &["is ready, but", "firewall"]);
+    control(&cluster.disk(0), "stop --if-spare").assert(1, &["runs on"]);
+}
+
+#[test]
+fn keys_fails_for_each_key_file_that_the_node_cannot_use() {
+    let machine = Machine::new("unused-key");
+    let _node = machine.start("exec NODE");
+    for (name, make) in [
+        ("cluster.key.new", "head -c 20 cluster.key >FILE"),
+        ("cluster.key.new", "head -c 32 /dev/urandom >FILE"),
+        ("cluster.key.old", "ln -s missing FILE"),
+    ] {
+        Ended::run(&mut machine.shell(&make.replace("FILE", name)), b"").assert(0, &[]);
+        machine.control("keys").assert(1, &["keeps its keys", name]);
+        fs::remove_file(machine.folder.join(name)).unwrap();
+    }
+    machine.assert_serves();
+}
+
+#[test]
+fn whoever_can_read_the_key_can_read_the_new_one() {
+    let key = folder("owner").join("key");
+    fs::write(&key, Vec::from_iter(0..32)).unwrap();
+    fs::set_permissions(&key, fs::Permissions::from_mode(0o640)).unwrap();
+    _ = chown(&key, Some(4711), Some(4712)); // only root can
+    run(&["--new-key", key.to_str().unwrap()], b"").assert(0, &[]);
+    let access = |path| fs::metadata(path).map(|file| (file.uid(), file.gid(), file.mode())).unwrap();
+    assert_eq!(access(key.with_extension("new")), access(key));
 }
 
 #[test]
@@ -182,6 +262,66 @@ fn a_log_does_not_start_on_another_machine() {
 }
 
 #[test]
+fn the_id_of_a_machine_is_the_same_however_it_was_saved_and_an_empty_one_is_named() {
+    let machine = Machine::new("spelling");
+    let start = |id| {
+        machine.write("id", id);
+        Ended::run(&mut machine.shell("NODE --machine-id id"), b"stop\n")
+    };
+    start("").assert(0, &["warning: --machine-id id is empty"]);
+    for id in ["\u{feff}first\r\n", "first", "first\0"] {
+        start(id).assert(0, &[]);
+    }
+    start("\u{feff}\n").assert(1, &["--machine-id id is empty"]);
+    let unchecked = Ended::run(&mut machine.shell("NODE --machine-id /dev/null"), b"stop\n").assert(0, &[]);
+    assert!(!unchecked.messages.contains("empty, so"));
+}
+
+#[test]
+fn a_start_writes_little_and_a_refused_one_leaves_the_log_alone() {
+    let machine = Machine::new("card");
+    machine.write("id", "first");
+    drop(machine.start("exec NODE --machine-id id"));
+    let node = machine.start("exec NODE --machine-id id");
+    machine.assert_serves();
+    let counters = fs::read_to_string(format!("/proc/{}/io", node.0.id())).unwrap();
+    let written: u32 = counters.lines().find_map(|line| line.strip_prefix("wchar: ")?.parse().ok()).unwrap();
+    assert!(written < 100_000, "{written}");
+    drop(node);
+
+    let log = fs::File::options().write(true).open(machine.folder.join("log/log")).unwrap();
+    log.set_modified(std::time::UNIX_EPOCH).unwrap();
+    machine.write("id", "other");
+    Ended::run(&mut machine.shell("NODE --machine-id id"), b"").assert(1, &["names another machine"]);
+    assert_eq!(log.metadata().unwrap().mtime(), 0);
+}
+
+#[test]
+fn a_node_that_is_starting_sends_clients_on() {
+    let machine = Machine::new("starting");
+    // The node reads this pipe when it has opened its log, and gets no further.
+    Ended::run(&mut machine.shell("mkfifo id"), b"").assert(0, &[]);
+    let _node = Process::start(&mut machine.shell(&format!("exec NODE,{} --machine-id id", local(free_ports()[0]))));
+    let mut pipe = fs::File::options().write(true).open(machine.folder.join("id")).unwrap();
+    assert!(TcpStream::connect(&machine.address).is_err());
+    pipe.write_all(b"first").unwrap();
+    drop(pipe);
+    for request in ["open", "get color"] {
+        let reply = await_some("a reply", || Link(machine.address.clone(), None).ask(request));
+        assert_contains(&reply, &["retry this node has not caught up", "waits for node 1"]);
+    }
+}
+
+#[test]
+#[ignore = "needs a C compiler"]
+fn the_status_names_a_peer_whose_name_is_unknown() {
+    let machine = Machine::new("unknown-name");
+    machine.make_unkind();
+    let _node = machine.start("LD_PRELOAD=./unkind.so exec NODE,unknown:1");
+    until("it is named", || machine.control("status").output.contains("cannot resolve unknown"));
+}
+
+#[test]
 #[ignore = "needs a C compiler"]
 fn a_node_starts_without_the_names_of_its_peers_and_follows_them() {
     let machine = Machine::new("names");
@@ -228,5 +368,8 @@ fn systemd_accepts_the_unit_of_the_guide() {
     // The program must exist.
     machine.write("quoring@.service", &unit.replace("/usr/local/bin/quoring", "/bin/true"));
     let verified = Ended::run(&mut machine.shell("systemd-analyze verify ./quoring@0.service"), b"").assert(0, &[]);
-    assert!(!verified.messages.contains("quoring@"), "{}", verified.messages);
+    // Versions before 254 ignore the two keys for growing pauses.
+    let is_about_pauses = |line: &str| line.contains("RestartSteps") || line.contains("RestartMaxDelaySec");
+    let mut complaints = verified.messages.lines().filter(|line| line.contains("quoring@"));
+    assert!(complaints.all(is_about_pauses), "{}", verified.messages);
 }

@@ -37,14 +37,9 @@ impl Cluster {
         let (mut cluster, name) = (Self::new(timeout), *b"a test's cluster");
         fs::write(cluster.folder.join("cluster.key"), [*b"and its secret!\x80", name].concat()).unwrap();
         for node in 0..3 {
-            // A process that another test starts just now can inherit the lock of this folder for a
-            // moment. So the node gets a copy.
             let original = cluster.disk(node).with_extension("original");
             FileLog::<1472>::open(&original, ClusterId::derive(&name), node_id(node), SIZE).unwrap();
-            fs::create_dir(cluster.disk(node)).unwrap();
-            for file in fs::read_dir(original).unwrap().map(Result::unwrap) {
-                fs::copy(file.path(), cluster.disk(node).join(file.file_name())).unwrap();
-            }
+            copy_log(&original, &cluster.disk(node));
             cluster.restart(node);
         }
         cluster

@@ -70,6 +70,15 @@ fn folder(name: &str) -> PathBuf {
     folder
 }
 
+/// Copies the folder of a log that a test has opened. A process that another test starts just then
+/// can inherit the lock of the original for a moment.
+fn copy_log(original: &Path, copy: &Path) {
+    fs::create_dir(copy).unwrap();
+    for file in fs::read_dir(original).unwrap().map(Result::unwrap) {
+        fs::copy(file.path(), copy.join(file.file_name())).unwrap();
+    }
+}
+
 /// Returns four free ports. They are below the range for outgoing connections, so that they stay
 /// free while a node is stopped.
 fn free_ports() -> [u16; 4] {

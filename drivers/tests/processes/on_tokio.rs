@@ -3,9 +3,11 @@
 use std::future::pending;
 use std::net::SocketAddr;
 
+use quoring::clock::{OnBoard, system::SystemClock};
 use quoring::service::{Service, ServiceConfig};
-use quoring::store::file::FileSize;
+use quoring::store::file::{FileLog, FileSize};
 use quoring::{Application, ByteState, Lost, Response, RestoreError, SaveError, StateReader, StateWriter, Wait};
+use quoring::{Clock, LogStore};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use crate::*;
@@ -128,6 +130,29 @@ async fn no_call_hangs_after_the_application_has_panicked() {
     assert_eq!(service.propose(b"add").await, Err(Lost::Halted.into()));
     assert!(service.read(|_| ()).await.is_err());
     assert!(service.run_exclusively(|_| pending::<()>()).await.is_err());
+}
+
+#[tokio::test]
+async fn a_service_knows_its_machine_however_the_id_was_saved() {
+    let [mut settings] = settings("machine");
+    let mut log = <FileLog>::open(&settings.folder, settings.config.cluster, node_id(0), settings.size).unwrap();
+    let board = OnBoard::new(SystemClock::new(), b"first\0", 0).board();
+    log.claim(board.try_into().unwrap()).unwrap();
+    drop(log);
+    let original = settings.folder.clone();
+    settings.folder.set_extension("copy");
+    copy_log(&original, &settings.folder);
+    settings.machine_id = Some("\u{feff}first\n".into());
+    start(settings).await.unwrap();
+}
+
+/// Nothing is sent to the other address, because the node could not open its log either.
+#[tokio::test]
+async fn a_service_refuses_a_loopback_address_among_other_machines() {
+    let [mut settings, _] = settings("loopback");
+    fs::write(&settings.folder, "no folder").unwrap();
+    settings.addresses[1] = "203.0.113.1:7200".parse().unwrap();
+    assert_contains(&start(settings).await.unwrap_err().to_string(), &["loopback", "/etc/hosts"]);
 }
 
 /// Collects all commands, until an empty one removes them.

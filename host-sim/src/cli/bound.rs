@@ -7,8 +7,9 @@ use quoring::{ClusterId, Config, Duration, NodeId, NodeSet};
 use serde_json::json;
 
 use super::print;
+use crate::duration::parse_duration;
 
-/// The arguments of `quoring bound`. Times have a unit, such as 20ms or 300us.
+/// The arguments of `quoring bound`. Times are written as 300us, 20ms or 1.5s.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct Bound {
     /// The election timeout. The default is the shortest one that holds.
@@ -192,15 +193,7 @@ fn readable(Duration(time): Duration) -> String {
 }
 
 pub(super) fn time(text: &str) -> Result<Duration, String> {
-    let number = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-    let scale = match text[number.len()..].to_ascii_lowercase().as_str() {
-        "us" => 1.0,
-        "ms" => 1e3,
-        "s" => 1e6,
-        _ => return Err("write a time with its unit, such as 300us, 20ms or 1.5s".into()),
-    };
-    let time = number.trim_end().parse().ok().map(|number: f64| number * scale);
-    // At most an hour.
-    let time = time.filter(|time| (0.0..=3.6e9).contains(time)).ok_or("use a number from 0 to one hour")?;
-    Ok(Duration(time as u64))
+    const HOUR: Duration = Duration::from_millis(3_600_000);
+    let time = parse_duration(text)?;
+    if time <= HOUR { Ok(time) } else { Err("use at most one hour".into()) }
 }

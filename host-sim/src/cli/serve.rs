@@ -3,8 +3,9 @@
 mod cluster;
 
 use std::error::Error;
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::{env, fs};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use clap::Args;
@@ -15,6 +16,7 @@ use crate::key_value;
 use crate::key_value::addresses::{Address, parse_addresses};
 use crate::key_value::key::ClusterKey;
 use crate::key_value::options::{ClientOptions, NodeOptions, parse_command, parse_id, parse_timeout};
+use crate::key_value::start::Refusal;
 
 #[derive(Clone, Debug, Args)]
 struct Peers {
@@ -45,8 +47,8 @@ pub(super) struct Serve {
     /// Fail if there is no log, for instance because its disk is not mounted.
     #[arg(long)]
     existing: bool,
-    /// The election timeout in milliseconds, the same on all nodes.
-    #[arg(long, value_name = "MS", default_value = "1000", value_parser = parse_timeout)]
+    /// The election timeout, the same on all nodes: 300ms, 1.5s, or a number of milliseconds.
+    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = parse_timeout)]
     timeout: Duration,
     /// Keep the way back to Quoring 0.1.0 and 0.1.1 open. Meanwhile, never start a node from a
     /// folder that was replaced.
@@ -56,6 +58,10 @@ pub(super) struct Serve {
     /// left out: the board's serial number or /etc/machine-id. /dev/null switches this off.
     #[arg(long, value_name = "FILE")]
     machine_id: Option<PathBuf>,
+    /// End with the exit code 78 instead of 2 if only an operator can make the start succeed, so
+    /// that a service manager need not repeat it.
+    #[arg(long = "sysexits")]
+    _sysexits: bool,
 }
 
 #[derive(Clone, Debug, Args)]
@@ -69,10 +75,16 @@ pub(super) struct ControlCommand {
     /// Print the status as a JSON object.
     #[arg(long)]
     json: bool,
+    /// With `ready`: wait only until this node has caught up.
+    #[arg(long)]
+    local: bool,
+    /// With `stop`: fail instead if the cluster would stop without this node.
+    #[arg(long)]
+    if_spare: bool,
     /// One of these:
     ///
     ///   status           print the state of the node
-    ///   ready            wait until it has caught up, so that the next node may stop
+    ///   ready            wait until it has caught up, and the cluster can spare a node
     ///   stop             hand the leadership over and end, as after SIGTERM
     ///   keys             read the key files again
     ///   peer ID ADDRESS  use another address for a peer, until the next start
@@ -101,14 +113,17 @@ impl Serve {
             return Ok(true);
         }
         let addresses = self.peers.addresses(self.id)?;
-        key_value::start::check_size(&addresses).map_err(|reason| anyhow!(reason))?;
+        key_value::start::check_size(&addresses).map_err(Refusal)?;
         fs::create_dir_all(&self.dir).with_context(|| format!("cannot create {}", self.dir.display()))?;
         let Some(id) = self.id else { return cluster::run(addresses, &self) };
         let folder = folder_of(id, &self.dir);
         let key = NodeOptions::usual_key(&folder);
         let Self { existing, timeout, hold_generations, machine_id, .. } = self;
         let options = NodeOptions { id, addresses, folder, key, existing, timeout, hold_generations, machine_id };
-        completed(Err(key_value::node::run(options)))
+        match key_value::node::run(options).downcast::<Refusal>() {
+            Ok(refusal) => Err((*refusal).into()),
+            Err(error) => completed(Err(error)),
+        }
     }
 }
 
@@ -129,7 +144,8 @@ impl ClientCommand {
 impl ControlCommand {
     /// Sends the command. Fails if the node does not run, or refuses it.
     pub(super) fn execute(mut self) -> Result<bool> {
-        self.command.extend(self.json.then(|| "--json".into()));
+        let flags = [(self.json, "--json"), (self.local, "--local"), (self.if_spare, "--if-spare")];
+        self.command.extend(flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag.into()));
         completed(key_value::control::ask(&folder_of(self.id, &self.dir), &self.command.join(" ")))
     }
 }
@@ -137,11 +153,18 @@ impl ControlCommand {
 impl Peers {
     /// Returns the addresses. If there is an `id`, it must have one.
     fn addresses(&self, id: Option<NodeId>) -> Result<Vec<Address>> {
-        let addresses = parse_addresses(&self.peers).map_err(|reason| anyhow!(reason))?;
+        let addresses = parse_addresses(&self.peers).map_err(Refusal)?;
         let (id, count) = (id.map_or(0, NodeId::get), addresses.len());
-        ensure!(usize::from(id) < count, "there is no node {id}: --peers has {count} addresses");
+        ensure!(usize::from(id) < count, Refusal(format!("there is no node {id}: --peers has {count} addresses")));
         Ok(addresses)
     }
+}
+
+/// Returns the exit code for a command that fails each time until an operator acts. It reads the
+/// arguments itself, because they may be what is wrong.
+pub(super) fn code_of_refusal() -> ExitCode {
+    const EX_CONFIG: u8 = 78;
+    ExitCode::from(if env::args_os().any(|word| word == "--sysexits") { EX_CONFIG } else { 2 })
 }
 
 fn folder_of(node: NodeId, dir: &Path) -> PathBuf {

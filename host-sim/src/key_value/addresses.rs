@@ -125,10 +125,48 @@ pub(crate) fn check_route(own: SocketAddr, peer: SocketAddr) -> Result<(), Strin
     if own.is_ipv4() != peer.is_ipv4() && own.ip() != IpAddr::V6(Ipv6Addr::UNSPECIFIED) {
         return Err(format!("{own} cannot send to {peer}: give all nodes IPv4 addresses, or all IPv6 addresses"));
     }
-    if peer.ip().is_unspecified() {
-        say!("warning: {peer} stands for this machine: if that node runs on another one, use its real address");
-    } else if own.ip().is_loopback() && !peer.ip().is_loopback() {
-        say!("warning: {own} reaches only this machine: if {peer} is another one, use this node's real address");
+    if let Some(problem) = route_problem(own, peer) {
+        say!("warning: {problem}");
     }
     Ok(())
+}
+
+/// Returns why a node at `own` would not reach `peer` on another machine.
+pub(crate) fn route_problem(own: SocketAddr, peer: SocketAddr) -> Option<String> {
+    const HOSTS: &str = "or correct its name in /etc/hosts";
+    let is_here = |address: SocketAddr| address.ip().is_loopback() || address.ip().is_unspecified();
+    if peer.ip().is_unspecified() || is_here(peer) && !is_here(own) {
+        Some(format!("{peer} stands for this machine: if that node runs on another one, use its real address, {HOSTS}"))
+    } else if own.ip().is_loopback() && !is_here(peer) {
+        Some(format!(
+            "{own} reaches only this machine: if {peer} is another one, use this node's real address, {HOSTS}"
+        ))
+    } else {
+        None
+    }
+}
+
+/// Returns a key that is lowest for the best address of a name: one with the IP version of the
+/// example. Debian gives a machine's own name a loopback address, perhaps beside its real one.
+pub(crate) fn rank(address: SocketAddr, example: Option<SocketAddr>) -> impl Ord {
+    (address.is_ipv6() != example.is_some_and(|example| example.is_ipv6()), address.ip().is_loopback())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(ip: [u8; 4]) -> SocketAddr {
+        (ip, 7100).into()
+    }
+
+    #[test]
+    fn a_loopback_address_is_the_last_choice_and_is_named_beside_a_real_one() {
+        let (debian, real) = (at([127, 0, 1, 1]), at([192, 0, 2, 10]));
+        assert!(rank(real, None) < rank(debian, None));
+        for problem in [route_problem(debian, real), route_problem(real, debian)] {
+            assert!(problem.is_some_and(|problem| problem.starts_with("127.0.1.1") && problem.contains("/etc/hosts")));
+        }
+        assert_eq!([route_problem(real, real), route_problem(debian, at([127, 0, 0, 1]))], [None, None]);
+    }
 }

@@ -9,7 +9,7 @@ use super::addresses::parse_addresses;
 use super::options::{ClientOptions, NodeOptions, parse_command, parse_id, parse_timeout};
 
 pub(crate) const USAGE: &str = "\
-usage: key_value --peers LIST --id ID --dir FOLDER [--key FILE] [--existing] [--timeout MS]  run a node
+usage: key_value --peers LIST --id ID --dir FOLDER [--key FILE] [--existing] [--timeout TIME]  run a node
        key_value --peers LIST --client [--at ID] [--session SESSION:NUMBER] [COMMAND]    run a client
        key_value --dir FOLDER --control COMMAND    give a command to the node that runs with this folder
        key_value --new-key FILE    begin to replace the key in FILE: create FILE.new, and print the next steps
@@ -24,7 +24,7 @@ options of a node:
   --key FILE                the secret key of the cluster: copy this file to all machines of the cluster first. If it
                             is missing, it is created. If left out: cluster.key beside the folder for the log
   --existing                fail if the folder has no log, for instance because its disk is not mounted
-  --timeout MS              the election timeout in milliseconds, the same on all nodes; 1000 if left out
+  --timeout TIME            the election timeout, such as 300ms, the same on all nodes; 1s if left out
   --hold-generations        keep the way back to Quoring 0.1.0 and 0.1.1 open. Meanwhile, never start a node from a
                             folder that was replaced
   --machine-id FILE         a file that differs on each machine, so that a copy of the log does not start elsewhere.
@@ -45,8 +45,10 @@ commands of a client, as arguments or one per line of standard input (UTF-8 or U
 
 commands of a node, after --control or one per line of its standard input:
   status [--json]           print the state of this node
-  ready                     wait until this node has caught up
+  ready                     wait until this node has caught up, and the cluster can spare a node
+  ready --local             wait only until this node has caught up
   stop                      transfer leadership if this node is the leader, then exit, as after SIGTERM
+  stop --if-spare           the same, unless the cluster would stop without this node
   keys                      read the key files again, to replace the key
   peer ID ADDRESS           set the new address of another node";
 

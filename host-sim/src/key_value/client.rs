@@ -14,6 +14,9 @@ use super::options::ClientOptions;
 use super::text::TextLine;
 use super::waiting::Waiting;
 
+/// The end of the status of a node that is silent. No value has a space.
+const NO_REPLY: &str = ": no reply";
+
 /// Runs the command, or all lines of standard input, and prints the responses. Continues after a
 /// refused command, but fails at the end.
 pub(crate) fn run(options: ClientOptions) -> Result<(), Box<dyn Error>> {
@@ -30,6 +33,11 @@ pub(crate) fn run(options: ClientOptions) -> Result<(), Box<dyn Error>> {
             Err(reason) => Err(reason),
         };
         match outcome {
+            Ok(response) if is_silence(&response) => {
+                writeln!(io::stdout(), "{response}")?;
+                say!("refused: no node replies; check --peers, and that the nodes run{place}");
+                refused += 1;
+            }
             Ok(response) => writeln!(io::stdout(), "{response}")?,
             Err(reason) => {
                 say!("refused: {reason}{place}");
@@ -49,6 +57,11 @@ pub(crate) fn run(options: ClientOptions) -> Result<(), Box<dyn Error>> {
     }
     client.close();
     if refused == 0 { Ok(()) } else { Err(format!("number of refused commands: {refused}").into()) }
+}
+
+/// Returns whether this is the status of a cluster of which no node has replied.
+fn is_silence(response: &str) -> bool {
+    response.lines().all(|line| line.ends_with(NO_REPLY)) && !response.is_empty()
 }
 
 /// A client with a session.
@@ -175,7 +188,7 @@ impl Cluster {
         let lines = nodes.map(|node| {
             self.switch_to(node);
             let reply = self.connect().and_then(|connection| connection.ask("status", || ()));
-            reply.unwrap_or_default().strip_prefix("ok ").map_or(format!("node {node}: no reply"), String::from)
+            reply.unwrap_or_default().strip_prefix("ok ").map_or(format!("node {node}{NO_REPLY}"), String::from)
         });
         let status = lines.collect::<Vec<_>>().join("\n");
         self.switch_to(current);

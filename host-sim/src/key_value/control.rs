@@ -47,9 +47,9 @@ pub(super) fn listen(console: &'static Console) {
 /// Sends a command to the node whose log is in `folder`, and prints its reply.
 pub(crate) fn ask(folder: &Path, command: &str) -> Result<(), Box<dyn Error>> {
     let connect = || with_path(folder, |path| UnixStream::connect(path));
-    let began = Instant::now();
+    let (verb, began) = (command.split_whitespace().next(), Instant::now());
     // The node may have been started just now.
-    while command == "ready" && began.elapsed() < START_TIME && connect().is_err() {
+    while verb == Some("ready") && began.elapsed() < START_TIME && connect().is_err() {
         thread::sleep(Duration::from_millis(10));
     }
     let mut stream = connect().map_err(|error| {
@@ -65,7 +65,7 @@ pub(crate) fn ask(folder: &Path, command: &str) -> Result<(), Box<dyn Error>> {
     match reply.trim_end().split_once(' ') {
         Some(("ok", text)) => Ok(writeln!(io::stdout(), "{text}")?),
         Some((_, reason)) => Err(reason.into()),
-        None if command == "stop" => Ok(()),
+        None if verb == Some("stop") => Ok(()),
         None => Err("the node has ended without a reply".into()),
     }
 }
@@ -95,8 +95,12 @@ fn serve(console: &Console, mut stream: &UnixStream) -> io::Result<()> {
     stream.set_read_timeout(Some(TIMEOUT))?;
     let mut command = String::new();
     BufReader::new(stream.take(LINE_LIMIT)).read_line(&mut command)?;
-    match console.execute(command.trim()) {
-        Ok(text) => writeln!(stream, "ok {}", one_line(&text)),
-        Err(reason) => writeln!(stream, "refused {}", one_line(&reason)),
-    }
+    console.execute(command.trim(), |reply| {
+        // The command is done, also if nobody waits for the reply.
+        let _ = match reply {
+            Ok(text) => writeln!(stream, "ok {}", one_line(&text)),
+            Err(reason) => writeln!(stream, "refused {}", one_line(&reason)),
+        };
+    });
+    Ok(())
 }

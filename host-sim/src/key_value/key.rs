@@ -27,20 +27,25 @@ pub(crate) struct ClusterKey {
     pub(crate) secret: [u8; 16],
     /// The file and the secret of the new or the old key, while the key is replaced.
     pub(crate) other: Option<(PathBuf, [u8; 16])>,
+    /// Why a file with a new or an old key cannot be used.
+    pub(crate) unused: Vec<String>,
 }
 
 impl ClusterKey {
     /// Reads the file, and the new or old key beside it.
     pub(crate) fn read(path: &Path) -> Result<Self, String> {
         let [secret, name] = read_file(path)?;
-        let mut key = Self { cluster: ClusterId::derive(&name), secret, other: None };
-        for other in ["new", "old"].map(|end| path.with_added_extension(end)).into_iter().filter(|path| path.exists()) {
+        let mut key = Self { cluster: ClusterId::derive(&name), secret, other: None, unused: Vec::new() };
+        for other in ["new", "old"].map(|end| path.with_added_extension(end)).into_iter().filter(|path| is_there(path))
+        {
+            let shown = other.display();
             match (read_file(&other), &key.other) {
                 (Ok([secret, other_name]), None) if other_name == name => key.other = Some((other, secret)),
-                // Such a file may be a leftover, which must not keep the node from starting.
-                (Err(reason), _) => say!("warning: not used: {reason}"),
-                (Ok(_), None) => say!("warning: not used: {} is the key of another cluster", other.display()),
-                (Ok(_), Some(_)) => say!("warning: not used: {}, because there is a new key", other.display()),
+                (Err(reason), _) => key.unused.push(reason),
+                (Ok(_), None) => key.unused.push(format!("{shown} is the key of another cluster: use --new-key")),
+                (Ok(_), Some(_)) => {
+                    key.unused.push(format!("{shown} is beside a new key: finish step 2, or delete it"))
+                }
             }
         }
         Ok(key)
@@ -48,7 +53,7 @@ impl ClusterKey {
 
     /// Creates the file for a new cluster, with random bytes.
     pub(crate) fn create(path: &Path) -> Result<(), String> {
-        if create_file(path, [random()?, random()?])? {
+        if create_file(path, [random()?, random()?], None)? {
             say!(
                 "created {} for a new cluster: nodes on other machines need a copy before their first start. To \
                  join an existing cluster instead, stop this node, and replace the file by the key of that cluster",
@@ -62,7 +67,7 @@ impl ClusterKey {
     pub(crate) fn create_next(path: &Path) -> Result<String, String> {
         let [_, name] = read_file(path)?;
         let [new, old] = ["new", "old"].map(|end| path.with_added_extension(end));
-        if old.exists() || !create_file(&new, [random()?, name])? {
+        if old.exists() || !create_file(&new, [random()?, name], Some(path))? {
             let found = if old.exists() { old } else { new };
             return Err(format!("{} exists: finish that replacement of the key first", found.display()));
         }
@@ -70,12 +75,17 @@ impl ClusterKey {
         Ok(format!(
             "created {new}\n\
              Finish each step on all machines before the next one. After each step, give each node the command\n\
-             `keys`, or restart the nodes one by one.\n\
+             `keys`, and go on only if that succeeds. The user of the node must be able to read each copy.\n\
              1. Copy {new} to all machines, beside the key.\n\
              2. Copy {path} to {old} unless that exists, then rename {new} to {path}.\n\
              3. Delete {old}."
         ))
     }
+}
+
+/// Returns whether there is a file or a link with this name, or whether that cannot be told.
+fn is_there(path: &Path) -> bool {
+    !fs::symlink_metadata(path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
 }
 
 fn read_file(path: &Path) -> Result<KeyBytes, String> {
@@ -135,8 +145,9 @@ fn random() -> Result<[u8; 16], String> {
     Ok(bytes)
 }
 
-/// Creates the file as a whole. Returns `false` if it exists: another node may have been faster.
-fn create_file(path: &Path, key: KeyBytes) -> Result<bool, String> {
+/// Creates the file as a whole, for the readers of the file `model` if there is one. Returns `false`
+/// if it exists: another node may have been faster.
+fn create_file(path: &Path, key: KeyBytes, model: Option<&Path>) -> Result<bool, String> {
     let failed = |error| format!("cannot create the key {}: {error}; use a writable folder", path.display());
     path.parent().map_or(Ok(()), fs::create_dir_all).map_err(failed)?;
     let draft = path.with_added_extension(std::process::id().to_string());
@@ -145,6 +156,9 @@ fn create_file(path: &Path, key: KeyBytes) -> Result<bool, String> {
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600); // for this user only
     let mut file = options.open(&draft).map_err(failed)?;
+    if let Some(Err(error)) = model.map(|model| copy_access(model, &file)) {
+        say!("warning: only this user can read {} ({error}): give it the owner of the key", path.display());
+    }
     let written = file.write_all(key.as_flattened()).and_then(|()| file.sync_all());
     let linked = written.and_then(|()| fs::hard_link(&draft, path));
     drop(file);
@@ -154,4 +168,18 @@ fn create_file(path: &Path, key: KeyBytes) -> Result<bool, String> {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(false),
         Err(error) => Err(failed(error)),
     }
+}
+
+/// Gives a file the owner and the group of `model`, so that a node can read what root has made.
+#[cfg(unix)]
+fn copy_access(model: &Path, file: &File) -> io::Result<()> {
+    use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
+    let model = fs::metadata(model)?;
+    fchown(file, Some(model.uid()), Some(model.gid()))?;
+    file.set_permissions(fs::Permissions::from_mode(model.mode() & 0o640))
+}
+
+#[cfg(not(unix))]
+const fn copy_access(_: &Path, _: &File) -> io::Result<()> {
+    Ok(())
 }

@@ -16,11 +16,12 @@ use quoring::{Config, NodeSet, Platform, Resources};
 use super::applier::apply;
 use super::key::ClusterKey;
 use super::link::{FRAME, UdpLink};
+use super::machine::read_machine_id;
 use super::names::PeerNames;
 use super::operator::Console;
 use super::options::NodeOptions;
 use super::service::Service;
-use super::start::{open_key, open_log, open_sockets, own_address, read_machine_id};
+use super::start::{explain_start, open_key, open_log, open_tcp, open_udp, own_address};
 use super::{control, listener, messages, refusals, status, stop};
 
 /// The platform of a node: a host with a file system and UDP.
@@ -61,12 +62,14 @@ fn try_run(options: NodeOptions) -> Result<Infallible, Box<dyn Error>> {
     let NodeOptions { id, timeout, .. } = options;
     let event_loop = EventLoop::new().map_err(|error| format!("node {id} cannot start: {error}"))?;
     let own = own_address(&options)?;
-    let (clients, udp) = open_sockets(&event_loop, &options, own)?;
-    let ClusterKey { cluster, secret, other } = open_key(&options)?;
+    let udp = open_udp(&event_loop, &options, own)?;
+    // The port is only tried. While the node reads its log, clients must go on to another one.
+    drop(open_tcp(&event_loop, &options, own)?);
+    let ClusterKey { cluster, secret, other, .. } = open_key(&options)?;
     let (store, size) = open_log(&options, cluster)?;
     // With several commands, the node has work while its disk syncs.
     let store = store.with_sync_thread(|| Service::commands() > 1)?.with_error_report(|error| say!("{error}"));
-    let clock = OnBoard::new(event_loop.clock(), &read_machine_id(&options)?, 0);
+    let clock = OnBoard::new(event_loop.clock(), &read_machine_id(&options, store.board()?)?, 0);
     let voters = NodeSet::first(options.addresses.len() as u32);
     let mut config = Config {
         election_timeout: timeout,
@@ -82,8 +85,8 @@ fn try_run(options: NodeOptions) -> Result<Infallible, Box<dyn Error>> {
     transport.set_keys(secret, other.as_ref().map(|(_, secret)| *secret))?;
     let memory = Box::leak(Box::new(Memory::new())); // in firmware, use a static
     let started = block_on(quoring::new(config, store, transport, clock, memory));
-    let failed = |error| format!("node {id} cannot start with {} and these --peers: {error}", options.folder.display());
-    let (node, mut committed, runner) = started.map_err(failed)?;
+    let (node, mut committed, runner) = started.map_err(|error| explain_start(&options, &error))?;
+    let clients = open_tcp(&event_loop, &options, own)?;
     // Long enough for an election, and for a client to come back after its pause.
     committed.protect_sessions(quoring::Duration(2 * timeout.0 + 2_000_000));
     say!("node {id} started at {own}, last log entry: {}", node.status().durable);
@@ -107,6 +110,7 @@ fn try_run(options: NodeOptions) -> Result<Infallible, Box<dyn Error>> {
 
     // This thread does all the work: the node, its application, and a task for each client.
     let service = Service::new(node, event_loop.clock());
+    event_loop.spawn(service.clone().catch_up());
     let accept = listener::accept(&event_loop, clients, &service);
     match event_loop.block_on(select3(runner.run(), apply(&event_loop, committed), accept)) {
         Either3::First(halt) => Err(halt.into()),

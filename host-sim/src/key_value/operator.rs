@@ -11,12 +11,19 @@ use super::key::ClusterKey;
 use super::names::PeerNames;
 use super::node::Host;
 use super::options::{NodeOptions, parse_id};
+use super::reserve::Survey;
 use super::stop::stop;
 use super::text::TextLine;
 use super::{input, status};
 
 /// How long the command `ready` tries.
 const READY_TIME: Duration = Duration::from_secs(30);
+
+/// The pause between two of its attempts.
+const READY_PAUSE: Duration = Duration::from_millis(20);
+
+/// The time after which `ready` gives up on voters that it cannot ask.
+const BLOCKED_TIME: Duration = Duration::from_secs(5);
 
 /// The operator's access to a node.
 pub(crate) struct Console {
@@ -34,35 +41,78 @@ impl Console {
                 Ok(line) => line,
                 Err(error) => return say!("{error}; the node runs on without commands"),
             };
-            match text.and_then(|command| self.execute(&command)) {
+            let reply = |reply| match reply {
                 Ok(reply) => say!("{reply}"),
                 Err(reason) => say!("{reason} (line {number})"),
+            };
+            match text {
+                Ok(command) => self.execute(&command, reply),
+                Err(reason) => reply(Err(reason)),
             }
         }
     }
 
-    /// Executes a command, and returns its reply or the reason why it has failed.
-    pub(super) fn execute(&self, command: &str) -> Result<String, String> {
-        const KNOWN: &str = "stop, keys, peer ID ADDRESS, ready, status, or status --json";
-        match command.split_whitespace().collect::<Vec<_>>()[..] {
-            ["stop"] => stop(),
+    /// Executes a command, and passes on its reply or the reason why it has failed. After `stop`,
+    /// there is a reply only if it has a warning.
+    pub(super) fn execute(&self, command: &str, reply: impl FnOnce(Result<String, String>)) {
+        const KNOWN: &str = "stop [--if-spare], keys, peer ID ADDRESS, ready [--local], or status [--json]";
+        let outcome = match command.split_whitespace().collect::<Vec<_>>()[..] {
+            ["stop"] => {
+                // Without a leader, there is no work that could end.
+                if let Some(need) = self.node.status().leader.and_then(|_| self.need()) {
+                    reply(Ok(format!("warning: the node stops, although {need}")));
+                }
+                stop()
+            }
+            ["stop", "--if-spare"] => match self.need() {
+                Some(need) => Err(format!("the node runs on, because {need}")),
+                None => stop(),
+            },
             ["keys"] => self.read_keys(),
             ["peer", id, address] => self.set_peer(id, address),
-            ["ready"] => self.await_ready(),
+            ["ready"] => self.await_reserve(),
+            ["ready", "--local"] => self.await_catch_up(),
             ["status"] => Ok(status::line(self.node)),
             ["status", "--json"] => Ok(status::json(self.node).to_string()),
             _ => Err(format!("unknown command {}: use {KNOWN}", command.escape_debug())),
-        }
+        };
+        reply(outcome);
     }
 
-    /// Waits until the node counts and has caught up, so that another one may stop.
-    fn await_ready(&self) -> Result<String, String> {
-        let began = Instant::now();
-        while self.node.status().is_recovering || block_on(self.node.read()).is_err() {
-            if began.elapsed() >= READY_TIME {
-                return Err(format!("the node is not ready: {}", status::line(self.node)));
+    /// Returns why the cluster needs this node, if it does.
+    fn need(&self) -> Option<String> {
+        let survey = Survey::take(self.node, self.options.timeout);
+        let is_needed = !survey.can_spare(self.options.id);
+        is_needed.then(|| format!("the cluster may take no commands without it: {}", survey.explain()))
+    }
+
+    /// Waits until the node counts and has caught up.
+    fn await_catch_up(&self) -> Result<String, String> {
+        until_ready(|| self.check_catch_up(block_on(self.node.read()).is_ok()))
+    }
+
+    /// Waits until, in addition, the next node may stop.
+    fn await_reserve(&self) -> Result<String, String> {
+        let mut unblocked_at = Instant::now();
+        until_ready(|| {
+            let survey = Survey::take(self.node, self.options.timeout);
+            if !survey.is_blocked() {
+                unblocked_at = Instant::now();
             }
-            thread::sleep(Duration::from_millis(10));
+            let ready = self.check_catch_up(survey.has_caught_up())?;
+            if survey.has_reserve() {
+                Ok(ready)
+            } else if unblocked_at.elapsed() >= BLOCKED_TIME {
+                Ok(format!("{ready}, but {}", survey.explain()))
+            } else {
+                Err(format!("the node has caught up, but the cluster can spare no node: {}", survey.explain()))
+            }
+        })
+    }
+
+    fn check_catch_up(&self, has_read: bool) -> Result<String, String> {
+        if !has_read || self.node.status().is_recovering {
+            return Err(format!("the node is not ready: {}", status::line(self.node)));
         }
         Ok(format!("node {} is ready", self.options.id))
     }
@@ -70,9 +120,12 @@ impl Console {
     /// Reads the key files again. After an error the node keeps its keys.
     fn read_keys(&self) -> Result<String, String> {
         let path = self.options.key.display();
-        let ClusterKey { cluster, secret, other } = ClusterKey::read(&self.options.key)?;
+        let ClusterKey { cluster, secret, other, unused } = ClusterKey::read(&self.options.key)?;
         if cluster != self.cluster {
             return Err(format!("{path} is the key of another cluster: bring back the last one, and use --new-key"));
+        }
+        if !unused.is_empty() {
+            return Err(format!("the node keeps its keys: {}", unused.join("; ")));
         }
         let (other_path, other) = other.unzip();
         self.node.transport().set_keys(secret, other).map_err(|error| error.to_string())?;
@@ -94,5 +147,16 @@ impl Console {
         let found = self.names.choose(&address.resolve()?)?;
         self.names.set(id, address);
         Ok(format!("frames for node {id} now go to {found}"))
+    }
+}
+
+/// Repeats `check` until it succeeds or the time is up, and returns its last result.
+fn until_ready(mut check: impl FnMut() -> Result<String, String>) -> Result<String, String> {
+    let began = Instant::now();
+    loop {
+        match check() {
+            Err(_) if began.elapsed() < READY_TIME => thread::sleep(READY_PAUSE),
+            result => return result,
+        }
     }
 }

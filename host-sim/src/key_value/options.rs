@@ -1,11 +1,11 @@
 //! The options of nodes and clients.
 
-use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 
 use quoring::{Duration, NodeId};
 
 use super::addresses::Address;
+use crate::duration::parse_duration;
 
 /// The options of a node.
 pub(crate) struct NodeOptions {
@@ -49,9 +49,10 @@ pub(crate) fn parse_id(word: &str) -> Result<NodeId, String> {
 }
 
 pub(crate) fn parse_timeout(word: &str) -> Result<Duration, String> {
-    let wrong = |_| format!("{word} is not a timeout: use milliseconds from 1 to {}, such as 1000", u32::MAX);
-    let milliseconds: NonZeroU32 = word.trim().parse().map_err(wrong)?;
-    Ok(Duration::from_millis(milliseconds.get().into()))
+    let wrong = |reason| format!("{word} is not a timeout: {reason}");
+    let timeout = parse_duration(word).map_err(wrong)?;
+    let is_possible = (Duration::from_millis(1)..=Duration::from_millis(u32::MAX.into())).contains(&timeout);
+    if is_possible { Ok(timeout) } else { Err(wrong(format!("use from 1 to {} ms, such as 1s", u32::MAX))) }
 }
 
 /// Joins the arguments that are no options to a command; `None` if there are none.

@@ -6,7 +6,7 @@
 
 use std::cell::Cell;
 use std::io;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Instant;
 
 use embassy_futures::select::{Either, select};
@@ -33,6 +33,13 @@ const LINE_LIMIT: u64 = 2048;
 
 /// How long a client waits on a node without a leader. Then it can try another node.
 const TIMEOUT: Duration = Duration::from_millis(2000);
+
+/// Whether the node has caught up with a leader since its start.
+static HAS_STARTED: AtomicBool = AtomicBool::new(false);
+
+/// How long a client waits for that, and how often it is looked at. Other nodes may be at work.
+const START_TIMEOUT: Duration = Duration::from_millis(100);
+const START_PAUSE: Duration = Duration::from_millis(10);
 
 /// The places for commands that wait on this node, and a queue for up to 256 more. If these were
 /// told to retry at once, their clients would keep a busy node from its work.
@@ -83,6 +90,14 @@ impl Service {
         COMMANDS.load(Ordering::Relaxed)
     }
 
+    /// Waits until the node has caught up for the first time, and lets its clients in.
+    pub(super) async fn catch_up(self) {
+        while self.node.read().await.is_err() {
+            self.sleep(START_PAUSE).await;
+        }
+        HAS_STARTED.store(true, Ordering::Relaxed);
+    }
+
     /// Serves a client until it leaves, and notes the time of each request.
     pub(super) async fn serve(&self, client: TcpStream, last_request: &Cell<Instant>) -> io::Result<()> {
         let (mut client, mut line) = (BufReader::new(client), Vec::new());
@@ -112,12 +127,16 @@ impl Service {
         let (word, rest) = line.split_once(' ').unwrap_or((line, ""));
         match (word, rest.trim()) {
             ("version", "") => Ok(VERSION.to_string()),
-            ("open", "") => Ok(self.with_timeout(self.node.session()).await?.id().to_string()),
+            ("open", "") => {
+                self.await_start().await?;
+                Ok(self.with_timeout(self.node.session()).await?.id().to_string())
+            }
             ("status", "") => Ok(status::line(self.node)),
             ("version" | "open" | "status", _) => Err(refuse(format!("usage: {word}"))),
             ("in", _) if is_stopping() => Err(Failure::Retry("this node is stopping".into())),
             ("in", request) => {
                 let (session, number, command) = parse_write(request).map_err(refuse)?;
+                self.await_start().await?;
                 let _place = select(PLACES.acquire(1), self.sleep(QUEUE_TIME)).await;
                 let _counted = CountedCommand::new();
                 let response = self.with_timeout(self.execute(session, number, command)).await;
@@ -130,6 +149,7 @@ impl Service {
             ("get", key) if key.is_empty() || key.contains(' ') => Err(refuse("usage: get KEY")),
             ("get", key) => {
                 check_key(key).map_err(refuse)?;
+                self.await_start().await?;
                 self.with_timeout(self.node.read()).await?; // until the map is up to date
                 Ok(map().get(key).map_or("not found".into(), |value| format!("value {value}")))
             }
@@ -160,8 +180,19 @@ impl Service {
         }
     }
 
-    /// Waits for an outcome for a limited time. If there is none, or the node cannot take the
-    /// request now, the reason says what the node waits for.
+    /// Waits for a moment until the node has started.
+    async fn await_start(&self) -> Result<(), Failure> {
+        let began = self.clock.now();
+        while !HAS_STARTED.load(Ordering::Relaxed) {
+            if self.clock.now() - began >= START_TIMEOUT {
+                return Err(self.retry("this node has not caught up since its start".into()));
+            }
+            self.sleep(START_PAUSE).await;
+        }
+        Ok(())
+    }
+
+    /// Waits for an outcome for a limited time.
     async fn with_timeout<T>(&self, call: impl Future<Output = Result<T, impl Into<Failure>>>) -> Result<T, Failure> {
         let reason = match select(call, self.sleep(TIMEOUT)).await {
             Either::First(outcome) => match outcome.map_err(Into::into) {
@@ -170,8 +201,13 @@ impl Service {
             },
             Either::Second(()) => "the request is not complete yet".into(),
         };
+        Err(self.retry(reason))
+    }
+
+    /// Returns the reply `retry`, and adds to the reason what the node waits for.
+    fn retry(&self, reason: String) -> Failure {
         let wait = status::wait(self.node).map(|wait| format!("; node {} {wait}", self.node.status().id));
-        Err(Failure::Retry(reason + &wait.unwrap_or_default()))
+        Failure::Retry(reason + &wait.unwrap_or_default())
     }
 
     pub(super) async fn sleep(&self, duration: Duration) {

@@ -1,29 +1,44 @@
 //! The signals of a node on Unix.
 
-use std::{process, thread};
+use std::{mem, process, thread};
 
 use nix::sys::signal::{SigSet, Signal};
 
 use super::stop::stop;
 
-/// Lets SIGTERM and SIGINT stop the node. Call it before any other thread starts, because threads
+/// A closed terminal and scripts that rotate logs send these. They ask for nothing that a node has.
+const HARMLESS: [Signal; 3] = [Signal::SIGHUP, Signal::SIGUSR1, Signal::SIGUSR2];
+
+const ENDING: [Signal; 3] = [Signal::SIGTERM, Signal::SIGINT, Signal::SIGQUIT];
+
+/// Lets the ending signals stop the node. Call it before any other thread starts, because threads
 /// inherit which signals are blocked.
 pub(super) fn watch() -> nix::Result<()> {
     // These two would suspend a job in the background that uses its terminal.
     SigSet::from_iter([Signal::SIGTTIN, Signal::SIGTTOU]).thread_block()?;
     // A blocked signal reaches process 1, too.
-    let ending = SigSet::from_iter([Signal::SIGTERM, Signal::SIGINT]);
-    ending.thread_block()?;
+    let watched = SigSet::from_iter(HARMLESS.into_iter().chain(ENDING));
+    watched.thread_block()?;
     thread::spawn(move || {
-        if ending.wait().is_ok() {
-            thread::spawn(stop);
-        }
-        // Wrappers often pass SIGTERM on twice, so only a person's Ctrl-C cuts the handover short.
-        while let Ok(signal) = ending.wait() {
-            if signal == Signal::SIGINT {
+        let mut is_stopping = false;
+        while let Ok(signal) = watched.wait() {
+            if HARMLESS.contains(&signal) {
+                say!("the node runs on after {signal}; SIGTERM would stop it");
+            } else if !mem::replace(&mut is_stopping, true) {
+                say!("the node stops after {signal}");
+                thread::spawn(stop);
+            } else if signal == Signal::SIGINT {
+                // Wrappers often pass SIGTERM on twice, so only a person's Ctrl-C cuts the handover
+                // short.
                 process::exit(0);
             }
         }
     });
     Ok(())
+}
+
+/// Lets a process that has started nodes outlast the signals that they outlast, so that it leaves
+/// none behind. Call it before any other thread starts.
+pub(crate) fn ignore_harmless() -> nix::Result<()> {
+    SigSet::from_iter(HARMLESS).thread_block()
 }

@@ -1,19 +1,18 @@
 //! What a node opens at its start: its sockets, its key and its log. Each error names what it
 //! concerns, and the way out.
 
-use std::fs::File;
-use std::io::{self, ErrorKind, Read};
+use std::fmt;
+use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::path::Path;
 
 use futures_lite::future::block_on;
-use quoring::clock::system::machine_id;
 use quoring::event_loop::{EventLoop, LoopUdp, TcpListener};
 use quoring::store::file::{Error, FileLog, FileSize};
 use quoring::store::paged::Owner;
-use quoring::{ClusterId, DEFAULT_CRC32C, LogIndex, LogStore, Recovery, Term};
+use quoring::{ClusterId, DEFAULT_CRC32C, LogIndex, LogStore, Recovery, StartError, Term};
 
-use super::addresses::{Address, check_route, check_zone};
+use super::addresses::{Address, check_route, check_zone, rank};
 use super::key::ClusterKey;
 use super::link::FRAME;
 use super::map::Map;
@@ -29,6 +28,22 @@ const PAGE: u32 = 1 << 20;
 const SIZE_0_1_0: FileSize = FileSize { page: 8 << 10, log_pages: 8, snapshot_pages: 130 };
 const SIZE_0_1_1: FileSize = FileSize { page: 128 << 10, log_pages: 8, snapshot_pages: 9 };
 
+/// The reason why a start fails each time, until an operator acts. Other failures may pass by
+/// themselves, such as a name without an address or a disk that is not mounted yet.
+#[derive(Debug)]
+pub(crate) struct Refusal(pub(crate) String);
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Refusal {}
+
+/// The reason why a start has failed. It may be a [`Refusal`].
+pub(crate) type StartFailure = Box<dyn std::error::Error>;
+
 /// Checks that this program has memory for a cluster with these addresses.
 pub(crate) fn check_size(addresses: &[Address]) -> Result<(), String> {
     let (count, limit) = (addresses.len(), PEERS + 1);
@@ -40,7 +55,7 @@ pub(crate) fn check_size(addresses: &[Address]) -> Result<(), String> {
 }
 
 /// Returns the address at which this node listens. If its name has several, it takes one with the
-/// IP version of the other nodes.
+/// IP version of the other nodes, and if possible one that other machines reach.
 pub(crate) fn own_address(options: &NodeOptions) -> Result<SocketAddr, String> {
     let NodeOptions { id, addresses, .. } = options;
     let failed = |reason| format!("node {id} has no address: {reason}; correct the name, or use an IP address");
@@ -49,67 +64,74 @@ pub(crate) fn own_address(options: &NodeOptions) -> Result<SocketAddr, String> {
         return Ok(only);
     }
     let example = addresses.iter().find_map(Address::fixed).or_else(|| addresses[0].resolve().ok()?.first().copied());
-    let prefers_ipv6 = example.is_some_and(|example| example.is_ipv6());
-    let best = found.into_iter().min_by_key(|address| address.is_ipv6() != prefers_ipv6);
+    let best = found.into_iter().min_by_key(|address| rank(*address, example));
     best.ok_or_else(|| failed("the name service knows none".into()))
 }
 
-/// Returns what tells this machine from others, so that a copy of the log does not start there.
-pub(crate) fn read_machine_id(options: &NodeOptions) -> Result<Vec<u8>, String> {
-    let Some(path) = &options.machine_id else { return Ok(machine_id(&options.folder)) };
-    let mut id = Vec::new();
-    let read = File::open(path).and_then(|file| file.take(4096).read_to_end(&mut id));
-    read.map_err(|error| format!("cannot read --machine-id {}: {error}", path.display()))?;
-    Ok(id.trim_ascii().to_vec())
-}
-
-/// Opens the sockets for clients and for the other nodes.
-pub(crate) fn open_sockets(
+/// Checks the addresses, and opens the socket for the other nodes.
+pub(crate) fn open_udp(
     event_loop: &EventLoop,
     options: &NodeOptions,
     own: SocketAddr,
-) -> Result<(TcpListener, LoopUdp), String> {
-    let id = options.id;
-    check_size(&options.addresses)?;
-    check_zone(own)?;
-    options.peers().filter_map(|(_, address)| address.fixed()).try_for_each(|address| check_route(own, address))?;
-    let failed = |protocol: &str, error: io::Error| {
-        let way_out = match error.kind() {
-            ErrorKind::AddrInUse => "stop the program that uses the port (does this node run already?), or use another",
-            ErrorKind::PermissionDenied => "use a port above 1023",
-            _ => "check the id of this node: its address in --peers, counted from 0, must be one of this machine",
-        };
-        format!("node {id} cannot listen at {own} ({protocol}): {error}; {way_out}")
+) -> Result<LoopUdp, StartFailure> {
+    check_size(&options.addresses).map_err(Refusal)?;
+    check_zone(own).map_err(Refusal)?;
+    for peer in options.peers().filter_map(|(_, address)| address.fixed()) {
+        check_route(own, peer).map_err(Refusal)?;
+    }
+    Ok(LoopUdp::bind(event_loop, own, &[]).map_err(|error| explain_bind(options, own, "UDP", &error))?)
+}
+
+/// Opens the socket for clients.
+pub(crate) fn open_tcp(event_loop: &EventLoop, options: &NodeOptions, own: SocketAddr) -> Result<TcpListener, String> {
+    TcpListener::bind(event_loop, own).map_err(|error| explain_bind(options, own, "TCP", &error))
+}
+
+fn explain_bind(options: &NodeOptions, own: SocketAddr, protocol: &str, error: &io::Error) -> String {
+    let way_out = match error.kind() {
+        ErrorKind::AddrInUse => "stop the program that uses the port (does this node run already?), or use another",
+        ErrorKind::PermissionDenied => "use a port above 1023",
+        _ => "check the id of this node: its address in --peers, counted from 0, must be one of this machine",
     };
-    let clients = TcpListener::bind(event_loop, own).map_err(|error| failed("TCP", error))?;
-    Ok((clients, LoopUdp::bind(event_loop, own, &[]).map_err(|error| failed("UDP", error))?))
+    format!("node {} cannot listen at {own} ({protocol}): {error}; {way_out}", options.id)
 }
 
 /// Reads the key. Only a node that begins a new log creates a missing one.
-pub(crate) fn open_key(options: &NodeOptions) -> Result<ClusterKey, String> {
+pub(crate) fn open_key(options: &NodeOptions) -> Result<ClusterKey, StartFailure> {
     let NodeOptions { key, folder, existing, .. } = options;
     if matches!(key.try_exists(), Ok(false)) {
         if *existing || folder.join("log").exists() {
             let way_out = "check the path and that its disk is mounted, or copy it from another node of the cluster";
-            return Err(format!("{} is missing: {way_out}", key.display()));
+            return Err(format!("{} is missing: {way_out}", key.display()).into());
         }
         ClusterKey::create(key)?;
     }
-    ClusterKey::read(key)
+    let key = ClusterKey::read(key).map_err(Refusal)?;
+    // Such a file may be a leftover, which must not keep the node from starting.
+    key.unused.iter().for_each(|reason| say!("warning: not used: {reason}"));
+    Ok(key)
 }
 
 /// Opens the log, or creates it. Returns it with its size.
-pub(crate) fn open_log(options: &NodeOptions, cluster: ClusterId) -> Result<(FileLog<FRAME>, FileSize), String> {
+pub(crate) fn open_log(options: &NodeOptions, cluster: ClusterId) -> Result<(FileLog<FRAME>, FileSize), StartFailure> {
     let open = if options.existing { FileLog::open_existing } else { FileLog::open };
     // This option keeps the way back to an older version open.
     let new_size = if options.hold_generations { SIZE_0_1_1 } else { SIZE };
     with_any_size(new_size, |size| open(&options.folder, cluster, options.id, size)).map_err(|error| match error {
-        Error::WrongOwner { owner, .. } => explain_owner(options, cluster, owner),
-        Error::Io(_) => format!("{error}; --dir must be a folder that this user can write to, with free space"),
-        Error::Missing(_) if options.existing => format!("{error}; leave out --existing for that start"),
-        Error::Locked(_) => format!("{error}: stop that node, or give each node its own --dir"),
-        _ => error.to_string(),
+        Error::Io(_) => format!("{error}; --dir must be a folder that this user can write to, with free space").into(),
+        Error::Missing(_) if options.existing => format!("{error}; leave out --existing for that start").into(),
+        Error::Missing(_) => error.into(),
+        Error::Locked(_) => format!("{error}: stop that node, or give each node its own --dir").into(),
+        Error::WrongOwner { owner, .. } => Refusal(explain_owner(options, cluster, owner)).into(),
+        _ => Refusal(error.to_string()).into(),
     })
+}
+
+/// Explains why the node does not start with the log that it has opened.
+pub(crate) fn explain_start(options: &NodeOptions, error: &StartError<Error>) -> StartFailure {
+    let (id, folder) = (options.id, options.folder.display());
+    let reason = format!("node {id} cannot start with {folder} and these --peers: {error}");
+    if matches!(error, StartError::Store(Error::Io(_))) { reason.into() } else { Refusal(reason).into() }
 }
 
 /// Opens a log with the size for new ones, or else with any that this program has created.
@@ -150,6 +172,8 @@ fn explain_owner(options: &NodeOptions, cluster: ClusterId, owner: Owner) -> Str
 fn is_unused(folder: &Path, owner: Owner) -> bool {
     let log = with_any_size(SIZE, |size| FileLog::<FRAME>::open_existing(folder, owner.cluster, owner.node, size));
     let Ok((mut log, _)) = log else { return false };
+    // The log is only read.
+    log.defer_repairs();
     let mut recovery = Recovery::new(owner.cluster, DEFAULT_CRC32C);
     let found = block_on(log.recover(&mut recovery)).ok().and_then(|()| recovery.finish().ok());
     found.is_some_and(|log| log.last == LogIndex::ZERO && log.snapshot.is_none() && log.hard.term == Term::ZERO)

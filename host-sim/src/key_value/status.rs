@@ -8,7 +8,10 @@ use quoring::{LogIndex, Node, NodeSet, PeerStatus, Role, Status, WaitReport};
 use serde_json::{Map, Value, json};
 
 use super::node::Host;
-use super::refusals;
+use super::{names, refusals};
+
+/// The time after which a peer counts as missing.
+const SILENCE: quoring::Duration = quoring::Duration::from_millis(1000);
 
 /// The last report of a long wait, and when it was made.
 static LAST_REPORT: Mutex<Option<(WaitReport, Instant)>> = Mutex::new(None);
@@ -27,7 +30,7 @@ pub(crate) fn print_waits(node: Node<'static, Host>) {
     let (id, mut watch) = (node.status().id, node.watch_waits());
     while let Some(report) = block_on(watch.next()) {
         *LAST_REPORT.lock().expect("no thread has panicked") = Some((report, Instant::now()));
-        say!("node {id} {report}");
+        say!("node {id} {report}{}", report.wait.map(|_| address_problem(node)).unwrap_or_default());
     }
 }
 
@@ -82,8 +85,17 @@ pub(crate) fn json(node: Node<'static, Host>) -> Value {
 pub(crate) fn wait(node: Node<'static, Host>) -> Option<String> {
     let wait = node.waits_for()?;
     let last = *LAST_REPORT.lock().expect("no thread has panicked");
-    let Some((report, at)) = last.filter(|last| last.0.wait == Some(wait)) else { return Some(wait.to_string()) };
-    Some(format!("{wait} (for {} s)", (Duration::from_micros(report.duration.0) + at.elapsed()).as_secs()))
+    let duration = last.filter(|last| last.0.wait == Some(wait)).map(|(report, at)| {
+        format!(" (for {} s)", (Duration::from_micros(report.duration.0) + at.elapsed()).as_secs())
+    });
+    Some(format!("{wait}{}{}", duration.unwrap_or_default(), address_problem(node)))
+}
+
+/// Returns what may be wrong with the address of a missing peer, as an addition to a wait.
+fn address_problem(node: Node<'static, Host>) -> String {
+    let peers = NodeSet::first(32).iter().filter_map(|id| node.peer_status(id));
+    let mut missing = peers.filter(|peer| peer.silence.is_none_or(|silence| silence > SILENCE));
+    missing.find_map(|peer| names::problem_of(peer.id)).map(|problem| format!("; {problem}")).unwrap_or_default()
 }
 
 /// Returns when each peer was last heard. A leader adds how many entries are durable there.

@@ -5,9 +5,10 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::UdpSocket;
 use std::process::Stdio;
 
+use quoring_kit::Ended;
 use serde_json::json;
 
-use super::common::{Expected, addresses, command, path, quoring};
+use super::common::{Expected, addresses, command, path, quoring, write};
 
 #[test]
 fn a_cluster_in_one_terminal_survives_a_killed_node() {
@@ -67,4 +68,22 @@ fn a_replaced_node_gets_a_generation_unless_they_are_held() {
         run(options, &[1]);
         assert_eq!(quoring("inspect data/node-1 --json").json(0)["state"]["generations"], generations);
     }
+}
+
+#[test]
+fn a_start_that_only_an_operator_can_mend_has_its_own_exit_code_on_request() {
+    let address = addresses().remove(0);
+    let start = |options: &str| {
+        let mut node = command(&format!("serve 0 --peers {address} --dir data {options}"));
+        Ended::run(&mut node, b"stop\n").code
+    };
+    write("first", "first");
+    write("other", "other");
+    assert_eq!(start("--existing --sysexits"), 2, "the disk may be mounted later");
+    assert_eq!(start("--machine-id first --timeout 1s"), 0);
+    for wrong in ["--machine-id other", "--timeout soon"] {
+        assert_eq!([start(wrong), start(&format!("{wrong} --sysexits"))], [2, 78], "{wrong}");
+    }
+    let _taken = UdpSocket::bind(&address).unwrap();
+    assert_eq!(start("--sysexits"), 2, "the port may become free");
 }

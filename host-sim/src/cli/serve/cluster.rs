@@ -25,6 +25,8 @@ struct NodeProcess(Child);
 
 /// Runs all nodes until standard input ends or the user quits.
 pub(super) fn run(addresses: Vec<Address>, options: &Serve) -> Result<bool> {
+    #[cfg(unix)]
+    crate::key_value::signals::ignore_harmless()?;
     // On a terminal, the first lines are a table. Clear the screen, and let only the others scroll.
     control(&format!("\x1b[2J\x1b[{0}r\x1b[{0};1H", addresses.len() + 3));
     let start = |id| NodeProcess::start(id, &addresses, options).map(Some);
@@ -88,7 +90,7 @@ impl NodeProcess {
         let peers = addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
         let mut command = Command::new(env::current_exe()?);
         command.args(["serve", &id.to_string(), "--peers", &peers]);
-        command.args(["--timeout", &(options.timeout.0 / 1000).to_string(), "--dir"]).arg(&options.dir);
+        command.args(["--timeout", &format!("{}us", options.timeout.0), "--dir"]).arg(&options.dir);
         command.args(options.existing.then_some("--existing"));
         command.args(options.hold_generations.then_some("--hold-generations"));
         if let Some(file) = &options.machine_id {
