@@ -90,8 +90,8 @@ impl NamedFile {
         let _ = ioctl_getflags(&self.file).and_then(|flags| ioctl_setflags(&self.file, flags | IFlags::NOCOW));
     }
 
-    /// Reserves the blocks that the file lacks, as after it was moved by a tool that skips zeros. Not
-    /// all file systems can do that.
+    /// Reserves the blocks that the file lacks, as after it was moved by a tool that skips zeros.
+    /// Not all file systems can do that.
     #[cfg(target_os = "linux")]
     pub(super) fn fill_holes(&self) {
         use rustix::fs::{FallocateFlags, fallocate};

@@ -218,7 +218,8 @@ fn fail_each_sync(history: &[Change], mut random: impl FnMut(usize) -> usize) {
     for syncs in 0.. {
         let (mut log, _) = start_on(Disk::new(vec![0; BYTES]));
         log.medium_mut().syncs = syncs;
-        let Some(failed) = history.iter().find(|change| !change.succeeds(&mut log)) else { return };
+        let fails = |change: &&Change| !change.succeeds(&mut log) || block_on(log.maintain()).is_err();
+        let Some(failed) = history.iter().find(fails) else { return };
         for round in 0..24 {
             let mut disk = log.medium_mut().after_failed_sync(|versions| if round == 0 { 0 } else { random(versions) });
             disk.evict(|| round % 3 == 1 && random(2) == 0);
