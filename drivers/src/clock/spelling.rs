@@ -24,7 +24,7 @@ impl MachineId<'_> {
             return self.0.into();
         }
         if self.is_blank() {
-            return Vec::new();
+            return if owner == 0 { Vec::new() } else { self.0.into() };
         }
         let Some(text) = self.text() else { return self.0.into() };
         // A new log takes a usual spelling as it is, so that version 0.1.2 can open it.

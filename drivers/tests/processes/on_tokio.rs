@@ -19,6 +19,8 @@ mod example;
 
 type Counter = Service<ByteState<1>>;
 
+const SMALL: FileSize = FileSize { page: 8192, log_pages: 32, snapshot_pages: 1 };
+
 fn count(counter: &mut [u8; 1], command: &[u8]) -> Response {
     assert_ne!(command, b"panic");
     counter[0] += 1;
@@ -146,6 +148,34 @@ async fn a_service_knows_its_machine_however_the_id_was_saved() {
     start(settings).await.unwrap();
 }
 
+/// Runs a new cluster until all its nodes have a command, and returns their folders.
+async fn used_folders(name: &str) -> Vec<PathBuf> {
+    let mut services = Vec::new();
+    for mut settings in settings::<3>(name) {
+        settings.size = SMALL;
+        services.push((settings.folder.clone(), start(settings).await.unwrap()));
+    }
+    for (_, service) in &services {
+        service.propose(b"add").await.unwrap();
+    }
+    services.into_iter().map(|(folder, _)| folder).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_service_with_the_folder_of_another_cluster_says_so() {
+    let (own, other) = tokio::join!(used_folders("own"), used_folders("other"));
+    let mut services = Vec::new();
+    for (mut settings, original) in settings::<3>("mixed").into_iter().zip([&own[0], &own[1], &other[2]]) {
+        settings.size = SMALL;
+        copy_log(original, &settings.folder);
+        services.push(start(settings).await.unwrap());
+    }
+    services[0].propose(b"add").await.unwrap();
+    let is_named = |wait: &Wait| matches!(wait, Wait::OtherCluster { .. });
+    let wait = await_some("the cause", || services[2].node().waits_for().filter(is_named));
+    assert_contains(&wait.to_string(), &["another cluster"]);
+}
+
 /// Nothing is sent to the other address, because the node could not open its log either.
 #[tokio::test]
 async fn a_service_refuses_a_loopback_address_among_other_machines() {
@@ -180,7 +210,7 @@ impl Application for Backlog {
 #[tokio::test]
 async fn a_state_that_has_outgrown_its_snapshots_can_be_made_smaller() {
     let [mut settings] = settings("backlog");
-    settings.size = FileSize { page: 8192, log_pages: 32, snapshot_pages: 1 };
+    settings.size = SMALL;
     settings.config.snapshot_after = 10;
     let service = Service::start(settings, Backlog(Vec::new())).await.unwrap();
     for (command, is_too_large) in [(&[1; 1000][..], true), (&[], false)] {

@@ -145,8 +145,8 @@ fn random() -> Result<[u8; 16], String> {
     Ok(bytes)
 }
 
-/// Creates the file as a whole, for the readers of the file `model` if there is one. Returns `false`
-/// if it exists: another node may have been faster.
+/// Creates the file as a whole, for the readers of the file `model` if there is one. Returns
+/// `false` if it exists: another node may have been faster.
 fn create_file(path: &Path, key: KeyBytes, model: Option<&Path>) -> Result<bool, String> {
     let failed = |error| format!("cannot create the key {}: {error}; use a writable folder", path.display());
     path.parent().map_or(Ok(()), fs::create_dir_all).map_err(failed)?;

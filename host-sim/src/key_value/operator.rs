@@ -20,7 +20,7 @@ use super::{input, status};
 const READY_TIME: Duration = Duration::from_secs(30);
 
 /// The pause between two of its attempts.
-const READY_PAUSE: Duration = Duration::from_millis(20);
+const READY_PAUSE: Duration = Duration::from_millis(50);
 
 /// The time after which `ready` gives up on voters that it cannot ask.
 const BLOCKED_TIME: Duration = Duration::from_secs(5);

@@ -1,8 +1,8 @@
 //! Whether the cluster can spare a node.
 //!
 //! A follower hears only its leader, and a leader misses a node only after a timeout. So the node
-//! asks each voter for a value, as a client does. One that replies runs, has a leader and has caught
-//! up, whatever its version.
+//! asks each voter for a value, as a client does. One that replies runs, has a leader and has
+//! caught up, whatever its version.
 
 use std::sync::mpsc;
 use std::thread;
