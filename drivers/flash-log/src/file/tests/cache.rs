@@ -146,15 +146,16 @@ fn history(random: &mut impl FnMut(usize) -> usize) -> Vec<Change> {
 }
 
 /// Returns a history without snapshots, whose many votes make the log merge its pages. The oldest
-/// ones have the fewest entries, so the first merge leaves the newest page alone.
+/// one has a single entry, so the first merge leaves the newest page alone.
 fn history_of_merges() -> Vec<Change> {
     let mut content = Content::default();
     let next = |number: u8| {
         let before = content.clone();
-        let bytes = [vote().repeat(usize::from(15 - number / 3)), content.add(&[number])].concat();
+        let entry = if number == 0 || number > 3 { content.add(&vec![7; usize::from(number) * 3]) } else { Vec::new() };
+        let bytes = [vote().repeat(12), entry].concat();
         Change { snapshot: None, bytes, contents: vec![before, content.clone()] }
     };
-    (0..40).map(next).collect()
+    (0..20).map(next).collect()
 }
 
 /// Power fails at each sync of the history, and random sectors survive. The log must hold
@@ -218,8 +219,11 @@ fn fail_each_sync(history: &[Change], mut random: impl FnMut(usize) -> usize) {
     for syncs in 0.. {
         let (mut log, _) = start_on(Disk::new(vec![0; BYTES]));
         log.medium_mut().syncs = syncs;
-        let fails = |change: &&Change| !change.succeeds(&mut log) || block_on(log.maintain()).is_err();
-        let Some(failed) = history.iter().find(fails) else { return };
+        // Maintenance after each change would merge pages before there are three.
+        let fails = |(number, change): &(usize, &Change)| {
+            !change.succeeds(&mut log) || number % 8 == 7 && (0..4).any(|_| block_on(log.maintain()).is_err())
+        };
+        let Some((_, failed)) = history.iter().enumerate().find(fails) else { return };
         for round in 0..24 {
             let mut disk = log.medium_mut().after_failed_sync(|versions| if round == 0 { 0 } else { random(versions) });
             disk.evict(|| round % 3 == 1 && random(2) == 0);
