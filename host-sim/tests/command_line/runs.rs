@@ -235,7 +235,7 @@ fn an_input_error_is_one_line() {
 }
 
 #[test]
-fn sizes_can_have_units_and_times_need_one() {
+fn sizes_and_times_can_have_units() {
     write("dump", "x");
     // No-break spaces, because `quoring` splits the arguments at ordinary ones.
     for (size, bytes) in [("2k", 2048), ("4KiB", 4096), ("4\u{a0}kB", 4096), ("1M", 1 << 20), ("0X8_C0fb", 0x8_C0FB)] {
@@ -246,10 +246,10 @@ fn sizes_can_have_units_and_times_need_one() {
     }
     quoring(format!("{WEAR} 1M")).text(0);
     let within = |time: &str| quoring(format!("{BOUND} --write 0ms --timeout 1s --within={time}"));
-    for (time, micros) in [("300us", 300), ("20ms", 20_000), ("0.5s", 500_000), ("2\u{a0}ms", 2_000)] {
+    for (time, micros) in [("300us", 300), ("20ms", 20_000), ("20", 20_000), ("0.5s", 500_000), ("2\u{a0}ms", 2_000)] {
         assert_eq!(within(time).json(1)["within"]["us"], micros);
     }
-    for time in ["", "20", "ms", "-1ms", "1h", "NaNs", "4000s"] {
+    for time in ["", "0.5", "ms", "-1ms", "1h", "NaNs", "4000s"] {
         within(time).refused("invalid value");
     }
 }
