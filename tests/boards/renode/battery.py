@@ -55,6 +55,9 @@ def one_board_loses_power_and_another_closes_the_contactor(battery: Battery) -> 
 
 
 def the_contactor_opens_after_its_timeout(battery: Battery) -> None:
+    # The time runs from when the leader accepts the press. The first one after a restart of its
+    # board is late, because that must open a session.
+    battery.close()
     battery.close()
     assert battery.driver_after(HOLD - 1)
     assert not battery.driver_after(0.6)
