@@ -85,9 +85,9 @@ typedef struct {
  * node that has stopped. */
 int quoring_diagnose(quoring_t *node, quoring_diagnosis_t *diagnosis);
 
-/* Does the same, and fills the data of a health frame. Send it with an identifier of your own plus
- * the id of the node, outside of the cluster's 32. `quoring watch` reads such frames. */
-int quoring_health(quoring_t *node, quoring_diagnosis_t *diagnosis, uint8_t data[8]);
+/* Does the same, and fills the eight bytes of a health frame. Send it with an identifier of your
+ * own plus the id of the node, outside of the cluster's 32. `quoring watch` reads such frames. */
+int quoring_health(quoring_t *node, quoring_diagnosis_t *diagnosis, uint8_t *data);
 
 /* Writes the sentence for a trouble, with the way out; it is empty for QUORING_CAUSE_NONE. It ends
  * with a zero, and is cut to `size` bytes; 256 are enough. Only this function links the texts. */
