@@ -1,13 +1,17 @@
 //! Logs as people save them work, or get a message that names the cause.
 
+#[cfg(unix)]
 use std::io::{BufRead, BufReader, Read, Write};
+#[cfg(unix)]
 use std::process::Stdio;
 
 use quoring_kit::Random;
 
 use super::machine::{CLASSIC, EXTENDED, FD, Product};
 use super::{findings, watch};
-use crate::common::{Expected, command, contains, quoring, write};
+#[cfg(unix)]
+use crate::common::command;
+use crate::common::{Expected, contains, quoring, write};
 
 /// Returns the log of a cluster whose leader loses its power.
 pub(super) fn power_cut(product: Product) -> String {
