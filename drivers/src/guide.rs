@@ -29,23 +29,107 @@ macro_rules! listings {
     )*};
 }
 
-// Start
+// From nothing to a product in C
 pages! {
-    /// From one node to three on your computer, with a leader that loses power.
-    first_steps: "guide/first-steps.md"
-
-    /// How to use Quoring from C and C++.
-    c: "guide/c.md"
-
-    /// How a cluster works, and what its words mean.
+    /// How a cluster works, and four rules for your code.
     concepts: "guide/concepts.md"
 
-    /// Each known way to lose a command or to drive two outputs, and how to avoid it.
+    /// A product in C: a state, a command, and a device on the bus.
+    c: "guide/c.md"
+
+    /// How to test a product in C with power cuts and loose plugs.
+    c_testing: "guide/c-testing.md"
+
+    /// How only one board drives a pin or a drive.
+    control: "guide/control.md" {
+        listings! {
+            /// The firmware of the test boards that drives an output.
+            firmware: "guide/rustdoc/output.txt"
+        }
+    }
+
+    /// The timeout, the firmware and the first boards of a product on an STM32.
+    c_ports: "guide/c-ports.md"
+
+    /// A checklist, the guarantees, and each known exception.
     limits: "guide/limits.md"
 }
 
-// Build
+// For the designer of a product
 pages! {
+    /// How to use C with an RTOS, another chip, or drivers of your own.
+    ports: "guide/ports.md"
+
+    /// Where the log goes, and how long the flash lasts.
+    flash: "guide/flash.md"
+
+    /// Which identifiers a cluster takes on CAN, how much of the bus, and how fast it fails over.
+    can: "guide/can.md"
+
+    /// How the holder of the lease commands a drive on the bus, and how a panel is heard once.
+    devices: "guide/devices.md"
+
+    /// How soon and to which board the output passes.
+    takeover: "guide/takeover.md"
+
+    /// How the next board continues a control loop without a jump.
+    ///
+    #[cfg_attr(doc, doc = include_str!("../guide/rustdoc/pictures.txt"))]
+    regulators: "guide/regulators.md" {
+        listings! {
+            /// The part of the example `regulator` that runs on each board.
+            controller: "examples/regulator/controller.rs"
+        }
+    }
+
+    /// How to send commands and to read the state, and what is guaranteed.
+    clients: "guide/clients.md"
+
+    /// Time stamps in entries, and timers of the application.
+    time: "guide/time.md"
+
+    /// How the log stays small.
+    snapshots: "guide/snapshots.md"
+
+    /// How to add, remove and exchange nodes while the cluster runs, and how to use a witness.
+    members: "guide/members.md"
+
+    /// What authentication protects, and how to install and replace keys.
+    security: "guide/security.md"
+
+    /// Which sizes and timeouts to choose.
+    tuning: "guide/tuning.md"
+
+    /// What the words of this guide mean.
+    glossary: "guide/glossary.md"
+}
+
+// For whoever runs the machine
+pages! {
+    /// What to do when a board dies, a configuration is wrong, or new firmware comes.
+    operations: "guide/operations.md"
+
+    /// What is wrong with a node, as a number and as a frame on the bus.
+    diagnosis: "guide/diagnosis.md"
+
+    /// What a CAN adapter shows of a cluster: its story, its faults and its reserve.
+    watch: "guide/watch.md"
+
+    /// Pages that show what a cluster did, and what a flash chip holds.
+    ///
+    // rustdoc copies no pictures, so `.ci/docs.py --write` turns them into text.
+    #[cfg_attr(doc, doc = include_str!("../guide/rustdoc/pictures.txt"))]
+    pictures: "guide/pictures.md"
+
+    /// How to bring a running cluster to a new version of Quoring, and back.
+    updating: "guide/updating.md"
+}
+
+// For Rust
+pages! {
+    /// Three nodes on your computer, with a leader that loses power.
+    first_steps: "guide/first-steps.md"
+
     /// How to set up a project for a chip: memory, ids, clock, output and watchdog.
     board: "guide/board.md" {
         /// Programs for boards that you can buy.
@@ -86,12 +170,6 @@ pages! {
     /// How to add a node to firmware with an executor.
     integration: "guide/integration.md"
 
-    /// How to get from the C library to a product on a board.
-    c_ports: "guide/c-ports.md"
-
-    /// Where the log goes, and how long the flash lasts.
-    flash: "guide/flash.md"
-
     /// Which transport fits which network.
     links: "guide/links.md" {
         listings! {
@@ -100,90 +178,30 @@ pages! {
         }
     }
 
-    /// Which identifiers a cluster takes on CAN, how much of the bus, and how fast it fails over.
-    can: "guide/can.md"
-
-    /// What authentication protects, and how to install and replace keys.
-    security: "guide/security.md"
-
-    /// How the holder of the lease commands a drive on the bus, and how a panel is heard once.
-    devices: "guide/devices.md"
-
-    /// Which node may drive an output now, and how soon another one takes over.
-    control: "guide/control.md" {
-        listings! {
-            /// The firmware of the test boards that drives an output.
-            firmware: "guide/rustdoc/output.txt"
-        }
-    }
-
-    /// How the next board continues a control loop without a jump.
-    ///
-    #[cfg_attr(doc, doc = include_str!("../guide/rustdoc/pictures.txt"))]
-    regulators: "guide/regulators.md" {
-        listings! {
-            /// The part of the example `regulator` that runs on each board.
-            controller: "examples/regulator/controller.rs"
-        }
-    }
-
-    /// How to send commands and to read the state, and what is guaranteed.
-    clients: "guide/clients.md"
-
-    /// Time stamps in entries, and timers of the application.
-    time: "guide/time.md"
-
-    /// How the log stays small.
-    snapshots: "guide/snapshots.md"
-
-    /// Which sizes and timeouts to choose.
-    tuning: "guide/tuning.md"
-
     /// How to test an application, a store, a transport or a clock.
     testing: "guide/testing.md"
 
-    /// How to test an application and a port in C.
-    c_testing: "guide/c-testing.md"
+    /// The crates and their features, and how to get them with and without a network.
+    packages: "guide/packages.md"
+}
 
+// For Linux
+pages! {
     /// How to share a state between programs on `tokio`, and to run a job on one of them.
     tokio: "guide/tokio.md"
 
     /// How to run a node, its application and its clients on one thread of a host.
     linux: "guide/linux.md"
-}
-
-// Operate
-pages! {
-    /// What to do when a board dies, a configuration is wrong, or new firmware comes.
-    operations: "guide/operations.md"
-
-    /// What is wrong with a node, as a number and as a frame on the bus.
-    diagnosis: "guide/diagnosis.md"
-
-    /// What a CAN adapter shows of a cluster: its story, its faults and its reserve.
-    watch: "guide/watch.md"
-
-    /// How to add, remove and exchange nodes while the cluster runs, and how to use a witness.
-    members: "guide/members.md"
-
-    /// How to bring a running cluster to a new version of Quoring, and back.
-    updating: "guide/updating.md"
-
-    /// Pages that show what a cluster did, and what a flash chip holds.
-    ///
-    // rustdoc copies no pictures, so `.ci/docs.py --write` turns them into text.
-    #[cfg_attr(doc, doc = include_str!("../guide/rustdoc/pictures.txt"))]
-    pictures: "guide/pictures.md"
 
     /// How to install, monitor and restart `quoring serve`.
     serve: "guide/serve.md"
+
+    /// How a program in another language uses the key-value store of `quoring serve`.
+    protocol: "guide/protocol.md"
 }
 
-// Reference
+// What you can rely on
 pages! {
-    /// The crates and their features, and how to get them with and without a network.
-    packages: "guide/packages.md"
-
     /// What stays the same in later versions.
     stability: "guide/stability.md"
 
@@ -203,7 +221,4 @@ pages! {
             snapshot: "SNAPSHOT.md"
         }
     }
-
-    /// How a program in another language uses the key-value store of `quoring serve`.
-    protocol: "guide/protocol.md"
 }

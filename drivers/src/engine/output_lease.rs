@@ -6,7 +6,7 @@ use quoring_ring::Reader;
 use crate::engine::Common;
 
 /// A handle for the output lease, the right to drive the outputs of a redundant controller. At most
-/// one node holds the lease at any instant. [Control](crate::guide::control) says how to use it.
+/// one node holds the lease at any instant. [Takeover](crate::guide::takeover) has an example.
 ///
 /// The leader holds the lease while a quorum has promised to elect no other leader, and after its
 /// application has applied all commands of earlier leaders. It needs

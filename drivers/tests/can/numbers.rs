@@ -1,17 +1,20 @@
 //! The frames that a cluster needs, its speed and its failover. Each test prints a table, and fails
-//! if a number exceeds its bound, or is far from that in the guide.
+//! if a number exceeds its bound, or is far from the published one.
 
 use quoring::Role::{Follower, Leader};
 
 use crate::*;
 
-/// Checks that the guide has a table with this head, and rows with these names and cells. Figures
-/// may differ by `factor`.
+/// The guide has the tables that a design needs, and the page of results has the others.
+const PAGES: &str = concat!(include_str!("../../guide/can.md"), include_str!("../../../benches/RESULTS.md"));
+
+/// Checks that a page has a table with this head, and rows with these names and cells. Figures may
+/// differ by `factor`.
 pub fn publish(head: &str, factor: f64, rows: impl IntoIterator<Item = (&'static str, Vec<String>)>) {
     let line = "|--:".repeat(head.matches('|').count() - 2);
     let rows = rows.into_iter().map(|(name, cells)| format!("| {name} | {} |\n", cells.join(" | ")));
     let table = format!("{head}\n|---{line}|\n{}", String::from_iter(rows));
-    assert_figures_published(include_str!("../../guide/can.md"), &table, factor);
+    assert_figures_published(PAGES, &table, factor);
 }
 
 pub const RATES: [(&str, Setup); 4] = [

@@ -1,5 +1,6 @@
 //! The program `quoring`, as its users run it.
 
+mod chips;
 mod common;
 mod demonstration;
 mod dumps;

@@ -246,7 +246,7 @@ impl<'a, P: Platform> Node<'a, P> {
     /// If this node leads and `preferred` is up to date, this node hands over to it. If that fails,
     /// it tries again after ten election timeouts, because no commands are accepted during a
     /// transfer. If `preferred` loses the leadership again and again, it gets it back only after
-    /// [a wait that doubles](crate::guide::control#a-board-that-keeps-failing).
+    /// [a wait that doubles](crate::guide::takeover#probation).
     pub async fn prefer_leader(&self, preferred: NodeId) {
         let mut preference = Preference::new(preferred);
         let mut watch = self.watch();
@@ -306,7 +306,7 @@ impl<'a, P: Platform> Node<'a, P> {
     /// the last deadline, so `Instant(0)` makes the node unfit at once. It is fit until the first.
     ///
     /// The output lease never lasts beyond the deadline. After it, a leader hands over to a node
-    /// that is fit. See [control](crate::guide::control).
+    /// that is fit. See [takeover](crate::guide::takeover).
     ///
     /// - A planned handover waits only until the deadline. If you shorten a deadline, it waits for
     ///   the end that the output's timer may still have.
@@ -314,7 +314,7 @@ impl<'a, P: Platform> Node<'a, P> {
     ///   the newest entries, it wins after that delay, passes them on, and hands over.
     /// - A leader that is being removed drives on until one of the new voters is fit.
     /// - A leader whose deadline has run out hands over even if it is fit again, and the cluster
-    ///   [prefers other nodes](crate::guide::control#a-board-that-keeps-failing) for a while.
+    ///   [prefers other nodes](crate::guide::takeover#probation) for a while.
     pub fn set_fit_until(&self, deadline: Instant) {
         let now = self.shared.now();
         self.shared.step(|state| state.raft.set_fit_until(now, deadline));

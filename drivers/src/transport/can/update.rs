@@ -28,7 +28,7 @@ type FragmentId = fn(from: NodeId, to: NodeId) -> Id;
 /// it, a running cluster can change from one to the other node by node, and back.
 ///
 /// `FRAGMENT`, `FRAME` and `NODES` are those of the earlier firmware.
-/// [The guide](crate::guide::can#from-fragments-node-by-node) has the steps.
+/// [The guide](crate::guide::updating#from-fragments-node-by-node) has the steps.
 pub struct CanWithFragments<'b, M: RawMutex, P, C, const FRAGMENT: usize, const FRAME: usize, const NODES: usize> {
     can: &'b Can<'b, M, P, C>,
     id: FragmentId,

@@ -35,7 +35,7 @@ const PROGRAMS: [(&str, &str, Features); 10] = [
     ("a witness on CAN", "NO_NODE-WITNESS-CAN", Features::All),
 ];
 
-const TABLES: SizeTable = SizeTable { page: "drivers/guide/c.md", unit: Unit::Kilobytes };
+const TABLES: SizeTable = SizeTable { page: "drivers/guide/tuning.md", unit: Unit::Kilobytes };
 
 /// Measures the rows, and publishes them.
 pub(crate) fn measure(mode: Mode) -> Result<()> {
