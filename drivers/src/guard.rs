@@ -10,6 +10,18 @@
 //! The stamp is the actuator's own time at which the frame was made, so it tells the frame's age.
 //! All times are milliseconds of the caller's own clock, and may wrap. The bytes are those of
 //! `quoring_guard.h` in C. This module uses nothing else of the library, and stores nothing.
+//!
+//! ```
+//! use quoring::guard::{Device, Guard};
+//!
+//! let (mut guard, mut drive) = (Guard::new(100, 3000, 0x5EED), Device::new());
+//! drive.hear(guard.time(1000), 70_000); // the board has another clock than the actuator
+//! let token = 7; // `lease.token(now)?.0`
+//! let header = drive.header(token, 70_020).unwrap();
+//! assert!(!guard.accept(header, 1500)); // after a wait behind a loose plug
+//! assert!(guard.accept(drive.header(token, 70_500).unwrap(), 1501));
+//! assert!(!guard.is_live(4502));
+//! ```
 
 /// Times and stamps have 24 bits on the bus.
 const STAMP_MASK: u32 = 0xFF_FFFF;

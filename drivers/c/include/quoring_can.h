@@ -17,7 +17,7 @@ enum { QUORING_BUS_ACTIVE, QUORING_BUS_PASSIVE, QUORING_BUS_OFF, QUORING_BUS_FAI
 /* One filter with this mask accepts all 32 identifiers. For 11 bits, use its low 11 bits. */
 #define QUORING_CAN_MASK 0x1FFFFFE0u
 
-/* To add to the memory of a node or a witness. */
+/* To add to the memory of a node or a witness. `frame` is the size of the largest message. */
 #define QUORING_CAN_BYTES(nodes, frame) (768 + 2 * (frame) + ((nodes) - 1) * (640 + 3 * (frame)))
 
 typedef struct {

@@ -1,5 +1,5 @@
 /* Checks the callbacks of a port on the board. Compile check_port.c and check_pair.c with your
- * firmware. They need no allocator and no printf. The manual is drivers/guide/c-testing.md. */
+ * firmware. They need no allocator and no printf. The manual is drivers/guide/ports.md. */
 #ifndef QUORING_CHECK_PORT_H
 #define QUORING_CHECK_PORT_H
 
@@ -16,7 +16,10 @@ extern "C" {
  * such as a log, it changes nothing and returns QUORING_E_NOT_BLANK.
  *
  * Returns QUORING_OK or an error. `text` gets a sentence with the cause, cut to `size` bytes; 256
- * are enough. A fault of the processor in `read` or `write` points to an unaligned `bytes`. */
+ * are enough. A fault of the processor in `read` or `write` points to an unaligned `bytes`.
+ *
+ * It cannot know whether the pages overlap your program. It sends nothing and causes no ECC fault,
+ * and it notices the error code of a HAL only if a callback really fails. */
 int quoring_check_port(const quoring_config_t *config, uint32_t shortest_erase_us, char *text,
                        size_t size);
 
@@ -32,7 +35,8 @@ typedef struct {
     const quoring_can_t *can;       /* with its callbacks */
 
     /* Leave these NULL if the output is no pin. The check switches it on for half a second, so
-     * disconnect the load. Without `set_interrupts`, they stay on meanwhile. */
+     * disconnect the load. Without `set_interrupts`, they stay on meanwhile, as the ports for Zephyr
+     * and ESP-IDF need. */
     void (*drive_until)(uint64_t end_us);
     bool (*is_output_on)(void); /* reads the pin */
     void (*set_interrupts)(bool are_on);
@@ -44,7 +48,8 @@ typedef struct {
 /* Checks that frames keep their order, that 16 can wait for the node, that none is lost during an
  * erase, that the two clocks differ by no more than you have declared, and that the timer ends the
  * output. Call it on both boards within a minute, with the watchdog off and no node on the bus. It
- * takes half a minute, and erases the first page, which must be blank.
+ * takes half a minute, and erases the first page, which must be blank. It sees the clocks only at
+ * today's temperature, so keep a reserve.
  *
  * Returns QUORING_OK or an error. `text` gets a sentence with the cause or with the measurements,
  * cut to `size` bytes; 256 are enough. */

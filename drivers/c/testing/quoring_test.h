@@ -2,6 +2,13 @@
  * virtual time, with faults that follow from a seed. The manual is drivers/guide/c-testing.md.
  *
  * Compile the files rig*.c of this folder with your test. Use one rig at a time, from one thread.
+ *
+ * The rig avoids the known limits, and each erase blocks its board. Three checks can miss a fault:
+ *  - A variable that you forgot to name is noticed only if it changes a state or a response.
+ *  - A pointer that is equal on all boards is recognized only by its high address, as is usual on
+ *    64-bit Linux.
+ *  - A timer that a reset starts again is found only if it runs for at most 30 seconds, and if the
+ *    state stays the same without `operate`.
  */
 #ifndef QUORING_TEST_H
 #define QUORING_TEST_H
@@ -82,7 +89,7 @@ void quoring_rig_variable(quoring_rig_t *rig, void *address, size_t size);
  * and returns that from then on. */
 const char *quoring_rig_run(quoring_rig_t *rig, uint64_t us, uint32_t faults);
 
-/* Ends all faults, also yours, and checks without `operate` that the cluster recovers. Then it
+/* Ends all faults, also yours, and checks without `operate` that the cluster works again. Then it
  * restarts all boards, and checks that no old command switches the output on again. For that, it
  * first waits up to 30 s for the output to go off. Returns the same as quoring_rig_run(). */
 const char *quoring_rig_finish(quoring_rig_t *rig);

@@ -79,6 +79,35 @@ impl<'a, P: Platform> Committed<'a, P> {
     /// Waits for the next step and returns it. After a restart, the first step restores the newest
     /// snapshot. If there is none, it is the first entry of the log.
     ///
+    /// ```
+    /// use quoring::{Committed, Halt, Platform, Step};
+    ///
+    /// async fn apply<P: Platform>(mut committed: Committed<'static, P>) -> Halt {
+    ///     let mut total = 0_u64;
+    ///     loop {
+    ///         match committed.next().await {
+    ///             Ok(Step::Apply(entry)) => {
+    ///                 total += entry.command().len() as u64;
+    ///                 entry.respond(&total.to_le_bytes());
+    ///             }
+    ///             Ok(Step::Save(mut save)) => {
+    ///                 if save.write(&total.to_le_bytes()).await.is_ok() {
+    ///                     let _ = save.finish().await; // if it fails, the node asks again
+    ///                 }
+    ///             }
+    ///             Ok(Step::Restore(mut restore)) => {
+    ///                 let mut bytes = [0; 8];
+    ///                 if restore.read(&mut bytes).await == Ok(8) && restore.finish().is_ok() {
+    ///                     total = u64::from_le_bytes(bytes);
+    ///                 }
+    ///             }
+    ///             Ok(Step::Timer(_)) => {} // comes only if you set a timer
+    ///             Err(halt) => return halt,
+    ///         }
+    ///     }
+    /// }
+    /// ```
+    ///
     /// Cancel-safe.
     ///
     /// # Errors

@@ -19,6 +19,32 @@ pub const PIECE: usize = 64;
 ///
 /// The same commands must lead to the same state and to the same responses on every node. So do not
 /// read clocks, sensors or random numbers here: put such values into the commands.
+///
+/// ```
+/// use quoring::Response;
+/// use quoring::plain::{PlainEntry, StateMachine, StateRefused};
+///
+/// struct Counter(u32);
+///
+/// impl StateMachine for Counter {
+///     fn apply(&mut self, entry: &PlainEntry<'_>) -> Response {
+///         if entry.command() == b"count" { self.0 = self.0.wrapping_add(1); }
+///         self.0.to_le_bytes().into()
+///     }
+///
+///     fn save(&self, offset: usize, piece: &mut [u8]) -> usize {
+///         if offset > 0 { return 0; } // the state fits into the first piece
+///         piece[..4].copy_from_slice(&self.0.to_le_bytes());
+///         4
+///     }
+///
+///     fn restore(&mut self, _offset: usize, piece: &[u8]) -> Result<(), StateRefused> {
+///         if piece.is_empty() { return Ok(()); } // the end of the snapshot
+///         self.0 = u32::from_le_bytes(piece.try_into().map_err(|_| StateRefused)?);
+///         Ok(())
+///     }
+/// }
+/// ```
 pub trait StateMachine {
     /// Applies a command, and returns the response to its client. After a start, it is called again
     /// for the commands since the last snapshot.

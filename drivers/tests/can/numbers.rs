@@ -5,16 +5,13 @@ use quoring::Role::{Follower, Leader};
 
 use crate::*;
 
-/// The guide has the tables that a design needs, and the page of results has the others.
-const PAGES: &str = concat!(include_str!("../../guide/can.md"), include_str!("../../../benches/RESULTS.md"));
-
-/// Checks that a page has a table with this head, and rows with these names and cells. Figures may
-/// differ by `factor`.
+/// Checks that the page of results has a table with this head, and rows with these names and cells.
+/// Figures may differ by `factor`.
 pub fn publish(head: &str, factor: f64, rows: impl IntoIterator<Item = (&'static str, Vec<String>)>) {
     let line = "|--:".repeat(head.matches('|').count() - 2);
     let rows = rows.into_iter().map(|(name, cells)| format!("| {name} | {} |\n", cells.join(" | ")));
     let table = format!("{head}\n|---{line}|\n{}", String::from_iter(rows));
-    assert_figures_published(PAGES, &table, factor);
+    assert_figures_published(include_str!("../../../benches/RESULTS.md"), &table, factor);
 }
 
 pub const RATES: [(&str, Setup); 4] = [

@@ -188,12 +188,12 @@ mod clients {
 
     /// Starts the client in this language, which also names its interpreter.
     fn start(language: &str, peers: &str, arguments: &[&str]) -> Child {
-        let code = blocks(language).next().expect("a client");
+        
         let mut client = Command::new("timeout");
         client.arg(TIMEOUT.as_secs().to_string());
         match language {
-            "python" => client.args(["python3", "-c", code]),
-            _ => client.args(["bash", "-c", code, "kv.sh"]),
+            "python" => client.args(["python3", "-c", include_str!("../../../drivers/examples/clients/kv.py")]),
+            _ => client.args(["bash", "-c", include_str!("../../../drivers/examples/clients/kv.sh"), "kv.sh"]),
         };
         client.args(arguments).env("PEERS", peers).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
     }

@@ -1,5 +1,5 @@
 /* The port for the Raspberry Pi Pico SDK 2, in a main loop. Call all of it on one core. If the
- * other core runs, it must call flash_safe_execute_core_init() first. The chapter "Ports for C"
+ * other core runs, it must call flash_safe_execute_core_init() first. The README beside this folder
  * says on what it has run. */
 #ifndef QUORING_PICO_H
 #define QUORING_PICO_H

@@ -2,8 +2,8 @@
  *
  * Compile its sources with the name of the family defined, such as QUORING_STM32G0. Your program
  * sets up the clocks and the pins, and enables the clocks of TIM2 and of the CAN controller. The
- * first three parts below work without each other. The chapter "Ports for C" says on what the port
- * has run.
+ * first three parts below work without each other. The README beside this folder says on what the
+ * port has run.
  */
 #ifndef QUORING_STM32_H
 #define QUORING_STM32_H

@@ -81,6 +81,34 @@ impl<'s, 'a, P: Platform> Save<'s, 'a, P> {
     /// The node requests no other snapshot until this one is finished or dropped. Commands wait
     /// while this call writes the sessions, and whenever a page of the snapshot is erased.
     ///
+    /// ```
+    /// use quoring::dependencies::embassy_sync::channel::Channel;
+    /// use quoring::mutex::CriticalSectionRawMutex;
+    /// use quoring::{Platform, Save, SaveError};
+    ///
+    /// type State = [u8; 4096];
+    /// type Copies<P> = Channel<CriticalSectionRawMutex, (Save<'static, 'static, P>, State), 1>;
+    ///
+    /// /// Call this for `Step::Save`.
+    /// async fn copy<P: Platform>(
+    ///     save: Save<'_, 'static, P>,
+    ///     state: &State,
+    ///     copies: &Copies<P>,
+    /// ) -> Result<(), SaveError> {
+    ///     copies.send((save.detach().await?, *state)).await;
+    ///     Ok(())
+    /// }
+    ///
+    /// /// Call this in a loop in another task. After an error, the node asks for a snapshot again.
+    /// async fn write_copy<P: Platform>(copies: &Copies<P>) -> Result<(), SaveError> {
+    ///     let (mut save, state) = copies.receive().await;
+    ///     for piece in state.chunks(64) {
+    ///         save.write(piece).await?;
+    ///     }
+    ///     save.finish().await
+    /// }
+    /// ```
+    ///
     /// # Errors
     /// See [`SaveError`].
     pub async fn detach(mut self) -> Result<Save<'a, 'a, P>, SaveError> {

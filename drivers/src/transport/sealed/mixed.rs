@@ -15,7 +15,15 @@ use crate::{Clock, Transport};
 /// A transport that accepts unsealed and sealed frames, so that a running cluster can change to
 /// [`Sealed`] node by node. **It protects against nothing.**
 ///
-/// [The guide](crate::guide::security#sealing-a-running-cluster) has the steps.
+/// It takes three versions of the firmware. Install each on all nodes and the witness before the
+/// next, and keep the cluster id, because the log belongs to it. To go back, reverse the order.
+///
+/// 1. Install `Mixed::sending_plain(sealed)`. Add 16 bytes to `FRAME`, in `Resources` and in the
+///    link. If the link cannot carry more, all commands must be 16 bytes below the old limit,
+///    including those still in the log.
+/// 2. Install `Mixed::sending_sealed(sealed)`. After each node, look at `sealed().counts()` on all
+///    nodes. If `unknown_key` grows, correct the key before you go on.
+/// 3. Install `sealed` itself. **Only now is the link protected.**
 pub struct Mixed<M: RawMutex, T, C, const PEERS: usize, K = SipMac> {
     sealed: Sealed<M, T, C, PEERS, K>,
     sends_sealed: bool,
