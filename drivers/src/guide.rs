@@ -197,7 +197,7 @@ pages! {
     serve: "guide/serve.md"
 
     /// How a program in another language uses the key-value store of `quoring serve`.
-    protocol: "guide/protocol.md"
+    protocol: "PROTOCOL.md"
 }
 
 // What you can rely on

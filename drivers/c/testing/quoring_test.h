@@ -59,7 +59,7 @@ typedef struct {
 enum {
     QUORING_FAULT_POWER = 1,     /* of one board or of all, also within a write or an erase */
     QUORING_FAULT_PLUG = 2,      /* a board loses its link */
-    QUORING_FAULT_LOSS = 4,      /* frames get lost, or come twice */
+    QUORING_FAULT_LOSS = 4,      /* frames or datagrams get lost, or come twice */
     QUORING_FAULT_BLANK = 8,     /* a blank board replaces one, while the cluster is healthy */
     QUORING_FAULT_DRIFT = 16,    /* the clocks differ by up to `lease_drift_ppm` */
     QUORING_FAULT_FIRMWARE = 32, /* boards get the new firmware, and go back until all have it */

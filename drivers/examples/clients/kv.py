@@ -1,4 +1,4 @@
-"""A client of `quoring serve`, for Python 3.7 or later. The guide's protocol.md explains it."""
+"""A client of `quoring serve`, for Python 3.7 or later. drivers/PROTOCOL.md explains it."""
 import itertools
 import os
 import random

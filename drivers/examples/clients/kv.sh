@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A client of `quoring serve`. The guide's protocol.md explains it. It needs `sed`, and `timeout`
+# A client of `quoring serve`. drivers/PROTOCOL.md explains it. It needs `sed`, and `timeout`
 # from the GNU core utilities.
 export LC_ALL=C # strings are bytes
 nodes=${PEERS:?}

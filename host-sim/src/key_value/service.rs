@@ -1,7 +1,7 @@
 //! The server for clients: one line of text for each request and each reply, over TCP. Every node
 //! serves clients.
 //!
-//! The guide describes the protocol, and how it may change: `drivers/guide/protocol.md` in the
+//! The guide describes the protocol, and how it may change: `drivers/PROTOCOL.md` in the
 //! repository, or `quoring::guide::protocol`.
 
 use std::cell::Cell;

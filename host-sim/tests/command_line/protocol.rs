@@ -1,4 +1,4 @@
-//! Checks the page `drivers/guide/protocol.md`: its examples, its limits and its two clients run
+//! Checks the page `drivers/PROTOCOL.md`: its examples, its limits and its two clients run
 //! against processes of `quoring serve`.
 
 use std::io::{Read, Write};
@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::common::{addresses, command};
 
-const PAGE: &str = include_str!("../../../drivers/guide/protocol.md");
+const PAGE: &str = include_str!("../../../drivers/PROTOCOL.md");
 
 /// The longest time that a test waits for anything.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -188,7 +188,6 @@ mod clients {
 
     /// Starts the client in this language, which also names its interpreter.
     fn start(language: &str, peers: &str, arguments: &[&str]) -> Child {
-        
         let mut client = Command::new("timeout");
         client.arg(TIMEOUT.as_secs().to_string());
         match language {

@@ -1,5 +1,5 @@
-/* The port for Zephyr 3.7 and later. CONFIG_QUORING_PORT adds it, with quoring_task.h. The chapter
- * "Other ports for C" says on what it has run. It finds its devices in the devicetree:
+/* The port for Zephyr 3.7 and later. CONFIG_QUORING_PORT adds it, with quoring_task.h. The README
+ * beside this folder says on what it has run. It finds its devices in the devicetree:
  *
  *     / {
  *         chosen {
