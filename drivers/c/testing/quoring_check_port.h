@@ -35,8 +35,8 @@ typedef struct {
     const quoring_can_t *can;       /* with its callbacks */
 
     /* Leave these NULL if the output is no pin. The check switches it on for half a second, so
-     * disconnect the load. Without `set_interrupts`, they stay on meanwhile, as the ports for Zephyr
-     * and ESP-IDF need. */
+     * disconnect the load. Without `set_interrupts`, they stay on meanwhile, as the ports for
+     * Zephyr and ESP-IDF need. */
     void (*drive_until)(uint64_t end_us);
     bool (*is_output_on)(void); /* reads the pin */
     void (*set_interrupts)(bool are_on);
