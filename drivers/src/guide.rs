@@ -163,6 +163,9 @@ pages! {
     /// What a CAN adapter shows of a cluster: its story, its faults and its reserve.
     watch: "guide/watch.md"
 
+    /// How a second link keeps the cluster working when a wire breaks.
+    two_links: "guide/two-links.md"
+
     /// How to add, remove and exchange nodes while the cluster runs, and how to use a witness.
     members: "guide/members.md"
 

@@ -9,6 +9,7 @@
 //! | `half_duplex` | `serial` | medium access for `serial` on a shared line: RS-485 |
 //! | [`memory`] | | nodes in one process or firmware |
 //! | [`radio`] | | packet radios, which cannot send and receive at the same time |
+//! | [`redundant`] | | two links as one, for a node without an executor |
 //! | `sealed` | `sealed` | any of the others, with authentication |
 //! | `serial` | `serial` | byte streams of `embedded-io-async`: UART, RS-485, USB CDC |
 //! | `udp` | `std` | UDP sockets of a host |
@@ -32,6 +33,7 @@ pub mod fragment;
 pub mod half_duplex;
 pub mod memory;
 pub mod radio;
+pub mod redundant;
 #[cfg(feature = "sealed")]
 pub mod sealed;
 #[cfg(feature = "serial")]

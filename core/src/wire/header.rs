@@ -146,8 +146,14 @@ pub(crate) fn kind(bytes: &[u8]) -> u8 {
     bytes.first_chunk::<HEADER>().map_or(0, u8_at::<4, HEADER>) & ((1 << KIND_BITS) - 1)
 }
 
+/// Returns whether a frame is an append, or the response of a follower that has accepted one.
+pub fn is_replication(bytes: &[u8]) -> bool {
+    matches!(kind(bytes), super::APPEND | super::APPEND_RESPONSE)
+}
+
 /// Returns the sender of a frame, if it is from another node and for node `to`.
-pub(crate) fn sender_to(bytes: &[u8], to: NodeId) -> Option<NodeId> {
+#[inline]
+pub fn sender_to(bytes: &[u8], to: NodeId) -> Option<NodeId> {
     let header = bytes.first_chunk::<HEADER>()?;
     NodeId::new(u8_at::<6, HEADER>(header)).filter(|&from| from != to && u8_at::<7, HEADER>(header) == to.get())
 }

@@ -26,6 +26,8 @@ enum {
     QUORING_CAUSE_DRIVER_ERRORS = 14,
     QUORING_CAUSE_ALONE = 15,
     QUORING_CAUSE_CANNOT_SEND = 16,
+    QUORING_CAUSE_FIRST_LINK = 17,
+    QUORING_CAUSE_SECOND_LINK = 18,
     QUORING_CAUSE_LOST_MESSAGES = 19,
 
     /* Settings and logs that differ between nodes. */

@@ -8,6 +8,7 @@ pub mod can;
 pub mod digests;
 pub mod rs485;
 pub mod time;
+pub mod two_links;
 pub mod versions;
 #[cfg_attr(not(feature = "witness"), path = "additions/without_witness.rs")]
 pub mod witness;
@@ -26,6 +27,7 @@ pub enum Kind {
     Digests,
     Witness,
     Hooks,
+    SecondLink,
 }
 
 /// The lowest bit rate of a bus. A smaller number is in kbit/s by mistake.
@@ -41,5 +43,5 @@ pub fn tune(additions: &RawAdditions, config: &mut Config) -> Result<(), Code> {
     if let Some(tune) = additions.witness_code {
         tune(additions, config)?;
     }
-    additions.link_code.and_then(|code| code.tune).map_or(Ok(()), |tune| tune(additions, config))
+    additions.link_code.and_then(|code| code.tune).map_or(Ok(()), |tune| tune(&additions.link, config))
 }

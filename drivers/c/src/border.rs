@@ -18,7 +18,7 @@ pub use self::callbacks::{
     Action, AppFunctions, CanFunctions, ClockFunction, FlashFunctions, IdleFunction, LineFunctions, LinkFunctions,
     TimerFunctions, UserData,
 };
-pub use self::config::{Addition, Extensible};
+pub use self::config::{Addition, Extensible, StoredLinks};
 use crate::code::Code;
 use crate::node::CNode;
 

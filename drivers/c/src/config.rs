@@ -7,7 +7,9 @@ use quoring::Config;
 use crate::additions::can::RawCan;
 use crate::additions::rs485::RawRs485;
 use crate::application::AfterPoll;
-use crate::border::{AppFunctions, ClockFunction, FlashFunctions, IdleFunction, In, LinkFunctions, TimerFunctions};
+use crate::border::{
+    AppFunctions, ClockFunction, FlashFunctions, IdleFunction, In, LinkFunctions, StoredLinks, TimerFunctions,
+};
 use crate::code::Code;
 use crate::link::LinkCode;
 
@@ -61,15 +63,19 @@ pub struct RawAdditions {
 
 /// The field `link` of the additions.
 #[repr(C, usize)]
+#[derive(Clone, Copy)]
 pub enum AddedLink {
     /// All zeros. It also gives the field its size.
     None([usize; 8]),
     Can(RawCan),
     Rs485(RawRs485),
+    /// The caller's functions, as a second link.
+    Own(RawLink),
+    Two(StoredLinks),
 }
 
 /// A function with which an addition changes the configuration of the Raft core.
-pub type Tune = fn(&RawAdditions, &mut Config) -> Result<(), Code>;
+pub type Tune<T = RawAdditions> = fn(&T, &mut Config) -> Result<(), Code>;
 
 /// `quoring_hooks_t`, after its size.
 #[repr(C)]

@@ -2,6 +2,7 @@
 
 use quoring::transport::can::CanStatus;
 
+use crate::link::AnyLink;
 use crate::node::Node;
 
 /// `quoring_counter_t`
@@ -44,12 +45,21 @@ fn visit_all(node: &Node, visit: &mut dyn FnMut(&str, Counter)) {
     if let Some(seals) = node.link().counts() {
         seals.iter().for_each(|counter| visit("key_", counter));
     }
-    if let Some(bus) = node.link().can_status() {
-        of_can(&bus).iter().for_each(|counter| visit("can_", *counter));
+    let links = node.link().two_links();
+    visit_link(links.map_or(node.link(), |links| links.first().0), "can_", "rs485_", visit);
+    if let Some(links) = links {
+        visit_link(links.second().0, "can2_", "rs485_2_", visit);
     }
-    if let Some(dropped) = node.link().line_drops() {
-        visit("rs485_", ("damaged", dropped.damaged));
-        visit("rs485_", ("too_long", dropped.too_long));
+}
+
+/// Passes the counters of one link to `visit`, after the prefix for its kind.
+fn visit_link(link: &dyn AnyLink, for_can: &str, for_line: &str, visit: &mut dyn FnMut(&str, Counter)) {
+    if let Some(bus) = link.can_status() {
+        of_can(&bus).iter().for_each(|counter| visit(for_can, *counter));
+    }
+    if let Some(dropped) = link.line_drops() {
+        visit(for_line, ("damaged", dropped.damaged));
+        visit(for_line, ("too_long", dropped.too_long));
     }
 }
 

@@ -8,7 +8,7 @@
 
 #include <stdio.h>
 
-#include "quoring_can.h"
+#include "quoring_links.h"
 
 #ifdef __cplusplus
 extern "C" {
@@ -47,11 +47,17 @@ typedef struct {
     /* For firmware that waits for something before it starts its node. After a power-on, it runs in
      * each cycle until it returns true, and `boot` follows. Meanwhile, `hear` runs, too. */
     bool (*is_ready)(void *context, uint8_t id, uint64_t now_us);
+
+    /* For a second link, fill in one of these as you did `can`. Other devices and your own frames
+     * are only on the first link. With a key, CAN has short tags unless RS-485 is beside it. */
+    quoring_can_t second_can;
+    quoring_rs485_t second_rs485;
+    bool is_second_link_new; /* the old firmware has only the first link */
 } quoring_rig_config_t;
 
 enum {
     QUORING_FAULT_POWER = 1,     /* of one board or of all, also within a write or an erase */
-    QUORING_FAULT_PLUG = 2,      /* a board loses its link */
+    QUORING_FAULT_PLUG = 2,      /* a board loses its link, or both */
     QUORING_FAULT_LOSS = 4,      /* frames get lost, or come twice */
     QUORING_FAULT_BLANK = 8,     /* a blank board replaces one, while the cluster is healthy */
     QUORING_FAULT_DRIFT = 16,    /* the clocks differ by up to `lease_drift_ppm` */
@@ -61,7 +67,8 @@ enum {
     QUORING_FAULT_HANG = 64,         /* the loop of a board stops, and then goes on or is reset */
     QUORING_FAULT_TRANSCEIVER = 128, /* many frames of a board have errors, up to bus-off */
     QUORING_FAULT_DEVICE = 256,      /* another device loses its power or its link */
-    QUORING_FAULT_MACHINE = 511      /* all faults */
+    QUORING_FAULT_LINK = 512,        /* one of two links has a QUORING_LINK_... fault */
+    QUORING_FAULT_MACHINE = 1023     /* all faults */
 };
 
 /* Returns a rig whose boards are switched on by the first run, which also reports wrong settings.
@@ -119,7 +126,8 @@ int quoring_rig_send(const quoring_can_frame_t *frame, uint8_t flags);
 int quoring_rig_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
 
 /* Writes all frames and bus errors from now on to this file, as `candump -L` does, for
- * `quoring watch`. NULL ends that. The rig does not close the file. */
+ * `quoring watch`. The buses are `can0` and `can1`. NULL ends that. The rig does not close the
+ * file. */
 void quoring_rig_log_bus(quoring_rig_t *rig, FILE *file);
 
 /* What only the rig knows about a frame. */
@@ -165,6 +173,21 @@ void quoring_rig_hang(quoring_rig_t *rig, uint8_t id, bool hangs);
 
 /* Lets this percentage of the sender's frames have an error; 0 mends the transceiver. */
 void quoring_rig_transceiver(quoring_rig_t *rig, uint8_t id, uint8_t error_percent);
+
+enum {
+    QUORING_LINK_WORKS,
+    QUORING_LINK_CUT,
+    QUORING_LINK_SHORTED, /* each frame has an error, up to bus-off */
+    QUORING_LINK_FLOODED, /* urgent frames of another device take the whole bus */
+    QUORING_LINK_CROWDED, /* they take 95 % of it */
+    QUORING_LINK_LOSSY,   /* a tenth of the frames gets lost */
+    QUORING_LINK_LOOSE,   /* a contact opens and closes every few milliseconds */
+    QUORING_LINK_SWAPPED  /* the controller is on the other CAN bus */
+};
+
+/* Gives QUORING_FIRST_LINK or QUORING_SECOND_LINK one of these faults, in the place of its last
+ * one. It acts on the board or device `id`, or with QUORING_NO_NODE on all. */
+void quoring_rig_link(quoring_rig_t *rig, uint8_t link, uint8_t id, uint8_t fault);
 
 /* Puts a blank board in the place of this one, and switches it on. */
 void quoring_rig_replace(quoring_rig_t *rig, uint8_t id);

@@ -28,6 +28,7 @@ quoring_rig_t *quoring_rig_new(const quoring_rig_config_t *config)
         rig->boards[id].rig = rig;
         rig->boards[id].id = id;
     }
+    qrig_lay_wires(rig);
     EACH_BOARD(board, rig) {
         board->chip_id = qrig_random(rig, UINT32_MAX);
         board->chip.random = board->chip_id;
@@ -74,7 +75,7 @@ bool qrig_advance(quoring_rig_t *rig, uint64_t us)
             if (qrig_next_turn(station) <= rig->now) qrig_take_turn(station);
         }
         next = earlier(next, qrig_run_faults(rig));
-        next = earlier(next, qrig_run_bus(rig));
+        next = earlier(next, qrig_run_links(rig));
         EACH_STATION(station, rig) next = earlier(next, qrig_next_turn(station));
         if (rig->now == end) break;
         rig->now = earlier(later(next, rig->now + 1), end);
@@ -142,6 +143,19 @@ void quoring_rig_transceiver(quoring_rig_t *rig, uint8_t id, uint8_t error_perce
     if (!board) return;
     board->error_percent = error_percent;
     board->errors_end = NEVER;
+}
+
+void quoring_rig_link(quoring_rig_t *rig, uint8_t link, uint8_t id, uint8_t fault)
+{
+    bool has_two_buses = rig->wires[0].can && rig->wires[1].can;
+    if (link >= rig->links || fault > QUORING_LINK_SWAPPED || (fault == QUORING_LINK_SWAPPED && !has_two_buses)) {
+        qrig_fail(rig, "the test names a link or a fault that the rig does not have.");
+        return;
+    }
+    if (id != QUORING_NO_NODE && !station_with(rig, id)) return;
+    rig->wires[link].fault = fault;
+    rig->wires[link].faulty_id = id;
+    rig->wires[link].fault_end = NEVER;
 }
 
 void quoring_rig_replace(quoring_rig_t *rig, uint8_t id)

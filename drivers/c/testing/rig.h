@@ -16,12 +16,47 @@
 /* A station is a board or another device. */
 #define EACH_STATION(station, rig) \
     for (board_t *station = (rig)->boards; station < (rig)->boards + (rig)->stations; station++)
+#define EACH_WIRE(wire, rig) for (wire_t *wire = (rig)->wires; wire < (rig)->wires + (rig)->links; wire++)
+#define EACH_PORT(port, rig) \
+    EACH_STATION(owner, rig) for (port_t *port = owner->ports; port < owner->ports + (rig)->links; port++)
 
 enum { MS = 1000, SECOND = 1000 * MS };
-enum { MAX_BOARDS = 8, MAX_DEVICES = 8, MAX_STATIONS = MAX_BOARDS + MAX_DEVICES, FIRMWARES = 2 };
+enum { MAX_BOARDS = 8, MAX_DEVICES = 8, MAX_STATIONS = MAX_BOARDS + MAX_DEVICES, FIRMWARES = 2, MAX_LINKS = 2 };
+enum { CROWDING = 20 }; /* a frame takes this many times as long on a crowded link */
+
+typedef struct board board_t;
+typedef struct wire wire_t;
+
+/* What connects a station to one link: a CAN controller, a UART, or a socket. */
+typedef struct {
+    board_t *station;
+    wire_t *wire;
+    qrig_queue_t inbox, mailboxes;
+    unsigned errors; /* the transmit error counter on CAN */
+    uint64_t bus_off_end;
+    uint64_t write_end; /* of its next bytes on RS-485; 0 while it does not send */
+    size_t written;     /* bytes of that frame */
+} port_t;
+
+/* A link: a CAN bus, an RS-485 line, or a network for datagrams. */
+struct wire {
+    quoring_rig_t *rig;
+    uint8_t number;
+    const quoring_can_t *can; /* or NULL */
+    uint32_t baud;            /* or 0 */
+
+    port_t *sender; /* of the frame on the CAN bus, or NULL */
+    unsigned sent_mailbox;
+    uint64_t frame_end;
+
+    uint8_t fault, faulty_id;
+    uint64_t fault_end; /* NEVER if the test decides */
+    bool is_open;       /* the loose contact */
+    uint64_t contact_change;
+};
 
 /* A board, or a device that is no node. A device has no node, no flash and no output. */
-typedef struct {
+struct board {
     quoring_rig_t *rig;
     uint8_t id;
     bool is_on;
@@ -37,7 +72,8 @@ typedef struct {
     quoring_witness_t *witness;
     qrig_chip_t chip; /* it has failed if the power of the board has, within this turn */
     size_t chip_size;
-    qrig_queue_t inbox, mailboxes;
+    port_t ports[MAX_LINKS];
+    quoring_links_t links;
 
     uint64_t next_turn;
     bool is_second_turn;
@@ -55,9 +91,6 @@ typedef struct {
     uint8_t error_percent;
     uint64_t power_back, plug_back, hang_end, errors_end; /* NEVER if the test decides */
 
-    unsigned errors; /* the transmit error counter of its CAN controller */
-    uint64_t bus_off_end;
-
     bool must_restart;
     quoring_rig_repair_t *repair;
 
@@ -65,7 +98,7 @@ typedef struct {
     bool has_restored;   /* with the callback `restore`, since its start */
     uint64_t seen_index; /* at which it had `seen_state` */
     bytes_t seen_state;
-} board_t;
+};
 
 /* What the first board with some firmware had at an entry. */
 typedef struct {
@@ -96,9 +129,8 @@ struct quoring_rig {
     uint64_t next_operation;
     uint64_t last_drive; /* when a board last said that it drives */
 
-    board_t *sender; /* of the frame on the CAN bus, or NULL */
-    unsigned sent_mailbox;
-    uint64_t frame_end;
+    wire_t wires[MAX_LINKS];
+    uint8_t links;
     quoring_rig_origin_t origin; /* of the frame that is being delivered */
     FILE *bus_log;               /* or NULL */
 
@@ -158,18 +190,30 @@ void qrig_check_own_state(const board_t *board);
 void qrig_connect_flash(board_t *board);
 
 /* rig_link.c */
-int qrig_connect_link(board_t *board);
-bool qrig_is_connected(const board_t *station);
-/* Returns how often a station gets a frame that is sent to it: once, unless a fault interferes. */
-unsigned qrig_copies_for(board_t *station);
+void qrig_lay_wires(quoring_rig_t *rig);
+int qrig_connect_links(board_t *board);
+void qrig_reset_ports(board_t *station);
+/* Returns when the next frame for a station arrives. */
+uint64_t qrig_next_arrival(const board_t *station);
+/* Returns whether the link of a port has this QUORING_LINK_... fault there. */
+bool qrig_has_fault(const port_t *port, uint8_t fault);
+/* Returns the wire that a port is on now; NULL for none. */
+wire_t *qrig_wire_of(const port_t *port);
+/* Returns how often a port gets a frame from this wire: once, unless a fault interferes. */
+unsigned qrig_copies_for(const port_t *port, const wire_t *wire);
+/* Does what is due on the links, and returns when the next thing is. */
+uint64_t qrig_run_links(quoring_rig_t *rig);
+
+/* rig_line.c */
+quoring_rs485_t qrig_line_of(port_t *port);
+uint64_t qrig_run_line(wire_t *line);
 
 /* rig_bus.c */
-int qrig_connect_can(board_t *board);
-void qrig_reset_controller(board_t *station);
+quoring_can_t qrig_can_of(port_t *port);
+void qrig_empty_mailboxes(port_t *port);
 /* Tells the waiting frames of a board until when their lease lasts. */
 void qrig_note_lease(board_t *board);
-/* Does what is due on the CAN bus, and returns when the next thing is. */
-uint64_t qrig_run_bus(quoring_rig_t *rig);
+uint64_t qrig_run_bus(wire_t *bus);
 
 /* rig_history.c */
 void qrig_watch_app(board_t *board);

@@ -21,7 +21,7 @@ quoring_status_t qrig_status(board_t *board)
 
 void qrig_power_off(board_t *board)
 {
-    qrig_reset_controller(board);
+    qrig_reset_ports(board);
     free(board->memory);
     board->is_on = false;
     board->is_hung = false;
@@ -61,7 +61,7 @@ static int configure(board_t *board)
     /* With the default, a short test would never restore a snapshot. */
     if (!config->snapshot_after) config->snapshot_after = 32 + qrig_random(rig, 64);
     qrig_connect_flash(board);
-    return qrig_connect_link(board);
+    return qrig_connect_links(board);
 }
 
 static int start_witness(board_t *board)
@@ -165,7 +165,7 @@ uint64_t qrig_next_turn(const board_t *board)
 {
     if (!board->is_on || board->is_hung) return NEVER;
     if (board->must_restart) return board->erase_end;
-    return later(earlier(board->next_turn, qrig_first_time(&board->inbox)), board->erase_end);
+    return later(earlier(board->next_turn, qrig_next_arrival(board)), board->erase_end);
 }
 
 /* Looks at a board after the library or the firmware has run, and returns whether it still runs. */

@@ -17,32 +17,28 @@ static uint64_t duration(const quoring_can_t *can, uint8_t flags, size_t size)
     return us + us / 10;
 }
 
-static void empty_mailboxes(board_t *station)
+void qrig_empty_mailboxes(port_t *port)
 {
-    qrig_clear(&station->mailboxes);
-    if (station->rig->sender == station) station->rig->sender = NULL;
-}
-
-void qrig_reset_controller(board_t *station)
-{
-    empty_mailboxes(station);
-    qrig_clear(&station->inbox);
-    station->errors = 0;
-    station->bus_off_end = 0;
+    qrig_clear(&port->mailboxes);
+    EACH_WIRE(bus, port->station->rig) {
+        if (bus->sender == port) bus->sender = NULL;
+    }
 }
 
 /* A frame stays in its mailbox until another controller acknowledges it. */
-static bool is_heard(const board_t *station)
+static bool is_heard(const port_t *port)
 {
-    EACH_STATION(other, station->rig) {
-        if (other != station && qrig_is_connected(other)) return qrig_is_connected(station);
+    const wire_t *bus = qrig_wire_of(port);
+    if (!bus) return false;
+    EACH_PORT(other, bus->rig) {
+        if (other != port && qrig_wire_of(other) == bus) return true;
     }
     return false;
 }
 
-static qrig_frame_t *fill_mailbox(board_t *station, const quoring_can_frame_t *frame, uint8_t flags)
+static qrig_frame_t *fill_mailbox(port_t *port, const quoring_can_frame_t *frame, uint8_t flags)
 {
-    qrig_frame_t *waiting = qrig_push(&station->mailboxes, qrig_board_time(station), frame->id, frame->data, frame->size);
+    qrig_frame_t *waiting = qrig_push(&port->mailboxes, qrig_board_time(port->station), frame->id, frame->data, frame->size);
     waiting->flags = flags;
     return waiting;
 }
@@ -51,39 +47,39 @@ static qrig_frame_t *fill_mailbox(board_t *station, const quoring_can_frame_t *f
 
 static int send_frame(void *context, const quoring_can_frame_t *frame)
 {
-    board_t *board = context;
-    if (board->mailboxes.count >= MAILBOXES_OF_CLUSTER) return QUORING_BUSY;
-    fill_mailbox(board, frame, board->rig->config.can.flags);
+    port_t *port = context;
+    if (port->mailboxes.count >= MAILBOXES_OF_CLUSTER) return QUORING_BUSY;
+    fill_mailbox(port, frame, port->wire->can->flags);
     return QUORING_OK;
 }
 
 static int receive_frame(void *context, quoring_can_frame_t *frame)
 {
-    board_t *board = context;
-    if (qrig_first_time(&board->inbox) > qrig_board_time(board)) return QUORING_BUSY;
-    frame->id = board->inbox.frames[0].can_id;
-    frame->size = (uint8_t)qrig_take(&board->inbox, qrig_board_time(board), frame->data, sizeof frame->data);
+    port_t *port = context;
+    uint64_t now = qrig_board_time(port->station);
+    if (qrig_first_time(&port->inbox) > now) return QUORING_BUSY;
+    frame->id = port->inbox.frames[0].can_id;
+    frame->size = (uint8_t)qrig_take(&port->inbox, now, frame->data, sizeof frame->data);
     return QUORING_OK;
 }
 
 static int bus_state(void *context)
 {
-    const board_t *board = context;
-    if (board->rig->now < board->bus_off_end) return QUORING_BUS_OFF;
-    return is_heard(board) && board->errors < PASSIVE_ERRORS ? QUORING_BUS_ACTIVE : QUORING_BUS_PASSIVE;
+    const port_t *port = context;
+    if (port->station->rig->now < port->bus_off_end) return QUORING_BUS_OFF;
+    return is_heard(port) && port->errors < PASSIVE_ERRORS ? QUORING_BUS_ACTIVE : QUORING_BUS_PASSIVE;
 }
 
-int qrig_connect_can(board_t *board)
+quoring_can_t qrig_can_of(port_t *port)
 {
-    quoring_config_t *config = &board->config;
-    quoring_can_t can = board->rig->config.can;
+    quoring_can_t can = *port->wire->can;
     can.option.size = sizeof can;
     can.is_polled = false;
-    can.context = board;
+    can.context = port;
     can.send = send_frame;
     can.receive = receive_frame;
     can.state = bus_state;
-    return config->key ? quoring_add_sealed_can(config, &can) : quoring_add_can(config, &can);
+    return can;
 }
 
 /* ---- The frames of the application ----------------------------------------------------------- */
@@ -95,8 +91,9 @@ static uint32_t token_of(const board_t *board)
 
 void qrig_note_lease(board_t *board)
 {
-    for (unsigned at = 0; at < board->mailboxes.count; at++) {
-        qrig_frame_t *frame = &board->mailboxes.frames[at];
+    qrig_queue_t *mailboxes = &board->ports[QUORING_FIRST_LINK].mailboxes;
+    for (unsigned at = 0; at < mailboxes->count; at++) {
+        qrig_frame_t *frame = &mailboxes->frames[at];
         if (frame->token == 0 || frame->token != token_of(board)) continue;
         frame->lease_end = later(frame->lease_end, qrig_time_at(board, quoring_drive_end(board->node)));
     }
@@ -106,8 +103,9 @@ void qrig_note_lease(board_t *board)
 static int send_own_frame(board_t *station, const quoring_can_frame_t *frame, uint8_t flags, uint64_t withdrawal)
 {
     if (frame->size > (flags & station->rig->config.can.flags & QUORING_CAN_FD ? 64 : 8)) return QUORING_E_TOO_LARGE;
-    if (station->mailboxes.count == MAILBOXES) return QUORING_BUSY;
-    qrig_frame_t *waiting = fill_mailbox(station, frame, flags);
+    port_t *port = &station->ports[QUORING_FIRST_LINK];
+    if (port->mailboxes.count == MAILBOXES) return QUORING_BUSY;
+    qrig_frame_t *waiting = fill_mailbox(port, frame, flags);
     waiting->withdrawal = withdrawal;
     waiting->token = token_of(station);
     qrig_note_lease(station);
@@ -133,16 +131,16 @@ int quoring_rig_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint
     return send_own_frame(station, frame, flags, end - frame_us);
 }
 
-/* Withdraws the frames of a station if that is due, and returns when it is next. */
-static uint64_t withdraw(board_t *station)
+/* Withdraws the frames of a port if that is due, and returns when it is next. */
+static uint64_t withdraw(port_t *port)
 {
     uint64_t next = NEVER;
-    for (unsigned at = 0; at < station->mailboxes.count; at++) {
-        uint64_t withdrawal = station->mailboxes.frames[at].withdrawal;
+    for (unsigned at = 0; at < port->mailboxes.count; at++) {
+        uint64_t withdrawal = port->mailboxes.frames[at].withdrawal;
         if (withdrawal) next = earlier(next, withdrawal);
     }
-    if (next > station->rig->now) return next;
-    empty_mailboxes(station);
+    if (next > port->station->rig->now) return next;
+    qrig_empty_mailboxes(port);
     return NEVER;
 }
 
@@ -170,11 +168,12 @@ static const quoring_can_frame_t BUS_ERROR = {.id = 0x20000088, .size = 8};
 
 void quoring_rig_log_bus(quoring_rig_t *rig, FILE *file) { rig->bus_log = file; }
 
-static void log_frame(const quoring_rig_t *rig, const quoring_can_frame_t *frame, uint8_t flags)
+static void log_frame(const wire_t *bus, const quoring_can_frame_t *frame, uint8_t flags)
 {
+    const quoring_rig_t *rig = bus->rig;
     if (!rig->bus_log) return;
     unsigned long seconds = (unsigned long)(rig->now / SECOND), us = (unsigned long)(rig->now % SECOND);
-    fprintf(rig->bus_log, "(%010lu.%06lu) can0 ", seconds, us);
+    fprintf(rig->bus_log, "(%010lu.%06lu) can%u ", seconds, us, bus->number);
     fprintf(rig->bus_log, "%0*lX", flags & QUORING_CAN_EXTENDED ? 8 : 3, (unsigned long)frame->id);
     fputs(flags & QUORING_CAN_FD ? "##1" : "#", rig->bus_log);
     for (unsigned at = 0; at < frame->size; at++) fprintf(rig->bus_log, "%02X", frame->data[at]);
@@ -189,77 +188,108 @@ static uint32_t rank(const qrig_frame_t *frame)
     return frame->flags & QUORING_CAN_EXTENDED ? frame->can_id << 1 | 1 : frame->can_id << 19;
 }
 
-static const qrig_frame_t *frame_on_bus(const quoring_rig_t *rig) { return &rig->sender->mailboxes.frames[rig->sent_mailbox]; }
+static const qrig_frame_t *frame_on_bus(const wire_t *bus) { return &bus->sender->mailboxes.frames[bus->sent_mailbox]; }
 
-static void arbitrate(quoring_rig_t *rig)
+/* On a crowded bus, the urgent frames come between each two others. */
+static uint64_t time_on_bus(const port_t *port, const wire_t *bus, const qrig_frame_t *frame)
 {
-    EACH_STATION(station, rig) {
-        uint64_t offered = earlier(station->mailboxes.count, rig->config.can.keeps_order ? 1 : MAILBOXES);
-        for (unsigned at = 0; at < offered && is_heard(station); at++) {
-            const qrig_frame_t *frame = &station->mailboxes.frames[at];
-            if (frame->time > rig->now || (rig->sender && rank(frame_on_bus(rig)) <= rank(frame))) continue;
-            rig->sender = station;
-            rig->sent_mailbox = at;
-            rig->frame_end = rig->now + duration(&rig->config.can, frame->flags, frame->data.size);
-        }
+    uint64_t us = duration(bus->can, frame->flags, frame->data.size);
+    return qrig_has_fault(port, QUORING_LINK_CROWDED) ? CROWDING * us : us;
+}
+
+static void offer_frames(port_t *port, wire_t *bus)
+{
+    uint64_t now = bus->rig->now;
+    uint64_t offered = earlier(port->mailboxes.count, bus->can->keeps_order ? 1 : MAILBOXES);
+    for (unsigned at = 0; at < offered; at++) {
+        const qrig_frame_t *frame = &port->mailboxes.frames[at];
+        if (frame->time > now || (bus->sender && rank(frame_on_bus(bus)) <= rank(frame))) continue;
+        bus->sender = port;
+        bus->sent_mailbox = at;
+        bus->frame_end = now + time_on_bus(port, bus, frame);
     }
 }
 
-static void count_error(board_t *station)
+static void arbitrate(wire_t *bus)
 {
-    quoring_rig_t *rig = station->rig;
-    log_frame(rig, &BUS_ERROR, QUORING_CAN_EXTENDED);
-    station->errors += ERROR_WEIGHT;
-    if (station->errors < BUS_OFF_ERRORS) return;
-    station->errors = 0;
-    if (!is_device(station)) station->next_turn = rig->now;
-    station->bus_off_end = rig->now + (uint64_t)RECOVERY_BITS * SECOND / rig->config.can.bit_rate;
+    EACH_PORT(port, bus->rig) {
+        bool can_send = port->mailboxes.count && qrig_wire_of(port) == bus && is_heard(port);
+        if (can_send && !qrig_has_fault(port, QUORING_LINK_FLOODED)) offer_frames(port, bus);
+    }
 }
 
-static void deliver(board_t *sender, unsigned mailbox)
+static void count_error(port_t *port, const wire_t *bus)
 {
-    quoring_rig_t *rig = sender->rig;
-    const qrig_frame_t *sent = &sender->mailboxes.frames[mailbox];
+    quoring_rig_t *rig = bus->rig;
+    log_frame(bus, &BUS_ERROR, QUORING_CAN_EXTENDED);
+    port->errors += ERROR_WEIGHT;
+    if (port->errors < BUS_OFF_ERRORS) return;
+    port->errors = 0;
+    if (!is_device(port->station)) port->station->next_turn = rig->now;
+    port->bus_off_end = rig->now + (uint64_t)RECOVERY_BITS * SECOND / bus->can->bit_rate;
+}
+
+/* Returns whether the filter of a port takes a frame for the node. */
+static bool is_of_cluster(const port_t *port, uint32_t id, uint8_t flags)
+{
+    const quoring_can_t *can = port->wire->can;
+    return ((flags ^ can->flags) & QUORING_CAN_EXTENDED) == 0 && (id & QUORING_CAN_MASK) == can->first_id;
+}
+
+static void deliver(port_t *sender, const wire_t *bus)
+{
+    quoring_rig_t *rig = bus->rig;
+    const qrig_frame_t *sent = &sender->mailboxes.frames[bus->sent_mailbox];
     quoring_can_frame_t frame = {.id = sent->can_id, .size = (uint8_t)sent->data.size};
     memcpy(frame.data, sent->data.bytes, frame.size);
     uint8_t flags = sent->flags;
     uint64_t late = sent->token && rig->now > sent->lease_end ? rig->now - sent->lease_end : 0;
-    rig->origin = (quoring_rig_origin_t){sender->id, sent->token, rig->now - sent->time, late};
-    qrig_drop(&sender->mailboxes, mailbox);
-    log_frame(rig, &frame, flags);
-    bool has_same_format = ((flags ^ rig->config.can.flags) & QUORING_CAN_EXTENDED) == 0;
-    bool is_of_cluster = has_same_format && (frame.id & QUORING_CAN_MASK) == rig->config.can.first_id;
-    EACH_STATION(receiver, rig) {
-        if (receiver == sender || (is_of_cluster && !receiver->memory)) continue;
-        for (unsigned copies = qrig_copies_for(receiver); copies > 0; copies--) {
-            if (is_of_cluster) qrig_push(&receiver->inbox, rig->now, frame.id, frame.data, frame.size);
-            else pass_to_listener(receiver, &frame, flags);
+    rig->origin = (quoring_rig_origin_t){sender->station->id, sent->token, rig->now - sent->time, late};
+    qrig_drop(&sender->mailboxes, bus->sent_mailbox);
+    log_frame(bus, &frame, flags);
+    EACH_PORT(receiver, rig) {
+        if (receiver == sender || !receiver->wire->can) continue;
+        bool is_for_node = is_of_cluster(receiver, frame.id, flags);
+        if (is_for_node ? !receiver->station->memory : receiver->wire->number != QUORING_FIRST_LINK) continue;
+        for (unsigned copies = qrig_copies_for(receiver, bus); copies > 0; copies--) {
+            if (is_for_node) qrig_push(&receiver->inbox, rig->now, frame.id, frame.data, frame.size);
+            else pass_to_listener(receiver->station, &frame, flags);
         }
     }
 }
 
-static void end_frame(quoring_rig_t *rig)
+/* The bad transceiver of a station is that of its first link. */
+static bool has_error(const port_t *port)
 {
-    board_t *sender = rig->sender;
-    rig->sender = NULL;
-    if (!is_heard(sender)) return;
-    if (sender->error_percent && qrig_random(rig, 100) < sender->error_percent) {
-        count_error(sender);
+    if (qrig_has_fault(port, QUORING_LINK_SHORTED)) return true;
+    uint8_t percent = port->wire->number == QUORING_FIRST_LINK ? port->station->error_percent : 0;
+    return percent && qrig_random(port->station->rig, 100) < percent;
+}
+
+static void end_frame(wire_t *bus)
+{
+    port_t *sender = bus->sender;
+    bus->sender = NULL;
+    if (qrig_wire_of(sender) != bus || !is_heard(sender)) return;
+    if (has_error(sender)) {
+        count_error(sender, bus);
         return;
     }
     if (sender->errors) sender->errors--;
-    if (!is_device(sender)) sender->next_turn = rig->now;
-    deliver(sender, rig->sent_mailbox);
+    if (!is_device(sender->station)) sender->station->next_turn = bus->rig->now;
+    deliver(sender, bus);
 }
 
-uint64_t qrig_run_bus(quoring_rig_t *rig)
+uint64_t qrig_run_bus(wire_t *bus)
 {
-    if (rig->sender && rig->frame_end <= rig->now) end_frame(rig);
+    quoring_rig_t *rig = bus->rig;
+    if (bus->sender && bus->frame_end <= rig->now) end_frame(bus);
     uint64_t next = NEVER;
     EACH_STATION(station, rig) {
-        next = earlier(next, withdraw(station));
-        if (station->bus_off_end > rig->now) next = earlier(next, station->bus_off_end);
+        port_t *port = &station->ports[bus->number];
+        next = earlier(next, withdraw(port));
+        if (port->bus_off_end > rig->now) next = earlier(next, port->bus_off_end);
     }
-    if (!rig->sender) arbitrate(rig);
-    return rig->sender ? earlier(next, rig->frame_end) : next;
+    if (!bus->sender) arbitrate(bus);
+    return bus->sender ? earlier(next, bus->frame_end) : next;
 }

@@ -3,10 +3,11 @@
 
 #include <stdio.h>
 
-enum { KINDS = 9, CHECKS_BEFORE_BLANK = 3 };
+enum { KINDS = 10, CHECKS_BEFORE_BLANK = 3 };
 
 /* The faults that have an end of their own, and would disturb the replacement of a board. */
-enum { PASSING = QUORING_FAULT_POWER | QUORING_FAULT_PLUG | QUORING_FAULT_LOSS | QUORING_FAULT_HANG | QUORING_FAULT_TRANSCEIVER };
+enum { PASSING = QUORING_FAULT_POWER | QUORING_FAULT_PLUG | QUORING_FAULT_LOSS | QUORING_FAULT_HANG |
+                 QUORING_FAULT_TRANSCEIVER | QUORING_FAULT_LINK };
 
 static uint64_t end_of_fault(quoring_rig_t *rig) { return rig->now + 1 + qrig_random(rig, 4 * qrig_timeout(rig)); }
 
@@ -26,6 +27,9 @@ static void end_faults(quoring_rig_t *rig, uint32_t kinds)
 {
     if (kinds & QUORING_FAULT_LOSS) rig->loss_end = 0;
     if (kinds & QUORING_FAULT_BLANK) rig->checks_to_blank = 0;
+    EACH_WIRE(wire, rig) {
+        if (kinds & QUORING_FAULT_LINK) end_now(rig, &wire->fault_end);
+    }
     EACH_STATION(board, rig) {
         if (kinds & QUORING_FAULT_DRIFT) qrig_set_drift(board, 0);
         if (kinds & QUORING_FAULT_HANG) end_now(rig, &board->hang_end);
@@ -41,7 +45,7 @@ static void end_faults(quoring_rig_t *rig, uint32_t kinds)
 
 void qrig_set_faults(quoring_rig_t *rig, uint32_t faults)
 {
-    rig->faults = faults & QUORING_FAULT_MACHINE;
+    rig->faults = faults & QUORING_FAULT_MACHINE & (rig->links > 1 ? ~0u : ~(uint32_t)QUORING_FAULT_LINK);
     end_faults(rig, ~faults);
 }
 
@@ -109,6 +113,17 @@ static void fail_device(quoring_rig_t *rig)
     else pull_plug(device);
 }
 
+/* Only one link fails at a time: at this board, or everywhere. */
+static void fail_link(board_t *board)
+{
+    quoring_rig_t *rig = board->rig;
+    if (rig->wires[0].fault || rig->wires[1].fault) return;
+    wire_t *wire = &rig->wires[qrig_random(rig, MAX_LINKS)];
+    wire->fault = (uint8_t)(QUORING_LINK_CUT + qrig_random(rig, QUORING_LINK_LOOSE));
+    wire->faulty_id = qrig_random(rig, 2) ? board->id : QUORING_NO_NODE;
+    wire->fault_end = end_of_fault(rig);
+}
+
 /* A watchdog ends half of the hangs. */
 static void end_hang(board_t *board)
 {
@@ -119,7 +134,7 @@ static void end_hang(board_t *board)
 static void begin_fault(quoring_rig_t *rig)
 {
     uint32_t kind = 0;
-    while (!(kind & rig->faults)) kind = 1u << qrig_random(rig, KINDS);
+    while (!(kind & rig->faults)) kind = 1u << qrig_random(rig, rig->links > 1 ? KINDS : KINDS - 1);
     board_t *board = choose_board(rig);
     rig->next_fault = end_of_fault(rig);
     if (!board->is_on) return;
@@ -127,6 +142,7 @@ static void begin_fault(quoring_rig_t *rig)
     case QUORING_FAULT_POWER: fail_power(board); break;
     case QUORING_FAULT_PLUG: pull_plug(board); break;
     case QUORING_FAULT_DEVICE: fail_device(rig); break;
+    case QUORING_FAULT_LINK: fail_link(board); break;
     case QUORING_FAULT_HANG:
         if (!board->is_hung) board->hang_end = end_of_fault(rig);
         board->is_hung = true;
@@ -153,6 +169,10 @@ uint64_t qrig_run_faults(quoring_rig_t *rig)
         else begin_fault(rig);
     }
     uint64_t next = rig->faults ? rig->next_fault : NEVER;
+    EACH_WIRE(wire, rig) {
+        if (wire->fault_end <= rig->now) quoring_rig_link(rig, wire->number, QUORING_NO_NODE, QUORING_LINK_WORKS);
+        next = earlier(next, wire->fault_end);
+    }
     EACH_STATION(board, rig) {
         if (board->power_back <= rig->now) qrig_power_on(board);
         if (board->plug_back <= rig->now) quoring_rig_plug(rig, board->id, true);
@@ -179,13 +199,17 @@ uint32_t quoring_rig_faults(const quoring_rig_t *rig, uint8_t id)
     if (board->firmware == QUORING_NEW_FIRMWARE) faults |= QUORING_FAULT_FIRMWARE;
     if (board->is_hung) faults |= QUORING_FAULT_HANG;
     if (board->error_percent) faults |= QUORING_FAULT_TRANSCEIVER;
+    for (uint8_t link = 0; link < rig->links; link++) {
+        uint8_t fault = rig->wires[link].fault;
+        if (fault && qrig_has_fault(&board->ports[link], fault)) faults |= QUORING_FAULT_LINK;
+    }
     return faults;
 }
 
 void quoring_rig_fail(const char *sentence)
 {
     static const char *const names[] = {"is off", "is unplugged", "loses frames", "is blank", "drifts", "has new firmware",
-                                        "hangs", "has a bad transceiver"};
+                                        "hangs", "has a bad transceiver", "", "has a bad link"};
     if (!qrig_entered()) qrig_exit(sentence);
     quoring_rig_t *rig = qrig_entered()->rig;
     char text[sizeof rig->failure] = "";

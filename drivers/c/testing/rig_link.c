@@ -1,4 +1,5 @@
-/* What connects the boards: the loss of frames, and the link for datagrams. rig_bus.c has CAN. */
+/* What connects the boards: the links with their faults, and the one for datagrams. rig_bus.c has
+ * CAN, and rig_line.c has RS-485. */
 #include "rig.h"
 
 enum { DATAGRAM_US = 200 };
@@ -6,46 +7,148 @@ enum { DATAGRAM_US = 200 };
 /* A message has many CAN frames, and needs all of them. */
 enum { DATAGRAM_LOSS_PERCENT = 20, CAN_LOSS_PERCENT = 3 };
 
-bool qrig_is_connected(const board_t *station)
+enum { LOSSY_PERCENT = 10, LONGEST_CONTACT_US = 20 * MS };
+
+void qrig_lay_wires(quoring_rig_t *rig)
 {
+    const quoring_rig_config_t *config = &rig->config;
+    rig->links = config->second_can.bit_rate || config->second_rs485.baud ? 2 : 1;
+    if (config->second_can.bit_rate && config->second_rs485.baud) qrig_fail(rig, "the rig takes only one second link.");
+    for (uint8_t link = 0; link < MAX_LINKS; link++) {
+        const quoring_can_t *can = link == QUORING_FIRST_LINK ? &config->can : &config->second_can;
+        rig->wires[link] = (wire_t){.rig = rig, .number = link, .can = can->bit_rate ? can : NULL, .fault_end = NEVER};
+        for (board_t *station = rig->boards; station < rig->boards + MAX_STATIONS; station++) {
+            station->ports[link].station = station;
+            station->ports[link].wire = &rig->wires[link];
+        }
+    }
+    rig->wires[QUORING_SECOND_LINK].baud = config->second_rs485.baud;
+}
+
+void qrig_reset_ports(board_t *station)
+{
+    for (port_t *port = station->ports; port < station->ports + MAX_LINKS; port++) {
+        qrig_empty_mailboxes(port);
+        qrig_clear(&port->inbox);
+        port->errors = 0;
+        port->bus_off_end = 0;
+        port->write_end = 0;
+    }
+}
+
+uint64_t qrig_next_arrival(const board_t *station)
+{
+    return earlier(qrig_first_time(&station->ports[0].inbox), qrig_first_time(&station->ports[1].inbox));
+}
+
+/* ---- Faults ---------------------------------------------------------------------------------- */
+
+bool qrig_has_fault(const port_t *port, uint8_t fault)
+{
+    const wire_t *wire = port->wire;
+    return wire->fault == fault && (wire->faulty_id == QUORING_NO_NODE || wire->faulty_id == port->station->id);
+}
+
+static bool has_second_link(const board_t *station)
+{
+    const quoring_rig_t *rig = station->rig;
+    return rig->links > 1 && !is_device(station) && (!rig->config.is_second_link_new || station->firmware == QUORING_NEW_FIRMWARE);
+}
+
+wire_t *qrig_wire_of(const port_t *port)
+{
+    const board_t *station = port->station;
     bool has_power = station->is_on && !station->chip.has_failed;
-    return has_power && !station->is_unplugged && station->rig->now >= station->bus_off_end;
+    bool exists = port->wire->number == QUORING_FIRST_LINK || has_second_link(station);
+    bool is_cut = qrig_has_fault(port, QUORING_LINK_CUT) || (qrig_has_fault(port, QUORING_LINK_LOOSE) && port->wire->is_open);
+    if (!has_power || !exists || is_cut || station->is_unplugged || station->rig->now < port->bus_off_end) return NULL;
+    return qrig_has_fault(port, QUORING_LINK_SWAPPED) ? &station->rig->wires[1 - port->wire->number] : port->wire;
 }
 
-static bool is_unlucky(quoring_rig_t *rig)
+static bool is_unlucky(const wire_t *wire)
 {
-    unsigned percent = rig->config.can.bit_rate ? CAN_LOSS_PERCENT : DATAGRAM_LOSS_PERCENT;
-    return rig->now < rig->loss_end && qrig_random(rig, 100) < percent;
+    unsigned percent = wire->can ? CAN_LOSS_PERCENT : DATAGRAM_LOSS_PERCENT;
+    return wire->rig->now < wire->rig->loss_end && qrig_random(wire->rig, 100) < percent;
 }
 
-unsigned qrig_copies_for(board_t *station)
+unsigned qrig_copies_for(const port_t *port, const wire_t *wire)
 {
-    if (!qrig_is_connected(station) || is_unlucky(station->rig)) return 0;
-    return is_unlucky(station->rig) ? 2 : 1;
+    if (qrig_wire_of(port) != wire || qrig_has_fault(port, QUORING_LINK_SHORTED) || is_unlucky(wire)) return 0;
+    if (qrig_has_fault(port, QUORING_LINK_LOSSY) && qrig_random(wire->rig, 100) < LOSSY_PERCENT) return 0;
+    return is_unlucky(wire) ? 2 : 1;
 }
+
+/* Opens or closes a loose contact if that is due, and returns when it is next. */
+static uint64_t shake_contact(wire_t *wire)
+{
+    if (wire->fault != QUORING_LINK_LOOSE) return NEVER;
+    if (wire->contact_change <= wire->rig->now) {
+        wire->is_open = !wire->is_open;
+        wire->contact_change = wire->rig->now + 1 + qrig_random(wire->rig, LONGEST_CONTACT_US);
+    }
+    return wire->contact_change;
+}
+
+uint64_t qrig_run_links(quoring_rig_t *rig)
+{
+    uint64_t next = NEVER;
+    EACH_WIRE(wire, rig) {
+        next = earlier(next, shake_contact(wire));
+        if (wire->can) next = earlier(next, qrig_run_bus(wire));
+        if (wire->baud) next = earlier(next, qrig_run_line(wire));
+    }
+    return next;
+}
+
+/* ---- Datagrams ------------------------------------------------------------------------------- */
 
 static size_t receive_datagram(void *context, void *bytes, size_t size)
 {
-    board_t *board = context;
-    return qrig_take(&board->inbox, qrig_board_time(board), bytes, size);
+    port_t *port = context;
+    return qrig_take(&port->inbox, qrig_board_time(port->station), bytes, size);
 }
 
 static int send_datagram(void *context, uint8_t to, const void *bytes, size_t size)
 {
-    board_t *board = context;
-    quoring_rig_t *rig = board->rig;
-    uint64_t arrival = qrig_board_time(board) + DATAGRAM_US;
-    if (is_unlucky(rig)) arrival += qrig_random(rig, qrig_timeout(rig));
-    if (!qrig_is_connected(board) || to >= rig->config.nodes) return QUORING_OK;
-    board_t *receiver = &rig->boards[to];
-    for (unsigned copies = qrig_copies_for(receiver); copies > 0; copies--) qrig_push(&receiver->inbox, arrival, 0, bytes, size);
+    port_t *port = context;
+    quoring_rig_t *rig = port->station->rig;
+    if (qrig_has_fault(port, QUORING_LINK_FLOODED)) return QUORING_BUSY;
+    uint64_t arrival = qrig_board_time(port->station) + (qrig_has_fault(port, QUORING_LINK_CROWDED) ? CROWDING : 1) * DATAGRAM_US;
+    if (is_unlucky(port->wire)) arrival += qrig_random(rig, qrig_timeout(rig));
+    if (!qrig_wire_of(port) || qrig_has_fault(port, QUORING_LINK_SHORTED) || to >= rig->config.nodes) return QUORING_OK;
+    port_t *receiver = &rig->boards[to].ports[port->wire->number];
+    for (unsigned copies = qrig_copies_for(receiver, port->wire); copies > 0; copies--) qrig_push(&receiver->inbox, arrival, 0, bytes, size);
     return QUORING_OK;
 }
 
-int qrig_connect_link(board_t *board)
+/* ---- The configuration ----------------------------------------------------------------------- */
+
+static int connect_first(board_t *board, bool has_short_tags)
 {
-    if (board->rig->config.can.bit_rate) return qrig_connect_can(board);
+    port_t *port = &board->ports[QUORING_FIRST_LINK];
+    if (port->wire->can) {
+        quoring_can_t can = qrig_can_of(port);
+        return has_short_tags ? quoring_add_sealed_can(&board->config, &can) : quoring_add_can(&board->config, &can);
+    }
     board->config.additions.link_code = NULL;
-    board->config.link = (quoring_link_t){.context = board, .send = send_datagram, .receive = receive_datagram};
+    board->config.link = (quoring_link_t){.context = port, .send = send_datagram, .receive = receive_datagram};
     return QUORING_OK;
+}
+
+static int connect_second(board_t *board, bool has_short_tags)
+{
+    port_t *port = &board->ports[QUORING_SECOND_LINK];
+    if (port->wire->can) {
+        quoring_can_t can = qrig_can_of(port);
+        return (has_short_tags ? quoring_add_second_sealed_can : quoring_add_second_can)(&board->config, &board->links, &can);
+    }
+    quoring_rs485_t line = qrig_line_of(port);
+    return quoring_add_second_rs485(&board->config, &board->links, &line);
+}
+
+int qrig_connect_links(board_t *board)
+{
+    bool has_short_tags = board->config.key && !board->rig->config.second_rs485.baud;
+    int result = connect_first(board, has_short_tags);
+    return result == QUORING_OK && has_second_link(board) ? connect_second(board, has_short_tags) : result;
 }

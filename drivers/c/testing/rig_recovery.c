@@ -99,6 +99,7 @@ const char *quoring_rig_finish(quoring_rig_t *rig)
 {
     if (rig->failure[0]) return rig->failure;
     qrig_set_faults(rig, 0);
+    EACH_WIRE(wire, rig) quoring_rig_link(rig, wire->number, QUORING_NO_NODE, QUORING_LINK_WORKS);
     EACH_STATION(station, rig) {
         quoring_rig_plug(rig, station->id, true);
         quoring_rig_hang(rig, station->id, false);

@@ -1,6 +1,6 @@
 //! The network for a node without an executor.
 
-use quoring_core::{Instant, NodeId};
+use quoring_core::{Config, Instant, NodeId};
 
 use crate::LinkReport;
 #[cfg(doc)]
@@ -68,6 +68,24 @@ pub trait Link {
         Self: Sized,
     {
         LinkReport::NONE
+    }
+
+    /// Returns whether the link is fast enough for the timeouts. Of two links, each one must be.
+    fn suits(&self, config: &Config) -> bool
+    where
+        Self: Sized,
+    {
+        let _ = config;
+        true
+    }
+
+    /// Returns whether it is normal that each frame arrives twice. A seal above this link then does
+    /// not count the second copy as replayed. The value never changes.
+    fn delivers_twice(&self) -> bool
+    where
+        Self: Sized,
+    {
+        false
     }
 }
 

@@ -51,6 +51,7 @@ const HEARTBEATS_IN_TIMEOUT: u64 = 6;
 /// - The reader must report bytes while a frame is received, not only at its end.
 pub struct HalfDuplex<M: RawMutex, C, D> {
     own: NodeId,
+    baud: u32,
     /// The duration of a character in microseconds.
     pub(super) character: u32,
     /// The duration of a slot in microseconds.
@@ -89,6 +90,7 @@ impl<M: RawMutex, C, D> HalfDuplex<M, C, D> {
         let line = LineState { free_at: Instant(0), is_addressed: false, range: MIN_RANGE, random };
         Self {
             own,
+            baud,
             character,
             slot: SLOT * character + LATENCY,
             clock,
@@ -106,6 +108,13 @@ impl<M: RawMutex, C, D> HalfDuplex<M, C, D> {
     pub const fn with_slot(mut self, slot: Duration) -> Self {
         self.slot = if slot.0 < u32::MAX as u64 { slot.0 as u32 } else { u32::MAX };
         self
+    }
+
+    /// Returns whether [`tune`] would leave these timeouts as they are.
+    pub(super) fn suits(&self, config: &Config) -> bool {
+        let mut tuned = *config;
+        tune(&mut tuned, self.baud);
+        (tuned.heartbeat_interval, tuned.election_timeout) == (config.heartbeat_interval, config.election_timeout)
     }
 
     pub(super) fn draw_turn(&self, now: Instant) -> Turn {

@@ -8,6 +8,7 @@
 #include "quoring.h"
 #include "quoring_can.h"
 #include "quoring_diagnosis.h"
+#include "quoring_links.h"
 #include "quoring_rs485.h"
 #include "quoring_time.h"
 #include "quoring_updates.h"

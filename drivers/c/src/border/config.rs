@@ -4,8 +4,9 @@ use core::mem::{MaybeUninit, offset_of};
 
 use super::{In, check};
 use crate::additions::Kind;
+use crate::additions::two_links::OneLink;
 use crate::code::{Code, require};
-use crate::config::{RawAdditions, RawConfig};
+use crate::config::{RawAdditions, RawConfig, RawLink};
 
 /// The size of `quoring_config_t` in version 0.1.1, which ends before the additions.
 const FIRST_SIZE: usize = offset_of!(RawConfig, additions);
@@ -22,6 +23,11 @@ pub struct Addition<T> {
     pub(super) size: usize,
     pub(super) fields: T,
 }
+
+/// A pointer to `quoring_links_t`, valid for as long as the configuration is used.
+#[repr(transparent)]
+#[derive(Clone, Copy)]
+pub struct StoredLinks(*mut [OneLink; 2]);
 
 /// Returns the first field of a configuration or an addition.
 fn stated_size(structure: *const u8) -> Result<usize, Code> {
@@ -64,6 +70,26 @@ impl<T> In<Addition<T>> {
         require(stated_size(self.0.cast())? == size_of::<Addition<T>>(), Code::E_VERSION)?;
         // SAFETY: the structure has this size, and any bits are valid for its fields.
         Ok(unsafe { read(self.0) }.fields)
+    }
+}
+
+impl In<RawLink> {
+    pub fn get(&self) -> Result<RawLink, Code> {
+        // SAFETY: the caller has a link there, and any bits are valid for its fields.
+        check(self.0).map(|()| unsafe { read(self.0) })
+    }
+}
+
+impl StoredLinks {
+    pub fn set(self, links: [OneLink; 2]) -> Result<(), Code> {
+        // SAFETY: the caller has space for them there.
+        check(self.0).map(|()| unsafe { copy((&raw const links).cast(), self.0.cast(), size_of_val(&links)) })
+    }
+
+    /// Returns the links. Call it only for the pointer in a configuration.
+    pub fn get(self) -> [OneLink; 2] {
+        // SAFETY: a configuration gets the pointer only after `set`, and the caller keeps them.
+        unsafe { read(self.0) }
     }
 }
 

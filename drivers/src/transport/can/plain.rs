@@ -3,7 +3,7 @@
 use core::task::{Context, Waker};
 
 use embassy_sync::blocking_mutex::raw::RawMutex;
-use quoring_core::{Instant, NodeId};
+use quoring_core::{Config, Instant, NodeId};
 use quoring_ports::{Link, LinkReport, Received, Sending};
 
 use super::codec::tags::TagOf;
@@ -51,6 +51,10 @@ impl<M: RawMutex, P: CanPort, C: Clock> Link for Can<'_, M, P, C> {
 
     fn report(&self) -> LinkReport {
         self.with(Pump::report)
+    }
+
+    fn suits(&self, config: &Config) -> bool {
+        self.with(|pump, _| pump.link.suits(config))
     }
 }
 

@@ -7,7 +7,7 @@ use quoring_core::{Duration, NodeId};
 use quoring_ports::{Link, LinkReport, Received, Sending};
 
 use super::hello::HELLO;
-use super::{Cipher, Outgoing, SEAL, Sealed};
+use super::{Cipher, Counter, Outgoing, SEAL, Sealed};
 use crate::clock::Clock;
 
 /// How many hellos and refused frames one call handles. A link that always has another frame must
@@ -82,8 +82,15 @@ impl<M: RawMutex, T: Link, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T,
                 (Received::NothingUntil(end), Some(retry_at)) => return Received::NothingUntil(end.min(retry_at)),
                 (nothing, None) => return nothing,
             };
-            if let Some(len) = self.open_or_count(buffer.get_mut(..len).unwrap_or_default()) {
-                return Received::Frame(len);
+            let delivers_twice = self.link.delivers_twice();
+            match self.open(buffer.get_mut(..len).unwrap_or_default()) {
+                Ok(Some(len)) => {
+                    self.copies_due = self.copies_due.saturating_add(delivers_twice.into());
+                    return Received::Frame(len);
+                }
+                Ok(None) => {}
+                Err(Counter::Replayed) if delivers_twice && self.copies_due > 0 => self.copies_due -= 1,
+                Err(counter) => self.count(counter),
             }
         }
         Received::NothingUntil(self.clock.now())

@@ -3,7 +3,7 @@
 use core::fmt;
 
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
-use quoring_core::{Duration, Instant, NodeId};
+use quoring_core::{Config, Duration, Instant, NodeId};
 use quoring_ports::{Link, Received, Sending};
 use quoring_ring::DEFAULT_CRC32C;
 
@@ -127,6 +127,10 @@ impl<P: SerialPort, C: Clock> Link for HalfDuplexLink<'_, P, C> {
             }
         }
         Received::NothingUntil(self.access.clock.now())
+    }
+
+    fn suits(&self, config: &Config) -> bool {
+        self.access.suits(config)
     }
 }
 

@@ -4,12 +4,14 @@ use std::collections::BTreeSet;
 use std::mem::offset_of;
 use std::process::Command;
 
+use quoring::transport::redundant::LinkStatus;
 use quoring::{Cause, Diagnosis, Trouble};
 
 use crate::additions::can::{EXTENDED, FD, RawCan, RawCanFrame};
 use crate::additions::digests::{NO_DIGESTS, RawDigests};
 use crate::additions::rs485::RawRs485;
 use crate::additions::time::RawTime;
+use crate::additions::two_links::OneLink;
 use crate::additions::versions::RawVersions;
 use crate::application::RawEntry;
 use crate::border::Addition;
@@ -24,6 +26,7 @@ const HEADERS: &str = concat!(
     include_str!("../../../include/quoring_can.h"),
     include_str!("../../../include/quoring_diagnosis.h"),
     include_str!("../../../include/quoring_rs485.h"),
+    include_str!("../../../include/quoring_links.h"),
     include_str!("../../../include/quoring_time.h"),
     include_str!("../../../include/quoring_updates.h"),
     include_str!("../../../include/quoring_witness.h"),
@@ -101,6 +104,8 @@ fn conditions_of_additions() -> Vec<String> {
     layout!(all, Addition<RawHooks>, quoring_hooks_t: idle = fields.idle, context = fields.context);
     layout!(all, Addition<u8>, quoring_witness_option_t: id = fields);
     layout!(all, RawCanFrame, quoring_can_frame_t: id, size, data);
+    layout!(all, [OneLink; 2], quoring_links_t:);
+    layout!(all, LinkStatus, quoring_link_status_t: missing, fault, has_errors);
     layout!(all, RawEntry, quoring_entry_t: index, time_us, version);
     all
 }

@@ -145,11 +145,12 @@ impl CanLink<'_> {
             return None;
         }
         let is_node = self.count_exchange(content);
-        let Some(instance) = instance.filter(|_| is_proven && (is_node || is_sealed)) else {
-            self.listen(now);
-            return None;
-        };
-        self.id_watch.phase = Phase::ListeningUntil(now);
+        // A node with a second link may go on after (3), so this link stays silent.
+        self.listen(now);
+        let instance = instance.filter(|_| is_proven && (is_node || is_sealed))?;
+        if is_sealed {
+            self.id_watch.phase = Phase::ListeningUntil(now);
+        }
         let node = NodeId::new(self.peers.first()?.id)?;
         let envelope = Envelope { cluster: self.cluster, bootstrap_id: 0, node, instance, crc: self.sums.crc };
         envelope.encode(self.own, Term::ZERO, &Message::DuplicateId(instance), buffer)

@@ -36,11 +36,7 @@ pub(super) struct BusShare {
 impl BusShare {
     /// Returns the shares of a node with so many peers, and messages of up to `longest` bytes.
     pub(super) fn new(node: &Config, bus: &CanConfig, peers: u32, longest: u32) -> Result<Self, CanError> {
-        let bytes = (LONG_MESSAGES * longest).max(TERM_BYTES * peers);
-        let segments = bytes / (bus.frame_size() as u32 - 1);
-        let for_timeout = percent(segments, bus.micros_of_frame(bus.frame_size()), node.election_timeout);
-        let for_heartbeat = percent(HEARTBEAT_FRAMES * peers, bus.micros_of_frame(8), node.heartbeat_interval);
-        let needed = for_timeout.max(for_heartbeat).clamp(1, LARGEST_DEFAULT.into());
+        let needed = needed(node, bus, peers, longest).clamp(1, LARGEST_DEFAULT.into());
         // The renewal of a lease can wait behind the messages for all peers.
         let ample = if node.lease_drift.is_some() { needed * peers } else { needed };
         let least = needed as u8;
@@ -50,6 +46,16 @@ impl BusShare {
             Some(_) => Err(CanError::Share(least)),
         }
     }
+}
+
+/// Returns the share that the timeouts need. It can be more than the whole bus.
+#[inline(always)]
+pub(super) fn needed(node: &Config, bus: &CanConfig, peers: u32, longest: u32) -> u32 {
+    let bytes = (LONG_MESSAGES * longest).max(TERM_BYTES * peers);
+    let segments = bytes / (bus.frame_size() as u32 - 1);
+    let for_timeout = percent(segments, bus.micros_of_frame(bus.frame_size()), node.election_timeout);
+    let for_heartbeat = percent(HEARTBEAT_FRAMES * peers, bus.micros_of_frame(8), node.heartbeat_interval);
+    for_timeout.max(for_heartbeat)
 }
 
 /// Returns how much of `span` some frames of `micros` each take.

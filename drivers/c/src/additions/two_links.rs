@@ -1,0 +1,122 @@
+//! `quoring_links.h`
+
+use quoring::Config;
+use quoring::transport::redundant::{LinkStatus, Redundant, Side};
+
+use super::Kind;
+use super::can::{self, RawCan};
+use super::rs485::{self, RawRs485};
+use crate::arena::Arena;
+use crate::border::{Addition, Extensible, Handle, In, Out, StoredLinks};
+use crate::code::{Code, require};
+use crate::config::{AddedLink, RawClock, RawLink};
+use crate::link::{self, AnyLink, LinkBelow, LinkCode};
+use crate::settings::{MAX_NODES, Settings};
+
+/// A link as a configuration has it. Without code, it consists of the caller's functions.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct OneLink {
+    code: Option<&'static LinkCode>,
+    link: AddedLink,
+}
+
+pub type TwoLinks = Redundant<LinkBelow, LinkBelow, RawClock, { MAX_NODES - 1 }>;
+
+const CODE: LinkCode = LinkCode { create, tune: Some(tune), uses_key: false };
+
+pub fn add_can(config: Extensible, links: StoredLinks, can: In<Addition<RawCan>>) -> Result<(), Code> {
+    add(config, links, &CODE, Some(&can::CODE), can.get().map(AddedLink::Can))
+}
+
+pub fn add_rs485(config: Extensible, links: StoredLinks, line: In<Addition<RawRs485>>) -> Result<(), Code> {
+    add(config, links, &CODE, Some(&rs485::CODE), line.get().map(AddedLink::Rs485))
+}
+
+pub fn add_own(config: Extensible, links: StoredLinks, link: In<RawLink>) -> Result<(), Code> {
+    add(config, links, &CODE, None, link.get().map(AddedLink::Own))
+}
+
+#[cfg(feature = "key")]
+pub fn add_sealed_can(config: Extensible, links: StoredLinks, can: In<Addition<RawCan>>) -> Result<(), Code> {
+    const SEALED: LinkCode = LinkCode { create: link::sealed::on_two_links, uses_key: true, ..CODE };
+    add(config, links, &SEALED, Some(&can::CODE), can.get().map(AddedLink::Can))
+}
+
+#[cfg(not(feature = "key"))]
+pub fn add_sealed_can(config: Extensible, _: StoredLinks, _: In<Addition<RawCan>>) -> Result<(), Code> {
+    config.extend(Kind::SecondLink, |_| Err(Code::E_FEATURE))
+}
+
+/// Moves the link of the configuration and a second one to `links`, and puts both in its place.
+fn add(
+    config: Extensible,
+    links: StoredLinks,
+    both: &'static LinkCode,
+    code: Option<&'static LinkCode>,
+    second: Result<AddedLink, Code>,
+) -> Result<(), Code> {
+    config.extend(Kind::SecondLink, |additions| {
+        let mut first = match (additions.link_code, additions.link) {
+            (None, _) => OneLink { code: None, link: AddedLink::None([0; _]) },
+            // A second call replaces the first.
+            (_, AddedLink::Two(earlier)) => earlier.get()[0],
+            (code, link) => OneLink { code, link },
+        };
+        if first.code.is_some_and(|code| code.uses_key) {
+            // Then both links are CAN, and the seal moves above them.
+            require(both.uses_key, Code::E_KEY)?;
+            first.code = code;
+        }
+        links.set([first, OneLink { code, link: second? }])?;
+        (additions.link_code, additions.link) = (Some(both), AddedLink::Two(links));
+        Ok(())
+    })
+}
+
+/// Lets each link change the configuration. Only the first one may lengthen the timeouts: a spare
+/// must not make the failover slower unnoticed, nor different from that of nodes with one link.
+fn tune(added: &AddedLink, config: &mut Config) -> Result<(), Code> {
+    let AddedLink::Two(links) = added else { return Err(Code::E_BUS) };
+    let [first, second] = links.get();
+    first.tune(config)?;
+    let mut tuned = *config;
+    second.tune(&mut tuned)?;
+    config.max_in_flight = tuned.max_in_flight;
+    Ok(())
+}
+
+pub fn create(settings: &Settings, added: &AddedLink, arena: &mut Arena) -> Result<&'static mut dyn AnyLink, Code> {
+    let AddedLink::Two(links) = added else { return Err(Code::E_BUS) };
+    let place = arena.reserve_one::<TwoLinks>();
+    let [first, second] = links.get();
+    // Both ask for their memory before either fails, so that an empty arena counts it.
+    let (first, second) = (first.create(settings, arena), second.create(settings, arena));
+    let place = place.ok_or(Code::E_MEMORY)?;
+    match TwoLinks::new(first?, second?, settings.raw.clock, &settings.config) {
+        Ok(links) => Ok(place.write(links)),
+        // The other errors cannot happen here.
+        Err(_) => Err(Code::E_SHARE),
+    }
+}
+
+pub fn status(node: Handle, link: u8, status: Out<LinkStatus>) -> Result<(), Code> {
+    let side = *[Side::First, Side::Second].get(usize::from(link)).ok_or(Code::E_ARGUMENT)?;
+    node.get()?.inspect(|node| status.write(node.link().two_links().ok_or(Code::E_ARGUMENT)?.status(side)))
+}
+
+impl OneLink {
+    fn tune(&self, config: &mut Config) -> Result<(), Code> {
+        self.code.and_then(|code| code.tune).map_or(Ok(()), |tune| tune(&self.link, config))
+    }
+
+    fn create(&self, settings: &Settings, arena: &mut Arena) -> Result<LinkBelow, Code> {
+        let own = if let AddedLink::Own(own) = &self.link { own } else { &settings.raw.link };
+        let link = match self.code {
+            Some(code) => (code.create)(settings, &self.link, arena)?,
+            None => link::open(own, settings, arena)?,
+        };
+        require(self.code.is_some() || own.has_callbacks(), Code::E_CALLBACK)?;
+        Ok(LinkBelow(link))
+    }
+}

@@ -1,0 +1,204 @@
+//! What each link delivers and reports. The cluster does not feel the first fault, so it would
+//! stay hidden until the second one.
+
+use quoring_core::wire::{is_replication, sender_to};
+use quoring_core::{Cause, Config, Duration, Instant, NodeId, NodeSet, Trouble};
+use quoring_ports::LinkReport;
+
+use super::Side;
+
+/// How one of two links works. Each fault stays here for an election timeout after its end.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+#[repr(C)] // It is `quoring_link_status_t`.
+pub struct LinkStatus {
+    /// The peers that only the other link has delivered for an election timeout. A peer that is
+    /// silent on both links is not among them.
+    pub missing: NodeSet,
+    /// What keeps this node from sending on the link, such as [`Cause::BUS_OFF`].
+    pub fault: Cause,
+    /// Whether it has counted a bus-off, a damaged message, or a frame of a stranger.
+    pub has_errors: bool,
+}
+
+/// The state of both links.
+pub(super) struct Watch<const PEERS: usize> {
+    own: NodeId,
+    peers: NodeSet,
+    heartbeat: Duration,
+    timeout: Duration,
+    /// When the links are asked for their reports next.
+    next_reports: Instant,
+    /// The report of both together.
+    report: LinkReport,
+    links: [Findings; 2],
+    runs: [Run; PEERS],
+}
+
+/// What is known about one link.
+#[derive(Clone, Copy, Default)]
+struct Findings {
+    /// Whether it is silent, because it hears this node's identifiers.
+    hears_own_id: bool,
+    fault: Cause,
+    /// The sum of its counts of errors.
+    errors: u32,
+    faulty_until: Instant,
+    has_errors_until: Instant,
+    /// Until when this node counts as a leader or a follower through this link.
+    replicates_until: Instant,
+}
+
+/// The latest messages of a peer that have all come on one link.
+#[derive(Clone, Copy)]
+struct Run {
+    side: Side,
+    first: Instant,
+    /// One election timeout after the latest one. From then on, the peer is silent.
+    end: Instant,
+}
+
+impl LinkStatus {
+    /// Returns whether the link could carry the cluster alone, as far as this node knows.
+    pub fn works(&self) -> bool {
+        self.missing.is_empty() && self.fault == Cause::NONE
+    }
+}
+
+impl<const PEERS: usize> Watch<PEERS> {
+    pub(super) fn new(config: &Config) -> Self {
+        Self {
+            own: config.id,
+            peers: config.peers(),
+            heartbeat: config.heartbeat_interval,
+            timeout: config.election_timeout,
+            next_reports: Instant(0),
+            report: LinkReport::NONE,
+            links: [Findings::default(); 2],
+            runs: [Run { side: Side::First, first: Instant(0), end: Instant(0) }; PEERS],
+        }
+    }
+
+    /// Returns the place of a node among the peers.
+    pub(super) fn place(&self, peer: NodeId) -> Option<usize> {
+        self.peers.contains(peer).then(|| self.peers.rank(peer))
+    }
+
+    pub(super) fn handle_frame(&mut self, now: Instant, side: Side, frame: &[u8]) {
+        let place = sender_to(frame, self.own).and_then(|peer| self.place(peer));
+        let Some(run) = place.and_then(|place| self.runs.get_mut(place)) else { return };
+        if run.side != side || now >= run.end {
+            (run.side, run.first) = (side, now);
+        }
+        run.end = now + self.timeout;
+        if is_replication(frame) {
+            self.links[side as usize].replicates_until = run.end;
+        }
+    }
+
+    /// Returns the link that has delivered nothing of a peer while the other one did so for one and
+    /// a half heartbeat intervals.
+    pub(super) fn late_link(&self, peer: NodeId, now: Instant) -> Option<Side> {
+        self.link_without(peer, Duration(self.heartbeat.0 + self.heartbeat.0 / 2), now)
+    }
+
+    /// Returns the link that has delivered nothing of a peer while the other one did so for `span`.
+    fn link_without(&self, peer: NodeId, span: Duration, now: Instant) -> Option<Side> {
+        let run = self.run(peer, now)?;
+        (run.end - run.first >= Duration(self.timeout.0 + span.0)).then_some(run.side.other())
+    }
+
+    /// Returns the latest messages of a peer, unless it is silent.
+    fn run(&self, peer: NodeId, now: Instant) -> Option<&Run> {
+        self.runs.get(self.place(peer)?).filter(|run| now < run.end)
+    }
+
+    /// Returns whether the frames of a link are dropped.
+    ///
+    /// A CAN link that hears this node's identifiers falls silent, and later tells the node to
+    /// halt. But it may hear the node's other controller, on the same bus. The node need not halt
+    /// while it leads or follows through the other link: if there is a twin, the peers hear both,
+    /// and stop one.
+    pub(super) fn is_ignored(&self, side: Side, now: Instant) -> bool {
+        self.links[side as usize].hears_own_id && now < self.links[side.other() as usize].replicates_until
+    }
+
+    /// Returns whether the reports are due: once in each heartbeat interval.
+    pub(super) fn is_due(&self, now: Instant) -> bool {
+        now >= self.next_reports
+    }
+
+    pub(super) fn handle_reports(&mut self, now: Instant, reports: [LinkReport; 2]) {
+        self.next_reports = now + self.heartbeat;
+        let mut sum = LinkReport::NONE;
+        for (link, report) in self.links.iter_mut().zip(&reports) {
+            link.handle_report(report, now + self.timeout);
+            sum.foreign_frames = sum.foreign_frames.wrapping_add(report.foreign_frames);
+            sum.bus_offs = sum.bus_offs.wrapping_add(report.bus_offs);
+            sum.lost_messages = sum.lost_messages.wrapping_add(report.lost_messages);
+        }
+        sum.fault = self.trouble(now, reports.map(|report| report.fault));
+        self.report = sum;
+    }
+
+    /// Notes which links have lost their bus for a moment. Returns whether the node must know,
+    /// because the other link does not work either.
+    pub(super) fn handle_losses(&mut self, now: Instant, losses: [bool; 2]) -> bool {
+        let lost = || Side::BOTH.into_iter().filter(|side| losses[*side as usize]);
+        for side in lost() {
+            let link = &mut self.links[side as usize];
+            (link.fault, link.faulty_until) = (Cause::WAS_BUS_OFF, now + self.timeout);
+        }
+        lost().any(|side| !self.status(side.other(), now).works())
+    }
+
+    pub(super) const fn report(&self) -> LinkReport {
+        self.report
+    }
+
+    #[inline(never)]
+    pub(super) fn status(&self, side: Side, now: Instant) -> LinkStatus {
+        let link = &self.links[side as usize];
+        LinkStatus {
+            missing: self
+                .peers
+                .iter()
+                .filter(|peer| self.link_without(*peer, self.timeout, now) == Some(side))
+                .collect(),
+            fault: if now < link.faulty_until { link.fault } else { Cause::NONE },
+            has_errors: now < link.has_errors_until,
+        }
+    }
+
+    /// Returns the trouble of both links together. `faults` are those that they have now.
+    fn trouble(&self, now: Instant, faults: [Trouble; 2]) -> Trouble {
+        let heard: NodeSet = self.peers.iter().filter(|peer| self.run(*peer, now).is_some()).collect();
+        let [first, second] = Side::BOTH.map(|side| self.status(side, now));
+        // Then no link makes up for the other one.
+        if heard.is_empty() || !faults[0].is_none() && !faults[1].is_none() {
+            return if faults[0].is_none() { faults[1] } else { faults[0] };
+        }
+        // Errors on both links, as when an erase overflows both queues, are not those of one.
+        let (cause, status) = match (first.works(), second.works(), first.has_errors, second.has_errors) {
+            (false, ..) | (_, true, true, false) => (Cause::FIRST_LINK, first),
+            (_, false, ..) | (.., false, true) => (Cause::SECOND_LINK, second),
+            _ => return Trouble::NONE,
+        };
+        Trouble { cause, nodes: if status.missing.is_empty() { heard } else { status.missing } }
+    }
+}
+
+impl Findings {
+    /// Keeps what a report says until `end`.
+    fn handle_report(&mut self, report: &LinkReport, end: Instant) {
+        self.hears_own_id = report.fault.cause == Cause::OWN_IDENTIFIERS;
+        if !report.fault.is_none() {
+            (self.fault, self.faulty_until) = (report.fault.cause, end);
+        }
+        let errors = report.foreign_frames.wrapping_add(report.bus_offs).wrapping_add(report.lost_messages);
+        if core::mem::replace(&mut self.errors, errors) != errors {
+            self.has_errors_until = end;
+        }
+    }
+}
