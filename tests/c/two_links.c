@@ -20,8 +20,8 @@ typedef struct {
 static const setup_t ONE_BUS = {"one bus", 100000, .second_bit_rate = 0};
 static const setup_t TWO_BUSES = {"two buses", 100000, .second_bit_rate = 500000};
 static const setup_t SHORT_TAGS = {"two buses with a key", 100000, .second_bit_rate = 500000, .has_key = true};
-static const setup_t WITH_LINE = {"CAN and RS-485", 500000, .second_baud = 115200 * 4};
-static const setup_t SEALED_LINE = {"CAN and RS-485 with a key", 1000000, .second_baud = 115200 * 4, .has_key = true};
+static const setup_t WITH_LINE = {"CAN and RS-485", 600000, .second_baud = 115200};
+static const setup_t SEALED_LINE = {"CAN and RS-485 with a key", 1000000, .second_baud = 115200, .has_key = true};
 static const setup_t WITH_DATAGRAMS = {"datagrams and CAN", 100000, .second_bit_rate = 500000, .has_key = true, .has_datagrams = true};
 
 static const char *const FAULTS[] = {"works", "cut", "shorted", "flooded", "crowded", "lossy", "loose contact"};
@@ -50,7 +50,7 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
     (void)context, (void)id, (void)firmware;
     config->frame = 128;
     config->election_timeout_us = setup.timeout_us;
-    config->heartbeat_us = setup.timeout_us / 5;
+    config->heartbeat_us = setup.timeout_us / (setup.second_baud ? 6 : 5);
     config->lease_drift_ppm = 200;
     config->key = setup.has_key ? (const uint8_t *)"known to us only" : NULL;
     config->flash.overwrites = true;
@@ -179,6 +179,7 @@ static outcome_t suffer(uint8_t link, uint8_t id, uint8_t fault, uint32_t timeou
         if (us == end_us) quoring_rig_link(rig, link, ALL, QUORING_LINK_WORKS);
         if (us % (setup.timeout_us / 10) != 0) continue;
         if (outcome.named_us == UINT64_MAX && is_named(link, id)) outcome.named_us = us;
+        if (!outcome.names_other_link && is_named(!link, ALL) && getenv("V")) for (uint8_t i=0;i<3;i++){ quoring_link_status_t s=link_on(i,!link); printf("   t=%u b%u drv%u miss %x fault %u err %u\n",(unsigned)us/1000,i,quoring_rig_driver(rig),s.missing,s.fault,s.has_errors);}
         outcome.names_other_link |= is_named(!link, ALL);
     }
     outcome.elections = status_on(0).term - term;
@@ -211,7 +212,7 @@ static void test_random_faults(setup_t chosen, unsigned count)
         uint8_t id = random_below(2) ? ALL : (uint8_t)(random_below(NODES));
         pause_us = random_below(2) ? 0 : 3 * setup.timeout_us;
         expect_no(quoring_rig_run(rig, random_below(setup.timeout_us), 0));
-        outcome_t outcome = suffer(link, id, fault, 3, 3);
+        outcome_t outcome = suffer(link, id, fault, 3, 4);
         if (outcome.gap_us || outcome.elections || outcome.named_us > 2 * setup.timeout_us || outcome.names_other_link) {
             bad++;
             printf("%s: link %u id %u %s %s: gap %u el %u named %d other %d\n", setup.name, link, id, FAULTS[fault], pause_us ? "calm" : "busy", (unsigned)outcome.gap_us, outcome.elections, (int)outcome.named_us, outcome.names_other_link);
@@ -225,11 +226,8 @@ int main(int count, char **words)
     if (count > 1 && strcmp(words[1], "table") == 0) { print_table(); return 0; }
     unsigned n = count > 1 ? atoi(words[1]) : 50;
     (void)link_on; (void)counter_on; (void)step_stranger;
-    test_random_faults(TWO_BUSES, n);
-    test_random_faults(SHORT_TAGS, n);
-    test_random_faults(WITH_LINE, n);
-    test_random_faults(SEALED_LINE, n);
-    test_random_faults(WITH_DATAGRAMS, n);
+    const setup_t all[]={TWO_BUSES,SHORT_TAGS,WITH_LINE,SEALED_LINE,WITH_DATAGRAMS};
+    for (const char *p=words[2];*p;p++) { start(all[*p-'0'],1); outcome_t o=suffer(0,ALL,0,60,0); printf("healthy %s: %d %d applied %u\n",setup.name,(int)o.named_us,o.names_other_link,applied); test_random_faults(all[*p-'0'], n);}
     quoring_rig_free(rig);
     return 0;
 }

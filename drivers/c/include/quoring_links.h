@@ -39,9 +39,9 @@ int quoring_add_second_sealed_can(quoring_config_t *config, quoring_links_t *lin
 
 enum { QUORING_FIRST_LINK, QUORING_SECOND_LINK };
 
-/* Each fault stays here for an election timeout after its end. */
+/* A fault stays here for up to two election timeouts after its end. */
 typedef struct {
-    uint32_t missing; /* one bit for each node that only the other link delivers */
+    uint32_t missing; /* one bit for each node of which it delivers much less than the other */
     uint8_t fault;    /* QUORING_CAUSE_...: what keeps this node from sending on the link */
     bool has_errors;  /* it has counted a bus-off, a damaged message, or a frame of a stranger */
 } quoring_link_status_t;

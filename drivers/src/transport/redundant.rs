@@ -14,6 +14,7 @@
 //! while the other one still works.
 
 mod copies;
+mod hearing;
 mod watch;
 
 use core::fmt;
@@ -136,7 +137,8 @@ impl<A: Link, B: Link, C: Clock, const PEERS: usize> Redundant<A, B, C, PEERS> {
     ) -> Received {
         let now = self.clock.now();
         if self.watch.is_due(now) {
-            self.watch.handle_reports(now, [self.first.report(), self.second.report()]);
+            let losses = [self.first.take_link_loss(), self.second.take_link_loss()];
+            self.watch.handle_reports(now, [self.first.report(), self.second.report()], losses);
         }
         let mut deadline = None;
         for side in [self.turn, self.turn.other()] {
@@ -205,8 +207,7 @@ impl<A: Link, B: Link, C: Clock, const PEERS: usize> Link for Redundant<A, B, C,
     }
 
     fn take_link_loss(&mut self) -> bool {
-        let losses = [self.first.take_link_loss(), self.second.take_link_loss()];
-        self.watch.handle_losses(self.clock.now(), losses)
+        self.watch.take_loss()
     }
 
     fn report(&self) -> LinkReport {

@@ -2,19 +2,20 @@
 //! stay hidden until the second one.
 
 use quoring_core::wire::{is_replication, sender_to};
-use quoring_core::{Cause, Config, Duration, Instant, NodeId, NodeSet, Trouble};
+use quoring_core::{Cause, Config, Instant, NodeId, NodeSet, Trouble};
 use quoring_ports::LinkReport;
 
 use super::Side;
+use super::hearing::{Hearing, Times};
 
-/// How one of two links works. Each fault stays here for an election timeout after its end.
+/// How one of two links works. A fault stays here for up to two election timeouts after its end.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 #[repr(C)] // It is `quoring_link_status_t`.
 pub struct LinkStatus {
-    /// The peers that only the other link has delivered for an election timeout. A peer that is
-    /// silent on both links is not among them.
+    /// The peers of which it has delivered nothing for an election timeout, or much less than the
+    /// other link. A peer that is silent on both links is not among them.
     pub missing: NodeSet,
     /// What keeps this node from sending on the link, such as [`Cause::BUS_OFF`].
     pub fault: Cause,
@@ -26,14 +27,14 @@ pub struct LinkStatus {
 pub(super) struct Watch<const PEERS: usize> {
     own: NodeId,
     peers: NodeSet,
-    heartbeat: Duration,
-    timeout: Duration,
+    times: Times,
     /// When the links are asked for their reports next.
     next_reports: Instant,
     /// The report of both together.
     report: LinkReport,
+    has_lost_both: bool,
     links: [Findings; 2],
-    runs: [Run; PEERS],
+    hearings: [Hearing; PEERS],
 }
 
 /// What is known about one link.
@@ -50,15 +51,6 @@ struct Findings {
     replicates_until: Instant,
 }
 
-/// The latest messages of a peer that have all come on one link.
-#[derive(Clone, Copy)]
-struct Run {
-    side: Side,
-    first: Instant,
-    /// One election timeout after the latest one. From then on, the peer is silent.
-    end: Instant,
-}
-
 impl LinkStatus {
     /// Returns whether the link could carry the cluster alone, as far as this node knows.
     pub fn works(&self) -> bool {
@@ -71,12 +63,12 @@ impl<const PEERS: usize> Watch<PEERS> {
         Self {
             own: config.id,
             peers: config.peers(),
-            heartbeat: config.heartbeat_interval,
-            timeout: config.election_timeout,
+            times: Times { heartbeat: config.heartbeat_interval, timeout: config.election_timeout },
             next_reports: Instant(0),
             report: LinkReport::NONE,
+            has_lost_both: false,
             links: [Findings::default(); 2],
-            runs: [Run { side: Side::First, first: Instant(0), end: Instant(0) }; PEERS],
+            hearings: [Hearing::SILENCE; PEERS],
         }
     }
 
@@ -87,31 +79,22 @@ impl<const PEERS: usize> Watch<PEERS> {
 
     pub(super) fn handle_frame(&mut self, now: Instant, side: Side, frame: &[u8]) {
         let place = sender_to(frame, self.own).and_then(|peer| self.place(peer));
-        let Some(run) = place.and_then(|place| self.runs.get_mut(place)) else { return };
-        if run.side != side || now >= run.end {
-            (run.side, run.first) = (side, now);
-        }
-        run.end = now + self.timeout;
+        let Some(hearing) = place.and_then(|place| self.hearings.get_mut(place)) else { return };
+        hearing.add(now, side, self.times);
         if is_replication(frame) {
-            self.links[side as usize].replicates_until = run.end;
+            self.links[side as usize].replicates_until = now + self.times.timeout;
         }
     }
 
-    /// Returns the link that has delivered nothing of a peer while the other one did so for one and
-    /// a half heartbeat intervals.
+    /// See [`Hearing::late_link`].
     pub(super) fn late_link(&self, peer: NodeId, now: Instant) -> Option<Side> {
-        self.link_without(peer, Duration(self.heartbeat.0 + self.heartbeat.0 / 2), now)
-    }
-
-    /// Returns the link that has delivered nothing of a peer while the other one did so for `span`.
-    fn link_without(&self, peer: NodeId, span: Duration, now: Instant) -> Option<Side> {
-        let run = self.run(peer, now)?;
-        (run.end - run.first >= Duration(self.timeout.0 + span.0)).then_some(run.side.other())
+        self.hearing(peer, now)?.late_link(self.times)
     }
 
     /// Returns the latest messages of a peer, unless it is silent.
-    fn run(&self, peer: NodeId, now: Instant) -> Option<&Run> {
-        self.runs.get(self.place(peer)?).filter(|run| now < run.end)
+    #[inline(never)]
+    fn hearing(&self, peer: NodeId, now: Instant) -> Option<&Hearing> {
+        self.hearings.get(self.place(peer)?).filter(|hearing| !hearing.is_silent(now))
     }
 
     /// Returns whether the frames of a link are dropped.
@@ -129,28 +112,29 @@ impl<const PEERS: usize> Watch<PEERS> {
         now >= self.next_reports
     }
 
-    pub(super) fn handle_reports(&mut self, now: Instant, reports: [LinkReport; 2]) {
-        self.next_reports = now + self.heartbeat;
+    /// Takes the report of each link, and whether it has lost its bus for a moment.
+    pub(super) fn handle_reports(&mut self, now: Instant, reports: [LinkReport; 2], losses: [bool; 2]) {
+        self.next_reports = now + self.times.heartbeat;
         let mut sum = LinkReport::NONE;
-        for (link, report) in self.links.iter_mut().zip(&reports) {
-            link.handle_report(report, now + self.timeout);
+        for ((link, report), is_lost) in self.links.iter_mut().zip(&reports).zip(losses) {
+            link.handle_report(report, is_lost, now + self.times.timeout);
             sum.foreign_frames = sum.foreign_frames.wrapping_add(report.foreign_frames);
             sum.bus_offs = sum.bus_offs.wrapping_add(report.bus_offs);
             sum.lost_messages = sum.lost_messages.wrapping_add(report.lost_messages);
         }
-        sum.fault = self.trouble(now, reports.map(|report| report.fault));
+        self.has_lost_both |= Side::BOTH.iter().any(|side| losses[*side as usize] && self.is_down(side.other(), now));
+        sum.fault = self.trouble(now, [reports[0].fault, reports[1].fault]);
         self.report = sum;
     }
 
-    /// Notes which links have lost their bus for a moment. Returns whether the node must know,
-    /// because the other link does not work either.
-    pub(super) fn handle_losses(&mut self, now: Instant, losses: [bool; 2]) -> bool {
-        let lost = || Side::BOTH.into_iter().filter(|side| losses[*side as usize]);
-        for side in lost() {
-            let link = &mut self.links[side as usize];
-            (link.fault, link.faulty_until) = (Cause::WAS_BUS_OFF, now + self.timeout);
-        }
-        lost().any(|side| !self.status(side.other(), now).works())
+    /// Returns whether a link has a fault, or is late for a peer.
+    fn is_down(&self, side: Side, now: Instant) -> bool {
+        now < self.links[side as usize].faulty_until || self.peers.iter().any(|peer| self.late_link(peer, now) == Some(side))
+    }
+
+    /// Returns whether a link has lost its bus since the last call, while the other one was down.
+    pub(super) fn take_loss(&mut self) -> bool {
+        core::mem::take(&mut self.has_lost_both)
     }
 
     pub(super) const fn report(&self) -> LinkReport {
@@ -160,12 +144,9 @@ impl<const PEERS: usize> Watch<PEERS> {
     #[inline(never)]
     pub(super) fn status(&self, side: Side, now: Instant) -> LinkStatus {
         let link = &self.links[side as usize];
+        let is_missing = |peer: &NodeId| self.hearing(*peer, now).and_then(|it| it.failed_link(self.times)) == Some(side);
         LinkStatus {
-            missing: self
-                .peers
-                .iter()
-                .filter(|peer| self.link_without(*peer, self.timeout, now) == Some(side))
-                .collect(),
+            missing: self.peers.iter().filter(is_missing).collect(),
             fault: if now < link.faulty_until { link.fault } else { Cause::NONE },
             has_errors: now < link.has_errors_until,
         }
@@ -173,8 +154,8 @@ impl<const PEERS: usize> Watch<PEERS> {
 
     /// Returns the trouble of both links together. `faults` are those that they have now.
     fn trouble(&self, now: Instant, faults: [Trouble; 2]) -> Trouble {
-        let heard: NodeSet = self.peers.iter().filter(|peer| self.run(*peer, now).is_some()).collect();
-        let [first, second] = Side::BOTH.map(|side| self.status(side, now));
+        let heard: NodeSet = self.peers.iter().filter(|peer| self.hearing(*peer, now).is_some()).collect();
+        let [first, second] = [self.status(Side::First, now), self.status(Side::Second, now)];
         // Then no link makes up for the other one.
         if heard.is_empty() || !faults[0].is_none() && !faults[1].is_none() {
             return if faults[0].is_none() { faults[1] } else { faults[0] };
@@ -191,10 +172,12 @@ impl<const PEERS: usize> Watch<PEERS> {
 
 impl Findings {
     /// Keeps what a report says until `end`.
-    fn handle_report(&mut self, report: &LinkReport, end: Instant) {
+    fn handle_report(&mut self, report: &LinkReport, is_lost: bool, end: Instant) {
         self.hears_own_id = report.fault.cause == Cause::OWN_IDENTIFIERS;
         if !report.fault.is_none() {
             (self.fault, self.faulty_until) = (report.fault.cause, end);
+        } else if is_lost {
+            (self.fault, self.faulty_until) = (Cause::WAS_BUS_OFF, end);
         }
         let errors = report.foreign_frames.wrapping_add(report.bus_offs).wrapping_add(report.lost_messages);
         if core::mem::replace(&mut self.errors, errors) != errors {
