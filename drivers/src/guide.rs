@@ -66,6 +66,9 @@ pages! {
     /// Which identifiers a cluster takes on CAN, how much of the bus, and how fast it fails over.
     can: "guide/can.md"
 
+    /// How a second link keeps the cluster working when a wire breaks.
+    two_links: "guide/two-links.md"
+
     /// How the holder of the lease commands a drive on the bus, and how a panel is heard once.
     devices: "guide/devices.md"
 

@@ -1,0 +1,187 @@
+//! What each link delivers and reports. The cluster does not feel the first fault, so it would
+//! stay hidden until the second one.
+
+use quoring_core::wire::{is_replication, sender_to};
+use quoring_core::{Cause, Config, Instant, NodeId, NodeSet, Trouble};
+use quoring_ports::LinkReport;
+
+use super::Side;
+use super::hearing::{Hearing, Times};
+
+/// How one of two links works. A fault stays here for up to two election timeouts after its end.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+#[repr(C)] // It is `quoring_link_status_t`.
+pub struct LinkStatus {
+    /// The peers of which it has delivered nothing for an election timeout, or much less than the
+    /// other link. A peer that is silent on both links is not among them.
+    pub missing: NodeSet,
+    /// What keeps this node from sending on the link, such as [`Cause::BUS_OFF`].
+    pub fault: Cause,
+    /// Whether it has counted a bus-off, a damaged message, or a frame of a stranger.
+    pub has_errors: bool,
+}
+
+/// The state of both links.
+pub(super) struct Watch<const PEERS: usize> {
+    own: NodeId,
+    peers: NodeSet,
+    times: Times,
+    /// When the links are asked for their reports next.
+    next_reports: Instant,
+    /// The report of both together.
+    report: LinkReport,
+    has_lost_both: bool,
+    links: [Findings; 2],
+    hearings: [Hearing; PEERS],
+}
+
+/// What is known about one link.
+#[derive(Clone, Copy, Default)]
+struct Findings {
+    /// Whether it is silent, because it hears this node's identifiers.
+    hears_own_id: bool,
+    fault: Cause,
+    /// The sum of its counts of errors.
+    errors: u32,
+    faulty_until: Instant,
+    has_errors_until: Instant,
+    /// Until when this node counts as a leader or a follower through this link.
+    replicates_until: Instant,
+}
+
+impl LinkStatus {
+    /// Returns whether the link could carry the cluster alone, as far as this node knows.
+    pub fn works(&self) -> bool {
+        self.missing.is_empty() && self.fault == Cause::NONE
+    }
+}
+
+impl<const PEERS: usize> Watch<PEERS> {
+    pub(super) fn new(config: &Config) -> Self {
+        Self {
+            own: config.id,
+            peers: config.peers(),
+            times: Times { heartbeat: config.heartbeat_interval, timeout: config.election_timeout },
+            next_reports: Instant(0),
+            report: LinkReport::NONE,
+            has_lost_both: false,
+            links: [Findings::default(); 2],
+            hearings: [Hearing::SILENCE; PEERS],
+        }
+    }
+
+    /// Returns the place of a node among the peers.
+    pub(super) fn place(&self, peer: NodeId) -> Option<usize> {
+        self.peers.contains(peer).then(|| self.peers.rank(peer))
+    }
+
+    pub(super) fn handle_frame(&mut self, now: Instant, side: Side, frame: &[u8]) {
+        let place = sender_to(frame, self.own).and_then(|peer| self.place(peer));
+        let Some(hearing) = place.and_then(|place| self.hearings.get_mut(place)) else { return };
+        hearing.add(now, side, self.times);
+        if is_replication(frame) {
+            self.links[side as usize].replicates_until = now + self.times.timeout;
+        }
+    }
+
+    /// See [`Hearing::late_link`].
+    pub(super) fn late_link(&self, peer: NodeId, now: Instant) -> Option<Side> {
+        self.hearing(peer, now)?.late_link(self.times)
+    }
+
+    /// Returns the latest messages of a peer, unless it is silent.
+    #[inline(never)]
+    fn hearing(&self, peer: NodeId, now: Instant) -> Option<&Hearing> {
+        self.hearings.get(self.place(peer)?).filter(|hearing| !hearing.is_silent(now))
+    }
+
+    /// Returns whether the frames of a link are dropped.
+    ///
+    /// A CAN link that hears this node's identifiers falls silent, and later tells the node to
+    /// halt. But it may hear the node's other controller, on the same bus. The node need not halt
+    /// while it leads or follows through the other link: if there is a twin, the peers hear both,
+    /// and stop one.
+    pub(super) fn is_ignored(&self, side: Side, now: Instant) -> bool {
+        self.links[side as usize].hears_own_id && now < self.links[side.other() as usize].replicates_until
+    }
+
+    /// Returns whether the reports are due: once in each heartbeat interval.
+    pub(super) fn is_due(&self, now: Instant) -> bool {
+        now >= self.next_reports
+    }
+
+    /// Takes the report of each link, and whether it has lost its bus for a moment.
+    pub(super) fn handle_reports(&mut self, now: Instant, reports: [LinkReport; 2], losses: [bool; 2]) {
+        self.next_reports = now + self.times.heartbeat;
+        let mut sum = LinkReport::NONE;
+        for ((link, report), is_lost) in self.links.iter_mut().zip(&reports).zip(losses) {
+            link.handle_report(report, is_lost, now + self.times.timeout);
+            sum.foreign_frames = sum.foreign_frames.wrapping_add(report.foreign_frames);
+            sum.bus_offs = sum.bus_offs.wrapping_add(report.bus_offs);
+            sum.lost_messages = sum.lost_messages.wrapping_add(report.lost_messages);
+        }
+        self.has_lost_both |= Side::BOTH.iter().any(|side| losses[*side as usize] && self.is_down(side.other(), now));
+        sum.fault = self.trouble(now, [reports[0].fault, reports[1].fault]);
+        self.report = sum;
+    }
+
+    /// Returns whether a link has a fault, or is late for a peer.
+    fn is_down(&self, side: Side, now: Instant) -> bool {
+        now < self.links[side as usize].faulty_until || self.peers.iter().any(|peer| self.late_link(peer, now) == Some(side))
+    }
+
+    /// Returns whether a link has lost its bus since the last call, while the other one was down.
+    pub(super) fn take_loss(&mut self) -> bool {
+        core::mem::take(&mut self.has_lost_both)
+    }
+
+    pub(super) const fn report(&self) -> LinkReport {
+        self.report
+    }
+
+    #[inline(never)]
+    pub(super) fn status(&self, side: Side, now: Instant) -> LinkStatus {
+        let link = &self.links[side as usize];
+        let is_missing = |peer: &NodeId| self.hearing(*peer, now).and_then(|it| it.failed_link(self.times)) == Some(side);
+        LinkStatus {
+            missing: self.peers.iter().filter(is_missing).collect(),
+            fault: if now < link.faulty_until { link.fault } else { Cause::NONE },
+            has_errors: now < link.has_errors_until,
+        }
+    }
+
+    /// Returns the trouble of both links together. `faults` are those that they have now.
+    fn trouble(&self, now: Instant, faults: [Trouble; 2]) -> Trouble {
+        let heard: NodeSet = self.peers.iter().filter(|peer| self.hearing(*peer, now).is_some()).collect();
+        let [first, second] = [self.status(Side::First, now), self.status(Side::Second, now)];
+        // Then no link makes up for the other one.
+        if heard.is_empty() || !faults[0].is_none() && !faults[1].is_none() {
+            return if faults[0].is_none() { faults[1] } else { faults[0] };
+        }
+        // Errors on both links, as when an erase overflows both queues, are not those of one.
+        let (cause, status) = match (first.works(), second.works(), first.has_errors, second.has_errors) {
+            (false, ..) | (_, true, true, false) => (Cause::FIRST_LINK, first),
+            (_, false, ..) | (.., false, true) => (Cause::SECOND_LINK, second),
+            _ => return Trouble::NONE,
+        };
+        Trouble { cause, nodes: if status.missing.is_empty() { heard } else { status.missing } }
+    }
+}
+
+impl Findings {
+    /// Keeps what a report says until `end`.
+    fn handle_report(&mut self, report: &LinkReport, is_lost: bool, end: Instant) {
+        self.hears_own_id = report.fault.cause == Cause::OWN_IDENTIFIERS;
+        if !report.fault.is_none() {
+            (self.fault, self.faulty_until) = (report.fault.cause, end);
+        } else if is_lost {
+            (self.fault, self.faulty_until) = (Cause::WAS_BUS_OFF, end);
+        }
+        let errors = report.foreign_frames.wrapping_add(report.bus_offs).wrapping_add(report.lost_messages);
+        if core::mem::replace(&mut self.errors, errors) != errors {
+            self.has_errors_until = end;
+        }
+    }
+}
