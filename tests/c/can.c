@@ -89,7 +89,7 @@ static void frames_that_no_filter_has_stopped_do_no_harm(void)
 {
     const quoring_can_frame_t frames[] = {{0x705, 1, {5}}, {0x10000 | FIRST_ID, 8, {0}}, {UINT32_MAX, 255, {0}}};
     start(quoring_add_can, NULL, 0);
-    for (int each = 0; each < 3; each++) broadcast(&frames[each], NULL);
+    for (int each = 0; each < 3; each++) broadcast(&bus, &frames[each], NULL);
     commit();
     CHECK(counter_of(first, "can_duplicate_id_frames") == 0);
     CHECK(counter_of(first, "can_foreign_frames") == 0);

@@ -1,4 +1,5 @@
-/* A CAN bus with 500 kbit/s for the boards of world.h. Each controller holds one frame to send. */
+/* Two CAN buses with 500 kbit/s for the boards of world.h. Each controller holds one frame to send.
+ * Most tests use only the first bus. */
 #ifndef CAN_BUS_H
 #define CAN_BUS_H
 
@@ -17,11 +18,13 @@ typedef struct {
     int refusal; /* if it is not 0, the result of `send` */
 } controller_t;
 
-static struct {
+typedef struct {
     controller_t controllers[BOARDS];
     unsigned long frames;
     quoring_can_frame_t longest;
-} bus;
+} bus_t;
+
+static bus_t bus, second_bus;
 
 static int can_send(void *context, const quoring_can_frame_t *frame)
 {
@@ -45,38 +48,46 @@ static int can_receive(void *context, quoring_can_frame_t *frame)
 static int can_state(void *context) { return ((controller_t *)context)->state; }
 
 /* Resets the controller of a board, and returns its usual settings. */
-static quoring_can_t can_of(int id)
+static quoring_can_t can_on(bus_t *wire, int id)
 {
     quoring_can_t can = {.option.size = sizeof can, .first_id = FIRST_ID, .bit_rate = 500000, .keeps_order = true,
                          .send = can_send, .receive = can_receive, .state = can_state};
-    can.context = memset(&bus.controllers[id], 0, sizeof(controller_t));
+    can.context = memset(&wire->controllers[id], 0, sizeof(controller_t));
     return can;
 }
 
-static void broadcast(const quoring_can_frame_t *frame, const controller_t *sender)
+static quoring_can_t can_of(int id) { return can_on(&bus, id); }
+
+static void broadcast(bus_t *wire, const quoring_can_frame_t *frame, const controller_t *sender)
 {
     for (int id = 0; id < BOARDS; id++) {
-        controller_t *to = &bus.controllers[id];
+        controller_t *to = &wire->controllers[id];
         if (to == sender || to->count == QUEUE || to->state == QUORING_BUS_OFF) continue;
         to->received[(to->first + to->count++) % QUEUE] = *frame;
         world.boards[id].next_poll = 0;
     }
 }
 
+static void carry_frame(bus_t *wire)
+{
+    controller_t *winner = NULL;
+    for (controller_t *each = wire->controllers; each < wire->controllers + BOARDS; each++) {
+        if (!each->is_full || each->state == QUORING_BUS_OFF) continue;
+        if (!winner || each->outgoing.id < winner->outgoing.id) winner = each;
+    }
+    if (!winner) return;
+    winner->is_full = false;
+    wire->frames++;
+    if (winner->outgoing.size > wire->longest.size) wire->longest = winner->outgoing;
+    broadcast(wire, &winner->outgoing, winner);
+}
+
 static void run_bus(uint64_t us)
 {
     for (uint64_t end = world.now + us; world.now < end;) {
-        controller_t *winner = NULL;
         run(FRAME_US);
-        for (controller_t *each = bus.controllers; each < bus.controllers + BOARDS; each++) {
-            if (!each->is_full || each->state == QUORING_BUS_OFF) continue;
-            if (!winner || each->outgoing.id < winner->outgoing.id) winner = each;
-        }
-        if (!winner) continue;
-        winner->is_full = false;
-        bus.frames++;
-        if (winner->outgoing.size > bus.longest.size) bus.longest = winner->outgoing;
-        broadcast(&winner->outgoing, winner);
+        carry_frame(&bus);
+        carry_frame(&second_bus);
     }
 }
 

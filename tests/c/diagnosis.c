@@ -54,7 +54,7 @@ static void bus_offs_are_counted_and_remembered(void)
 static void a_stranger_in_the_block_is_remembered(void)
 {
     start_on_can();
-    broadcast(&(quoring_can_frame_t){FIRST_ID + 5, 1, {0x7F}}, NULL);
+    broadcast(&bus, &(quoring_can_frame_t){FIRST_ID + 5, 1, {0x7F}}, NULL);
     watch(1);
     CHECK(diagnosis.last.cause == QUORING_CAUSE_STRANGER && diagnosis.count == 1);
 }

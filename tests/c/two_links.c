@@ -1,12 +1,13 @@
 /* Two links on the rig: the output has no gap when one fails, and the fault is named.
- * `two_links table` prints the figures of the guide. */
+ * `two_links COUNT` runs so many random faults for each kind of links, and prints the figures of the
+ * guide. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "quoring_test.h"
 #include "world.h"
 
-enum { NODES = 3, ALL = QUORING_NO_NODE, FIRST_ID = 0x680, SAMPLE_US = 500 };
+enum { NODES = 3, ALL = QUORING_NO_NODE, FIRST_ID = 0x680, SAMPLE_US = 500, FAULT_KINDS = QUORING_LINK_LOOSE + 1 };
 
 typedef struct {
     const char *name;
@@ -179,55 +180,220 @@ static outcome_t suffer(uint8_t link, uint8_t id, uint8_t fault, uint32_t timeou
         if (us == end_us) quoring_rig_link(rig, link, ALL, QUORING_LINK_WORKS);
         if (us % (setup.timeout_us / 10) != 0) continue;
         if (outcome.named_us == UINT64_MAX && is_named(link, id)) outcome.named_us = us;
-        if (!outcome.names_other_link && is_named(!link, ALL) && getenv("V")) for (uint8_t i=0;i<3;i++){ quoring_link_status_t s=link_on(i,!link); printf("   t=%u b%u drv%u miss %x fault %u err %u\n",(unsigned)us/1000,i,quoring_rig_driver(rig),s.missing,s.fault,s.has_errors);}
         outcome.names_other_link |= is_named(!link, ALL);
     }
     outcome.elections = status_on(0).term - term;
     return outcome;
 }
 
-static void print_table(void)
+/* Runs until no board has a trouble. A link needs some timeouts to recover, and to be seen so. */
+static void await_health(void)
 {
-    const setup_t setups[] = {ONE_BUS, TWO_BUSES, SHORT_TAGS, WITH_LINE, SEALED_LINE, WITH_DATAGRAMS};
-    for (const setup_t *each = setups; each < setups + sizeof setups / sizeof *setups; each++) {
-        printf("%s: the longest gap in ms, of three runs\n", each->name);
-        for (uint8_t fault = QUORING_LINK_CUT; fault <= QUORING_LINK_LOOSE; fault++) {
-            uint64_t gap_us = 0;
-            for (uint64_t seed = 1; seed <= 3; seed++) {
-                start(*each, seed);
-                uint64_t us = suffer(QUORING_FIRST_LINK, ALL, fault, 20, 10).gap_us;
-                if (us > gap_us) gap_us = us;
-            }
-            printf("  %-14s %5u\n", FAULTS[fault], (unsigned)(gap_us / 1000));
-        }
+    for (unsigned timeouts = 0; is_named(QUORING_FIRST_LINK, ALL) || is_named(QUORING_SECOND_LINK, ALL); timeouts++) {
+        CHECK(timeouts < 20);
+        pass(1);
     }
 }
 
-static void test_random_faults(setup_t chosen, unsigned count)
+static void one_bus_has_a_gap_with_each_fault(void)
 {
-    unsigned bad = 0;
+    for (uint8_t fault = QUORING_LINK_CUT; fault <= QUORING_LINK_LOOSE; fault++) {
+        start(ONE_BUS, fault);
+        CHECK(suffer(QUORING_FIRST_LINK, ALL, fault, 10, 0).gap_us > 0);
+    }
+}
+
+/* A fault that lets some messages through shows only when it hits enough of them. */
+static void random_faults_leave_no_gap(setup_t chosen, unsigned count, bool is_verbose)
+{
+    unsigned happened[FAULT_KINDS] = {0}, named[FAULT_KINDS] = {0};
     for (unsigned number = 0; number < count; number++) {
         if (number % 25 == 0) start(chosen, number + 1);
-        uint8_t link = (uint8_t)(random_below(2)), fault = (uint8_t)(QUORING_LINK_CUT + random_below(QUORING_LINK_LOOSE));
-        uint8_t id = random_below(2) ? ALL : (uint8_t)(random_below(NODES));
+        uint8_t link = (uint8_t)random_below(2), fault = (uint8_t)(QUORING_LINK_CUT + number % QUORING_LINK_LOOSE);
+        uint8_t id = random_below(2) ? ALL : (uint8_t)random_below(NODES);
         pause_us = random_below(2) ? 0 : 3 * setup.timeout_us;
         expect_no(quoring_rig_run(rig, random_below(setup.timeout_us), 0));
-        outcome_t outcome = suffer(link, id, fault, 3, 4);
-        if (outcome.gap_us || outcome.elections || outcome.named_us > 2 * setup.timeout_us || outcome.names_other_link) {
-            bad++;
-            printf("%s: link %u id %u %s %s: gap %u el %u named %d other %d\n", setup.name, link, id, FAULTS[fault], pause_us ? "calm" : "busy", (unsigned)outcome.gap_us, outcome.elections, (int)outcome.named_us, outcome.names_other_link);
+        outcome_t outcome = suffer(link, id, fault, 3, 3);
+        bool is_named_in_time = outcome.named_us <= 2 * setup.timeout_us;
+        CHECK(outcome.gap_us == 0 && outcome.elections == 0);
+        CHECK(is_named_in_time || fault > QUORING_LINK_FLOODED);
+        happened[fault]++;
+        named[fault] += is_named_in_time;
+        await_health();
+    }
+    if (!is_verbose) return;
+    printf("%s: no gap and no election in %u faults; named within two timeouts:\n", setup.name, count);
+    for (uint8_t fault = QUORING_LINK_CUT; fault < FAULT_KINDS; fault++) printf("  %-14s %u of %u\n", FAULTS[fault], named[fault], happened[fault]);
+}
+
+/* ---- Reports --------------------------------------------------------------------------------- */
+
+static void a_healthy_cluster_reports_nothing(setup_t chosen)
+{
+    start(chosen, 1);
+    for (pause_us = 0; pause_us < SECOND; pause_us += SECOND - 1) {
+        outcome_t outcome = suffer(QUORING_FIRST_LINK, ALL, QUORING_LINK_WORKS, 10, 0);
+        CHECK(outcome.named_us == UINT64_MAX && !outcome.names_other_link && outcome.gap_us == 0);
+    }
+    for (uint8_t id = 0; id < NODES && setup.has_key; id++) CHECK(counter_on(id, "key_replayed") == 0);
+}
+
+static void each_bus_has_short_tags(void)
+{
+    start(SHORT_TAGS, 2);
+    uint8_t leader = quoring_rig_driver(rig);
+    CHECK(counter_on(leader, "can_sent_short") > 5 * counter_on(leader, "can_sent_full"));
+    CHECK(counter_on(leader, "can2_sent_short") > 5 * counter_on(leader, "can2_sent_full"));
+}
+
+static void the_health_frame_names_link_and_peer(void)
+{
+    start(TWO_BUSES, 3);
+    uint8_t leader = quoring_rig_driver(rig), cut = (leader + 1) % NODES, data[8];
+    suffer(QUORING_SECOND_LINK, cut, QUORING_LINK_CUT, 5, 0);
+    quoring_t *node = quoring_rig_node(rig, leader);
+    EXPECT(quoring_health(node, &own.diagnosis, data), QUORING_OK);
+    CHECK(data[3] == QUORING_CAUSE_SECOND_LINK && data[4] == 1u << cut);
+    CHECK(link_on(leader, QUORING_SECOND_LINK).fault == QUORING_CAUSE_NONE && link_on(cut, QUORING_SECOND_LINK).fault != QUORING_CAUSE_NONE);
+    pass(20);
+    trouble_on(leader);
+    CHECK(own.diagnosis.present.cause != QUORING_CAUSE_SECOND_LINK && own.diagnosis.last.cause == QUORING_CAUSE_SECOND_LINK);
+}
+
+static void a_dead_board_is_no_fault_of_a_link(void)
+{
+    start(TWO_BUSES, 4);
+    uint8_t dead = quoring_rig_driver(rig);
+    quoring_rig_power(rig, dead, false, QUORING_OLD_FIRMWARE);
+    pass(10);
+    quoring_trouble_t trouble = trouble_on(quoring_rig_driver(rig));
+    CHECK(trouble.cause == QUORING_CAUSE_MISSING_MEMBERS && trouble.nodes == 1u << dead);
+}
+
+/* ---- Mistakes in the wiring, and several faults ---------------------------------------------- */
+
+static void a_stranger_silences_only_its_own_bus(void)
+{
+    build(TWO_BUSES, 5);
+    quoring_rig_add_device(rig, &(quoring_rig_device_t){.step = step_stranger});
+    settle();
+    uint8_t leader = quoring_rig_driver(rig);
+    stranger_id = FIRST_ID + 8 + leader;
+    outcome_t outcome = suffer(QUORING_FIRST_LINK, leader, QUORING_LINK_WORKS, 20, 0);
+    CHECK(outcome.gap_us == 0 && outcome.elections == 0 && outcome.named_us <= 2 * setup.timeout_us && !outcome.names_other_link);
+    CHECK(link_on(leader, QUORING_FIRST_LINK).fault == QUORING_CAUSE_OWN_IDENTIFIERS);
+    stranger_id = 0;
+    await_health();
+}
+
+/* Each controller hears the other one. The rig would report it if a node took that for a twin. */
+static void both_controllers_on_one_bus_are_reported(setup_t chosen, uint8_t id, uint64_t seed)
+{
+    build(chosen, seed);
+    if (seed % 2) settle();
+    quoring_rig_link(rig, QUORING_SECOND_LINK, id, QUORING_LINK_SWAPPED);
+    pause_us = setup.timeout_us;
+    pass(40);
+    /* With a key, neither falls silent, so both count the frames of a stranger. */
+    if (setup.has_key) trouble_on(id);
+    CHECK(setup.has_key ? own.diagnosis.last.cause == QUORING_CAUSE_STRANGER : is_named(QUORING_FIRST_LINK, id) || is_named(QUORING_SECOND_LINK, id));
+    CHECK(quoring_rig_driver(rig) != QUORING_NO_NODE);
+    expect_no(quoring_rig_finish(rig));
+}
+
+static void a_leader_with_errors_on_both_buses_gives_the_output_up(void)
+{
+    start(TWO_BUSES, 6);
+    uint8_t leader = quoring_rig_driver(rig);
+    pause_us = SECOND;
+    quoring_rig_transceiver(rig, leader, 40);
+    pass(30);
+    CHECK(quoring_rig_driver(rig) == leader && counter_on(leader, "can_bus_offs") > 3);
+    quoring_rig_link(rig, QUORING_SECOND_LINK, leader, QUORING_LINK_CUT);
+    pass(30);
+    CHECK(quoring_rig_driver(rig) != leader && quoring_rig_driver(rig) != QUORING_NO_NODE);
+}
+
+static void a_cluster_gets_its_second_link_board_by_board(setup_t chosen)
+{
+    chosen.is_second_link_new = true;
+    start(chosen, 7);
+    for (uint8_t id = 0; id < NODES; id++) {
+        quoring_rig_power(rig, id, true, QUORING_NEW_FIRMWARE);
+        pass(10);
+        CHECK(quoring_rig_driver(rig) != QUORING_NO_NODE);
+        CHECK(id > 0 || trouble_on(0).cause == QUORING_CAUSE_SECOND_LINK);
+    }
+    await_health();
+    CHECK(suffer(QUORING_FIRST_LINK, ALL, QUORING_LINK_CUT, 5, 0).gap_us == 0);
+}
+
+static void the_cluster_survives_all_faults_together(setup_t chosen, uint64_t seed)
+{
+    build(chosen, seed);
+    pause_us = setup.timeout_us;
+    expect_no(quoring_rig_run(rig, 100 * (uint64_t)setup.timeout_us, QUORING_FAULT_MACHINE & ~QUORING_FAULT_FIRMWARE));
+    expect_no(quoring_rig_finish(rig));
+}
+
+/* ---- The figures of the guide ---------------------------------------------------------------- */
+
+/* Returns the frames in a second on the first bus, with ten commands a second or with none. */
+static unsigned count_frames(setup_t chosen, bool has_commands)
+{
+    enum { SECONDS = 3 };
+    start(chosen, 1);
+    pause_us = has_commands ? NODES * SECOND / 10 : 1000 * (uint64_t)SECOND;
+    pass(10);
+    FILE *log = tmpfile();
+    quoring_rig_log_bus(rig, log);
+    expect_no(quoring_rig_run(rig, SECONDS * SECOND, 0));
+    quoring_rig_log_bus(rig, NULL);
+    rewind(log);
+    unsigned frames = 0;
+    for (char line[200]; fgets(line, sizeof line, log);) frames += strstr(line, "can0") != NULL;
+    fclose(log);
+    return frames / SECONDS;
+}
+
+static void print_figures(void)
+{
+    const setup_t setups[] = {ONE_BUS, TWO_BUSES, SHORT_TAGS, WITH_LINE};
+    for (const setup_t *each = setups; each < setups + sizeof setups / sizeof *setups; each++) {
+        printf("%s: %u frames a second on a bus if idle, and %u with ten commands\n", each->name, count_frames(*each, false), count_frames(*each, true));
+        for (uint8_t fault = QUORING_LINK_CUT; fault < FAULT_KINDS; fault++) {
+            uint64_t longest_us = 0;
+            for (uint64_t seed = 1; seed <= 3; seed++) {
+                start(*each, seed);
+                uint64_t gap_us = suffer(QUORING_FIRST_LINK, ALL, fault, 20, 10).gap_us;
+                if (gap_us > longest_us) longest_us = gap_us;
+            }
+            printf("  %-14s the longest gap is %u ms\n", FAULTS[fault], (unsigned)(longest_us / MS));
         }
     }
-    printf("%s bad %u of %u\n", setup.name, bad, count);
 }
 
 int main(int count, char **words)
 {
-    if (count > 1 && strcmp(words[1], "table") == 0) { print_table(); return 0; }
-    unsigned n = count > 1 ? atoi(words[1]) : 50;
-    (void)link_on; (void)counter_on; (void)step_stranger;
-    const setup_t all[]={TWO_BUSES,SHORT_TAGS,WITH_LINE,SEALED_LINE,WITH_DATAGRAMS};
-    for (const char *p=words[2];*p;p++) { start(all[*p-'0'],1); outcome_t o=suffer(0,ALL,0,60,0); printf("healthy %s: %d %d applied %u\n",setup.name,(int)o.named_us,o.names_other_link,applied); test_random_faults(all[*p-'0'], n);}
+    const setup_t setups[] = {TWO_BUSES, SHORT_TAGS, WITH_LINE, SEALED_LINE, WITH_DATAGRAMS};
+    for (const setup_t *each = setups; each < setups + sizeof setups / sizeof *setups; each++) {
+        random_faults_leave_no_gap(*each, count > 1 ? (unsigned)atoi(words[1]) : 6, count > 1);
+        a_healthy_cluster_reports_nothing(*each);
+        the_cluster_survives_all_faults_together(*each, (uint64_t)(each - setups));
+    }
+    one_bus_has_a_gap_with_each_fault();
+    each_bus_has_short_tags();
+    the_health_frame_names_link_and_peer();
+    a_dead_board_is_no_fault_of_a_link();
+    a_stranger_silences_only_its_own_bus();
+    for (uint8_t id = 0; id < NODES; id++) both_controllers_on_one_bus_are_reported(TWO_BUSES, id, id);
+    both_controllers_on_one_bus_are_reported(TWO_BUSES, ALL, 1);
+    both_controllers_on_one_bus_are_reported(SHORT_TAGS, 1, 2);
+    a_leader_with_errors_on_both_buses_gives_the_output_up();
+    a_cluster_gets_its_second_link_board_by_board(TWO_BUSES);
+    a_cluster_gets_its_second_link_board_by_board(SHORT_TAGS);
+    CHECK(count_frames(TWO_BUSES, true) * 100 <= count_frames(ONE_BUS, true) * 125);
+    if (count > 1) print_figures();
     quoring_rig_free(rig);
     return 0;
 }

@@ -22,7 +22,7 @@ use core::fmt;
 use quoring_core::{Config, Duration, Instant, NodeId};
 use quoring_ports::{Link, LinkReport, Received, Sending};
 
-use self::copies::{Copies, Need};
+use self::copies::{Copies, Wait};
 pub use self::watch::LinkStatus;
 use self::watch::Watch;
 #[cfg(all(feature = "can", feature = "sealed"))]
@@ -168,10 +168,14 @@ fn check(link: &impl Link, side: Side, config: &Config) -> Result<(), RedundantE
 impl<A: Link, B: Link, C: Clock, const PEERS: usize> Link for Redundant<A, B, C, PEERS> {
     fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending {
         let now = self.clock.now();
-        let Some(copies) = self.watch.place(peer).and_then(|place| self.copies.get_mut(place)) else {
+        let Some(kept) = self.watch.place(peer).and_then(|place| self.copies.get_mut(place)) else {
             return Sending::Failed;
         };
-        copies.offer(frame, |side| {
+        // A hello that comes between does not wait, so it needs no state.
+        let mut passing = Copies::NONE;
+        let is_kept = kept.admit(now, frame);
+        let copies = if is_kept { kept } else { &mut passing };
+        copies.offer(now + self.patience, |side| {
             let sending = match side {
                 Side::First => self.first.try_send(peer, frame),
                 Side::Second => self.second.try_send(peer, frame),
@@ -179,12 +183,12 @@ impl<A: Link, B: Link, C: Clock, const PEERS: usize> Link for Redundant<A, B, C,
             self.has_lost_copy[side as usize] &= sending != Sending::Taken;
             sending
         });
-        let need = |side: Side| match self.watch.late_link(peer, now) {
-            Some(late) if late != side => Need::OnlyWay,
-            None if !self.has_lost_copy[side as usize] => Need::Until(now + self.patience),
-            _ => Need::None,
-        };
-        let (sending, loser) = copies.decide(now, need);
+        let (sending, loser) = copies.decide(now, |busy| match self.watch.late_link(peer, now) {
+            _ if !is_kept => Wait::NotAtAll,
+            Some(late) if late != busy => Wait::UntilTaken,
+            None if !self.has_lost_copy[busy as usize] => Wait::UntilDeadline,
+            _ => Wait::NotAtAll,
+        });
         if let Some(side) = loser {
             self.has_lost_copy[side as usize] = true;
         }

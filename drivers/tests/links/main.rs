@@ -8,6 +8,7 @@ mod fragments;
 mod half_duplex;
 mod plain;
 mod radio;
+mod redundant;
 mod sealed;
 mod sealed_sessions;
 mod serial;

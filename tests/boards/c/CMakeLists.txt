@@ -23,7 +23,7 @@ add_image(sizes sizes.c)
 add_image(least least.c)
 
 # The name of each of these images lists its macros.
-foreach(name CAN SEALED_CAN RS485 TIME VERSIONS DIGESTS WITNESS DIAGNOSIS HEALTH TEXTS
+foreach(name CAN SEALED_CAN SECOND_CAN SECOND_SEALED_CAN RS485 TIME VERSIONS DIGESTS WITNESS DIAGNOSIS HEALTH TEXTS
     CAN-TIME SEALED_CAN-TIME NO_NODE-WITNESS NO_NODE-WITNESS-CAN)
   add_image(${name} additions.c)
   string(REPLACE "-" ";" macros "${name}")

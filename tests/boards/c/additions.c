@@ -4,6 +4,7 @@
 #define QUORING_NO_KEY
 #include "quoring_can.h"
 #include "quoring_diagnosis.h"
+#include "quoring_links.h"
 #include "quoring_rs485.h"
 #include "quoring_time.h"
 #include "quoring_updates.h"
@@ -19,6 +20,12 @@ int main(void)
 #endif
 #ifdef SEALED_CAN
     quoring_add_sealed_can(&config, NULL);
+#endif
+#ifdef SECOND_CAN
+    quoring_add_second_can(&config, NULL, NULL);
+#endif
+#ifdef SECOND_SEALED_CAN
+    quoring_add_second_sealed_can(&config, NULL, NULL);
 #endif
 #ifdef RS485
     quoring_add_rs485(&config, NULL);

@@ -3,8 +3,7 @@
  * It prints the smallest value that each constant could have, and what each link adds.
  */
 #include "console.h"
-#include "quoring_can.h"
-#include "quoring_rs485.h"
+#include "quoring_links.h"
 #include "quoring_witness.h"
 
 #define EACH(value, ...) \
@@ -107,12 +106,17 @@ static void check_links(int nodes, int frame)
                                   .read = (size_t (*)(void *, void *, size_t))never_called,
                                   .write = (int (*)(void *, const void *, size_t))never_called};
     quoring_config_t linked = config;
+    quoring_links_t links;
     CHECK(quoring_witness_memory(&config) <= QUORING_WITNESS_BYTES);
     quoring_add_rs485(&linked, &line);
     check_link("RS485", linked, QUORING_RS485_BYTES(frame));
     quoring_add_can(&linked, &can);
     check_link("CAN", linked, QUORING_CAN_BYTES(nodes, frame));
+    quoring_add_second_can(&linked, &links, &can);
+    check_link("SECOND_CAN", linked, 2 * QUORING_CAN_BYTES(nodes, frame) + QUORING_LINKS_BYTES);
     linked.key = (const uint8_t *)"0123456789abcdef";
+    quoring_add_second_sealed_can(&linked, &links, &can);
+    check_link("SECOND_SEALED_CAN", linked, 2 * QUORING_CAN_BYTES(nodes, frame) + QUORING_LINKS_BYTES + QUORING_KEY_BYTES);
     quoring_add_sealed_can(&linked, &can);
     check_link("SEALED_CAN", linked, QUORING_CAN_BYTES(nodes, frame) + QUORING_KEY_BYTES);
 }

@@ -75,6 +75,8 @@ update() {
     link_with old "$released" "$RELEASE/c/board.c"
     link_with new "$ROOT" "$RELEASE/c/board.c"
     for kind in flash fram pair; do boards update $kind "$WORK/old" "$WORK/new"; done
+    link_with new "$ROOT" "$COMPAT/two_buses.c"
+    for kind in fram pair; do boards update $kind "$WORK/old" "$WORK/new"; done
 }
 
 update_hosts() {

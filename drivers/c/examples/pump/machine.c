@@ -117,6 +117,9 @@ quoring_rig_t *machine_new(uint64_t seed)
     quoring_rig_config_t config = {.size = sizeof config, .seed = seed, .nodes = NODES, .can = pump_bus, .cycle_us = CYCLE_US,
                                    .boot = boot, .started = started, .step = step, .hear = hear, .is_ready = is_ready};
     config.can.keeps_order = true;
+#ifdef PUMP_TWO_LINKS
+    config.second_can = config.can;
+#endif
     config.erase_us = 40 * MS;
     machine = (machine_t){.serial = 4711};
     quoring_rig_t *rig = quoring_rig_new(&config);

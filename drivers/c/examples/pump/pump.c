@@ -111,13 +111,25 @@ static void follow_level(void)
     pump.switching = quoring_submit_within(pump.node, &is_filling, sizeof is_filling, PATIENCE_US);
 }
 
+/* With one bus, a board that cannot send also loses the lease. With two, it keeps the lease through
+ * the second one, which does not lead to the drive. */
+static bool can_send_to_drive(void)
+{
+#ifdef PUMP_TWO_LINKS
+    quoring_link_status_t bus;
+    return quoring_link_status(pump.node, QUORING_FIRST_LINK, &bus) == QUORING_OK && bus.fault == QUORING_CAUSE_NONE;
+#else
+    return true;
+#endif
+}
+
 /* All boards hear the devices, so each can take over. The drive cannot be changed and checks no
  * token, so its frames are withdrawn when the lease ends. */
 static void control(uint64_t now_us)
 {
     bool has_level = refresh(&pump.level, now_us);
     bool has_drive = refresh(&pump.drive_faults, now_us);
-    if (has_level && has_drive) quoring_fit_until(pump.node, now_us + FITNESS_US);
+    if (has_level && has_drive && can_send_to_drive()) quoring_fit_until(pump.node, now_us + FITNESS_US);
 
     if (now_us < pump.next_drive_us || !quoring_may_drive(pump.node, now_us)) return;
     follow_level();

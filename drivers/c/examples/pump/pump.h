@@ -8,6 +8,7 @@
 #include "quoring_can.h"
 #include "quoring_diagnosis.h"
 #include "quoring_guard.h"
+#include "quoring_links.h"
 
 enum { NODES = 3, FRAME = 128, FIRST_ID = 0x680, BIT_RATE = 250000 };
 enum { DRIFT_PPM = 200 }; /* for crystals */

@@ -221,6 +221,29 @@ static void test_two_ids(void)
     expect(is_whole(), "a blank spare takes no id until the others agree on it");
 }
 
+#ifdef PUMP_TWO_LINKS
+static void test_two_links(void)
+{
+    commission(8);
+    uint8_t holder = quoring_rig_driver(rig);
+    quoring_rig_link(rig, QUORING_SECOND_LINK, QUORING_NO_NODE, QUORING_LINK_SHORTED);
+    run(5 * SECOND);
+    expect(quoring_rig_driver(rig) == holder, "the holder stays when the second bus fails");
+    quoring_rig_link(rig, QUORING_SECOND_LINK, QUORING_NO_NODE, QUORING_LINK_WORKS);
+    run(5 * SECOND);
+
+    quoring_rig_link(rig, QUORING_FIRST_LINK, holder, QUORING_LINK_CUT);
+    run(2 * DRIVE_TIMEOUT_US);
+    expect(machine.running && machine.starts == 1, "a holder that is cut off from the drive gives the output up in time");
+    quoring_rig_link(rig, QUORING_FIRST_LINK, holder, QUORING_LINK_WORKS);
+    run(5 * SECOND);
+
+    quoring_rig_transceiver(rig, quoring_rig_driver(rig), 100);
+    run(2 * DRIVE_TIMEOUT_US);
+    expect(machine.running && machine.starts == 1, "so does a holder that hears the drive, but cannot send to it");
+}
+#endif
+
 /* The operator presses SWAP whenever the panel is free. It gives no press up here, so that each one
  * must count. */
 static void operate(uint64_t us, uint32_t faults)
@@ -261,6 +284,9 @@ int main(int count, char **words)
     test_the_spares();
     test_the_rescue();
     test_two_ids();
+#ifdef PUMP_TWO_LINKS
+    test_two_links();
+#endif
     test_power_cuts((unsigned)cuts + NODES);
     for (int seed = 1; seed <= seeds; seed++) test_with_faults((uint64_t)seed);
     quoring_rig_free(rig);

@@ -66,6 +66,7 @@ impl KnownConfig<'_> {
 }
 
 impl<T> In<Addition<T>> {
+    #[inline(always)] // Most programs call it once for each kind.
     pub fn get(&self) -> Result<T, Code> {
         require(stated_size(self.0.cast())? == size_of::<Addition<T>>(), Code::E_VERSION)?;
         // SAFETY: the structure has this size, and any bits are valid for its fields.

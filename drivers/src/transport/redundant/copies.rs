@@ -16,44 +16,50 @@ use super::Side;
 /// What the links have done with the message for one peer.
 #[derive(Clone, Copy)]
 pub(super) struct Copies {
-    /// The checksum with which the message begins. The node offers the same message until it is
-    /// sent, but a seal may offer a hello meanwhile.
+    /// The checksum with which the message begins.
     checksum: [u8; 4],
     results: [Sending; 2],
-    /// When a busy link loses its copy.
+    /// When a busy link may lose its copy; `None` until the other link is done with it.
     deadline: Option<Instant>,
 }
 
-/// How much a message needs a busy link, after the other one has taken it.
+/// How long a message waits for a busy link, after the other one has taken it.
 #[derive(Clone, Copy)]
-pub(super) enum Need {
-    /// It loses its copy.
-    None,
-    /// It gets this much time.
-    Until(Instant),
+pub(super) enum Wait {
+    NotAtAll,
+    UntilDeadline,
     /// The other link does not count.
-    OnlyWay,
+    UntilTaken,
 }
 
 impl Copies {
     /// No message is on its way.
     pub(super) const NONE: Self = Self { checksum: [0; 4], results: [Sending::Busy; 2], deadline: None };
 
-    /// Calls `send` for each link that is not done with this message.
-    pub(super) fn offer(&mut self, frame: &[u8], mut send: impl FnMut(Side) -> Sending) {
+    /// Makes this the message of the peer, unless another one still waits. The node offers a message
+    /// until it is sent, but a seal may offer a hello meanwhile.
+    pub(super) fn admit(&mut self, now: Instant, frame: &[u8]) -> bool {
         let checksum = frame.first_chunk().copied().unwrap_or_default();
-        if core::mem::replace(&mut self.checksum, checksum) != checksum {
-            self.results = Self::NONE.results;
+        if checksum != self.checksum && self.deadline.is_none_or(|deadline| now >= deadline) {
+            *self = Self { checksum, ..Self::NONE };
         }
+        checksum == self.checksum
+    }
+
+    /// Calls `send` for each link that is not done with the message.
+    pub(super) fn offer(&mut self, deadline: Instant, mut send: impl FnMut(Side) -> Sending) {
         for (side, result) in Side::BOTH.into_iter().zip(&mut self.results) {
             if *result == Sending::Busy {
                 *result = send(side);
+            }
+            if *result != Sending::Busy {
+                self.deadline.get_or_insert(deadline);
             }
         }
     }
 
     /// Returns the result for the node, and the link that loses its copy.
-    pub(super) fn decide(&mut self, now: Instant, need: impl Fn(Side) -> Need) -> (Sending, Option<Side>) {
+    pub(super) fn decide(&mut self, now: Instant, wait_for: impl Fn(Side) -> Wait) -> (Sending, Option<Side>) {
         let busy = match self.results {
             [Sending::Failed, Sending::Failed] => return self.finish(Sending::Failed, None),
             [Sending::Busy, Sending::Taken] => Side::First,
@@ -61,10 +67,10 @@ impl Copies {
             [Sending::Busy, _] | [_, Sending::Busy] => return (Sending::Busy, None),
             _ => return self.finish(Sending::Taken, None),
         };
-        let waits = match need(busy) {
-            Need::None => false,
-            Need::Until(end) => now < *self.deadline.get_or_insert(end),
-            Need::OnlyWay => true,
+        let waits = match wait_for(busy) {
+            Wait::NotAtAll => false,
+            Wait::UntilDeadline => self.deadline.is_some_and(|deadline| now < deadline),
+            Wait::UntilTaken => true,
         };
         if waits { (Sending::Busy, None) } else { self.finish(Sending::Taken, Some(busy)) }
     }

@@ -129,7 +129,8 @@ impl<const PEERS: usize> Watch<PEERS> {
 
     /// Returns whether a link has a fault, or is late for a peer.
     fn is_down(&self, side: Side, now: Instant) -> bool {
-        now < self.links[side as usize].faulty_until || self.peers.iter().any(|peer| self.late_link(peer, now) == Some(side))
+        now < self.links[side as usize].faulty_until
+            || self.peers.iter().any(|peer| self.late_link(peer, now) == Some(side))
     }
 
     /// Returns whether a link has lost its bus since the last call, while the other one was down.
@@ -144,7 +145,8 @@ impl<const PEERS: usize> Watch<PEERS> {
     #[inline(never)]
     pub(super) fn status(&self, side: Side, now: Instant) -> LinkStatus {
         let link = &self.links[side as usize];
-        let is_missing = |peer: &NodeId| self.hearing(*peer, now).and_then(|it| it.failed_link(self.times)) == Some(side);
+        let is_missing =
+            |peer: &NodeId| self.hearing(*peer, now).and_then(|it| it.failed_link(self.times)) == Some(side);
         LinkStatus {
             missing: self.peers.iter().filter(is_missing).collect(),
             fault: if now < link.faulty_until { link.fault } else { Cause::NONE },

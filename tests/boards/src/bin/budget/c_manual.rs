@@ -8,9 +8,11 @@ use quoring_boards::figures::{Mode, SizeTable, Unit};
 use crate::Extent;
 
 /// The rows of additions, and their names in `additions.c` and `sizes.c`.
-const ADDITIONS: [(&str, &str); 10] = [
+const ADDITIONS: [(&str, &str); 12] = [
     ("`quoring_add_can`", "CAN"),
     ("`quoring_add_sealed_can`", "SEALED_CAN"),
+    ("`quoring_add_second_can`, with both buses", "SECOND_CAN"),
+    ("`quoring_add_second_sealed_can`, with both buses", "SECOND_SEALED_CAN"),
     ("`quoring_add_rs485`", "RS485"),
     ("`quoring_add_time` and `quoring_local_deadline`", "TIME"),
     ("`quoring_add_versions`", "VERSIONS"),
