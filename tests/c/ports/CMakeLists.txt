@@ -16,8 +16,13 @@ function(add_stm32_test name family)
   add_test(${name} ${name})
 endfunction()
 
+# In these families, only some chips have a second CAN controller.
+set(chip_f1 STM32F105xC)
+set(chip_g4 STM32G474xx)
+set(chip_l4 STM32L496xx)
 foreach(family f1 f4 g0 g4 h7 l4)
   add_stm32_test(stm32${family} ${family})
+  add_stm32_test(stm32${family}_two ${family} QUORING_STM32_SECOND_CAN ${chip_${family}})
 endforeach()
 foreach(family f4 g0)
   add_stm32_test(stm32${family}_sampled ${family} QUORING_STM32_SAMPLE_POINT=800 QUORING_STM32_DATA_SAMPLE_POINT=800)

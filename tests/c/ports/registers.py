@@ -14,6 +14,7 @@ DRIVERS = Path(__file__).resolve().parents[3] / "drivers"
 C = DRIVERS / "c"
 
 CHIPS = ["stm32f103cb", "stm32f103rc", "stm32f407vg", "stm32f429zi", "stm32g0b1cc", "stm32g474re", "stm32h743zi", "stm32l476rg"]
+CHIPS += ["stm32f105rc", "stm32g431cb", "stm32l496rg"]
 
 Table = dict[str, int]
 
@@ -64,11 +65,15 @@ class Chip:
     def __init__(self, sources: Path, name: str) -> None:
         self.sources = sources
         self.family = name[5:7].upper()
+        self.macro = name[:9].upper() + ("xC" if self.family == "F1" else "xx")
         self.memory = read(sources / "chips" / name / "metadata.rs")
         self.text = read(sources / "chips" / re.findall(r"metadata_\d+\.rs", self.memory)[0])
 
     def address(self, peripheral: str) -> int:
         return number_after(rf'name: "{peripheral}", address: ', self.text)
+
+    def has(self, peripheral: str) -> bool:
+        return re.search(rf'name: "{peripheral}", address: ', self.text) is not None
 
     def interrupt(self, pattern: str) -> int:
         return number_after(rf'name: "{pattern}", number: ', self.text)
@@ -140,7 +145,7 @@ def guard(chip: Chip) -> Table:
 
 
 def bxcan(chip: Chip) -> Table:
-    can = Peripheral(chip, "CAN" if chip.family == "F1" else "CAN1")
+    can = Peripheral(chip, "CAN1" if chip.has("CAN1") else "CAN")
     return {
         "CAN": can.address,
         "TX_IRQ": chip.interrupt(r"\w*CAN1_TX"),
@@ -160,6 +165,7 @@ def bxcan(chip: Chip) -> Table:
         "TSR_TME0": can.bits("Tsr", "tme"),
         "IER_TMEIE": can.bits("Ier", "tmeie"),
         "IER_FMPIE0": can.bits("Ier", "fmpie"),
+        **can.flags("Fmr", "FMR_FINIT FMR_CAN2SB"),
     }
 
 
@@ -189,11 +195,25 @@ def fdcan(chip: Chip) -> Table:
     return table | {name: ram.offset(part) for name, part in parts.items()}
 
 
-def compile_with(chip: Chip, file: str, table: Table) -> None:
+def second_can(chip: Chip) -> Table:
+    """Returns an empty table if the chip has no second controller."""
+    if chip.has("CAN2"):
+        lines = {f"SECOND_{line}_IRQ": chip.interrupt(f"CAN2_{line}") for line in ("TX", "RX0")}
+        return lines | {"SECOND_CAN": chip.address("CAN2")}
+    if not chip.has("FDCAN2"):
+        return {}
+    line = chip.interrupt("TIM16_FDCAN_IT0" if chip.family == "G0" else "FDCAN2_IT0")
+    table = {"SECOND_CAN": chip.address("FDCAN2"), "SECOND_CAN_IRQ": line}
+    return table if chip.family == "H7" else table | {"SECOND_RAM": chip.address("FDCANRAM2")}
+
+
+def compile_with(chip: Chip, file: str, table: Table, *definitions: str) -> str:
+    """Returns the errors of the compiler."""
     checks = [f'_Static_assert(({name}) == {value:#x}u, "{name} must be {value:#x}");' for name, value in table.items()]
     options = ["-mthumb", "-fsyntax-only", f"-DQUORING_STM32{chip.family}", f"-I{C}/include", f"-I{C}/ports/stm32"]
     source = "\n".join([f'#include "{file}"', *checks])
-    subprocess.run(["arm-none-eabi-gcc", *options, "-xc", "-"], input=source, text=True, check=True)
+    command = ["arm-none-eabi-gcc", *options, f"-D{chip.macro}", *definitions, "-xc", "-"]
+    return subprocess.run(command, input=source, text=True, capture_output=True, check=False).stderr
 
 
 def find_crate() -> Path:
@@ -211,8 +231,12 @@ def main() -> None:
         can = bxcan if chip.family in ("F1", "F4", "L4") else fdcan
         tables = {"stm32_timer.c": timer(chip), "stm32_flash.c": flash(chip), "stm32_guard.c": guard(chip), "stm32_can.c": can(chip)}
         for file, table in tables.items():
-            compile_with(chip, file, table)
-        print(f"{name}: {sum(map(len, tables.values()))} constants agree")
+            errors = compile_with(chip, file, table)
+            assert not errors, errors
+        second = second_can(chip)
+        errors = compile_with(chip, "stm32_can.c", second, "-DQUORING_STM32_SECOND_CAN")
+        assert not errors if second else "have a second CAN controller" in errors, f"{name}: {errors}"
+        print(f"{name}: {sum(map(len, tables.values())) + len(second)} constants agree")
 
 
 if __name__ == "__main__":

@@ -6,6 +6,14 @@
 
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 
+const port_t ports[BUSES] = {
+    {quoring_stm32_can, quoring_stm32_can_send, quoring_stm32_can_send_until},
+#ifdef QUORING_STM32_SECOND_CAN
+    {quoring_stm32_second_can, quoring_stm32_second_can_send, quoring_stm32_second_can_send_until},
+#endif
+};
+
+static int bus;
 static quoring_can_t can;
 static uint32_t heard_id;
 
@@ -15,13 +23,13 @@ static void each_bit_is_exact_or_refused(void)
 {
     for (uint32_t hz = 20000000; hz <= 80000000; hz *= 2) {
         can = (quoring_can_t){.bit_rate = 500000, .data_bit_rate = 2000000, .flags = HAS_FDCAN ? QUORING_CAN_FD : 0};
-        assert(quoring_stm32_can(&can, hz, NULL) == QUORING_OK);
-        assert(can_nominal_bit().length == hz / can.bit_rate);
-        assert(1000 * can_nominal_bit().sample == QUORING_STM32_SAMPLE_POINT * can_nominal_bit().length);
-        assert(!HAS_FDCAN || can_data_bit().length == hz / can.data_bit_rate);
-        assert(1000 * can_data_bit().sample == QUORING_STM32_DATA_SAMPLE_POINT * can_data_bit().length);
+        assert(ports[bus].start(&can, hz, NULL) == QUORING_OK);
+        assert(can_nominal_bit(bus).length == hz / can.bit_rate);
+        assert(1000 * can_nominal_bit(bus).sample == QUORING_STM32_SAMPLE_POINT * can_nominal_bit(bus).length);
+        assert(!HAS_FDCAN || can_data_bit(bus).length == hz / can.data_bit_rate);
+        assert(1000 * can_data_bit(bus).sample == QUORING_STM32_DATA_SAMPLE_POINT * can_data_bit(bus).length);
     }
-    assert(quoring_stm32_can(&can, 16000000, NULL) == QUORING_E_BUS);
+    assert(ports[bus].start(&can, 16000000, NULL) == QUORING_E_BUS);
 }
 
 #else
@@ -38,15 +46,15 @@ static void each_bit_is_exact_or_refused(void)
     static const uint32_t clocks[] = {8000000, 16000000, 36000000, 42000000, 45000000, 80000000, 170000000};
     for (const uint32_t *hz = clocks; hz < clocks + COUNT(clocks); hz++) {
         for (uint32_t rate = 125000; rate <= 1000000; rate *= 2) {
-            assert(quoring_stm32_can(&(quoring_can_t){.bit_rate = rate}, *hz, NULL) == QUORING_OK);
-            check_bit(can_nominal_bit(), *hz / rate);
+            assert(ports[bus].start(&(quoring_can_t){.bit_rate = rate}, *hz, NULL) == QUORING_OK);
+            check_bit(can_nominal_bit(bus), *hz / rate);
         }
-        assert(quoring_stm32_can(&(quoring_can_t){.bit_rate = 83333}, *hz, NULL) == QUORING_E_BUS);
-        assert(quoring_stm32_can(&(quoring_can_t){.bit_rate = 0}, *hz, NULL) == QUORING_E_BUS);
+        assert(ports[bus].start(&(quoring_can_t){.bit_rate = 83333}, *hz, NULL) == QUORING_E_BUS);
+        assert(ports[bus].start(&(quoring_can_t){.bit_rate = 0}, *hz, NULL) == QUORING_E_BUS);
     }
     can = (quoring_can_t){.bit_rate = 500000, .data_bit_rate = 2000000, .flags = QUORING_CAN_FD};
-    assert(quoring_stm32_can(&can, 80000000, NULL) == (HAS_FDCAN ? QUORING_OK : QUORING_E_BUS));
-    if (HAS_FDCAN) check_bit(can_data_bit(), 40);
+    assert(ports[bus].start(&can, 80000000, NULL) == (HAS_FDCAN ? QUORING_OK : QUORING_E_BUS));
+    if (HAS_FDCAN) check_bit(can_data_bit(bus), 40);
 }
 
 #endif
@@ -54,15 +62,15 @@ static void each_bit_is_exact_or_refused(void)
 static void frames_arrive_whole_and_in_order_also_after_bus_off(uint8_t flags)
 {
     can = (quoring_can_t){.first_id = flags & QUORING_CAN_EXTENDED ? 0x1ABCDE00 : 0x680, .bit_rate = 500000, .flags = flags};
-    assert(quoring_stm32_can(&can, 20000000, NULL) == QUORING_OK);
+    assert(ports[bus].start(&can, CAN_HZ, NULL) == QUORING_OK);
     quoring_can_frame_t frame = {.id = can.first_id + 31, .size = flags & QUORING_CAN_FD ? 64 : 7};
     for (uint8_t at = 0; at < frame.size; at++) frame.data[at] = at + 1;
     while (can.send(NULL, &frame) == QUORING_OK) frame.id--;
-    assert(quoring_stm32_can_send(&frame, flags) == QUORING_OK); /* the last mailbox is the program's */
-    assert(quoring_stm32_can_send(&frame, flags) == QUORING_BUSY);
-    can_fail_bus();
+    assert(ports[bus].send(&frame, flags) == QUORING_OK); /* the last mailbox is the program's */
+    assert(ports[bus].send(&frame, flags) == QUORING_BUSY);
+    can_fail_bus(bus);
     assert(can.state(NULL) == QUORING_BUS_OFF);
-    can_run_bus();
+    can_run_bus(bus);
     assert(can.state(NULL) == QUORING_BUS_ACTIVE);
     for (uint32_t number = 0; number < 3; number++) {
         quoring_can_frame_t received;
@@ -84,16 +92,18 @@ static void the_same_number_in_29_bits_goes_to_the_listener(void)
 {
     quoring_can_frame_t frame = {.id = 0x680, .size = 1};
     can = (quoring_can_t){.first_id = 0x680, .bit_rate = 500000};
-    assert(quoring_stm32_can(&can, 20000000, hear) == QUORING_OK);
-    assert(quoring_stm32_can_send(&(quoring_can_frame_t){.size = 9}, 0) == QUORING_E_TOO_LARGE);
-    assert(quoring_stm32_can_send(&frame, QUORING_CAN_EXTENDED) == QUORING_OK);
-    can_run_bus();
+    assert(ports[bus].start(&can, CAN_HZ, hear) == QUORING_OK);
+    assert(ports[bus].send(&(quoring_can_frame_t){.size = 9}, 0) == QUORING_E_TOO_LARGE);
+    assert(ports[bus].send(&frame, QUORING_CAN_EXTENDED) == QUORING_OK);
+    can_run_bus(bus);
     assert(heard_id == 0x680);
     assert(can.receive(NULL, &frame) == QUORING_BUSY);
 }
 
-void test_can(void)
+void test_can(int tested)
 {
+    bus = tested;
+    assert(ports[bus].send(&(quoring_can_frame_t){0}, 0) == QUORING_E_BUS);
     each_bit_is_exact_or_refused();
     uint8_t last_flags = HAS_FDCAN ? QUORING_CAN_EXTENDED | QUORING_CAN_FD : QUORING_CAN_EXTENDED;
     for (uint8_t flags = 0; flags <= last_flags; flags++) frames_arrive_whole_and_in_order_also_after_bus_off(flags);

@@ -20,6 +20,7 @@ enum { CACHE = FAMILY == G0 ? 1 << 9 : ON_F1(0, 1 << 10), DBECCERR = 1 << 26, EC
 bool is_protected;
 bool is_stuck;
 bool has_nmi_handler;
+bool interrupts_after_each_write;
 
 static chip_t chip;
 static uint32_t words[512 * KIB];
@@ -198,5 +199,6 @@ void put(uint32_t address, uint32_t value)
     else if (address == 0xE000ED04) state.is_nmi_pending = value >> 31;
     else if (address == 0xE000ED14) state.processor_control = value;
     else if (address == 0xE000EF5C) state.cached_line = state.cached_line == value - MEMORY ? 0 : state.cached_line;
-    else assert(address == 0xE000E100);
+    else enable_interrupts(address, value);
+    if (interrupts_after_each_write) run_can_handler();
 }

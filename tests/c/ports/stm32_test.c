@@ -132,7 +132,7 @@ static void a_controller_that_stays_busy_is_an_error(void)
     assert(erase(0) == QUORING_OK);
 }
 
-int main(void)
+static void test_flash(void)
 {
     for (const chip_t *chip = chips; chip < chips + COUNT(chips); chip++) {
         if (chip->family != FAMILY) continue;
@@ -153,6 +153,17 @@ int main(void)
         reset_chip(chip);
         assert(open_flash(chip->log_from_kib, chip->log_kib) == QUORING_E_PAGE);
     }
-    test_can();
+}
+
+int main(void)
+{
+    if (BUSES == 1) test_flash(); /* a second controller changes nothing there */
     test_timer();
+    for (int bus = 0; bus < BUSES; bus++) {
+        test_can(bus);
+        test_withdrawal(bus);
+    }
+#ifdef QUORING_STM32_SECOND_CAN
+    test_both_controllers();
+#endif
 }

@@ -22,7 +22,13 @@ enum { F1, F4, G0, G4, H7, L4 };
 #endif
 
 enum { MEMORY = 0x08000000, KIB = 1024, HAS_FDCAN = FAMILY == G0 || FAMILY == G4 || FAMILY == H7 };
-enum { MS = 1000, SECOND = 1000 * MS, TIMER_HZ = 72000000 };
+enum { MS = 1000, SECOND = 1000 * MS, TIMER_HZ = 72000000, CAN_HZ = 20000000 };
+
+#ifdef QUORING_STM32_SECOND_CAN
+enum { BUSES = 2 };
+#else
+enum { BUSES = 1 };
+#endif
 
 typedef struct {
     int family;
@@ -46,23 +52,49 @@ void tear_word(uint32_t offset);
 extern uint64_t true_us;
 extern bool is_output_on;
 extern bool has_timer_handler;
+extern bool are_interrupts_masked;
 bool is_timer_address(uint32_t address);
 uint32_t timer_get(uint32_t address);
 void timer_put(uint32_t address, uint32_t value);
 void timer_run(uint64_t us);
 void timer_take_interrupt(void);
 
-/* The tests of stm32_can_test.c and stm32_timer_test.c. */
-void test_can(void);
+/* The tests of stm32_can_test.c, stm32_timer_test.c and stm32_second_can_test.c. */
+void test_can(int bus);
 void test_timer(void);
+void test_withdrawal(int bus);
+void test_both_controllers(void);
 
-/* The CAN controller. It receives what it sends, as if another device had repeated it. */
+/* The functions of the port for each bus. */
+typedef struct {
+    int (*start)(quoring_can_t *can, uint32_t clock_hz, quoring_stm32_listener_t *listener);
+    int (*send)(const quoring_can_frame_t *frame, uint8_t flags);
+    int (*send_until)(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
+} port_t;
+
+extern const port_t ports[BUSES];
+
+/* The CAN controllers, on the buses 0 and 1. Each receives what it sends, as if another device had
+ * repeated it. */
+extern uint64_t can_silent_us[2]; /* the last withdrawn frame could arrive until then */
+extern bool is_can_clock_off[2];  /* only bxCAN has a clock for each */
 bool is_can_address(uint32_t address);
 uint32_t can_get(uint32_t address);
 void can_put(uint32_t address, uint32_t value);
 /* Frames wait until this is called. It returns how many have left. */
-unsigned can_run_bus(void);
-void can_fail_bus(void);
+unsigned can_run_bus(int bus);
+void can_fail_bus(int bus);
+/* Another device sends a frame with 11 bits. It is lost if three wait in the controller. */
+void can_deliver(int bus, uint32_t id);
+/* Returns the time of the longest classic frame. */
+uint32_t can_frame_us(int bus);
+
+/* The interrupts of CAN. One that is raised without being enabled ends the test. */
+extern bool interrupts_after_each_write;
+void enable_interrupts(uint32_t address, uint32_t bits);
+int can_raised_interrupt(int bus); /* its number; 0 for none */
+void take_can_interrupts(void);
+void run_can_handler(void);
 
 /* Both are in cycles of the controller's clock. */
 typedef struct {
@@ -76,7 +108,7 @@ static inline bit_t bit_of(uint32_t prescaler, uint32_t before, uint32_t after)
     return (bit_t){(prescaler + 1) * (before + after + 3), (prescaler + 1) * (before + 2)};
 }
 
-bit_t can_nominal_bit(void);
-bit_t can_data_bit(void);
+bit_t can_nominal_bit(int bus);
+bit_t can_data_bit(int bus);
 
 #endif

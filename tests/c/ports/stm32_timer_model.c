@@ -14,17 +14,18 @@ enum { LOW_AT_MATCH = 2, LOW = 4, HIGH = 5 };
 uint64_t true_us;
 bool is_output_on;
 bool has_timer_handler = true;
+bool are_interrupts_masked;
 
 static uint32_t registers[2 * TIM3];
 static uint32_t tick_us = 1, tick_phase;
 static uint64_t wrap_us; /* when TIM2 has last wrapped */
-static bool is_masked, is_pending, is_in_handler;
+static bool is_pending, is_in_handler;
 
 static bool is_raised(void) { return is_pending || (registers[SR] & registers[DIER]); }
 
 void timer_take_interrupt(void)
 {
-    if (is_masked || is_in_handler || !is_raised()) return;
+    if (are_interrupts_masked || is_in_handler || !is_raised()) return;
     is_pending = false;
     is_in_handler = true;
     if (has_timer_handler) quoring_stm32_timer_interrupt();
@@ -33,14 +34,14 @@ void timer_take_interrupt(void)
 
 uint32_t mask_interrupts(void)
 {
-    bool was_masked = is_masked;
-    is_masked = true;
+    bool was_masked = are_interrupts_masked;
+    are_interrupts_masked = true;
     return was_masked;
 }
 
 void restore_interrupts(uint32_t mask)
 {
-    is_masked = mask;
+    are_interrupts_masked = mask;
     timer_take_interrupt();
 }
 
@@ -75,7 +76,7 @@ void timer_run(uint64_t us)
 
 void wait_for_interrupt(void)
 {
-    assert(is_masked);
+    assert(are_interrupts_masked);
     while (!is_raised()) timer_run(1);
 }
 

@@ -5,17 +5,21 @@
 
 enum { TICK_US = FAMILY == F1 ? 100 : 1, LEASE_US = 50 * MS, ERASE_US = 2 * LEASE_US, STALL_US = 40 * MS, FRAME_US = 320 };
 
+/* A frame is withdrawn at most this early: by a frame of CAN FD for each bus, and a reserve. */
+enum { MARGIN_US = BUSES * 1500 + 1500 };
+
 static const quoring_can_frame_t RUN = {.id = 0x202, .size = 1};
 static const quoring_can_frame_t OF_CLUSTER = {.id = 0x680, .size = 8};
 
 static quoring_config_t config;
+static int bus;
 static quoring_can_t can;
 static unsigned frames_during_erase;
 static bool erases_in_background;
 
 static uint64_t after(uint64_t us) { return quoring_stm32_now_us() + us; }
 
-static int send_for(uint64_t us) { return quoring_stm32_can_send_until(&RUN, 0, after(us)); }
+static int send_for(uint64_t us) { return ports[bus].send_until(&RUN, 0, after(us)); }
 
 /* The plug makes contact just before the stall is over. */
 static int erase_with_stall(void *context, uint32_t offset)
@@ -24,7 +28,7 @@ static int erase_with_stall(void *context, uint32_t offset)
     if (erases_in_background) return QUORING_BUSY;
     uint32_t mask = mask_interrupts();
     timer_run(ERASE_US);
-    frames_during_erase = can_run_bus();
+    frames_during_erase = can_run_bus(bus);
     restore_interrupts(mask);
     return QUORING_OK;
 }
@@ -74,21 +78,21 @@ static void a_missing_handler_of_the_timer_is_noticed(void)
 static void a_frame_waits_until_shortly_before_its_end_while_the_loop_hangs(void)
 {
     assert(send_for(LEASE_US) == QUORING_OK);
-    timer_run(LEASE_US - 3 * MS);
-    assert(can_run_bus() == 1);
+    timer_run(LEASE_US - MARGIN_US);
+    assert(can_run_bus(bus) == 1);
     assert(send_for(LEASE_US) == QUORING_OK);
     timer_run(LEASE_US - FRAME_US);
-    assert(can_run_bus() == 0);
-    assert(quoring_stm32_can_send_until(&RUN, 0, 0) == QUORING_E_EXPIRED);
+    assert(can_run_bus(bus) == 0);
+    assert(ports[bus].send_until(&RUN, 0, 0) == QUORING_E_EXPIRED);
 }
 
 static void no_frame_slips_through_whose_end_is_near(void)
 {
-    for (uint64_t us = FRAME_US; us < 3 * MS; us++) {
+    for (uint64_t us = FRAME_US; us < MARGIN_US; us++) {
         int result = send_for(us);
         assert(result == QUORING_OK || result == QUORING_E_EXPIRED);
         timer_run(us - FRAME_US);
-        assert(can_run_bus() == 0);
+        assert(can_run_bus(bus) == 0);
     }
 }
 
@@ -96,24 +100,24 @@ static void the_earliest_end_counts(void)
 {
     const uint64_t ends[][2] = {{LEASE_US, 9 * LEASE_US}, {9 * LEASE_US, LEASE_US}};
     for (int order = 0; order < 2; order++) {
-        assert(quoring_stm32_can_send_until(&(quoring_can_frame_t){.id = 0x203}, 0, after(ends[order][0])) == QUORING_OK);
+        assert(ports[bus].send_until(&(quoring_can_frame_t){.id = 0x203}, 0, after(ends[order][0])) == QUORING_OK);
         assert(send_for(ends[order][1]) == QUORING_OK);
         timer_run(LEASE_US);
-        assert(can_run_bus() == 0);
+        assert(can_run_bus(bus) == 0);
     }
 }
 
 static void a_frame_that_has_left_takes_no_others_with_it(void)
 {
     assert(send_for(LEASE_US) == QUORING_OK);
-    assert(can_run_bus() == 1);
+    assert(can_run_bus(bus) == 1);
     assert(can.send(NULL, &OF_CLUSTER) == QUORING_OK);
     timer_run(2 * LEASE_US);
     assert(send_for(LEASE_US) == QUORING_OK);
-    assert(can_run_bus() == 2);
+    assert(can_run_bus(bus) == 2);
     assert(send_for(9 * LEASE_US) == QUORING_OK);
     timer_run(2 * LEASE_US);
-    assert(can_run_bus() == 1);
+    assert(can_run_bus(bus) == 1);
 }
 
 static void a_sleep_keeps_the_alarm(void)
@@ -121,14 +125,14 @@ static void a_sleep_keeps_the_alarm(void)
     assert(send_for(LEASE_US) == QUORING_OK);
     for (uint64_t end = after(LEASE_US / 2); quoring_stm32_now_us() < end;) quoring_stm32_sleep_until(end);
     timer_run(LEASE_US / 2);
-    assert(can_run_bus() == 0);
+    assert(can_run_bus(bus) == 0);
     quoring_stm32_sleep_until(0); /* takes the wake of the withdrawal */
 
     assert(send_for(LEASE_US) == QUORING_OK);
     uint64_t begin = true_us;
     quoring_stm32_sleep_until(after(SECOND));
     assert(true_us - begin < LEASE_US);
-    assert(can_run_bus() == 0);
+    assert(can_run_bus(bus) == 0);
 }
 
 static void no_frame_waits_through_an_erase(void)
@@ -147,7 +151,7 @@ static void a_frame_that_is_sent_during_an_erase_allows_for_a_stall(void)
     timer_run(LEASE_US - STALL_US);
     uint32_t mask = mask_interrupts();
     timer_run(STALL_US);
-    assert(can_run_bus() == 0);
+    assert(can_run_bus(bus) == 0);
     restore_interrupts(mask);
     erases_in_background = false;
     assert(config.flash.erase(NULL, 0) == QUORING_OK);
@@ -156,10 +160,10 @@ static void a_frame_that_is_sent_during_an_erase_allows_for_a_stall(void)
 static void the_handler_of_a_fault_can_withdraw_frames_also_at_bus_off(void)
 {
     assert(send_for(LEASE_US) == QUORING_OK);
-    can_fail_bus();
+    can_fail_bus(bus);
     uint32_t mask = mask_interrupts();
     quoring_stm32_can_withdraw();
-    assert(can_run_bus() == 0);
+    assert(can_run_bus(bus) == 0);
     restore_interrupts(mask);
 }
 
@@ -168,19 +172,24 @@ static void the_controller_keeps_its_format_after_a_withdrawal(void)
     quoring_can_frame_t frame = {.id = can.first_id + 1, .size = HAS_FDCAN ? 64 : 8};
     while (can.receive(NULL, &(quoring_can_frame_t){0}) == QUORING_OK) {}
     assert(can.send(NULL, &frame) == QUORING_OK);
-    assert(can_run_bus() == 1);
+    assert(can_run_bus(bus) == 1);
     assert(can.receive(NULL, &frame) == QUORING_OK);
 }
 
 void test_timer(void)
 {
-    can = (quoring_can_t){.first_id = 0x680, .bit_rate = 500000, .flags = HAS_FDCAN ? QUORING_CAN_FD : 0};
     config.flash.erase = erase_with_stall;
     assert(quoring_stm32_clock(&config, TIMER_HZ) == QUORING_OK);
-    assert(quoring_stm32_can(&can, 20000000, NULL) == QUORING_OK);
     the_clock_neither_jumps_nor_loses_time_when_a_counter_wraps();
     the_output_ends_in_time_while_interrupts_are_off();
     a_missing_handler_of_the_timer_is_noticed();
+}
+
+void test_withdrawal(int tested)
+{
+    bus = tested;
+    can = (quoring_can_t){.first_id = 0x680, .bit_rate = 500000, .flags = HAS_FDCAN ? QUORING_CAN_FD : 0};
+    assert(ports[bus].start(&can, CAN_HZ, NULL) == QUORING_OK);
     a_frame_waits_until_shortly_before_its_end_while_the_loop_hangs();
     no_frame_slips_through_whose_end_is_near();
     the_earliest_end_counts();

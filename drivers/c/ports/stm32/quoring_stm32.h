@@ -70,7 +70,8 @@ int quoring_stm32_read(uint32_t address, void *bytes, size_t size);
  */
 
 /* The H7's controllers share one memory, of which the port takes this many words. If the HAL runs
- * FDCAN2, use this number as its `MessageRAMOffset`. */
+ * FDCAN2, use this number as its `MessageRAMOffset`. With two controllers, the port takes twice as
+ * many. */
 #define QUORING_STM32_CAN_WORDS 768
 
 /* Takes a frame of another device, in the interrupt. `flags` are those of quoring_can_t. */
@@ -123,6 +124,34 @@ int quoring_stm32_can_send_until(const quoring_can_frame_t *frame, uint8_t flags
  * each handler that ends in a loop, such as HardFault_Handler, and before you erase flash yourself,
  * because the interrupt of TIM2 cannot run then. */
 void quoring_stm32_can_withdraw(void);
+
+/* ---- A second bus, on FDCAN2 or CAN2 ------------------------------------------------------------
+ * Compile the port with QUORING_STM32_SECOND_CAN defined. Otherwise the linker misses the functions
+ * below. The port then owns both controllers, and they have the same sample points.
+ *
+ *   chips                    handler of the second controller       also define the chip
+ *   F105, F107               CAN2_TX and CAN2_RX0                   STM32F105xC, STM32F107xC
+ *   F4                       CAN2_TX and CAN2_RX0
+ *   G0B1, G0C1               TIM16_FDCAN_IT0, which both share
+ *   G47x, G48x, G491, G4A1   FDCAN2_IT0                             such as STM32G474xx
+ *   H7                       FDCAN2_IT0
+ *   L496, L4A6               CAN2_TX and CAN2_RX0                   STM32L496xx, STM32L4A6xx
+ *
+ * For another F1, G4 or L4, the build fails, because it has no second controller.
+ *
+ * Call quoring_stm32_can_interrupt() in these handlers too, and give all handlers of CAN and TIM2
+ * the same priority. That function, quoring_stm32_withdrawal() and quoring_stm32_can_withdraw()
+ * serve both controllers. When the time of a frame comes, only its own controller drops its frames.
+ */
+
+/* Does quoring_stm32_can() for the second controller, and fills in `can` for
+ * quoring_add_second_can(). CAN2 needs the clock of CAN1 beside its own, and gets QUORING_E_BUS
+ * without it. Start both controllers before you send, because interrupts are off meanwhile. */
+int quoring_stm32_second_can(quoring_can_t *can, uint32_t clock_hz, quoring_stm32_listener_t *listener);
+
+/* These do quoring_stm32_can_send() and quoring_stm32_can_send_until() on the second bus. */
+int quoring_stm32_second_can_send(const quoring_can_frame_t *frame, uint8_t flags);
+int quoring_stm32_second_can_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
 
 #ifdef __cplusplus
 }

@@ -1,6 +1,11 @@
-/* The part of stm32_can.c for bxCAN. It takes the filter bank 0 and the FIFO 0. */
+/* The part of stm32_can.c for bxCAN. Each controller takes its first filter bank and its FIFO 0. */
 
-enum { CAN = 0x40006400, TX_IRQ = 19, RX0_IRQ = 20 };
+#ifdef QUORING_STM32L4
+enum { SECOND_TX_IRQ = 86, SECOND_RX0_IRQ = 87 };
+#else
+enum { SECOND_TX_IRQ = 63, SECOND_RX0_IRQ = 64 };
+#endif
+enum { CAN = 0x40006400, SECOND_CAN = 0x40006800, TX_IRQ = 19, RX0_IRQ = 20 };
 enum { MCR = 0x00, MSR = 0x04, TSR = 0x08, RF0R = 0x0C, IER = 0x14, ESR = 0x18, BTR = 0x1C };
 enum { TX_MAILBOX = 0x180, RX_MAILBOX = 0x1B0 };
 enum { FMR = 0x200, FM1R = 0x204, FS1R = 0x20C, FFA1R = 0x214, FA1R = 0x21C, F0R1 = 0x240, F0R2 = 0x244 };
@@ -8,72 +13,93 @@ enum { MCR_INRQ = 1, MCR_TXFP = 1 << 2, MCR_RFLM = 1 << 3, MCR_ABOM = 1 << 6, MS
 enum { TSR_ALL_RQCP = 0x010101, TSR_ALL_ABRQ = 0x808080, TSR_TME0 = 1 << 26, RF0R_FMP = 3, RF0R_RFOM = 1 << 5 };
 enum { IER_TMEIE = 1, IER_FMPIE0 = 1 << 1, ESR_EPVF = 1 << 1, ESR_BOFF = 1 << 2 };
 enum { ID_TXRQ = 1, ID_RTR = 1 << 1, ID_IDE = 1 << 2 };
+enum { FMR_FINIT = 1, FMR_CAN2SB = 0x3F << 8, BANK_BYTES = 8, SECOND_BANK = 14 };
+
+static uint32_t registers_of(controller_t controller) { return IS_SECOND(controller) ? SECOND_CAN : CAN; }
 
 /* Returns an identifier as mailboxes and filters hold it. */
 static uint32_t encode(uint32_t id, uint8_t flags) { return flags & QUORING_CAN_EXTENDED ? id << 3 | ID_IDE : id << 21; }
 
-static void put_lowest_bit(uint32_t address, uint32_t bit) { put(address, (get(address) & ~1u) | bit); }
+static void put_bits(uint32_t address, uint32_t mask, uint32_t bits) { put(address, (get(address) & ~mask) | bits); }
 
-static void set_filter(void)
+/* The first controller has the filters of both. Returns false if its clock is off. */
+static bool set_filter(controller_t controller)
 {
-    put_lowest_bit(CAN + FMR, 1);
-    put_lowest_bit(CAN + FA1R, 0);
-    put_lowest_bit(CAN + FM1R, 0); /* with a mask */
-    put_lowest_bit(CAN + FS1R, 1); /* of 32 bits */
-    put_lowest_bit(CAN + FFA1R, 0);
-    put(CAN + F0R1, listener ? 0 : encode(bus.first_id, bus.flags));
-    put(CAN + F0R2, listener ? ID_RTR : encode(QUORING_CAN_MASK, bus.flags) | ID_IDE | ID_RTR);
-    put_lowest_bit(CAN + FA1R, 1);
-    put_lowest_bit(CAN + FMR, 0);
+    const driver_t *driver = driver_of(controller);
+    const quoring_can_t *bus = &driver->bus;
+    uint32_t bank = IS_SECOND(controller) ? SECOND_BANK : 0;
+    uint32_t bit = 1u << bank;
+    put_bits(CAN + FMR, FMR_FINIT, FMR_FINIT);
+    if (CONTROLLERS == 2) put_bits(CAN + FMR, FMR_CAN2SB, SECOND_BANK << 8); /* a boot loader may have moved it */
+    put_bits(CAN + FA1R, bit, 0);
+    put_bits(CAN + FM1R, bit, 0);   /* with a mask */
+    put_bits(CAN + FS1R, bit, bit); /* of 32 bits */
+    put_bits(CAN + FFA1R, bit, 0);
+    put(CAN + F0R1 + bank * BANK_BYTES, driver->listener ? 0 : encode(bus->first_id, bus->flags));
+    put(CAN + F0R2 + bank * BANK_BYTES, driver->listener ? ID_RTR : encode(QUORING_CAN_MASK, bus->flags) | ID_IDE | ID_RTR);
+    put_bits(CAN + FA1R, bit, bit);
+    put_bits(CAN + FMR, FMR_FINIT, 0);
+    return !IS_SECOND(controller) || (get(CAN + FA1R) & bit);
 }
 
 /* It does not wait for the end of the initialization, which needs an idle bus. */
-static bool start_controller(uint32_t clock_hz)
+static bool start_controller(controller_t controller, uint32_t clock_hz)
 {
+    uint32_t can = registers_of(controller);
+    const quoring_can_t *bus = &driver_of(controller)->bus;
     /* Frames leave in order, a full FIFO drops the newest one, and bus-off ends by itself. */
     const uint32_t mode = MCR_TXFP | MCR_RFLM | MCR_ABOM;
-    timing_t bit = find_timing(clock_hz, bus.bit_rate, 17000 / SAMPLE_POINT, SAMPLE_POINT, IS_SAMPLE_POINT_STATED);
-    if (bit.prescaler == 0 || bit.prescaler > 1024 || (bus.flags & QUORING_CAN_FD)) return false;
-    put(CAN + MCR, mode | MCR_INRQ);
-    if (!reaches(CAN + MSR, MSR_INAK | MSR_SLAK, MSR_INAK)) return false;
-    put(CAN + BTR, (bit.after - 1) << 24 | (bit.after - 1) << 20 | (bit.before - 1) << 16 | (bit.prescaler - 1));
-    set_filter();
-    put(CAN + IER, IER_TMEIE | IER_FMPIE0);
-    put(CAN + MCR, mode);
-    put(NVIC_ISER, 1u << TX_IRQ | 1u << RX0_IRQ);
+    timing_t bit = find_timing(clock_hz, bus->bit_rate, 17000 / SAMPLE_POINT, SAMPLE_POINT, IS_SAMPLE_POINT_STATED);
+    if (bit.prescaler == 0 || bit.prescaler > 1024 || (bus->flags & QUORING_CAN_FD)) return false;
+    put(can + MCR, mode | MCR_INRQ);
+    if (!reaches(can + MSR, MSR_INAK | MSR_SLAK, MSR_INAK)) return false;
+    put(can + BTR, (bit.after - 1) << 24 | (bit.after - 1) << 20 | (bit.before - 1) << 16 | (bit.prescaler - 1));
+    if (!set_filter(controller)) return false;
+    put(can + IER, IER_TMEIE | IER_FMPIE0);
+    put(can + MCR, mode);
+    if (IS_SECOND(controller)) {
+        enable_interrupt(SECOND_TX_IRQ);
+        enable_interrupt(SECOND_RX0_IRQ);
+    } else {
+        put(NVIC_ISER, 1u << TX_IRQ | 1u << RX0_IRQ);
+    }
     return true;
 }
 
-static void acknowledge_interrupt(void) { put(CAN + TSR, TSR_ALL_RQCP); }
+static void acknowledge_interrupt(controller_t controller) { put(registers_of(controller) + TSR, TSR_ALL_RQCP); }
 
-static bool take_frame(quoring_can_frame_t *frame, uint8_t *flags)
+static bool take_frame(controller_t controller, quoring_can_frame_t *frame, uint8_t *flags)
 {
+    uint32_t can = registers_of(controller);
     /* The last frame shows until its mailbox is released. The next one interrupts again. */
-    uint32_t status = get(CAN + RF0R);
+    uint32_t status = get(can + RF0R);
     if (!(status & RF0R_FMP) || (status & RF0R_RFOM)) return false;
-    uint32_t identifier = get(CAN + RX_MAILBOX);
-    uint8_t code = get(CAN + RX_MAILBOX + 4) & 15;
+    uint32_t identifier = get(can + RX_MAILBOX);
+    uint8_t code = get(can + RX_MAILBOX + 4) & 15;
     *flags = identifier & ID_IDE ? QUORING_CAN_EXTENDED : 0;
     frame->id = identifier >> (identifier & ID_IDE ? 3 : 21);
     frame->size = code < 8 ? code : 8;
-    get_data(CAN + RX_MAILBOX + 8, frame);
-    put(CAN + RF0R, RF0R_RFOM);
+    get_data(can + RX_MAILBOX + 8, frame);
+    put(can + RF0R, RF0R_RFOM);
     return true;
 }
 
 /* Returns one bit for each mailbox in which a frame waits. */
-static uint32_t full_mailboxes(void) { return ~get(CAN + TSR) / TSR_TME0 & 7; }
+NOT_INLINED static uint32_t full_mailboxes(controller_t controller) { return ~get(registers_of(controller) + TSR) / TSR_TME0 & 7; }
 
-static uint32_t identifier_in(uint32_t number) { return get(CAN + TX_MAILBOX + 16 * number) & ~(uint32_t)ID_TXRQ; }
+static uint32_t identifier_in(controller_t controller, uint32_t number)
+{
+    return get(registers_of(controller) + TX_MAILBOX + 16 * number) & ~(uint32_t)ID_TXRQ;
+}
 
 /* A frame that is on the bus is finished, but not repeated. */
-static void empty_mailboxes(void) { put(CAN + TSR, TSR_ALL_ABRQ); }
+static void empty_mailboxes(controller_t controller) { put(registers_of(controller) + TSR, TSR_ALL_ABRQ); }
 
-static bool give_frame(const quoring_can_frame_t *frame, uint8_t flags)
+static bool give_frame(controller_t controller, const quoring_can_frame_t *frame, uint8_t flags)
 {
     for (uint32_t number = 0; number < MAILBOXES; number++) {
-        if (full_mailboxes() >> number & 1) continue;
-        uint32_t mailbox = CAN + TX_MAILBOX + 16 * number;
+        if (full_mailboxes(controller) >> number & 1) continue;
+        uint32_t mailbox = registers_of(controller) + TX_MAILBOX + 16 * number;
         put(mailbox + 4, frame->size);
         put_data(mailbox + 8, frame, 8);
         put(mailbox, encode(frame->id, flags) | ID_TXRQ);
@@ -82,9 +108,8 @@ static bool give_frame(const quoring_can_frame_t *frame, uint8_t flags)
     return false;
 }
 
-static int bus_state(void *context)
+static int bus_state(controller_t controller)
 {
-    (void)context;
-    uint32_t status = get(CAN + ESR);
+    uint32_t status = get(registers_of(controller) + ESR);
     return status & ESR_BOFF ? QUORING_BUS_OFF : status & ESR_EPVF ? QUORING_BUS_PASSIVE : QUORING_BUS_ACTIVE;
 }

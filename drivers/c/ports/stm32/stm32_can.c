@@ -1,11 +1,23 @@
-/* The queue of received frames and the bit timing. The header for each kind of controller provides
+/* The queues of received frames and the bit timing. The header for each kind of controller provides
  * start_controller(), acknowledge_interrupt(), take_frame(), give_frame(), bus_state(), encode(),
  * full_mailboxes(), identifier_in() and empty_mailboxes(). */
 #include <string.h>
 
 #include "stm32_chip.h"
 
-/* Received frames that can wait for the next poll: a power of two. */
+/* In these families, only some chips with CAN have a second controller. */
+#ifdef QUORING_STM32_SECOND_CAN
+#if defined(QUORING_STM32F1) && !defined(STM32F105xC) && !defined(STM32F107xC)
+#error "Only the F105 and F107 have a second CAN controller. For them, define STM32F105xC or STM32F107xC."
+#elif defined(QUORING_STM32L4) && !defined(STM32L496xx) && !defined(STM32L4A6xx)
+#error "Only the L496 and L4A6 have a second CAN controller. For them, define STM32L496xx or STM32L4A6xx."
+#elif defined(QUORING_STM32G4) && !defined(STM32G471xx) && !defined(STM32G473xx) && !defined(STM32G474xx) && \
+    !defined(STM32G483xx) && !defined(STM32G484xx) && !defined(STM32G491xx) && !defined(STM32G4A1xx)
+#error "Only the G47x, G48x, G491 and G4A1 have a second CAN controller. Define the chip, such as STM32G474xx."
+#endif
+#endif
+
+/* Received frames of one bus that can wait for the next poll: a power of two. */
 #ifndef QUORING_STM32_FRAMES
 #define QUORING_STM32_FRAMES 32
 #endif
@@ -38,11 +50,20 @@ typedef struct {
 
 enum { MAILBOXES = 3 };
 
-static quoring_can_t bus;
-static quoring_stm32_listener_t *listener;
-static quoring_can_frame_t queue[QUORING_STM32_FRAMES];
-static volatile uint32_t queued; /* the interrupt advances it */
-static volatile uint32_t taken;  /* the node advances it */
+/* What the port keeps for one controller. */
+typedef struct {
+    quoring_can_t bus;
+    quoring_stm32_listener_t *listener;
+    volatile uint32_t queued; /* the interrupt advances it */
+    volatile uint32_t taken;  /* the node advances it */
+    quoring_can_frame_t queue[QUORING_STM32_FRAMES];
+} driver_t;
+
+static driver_t drivers[CONTROLLERS];
+
+static driver_t *driver_of(controller_t controller) { return IS_SECOND(controller) ? drivers + 1 : drivers; }
+
+static void enable_interrupt(uint32_t number) { put(NVIC_ISER + number / 32 * 4, 1u << number % 32); }
 
 /* Finds the timing with the most quanta that gives exactly this rate. */
 static timing_t find_timing(uint32_t clock_hz, uint32_t bit_rate, uint32_t most_quanta, uint32_t point, bool is_stated)
@@ -90,80 +111,170 @@ static void get_data(uint32_t address, quoring_can_frame_t *frame)
 #include "stm32_fdcan.h"
 #endif
 
-void quoring_stm32_can_interrupt(void)
+/* Passes one frame on to the node or the listener. Returns false if there was none. */
+static bool pass_frame(controller_t controller)
 {
+    driver_t *driver = driver_of(controller);
     quoring_can_frame_t frame;
     uint8_t flags;
-    acknowledge_interrupt();
-    while (take_frame(&frame, &flags)) {
-        if (!quoring_is_own_frame(&bus, frame.id, flags)) {
-            if (listener) listener(&frame, flags);
-        } else if (queued - taken < QUORING_STM32_FRAMES) {
-            queue[queued % QUORING_STM32_FRAMES] = frame;
-            queued++;
-        }
+    if (!take_frame(controller, &frame, &flags)) return false;
+    if (!quoring_is_own_frame(&driver->bus, frame.id, flags)) {
+        if (driver->listener) driver->listener(&frame, flags);
+    } else if (driver->queued - driver->taken < QUORING_STM32_FRAMES) {
+        driver->queue[driver->queued % QUORING_STM32_FRAMES] = frame;
+        driver->queued++;
+    }
+    return true;
+}
+
+/* The controllers take turns, so that a flood on one bus does not fill the FIFO of the other. */
+void quoring_stm32_can_interrupt(void)
+{
+    acknowledge_interrupt(FIRST);
+    if (CONTROLLERS == 2) acknowledge_interrupt(SECOND);
+    for (bool has_passed = true; has_passed;) {
+        has_passed = pass_frame(FIRST);
+        if (CONTROLLERS == 2 && pass_frame(SECOND)) has_passed = true;
     }
     quoring_stm32_wake();
 }
 
-int quoring_stm32_can_send(const quoring_can_frame_t *frame, uint8_t flags)
-{
-    if (bus.bit_rate == 0) return QUORING_E_BUS;
-    if (frame->size > (flags & bus.flags & QUORING_CAN_FD ? 64 : 8)) return QUORING_E_TOO_LARGE;
-    uint32_t mask = mask_interrupts();
-    bool is_taken = give_frame(frame, flags);
-    restore_interrupts(mask);
-    return is_taken ? QUORING_OK : QUORING_BUSY;
-}
+const quoring_can_t *quoring_stm32_bus(controller_t controller) { return &driver_of(controller)->bus; }
 
-const quoring_can_t *quoring_stm32_bus(void) { return &bus; }
-
-bool quoring_stm32_can_holds(uint32_t id, uint8_t flags)
+bool quoring_stm32_can_holds(uint32_t id, uint8_t flags, controller_t controller)
 {
     for (uint32_t number = 0; number < MAILBOXES; number++) {
-        if ((full_mailboxes() >> number & 1) && identifier_in(number) == encode(id, flags)) return true;
+        if ((full_mailboxes(controller) >> number & 1) && identifier_in(controller, number) == encode(id, flags)) return true;
     }
     return false;
 }
 
-void quoring_stm32_can_withdraw(void)
+static int send_on(controller_t controller, const quoring_can_frame_t *frame, uint8_t flags)
 {
-    if (bus.bit_rate == 0) return;
+    const quoring_can_t *bus = &driver_of(controller)->bus;
+    if (bus->bit_rate == 0) return QUORING_E_BUS;
+    if (frame->size > (flags & bus->flags & QUORING_CAN_FD ? 64 : 8)) return QUORING_E_TOO_LARGE;
     uint32_t mask = mask_interrupts();
-    if (full_mailboxes() != 0) empty_mailboxes();
+    bool is_taken = give_frame(controller, frame, flags);
+    restore_interrupts(mask);
+    return is_taken ? QUORING_OK : QUORING_BUSY;
+}
+
+static void withdraw_from(controller_t controller)
+{
+    if (driver_of(controller)->bus.bit_rate == 0) return;
+    uint32_t mask = mask_interrupts();
+    if (full_mailboxes(controller) != 0) empty_mailboxes(controller);
     restore_interrupts(mask);
 }
 
-static int send_frame(void *context, const quoring_can_frame_t *frame)
+void quoring_stm32_can_withdraw(void)
 {
-    (void)context;
-    /* The last of the three mailboxes is for the program. */
-    uint32_t full = full_mailboxes();
-    bool has_two = full & (full - 1);
-    return has_two ? QUORING_BUSY : quoring_stm32_can_send(frame, bus.flags);
+    withdraw_from(FIRST);
+    if (CONTROLLERS == 2) withdraw_from(SECOND);
 }
 
-static int receive_frame(void *context, quoring_can_frame_t *frame)
+static int send_frame(controller_t controller, const quoring_can_frame_t *frame)
 {
-    (void)context;
-    if (taken == queued) return QUORING_BUSY;
+    /* The last of the three mailboxes is for the program. */
+    uint32_t full = full_mailboxes(controller);
+    bool has_two = full & (full - 1);
+    return has_two ? QUORING_BUSY : quoring_stm32_send_on(controller, frame, driver_of(controller)->bus.flags);
+}
+
+static int receive_frame(controller_t controller, quoring_can_frame_t *frame)
+{
+    driver_t *driver = driver_of(controller);
+    if (driver->taken == driver->queued) return QUORING_BUSY;
     barrier();
-    *frame = queue[taken % QUORING_STM32_FRAMES];
+    *frame = driver->queue[driver->taken % QUORING_STM32_FRAMES];
     barrier();
-    taken++;
+    driver->taken++;
     return QUORING_OK;
 }
 
-int quoring_stm32_can(quoring_can_t *can, uint32_t clock_hz, quoring_stm32_listener_t *new_listener)
+static bool start(controller_t controller, quoring_can_t *can, uint32_t clock_hz, quoring_stm32_listener_t *listener)
 {
-    bus = *can;
-    listener = new_listener;
-    taken = queued;
-    if (!start_controller(clock_hz)) return QUORING_E_BUS;
+    driver_t *driver = driver_of(controller);
+    /* An interrupt of the other controller would find this one half set up. */
+    uint32_t mask = CONTROLLERS == 2 ? mask_interrupts() : 0;
+    driver->bus = *can;
+    driver->listener = listener;
+    driver->taken = driver->queued;
+    bool is_started = start_controller(controller, clock_hz);
+    if (CONTROLLERS == 2) restore_interrupts(mask);
+    if (!is_started) return false;
     can->option.size = sizeof *can;
     can->keeps_order = true;
-    can->send = send_frame;
-    can->receive = receive_frame;
-    can->state = bus_state;
+    return true;
+}
+
+/* Each controller has its own callbacks, because `context` belongs to the program. */
+static int send_on_first(void *context, const quoring_can_frame_t *frame)
+{
+    (void)context;
+    return send_frame(FIRST, frame);
+}
+
+static int receive_on_first(void *context, quoring_can_frame_t *frame)
+{
+    (void)context;
+    return receive_frame(FIRST, frame);
+}
+
+static int state_of_first(void *context)
+{
+    (void)context;
+    return bus_state(FIRST);
+}
+
+int quoring_stm32_can(quoring_can_t *can, uint32_t clock_hz, quoring_stm32_listener_t *listener)
+{
+    if (!start(FIRST, can, clock_hz, listener)) return QUORING_E_BUS;
+    can->send = send_on_first;
+    can->receive = receive_on_first;
+    can->state = state_of_first;
     return QUORING_OK;
 }
+
+int quoring_stm32_can_send(const quoring_can_frame_t *frame, uint8_t flags) { return send_on(FIRST, frame, flags); }
+
+#ifdef QUORING_STM32_SECOND_CAN
+
+static int send_on_second(void *context, const quoring_can_frame_t *frame)
+{
+    (void)context;
+    return send_frame(SECOND, frame);
+}
+
+static int receive_on_second(void *context, quoring_can_frame_t *frame)
+{
+    (void)context;
+    return receive_frame(SECOND, frame);
+}
+
+static int state_of_second(void *context)
+{
+    (void)context;
+    return bus_state(SECOND);
+}
+
+int quoring_stm32_second_can(quoring_can_t *can, uint32_t clock_hz, quoring_stm32_listener_t *listener)
+{
+    if (!start(SECOND, can, clock_hz, listener)) return QUORING_E_BUS;
+    can->send = send_on_second;
+    can->receive = receive_on_second;
+    can->state = state_of_second;
+    return QUORING_OK;
+}
+
+int quoring_stm32_second_can_send(const quoring_can_frame_t *frame, uint8_t flags) { return send_on(SECOND, frame, flags); }
+
+int quoring_stm32_send_on(controller_t controller, const quoring_can_frame_t *frame, uint8_t flags)
+{
+    return send_on(controller, frame, flags);
+}
+
+void quoring_stm32_withdraw_from(controller_t controller) { withdraw_from(controller); }
+
+#endif

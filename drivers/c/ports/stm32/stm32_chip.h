@@ -80,11 +80,33 @@ static inline void resume_cache(uint32_t enable)
 /* Returns whether a torn word would be caught. */
 bool quoring_stm32_is_guarded(void);
 
-/* Returns the settings of the bus. Their `bit_rate` is 0 before quoring_stm32_can(). */
-const quoring_can_t *quoring_stm32_bus(void);
+/* A CAN controller. */
+typedef enum { FIRST, SECOND } controller_t;
+
+#ifdef QUORING_STM32_SECOND_CAN
+enum { CONTROLLERS = 2 };
+#else
+enum { CONTROLLERS = 1 };
+#endif
+
+/* With one controller this is a constant, so the compiler leaves out all code for the second. */
+#define IS_SECOND(controller) (CONTROLLERS == 2 && (controller) == SECOND)
+
+/* Returns the settings of a bus. Their `bit_rate` is 0 before its controller is started. */
+const quoring_can_t *quoring_stm32_bus(controller_t controller);
 
 /* Returns whether a frame with this identifier waits in the controller. */
-bool quoring_stm32_can_holds(uint32_t id, uint8_t flags);
+bool quoring_stm32_can_holds(uint32_t id, uint8_t flags, controller_t controller);
+
+/* These do quoring_stm32_can_send() and quoring_stm32_can_withdraw() for one controller. If there is
+ * no other, they are those functions, which saves their flash. */
+#ifdef QUORING_STM32_SECOND_CAN
+int quoring_stm32_send_on(controller_t controller, const quoring_can_frame_t *frame, uint8_t flags);
+void quoring_stm32_withdraw_from(controller_t controller);
+#else
+#define quoring_stm32_send_on(controller, frame, flags) quoring_stm32_can_send(frame, flags)
+#define quoring_stm32_withdraw_from(controller) quoring_stm32_can_withdraw()
+#endif
 
 /* Lets TIM2 interrupt at this time or earlier. Returns false if it is too late for that. Call it
  * with interrupts masked. */

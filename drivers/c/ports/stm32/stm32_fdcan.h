@@ -1,20 +1,22 @@
 /* The part of stm32_can.c for FDCAN. The G0 and G4 have a fixed layout of its memory. The H7 gets
- * the same one with a longer receive FIFO, in the first QUORING_STM32_CAN_WORDS of the memory of its
- * controllers. */
+ * the same one with a longer receive FIFO, in QUORING_STM32_CAN_WORDS of the memory that its
+ * controllers share. On all chips, the memory of the second controller follows that of the first. */
 
 enum { ELEMENT = 72, STANDARD_FILTER = 0, EXTENDED_FILTER = 0x70, RX_FIFO = 0xB0 };
 
 #ifdef QUORING_STM32H7
 enum { CAN = 0x4000A000, RAM = 0x4000AC00, CAN_IRQ = 19, RX_FRAMES = 32, TX_FIFO = RX_FIFO + RX_FRAMES * ELEMENT };
+enum { SECOND_CAN = 0x4000A400, SECOND_RAM = RAM + 4 * QUORING_STM32_CAN_WORDS, SECOND_CAN_IRQ = 20 };
 enum { SIDFC = 0x84, XIDFC = 0x88, RXF0C = 0xA0, RXESC = 0xBC, TXESC = 0xC8 };
 enum { RXF0S = 0xA4, RXF0A = 0xA8, TXBRP = 0xCC, TXBAR = 0xD0, TXBTIE = 0xE0, IR_TC = 1 << 9, IR_BO = 1 << 25 };
 #else
 #ifdef QUORING_STM32G0
-enum { RAM = 0x4000B400 };
+enum { RAM = 0x4000B400, SECOND_CAN_IRQ = 21 }; /* the controllers share their interrupt */
 #else
-enum { RAM = 0x4000A400 };
+enum { RAM = 0x4000A400, SECOND_CAN_IRQ = 86 };
 #endif
 enum { CAN = 0x40006400, CAN_IRQ = 21, TX_FIFO = 0x278 };
+enum { SECOND_CAN = 0x40006800, SECOND_RAM = RAM + TX_FIFO + MAILBOXES * ELEMENT };
 enum { RXF0S = 0x90, RXF0A = 0x94, TXBRP = 0xC8, TXBAR = 0xCC, TXBTIE = 0xDC, IR_TC = 1 << 7, IR_BO = 1 << 19 };
 #endif
 
@@ -28,86 +30,99 @@ enum { ELEMENT_XTD = 1 << 30, ELEMENT_BRS = 1 << 20, ELEMENT_FDF = 1 << 21 };
 /* The bytes of a frame for each length code. */
 static const uint8_t sizes[16] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 12, 16, 20, 24, 32, 48, 64};
 
+static uint32_t registers_of(controller_t controller) { return IS_SECOND(controller) ? SECOND_CAN : CAN; }
+static uint32_t memory_of(controller_t controller) { return IS_SECOND(controller) ? SECOND_RAM : RAM; }
+
 /* Returns an identifier as the memory holds it. */
 static uint32_t encode(uint32_t id, uint8_t flags) { return flags & QUORING_CAN_EXTENDED ? ELEMENT_XTD | id : id << 18; }
 
-static void lay_out_memory(void)
+static void lay_out_memory(controller_t controller)
 {
+    uint32_t can = registers_of(controller);
+    uint32_t ram = memory_of(controller);
+    const quoring_can_t *bus = &driver_of(controller)->bus;
     const uint32_t by_mask = 2u << 30;
-    uint32_t filtering = GFC_REJECT_REMOTE | (listener ? 0 : GFC_REJECT_OTHERS);
+    uint32_t filtering = GFC_REJECT_REMOTE | (driver_of(controller)->listener ? 0 : GFC_REJECT_OTHERS);
     /* The memory has error correction, so each word is written before the controller reads it. */
-    for (uint32_t at = 0; at < TX_FIFO + MAILBOXES * ELEMENT; at += 4) put(RAM + at, 0);
-    if (bus.flags & QUORING_CAN_EXTENDED) {
+    for (uint32_t at = 0; at < TX_FIFO + MAILBOXES * ELEMENT; at += 4) put(ram + at, 0);
+    if (bus->flags & QUORING_CAN_EXTENDED) {
         const uint32_t to_fifo = 1u << 29;
-        put(RAM + EXTENDED_FILTER, to_fifo | bus.first_id);
-        put(RAM + EXTENDED_FILTER + 4, by_mask | QUORING_CAN_MASK);
+        put(ram + EXTENDED_FILTER, to_fifo | bus->first_id);
+        put(ram + EXTENDED_FILTER + 4, by_mask | QUORING_CAN_MASK);
     } else {
         const uint32_t to_fifo = 1u << 27;
-        put(RAM + STANDARD_FILTER, by_mask | to_fifo | bus.first_id << 16 | (QUORING_CAN_MASK & 0x7FF));
+        put(ram + STANDARD_FILTER, by_mask | to_fifo | bus->first_id << 16 | (QUORING_CAN_MASK & 0x7FF));
     }
 #ifdef QUORING_STM32H7
-    put(CAN + GFC, filtering);
-    put(CAN + SIDFC, 1 << 16 | STANDARD_FILTER);
-    put(CAN + XIDFC, 1 << 16 | EXTENDED_FILTER);
-    put(CAN + RXF0C, RX_FRAMES << 16 | RX_FIFO);
-    put(CAN + TXBC, MAILBOXES << 24 | TX_FIFO);
-    put(CAN + RXESC, 7); /* elements for 64 bytes */
-    put(CAN + TXESC, 7);
+    uint32_t offset = ram - RAM;
+    put(can + GFC, filtering);
+    put(can + SIDFC, 1 << 16 | (offset + STANDARD_FILTER));
+    put(can + XIDFC, 1 << 16 | (offset + EXTENDED_FILTER));
+    put(can + RXF0C, RX_FRAMES << 16 | (offset + RX_FIFO));
+    put(can + TXBC, MAILBOXES << 24 | (offset + TX_FIFO));
+    put(can + RXESC, 7); /* elements for 64 bytes */
+    put(can + TXESC, 7);
 #else
-    put(CAN + GFC, 1 << 24 | 1 << 16 | filtering); /* one filter of each kind */
-    put(CAN + TXBC, 0);                            /* a FIFO, not a queue by priority */
+    put(can + GFC, 1 << 24 | 1 << 16 | filtering); /* one filter of each kind */
+    put(can + TXBC, 0);                            /* a FIFO, not a queue by priority */
 #endif
 }
 
-static bool set_data_rate(uint32_t clock_hz)
+static bool set_data_rate(controller_t controller, uint32_t clock_hz)
 {
-    timing_t bit = find_timing(clock_hz, bus.data_bit_rate, 33000 / DATA_SAMPLE_POINT, DATA_SAMPLE_POINT, IS_DATA_SAMPLE_POINT_STATED);
+    uint32_t can = registers_of(controller);
+    const quoring_can_t *bus = &driver_of(controller)->bus;
+    timing_t bit = find_timing(clock_hz, bus->data_bit_rate, 33000 / DATA_SAMPLE_POINT, DATA_SAMPLE_POINT, IS_DATA_SAMPLE_POINT_STATED);
     if (bit.prescaler == 0 || bit.prescaler > 32) return false;
     /* Fast bits are shorter than the delay of the transceiver, which the controller can measure. */
     uint32_t compensation = bit.prescaler <= 2 ? DBTP_TDC : 0;
-    put(CAN + TDCR, compensation ? bit.prescaler * (1 + bit.before) << 8 : 0);
+    put(can + TDCR, compensation ? bit.prescaler * (1 + bit.before) << 8 : 0);
     uint32_t segments = (bit.before - 1) << 8 | (bit.after - 1) << 4 | (bit.after - 1);
-    put(CAN + DBTP, compensation | (bit.prescaler - 1) << 16 | segments);
+    put(can + DBTP, compensation | (bit.prescaler - 1) << 16 | segments);
     return true;
 }
 
-static bool start_controller(uint32_t clock_hz)
+static bool start_controller(controller_t controller, uint32_t clock_hz)
 {
-    timing_t bit = find_timing(clock_hz, bus.bit_rate, 256, SAMPLE_POINT, IS_SAMPLE_POINT_STATED);
+    uint32_t can = registers_of(controller);
+    const quoring_can_t *bus = &driver_of(controller)->bus;
+    timing_t bit = find_timing(clock_hz, bus->bit_rate, 256, SAMPLE_POINT, IS_SAMPLE_POINT_STATED);
     if (bit.prescaler == 0 || bit.prescaler > 512) return false;
-    put(CAN + CCCR, CCCR_INIT);
-    if (!reaches(CAN + CCCR, CCCR_INIT, CCCR_INIT)) return false;
-    put(CAN + CCCR, CCCR_INIT | CCCR_CCE);
-    put(CAN + NBTP, (bit.after - 1) << 25 | (bit.prescaler - 1) << 16 | (bit.before - 1) << 8 | (bit.after - 1));
-    uint32_t mode = bus.flags & QUORING_CAN_FD ? CCCR_FDOE : 0;
-    if (mode != 0 && bus.data_bit_rate > bus.bit_rate) {
-        if (!set_data_rate(clock_hz)) return false;
+    put(can + CCCR, CCCR_INIT);
+    if (!reaches(can + CCCR, CCCR_INIT, CCCR_INIT)) return false;
+    put(can + CCCR, CCCR_INIT | CCCR_CCE);
+    put(can + NBTP, (bit.after - 1) << 25 | (bit.prescaler - 1) << 16 | (bit.before - 1) << 8 | (bit.after - 1));
+    uint32_t mode = bus->flags & QUORING_CAN_FD ? CCCR_FDOE : 0;
+    if (mode != 0 && bus->data_bit_rate > bus->bit_rate) {
+        if (!set_data_rate(controller, clock_hz)) return false;
         mode |= CCCR_BRSE;
     }
-    put(CAN + CCCR, CCCR_INIT | CCCR_CCE | mode);
-    lay_out_memory();
-    put(CAN + TXBTIE, (1 << MAILBOXES) - 1);
-    put(CAN + IE, IR_RF0N | IR_TC | IR_BO);
-    put(CAN + ILE, 1);
-    put(CAN + CCCR, mode);
-    put(NVIC_ISER, 1u << CAN_IRQ);
-    return reaches(CAN + CCCR, CCCR_INIT, 0);
+    put(can + CCCR, CCCR_INIT | CCCR_CCE | mode);
+    lay_out_memory(controller);
+    put(can + TXBTIE, (1 << MAILBOXES) - 1);
+    put(can + IE, IR_RF0N | IR_TC | IR_BO);
+    put(can + ILE, 1);
+    put(can + CCCR, mode);
+    enable_interrupt(IS_SECOND(controller) ? SECOND_CAN_IRQ : CAN_IRQ);
+    return reaches(can + CCCR, CCCR_INIT, 0);
 }
 
-static void acknowledge_interrupt(void)
+static void acknowledge_interrupt(controller_t controller)
 {
-    uint32_t causes = get(CAN + IR);
-    put(CAN + IR, causes);
+    uint32_t can = registers_of(controller);
+    uint32_t causes = get(can + IR);
+    put(can + IR, causes);
     /* The controller stops at bus-off, and recovers only when it is started again. */
-    if (causes & IR_BO) put(CAN + CCCR, get(CAN + CCCR) & ~(uint32_t)CCCR_INIT);
+    if (causes & IR_BO) put(can + CCCR, get(can + CCCR) & ~(uint32_t)CCCR_INIT);
 }
 
-static bool take_frame(quoring_can_frame_t *frame, uint8_t *flags)
+static bool take_frame(controller_t controller, quoring_can_frame_t *frame, uint8_t *flags)
 {
-    uint32_t status = get(CAN + RXF0S);
+    uint32_t can = registers_of(controller);
+    uint32_t status = get(can + RXF0S);
     if ((status & 0x7F) == 0) return false;
     uint32_t index = status >> 8 & 0x3F;
-    uint32_t element = RAM + RX_FIFO + index * ELEMENT;
+    uint32_t element = memory_of(controller) + RX_FIFO + index * ELEMENT;
     uint32_t identifier = get(element);
     uint32_t format = get(element + 4);
     *flags = (identifier & ELEMENT_XTD ? QUORING_CAN_EXTENDED : 0) | (format & ELEMENT_FDF ? QUORING_CAN_FD : 0);
@@ -115,44 +130,45 @@ static bool take_frame(quoring_can_frame_t *frame, uint8_t *flags)
     frame->size = sizes[format >> 16 & 15];
     if (!(format & ELEMENT_FDF) && frame->size > 8) frame->size = 8;
     get_data(element + 8, frame);
-    put(CAN + RXF0A, index);
+    put(can + RXF0A, index);
     return true;
 }
 
 /* Returns one bit for each mailbox in which a frame waits. */
-static uint32_t full_mailboxes(void) { return get(CAN + TXBRP); }
+static uint32_t full_mailboxes(controller_t controller) { return get(registers_of(controller) + TXBRP); }
 
-static uint32_t identifier_in(uint32_t number) { return get(RAM + TX_FIFO + number * ELEMENT); }
+static uint32_t identifier_in(controller_t controller, uint32_t number) { return get(memory_of(controller) + TX_FIFO + number * ELEMENT); }
 
 /* The frames of a FIFO cannot be cancelled, but access to the configuration empties all FIFOs. */
-static void empty_mailboxes(void)
+static void empty_mailboxes(controller_t controller)
 {
-    uint32_t mode = get(CAN + CCCR) & (CCCR_FDOE | CCCR_BRSE);
-    put(CAN + CCCR, mode | CCCR_INIT);
-    reaches(CAN + CCCR, CCCR_INIT, CCCR_INIT);
-    put(CAN + CCCR, mode | CCCR_INIT | CCCR_CCE);
-    put(CAN + CCCR, mode);
-    reaches(CAN + CCCR, CCCR_INIT, 0);
+    uint32_t can = registers_of(controller);
+    uint32_t mode = get(can + CCCR) & (CCCR_FDOE | CCCR_BRSE);
+    put(can + CCCR, mode | CCCR_INIT);
+    reaches(can + CCCR, CCCR_INIT, CCCR_INIT);
+    put(can + CCCR, mode | CCCR_INIT | CCCR_CCE);
+    put(can + CCCR, mode);
+    reaches(can + CCCR, CCCR_INIT, 0);
 }
 
-static bool give_frame(const quoring_can_frame_t *frame, uint8_t flags)
+static bool give_frame(controller_t controller, const quoring_can_frame_t *frame, uint8_t flags)
 {
-    uint32_t status = get(CAN + TXFQS);
+    uint32_t can = registers_of(controller);
+    uint32_t status = get(can + TXFQS);
     if (status & TXFQS_FULL) return false;
     uint32_t index = status >> 16 & 0x1F;
-    uint32_t element = RAM + TX_FIFO + index * ELEMENT;
+    uint32_t element = memory_of(controller) + TX_FIFO + index * ELEMENT;
     uint32_t code = 0;
     while (sizes[code] < frame->size) code++;
     put(element, encode(frame->id, flags));
     put(element + 4, code << 16 | (flags & QUORING_CAN_FD ? ELEMENT_FDF | ELEMENT_BRS : 0));
     put_data(element + 8, frame, sizes[code]);
-    put(CAN + TXBAR, 1u << index);
+    put(can + TXBAR, 1u << index);
     return true;
 }
 
-static int bus_state(void *context)
+static int bus_state(controller_t controller)
 {
-    (void)context;
-    uint32_t status = get(CAN + PSR);
+    uint32_t status = get(registers_of(controller) + PSR);
     return status & PSR_BO ? QUORING_BUS_OFF : status & PSR_EP ? QUORING_BUS_PASSIVE : QUORING_BUS_ACTIVE;
 }

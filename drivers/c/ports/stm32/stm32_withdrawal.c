@@ -15,26 +15,44 @@ static bool is_erasing;
 static int (*erase_flash)(void *context, uint32_t offset);
 static volatile bool has_handler;
 
-/* The last frame that has a time, and the earliest time of those before it. */
-static struct {
+/* The last frame with a time that a controller has got, and the earliest time of those before it. */
+typedef struct {
     bool is_set;
     uint8_t flags;
     uint32_t id;
     uint64_t withdrawal_us;
-} last;
+} last_t;
 
-static bool is_waiting(void) { return last.is_set && quoring_stm32_can_holds(last.id, last.flags); }
+static last_t lasts[CONTROLLERS];
 
-/* Sets the alarm for the waiting frames, or withdraws them if their time has come. */
+static last_t *last_of(controller_t controller) { return IS_SECOND(controller) ? lasts + 1 : lasts; }
+
+static bool is_waiting(controller_t controller)
+{
+    const last_t *last = last_of(controller);
+    return last->is_set && quoring_stm32_can_holds(last->id, last->flags, controller);
+}
+
+/* Sets the alarm for the waiting frames, and returns true, or withdraws them if their time has
+ * come. */
+static bool set_alarm_for(controller_t controller)
+{
+    if (is_waiting(controller)) {
+        if (quoring_stm32_set_alarm(last_of(controller)->withdrawal_us)) return true;
+        quoring_stm32_withdraw_from(controller);
+        quoring_stm32_wake();
+    }
+    last_of(controller)->is_set = false;
+    return false;
+}
+
+/* There is one alarm, which the controller with the earlier time gets. */
 static void watch(void)
 {
     quoring_stm32_clear_alarm();
-    if (is_waiting()) {
-        if (quoring_stm32_set_alarm(last.withdrawal_us)) return;
-        quoring_stm32_can_withdraw();
-        quoring_stm32_wake();
-    }
-    last.is_set = false;
+    controller_t earlier = last_of(SECOND)->withdrawal_us < last_of(FIRST)->withdrawal_us ? SECOND : FIRST;
+    if (set_alarm_for(earlier)) return;
+    if (CONTROLLERS == 2) set_alarm_for(earlier == FIRST ? SECOND : FIRST);
 }
 
 void quoring_stm32_timer_interrupt(void)
@@ -45,23 +63,53 @@ void quoring_stm32_timer_interrupt(void)
     restore_interrupts(mask);
 }
 
-int quoring_stm32_can_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
+/* Returns an earlier end, because the interrupt may be busy with the other controller. That can take
+ * a frame to stop. */
+static uint64_t allow_for_other(controller_t controller, uint64_t end_us)
+{
+    const quoring_can_t *other = quoring_stm32_bus(controller == FIRST ? SECOND : FIRST);
+    return other->bit_rate == 0 ? end_us : quoring_withdrawal_time(other, end_us, 0);
+}
+
+static int send_until(controller_t controller, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
 {
     if (!has_handler) return QUORING_E_CALLBACK;
-    if (quoring_stm32_bus()->bit_rate == 0) return QUORING_E_BUS;
-    uint64_t withdrawal_us = quoring_withdrawal_time(quoring_stm32_bus(), end_us, LATENCY_US + (is_erasing ? STALL_US : 0));
+    const quoring_can_t *bus = quoring_stm32_bus(controller);
+    if (bus->bit_rate == 0) return QUORING_E_BUS;
+    if (CONTROLLERS == 2) end_us = allow_for_other(controller, end_us);
+    uint64_t withdrawal_us = quoring_withdrawal_time(bus, end_us, LATENCY_US + (is_erasing ? STALL_US : 0));
+    last_t *last = last_of(controller);
     uint32_t mask = mask_interrupts();
-    bool is_first = !is_waiting();
-    int result = quoring_stm32_now_us() < withdrawal_us ? quoring_stm32_can_send(frame, flags) : QUORING_E_EXPIRED;
+    bool is_alone = !is_waiting(controller);
+    int result = quoring_stm32_now_us() < withdrawal_us ? quoring_stm32_send_on(controller, frame, flags) : QUORING_E_EXPIRED;
     if (result == QUORING_OK) {
-        if (is_first || withdrawal_us < last.withdrawal_us) last.withdrawal_us = withdrawal_us;
-        last.is_set = true;
-        last.flags = flags;
-        last.id = frame->id;
+        if (is_alone || withdrawal_us < last->withdrawal_us) last->withdrawal_us = withdrawal_us;
+        last->is_set = true;
+        last->flags = flags;
+        last->id = frame->id;
         watch();
     }
     restore_interrupts(mask);
     return result;
+}
+
+int quoring_stm32_can_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
+{
+    return send_until(FIRST, frame, flags, end_us);
+}
+
+#ifdef QUORING_STM32_SECOND_CAN
+int quoring_stm32_second_can_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
+{
+    return send_until(SECOND, frame, flags, end_us);
+}
+#endif
+
+/* Waits until the frames with a time have left, but withdraws them at `end_us`. */
+static void drain(controller_t controller, uint64_t end_us)
+{
+    while (is_waiting(controller) && quoring_stm32_now_us() < end_us) {}
+    if (is_waiting(controller)) quoring_stm32_withdraw_from(controller);
 }
 
 /* The alarm's interrupt cannot run while an erase stalls the chip. So no frame with a time may wait
@@ -70,8 +118,8 @@ static int erase_without_frames(void *context, uint32_t offset)
 {
     if (!is_erasing) {
         uint64_t end_us = quoring_stm32_now_us() + PATIENCE_US;
-        while (is_waiting() && quoring_stm32_now_us() < end_us) {}
-        if (is_waiting()) quoring_stm32_can_withdraw();
+        drain(FIRST, end_us);
+        if (CONTROLLERS == 2) drain(SECOND, end_us);
     }
     int result = erase_flash(context, offset);
     is_erasing = result == QUORING_BUSY;

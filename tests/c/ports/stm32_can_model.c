@@ -1,0 +1,45 @@
+/* What the models of both kinds of CAN controller share, above all their interrupts. */
+#include <assert.h>
+
+#include "stm32_test.h"
+
+#define NVIC_ISER 0xE000E100u
+
+enum { LONGEST_FRAME_BITS = 160 };
+
+uint64_t can_silent_us[2];
+bool is_can_clock_off[2];
+
+static uint32_t enabled[3];
+static bool is_in_handler;
+
+uint32_t can_frame_us(int bus) { return LONGEST_FRAME_BITS * can_nominal_bit(bus).length / (CAN_HZ / SECOND); }
+
+void enable_interrupts(uint32_t address, uint32_t bits)
+{
+    assert(address - NVIC_ISER < sizeof enabled);
+    enabled[(address - NVIC_ISER) / 4] |= bits;
+}
+
+static bool is_raised(int bus)
+{
+    int number = can_raised_interrupt(bus);
+    assert(number == 0 || (enabled[number / 32] >> number % 32 & 1));
+    return number != 0;
+}
+
+void run_can_handler(void)
+{
+    if (are_interrupts_masked || is_in_handler) return;
+    is_in_handler = true;
+    for (int runs = 0; runs == 0 || is_raised(0) || is_raised(1); runs++) {
+        assert(runs < 2); /* otherwise the handler leaves a cause as it is */
+        quoring_stm32_can_interrupt();
+    }
+    is_in_handler = false;
+}
+
+void take_can_interrupts(void)
+{
+    if (is_raised(0) || is_raised(1)) run_can_handler();
+}
