@@ -10,7 +10,7 @@ namespace Antmicro.Renode.Peripherals.CAN
     {
         public PumpDevices(IMachine machine)
         {
-            var cycle = new LimitTimer(machine.ClockSource, 1000, this, "cycle", limit: 25, enabled: true, eventEnabled: true);
+            cycle = new LimitTimer(machine.ClockSource, 1000, this, "cycle", limit: Cycle, enabled: true, eventEnabled: true);
             cycle.LimitReached += Report;
         }
 
@@ -23,14 +23,25 @@ namespace Antmicro.Renode.Peripherals.CAN
         public int Starts { get; private set; }
         public int Frames { get; private set; }
 
+        // The longest time between two of those frames, in milliseconds, up to now.
+        public int LongestGap
+        {
+            get => System.Math.Max(longestGap, Now - lastFrame);
+            set => longestGap = value;
+        }
+
         public int Leader { get; private set; }
 
         // The key that waits for its answer; 0 for none.
         public int Key { get; set; }
 
+        // A byte of the last health frame of a board.
+        public int Health(int board, int at) => health[board][at];
+
         public void OnFrameReceived(CANMessageFrame frame)
         {
             if(frame.Id == 0x202) Drive(frame.Data[0]);
+            if(frame.Id >= 0x330 && frame.Id <= 0x332) health[frame.Id - 0x330] = frame.Data;
             if(frame.Id < 0x310 || frame.Id > 0x312) return;
             status = frame.Data;
             Leader = (int)frame.Id - 0x310;
@@ -43,6 +54,8 @@ namespace Antmicro.Renode.Peripherals.CAN
             if(pumps != 0 && Running == 0) Starts++;
             Running = pumps;
             Frames++;
+            longestGap = LongestGap;
+            lastFrame = Now;
         }
 
         // Renode's frames take no time, so they take turns here. Otherwise a FIFO would overflow.
@@ -69,8 +82,15 @@ namespace Antmicro.Renode.Peripherals.CAN
             FrameSent(new CANMessageFrame(0x301, new byte[] { 1 }.Concat(status.Take(3)).Append(number).Append((byte)Key).ToArray()));
         }
 
+        // The timer counts down.
+        private int Now => (turns + 1) * Cycle - (int)cycle.Value;
+
+        private const int Cycle = 25;
+
+        private readonly LimitTimer cycle;
+        private readonly byte[][] health = new byte[3][];
         private byte[] status;
         private byte number;
-        private int turns;
+        private int turns, lastFrame, longestGap;
     }
 }

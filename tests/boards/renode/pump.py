@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Runs the example `drivers/c/examples/pump` in Renode, with another chip on each board.
+"""Runs the example `drivers/c/examples/pump` in Renode, with another chip on each board:
+first with one bus, then with two.
 
 usage: pump.py FOLDER
 
@@ -10,20 +11,47 @@ import sys
 from pathlib import Path
 
 from monitor import Monitor, start_renode
-from stm32 import STM32F103, STM32G0B1, STM32H743, connect_boards
+from stm32 import (
+    STM32F103,
+    STM32F105_WITH_TWO_BUSES,
+    STM32G0B1,
+    STM32G0B1_WITH_TWO_BUSES,
+    STM32H743,
+    STM32H743_WITH_TWO_BUSES,
+    Board,
+    Chip,
+    connect_boards,
+)
 
 # As in frames.h and pump.h.
 START, STOP, SWAP = 1, 2, 3
 HOLD = 3.1
 TAKEOVER = 3
 
+# A frame for the drive is due after 50 ms, and the loop sleeps for 20 ms at most.
+LONGEST_GAP_MS = 75
+
+# The bytes of a health frame, and the cause for each bus.
+CAUSE, CONCERNED_NODES = 3, 4
+LINK_CAUSES = (17, 18)
+FIRST_BUS, SECOND_BUS = 0, 1
+
+# A fault is named within two election timeouts, and a health frame leaves each second.
+REPORT = 3
+
+ONE_BUS = {"stm32g0b1": STM32G0B1, "stm32f103": STM32F103, "stm32h743": STM32H743}
+TWO_BUSES = {
+    "stm32g0b1_two_links": STM32G0B1_WITH_TWO_BUSES,
+    "stm32f105_two_links": STM32F105_WITH_TWO_BUSES,
+    "stm32h743_two_links": STM32H743_WITH_TWO_BUSES,
+}
+
 
 class Pump:
-    def __init__(self, monitor: Monitor, folder: Path) -> None:
+    def __init__(self, monitor: Monitor, folder: Path, chips: dict[str, Chip]) -> None:
         self.monitor = monitor
-        chips = {"stm32g0b1": STM32G0B1, "stm32f103": STM32F103, "stm32h743": STM32H743}
         self.boards = connect_boards(monitor, [(chip, folder / f"{name}.elf") for name, chip in chips.items()])
-        self.g0b1, self.f103, self.h743 = self.boards
+        self.g0b1, self.f1, self.h743 = self.boards
         self.g0b1.add_devices("PumpDevices")
 
     def read(self, name: str) -> int:
@@ -58,22 +86,22 @@ def a_loose_plug_does_not_start_the_stopped_pump(pump: Pump) -> None:
         leader.switch_off()
         leader.switch_on()
         pump.monitor.run(TAKEOVER)
-    pump.g0b1.ask("can Plug false")
+    pump.g0b1.plug(FIRST_BUS, is_in=False)
     pump.monitor.run(0.2)
     assert not pump.is_driven(), "the board with the plug was not the holder"
     pump.monitor.run(TAKEOVER)
     pump.press(STOP)
-    pump.g0b1.ask("can Plug true")
+    pump.g0b1.plug(FIRST_BUS, is_in=True)
     pump.monitor.run(1)
     assert pump.is_driven() and (pump.read("Running"), pump.read("Starts")) == (0, 1)
 
 
 def the_watchdog_restarts_a_board_that_has_crashed(pump: Pump) -> None:
-    pump.f103.crash()
+    pump.f1.crash()
     pump.monitor.run(0.5)
-    assert pump.f103.last_error() != 0
+    assert pump.f1.last_error() != 0
     pump.monitor.run(TAKEOVER)
-    assert pump.f103.last_error() == 0 and pump.is_driven()
+    assert pump.f1.last_error() == 0 and pump.is_driven()
 
 
 def the_two_small_chips_go_on_by_themselves(pump: Pump) -> None:
@@ -84,22 +112,56 @@ def the_two_small_chips_go_on_by_themselves(pump: Pump) -> None:
     assert pump.read("Running") == 2
 
 
+def cut_and_mend(pump: Pump, bus: int, boards: list[Board]) -> None:
+    """Unplugs some boards from a bus for a while, during which the cluster must commit a press."""
+    holder = pump.read("Leader")
+    running = pump.read("Running")
+    pump.g0b1.ask("devices LongestGap 0")
+    for board in boards:
+        board.plug(bus, is_in=False)
+    pump.monitor.run(REPORT)
+    report = [pump.read(f"Health {holder} {at}") for at in (CAUSE, CONCERNED_NODES)]
+    assert report == [LINK_CAUSES[bus], 0b111 - (1 << holder)], report
+    pump.press(SWAP)
+    assert pump.read("Running") == 3 - running
+    for board in boards:
+        board.plug(bus, is_in=True)
+    pump.monitor.run(REPORT)
+    assert pump.read(f"Health {holder} {CAUSE}") == 0
+    assert pump.read("Leader") == holder
+    assert pump.read("LongestGap") <= LONGEST_GAP_MS, pump.read("LongestGap")
+
+
+def the_output_has_no_gap_when_the_first_bus_is_cut_behind_the_holder_and_the_devices(pump: Pump) -> None:
+    cut_and_mend(pump, FIRST_BUS, [board for board in pump.boards if board.number != pump.read("Leader")])
+
+
+def the_output_has_no_gap_when_the_second_bus_is_cut(pump: Pump) -> None:
+    cut_and_mend(pump, SECOND_BUS, pump.boards)
+
+
 def main() -> None:
     if len(sys.argv) != 2:
         sys.exit(__doc__)
     folder = Path(sys.argv[1]).resolve()
     # Each test goes on where the one before has ended.
-    tests = [
+    with_one_bus = [
         a_new_machine_waits_for_a_person_and_then_pumps,
         a_loose_plug_does_not_start_the_stopped_pump,
         the_watchdog_restarts_a_board_that_has_crashed,
         the_two_small_chips_go_on_by_themselves,
     ]
-    with start_renode() as monitor:
-        pump = Pump(monitor, folder)
-        for test in tests:
-            test(pump)
-            print(test.__name__.replace("_", " "), flush=True)
+    with_two_buses = [
+        a_new_machine_waits_for_a_person_and_then_pumps,
+        the_output_has_no_gap_when_the_first_bus_is_cut_behind_the_holder_and_the_devices,
+        the_output_has_no_gap_when_the_second_bus_is_cut,
+    ]
+    for name, chips, tests in [("one bus", ONE_BUS, with_one_bus), ("two buses", TWO_BUSES, with_two_buses)]:
+        with start_renode() as monitor:
+            pump = Pump(monitor, folder, chips)
+            for test in tests:
+                test(pump)
+                print(f"{name}: {test.__name__.replace('_', ' ')}", flush=True)
 
 
 if __name__ == "__main__":

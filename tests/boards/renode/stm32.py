@@ -1,7 +1,7 @@
-"""The boards of the examples in C, with their chips, on one CAN bus."""
+"""The boards of the examples in C, with their chips, on one CAN bus or two."""
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from monitor import BOOLEANS, HERE, RENODE, Monitor, address_of
@@ -15,6 +15,8 @@ BUTTON = 0
 ERASE_BUTTON = 6
 ID_PINS = (4, 5)
 
+BUSES = ("link", "second_link")
+
 
 @dataclass(frozen=True)
 class Chip:
@@ -24,6 +26,10 @@ class Chip:
     log: range
     # They add what the description lacks: the kind of the chip, and the size of its flash.
     corrections: tuple[str, ...]
+    # The controller of a second bus, if the board has one.
+    second_can: str | None = None
+    # Only our model of a controller has a plug, and keeps its frames while that is out.
+    has_plug: bool = False
 
 
 # Our timer replaces that of Renode.
@@ -52,6 +58,7 @@ STM32G0B1 = Chip(
     unique_id=0x1FFF_7590,
     log=range(0x0803_A000, 0x0804_0000),
     corrections=("sysbus WriteWord 0x1FFF75E0 256",),
+    has_plug=True,
 )
 STM32F103 = Chip(
     description=HERE / "stm32f103.repl",
@@ -62,10 +69,23 @@ STM32F103 = Chip(
 )
 
 
+def add_second_bus(chip: Chip, name: str, *descriptions: str) -> Chip:
+    additions = tuple(f'machine LoadPlatformDescriptionFromString "{text}"' for text in descriptions)
+    return replace(chip, second_can=name, corrections=chip.corrections + additions)
+
+
+STM32H743_WITH_TWO_BUSES = add_second_bus(STM32H743, "fdcan2")
+STM32F105_WITH_TWO_BUSES = add_second_bus(
+    STM32F103, "can2", "can2: CAN.STMCAN @ sysbus <0x40006800, +0x400> { master: can; [0-3] -> nvic@[63-66] }"
+)
+STM32G0B1_WITH_TWO_BUSES = replace(STM32G0B1, second_can="can2")
+
+
 class Board:
     def __init__(self, monitor: Monitor, number: int, chip: Chip, program: Path) -> None:
         self.monitor = monitor
         self.number = number
+        self.chip = chip
         self.program = program
         self.error = address_of(program, "board_error")
         # Renode would download the names of the registers.
@@ -79,7 +99,9 @@ class Board:
         self.ask(f'sysbus LoadELF "{program}"')
         self.ask(f'sysbus LoadBinary "{monitor.blank(len(chip.log))}" {chip.log.start}')
         self.ask(f"sysbus WriteDoubleWord {chip.unique_id} {1000 + number}")
-        self.ask(f"connector Connect sysbus.{chip.can} link")
+        self.controllers = [name for name in (chip.can, chip.second_can) if name]
+        for controller, bus in zip(self.controllers, BUSES):
+            self.ask(f"connector Connect sysbus.{controller} {bus}")
         # A reset, also that of the watchdog, clears the inputs and the address of the vector table.
         levels = {pin: number >> bit & 1 == 0 for bit, pin in enumerate(ID_PINS)} | {BUTTON: True, ERASE_BUTTON: True}
         inputs = "; ".join(f"gpioPortA OnGPIO {pin} {level}" for pin, level in levels.items())
@@ -108,6 +130,13 @@ class Board:
         self.monitor.run(0.05)
         self.ask(f"sysbus WriteWord {address} {instruction}")
 
+    def plug(self, bus: int, is_in: bool) -> None:
+        controller = self.controllers[bus]
+        if self.chip.has_plug:
+            self.ask(f"{controller} Plug {is_in}")
+        else:
+            self.ask(f"connector {'Connect' if is_in else 'Disconnect'} sysbus.{controller} {BUSES[bus]}")
+
     def add_devices(self, model: str) -> None:
         """Puts the other devices of an example on the bus. They get the name `devices`."""
         self.ask(f'include "{HERE / model}.cs"')
@@ -129,7 +158,8 @@ class Board:
 
 def connect_boards(monitor: Monitor, boards: list[tuple[Chip, Path]]) -> list[Board]:
     """Switches on one board for each chip and program. Their ids count from 0."""
-    monitor.ask('emulation CreateCANHub "link" loopback=false')
+    for bus in BUSES:
+        monitor.ask(f'emulation CreateCANHub "{bus}" loopback=false')
     for model in ("Timer32.cs", "PagedFlash.cs", "SmallFdcan.cs"):
         monitor.ask(f'include "{HERE / model}"')
     return [Board(monitor, number, *board) for number, board in enumerate(boards)]

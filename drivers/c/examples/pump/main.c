@@ -1,10 +1,17 @@
 /* The firmware of a controller, on the port for STM32. */
 #include "boards/board.h"
 #include "pump.h"
+#include "quoring_links.h"
 
 enum { MOST_LOG_PAGES = 10 };
 
-static QUORING_MEMORY_OF(memory, QUORING_BYTES(NODES, FRAME, MOST_LOG_PAGES, 4) + QUORING_CAN_BYTES(NODES, FRAME));
+#ifdef PUMP_TWO_LINKS
+enum { LINK_BYTES = 2 * QUORING_CAN_BYTES(NODES, FRAME) + QUORING_LINKS_BYTES };
+#else
+enum { LINK_BYTES = QUORING_CAN_BYTES(NODES, FRAME) };
+#endif
+
+static QUORING_MEMORY_OF(memory, QUORING_BYTES(NODES, FRAME, MOST_LOG_PAGES, 4) + LINK_BYTES);
 static quoring_config_t config;
 
 int send_until(const quoring_can_frame_t *frame, uint64_t end_us) { return quoring_stm32_can_send_until(frame, 0, end_us); }
@@ -45,6 +52,13 @@ static void open_port(void)
     board_check(quoring_stm32_can(&can, BOARD_HZ, pump_hear));
     board_check(quoring_stm32_withdrawal(&config));
     board_check(quoring_add_can(&config, &can));
+#ifdef PUMP_TWO_LINKS
+    /* The devices are on the first bus, so the second needs no listener. */
+    static quoring_links_t links;
+    quoring_can_t second_can = pump_bus;
+    board_check(quoring_stm32_second_can(&second_can, BOARD_HZ, NULL));
+    board_check(quoring_add_second_can(&config, &links, &second_can));
+#endif
     board_check(quoring_add_hooks(&config, &hooks));
 }
 

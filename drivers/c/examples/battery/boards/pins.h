@@ -10,6 +10,9 @@
 enum { BUTTON = 0, OUTPUT = 1, ID_1 = 4, ID_2 = 5, ERASE_BUTTON = 6, CAN_RX = 11, CAN_TX = 12 };
 enum { INPUTS = 1 << BUTTON | 1 << ID_1 | 1 << ID_2 | 1 << ERASE_BUTTON };
 
+/* A board with a second bus has it on port B. */
+enum { SECOND_CAN_RX = 12, SECOND_CAN_TX = 13 };
+
 /* The pins of the F1 have other registers, so it sets them up itself. */
 #ifdef QUORING_STM32F1
 enum { IDR = 0x08 };
@@ -56,6 +59,12 @@ static inline void set_pins(uint32_t port, uint32_t timer_function, uint32_t can
     set_function(port, OUTPUT, timer_function);
     set_function(port, CAN_RX, can_function);
     set_function(port, CAN_TX, can_function);
+}
+
+static inline void set_pins_of_second_bus(uint32_t port, uint32_t can_function)
+{
+    set_function(port, SECOND_CAN_RX, can_function);
+    set_function(port, SECOND_CAN_TX, can_function);
 }
 
 static inline bool is_grounded(uint32_t port, uint32_t pin) { return !(REGISTER(port + IDR) >> pin & 1); }

@@ -47,15 +47,23 @@ void on_reset(void)
     main();
 }
 
-#ifndef WITH_WITHDRAWAL
-enum { LAST_INTERRUPT = 21 };
-#elif defined(QUORING_STM32G0)
-enum { TIM2_INTERRUPT = 15, LAST_INTERRUPT = 21 };
+#ifdef QUORING_STM32G0
+enum { TIM2_INTERRUPT = 15 };
 #else
-enum { TIM2_INTERRUPT = 28, LAST_INTERRUPT = TIM2_INTERRUPT };
+enum { TIM2_INTERRUPT = 28 };
 #endif
 
-/* On each of the chips, the interrupts of CAN are among the numbers 19 to 21. */
+/* On each of the chips, the interrupts of CAN are among the numbers 19 to 21. Only CAN2 of the F1
+ * and F4 has others. */
+#if defined(QUORING_STM32_SECOND_CAN) && (defined(QUORING_STM32F1) || defined(QUORING_STM32F4))
+#define CAN2_INTERRUPT 63
+enum { LAST_INTERRUPT = CAN2_INTERRUPT + 1 };
+#elif defined(WITH_WITHDRAWAL) && !defined(QUORING_STM32G0)
+enum { LAST_INTERRUPT = TIM2_INTERRUPT };
+#else
+enum { LAST_INTERRUPT = 21 };
+#endif
+
 __attribute__((section(".vectors"), used)) static const struct {
     void *stack;
     void (*exceptions[15])(void);
@@ -67,6 +75,9 @@ __attribute__((section(".vectors"), used)) static const struct {
         [19] = quoring_stm32_can_interrupt, quoring_stm32_can_interrupt, quoring_stm32_can_interrupt,
 #ifdef WITH_WITHDRAWAL
         [TIM2_INTERRUPT] = quoring_stm32_timer_interrupt,
+#endif
+#ifdef CAN2_INTERRUPT
+        [CAN2_INTERRUPT] = quoring_stm32_can_interrupt, quoring_stm32_can_interrupt,
 #endif
     },
 };

@@ -1,13 +1,13 @@
-/* A board with an STM32F103RC. */
+/* A board with an STM32F103RC, or for two buses with an STM32F105RC. */
 #include "pins.h"
 
 enum { RCC = 0x40021000, CFGR = RCC + 0x04, APB2ENR = RCC + 0x18, APB1ENR = RCC + 0x1C };
-enum { GPIOA = 0x40010800, ODR = GPIOA + 0x0C, IWDG = 0x40003000 };
+enum { GPIOA = 0x40010800, GPIOB = 0x40010C00, ODR = GPIOA + 0x0C, IWDG = 0x40003000 };
 enum { PULLED_INPUT = 0x8, FUNCTION = 0xA };
 
-static void configure(uint32_t pin, uint32_t kind)
+static void configure(uint32_t port, uint32_t pin, uint32_t kind)
 {
-    uint32_t address = GPIOA + pin / 8 * 4;
+    uint32_t address = port + pin / 8 * 4;
     REGISTER(address) = (REGISTER(address) & ~(15u << pin % 8 * 4)) | kind << pin % 8 * 4;
 }
 
@@ -16,13 +16,18 @@ uint8_t board_start(void)
     enable(APB2ENR, 1 << 2);
     enable(ODR, INPUTS); /* they are pulled up */
     for (uint32_t pin = 0; pin <= ERASE_BUTTON; pin++) {
-        if (INPUTS >> pin & 1) configure(pin, PULLED_INPUT);
+        if (INPUTS >> pin & 1) configure(GPIOA, pin, PULLED_INPUT);
     }
     start_crystal(RCC);
     enable(CFGR, 1);              /* the crystal for the system */
     enable(APB1ENR, 3 | 1 << 25); /* TIM2, TIM3 and CAN */
-    configure(OUTPUT, FUNCTION);
-    configure(CAN_TX, FUNCTION);
+    configure(GPIOA, OUTPUT, FUNCTION);
+    configure(GPIOA, CAN_TX, FUNCTION);
+#ifdef QUORING_STM32_SECOND_CAN
+    enable(APB2ENR, 1 << 3);
+    enable(APB1ENR, 1 << 26); /* CAN2 */
+    configure(GPIOB, SECOND_CAN_TX, FUNCTION);
+#endif
     return read_id(GPIOA);
 }
 

@@ -2,12 +2,16 @@
 #include "pins.h"
 
 enum { RCC = 0x58024400, CFGR = RCC + 0x10, AHB4ENR = RCC + 0xE0, APB1LENR = RCC + 0xE8, APB1HENR = RCC + 0xEC };
-enum { GPIOA = 0x58020000, IWDG = 0x58004800 };
+enum { GPIOA = 0x58020000, GPIOB = 0x58020400, IWDG = 0x58004800 };
 
 uint8_t board_start(void)
 {
     enable(AHB4ENR, 1);
     set_pins(GPIOA, 1, 9);
+#ifdef QUORING_STM32_SECOND_CAN
+    enable(AHB4ENR, 2);
+    set_pins_of_second_bus(GPIOB, 9);
+#endif
     start_crystal(RCC);
     enable(CFGR, 2);          /* the crystal for the system; FDCAN has it by default */
     enable(APB1LENR, 1);      /* TIM2 */
