@@ -62,6 +62,14 @@ class Pump:
         self.monitor.run(0.8)
         assert self.read("Key") == 0, "the press has no answer"
 
+    def wait_for_report(self, board: int, cause: int, nodes: int) -> None:
+        for _ in range(4 * REPORT):
+            self.monitor.run(0.25)
+            report = [self.read(f"Health {board} {at}") for at in (CAUSE, CONCERNED_NODES)]
+            if report == [cause, nodes]:
+                return
+        raise AssertionError(f"board {board} reports {report} instead of {[cause, nodes]}")
+
     def is_driven(self) -> bool:
         before = self.read("Frames")
         self.monitor.run(0.2)
@@ -119,15 +127,12 @@ def cut_and_mend(pump: Pump, bus: int, boards: list[Board]) -> None:
     pump.g0b1.ask("devices LongestGap 0")
     for board in boards:
         board.plug(bus, is_in=False)
-    pump.monitor.run(REPORT)
-    report = [pump.read(f"Health {holder} {at}") for at in (CAUSE, CONCERNED_NODES)]
-    assert report == [LINK_CAUSES[bus], 0b111 - (1 << holder)], report
+    pump.wait_for_report(holder, LINK_CAUSES[bus], nodes=0b111 - (1 << holder))
     pump.press(SWAP)
     assert pump.read("Running") == 3 - running
     for board in boards:
         board.plug(bus, is_in=True)
-    pump.monitor.run(REPORT)
-    assert pump.read(f"Health {holder} {CAUSE}") == 0
+    pump.wait_for_report(holder, cause=0, nodes=0)
     assert pump.read("Leader") == holder
     assert pump.read("LongestGap") <= LONGEST_GAP_MS, pump.read("LongestGap")
 
