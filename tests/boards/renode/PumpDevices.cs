@@ -76,10 +76,11 @@ namespace Antmicro.Renode.Peripherals.CAN
             if(status[3] == number && status[4] == Key)
             {
                 Key = 0;
+                number = null;
                 return;
             }
             number = (byte)(status[3] + 1);
-            FrameSent(new CANMessageFrame(0x301, new byte[] { 1 }.Concat(status.Take(3)).Append(number).Append((byte)Key).ToArray()));
+            FrameSent(new CANMessageFrame(0x301, new byte[] { 1 }.Concat(status.Take(3)).Append(number.Value).Append((byte)Key).ToArray()));
         }
 
         // The timer counts down.
@@ -90,7 +91,7 @@ namespace Antmicro.Renode.Peripherals.CAN
         private readonly LimitTimer cycle;
         private readonly byte[][] health = new byte[3][];
         private byte[] status;
-        private byte number;
+        private byte? number; // of the press that waits for its answer
         private int turns, lastFrame, longestGap;
     }
 }

@@ -28,8 +28,8 @@ START, STOP, SWAP = 1, 2, 3
 HOLD = 3.1
 TAKEOVER = 3
 
-# A frame for the drive is due after 50 ms, and the loop sleeps for 20 ms at most.
-LONGEST_GAP_MS = 75
+# As in pump.c. A gap of two cycles means that a frame for the drive is missing.
+DRIVE_CYCLE_MS = 50
 
 # The bytes of a health frame, and the cause for each bus.
 CAUSE, CONCERNED_NODES = 3, 4
@@ -134,7 +134,7 @@ def cut_and_mend(pump: Pump, bus: int, boards: list[Board]) -> None:
         board.plug(bus, is_in=True)
     pump.wait_for_report(holder, cause=0, nodes=0)
     assert pump.read("Leader") == holder
-    assert pump.read("LongestGap") <= LONGEST_GAP_MS, pump.read("LongestGap")
+    assert pump.read("LongestGap") < 2 * DRIVE_CYCLE_MS, pump.read("LongestGap")
 
 
 def the_output_has_no_gap_when_the_first_bus_is_cut_behind_the_holder_and_the_devices(pump: Pump) -> None:

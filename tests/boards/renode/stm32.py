@@ -99,6 +99,7 @@ class Board:
         self.ask(f'sysbus LoadELF "{program}"')
         self.ask(f'sysbus LoadBinary "{monitor.blank(len(chip.log))}" {chip.log.start}')
         self.ask(f"sysbus WriteDoubleWord {chip.unique_id} {1000 + number}")
+        monitor.ask(f'emulation CreateCANHub "nowhere{number}" loopback=false')
         self.controllers = [name for name in (chip.can, chip.second_can) if name]
         for controller, bus in zip(self.controllers, BUSES):
             self.ask(f"connector Connect sysbus.{controller} {bus}")
@@ -134,8 +135,12 @@ class Board:
         controller = self.controllers[bus]
         if self.chip.has_plug:
             self.ask(f"{controller} Plug {is_in}")
-        else:
-            self.ask(f"connector {'Connect' if is_in else 'Disconnect'} sysbus.{controller} {BUSES[bus]}")
+            return
+        # Without any hub, Renode's FDCAN would keep its frames for ever.
+        hubs = [BUSES[bus], f"nowhere{self.number}"]
+        old, new = reversed(hubs) if is_in else hubs
+        self.ask(f"connector Disconnect sysbus.{controller} {old}")
+        self.ask(f"connector Connect sysbus.{controller} {new}")
 
     def add_devices(self, model: str) -> None:
         """Puts the other devices of an example on the bus. They get the name `devices`."""

@@ -137,7 +137,7 @@ void quoring_stm32_can_withdraw(void);
  *   H7                       FDCAN2_IT0
  *   L496, L4A6               CAN2_TX and CAN2_RX0                   STM32L496xx, STM32L4A6xx
  *
- * For another F1, G4 or L4, the build fails, because it has no second controller.
+ * The other F1, G4 and L4 have no second controller, so the build fails for them.
  *
  * Call quoring_stm32_can_interrupt() in these handlers too, and give all handlers of CAN and TIM2
  * the same priority. That function, quoring_stm32_withdrawal() and quoring_stm32_can_withdraw()

@@ -15,7 +15,7 @@ static bool is_erasing;
 static int (*erase_flash)(void *context, uint32_t offset);
 static volatile bool has_handler;
 
-/* The last frame with a time that a controller has got, and the earliest time of those before it. */
+/* The last frame with a time in one controller, and the earliest time of those before it. */
 typedef struct {
     bool is_set;
     uint8_t flags;
@@ -63,8 +63,8 @@ void quoring_stm32_timer_interrupt(void)
     restore_interrupts(mask);
 }
 
-/* Returns an earlier end, because the interrupt may be busy with the other controller. That can take
- * a frame to stop. */
+/* Returns an earlier end, because the interrupt may be busy with the other controller. That can
+ * take a frame to stop. */
 static uint64_t allow_for_other(controller_t controller, uint64_t end_us)
 {
     const quoring_can_t *other = quoring_stm32_bus(controller == FIRST ? SECOND : FIRST);
