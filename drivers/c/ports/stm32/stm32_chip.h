@@ -98,8 +98,8 @@ const quoring_can_t *quoring_stm32_bus(controller_t controller);
 /* Returns whether a frame with this identifier waits in the controller. */
 bool quoring_stm32_can_holds(uint32_t id, uint8_t flags, controller_t controller);
 
-/* These do quoring_stm32_can_send() and quoring_stm32_can_withdraw() for one controller. If there is
- * no other, they are those functions, which saves their flash. */
+/* These do quoring_stm32_can_send() and quoring_stm32_can_withdraw() for one controller. If there
+ * is no other, they are those functions, which saves their flash. */
 #ifdef QUORING_STM32_SECOND_CAN
 int quoring_stm32_send_on(controller_t controller, const quoring_can_frame_t *frame, uint8_t flags);
 void quoring_stm32_withdraw_from(controller_t controller);

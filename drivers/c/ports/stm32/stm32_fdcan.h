@@ -1,6 +1,6 @@
 /* The part of stm32_can.c for FDCAN. The G0 and G4 have a fixed layout of its memory. The H7 gets
  * the same one with a longer receive FIFO, in QUORING_STM32_CAN_WORDS of the memory that its
- * controllers share. On all chips, the memory of the second controller follows that of the first. */
+ * controllers share. On all chips, the memory of FDCAN2 follows that of FDCAN1. */
 
 enum { ELEMENT = 72, STANDARD_FILTER = 0, EXTENDED_FILTER = 0x70, RX_FIFO = 0xB0 };
 
