@@ -1,7 +1,6 @@
 /* The firmware of a controller, on the port for STM32. */
 #include "boards/board.h"
 #include "pump.h"
-#include "quoring_links.h"
 
 enum { MOST_LOG_PAGES = 10 };
 
