@@ -35,7 +35,7 @@ use super::journal::Journal;
 use crate::world::Micros;
 
 /// For how many timeouts any trouble is normal, as in the diagnosis of a node.
-const NORMAL: u64 = 3;
+const NORMAL: u64 = CanListener::NORMAL as u64;
 
 /// A value for each node that a cluster on CAN can have.
 #[derive(Clone, Copy, Default)]

@@ -7,12 +7,13 @@ use quoring_core::wire::{Envelope, Message};
 use quoring_core::{ClusterId, NodeId, NodeSet, Term};
 use quoring_ring::{Checksum, DEFAULT_CRC32C};
 
+use super::Id;
 use super::codec::format::{Content, Greeting, MessageHead, Single};
 use super::codec::history::{Checksums, Group, History, ShortForm};
 use super::codec::layout::{self, CommonPart};
 use super::codec::segments::Reassembly;
 use super::codec::tags::{Unsealed, is_sealed_hello};
-use super::link::config::{NODES, Priority};
+use super::link::config::{self, NODES, Priority};
 
 /// The longest message that is put together. Longer ones remain [`Gist::Segment`].
 const LONGEST_MESSAGE: usize = 4096;
@@ -121,6 +122,15 @@ impl CanListener {
 
     /// The number of nodes that they tell apart.
     pub const NODES: usize = NODES as usize;
+
+    /// The number of election timeouts for which a node takes any trouble as normal.
+    pub const NORMAL: u32 = crate::engine::health::NORMAL;
+
+    /// Returns the identifier with this number; `None` if it is too large.
+    #[must_use]
+    pub fn id(number: u32, is_extended: bool) -> Option<Id> {
+        config::id(number, is_extended)
+    }
 
     /// Creates a listener that has heard nothing.
     #[must_use]

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use quoring::transport::can::{CanFrame, CanListener, ExtendedId, Id, StandardId};
+use quoring::transport::can::{CanFrame, CanListener, Id};
 
 use crate::world::Micros;
 
@@ -35,10 +35,7 @@ pub(crate) enum Payload {
 impl Identifier {
     /// Returns `None` if the number is too large.
     pub(crate) fn to_id(self) -> Option<Id> {
-        if self.is_extended {
-            return ExtendedId::new(self.number).map(Id::from);
-        }
-        StandardId::new(self.number.try_into().ok()?).map(Id::from)
+        CanListener::id(self.number, self.is_extended)
     }
 
     /// Returns the first identifier of the cluster that would have this one.

@@ -1,5 +1,6 @@
 //! Faults are planted on random nodes, and the log of the bus alone must name cause and node.
 
+use clap::ValueEnum;
 use quoring::transport::can::{CanFrame, Id};
 use quoring::{ClusterId, Duration};
 use quoring_kit::can_bus::standard;
@@ -13,7 +14,8 @@ use crate::common::{Expected, quoring, write};
 const FAULTY: u64 = 24;
 const RECOVERY: u64 = 45;
 
-#[derive(Clone, Copy, PartialEq, Debug)]
+/// `ValueEnum` lists them all.
+#[derive(Clone, Copy, PartialEq, Debug, ValueEnum)]
 enum Fault {
     PowerCut,
     DoubledId,
@@ -36,32 +38,6 @@ enum Fault {
     LostFrames,
     UnlistedId,
 }
-
-const FAULTS: [Fault; 20] = {
-    use Fault::*;
-    [
-        PowerCut,
-        DoubledId,
-        StrangerWithChangingData,
-        StrangerWithConstantData,
-        UsedSpare,
-        OtherCluster,
-        BadTransceiver,
-        BrokenTransmitter,
-        Babbler,
-        OtherFrame,
-        MissingDrift,
-        DeafReceiver,
-        NarrowFilter,
-        AlwaysBusy,
-        OtherFirstId,
-        KeyOnSomeNodes,
-        OtherKey,
-        Resets,
-        LostFrames,
-        UnlistedId,
-    ]
-};
 
 /// A machine on a bad day.
 struct Workshop {
@@ -97,7 +73,8 @@ impl Workshop {
     /// Plants each fault that this product can have, in random order, and repairs it.
     fn cases(&mut self) -> Vec<Case> {
         let product = self.machine.product;
-        let mut faults = Vec::from_iter(FAULTS.into_iter().filter(|fault| fault.is_possible(product)));
+        let mut faults =
+            Vec::from_iter(Fault::value_variants().iter().copied().filter(|fault| fault.is_possible(product)));
         let mut cases = Vec::new();
         while !faults.is_empty() {
             let fault = faults.swap_remove(self.random.below(faults.len()));
