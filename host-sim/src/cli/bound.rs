@@ -1,6 +1,8 @@
 //! `quoring bound`: calculates the shortest election timeout, and how long a cluster has no leader
 //! and no driver after a failure.
 
+use std::cmp::Reverse;
+
 use anyhow::{Result, ensure};
 use clap::Args;
 use quoring::{ClusterId, Config, Duration, NodeId, NodeSet};
@@ -25,6 +27,12 @@ pub(crate) struct Bound {
     /// be two round trips apart, or an election finds the line busy.
     #[arg(long)]
     half_duplex: bool,
+    /// The round trip of a second link. The cluster must work with each link alone.
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    second_round_trip: Option<Duration>,
+    /// The same as --half-duplex, for the second link.
+    #[arg(long, requires = "second_round_trip")]
+    second_half_duplex: bool,
     /// The longest time that the store takes for a small record. Without --erase, include an erase
     /// if it can occur at that moment.
     #[arg(long, value_name = "TIME", value_parser = time)]
@@ -54,6 +62,14 @@ pub(crate) struct Bound {
     json: bool,
 }
 
+/// One link, as the arguments describe it.
+#[derive(Clone, Copy)]
+struct StatedLink {
+    name: &'static str,
+    round_trip: Duration,
+    is_half_duplex: bool,
+}
+
 impl Bound {
     /// Prints the bounds. Returns whether the timeout holds, and they are as short as wanted.
     pub(super) fn execute(self) -> Result<bool> {
@@ -64,7 +80,7 @@ impl Bound {
         let config = self.config(self.timeout.unwrap_or(shortest));
         self.check(&config)?;
         let holds = self.holds(&config);
-        let failover = config.failover_bound(self.round_trip, self.longest_write());
+        let failover = config.failover_bound(self.longest_round_trip(), self.longest_write());
         let gap = self.gap(&config);
         let longest = self.within.and_then(|within| self.longest_timeout(&config, within));
         // Scripts that state neither a lease nor an erase ask only for the bound.
@@ -78,8 +94,12 @@ impl Bound {
                 "shortest_timeout_us": shortest.0,
                 "timeout_holds": holds,
                 "without_driver_us": self.lease.then_some(gap.0),
+                "slower_link": self.second_round_trip.map(|_| self.slower_link().name),
             }));
             return Ok(is_accepted);
+        }
+        if self.second_round_trip.is_some() {
+            self.tell_deciding_links(&config);
         }
         let least = readable(shortest);
         if asks_for_timeout || self.timeout.is_none() || !holds {
@@ -104,11 +124,20 @@ impl Bound {
         Ok(is_accepted)
     }
 
+    fn tell_deciding_links(&self, config: &Config) {
+        let StatedLink { name: slower, round_trip, .. } = self.slower_link();
+        print(format_args!("The {slower} link decides, with its round trip of {}.", readable(round_trip)));
+        let sets_interval = |link: &StatedLink| link.shortest_interval() == config.heartbeat_interval;
+        if let Some(StatedLink { name, .. }) = self.links().filter(sets_interval).find(|link| link.name != slower) {
+            print(format_args!("The {name} link sets the heartbeat interval, because it is half-duplex."));
+        }
+    }
+
     /// Refuses the settings for which there is no bound.
     fn check(&self, config: &Config) -> Result<()> {
         let is_possible = (1..=config.election_timeout.0 / 3).contains(&config.heartbeat_interval.0);
         ensure!(is_possible, "--heartbeat must be above zero and at most a third of --timeout");
-        let least = Duration(10 * self.round_trip.0).max(self.write);
+        let least = Duration(10 * self.longest_round_trip().0).max(self.write);
         let is_enough = config.election_timeout >= least;
         ensure!(is_enough, "--timeout must be at least {}: ten round trips, and the longest write", readable(least));
         Ok(())
@@ -141,22 +170,36 @@ impl Bound {
             self.holds(&longest).then_some(longest.election_timeout)
         };
         // The heartbeat interval keeps its share of the timeout, if the line allows that.
-        solve(true).or_else(|| solve(false).filter(|_| self.half_duplex))
+        solve(true).or_else(|| solve(false).filter(|_| self.links().any(|link| link.is_half_duplex)))
     }
 
     fn holds(&self, config: &Config) -> bool {
         config.election_timeout >= self.needed_timeout(config) && config.heartbeat_interval >= self.shortest_interval()
     }
 
-    const fn shortest_interval(&self) -> Duration {
-        if self.half_duplex { Duration(2 * self.round_trip.0) } else { Duration::ZERO }
+    fn links(&self) -> impl Iterator<Item = StatedLink> {
+        let first = StatedLink { name: "first", round_trip: self.round_trip, is_half_duplex: self.half_duplex };
+        let second = |round_trip| StatedLink { name: "second", round_trip, is_half_duplex: self.second_half_duplex };
+        [first].into_iter().chain(self.second_round_trip.map(second))
+    }
+
+    fn slower_link(&self) -> StatedLink {
+        self.links().min_by_key(|link| Reverse((link.round_trip, link.is_half_duplex))).expect("there is a first link")
+    }
+
+    fn longest_round_trip(&self) -> Duration {
+        self.slower_link().round_trip
+    }
+
+    fn shortest_interval(&self) -> Duration {
+        self.links().map(StatedLink::shortest_interval).max().unwrap_or_default()
     }
 
     fn needed_timeout(&self, config: &Config) -> Duration {
         if !self.background {
-            return config.needed_timeout(self.round_trip, self.longest_write());
+            return config.needed_timeout(self.longest_round_trip(), self.longest_write());
         }
-        let needed = config.needed_timeout(self.round_trip, self.write);
+        let needed = config.needed_timeout(self.longest_round_trip(), self.write);
         // A leader waits only so long for a store that erases.
         if self.longest_write() > Config::LONGEST_ERASE { needed.max(self.longest_write()) } else { needed }
     }
@@ -164,7 +207,7 @@ impl Bound {
     /// Returns the longest time without a leader, or with a lease without a driver.
     fn gap(&self, config: &Config) -> Duration {
         let bound = if self.lease { Config::takeover_bound } else { Config::failover_bound };
-        bound(config, self.round_trip, self.longest_write())
+        bound(config, self.longest_round_trip(), self.longest_write())
     }
 
     fn longest_write(&self) -> Duration {
@@ -180,6 +223,12 @@ impl Bound {
             witness: NodeId::new(2).filter(|_| self.witness),
             ..Config::new(NodeId::default(), ClusterId(0), NodeSet::first(3))
         }
+    }
+}
+
+impl StatedLink {
+    const fn shortest_interval(self) -> Duration {
+        if self.is_half_duplex { Duration(2 * self.round_trip.0) } else { Duration::ZERO }
     }
 }
 

@@ -294,6 +294,36 @@ fn bound_calculates_the_time_without_a_driver() {
 }
 
 #[test]
+fn bound_suits_the_slower_of_two_links_alone() {
+    let bound = |links: &str| quoring(format!("bound --lease --write 5ms --within 900ms {links}"));
+    let cases = [
+        ("2ms --second-round-trip 9ms", "second", "9ms"),
+        ("9ms --second-round-trip 2ms --second-half-duplex", "first", "9ms"),
+        ("9ms --half-duplex --second-round-trip 2ms", "first", "9ms --half-duplex"),
+        ("9ms --second-round-trip 9ms --second-half-duplex", "second", "9ms --half-duplex"),
+    ];
+    for (links, slower, alone) in cases {
+        let mut expected = bound(&format!("--json --round-trip {alone}")).json(0);
+        expected["slower_link"] = slower.into();
+        assert_eq!(bound(&format!("--json --round-trip {links}")).json(0), expected, "{links}");
+        let text = bound(&format!("--round-trip {alone}")).text(0);
+        let expected = format!("The {slower} link decides, with its round trip of 9 ms.\n{text}");
+        assert_eq!(bound(&format!("--round-trip {links}")).text(0), expected);
+    }
+    assert_eq!(bound("--round-trip 2ms --timeout 100ms").code, 0);
+    assert_eq!(bound("--round-trip 2ms --timeout 100ms --second-round-trip 9ms").code, 1);
+    bound("--round-trip 2ms --second-half-duplex").refused("--second-round-trip");
+}
+
+#[test]
+fn bound_leaves_time_between_heartbeats_on_a_faster_link_that_is_half_duplex() {
+    let links = "bound --write 1ms --round-trip 10ms --second-round-trip 9ms --second-half-duplex";
+    let words = ["The first link decides", "The second link sets the heartbeat interval", "interval of 18 ms"];
+    quoring_kit::assert_contains(&quoring(links).text(0), &words);
+    quoring(format!("{links} --heartbeat 17ms")).refused("at least 18 ms");
+}
+
+#[test]
 fn bound_prints_what_the_guide_shows() {
     let page = include_str!("../../../drivers/guide/tuning.md");
     let examples = Vec::from_iter(page.split("$ quoring ").skip(1).filter_map(|rest| rest.split_once('\n')));
