@@ -12,7 +12,7 @@ use quoring::transport::can::CanListener;
 
 use self::input::{Arrival, LogInput};
 use super::{bound, print, save};
-use crate::watch::{Identifier, WatchOptions, Watcher, dbc};
+use crate::watch::{BusOptions, Identifier, InterfaceName, WatchOptions, Watcher, dbc};
 
 /// The largest identifier of 11 bits, and that of 29 bits.
 const LAST_STANDARD: u32 = 0x7FF;
@@ -24,18 +24,23 @@ pub(crate) struct Watch {
     /// The log. Without it, or with -, standard input is read.
     #[arg(value_name = "FILE")]
     log: Option<PathBuf>,
+    /// The interfaces of the first and the second link of one cluster, such as can0,can1. By
+    /// default the frames must show that. --first-id and the bit rates may then have a value for
+    /// each, such as 500k,125k.
+    #[arg(long, value_name = "NAME,NAME", value_parser = links)]
+    links: Option<[InterfaceName; 2]>,
     /// The first of the cluster's 32 identifiers, such as 0x680. By default it is searched.
-    #[arg(long, value_name = "ID", value_parser = first_identifier)]
-    first_id: Option<Identifier>,
+    #[arg(long, value_name = "ID", value_parser = first_identifier, value_delimiter = ',')]
+    first_id: Vec<Identifier>,
     /// The identifier of the health frames of node 0. Each other node adds its id.
     #[arg(long, value_name = "ID", value_parser = identifier)]
     health_id: Option<Identifier>,
     /// The bit rate of the bus, such as 500k. The load is then a share of it.
-    #[arg(long, value_name = "RATE", value_parser = bit_rate)]
-    bit_rate: Option<u64>,
+    #[arg(long, value_name = "RATE", value_parser = bit_rate, value_delimiter = ',')]
+    bit_rate: Vec<u64>,
     /// The bit rate for the data of CAN FD, such as 2M.
-    #[arg(long, value_name = "RATE", value_parser = bit_rate, requires = "bit_rate")]
-    data_bit_rate: Option<u64>,
+    #[arg(long, value_name = "RATE", value_parser = bit_rate, value_delimiter = ',', requires = "bit_rate")]
+    data_bit_rate: Vec<u64>,
     /// The election timeout of the nodes, such as 100ms. The default is 1s, unless the log shows
     /// another one.
     #[arg(long, value_name = "TIME", value_parser = timeout)]
@@ -48,7 +53,7 @@ pub(crate) struct Watch {
     timeline: Option<PathBuf>,
     /// Print a DBC file for the identifiers of the cluster, and read no log. An identifier has 29
     /// bits if it is above 0x7FF, or is written with eight digits.
-    #[arg(long, requires = "first_id", conflicts_with_all = ["log", "frames", "timeline"])]
+    #[arg(long, requires = "first_id", conflicts_with_all = ["log", "links", "frames", "timeline"])]
     dbc: bool,
 }
 
@@ -56,7 +61,7 @@ impl Watch {
     /// Prints the story and the summary. Returns whether there is no finding.
     pub(super) fn execute(self) -> Result<bool> {
         self.check()?;
-        if let Some(first) = self.first_id.filter(|_| self.dbc) {
+        if let Some(&first) = self.first_id.first().filter(|_| self.dbc) {
             print(dbc::file(first, self.health_id));
             return Ok(true);
         }
@@ -70,10 +75,13 @@ impl Watch {
     }
 
     fn check(&self) -> Result<()> {
+        let values = self.first_id.len().max(self.bit_rate.len()).max(self.data_bit_rate.len());
+        let most = self.links.map_or(1, |links| links.len());
+        ensure!(values <= most, "--first-id and the bit rates take one value, or one for each of the two --links");
         let Some(health) = self.health_id else { return Ok(()) };
         let ends = [health, health.plus(CanListener::NODES as u32 - 1)];
         ensure!(ends[1].to_id().is_some(), "--health-id must leave space for the identifiers of eight nodes");
-        let is_in_block = ends.iter().any(|end| Some(end.block()) == self.first_id);
+        let is_in_block = ends.iter().any(|end| self.first_id.contains(&end.block()));
         ensure!(!is_in_block, "--health-id must be outside the 32 identifiers of the cluster");
         Ok(())
     }
@@ -108,15 +116,31 @@ impl Watch {
     }
 
     fn options(&self) -> WatchOptions {
+        let bus = |place| BusOptions {
+            first_id: value_for(place, &self.first_id).map(|id| id.number),
+            bit_rate: value_for(place, &self.bit_rate),
+            data_bit_rate: value_for(place, &self.data_bit_rate),
+        };
         WatchOptions {
-            first_id: self.first_id.map(|id| id.number),
+            links: self.links,
+            buses: [0, 1].map(bus),
             health_id: self.health_id.map(|id| id.number),
-            bit_rate: self.bit_rate,
-            data_bit_rate: self.data_bit_rate,
             timeout: self.timeout.map(|timeout| timeout.0),
             shows_frames: self.frames,
             draws: self.timeline.is_some(),
         }
+    }
+}
+
+/// Returns the value for one link. A single value is for both.
+fn value_for<T: Copy>(place: usize, values: &[T]) -> Option<T> {
+    values.get(place).or(values.first()).copied()
+}
+
+fn links(text: &str) -> Result<[InterfaceName; 2], String> {
+    match Vec::from_iter(text.to_owned().leak().split(','))[..] {
+        [first, second] if first != second && !first.is_empty() && !second.is_empty() => Ok([first, second]),
+        _ => Err("name two interfaces, such as can0,can1".into()),
     }
 }
 

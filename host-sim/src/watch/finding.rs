@@ -1,8 +1,10 @@
-//! What can be wrong on a bus: each finding with its sentence, its remedy, and what it explains.
+//! What can be wrong on a bus: each finding with its sentence and its remedy.
+
+mod explanation;
 
 use quoring::{Cause, NodeId, NodeSet, Trouble};
 
-use super::log::Identifier;
+use super::log::{Identifier, InterfaceName};
 use super::words::capitalized;
 
 /// A symptom, and the node that has it or whose identifiers have it.
@@ -10,6 +12,8 @@ use super::words::capitalized;
 pub(super) struct Finding {
     pub(super) symptom: Symptom,
     pub(super) node: Option<NodeId>,
+    /// The link that shows it, if the cluster has two and the other one does not.
+    pub(super) link: Option<InterfaceName>,
 }
 
 /// Where one symptom can follow from another, it comes later.
@@ -70,64 +74,33 @@ pub(super) struct Told {
 
 impl Symptom {
     pub(super) const fn of(self, node: NodeId) -> Finding {
-        Finding { symptom: self, node: Some(node) }
+        Finding { symptom: self, node: Some(node), link: None }
     }
 
     pub(super) const fn of_bus(self) -> Finding {
-        Finding { symptom: self, node: None }
-    }
-
-    fn blocks_bus(self) -> bool {
-        self <= Self::FullBus
-    }
-
-    /// Returns whether it can keep its node from taking part.
-    const fn takes_node_out(self) -> bool {
-        !matches!(self, Self::LacksDrift | Self::OnlyDrift | Self::NoRenewal | Self::Reports(_) | Self::LosesFrames)
+        Finding { symptom: self, node: None, link: None }
     }
 }
 
 impl Finding {
-    /// Returns whether the other finding may follow from this one, if both have the same time.
-    pub(super) fn explains(self, other: Self) -> bool {
-        use Symptom::*;
-        let is_same_node = self.node.is_some() && self.node == other.node;
-        let follows = match other.symptom {
-            // A majority may be left.
-            NoWinner => !matches!(self.symptom, Silent | NeverHeard),
-            Elections | Waits(_) => true,
-            JoinedAgain if matches!(self.symptom, ClusterSilent | BusSilent) => true,
-            NoRenewal => matches!(self.symptom, LacksDrift | OnlyDrift),
-            // A node with a wrong id asks for others, and its own place is empty.
-            NeverHeard if self.symptom == Unlisted => true,
-            NoLogs | Halts(_) | BusSilent => false,
-            ClusterSilent | Babbler(_) | FullBus => self.symptom.blocks_bus(),
-            BusErrors => matches!(self.symptom, Twins | LikelyTwins | Stranger(_) | BusOff | Destroyed | Rejoins),
-            Stranger(_) | OtherFrame { .. } | LacksDrift | OnlyDrift => is_same_node && self.symptom <= LikelyTwins,
-            // Those are about the application or the flash, which the bus does not show.
-            Reports(told) if (Cause::STUCK_TIMER..Cause::LAPSES).contains(&told.cause) => false,
-            Reports(told) if told.cause == Cause::NO_PROMISE => matches!(self.symptom, LacksDrift | OnlyDrift),
-            Reports(_) | LosesFrames => self.symptom.takes_node_out() || is_same_node && self.is_about_losses(),
-            _ => is_same_node && self.symptom.takes_node_out() || self.symptom.blocks_bus(),
-        };
-        follows && self.symptom < other.symptom
-    }
-
     /// Returns whether the story has told it already, as a plain fact.
     pub(super) const fn is_in_story(self) -> bool {
-        matches!(self.symptom, Symptom::Silent | Symptom::ClusterSilent | Symptom::BusSilent | Symptom::JoinedAgain)
+        match self.symptom {
+            Symptom::Silent | Symptom::ClusterSilent | Symptom::BusSilent => self.link.is_none(),
+            symptom => matches!(symptom, Symptom::JoinedAgain),
+        }
     }
 
     /// Returns what was seen, and what to do.
     pub(super) fn sentences(self) -> (String, String) {
-        let (seen, remedy) = self.symptom.texts();
+        let (mut seen, mut remedy) = self.symptom.texts();
+        if let Some(link) = self.link {
+            seen = format!("On {link}, {}{}", seen[..1].to_lowercase(), &seen[1..]);
+            remedy = self.symptom.remedy_on_one_link().map_or(remedy, String::from);
+        }
         let node = self.node.map(|node| node.to_string()).unwrap_or_default();
         let [seen, remedy] = [seen, remedy].map(|text| text.replace('#', &node));
         (seen, remedy)
-    }
-
-    fn is_about_losses(self) -> bool {
-        matches!(self.symptom, Symptom::Reports(told) if told.cause == Cause::LOST_MESSAGES)
     }
 }
 
@@ -278,9 +251,37 @@ impl Symptom {
         };
         (seen.into(), remedy.into())
     }
+
+    /// Returns what to do instead, if the other link does not show it.
+    const fn remedy_on_one_link(self) -> Option<&'static str> {
+        Some(match self {
+            Self::Silent => "Check its cable and its transceiver for this bus.",
+            Self::NeverHeard => {
+                "Unless it has only one link so far, check its cable and its transceiver for this bus, and the bit \
+                 rate and the `first_id` that it uses there."
+            }
+            Self::ClusterSilent | Self::BusSilent => {
+                "Check this bus for a broken wire and a short circuit, its termination, and the cable of the adapter."
+            }
+            Self::Rejoins | Self::JoinedAgain => {
+                "Unless it has only this link and has restarted, check its cable, its transceiver and its bit rate \
+                 for this bus."
+            }
+            _ => return None,
+        })
+    }
 }
 
 impl Told {
+    /// Returns the place of the link that it is about, if it says so.
+    pub(super) const fn link(self) -> Option<usize> {
+        match self.cause {
+            Cause::FIRST_LINK => Some(0),
+            Cause::SECOND_LINK => Some(1),
+            _ => None,
+        }
+    }
+
     fn texts(self) -> (String, String) {
         let sentence = Trouble { cause: self.cause, nodes: NodeSet::from_bits(self.nodes) }.to_string();
         let (seen, remedy) = sentence.split_once(": ").unwrap_or((&sentence, "see the table of causes in the guide"));

@@ -49,6 +49,9 @@ pub(super) struct Occurrences {
 
 impl Findings {
     pub(super) fn add(&mut self, finding: Finding, time: Range<Micros>, timeout: Micros) {
+        if let Some(start) = self.start_on_other_link(finding, time.end.saturating_sub(timeout)) {
+            self.add(Finding { link: None, ..finding }, time.start.max(start)..time.end, timeout);
+        }
         let is_open = |episode: &&mut Episode| episode.stage != EpisodeStage::Over;
         if let Some(episode) = self.episodes.get_mut(&finding).filter(is_open) {
             if time.end <= episode.time.end + EPISODE_GAP * timeout {
@@ -88,6 +91,16 @@ impl Findings {
 
     pub(super) fn is_empty(&self) -> bool {
         self.confirmed.is_empty()
+    }
+
+    /// Returns when the other link began to show the same, if it has done so since a time. The
+    /// fault is then not that of a link.
+    fn start_on_other_link(&self, finding: Finding, since: Micros) -> Option<Micros> {
+        let link = finding.link.filter(|_| finding.symptom.is_found_only_on_links())?;
+        let alike = self.episodes.range(Finding { link: None, ..finding }..);
+        let mut alike = alike.take_while(|(other, _)| other.is_like(finding));
+        let (_, episode) = alike.find(|(other, _)| other.link.is_some_and(|other| other != link))?;
+        (episode.time.end >= since).then_some(episode.time.start)
     }
 
     fn open(&self, is_wanted: impl Fn(&Episode) -> bool) -> Vec<Finding> {

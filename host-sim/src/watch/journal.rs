@@ -4,6 +4,7 @@ use quoring::{ClusterId, Config, NodeId, NodeSet};
 
 use super::finding::Finding;
 use super::findings::Findings;
+use super::log::InterfaceName;
 use crate::world::Micros;
 
 /// A timeout has ten heartbeat intervals by default, and an idle leader calls in every second one.
@@ -14,9 +15,14 @@ pub(super) struct Journal {
     pub(super) timeout: Micros,
     pub(super) timeout_source: TimeoutSource,
     pub(super) findings: Findings,
+    /// The link about which a rule speaks at present, if it is about one of two.
+    link: Option<InterfaceName>,
     /// The lines that have not been printed yet.
-    story: Vec<(Micros, String)>,
+    story: Vec<StoryLine>,
 }
+
+/// A time, the link if the line is about one of two, and a text.
+type StoryLine = (Micros, Option<InterfaceName>, String);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum TimeoutSource {
@@ -28,7 +34,7 @@ pub(super) enum TimeoutSource {
 
 impl Journal {
     /// `beat` is the usual time between two calls of the leader.
-    pub(super) fn new(stated_timeout: Option<Micros>, beat: Micros) -> Self {
+    pub(super) fn new(now: Micros, stated_timeout: Option<Micros>, beat: Micros) -> Self {
         let any_node = NodeId::new(0).expect("the first id");
         let default = Config::new(any_node, ClusterId(0), NodeSet::EMPTY).election_timeout.0;
         let (timeout, timeout_source) = match stated_timeout {
@@ -37,7 +43,7 @@ impl Journal {
             None if beat * (CALLS_IN_TIMEOUT - 1) > default => (beat * CALLS_IN_TIMEOUT, TimeoutSource::Heartbeats),
             None => (default, TimeoutSource::Default),
         };
-        Self { now: 0, timeout, timeout_source, findings: Findings::default(), story: Vec::new() }
+        Self { now, timeout, timeout_source, findings: Findings::default(), link: None, story: Vec::new() }
     }
 
     /// Takes the timeout that a leader with a lease has named, unless the user has stated one.
@@ -52,19 +58,39 @@ impl Journal {
         self.now >= since + timeouts * self.timeout
     }
 
+    /// Lets rules speak about one link of two, or with `None` about the whole cluster.
+    pub(super) fn on<T>(&mut self, link: Option<InterfaceName>, rules: impl FnOnce(&mut Self) -> T) -> T {
+        let before = std::mem::replace(&mut self.link, link);
+        let result = rules(self);
+        self.link = before;
+        result
+    }
+
+    pub(super) const fn link(&self) -> Option<InterfaceName> {
+        self.link
+    }
+
     /// Adds a line about this moment to the story.
     pub(super) fn tell(&mut self, text: String) {
         self.tell_of(self.now, text);
     }
 
-    /// Adds a line about an earlier moment, whose meaning is clear only now.
+    /// Adds a line about an earlier moment, whose meaning is clear only now. The story is that of
+    /// the whole cluster, so it leaves out what a rule says about one link.
     pub(super) fn tell_of(&mut self, time: Micros, text: String) {
-        self.story.push((time, text));
+        if self.link.is_none() {
+            self.story.push((time, None, text));
+        }
+    }
+
+    /// Adds a line about this moment that may be about one link.
+    pub(super) fn tell_on(&mut self, link: Option<InterfaceName>, text: String) {
+        self.story.push((self.now, link, text));
     }
 
     /// Notes something that is wrong, and has been since a time.
     pub(super) fn find(&mut self, finding: Finding, since: Micros) {
-        self.findings.add(finding, since..self.now, self.timeout);
+        self.findings.add(Finding { link: self.link, ..finding }, since..self.now, self.timeout);
     }
 
     /// Tells the findings that nothing has explained for a while.
@@ -74,7 +100,7 @@ impl Journal {
         }
     }
 
-    pub(super) fn take_story(&mut self) -> impl Iterator<Item = (Micros, String)> {
+    pub(super) fn take_story(&mut self) -> impl Iterator<Item = StoryLine> {
         self.story.drain(..)
     }
 }

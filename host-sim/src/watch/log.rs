@@ -8,7 +8,7 @@ mod text;
 
 use anyhow::{Result, bail};
 
-pub(crate) use self::frame::{Identifier, LoggedFrame, Payload};
+pub(crate) use self::frame::{Identifier, InterfaceName, LoggedFrame, Payload};
 use self::line::LogLine;
 use self::stamps::Stamps;
 use self::text::LineSplitter;
@@ -29,7 +29,7 @@ pub(crate) struct LogReader {
 #[derive(Default)]
 struct ParsedLines {
     stamps: Stamps,
-    interfaces: Vec<String>,
+    interfaces: Vec<InterfaceName>,
     count: u64,
     skipped: u64,
     /// The number and the beginning of the first line that was skipped.
@@ -55,7 +55,7 @@ impl LogReader {
         self.lines.check()
     }
 
-    pub(crate) fn interfaces(&self) -> &[String] {
+    pub(crate) fn interfaces(&self) -> &[InterfaceName] {
         &self.lines.interfaces
     }
 
@@ -87,13 +87,13 @@ impl ParsedLines {
         }
     }
 
-    fn interface(&mut self, name: &[u8]) -> Option<usize> {
-        let known = self.interfaces.iter().position(|known| known.as_bytes() == name);
+    fn interface(&mut self, name: &[u8]) -> Option<InterfaceName> {
+        let known = self.interfaces.iter().copied().find(|known| known.as_bytes() == name);
         if known.is_some() || self.interfaces.len() == INTERFACES {
             return known;
         }
-        self.interfaces.push(printable(name));
-        Some(self.interfaces.len() - 1)
+        self.interfaces.push(printable(name).leak());
+        self.interfaces.last().copied()
     }
 
     fn skip(&mut self, line: &[u8]) {

@@ -4,10 +4,11 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use anyhow::{Result, bail};
+use quoring::NodeSet;
 use quoring::transport::can::{CanListener, Gist, Heard};
 
-use super::WatchOptions;
-use super::log::{Identifier, LoggedFrame, Payload};
+use super::log::{Identifier, InterfaceName, LoggedFrame, Payload};
+use super::pairing::Fingerprint;
 use super::rules::Stretch;
 use super::words::listed;
 use crate::world::Micros;
@@ -28,6 +29,7 @@ const PATIENCE: Micros = 1_000_000;
 const INDEX_MASK: u8 = 0x3F;
 
 pub(super) struct BlockSearch {
+    pub(super) name: InterfaceName,
     /// The first identifier, if the user has named it.
     wanted: Option<u32>,
     frames: VecDeque<LoggedFrame>,
@@ -38,16 +40,19 @@ pub(super) struct BlockSearch {
 }
 
 /// The result of a search.
-#[derive(Clone, Copy)]
 pub(super) struct FoundCluster {
     pub(super) block: Identifier,
     /// The usual time between two calls of its leader; 0 if there were none.
     pub(super) beat: Micros,
+    pub(super) fingerprint: Fingerprint,
 }
 
 struct Candidate {
     listener: Box<CanListener>,
+    fingerprint: Fingerprint,
     last_call: Option<(Micros, Heard)>,
+    /// An answer without a call so far. The call may have reached the node on a faster link.
+    early_answer: Option<Heard>,
     /// The times from a call to the next one, for the first answers.
     beats: Vec<Micros>,
     beat: Option<Micros>,
@@ -55,13 +60,15 @@ struct Candidate {
     evidence: u32,
     has_message: bool,
     hellos: u32,
+    greeters: NodeSet,
     first_sign: Option<Micros>,
 }
 
 impl BlockSearch {
-    pub(super) fn new(options: WatchOptions) -> Self {
+    pub(super) fn new(name: InterfaceName, wanted: Option<u32>) -> Self {
         Self {
-            wanted: options.first_id,
+            name,
+            wanted,
             frames: VecDeque::new(),
             all: Stretch::default(),
             candidates: BTreeMap::new(),
@@ -98,13 +105,18 @@ impl BlockSearch {
             bail!("clusters send from {blocks} on: choose one with --first-id");
         }
         let has_sign = |(_, candidate): &(_, &Candidate)| candidate.hellos > 0 || self.is_wanted(candidate);
-        let lone = || self.candidates.iter().filter(has_sign).max_by_key(|(_, candidate)| candidate.hellos);
+        let weight = |(_, candidate): &(_, &Candidate)| (candidate.greeters.len(), candidate.hellos);
+        let lone = || self.candidates.iter().filter(has_sign).max_by_key(weight);
         let found = clusters.first().copied().or_else(lone);
-        Ok(found.map(|(&block, candidate)| FoundCluster { block, beat: candidate.usual_beat() }))
+        Ok(found.map(|(&block, candidate)| FoundCluster {
+            block,
+            beat: candidate.usual_beat(),
+            fingerprint: candidate.fingerprint.clone(),
+        }))
     }
 
     /// Says that there is no cluster, and what is there instead.
-    pub(super) fn failure(&self, interface: &str) -> String {
+    pub(super) fn failure(&self) -> String {
         let Stretch { frames, errors, .. } = self.all;
         let place = self.wanted.map(|first| format!(" from {first:#X} on")).unwrap_or_default();
         let advice = match self.all.dominant() {
@@ -121,7 +133,7 @@ impl BlockSearch {
                 "Check the power of the nodes and the filters of candump. If the log is short, give --first-id.".into()
             }
         };
-        format!("no cluster sends on {interface}{place}, in {} frames. {advice}", frames + errors)
+        format!("no cluster sends on {}{place}, in {} frames. {advice}", self.name, frames + errors)
     }
 
     /// Returns whether a block needs no proof, because the user has named it.
@@ -149,25 +161,32 @@ impl Candidate {
     fn new() -> Self {
         Self {
             listener: Box::new(CanListener::new()),
+            fingerprint: Fingerprint::default(),
             last_call: None,
+            early_answer: None,
             beats: Vec::new(),
             beat: None,
             evidence: 0,
             has_message: false,
             hellos: 0,
+            greeters: NodeSet::EMPTY,
             first_sign: None,
         }
     }
 
     fn hear(&mut self, frame: &LoggedFrame) {
         let heard = self.listener.hear(frame.id.number, frame.data());
+        self.fingerprint.hear(&heard);
         let is_whole = heard.details.is_some() || matches!(heard.gist, Gist::Handshake { .. });
-        let is_exchange = self.last_call.is_some_and(|(_, call)| answers(&heard, &call));
+        let is_exchange = self.completes_exchange(&heard);
         self.has_message |= is_whole;
         self.evidence = self.evidence.saturating_add((is_whole || is_exchange).into());
         match heard.gist {
             Gist::Foreign => self.evidence = self.evidence.saturating_sub(1),
-            Gist::Join { .. } | Gist::Hello { .. } => self.hellos = self.hellos.saturating_add(1),
+            Gist::Join { .. } | Gist::Hello { .. } => {
+                self.hellos = self.hellos.saturating_add(1);
+                self.greeters.insert(heard.sender);
+            }
             Gist::Call { .. } => self.hear_call(frame.time, heard),
             _ if is_exchange && self.beats.len() < PROOF as usize => self.beats.extend(self.beat.take()),
             _ => {}
@@ -175,6 +194,17 @@ impl Candidate {
         if self.evidence + self.hellos > 0 {
             self.first_sign.get_or_insert(frame.time);
         }
+    }
+
+    fn completes_exchange(&mut self, heard: &Heard) -> bool {
+        if !matches!(heard.gist, Gist::Answer { .. }) {
+            return self.early_answer.take_if(|answer| answers(answer, heard)).is_some();
+        }
+        let has_call = self.last_call.is_some_and(|(_, call)| answers(heard, &call));
+        if !has_call {
+            self.early_answer = Some(*heard);
+        }
+        has_call
     }
 
     fn hear_call(&mut self, now: Micros, call: Heard) {

@@ -4,18 +4,20 @@ use std::fmt::Write;
 
 use super::findings::Occurrences;
 use super::journal::{Journal, TimeoutSource};
+use super::link::LinkObserver;
 use super::observer::Observer;
 use super::rules::{LongestPause, Meter};
-use super::words::{health, moment, span, wrapped};
+use super::words::{health, listed, moment, span, wrapped};
 
-/// Returns the summary for one interface.
-pub(super) fn of(interface: &str, observer: &Observer) -> String {
-    let sections = [overview(interface, observer), load(observer), pauses(observer), healths(observer)];
+/// Returns the summary for one cluster.
+pub(super) fn of(observer: &Observer) -> String {
+    let loads = Vec::from_iter(observer.links.iter().map(|link| load(observer, link))).join("\n");
+    let sections = [overview(observer), loads, pauses(observer), healths(observer)];
     sections.into_iter().filter(|section| !section.is_empty()).map(|section| section + "\n").collect::<String>()
         + &findings(&observer.journal)
 }
 
-fn overview(interface: &str, observer: &Observer) -> String {
+fn overview(observer: &Observer) -> String {
     let Journal { now, timeout, timeout_source, .. } = observer.journal;
     let source = match timeout_source {
         TimeoutSource::User => "",
@@ -23,17 +25,27 @@ fn overview(interface: &str, observer: &Observer) -> String {
         TimeoutSource::Default => " by default. If yours differs, give --timeout",
         TimeoutSource::Heartbeats => ", judging by the heartbeats. If yours differs, give --timeout",
     };
-    let length = moment(now - observer.start.unwrap_or(now));
-    let mut text = format!("{length} on {interface}. The election timeout is {}{source}.\n", span(timeout));
-    if observer.errors.total > 0 {
-        let _ = writeln!(text, "Error frames of the adapter: {}.", observer.errors.total);
+    let length = moment(now - observer.start);
+    let interfaces = listed(observer.links.iter().map(|link| link.name));
+    let mut text = format!("{length} on {interfaces}. The election timeout is {}{source}.\n", span(timeout));
+    if let Some([first, _]) = observer.health.links.filter(|_| observer.has_guessed_order()) {
+        let _ = writeln!(text, "In health frames, the first link is taken to be {first}. Otherwise give --links.");
+    }
+    for link in observer.links.iter().filter(|link| link.errors.total > 0) {
+        let _ = writeln!(text, "Error frames of the adapter{}: {}.", place(link), link.errors.total);
     }
     text
 }
 
-fn load(observer: &Observer) -> String {
-    let seconds = (observer.journal.now - observer.start.unwrap_or(0)).max(1) as f64 / 1e6;
-    let bit_rate = observer.load.bit_rate();
+/// Returns ` on can1` for one link of two.
+fn place(link: &LinkObserver) -> String {
+    link.label().map(|name| format!(" on {name}")).unwrap_or_default()
+}
+
+fn load(observer: &Observer, link: &LinkObserver) -> String {
+    let load = &link.own.as_ref().unwrap_or(&observer.whole).load;
+    let seconds = (observer.journal.now - load.start).max(1) as f64 / 1e6;
+    let bit_rate = load.bit_rate();
     let amount = |rate: f64| match bit_rate {
         Some(bit_rate) => format!("{:.1} %", 100.0 * rate / bit_rate as f64),
         None => format!("{:.1} kbit/s", rate / 1e3),
@@ -42,9 +54,9 @@ fn load(observer: &Observer) -> String {
         let average = meter.bits / seconds;
         format!("{name:16}{:>14}{:>18}\n", amount(average), amount(meter.peak.max(average)))
     };
-    let head = format!("{:16}{:>14}{:>18}\n", "load", "on average", "busiest timeout");
+    let head = format!("{:16}{:>14}{:>18}\n", format!("load{}", place(link)), "on average", "busiest timeout");
     let hint = if bit_rate.is_some() { "" } else { "With --bit-rate, these are shares of the bus.\n" };
-    head + &row("the cluster", &observer.load.own) + &row("all devices", &observer.load.all) + hint
+    head + &row("the cluster", &load.own) + &row("all devices", &load.all) + hint
 }
 
 fn pauses(observer: &Observer) -> String {
@@ -57,9 +69,10 @@ fn pauses(observer: &Observer) -> String {
         format!("{name:16}{:>14}{:>18}{reserve:>10}", span(length), moment(start))
     };
     let mut text = format!("{:16}{:>14}{:>18}{:>10}{:>8}\n", "", "longest pause", "at", "reserve", "joins");
-    for node in observer.attendance.known.iter() {
-        let pause = row(&format!("node {node}"), observer.attendance.nodes[node].longest_pause);
-        let _ = writeln!(text, "{pause}{:>8}", observer.joins.nodes[node].total);
+    for node in observer.whole.attendance.known.iter() {
+        let pause = row(&format!("node {node}"), observer.whole.attendance.nodes[node].longest_pause);
+        let joins = observer.links.iter().map(|link| link.joins.nodes[node].total).max().unwrap_or(0);
+        let _ = writeln!(text, "{pause}{joins:>8}");
     }
     if let Some(pause) = observer.leadership.lease.longest_pause() {
         let _ = writeln!(text, "{}", row("lease renewals", pause));

@@ -5,6 +5,8 @@ mod healthy;
 mod inputs;
 mod machine;
 mod outputs;
+mod two_buses;
+mod two_links;
 
 use quoring_kit::Ended;
 
@@ -13,6 +15,13 @@ use crate::common::command;
 /// Runs `quoring watch` with a log on its standard input.
 fn watch(log: impl AsRef<[u8]>, options: &str) -> Ended {
     Ended::run(&mut command(&format!("watch {options}")), log.as_ref())
+}
+
+/// Returns the lines of two logs in the order of their time.
+fn merged(one: &str, other: &str) -> String {
+    let mut lines = Vec::from_iter(one.split_inclusive('\n').chain(other.split_inclusive('\n')));
+    lines.sort_by_key(|line| line.split_once(' ').map(|(stamp, _)| stamp));
+    lines.concat()
 }
 
 /// Returns the first sentence of each finding.

@@ -44,6 +44,8 @@ pub struct Heard {
     pub gist: Gist,
     /// The content of the message, if it is known.
     pub details: Option<MessageDetails>,
+    /// The check or the tag with which a message ends.
+    pub check: Option<u32>,
 }
 
 /// The purpose of a frame, or of the message that it completes.
@@ -150,7 +152,7 @@ impl CanListener {
                 speaker.counts = SegmentCounts::after(speaker.counts.last);
                 Heard::of_hello(sender, hello)
             }
-            Some(Content::Single(head, _)) => Heard::of_single(sender, head),
+            Some(Content::Single(head, check)) => Heard { check: Some(check), ..Heard::of_single(sender, head) },
             Some(Content::Segment(head, bytes)) => speaker.hear_segment(id, head, bytes),
             _ => Heard::new(sender, 0, Gist::Foreign),
         }
@@ -166,7 +168,7 @@ impl CanListener {
 
 impl Heard {
     fn new(sender: NodeId, receivers: u8, gist: Gist) -> Self {
-        Self { sender, receivers: NodeSet::from_bits(receivers.into()), gist, details: None }
+        Self { sender, receivers: NodeSet::from_bits(receivers.into()), gist, details: None, check: None }
     }
 
     fn of_hello(sender: NodeId, Greeting { uses_tags, forgotten, asked, .. }: Greeting) -> Self {
@@ -219,7 +221,11 @@ impl Speaker {
             return Heard::new(sender, 0, Gist::Foreign);
         }
         let place = self.reassembly.add(&mut self.incoming, head, bytes).message;
-        let heard = place.and_then(|place| hear_message(id, self.incoming.get(place)?, &mut self.sent));
+        let heard = place.and_then(|place| {
+            let (counted, check) = self.incoming.get(place)?.split_last_chunk()?;
+            let check = u32::from_le_bytes(*check);
+            Some(Heard { check: Some(check), ..hear_message(id, counted, check, &mut self.sent)? })
+        });
         heard.unwrap_or(Heard::new(sender, 0, Gist::Segment))
     }
 }
@@ -248,11 +254,9 @@ impl SegmentCounts {
 }
 
 /// Decodes a message whose segments have all arrived. Returns `None` if it is damaged.
-fn hear_message(id: u32, message: &[u8], sent: &mut [History]) -> Option<Heard> {
+fn hear_message(id: u32, counted: &[u8], check: u32, sent: &mut [History]) -> Option<Heard> {
     let sender = sender_of(id);
-    let (counted, check) = message.split_last_chunk()?;
     let (&head, content) = counted.split_first()?;
-    let check = u32::from_le_bytes(*check);
     match MessageHead::decode(head)? {
         MessageHead::Full { receiver } if DEFAULT_CRC32C(0, counted) == check => {
             sent.get_mut(usize::from(receiver))?.add(Unsealed::of(content, false));

@@ -13,12 +13,14 @@ pub(crate) struct Identifier {
     pub(crate) is_extended: bool,
 }
 
+/// The name of an interface. A log has few, so they are never freed.
+pub(crate) type InterfaceName = &'static str;
+
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LoggedFrame {
     /// The time since the first frame of the log.
     pub(crate) time: Micros,
-    /// The place of its interface among those of the log.
-    pub(crate) interface: usize,
+    pub(crate) interface: InterfaceName,
     pub(crate) id: Identifier,
     pub(crate) payload: Payload,
 }

@@ -54,11 +54,20 @@ impl Absences {
     }
 
     pub(crate) fn look(&mut self, leadership: &Leadership, settings: &NodeSettings, journal: &mut Journal) {
+        self.judge(journal, |node, absence, journal| absence.verdict(node, leadership, settings, journal));
+    }
+
+    /// On one link of two, a node may well lack the leader. Only its deafness is its own fault.
+    pub(crate) fn look_for_deaf_nodes(&mut self, journal: &mut Journal) {
+        self.judge(journal, |_, absence, _| absence.deafness());
+    }
+
+    fn judge(&mut self, journal: &mut Journal, verdict: impl Fn(NodeId, &Absence, &Journal) -> Option<Symptom>) {
         for node in all_nodes() {
             let Some(absence) = self.nodes[node].filter(|it| journal.has_passed(NORMAL, it.since)) else { continue };
             // A node that has stopped in the middle of an exchange is only silent.
             let is_talking = absence.last_frame.is_some_and(|last| last > absence.since + journal.timeout);
-            let verdict = is_talking.then(|| absence.verdict(node, leadership, settings, journal)).flatten();
+            let verdict = is_talking.then(|| verdict(node, &absence, journal)).flatten();
             if let Some(symptom) = verdict {
                 journal.find(symptom.of(node), absence.start);
             }

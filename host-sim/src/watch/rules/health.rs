@@ -5,14 +5,17 @@ use quoring::{Cause, Health, NodeId, Trouble};
 use super::{NORMAL, PerNode, Series};
 use crate::watch::finding::{Symptom, Told};
 use crate::watch::journal::Journal;
-use crate::watch::log::LoggedFrame;
+use crate::watch::log::{InterfaceName, LoggedFrame};
 
 /// So many counts that go back cannot be restarts whose hellos the log lacks.
 const SETBACKS: u32 = 3;
 
+#[derive(Default)]
 pub(crate) struct HealthReports {
     /// The identifier of node 0.
     pub(crate) first_id: Option<u32>,
+    /// The first and the second link, if the log has both.
+    pub(crate) links: Option<[InterfaceName; 2]>,
     /// The last frame of each node.
     pub(crate) nodes: PerNode<Option<Health>>,
     /// How often each node had joined the bus at that frame.
@@ -22,7 +25,7 @@ pub(crate) struct HealthReports {
 
 impl HealthReports {
     pub(crate) fn new(first_id: Option<u32>) -> Self {
-        Self { first_id, nodes: PerNode::default(), joins: PerNode::default(), setbacks: PerNode::default() }
+        Self { first_id, ..Self::default() }
     }
 
     /// Returns the content of a frame, if it is a health frame.
@@ -37,7 +40,7 @@ impl HealthReports {
         let before = self.nodes[health.id].replace(*health);
         // On a busy cluster, each look may find some follower an entry behind.
         if health.lasts && health.present.cause != Cause::CATCHING_UP {
-            report(health.id, health.present, journal);
+            self.report(health.id, health.present, journal);
         }
         let Health { id, last, count, .. } = *health;
         match before {
@@ -45,7 +48,7 @@ impl HealthReports {
             None if !last.is_none() && last.cause != health.present.cause => {
                 journal.tell(format!("Node {id} remembers cause {} (count {count}): it {last}.", last.cause.0));
             }
-            Some(before) if (before.last.cause, before.count) != (last.cause, count) => report(id, last, journal),
+            Some(before) if (before.last.cause, before.count) != (last.cause, count) => self.report(id, last, journal),
             _ => {}
         }
     }
@@ -59,20 +62,21 @@ impl HealthReports {
             journal.find(Symptom::Twins.of(health.id), setbacks.first);
         }
     }
-}
 
-fn report(node: NodeId, Trouble { cause, nodes }: Trouble, journal: &mut Journal) {
-    let told = Told { cause, nodes: nodes.bits() & u32::from(u8::MAX) };
-    let symptom = match cause {
-        // The story has them, and knows whether they were planned.
-        Cause::NONE | Cause::LOST_LEASE | Cause::ELECTIONS => return,
-        Cause::DUPLICATE_ID => Symptom::Twins,
-        Cause::BUS_OFF | Cause::WAS_BUS_OFF => Symptom::BusOff,
-        // The bus shows better whether the missing node has another key, or is silent.
-        Cause::OTHER_KEY => Symptom::Waits(told),
-        _ if cause <= Cause::STOPPED => Symptom::Halts(told),
-        _ if cause < Cause::NO_LEADER => Symptom::Reports(told),
-        _ => Symptom::Waits(told),
-    };
-    journal.find(symptom.of(node), journal.now);
+    fn report(&self, node: NodeId, Trouble { cause, nodes }: Trouble, journal: &mut Journal) {
+        let told = Told { cause, nodes: nodes.bits() & u32::from(u8::MAX) };
+        let symptom = match cause {
+            // The story has them, and knows whether they were planned.
+            Cause::NONE | Cause::LOST_LEASE | Cause::ELECTIONS => return,
+            Cause::DUPLICATE_ID => Symptom::Twins,
+            Cause::BUS_OFF | Cause::WAS_BUS_OFF => Symptom::BusOff,
+            // The bus shows better whether the missing node has another key, or is silent.
+            Cause::OTHER_KEY => Symptom::Waits(told),
+            _ if cause <= Cause::STOPPED => Symptom::Halts(told),
+            _ if cause < Cause::NO_LEADER => Symptom::Reports(told),
+            _ => Symptom::Waits(told),
+        };
+        let link = told.link().zip(self.links).map(|(place, links)| links[place]);
+        journal.on(link, |journal| journal.find(symptom.of(node), journal.now));
+    }
 }

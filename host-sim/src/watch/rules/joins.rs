@@ -71,7 +71,7 @@ impl Incarnations {
             self.starts = 0;
         }
         if count <= JOINS {
-            journal.tell(format!("Node {} joins the bus.", heard.sender));
+            journal.tell_on(journal.link(), format!("Node {} joins the bus.", heard.sender));
         }
         if count >= JOINS {
             let symptom = if self.starts >= count / 2 { Symptom::Restarts } else { Symptom::Rejoins };

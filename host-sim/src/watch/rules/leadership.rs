@@ -13,6 +13,8 @@ use crate::world::Micros;
 #[derive(Default)]
 pub(crate) struct Leadership {
     pub(crate) reign: Option<Reign>,
+    /// Whether each message comes on two links, of which one may be behind.
+    pub(crate) hears_copies: bool,
     /// When each node has last called each other one.
     calls: PerNode<PerNode<Option<Micros>>>,
     /// The nodes whose last call was a chunk of a snapshot.
@@ -111,6 +113,8 @@ impl Leadership {
             Some(reign) if reign.leader == leader && !self.is_reelected(&reign, journal) => {}
             // A late answer to the last leader does not bring it back.
             Some(reign) if called_at < reign.since => return None,
+            // Neither does a late copy of its call.
+            Some(reign) if self.hears_copies && called_at < reign.since + journal.timeout / 2 => return None,
             _ => self.begin_reign(leader, attendance, journal),
         }
         attendance.known = attendance.known.with(leader).with(heard.sender);

@@ -1,7 +1,7 @@
 //! The load of the bus, devices that fill it, and the pauses of the whole cluster.
 
 use super::NORMAL;
-use crate::watch::WatchOptions;
+use crate::watch::BusOptions;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
 use crate::watch::log::{Identifier, LoggedFrame, Payload};
@@ -20,9 +20,10 @@ const SURGE: f64 = 1.5;
 pub(crate) struct BusLoad {
     bit_rate: Option<u64>,
     data_bit_rate: Option<u64>,
-    /// The frames of all devices, and those of the cluster.
+    /// The frames of all devices and those of the cluster, since `start`.
     pub(crate) all: Meter,
     pub(crate) own: Meter,
+    pub(crate) start: Micros,
     /// The frames of other devices in the present timeout, and since the cluster's last frame.
     window: Stretch,
     pause: Stretch,
@@ -53,22 +54,19 @@ pub(crate) struct Stretch {
 }
 
 impl BusLoad {
-    pub(crate) fn new(WatchOptions { bit_rate, data_bit_rate, .. }: WatchOptions) -> Self {
+    pub(crate) fn new(BusOptions { bit_rate, data_bit_rate, .. }: BusOptions, start: Micros) -> Self {
         Self {
             bit_rate,
             data_bit_rate,
             all: Meter::default(),
             own: Meter::default(),
-            window: Stretch::default(),
-            pause: Stretch::default(),
+            start,
+            window: Stretch::from(start),
+            pause: Stretch::from(start),
             usual: None,
-            last_frame: 0,
+            last_frame: start,
             is_silence_told: false,
         }
-    }
-
-    pub(crate) fn begin(&mut self, now: Micros) {
-        (self.window, self.pause, self.last_frame) = (Stretch::from(now), Stretch::from(now), now);
     }
 
     /// Adds a frame of the cluster. Returns whether it ends a pause for which no node is to blame.
@@ -93,6 +91,7 @@ impl BusLoad {
     }
 
     pub(crate) fn look(&mut self, journal: &mut Journal) {
+        self.look_for_silence(journal);
         self.judge_pause(journal);
     }
 
@@ -105,16 +104,20 @@ impl BusLoad {
         if journal.has_passed(1, self.window.start) {
             self.end_window(journal);
         }
-        if journal.has_passed(NORMAL, self.last_frame) {
-            journal.find(Symptom::BusSilent.of_bus(), self.last_frame);
-            self.tell_silence(journal);
-        }
+        self.look_for_silence(journal);
         self.last_frame = journal.now;
         let (nominal, data) = frame.bits();
         let speedup = self.data_bit_rate.zip(self.bit_rate).map_or(1.0, |(data, nominal)| data as f64 / nominal as f64);
         let bits = nominal as f64 + data as f64 / speedup;
         self.all.add(bits);
         bits
+    }
+
+    fn look_for_silence(&mut self, journal: &mut Journal) {
+        if journal.has_passed(NORMAL, self.last_frame) {
+            journal.find(Symptom::BusSilent.of_bus(), self.last_frame);
+            self.tell_silence(journal);
+        }
     }
 
     fn end_window(&mut self, journal: &mut Journal) {

@@ -6,7 +6,7 @@ use quoring::{NodeId, NodeSet};
 use super::{NORMAL, PerNode, Series};
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
-use crate::watch::log::{Identifier, LoggedFrame, Payload};
+use crate::watch::log::{LoggedFrame, Payload};
 
 /// One frame may be damaged in the log. So many show a device.
 const FOREIGN_FRAMES: u32 = 2;
@@ -23,8 +23,8 @@ const IN_FLIGHT: u8 = 16;
 /// So many calls and answers are more than those with which a log begins.
 const BASELESS: u32 = 8;
 
+#[derive(Default)]
 pub(crate) struct Strangers {
-    block: Identifier,
     foreign: [Series; CanListener::IDENTIFIERS as usize],
     nodes: PerNode<Utterances>,
 }
@@ -49,10 +49,6 @@ struct Utterances {
 }
 
 impl Strangers {
-    pub(crate) fn new(block: Identifier) -> Self {
-        Self { block, foreign: Default::default(), nodes: PerNode::default() }
-    }
-
     /// Returns whether a frame may be news from a node.
     pub(crate) fn admits(
         &mut self,
@@ -70,7 +66,7 @@ impl Strangers {
         if heard.gist != Gist::Foreign && !is_baseless && !self.ignores_hello(heard) {
             return true;
         }
-        let series = &mut self.foreign[(frame.id.number - self.block.number) as usize];
+        let series = &mut self.foreign[(frame.id.number % CanListener::IDENTIFIERS) as usize];
         let before = series.last;
         if series.add(MEMORY, journal) >= FOREIGN_FRAMES {
             journal.find(Symptom::Stranger(frame.id).of(heard.sender), before);

@@ -2,17 +2,23 @@
 
 use embassy_futures::join::join_array;
 use quoring::Duration;
-use quoring_kit::{Random, executor, ms, now, sleep, until_every};
+use quoring_kit::{Nodes, Random, executor, ms, now, sleep, until_every};
 
 use super::machine::{CLASSIC, EXTENDED, FD, Machine, NODES, Product, TAGS};
 use super::{findings, watch};
 use crate::common::{Expected, contains, quoring, write};
 
-/// Runs a machine with commands, reads, snapshots and planned handovers, and returns its log.
 fn healthy_log(product: Product, length: Duration) -> String {
-    let (machine, mut random) = (product.start(11), Random::new(12));
-    let voters = machine.nodes[..if product.has_witness { NODES - 1 } else { NODES }].to_vec();
-    machine.nodes.leader_among(&voters);
+    let machine = product.start(11);
+    work(&machine.nodes, product, length);
+    machine.take_log()
+}
+
+/// Runs nodes with commands, reads, snapshots and planned handovers.
+pub(super) fn work<const T: usize>(nodes: &Nodes<T>, product: Product, length: Duration) {
+    let mut random = Random::new(12);
+    let voters = nodes[..if product.has_witness { NODES - 1 } else { NODES }].to_vec();
+    nodes.leader_among(&voters);
     let work = executor().client(async move {
         while now().0 < length.0 {
             executor().sleep(Duration((1 + random.below(12) as u64) * product.timeout.0)).await;
@@ -21,7 +27,7 @@ fn healthy_log(product: Product, length: Duration) -> String {
             match random.below(12) {
                 0 => _ = leader.request_transfer(Some(follower.id)).await.expect("no fault"),
                 1 => _ = follower.request_session().await.expect("no fault").propose(&random.bytes(40)).await,
-                2 => _ = follower.read().await,
+                2 => _ = follower.request_read().await,
                 3 => _ = join_array([(); 8].map(|()| leader.offer(&[3; 60]))).await,
                 _ => _ = leader.offer(&random.bytes(8)).await,
             }
@@ -31,7 +37,6 @@ fn healthy_log(product: Product, length: Duration) -> String {
     while !work.is_done() {
         executor().run(executor().sleep(ms(10_000)));
     }
-    machine.take_log()
 }
 
 #[track_caller]

@@ -8,14 +8,18 @@ use std::process::Stdio;
 use quoring_kit::Random;
 
 use super::machine::{CLASSIC, EXTENDED, FD, Product};
-use super::{findings, watch};
+use super::{findings, merged, watch};
 #[cfg(unix)]
 use crate::common::command;
 use crate::common::{Expected, contains, quoring, write};
 
 /// Returns the log of a cluster whose leader loses its power.
 pub(super) fn power_cut(product: Product) -> String {
-    let machine = product.start(21);
+    power_cut_with(product, 21)
+}
+
+fn power_cut_with(product: Product, seed: u64) -> String {
+    let machine = product.start(seed);
     machine.nodes.led_by_first();
     machine.run(5);
     machine.switch_off(0);
@@ -112,17 +116,9 @@ fn what_is_no_log_is_refused_with_the_way_out() {
     quoring("watch --first-id 680 --health-id 690").refused("outside the 32 identifiers");
 }
 
-/// Returns the lines of two logs in the order of their time.
-fn merged(one: &str, other: &str) -> String {
-    let mut lines = Vec::from_iter(one.split_inclusive('\n').chain(other.split_inclusive('\n')));
-    lines.sort_by_key(|line| line.split_once(' ').map(|(stamp, _)| stamp));
-    lines.concat()
-}
-
 #[test]
-fn two_interfaces_are_kept_apart() {
-    let log = power_cut(CLASSIC);
-    let output = watch(merged(&log, &log.replace("can0", "can1")), "").text(1);
+fn clusters_on_two_interfaces_are_kept_apart() {
+    let output = watch(merged(&power_cut(CLASSIC), &power_cut_with(CLASSIC, 23).replace("can0", "can1")), "").text(1);
     assert_eq!(findings(&output), ["Node 0 was silent."; 2]);
     contains(&output, "can1  Node 0 falls silent.");
 }

@@ -6,7 +6,7 @@ use std::task::{Context, Poll, Waker};
 use quoring::mutex::NoopRawMutex;
 use quoring::transport::can::{BusState, Can, CanBuffers, CanConfig, CanFrame, CanPort, Id, SealedCan};
 use quoring::transport::sealed::{Sealed, SipMac};
-use quoring::{ClusterId, Config, Diagnosis, Duration, NodeSet};
+use quoring::{ClusterId, Config, Diagnosis, Duration, Health, NodeSet};
 use quoring_kit::can_bus::{Bus, Controller, Format, Port, extended, standard};
 use quoring_kit::{Boxed, CLUSTER, MIXED, Nodes, Setup, clock, executor, leak, ms, node_id, reset_time, shared};
 use quoring_kit::{sized, sleep};
@@ -14,13 +14,13 @@ use quoring_kit::{sized, sleep};
 pub(super) const NODES: usize = 3;
 pub(super) const KEY: [u8; 16] = *b"a key for tests!";
 
-const BIT_RATE: u32 = 250_000;
 const HEALTH_ID: u16 = 0x6C0;
 
 /// The settings of a product.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Product {
     pub(super) format: Format,
+    pub(super) bit_rate: u32,
     pub(super) first_id: u32,
     pub(super) key: Option<[u8; 16]>,
     /// Whether a key seals whole messages, instead of adding tags to short ones.
@@ -37,6 +37,7 @@ pub(super) struct Product {
 
 pub(super) const CLASSIC: Product = Product {
     format: Format::Classic,
+    bit_rate: 250_000,
     first_id: 0x680,
     key: None,
     seals_in_full: false,
@@ -91,7 +92,7 @@ impl Product {
     /// Returns the options that describe this product.
     pub(super) fn options(self) -> String {
         let health = if self.sends_health { format!("--health-id {HEALTH_ID:#x}") } else { String::new() };
-        let settings = format!("--bit-rate {BIT_RATE} --data-bit-rate 2M --timeout {}us", self.timeout.0);
+        let settings = format!("--bit-rate {} --data-bit-rate 2M --timeout {}us", self.bit_rate, self.timeout.0);
         if self.is_documented { format!("{settings} {health}") } else { health }
     }
 
@@ -99,11 +100,25 @@ impl Product {
         Board { product: self, id, cluster: CLUSTER, accepted: 32, has_small_frame: false, is_always_busy: false }
     }
 
+    pub(super) fn can_config(self) -> CanConfig {
+        let settings = match self.id(0) {
+            Id::Standard(first) => CanConfig::standard(first.as_raw(), self.bit_rate),
+            Id::Extended(_) => CanConfig::extended(self.first_id, self.bit_rate),
+        };
+        if self.format == Format::Classic { settings } else { settings.with_fd() }
+    }
+
+    /// Starts its bus with the adapter.
+    pub(super) fn bus(self, seed: u64) -> &'static Bus {
+        let bus = Bus::start(self.bit_rate.into(), self.foreign, seed);
+        bus.wires().log = Some(String::new());
+        bus
+    }
+
     /// Resets the time, and switches the adapter and then all boards on.
     pub(super) fn start(self, seed: u64) -> Machine {
         reset_time();
-        let bus = Bus::start(BIT_RATE.into(), self.foreign, seed);
-        bus.wires().log = Some(String::new());
+        let bus = self.bus(seed);
         let boards = &*leak(std::array::from_fn(|id| Cell::new(self.board(id))));
         let starts = shared::<Cell<u64>>();
         let configure = move |config: &mut Config| {
@@ -119,7 +134,7 @@ impl Product {
 }
 
 impl Board {
-    fn config(self) -> Config {
+    pub(super) fn config(self) -> Config {
         let mut config = Config::new(node_id(self.id), self.cluster, NodeSet::first(NODES.max(self.id + 1) as u32));
         config.election_timeout = self.product.timeout;
         config.heartbeat_interval = Duration(self.product.timeout.0 / 10);
@@ -129,15 +144,15 @@ impl Board {
         config
     }
 
-    fn link(self, bus: &'static Bus, place: usize) -> Boxed {
-        let Product { format, first_id, key, seals_in_full, .. } = self.product;
+    /// Powers its controller on.
+    pub(super) fn attach(self, bus: &'static Bus, place: usize) -> Port {
         let accepted = Vec::from_iter((0..self.accepted).map(|offset| self.product.id(offset)));
-        let port = bus.attach(place, Controller::new(move |id| accepted.contains(&id)), format);
-        let settings = match self.product.id(0) {
-            Id::Standard(first) => CanConfig::standard(first.as_raw(), BIT_RATE),
-            Id::Extended(_) => CanConfig::extended(first_id, BIT_RATE),
-        };
-        let settings = if format == Format::Classic { settings } else { settings.with_fd() };
+        bus.attach(place, Controller::new(move |id| accepted.contains(&id)), self.product.format)
+    }
+
+    fn link(self, bus: &'static Bus, place: usize) -> Boxed {
+        let Product { key, seals_in_full, .. } = self.product;
+        let (port, settings) = (self.attach(bus, place), self.product.can_config());
         let (config, driver) = (&self.config(), Driver { port, is_always_busy: self.is_always_busy });
         let buffers = leak(CanBuffers::<256, 7>::new());
         let can = Can::<NoopRawMutex, _, _>::new(driver, clock(), config, settings, buffers).unwrap();
@@ -161,13 +176,11 @@ impl Machine {
         node.set_memory(if board.has_small_frame { small() } else { usual() });
         node.reboot();
         if self.product.sends_health {
-            let (port, mut diagnosis) = (Port { bus: self.bus, place, format: Format::Classic }, Diagnosis::new());
+            let (bus, mut diagnosis) = (self.bus, Diagnosis::new());
             node.spawn(async move {
                 loop {
                     executor().sleep(board.product.timeout).await;
-                    let frame =
-                        CanFrame::new(standard(HEALTH_ID + board.id as u16), &node.health(&mut diagnosis).encode());
-                    let _ = port.poll_write(&Context::from_waker(Waker::noop()), &frame, port.format);
+                    send_health(bus, place, &node.health(&mut diagnosis));
                 }
             });
         }
@@ -191,6 +204,13 @@ impl Machine {
     pub(super) fn take_log(&self) -> String {
         self.bus.wires().log.replace(String::new()).expect("the adapter is on")
     }
+}
+
+/// Lets the board in a place send a health frame, if a mailbox is free.
+pub(super) fn send_health(bus: &'static Bus, place: usize, health: &Health) {
+    let frame = CanFrame::new(standard(HEALTH_ID + u16::from(health.id.get())), &health.encode());
+    let port = Port { bus, place, format: Format::Classic };
+    let _ = port.poll_write(&Context::from_waker(Waker::noop()), &frame, port.format);
 }
 
 impl CanPort for Driver {
