@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use quoring::transport::can::{CanFrame, CanListener, ExtendedId, Id, StandardId};
+use quoring::transport::can::{CanFrame, CanListener, Id};
 
 use crate::world::Micros;
 
@@ -13,12 +13,14 @@ pub(crate) struct Identifier {
     pub(crate) is_extended: bool,
 }
 
+/// The name of an interface. A log has few, so they are never freed.
+pub(crate) type InterfaceName = &'static str;
+
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LoggedFrame {
     /// The time since the first frame of the log.
     pub(crate) time: Micros,
-    /// The place of its interface among those of the log.
-    pub(crate) interface: usize,
+    pub(crate) interface: InterfaceName,
     pub(crate) id: Identifier,
     pub(crate) payload: Payload,
 }
@@ -35,10 +37,7 @@ pub(crate) enum Payload {
 impl Identifier {
     /// Returns `None` if the number is too large.
     pub(crate) fn to_id(self) -> Option<Id> {
-        if self.is_extended {
-            return ExtendedId::new(self.number).map(Id::from);
-        }
-        StandardId::new(self.number.try_into().ok()?).map(Id::from)
+        CanListener::id(self.number, self.is_extended)
     }
 
     /// Returns the first identifier of the cluster that would have this one.
