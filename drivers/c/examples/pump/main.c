@@ -1,6 +1,7 @@
 /* The firmware of a controller, on the port for STM32. */
+#include "pump.h" /* first, because it leaves out the code for keys */
+
 #include "boards/board.h"
-#include "pump.h"
 
 enum { MOST_LOG_PAGES = 10 };
 
