@@ -10,8 +10,8 @@
 //!            '--> second link --'
 //! ```
 //!
-//! `copies.rs` decides when a message counts as sent, and `watch.rs` notices that a link has failed
-//! while the other one still works.
+//! `copies.rs` decides when a message counts as sent. `hearing.rs` compares what the links deliver,
+//! and `watch.rs` reports one that has failed while the other still works.
 
 mod copies;
 mod hearing;

@@ -158,16 +158,17 @@ impl<const PEERS: usize> Watch<PEERS> {
     fn trouble(&self, now: Instant, faults: [Trouble; 2]) -> Trouble {
         let heard: NodeSet = self.peers.iter().filter(|peer| self.hearing(*peer, now).is_some()).collect();
         let [first, second] = [self.status(Side::First, now), self.status(Side::Second, now)];
-        // Then no link makes up for the other one.
+        // If neither link makes up for the other one, the fault itself tells more.
         if heard.is_empty() || !faults[0].is_none() && !faults[1].is_none() {
             return if faults[0].is_none() { faults[1] } else { faults[0] };
         }
-        // Errors on both links, as when an erase overflows both queues, are not those of one.
-        let (cause, status) = match (first.works(), second.works(), first.has_errors, second.has_errors) {
-            (false, ..) | (_, true, true, false) => (Cause::FIRST_LINK, first),
-            (_, false, ..) | (.., false, true) => (Cause::SECOND_LINK, second),
-            _ => return Trouble::NONE,
+        let is_first = match (first.works(), second.works()) {
+            // Errors on both links, as when an erase overflows both queues, are not those of one.
+            (true, true) if first.has_errors == second.has_errors => return Trouble::NONE,
+            (true, true) => first.has_errors,
+            (first_works, _) => !first_works,
         };
+        let (cause, status) = if is_first { (Cause::FIRST_LINK, first) } else { (Cause::SECOND_LINK, second) };
         Trouble { cause, nodes: if status.missing.is_empty() { heard } else { status.missing } }
     }
 }
