@@ -1,4 +1,4 @@
-//! Checks the page `drivers/guide/protocol.md`: its examples, its limits and its two clients run
+//! Checks the page `drivers/PROTOCOL.md`: its examples, its limits and its two clients run
 //! against processes of `quoring serve`.
 
 use std::io::{Read, Write};
@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::common::{addresses, command};
 
-const PAGE: &str = include_str!("../../../drivers/guide/protocol.md");
+const PAGE: &str = include_str!("../../../drivers/PROTOCOL.md");
 
 /// The longest time that a test waits for anything.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -188,12 +188,11 @@ mod clients {
 
     /// Starts the client in this language, which also names its interpreter.
     fn start(language: &str, peers: &str, arguments: &[&str]) -> Child {
-        let code = blocks(language).next().expect("a client");
         let mut client = Command::new("timeout");
         client.arg(TIMEOUT.as_secs().to_string());
         match language {
-            "python" => client.args(["python3", "-c", code]),
-            _ => client.args(["bash", "-c", code, "kv.sh"]),
+            "python" => client.args(["python3", "-c", include_str!("../../../drivers/examples/clients/kv.py")]),
+            _ => client.args(["bash", "-c", include_str!("../../../drivers/examples/clients/kv.sh"), "kv.sh"]),
         };
         client.args(arguments).env("PEERS", peers).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
     }
