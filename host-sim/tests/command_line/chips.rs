@@ -49,7 +49,7 @@ fn timeouts(medium: &str) -> String {
         let bound = format!("bound --json --lease --drift 200 --round-trip {round_trip}ms {medium}");
         let timeout = tenths(bound.clone(), "shortest_timeout_us");
         let gap = tenths(format!("{bound} --timeout {timeout}00ms"), "without_driver_us");
-        format!("{:.1}, {:.1}", timeout as f64 / 10.0, gap as f64 / 10.0)
+        format!("{:.1} ({:.1})", timeout as f64 / 10.0, gap as f64 / 10.0)
     });
     cells.join(" | ")
 }
