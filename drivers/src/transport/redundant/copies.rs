@@ -36,8 +36,8 @@ impl Copies {
     /// No message is on its way.
     pub(super) const NONE: Self = Self { checksum: [0; 4], results: [Sending::Busy; 2], deadline: None };
 
-    /// Makes this the message of the peer, unless another one still waits. The node offers a message
-    /// until it is sent, but a seal may offer a hello meanwhile.
+    /// Makes this the message of the peer, unless another one still waits. The node offers a
+    /// message until it is sent, but a seal may offer a hello meanwhile.
     pub(super) fn admit(&mut self, now: Instant, frame: &[u8]) -> bool {
         let checksum = frame.first_chunk().copied().unwrap_or_default();
         if checksum != self.checksum && self.deadline.is_none_or(|deadline| now >= deadline) {
