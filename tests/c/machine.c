@@ -187,7 +187,7 @@ static void a_test_learns_which_faults_are_active(void)
         for (uint8_t id = 0; id < NODES; id++) of_boards |= quoring_rig_faults(rig, id);
         of_device |= quoring_rig_faults(rig, DEVICE);
     }
-    CHECK(of_boards == (QUORING_FAULT_MACHINE & ~(QUORING_FAULT_DEVICE | QUORING_FAULT_BLANK)));
+    CHECK(of_boards == (QUORING_FAULT_MACHINE & ~(QUORING_FAULT_DEVICE | QUORING_FAULT_BLANK | QUORING_FAULT_LINK)));
     CHECK(of_device == (QUORING_FAULT_POWER | QUORING_FAULT_PLUG | QUORING_FAULT_LOSS) && seen.device_starts > 1);
 
     new_machine();

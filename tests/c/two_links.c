@@ -122,12 +122,14 @@ static quoring_status_t status_on(uint8_t id)
     return status;
 }
 
-static quoring_trouble_t trouble_on(uint8_t id)
+static quoring_diagnosis_t diagnosis_on(uint8_t id)
 {
     quoring_t *node = quoring_rig_node(rig, id);
     CHECK(quoring_diagnose(node, &own.diagnosis) == QUORING_OK);
-    return own.diagnosis.present;
+    return own.diagnosis;
 }
+
+static quoring_trouble_t trouble_on(uint8_t id) { return diagnosis_on(id).present; }
 
 static quoring_link_status_t link_on(uint8_t id, uint8_t link)
 {
@@ -231,7 +233,8 @@ static void random_faults_leave_no_gap(setup_t chosen, unsigned count, bool is_v
 static void a_healthy_cluster_reports_nothing(setup_t chosen)
 {
     start(chosen, 1);
-    for (pause_us = 0; pause_us < SECOND; pause_us += SECOND - 1) {
+    for (int is_calm = 0; is_calm < 2; is_calm++) {
+        pause_us = is_calm ? SECOND : 0;
         outcome_t outcome = suffer(QUORING_FIRST_LINK, ALL, QUORING_LINK_WORKS, 10, 0);
         CHECK(outcome.named_us == UINT64_MAX && !outcome.names_other_link && outcome.gap_us == 0);
     }
@@ -256,8 +259,8 @@ static void the_health_frame_names_link_and_peer(void)
     CHECK(data[3] == QUORING_CAUSE_SECOND_LINK && data[4] == 1u << cut);
     CHECK(link_on(leader, QUORING_SECOND_LINK).fault == QUORING_CAUSE_NONE && link_on(cut, QUORING_SECOND_LINK).fault != QUORING_CAUSE_NONE);
     pass(20);
-    trouble_on(leader);
-    CHECK(own.diagnosis.present.cause != QUORING_CAUSE_SECOND_LINK && own.diagnosis.last.cause == QUORING_CAUSE_SECOND_LINK);
+    quoring_diagnosis_t later = diagnosis_on(leader);
+    CHECK(later.present.cause != QUORING_CAUSE_SECOND_LINK && later.last.cause == QUORING_CAUSE_SECOND_LINK);
 }
 
 static void a_dead_board_is_no_fault_of_a_link(void)
@@ -295,8 +298,8 @@ static void both_controllers_on_one_bus_are_reported(setup_t chosen, uint8_t id,
     pause_us = setup.timeout_us;
     pass(40);
     /* With a key, neither falls silent, so both count the frames of a stranger. */
-    if (setup.has_key) trouble_on(id);
-    CHECK(setup.has_key ? own.diagnosis.last.cause == QUORING_CAUSE_STRANGER : is_named(QUORING_FIRST_LINK, id) || is_named(QUORING_SECOND_LINK, id));
+    if (setup.has_key) CHECK(diagnosis_on(id).last.cause == QUORING_CAUSE_STRANGER);
+    else CHECK(is_named(QUORING_FIRST_LINK, id) || is_named(QUORING_SECOND_LINK, id));
     CHECK(quoring_rig_driver(rig) != QUORING_NO_NODE);
     expect_no(quoring_rig_finish(rig));
 }
@@ -334,6 +337,19 @@ static void the_cluster_survives_all_faults_together(setup_t chosen, uint64_t se
     pause_us = setup.timeout_us;
     expect_no(quoring_rig_run(rig, 100 * (uint64_t)setup.timeout_us, QUORING_FAULT_MACHINE & ~QUORING_FAULT_FIRMWARE));
     expect_no(quoring_rig_finish(rig));
+}
+
+static void the_rig_lets_one_link_fail_at_random(void)
+{
+    start(TWO_BUSES, 8);
+    pause_us = SECOND;
+    uint32_t seen = 0;
+    for (int turn = 0; turn < 200; turn++) {
+        expect_no(quoring_rig_run(rig, setup.timeout_us / 10, QUORING_FAULT_LINK));
+        seen |= quoring_rig_faults(rig, 0);
+    }
+    pass(1);
+    CHECK(seen == QUORING_FAULT_LINK && quoring_rig_faults(rig, 0) == 0);
 }
 
 /* ---- The figures of the guide ---------------------------------------------------------------- */
@@ -392,7 +408,9 @@ int main(int count, char **words)
     a_leader_with_errors_on_both_buses_gives_the_output_up();
     a_cluster_gets_its_second_link_board_by_board(TWO_BUSES);
     a_cluster_gets_its_second_link_board_by_board(SHORT_TAGS);
-    CHECK(count_frames(TWO_BUSES, true) * 100 <= count_frames(ONE_BUS, true) * 125);
+    the_rig_lets_one_link_fail_at_random();
+    CHECK(count_frames(TWO_BUSES, false) == count_frames(ONE_BUS, false));
+    CHECK(count_frames(TWO_BUSES, true) * 10 < count_frames(ONE_BUS, true) * 11);
     if (count > 1) print_figures();
     quoring_rig_free(rig);
     return 0;

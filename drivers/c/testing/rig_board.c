@@ -155,7 +155,7 @@ static void drive_until(board_t *board, uint64_t end_clock)
     EACH_BOARD(other, rig) {
         if (other == board || !drives(other)) continue;
         qrig_fail(rig, "boards %u and %u drive the output at once. Set `lease_drift_ppm`, and drive no longer than "
-                  "quoring_drive_end() says.", other->id, board->id);
+                  "quoring_drive_end() says, less the time that the output takes to go off.", other->id, board->id);
     }
 }
 
