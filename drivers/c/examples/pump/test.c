@@ -260,7 +260,8 @@ static void test_power_cuts(unsigned cuts)
     commission(5);
     while (machine.power_ons < NODES + cuts) operate(SECOND, QUORING_FAULT_POWER);
     check(quoring_rig_finish(rig));
-    bool agree = !machine.panel.key && machine.confirmed > cuts / 2;
+    check(machine.confirmed > cuts / 2 ? NULL : "presses count between the power cuts, if there are ten or more");
+    bool agree = !machine.panel.key;
     for (uint8_t id = 0; id < NODES; id++) agree = agree && presses_on(id) == machine.confirmed;
     check(agree && machine.running == (machine.confirmed % 2 ? 1 : 2) ? NULL : "each press counts once");
     printf("each of %u presses has counted once, through %u power cuts\n", machine.confirmed, machine.power_ons - 2 * NODES);
