@@ -107,7 +107,7 @@ pages! {
     glossary: "guide/glossary.md"
 }
 
-// For whoever runs the machine
+// For the operator and the technician
 pages! {
     /// What to do when a board dies, a configuration is wrong, or new firmware comes.
     operations: "guide/operations.md"
