@@ -22,7 +22,7 @@ use core::fmt;
 use quoring_core::{Config, Duration, Instant, NodeId};
 use quoring_ports::{Link, LinkReport, Received, Sending};
 
-use self::copies::{Copies, Wait};
+use self::copies::{Copies, Patience};
 pub use self::watch::LinkStatus;
 use self::watch::Watch;
 #[cfg(all(feature = "can", feature = "sealed"))]
@@ -43,7 +43,7 @@ pub struct Redundant<A, B, C, const PEERS: usize> {
     /// Whether each link has lost its last copy, because it was busy.
     has_lost_copy: [bool; 2],
     /// How long a message waits for a busy link, when the other one has taken it.
-    patience: Duration,
+    longest_wait: Duration,
     /// The message that is on its way to each peer.
     copies: [Copies; PEERS],
     watch: Watch<PEERS>,
@@ -100,7 +100,7 @@ impl<A: Link, B: Link, C: Clock, const PEERS: usize> Redundant<A, B, C, PEERS> {
             clock,
             turn: Side::First,
             has_lost_copy: [false; 2],
-            patience: Duration(config.heartbeat_interval.0 / 2),
+            longest_wait: Duration(config.heartbeat_interval.0 / 2),
             copies: [Copies::NONE; PEERS],
             watch: Watch::new(config),
         })
@@ -175,7 +175,7 @@ impl<A: Link, B: Link, C: Clock, const PEERS: usize> Link for Redundant<A, B, C,
         let mut passing = Copies::NONE;
         let is_kept = kept.admit(now, frame);
         let copies = if is_kept { kept } else { &mut passing };
-        copies.offer(now + self.patience, |side| {
+        copies.offer(now + self.longest_wait, |side| {
             let sending = match side {
                 Side::First => self.first.try_send(peer, frame),
                 Side::Second => self.second.try_send(peer, frame),
@@ -184,10 +184,10 @@ impl<A: Link, B: Link, C: Clock, const PEERS: usize> Link for Redundant<A, B, C,
             sending
         });
         let (sending, loser) = copies.decide(now, |busy| match self.watch.late_link(peer, now) {
-            _ if !is_kept => Wait::NotAtAll,
-            Some(late) if late != busy => Wait::UntilTaken,
-            None if !self.has_lost_copy[busy as usize] => Wait::UntilDeadline,
-            _ => Wait::NotAtAll,
+            _ if !is_kept => Patience::NotAtAll,
+            Some(late) if late != busy => Patience::UntilTaken,
+            None if !self.has_lost_copy[busy as usize] => Patience::UntilDeadline,
+            _ => Patience::NotAtAll,
         });
         if let Some(side) = loser {
             self.has_lost_copy[side as usize] = true;

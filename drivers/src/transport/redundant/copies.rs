@@ -25,7 +25,7 @@ pub(super) struct Copies {
 
 /// How long a message waits for a busy link, after the other one has taken it.
 #[derive(Clone, Copy)]
-pub(super) enum Wait {
+pub(super) enum Patience {
     NotAtAll,
     UntilDeadline,
     /// The other link does not count.
@@ -59,7 +59,7 @@ impl Copies {
     }
 
     /// Returns the result for the node, and the link that loses its copy.
-    pub(super) fn decide(&mut self, now: Instant, wait_for: impl Fn(Side) -> Wait) -> (Sending, Option<Side>) {
+    pub(super) fn decide(&mut self, now: Instant, wait_for: impl Fn(Side) -> Patience) -> (Sending, Option<Side>) {
         let busy = match self.results {
             [Sending::Failed, Sending::Failed] => return self.finish(Sending::Failed, None),
             [Sending::Busy, Sending::Taken] => Side::First,
@@ -68,9 +68,9 @@ impl Copies {
             _ => return self.finish(Sending::Taken, None),
         };
         let waits = match wait_for(busy) {
-            Wait::NotAtAll => false,
-            Wait::UntilDeadline => self.deadline.is_some_and(|deadline| now < deadline),
-            Wait::UntilTaken => true,
+            Patience::NotAtAll => false,
+            Patience::UntilDeadline => self.deadline.is_some_and(|deadline| now < deadline),
+            Patience::UntilTaken => true,
         };
         if waits { (Sending::Busy, None) } else { self.finish(Sending::Taken, Some(busy)) }
     }

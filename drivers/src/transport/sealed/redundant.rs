@@ -10,7 +10,7 @@ use quoring_ports::{Link, LinkReport, Received, Sending};
 use super::can::{Mac, tag_of};
 use super::{SEAL, SealError, Sealed, SipMac, check};
 use crate::Clock;
-use crate::transport::can::{Can, CanPort};
+use crate::transport::can::{Can, CanPort, TagOf};
 use crate::transport::redundant::{Redundant, Side};
 
 /// What [`SealedCan`](crate::transport::can::SealedCan) is for one bus, for the two links of a
@@ -31,7 +31,7 @@ pub trait BelowSeal: Link {
 
     /// Receives as [`Link::try_receive`] does. `tag_of` returns the tag that a message must have.
     #[doc(hidden)]
-    fn try_receive_tagged(&mut self, buffer: &mut [u8], tag_of: &dyn Fn(&mut [u8]) -> Option<[u8; 8]>) -> Received {
+    fn try_receive_tagged(&mut self, buffer: &mut [u8], tag_of: TagOf<'_>) -> Received {
         let _ = tag_of;
         self.try_receive(buffer)
     }
@@ -42,7 +42,7 @@ impl<M: RawMutex, P: CanPort, C: Clock> BelowSeal for Can<'_, M, P, C> {
         self.use_tags();
     }
 
-    fn try_receive_tagged(&mut self, buffer: &mut [u8], tag_of: &dyn Fn(&mut [u8]) -> Option<[u8; 8]>) -> Received {
+    fn try_receive_tagged(&mut self, buffer: &mut [u8], tag_of: TagOf<'_>) -> Received {
         self.try_receive_with(buffer, tag_of)
     }
 }
@@ -60,7 +60,7 @@ impl<A: BelowSeal, B: BelowSeal, C: Clock, const PEERS: usize> BelowSeal for Red
         second.use_short_tags();
     }
 
-    fn try_receive_tagged(&mut self, buffer: &mut [u8], tag_of: &dyn Fn(&mut [u8]) -> Option<[u8; 8]>) -> Received {
+    fn try_receive_tagged(&mut self, buffer: &mut [u8], tag_of: TagOf<'_>) -> Received {
         self.try_receive_with(buffer, |links, side, buffer| match side {
             Side::First => links.links_mut().0.try_receive_tagged(buffer, tag_of),
             Side::Second => links.links_mut().1.try_receive_tagged(buffer, tag_of),
