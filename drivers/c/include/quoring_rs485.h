@@ -1,5 +1,5 @@
 /* Quoring on RS-485 with one pair of wires. A node listens before it sends, so no other protocol
- * can share the line. drivers/LINKS.md says how many commands it carries. */
+ * can share the line. The formats of the links in the manual say how many commands it carries. */
 #ifndef QUORING_RS485_H
 #define QUORING_RS485_H
 

@@ -1,5 +1,5 @@
 /* A test rig for your computer: it runs your `apply` and your control loop on virtual boards, in
- * virtual time, with faults that follow from a seed. The manual is drivers/guide/c-testing.md.
+ * virtual time, with faults that follow from a seed. See the page c-testing.md of the manual.
  *
  * Compile the files rig*.c of this folder with your test. Use one rig at a time, from one thread.
  *
