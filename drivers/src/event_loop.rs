@@ -1,8 +1,8 @@
 //! An event loop for hosts: one thread runs a node, its application and its clients.
 //!
 //! [`EventLoop`] is the executor. [`LoopClock`] and [`LoopUdp`] are the clock and the transport of
-//! a node on it, and [`TcpListener`] accepts the clients. The [guide](crate::guide::linux) has a
-//! whole service.
+//! a node on it, and [`TcpListener`] accepts the clients. The [guide](crate::guide::linux) has the
+//! rules for a service.
 //!
 //! One turn of the loop:
 //!
@@ -15,6 +15,103 @@
 //! The spawned tasks come first, so that the node finds the commands of all clients, and sends and
 //! writes them together. But after a millisecond the main future gets one too, so that no crowd of
 //! clients can hold up heartbeats or snapshots.
+//!
+//! # A service
+//!
+//! This is a replicated counter. Each line of a client adds one, and the reply is the new count.
+//! Only the leader accepts these commands. With [sessions](crate::guide::clients), each node does,
+//! and a client can repeat a command safely.
+//!
+//! ```no_run
+//! use std::net::SocketAddr;
+//!
+//! use embassy_futures::select::{Either3, select3};
+//! use futures_lite::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+//! use quoring::event_loop::{EventLoop, LoopClock, LoopUdp, TcpListener, TcpStream};
+//! use quoring::store::file::{FileLog, FileSize};
+//! use quoring::*;
+//!
+//! struct Host;
+//!
+//! impl Platform for Host {
+//!     type Mutex = mutex::NoopRawMutex; // one thread needs no lock
+//!     type Store = FileLog<1440>;
+//!     type Transport = LoopUdp;
+//!     type Clock = LoopClock;
+//! }
+//!
+//! type Memory = resources!(Host, nodes: 3, frame: 1440, clients: 64, batch: 8192);
+//! type Failure = Box<dyn std::error::Error>;
+//!
+//! #[derive(Default)]
+//! struct Counter(u64);
+//!
+//! impl Application for Counter {
+//!     fn apply(&mut self, _: &[u8]) -> Response {
+//!         self.0 += 1;
+//!         (&self.0.to_le_bytes()).into()
+//!     }
+//!
+//!     async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
+//!         snapshot.write(&self.0.to_le_bytes()).await
+//!     }
+//!
+//!     async fn restore(&mut self, from: &mut impl StateReader) -> Result<(), RestoreError> {
+//!         let mut bytes = [0; 8];
+//!         from.fill(&mut bytes).await?;
+//!         self.0 = u64::from_le_bytes(bytes);
+//!         Ok(())
+//!     }
+//! }
+//!
+//! fn run(config: Config, own: SocketAddr, peers: &[(NodeId, SocketAddr)]) -> Result<(), Failure> {
+//!     let event_loop = EventLoop::new()?;
+//!     let clock = event_loop.clock();
+//!     let udp = LoopUdp::bind(&event_loop, own, peers)?;
+//!     let log = FileLog::open("counter", config.cluster, config.id, FileSize::default())?;
+//!     let memory = Box::leak(Box::new(Memory::new()));
+//!     let start = quoring::new(config, log, udp, clock.clone(), memory);
+//!     let (node, mut committed, runner) = event_loop.block_on(start)?;
+//!     let mut clients = TcpListener::bind(&event_loop, own)?; // only now, or they would wait
+//!
+//!     let apply = async {
+//!         let mut counter = Counter::default();
+//!         loop {
+//!             match committed.update(&mut counter).await {
+//!                 Ok(()) => {}
+//!                 Err(UpdateError::Save(error)) => eprintln!("{error}"), // the node goes on
+//!                 Err(error) => break error,
+//!             }
+//!         }
+//!     };
+//!     let accept = async {
+//!         loop {
+//!             match clients.accept().await {
+//!                 Ok((tcp, _)) => event_loop.spawn(async move { _ = serve(node, tcp).await }),
+//!                 Err(_) => clock.sleep_until(clock.now() + Duration::from_millis(100)).await,
+//!             }
+//!         }
+//!     };
+//!     match event_loop.block_on(select3(runner.run(), apply, accept)) {
+//!         Either3::First(halt) => Err(halt.into()),
+//!         Either3::Second(error) => Err(error.into()),
+//!         Either3::Third(()) => Ok(()),
+//!     }
+//! }
+//!
+//! async fn serve(node: Node<'static, Host>, client: TcpStream) -> Result<(), Failure> {
+//!     let (mut client, mut line) = (BufReader::new(client), Vec::new());
+//!     while (&mut client).take(1024).read_until(b'\n', &mut line).await? > 0 {
+//!         let reply = match node.propose(b"add").await {
+//!             Ok(count) => format!("{}\n", u64::from_le_bytes(count[..].try_into()?)),
+//!             Err(error) => format!("{error}\n"),
+//!         };
+//!         client.write_all(reply.as_bytes()).await?;
+//!         line.clear();
+//!     }
+//!     Ok(())
+//! }
+//! ```
 
 mod clock;
 mod inbox;

@@ -89,7 +89,12 @@ pages! {
     clients: "guide/clients.md"
 
     /// Time stamps in entries, and timers of the application.
-    time: "guide/time.md"
+    time: "guide/time.md" {
+        listings! {
+            /// The application of the example `valve`, which has a deadline.
+            valve: "examples/valve/valve.rs"
+        }
+    }
 
     /// How the log stays small.
     snapshots: "guide/snapshots.md"

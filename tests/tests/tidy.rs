@@ -242,10 +242,3 @@ fn public_documentation_names_no_requirements() {
     }
     report(wrong, "lines of documentation name requirements");
 }
-
-#[test]
-fn the_valve_of_the_guide_is_the_one_that_is_tested() {
-    let source = read("drivers/examples/valve/valve.rs");
-    let (_, code) = source.split_once("\n\n").expect("a comment comes first");
-    assert!(read("drivers/guide/time.md").contains(code), "the example differs from the guide");
-}

@@ -107,7 +107,7 @@ fn open_or_close(random: u64) -> Vec<u8> {
 }
 
 #[test]
-fn the_valve_of_the_guide_passes() {
+fn the_example_valve_passes() {
     check(Valve::default(), open_or_close, 1..=20);
 }
 

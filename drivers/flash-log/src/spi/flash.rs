@@ -47,10 +47,12 @@ impl<S: SpiDevice> SpiFlash<S> {
     /// powering up has passed.
     ///
     /// It undoes what a boot loader may have left: sleep, a continuous read, addresses of four
-    /// bytes, and another bank. It also waits for an erase that is running or suspended.
+    /// bytes, and another bank. It also waits for an erase that is running or suspended. After a
+    /// reset, your boot loader therefore finds the chip with addresses of three bytes.
     ///
     /// # Errors
-    /// See [`SpiError`].
+    /// See [`SpiError`]. A chip that keeps addresses of four bytes gives `FourByteAddresses`. One
+    /// that takes commands only on four lines (QPI) gives `NoAnswer`, and so does FRAM that sleeps.
     pub fn new(spi: S, size: u32) -> Result<Self, SpiError<S::Error>> {
         let mut flash = Self { bus: Bus { spi, size, address_width: AddressWidth::ThreeBytes }, id: [0; 3] };
         flash.id = flash.wake()?;

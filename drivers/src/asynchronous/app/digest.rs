@@ -15,7 +15,8 @@ impl<P: Platform> Committed<'_, P> {
     /// [`update`](Self::update) computes the digests with [`Application::digest`]. If you handle
     /// the steps yourself, see [`needs_digest`](Self::needs_digest).
     ///
-    /// While firmware is updated, the digests of both versions must be the same.
+    /// The same state must give the same digest, so write a hash map in a fixed order. While
+    /// firmware is updated, the digests of both versions must be the same, too.
     pub const fn compare_states(&mut self, interval: u32, on_difference: OnDifference) {
         self.applier.compare_states(interval, on_difference);
     }

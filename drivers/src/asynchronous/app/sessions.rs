@@ -10,8 +10,13 @@ impl<P: Platform> Committed<'_, P> {
     /// would end a protected one, [`Node::session`](crate::Node::session) waits. So a crowd of
     /// clients cannot take each other's sessions away.
     ///
-    /// Call it on all nodes before the first step. Choose a time within which a client repeats a
-    /// command after its node has failed. [Clients](crate::guide::clients) has the steps.
+    /// 1. Call it on all nodes before the first step. Choose two election timeouts plus the longest
+    ///    pause of a client, so that a session outlasts a change of leader.
+    /// 2. Let each client pause for a random time before a new attempt, so that they do not all
+    ///    return together. Double the range after each failure, for instance from 20 ms up to 640
+    ///    ms.
+    /// 3. Let a client that has finished call [`Session::release`](crate::Session::release).
+    ///    Otherwise only about `SESSIONS` new clients are admitted within the time `grace`.
     ///
     /// At most `CLIENTS` calls wait on a node, and further ones get `Refused::TooManyPending`. The
     /// oldest sessions can still end early if there are fewer than four for each member, or if the

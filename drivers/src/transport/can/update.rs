@@ -28,7 +28,13 @@ type FragmentId = fn(from: NodeId, to: NodeId) -> Id;
 /// it, a running cluster can change from one to the other node by node, and back.
 ///
 /// `FRAGMENT`, `FRAME` and `NODES` are those of the earlier firmware.
-/// [The guide](crate::guide::updating#from-fragments-node-by-node) has the steps.
+///
+/// Choose 32 identifiers that the fragments do not use. In each step, restart one node at a time,
+/// and wait until it has caught up. To go back, reverse the order.
+///
+/// 1. Install this transport on all nodes, with the earlier identifiers and a filter for both
+///    kinds. If the fragments are sealed, keep `Sealed` on top.
+/// 2. Install `Can` alone, or `SealedCan`.
 pub struct CanWithFragments<'b, M: RawMutex, P, C, const FRAGMENT: usize, const FRAME: usize, const NODES: usize> {
     can: &'b Can<'b, M, P, C>,
     id: FragmentId,

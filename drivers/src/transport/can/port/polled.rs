@@ -20,6 +20,40 @@ const SKIPPED: usize = 4;
 ///
 /// For the MCP2515, add [`one_at_a_time`](Self::one_at_a_time). The port can [`Withdraw`] frames if
 /// the driver can.
+///
+/// This is the link of one of three nodes, with messages of 256 bytes and a key:
+///
+/// ```
+/// use quoring::clock::{OnBoard, embassy::EmbassyClock};
+/// use quoring::mutex::CriticalSectionRawMutex as Mutex;
+/// use quoring::transport::can::{BusState, Can, CanBuffers, CanConfig, PolledPort, SealedCan};
+/// use quoring::transport::sealed::SipMac;
+/// use quoring::{Config, Transport};
+///
+/// const BUS: CanConfig = CanConfig::standard(0x680, 250_000);
+///
+/// fn open(
+///     driver: impl embedded_can::nb::Can + 'static,
+///     clock: OnBoard<EmbassyClock>,
+///     config: &Config,
+///     buffers: &'static mut CanBuffers<256, 2>,
+///     key: [u8; 16],
+/// ) -> impl Transport {
+///     // The function should return the real error state of the controller.
+///     let port = PolledPort::new(driver, |_driver| BusState::Active);
+///     let can = Can::<Mutex, _, _>::new(port, clock, config, BUS, buffers).expect("settings");
+///     SealedCan::<_, _, _, 2>::new(can, clock, config, SipMac, key).expect("a key")
+/// }
+/// ```
+///
+/// # The bxCAN of `embassy-stm32` 0.6
+/// Implement the trait for a wrapper, whose methods call `try_write` of the driver's `CanTx` and
+/// `try_read` of a `BufferedCanRx`. `receive` may return `WouldBlock` for any error.
+///
+/// - Call `set_tx_fifo_scheduling(true)` and `enable`, in a main loop with `plain::block_on`.
+/// - Keep the driver after `split`, because dropping it resets the controller.
+/// - Clear `NART` and set `ABOM` in the register `MCR` yourself. In that version,
+///   `set_automatic_retransmit(true)` does the opposite of its name.
 #[derive(Debug)]
 pub struct PolledPort<D> {
     driver: D,

@@ -35,11 +35,38 @@ pub enum NotSent {
 }
 
 /// A port on which the program sends frames that must not arrive late, such as those for a drive.
-/// A reference to it is the [`CanPort`] of the cluster. [The guide](crate::guide::devices) has an
-/// example, and the limits.
+/// A reference to it is the [`CanPort`] of the cluster. [The guide](crate::guide::devices) has the
+/// limits.
 ///
 /// An interrupt calls [`withdraw_if_due`](Self::withdraw_if_due), so `M` must be a mutex that
-/// interrupts can take, such as `CriticalSectionRawMutex`.
+/// interrupts can take, such as `CriticalSectionRawMutex`. Let the handlers of panics and faults
+/// reset the chip, which also resets its controller.
+///
+/// ```
+/// use quoring::clock::embassy::EmbassyClock;
+/// use quoring::mutex::CriticalSectionRawMutex as Mutex;
+/// use quoring::transport::can::{CanConfig, CanFrame, CanPort, SharedPort, Withdraw};
+/// use quoring::{Duration, OutputLease};
+///
+/// type Shared<P> = SharedPort<Mutex, P, EmbassyClock>;
+///
+/// /// The period of the interrupt, and the longest erase that stalls the chip.
+/// const LATENCY: Duration = Duration::from_millis(1 + 40);
+///
+/// fn share<P: CanPort + Withdraw>(port: P, bus: CanConfig) -> Shared<P> {
+///     SharedPort::new(port, EmbassyClock, bus, LATENCY) // keep it in a static, for `Can::new`
+/// }
+///
+/// /// Called in each cycle. Without the lease, or without space, it sends nothing.
+/// fn cycle<P: CanPort + Withdraw>(port: &Shared<P>, lease: &OutputLease<'_>, value: &CanFrame) {
+///     _ = port.send_until(value, lease.end());
+/// }
+///
+/// /// Called every millisecond.
+/// fn timer_interrupt<P: CanPort + Withdraw>(port: &Shared<P>) {
+///     port.withdraw_if_due();
+/// }
+/// ```
 pub struct SharedPort<M: RawMutex, P, C> {
     controller: Mutex<M, RefCell<Controller<P>>>,
     clock: C,
