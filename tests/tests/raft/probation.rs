@@ -80,6 +80,22 @@ fn a_handover_at_once_is_no_lapse() {
     assert_eq!((driver(&cluster), waits_for(&mut cluster, 0)), (Some(0), None));
 }
 
+/// The leader may learn of the fault in the very tick in which its lease has run out.
+#[test]
+fn a_handover_that_is_given_up_for_an_unfit_successor_is_no_lapse() {
+    for before_end in (120..=500).step_by(20) {
+        let mut cluster = with_control_loops();
+        cluster.play("transfer 0 to 1");
+        while cluster.now + ms(before_end) < cluster[0].lease_end() {
+            cluster.run(1);
+        }
+        set_fit_until(&mut cluster, &[1], UNFIT);
+        assert_eq!(time_without_driver(&mut cluster, 3000), ms(0), "{before_end}");
+        assert_eq!(driver(&cluster), Some(0), "{before_end}");
+        assert_eq!(cluster.call(0, |raft, now| raft.lease_drops(now)), 0, "{before_end}");
+    }
+}
+
 #[test]
 fn a_clean_node_is_the_successor_until_the_probation_of_another_one_has_ended() {
     for (pause, successor) in [(55_000, 1), (61_000, 0)] {
