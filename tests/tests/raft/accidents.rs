@@ -42,6 +42,8 @@ struct Accidents {
     joining: NodeSet,
     /// Whether one of them has lost its log since.
     has_lost_joining: bool,
+    /// The voters that the last change keeps.
+    staying: NodeSet,
 }
 
 /// Lets accidents happen to five nodes, of which two or three vote at first. Repairs everything and
@@ -92,9 +94,11 @@ impl Accidents {
         cluster.lines.push(format!("{}: {accident:?} {id}", cluster.now.0));
         let is_learner = !cluster.oracle.members().voters.contains(node(id));
         let is_joining = self.joining.contains(node(id)) && is_learner && cluster[id].disk.hard_state().is_voter;
+        let has_blank_joining = ids(self.joining).any(|id| !cluster[id].disk.hard_state().is_voter);
+        let stays_beside_blank = self.staying.contains(node(id)) && has_blank_joining;
         match accident {
             // It is a known limit that the cluster stops if most of the new voters lose their logs.
-            Accident::Replacement if is_joining && self.has_lost_joining => {}
+            Accident::Replacement if self.has_lost_joining && (is_joining || stays_beside_blank) => {}
             Accident::PowerCut => cluster.play(&format!("crash {id} keeping {}; start {id}", random.below(3))),
             Accident::Replacement if may_replace(cluster, id) => {
                 self.has_lost_joining |= is_joining;
@@ -112,6 +116,7 @@ impl Accidents {
                 let target = Members::voters((0..5).map(node).filter(|_| random.below(5) < 3).collect());
                 if let Some(leader) = leader.filter(|_| target.voters.len() > 1) {
                     self.joining = target.voters.difference(cluster[leader].status().members.voters);
+                    self.staying = target.voters.difference(self.joining);
                     self.has_lost_joining = false;
                     _ = cluster.call(leader, |raft, now| raft.set_members(now, &target));
                 }
