@@ -13,8 +13,7 @@ impl<P: Platform> Committed<'_, P> {
     /// 1. Call it on all nodes before the first step. Choose two election timeouts plus the longest
     ///    pause of a client, so that a session outlasts a change of leader.
     /// 2. Let each client pause for a random time before a new attempt, so that they do not all
-    ///    return together. Double the range after each failure, for instance from 20 ms up to 640
-    ///    ms.
+    ///    return together. Double the range after each failure, for instance from 20 to 640 ms.
     /// 3. Let a client that has finished call [`Session::release`](crate::Session::release).
     ///    Otherwise only about `SESSIONS` new clients are admitted within the time `grace`.
     ///
