@@ -28,7 +28,8 @@ pub(crate) fn time_without_driver(cluster: &mut Cluster, millis: u64) -> Duratio
     ms(holes.count() as u64)
 }
 
-fn drops(cluster: &mut Cluster) -> u32 {
+/// Returns how often node 0 has lost the output lease.
+pub(crate) fn drops(cluster: &mut Cluster) -> u32 {
     cluster.call(0, |raft, now| raft.lease_drops(now))
 }
 

@@ -4,7 +4,7 @@ use quoring_core::{Role, Wait};
 use quoring_tests::{Cluster, Id, ms, node};
 
 use crate::fitness::{FIT, UNFIT, driver, set_fit_until, waits_for};
-use crate::handover::{LEASED, driven, time_without_driver};
+use crate::handover::{LEASED, driven, drops, time_without_driver};
 
 /// Returns a cluster whose programs set their fitness, and in which node 0 drives.
 fn with_control_loops() -> Cluster {
@@ -92,7 +92,7 @@ fn a_handover_that_is_given_up_for_an_unfit_successor_is_no_lapse() {
         set_fit_until(&mut cluster, &[1], UNFIT);
         assert_eq!(time_without_driver(&mut cluster, 3000), ms(0), "{before_end}");
         assert_eq!(driver(&cluster), Some(0), "{before_end}");
-        assert_eq!(cluster.call(0, |raft, now| raft.lease_drops(now)), 0, "{before_end}");
+        assert_eq!(drops(&mut cluster), 0, "{before_end}");
     }
 }
 
