@@ -3,7 +3,7 @@
 use quoring_core::{Duration, Instant, TransferError, Wait};
 use quoring_tests::{Cluster, Id, Settings, THREE, ms, node, set};
 
-use crate::handover::{LEASED, driven, time_without_driver};
+use crate::handover::{LEASED, driven, drops, time_without_driver};
 
 pub(crate) const UNFIT: Instant = Instant(0);
 pub(crate) const FIT: Instant = Instant(u64::MAX);
@@ -31,7 +31,7 @@ fn the_output_passes_on_within_a_heartbeat_after_the_last_deadline() {
     }
     assert!(time_without_driver(&mut cluster, 2000) <= LEASED.heartbeat_interval);
     assert_eq!(driver(&cluster), Some(1));
-    assert_eq!(cluster.call(0, |raft, now| raft.lease_drops(now)), 1);
+    assert_eq!(drops(&mut cluster), 1);
 }
 
 #[test]
@@ -111,9 +111,9 @@ fn a_leader_ends_its_reliance_on_the_witness_also_if_its_partner_is_unfit() {
     cluster.play("crash 1; run 5000; start 1");
     set_fit_until(&mut cluster, &[1], UNFIT);
     let term = cluster[0].status().term;
-    let drops = cluster.call(0, |raft, now| raft.lease_drops(now));
+    let drops_before = drops(&mut cluster);
     assert_eq!(time_without_driver(&mut cluster, 10_000), ms(0));
-    assert_eq!(cluster.call(0, |raft, now| raft.lease_drops(now)), drops);
+    assert_eq!(drops(&mut cluster), drops_before);
     assert_eq!(Some(cluster[0].status().term), term.next());
     cluster.play("crash 0; run 10000");
     assert_eq!(cluster.leader(), Some(1));
