@@ -15,12 +15,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `node` | a node: driver tasks on simulated devices, and the replicated application |
-//! | `client` | the clients and their commands |
-//! | `simulation` | the main loop, and the injection of faults |
-//! | `world` | virtual time, links and the trace |
-//! | `faults` | the random faults, and counts of those that took effect |
-//! | `checker` | the checked properties |
+//! | `sim` | the simulator: nodes, clients, faults and checkers |
 //! | `dump`, `image` | dumps of the memory of a board, and the log in them |
 //! | `log_memory` | flash logs whose sizes are chosen at run time |
 //! | `recording` | recordings that boards have made |
@@ -33,32 +28,20 @@
 #[macro_use]
 mod macros;
 
-mod check;
-mod checker;
 pub mod cli;
-mod client;
 mod dump;
 mod duration;
-mod faults;
 mod image;
 pub mod key_value;
 mod log_memory;
-mod node;
-mod options;
 mod pictures;
-mod prng;
 mod recording;
-mod run;
-mod simulation;
+mod sim;
 mod watch;
-mod world;
 
-pub use check::{check, check_update, check_with};
-pub use checker::{Checker, Violation};
-pub use client::Workload;
-pub use faults::{Action, Counts, Fault, FurtherFault};
-pub use node::Subject;
-pub use options::{FaultSet, FrontEnds, Options, PlantedFault, RingSize, WitnessRuns};
 pub use pictures::{Happening, NodeRole, NodeState, Purpose, RunEvent, SentFrame};
 pub use recording::{Repetition, repeat};
-pub use run::{NodeOutcome, Outcome, Outputs, run, run_with};
+pub use sim::{
+    Action, Checker, Counts, Fault, FaultSet, FrontEnds, FurtherFault, NodeOutcome, Options, Outcome, Outputs,
+    PlantedFault, RingSize, Subject, Violation, WitnessRuns, Workload, check, check_update, check_with, run, run_with,
+};

@@ -13,7 +13,7 @@ use quoring::ClusterId;
 use self::parts::{Parts, find_parts};
 use self::repeat::{Board, Frames, READ_AGAIN, RecordedItem, repeat_board};
 use crate::dump::{FILE_LIMIT, SIZE_ADVICE, read_file};
-use crate::world::decode_frame;
+use crate::sim::decode_frame;
 use crate::{Happening, RunEvent, SentFrame};
 
 /// What boards have recorded, repeated on this computer.

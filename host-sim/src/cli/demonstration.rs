@@ -13,10 +13,10 @@ use serde_json::{Value, json};
 use super::report::{counts_text, run_json, sweep_text};
 use super::sweep::{cores, sweep};
 use super::{ClusterOptions, print, story};
-use crate::faults::Scene;
-use crate::node::ELECTION_TIMEOUT;
 use crate::pictures::RunPicture;
-use crate::run::run_script;
+use crate::sim::ELECTION_TIMEOUT;
+use crate::sim::Scene;
+use crate::sim::run_script;
 use crate::{FaultSet, FrontEnds, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload};
 
 /// Each line of this text is a command.

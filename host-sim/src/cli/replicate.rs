@@ -7,8 +7,8 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 
 use super::{print, run_text, run_with_bar};
-use crate::client::line_limit;
 use crate::dump::read_file;
+use crate::sim::line_limit;
 use crate::{FaultSet, FrontEnds, Options, RingSize, Workload};
 
 /// The most bytes and lines of a file. Each simulated node holds a copy in memory.

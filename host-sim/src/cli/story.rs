@@ -1,6 +1,6 @@
 //! The story of a run: its events as sentences that need no knowledge of Raft.
 
-use crate::world::Micros;
+use crate::sim::Micros;
 use crate::{Happening, NodeRole, RunEvent};
 
 /// What the reader has been told so far.

@@ -16,7 +16,7 @@ use quoring_core::{
 use quoring_ring::{Applier, Checksum, DEFAULT_CRC32C, Flusher, HeapStorage, Reader};
 
 use super::Parts;
-use crate::run::catch_panic;
+use crate::sim::catch_panic;
 use crate::{Happening, NodeRole, NodeState};
 
 /// Size in bytes of the largest ring of a node whose recording is repeated.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::finding::Finding;
-use crate::world::Micros;
+use crate::sim::Micros;
 
 /// The most findings that are kept. Any real bus has fewer.
 const LIMIT: usize = 256;

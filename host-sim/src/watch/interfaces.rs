@@ -8,7 +8,7 @@ use super::link::LinkObserver;
 use super::log::{InterfaceName, LoggedFrame};
 use super::observer::Observer;
 use super::search::{BlockSearch, FoundCluster};
-use crate::world::Micros;
+use crate::sim::Micros;
 
 /// How often clusters with one link are compared.
 const COMPARISON_INTERVAL: Micros = 1_000_000;

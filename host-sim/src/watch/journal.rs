@@ -5,7 +5,7 @@ use quoring::{ClusterId, Config, NodeId, NodeSet};
 use super::finding::Finding;
 use super::findings::Findings;
 use super::log::InterfaceName;
-use crate::world::Micros;
+use crate::sim::Micros;
 
 /// A timeout has ten heartbeat intervals by default, and an idle leader calls in every second one.
 const CALLS_IN_TIMEOUT: u64 = 5;

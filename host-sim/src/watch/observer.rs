@@ -11,7 +11,7 @@ use super::log::{Identifier, InterfaceName, LoggedFrame, Payload};
 use super::picture::Sketch;
 use super::rules::{BusLoad, HealthReports, Leadership, NodeSettings, Standing};
 use super::{BusOptions, WatchOptions, words};
-use crate::world::Micros;
+use crate::sim::Micros;
 
 /// How often in an election timeout the rules look at what has not happened.
 const LOOKS: u64 = 4;

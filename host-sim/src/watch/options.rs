@@ -2,7 +2,7 @@
 
 use super::log::InterfaceName;
 use super::pairing::Fingerprint;
-use crate::world::Micros;
+use crate::sim::Micros;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct WatchOptions {

@@ -8,7 +8,7 @@ use super::journal::Journal;
 use super::rules::{Attendance, Leadership, PerNode};
 use super::words;
 use crate::pictures::RunPicture;
-use crate::world::Micros;
+use crate::sim::Micros;
 use crate::{Happening, NodeRole, NodeState, Purpose, RunEvent, SentFrame};
 
 /// A page has all messages until it has so many events. A browser draws them without delay.

@@ -32,7 +32,7 @@ pub(super) use self::losses::Losses;
 pub(super) use self::settings::NodeSettings;
 pub(super) use self::strangers::{Standing, Strangers};
 use super::journal::Journal;
-use crate::world::Micros;
+use crate::sim::Micros;
 
 /// For how many timeouts any trouble is normal, as in the diagnosis of a node.
 const NORMAL: u64 = CanListener::NORMAL as u64;

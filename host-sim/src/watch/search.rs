@@ -11,7 +11,7 @@ use super::log::{Identifier, InterfaceName, LoggedFrame, Payload};
 use super::pairing::Fingerprint;
 use super::rules::Stretch;
 use super::words::listed;
-use crate::world::Micros;
+use crate::sim::Micros;
 
 /// The most frames that are kept for the story. A full bus of 1 Mbit/s has them in eight seconds.
 const KEPT_FRAMES: usize = 1 << 16;

@@ -5,7 +5,7 @@ use std::fmt::{Display, Write};
 use quoring::transport::can::{Gist, Heard};
 use quoring::{Health, NodeSet};
 
-use crate::world::Micros;
+use crate::sim::Micros;
 
 /// The width of a paragraph.
 const COLUMNS: usize = 100;

@@ -4,7 +4,7 @@ use std::fmt;
 
 use quoring::transport::can::{CanFrame, CanListener, Id};
 
-use crate::world::Micros;
+use crate::sim::Micros;
 
 /// An identifier of 11 or 29 bits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Debug)]

@@ -9,7 +9,7 @@
 use quoring::transport::can::CanFrame;
 
 use super::frame::{Identifier, Payload};
-use crate::world::Micros;
+use crate::sim::Micros;
 
 /// The bit with which Linux marks the identifier of an error frame.
 const ERROR_FLAG: u32 = 1 << 29;

@@ -1,7 +1,7 @@
 //! The time stamps of a log, which count from 1970, from its start, or from the frame before.
 
 use super::frame::LoggedFrame;
-use crate::world::Micros;
+use crate::sim::Micros;
 
 /// A first stamp above this is no distance between two frames.
 const LONGEST_DISTANCE: Micros = 1_000_000_000;

@@ -5,9 +5,9 @@ use quoring::transport::can::{Gist, Heard};
 use quoring::{NodeId, NodeSet};
 
 use super::{Leadership, NORMAL, NodeSettings, PerNode, all_nodes};
+use crate::sim::Micros;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
-use crate::world::Micros;
 
 /// So many signs of one kind are needed for a verdict. The log may lack the frames between fewer.
 const SIGNS: u64 = 3;

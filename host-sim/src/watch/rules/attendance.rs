@@ -6,11 +6,11 @@ use quoring::{NodeId, NodeSet};
 
 use super::leadership::Reign;
 use super::{LongestPause, NORMAL, PerNode, Series, all_nodes};
+use crate::sim::Micros;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
 use crate::watch::log::Identifier;
 use crate::watch::words::span;
-use crate::world::Micros;
 
 /// So many frames for a node must be without effect. The log may lack the response to one or two.
 const CALLS_IN_VAIN: u32 = 3;

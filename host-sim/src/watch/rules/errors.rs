@@ -5,9 +5,9 @@ use quoring::NodeId;
 use quoring::transport::can::Heard;
 
 use super::{Attendance, NORMAL, PerNode, Series, all_nodes};
+use crate::sim::Micros;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
-use crate::world::Micros;
 
 /// So many errors are more than an accident. As many make a controller error passive.
 const ERRORS: u32 = 16;

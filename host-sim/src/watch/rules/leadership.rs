@@ -5,10 +5,10 @@ use quoring::{NodeId, NodeSet, Term};
 
 use super::renewals::Renewals;
 use super::{Attendance, NORMAL, PerNode, Series};
+use crate::sim::Micros;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
 use crate::watch::words::{capitalized, nodes, span};
-use crate::world::Micros;
 
 #[derive(Default)]
 pub(crate) struct Leadership {

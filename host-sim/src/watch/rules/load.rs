@@ -1,12 +1,12 @@
 //! The load of the bus, devices that fill it, and the pauses of the whole cluster.
 
 use super::NORMAL;
+use crate::sim::Micros;
 use crate::watch::BusOptions;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
 use crate::watch::log::{Identifier, LoggedFrame, Payload};
 use crate::watch::words::span;
-use crate::world::Micros;
 
 /// From this share of the time on, a bus is full. Stuff bits are only estimated.
 const FULL: f64 = 0.9;

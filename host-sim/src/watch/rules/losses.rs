@@ -4,9 +4,9 @@
 use quoring::transport::can::{Gist, Heard};
 
 use super::{Attendance, PerNode, Series};
+use crate::sim::Micros;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
-use crate::world::Micros;
 
 /// So many complaints are more than an accident, if each follows the last within [`MEMORY`].
 const COMPLAINTS: u32 = 4;

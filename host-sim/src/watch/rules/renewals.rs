@@ -5,9 +5,9 @@ use quoring::{NodeId, NodeSet};
 
 use super::leadership::Reign;
 use super::{LongestPause, NORMAL, Series};
+use crate::sim::Micros;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
-use crate::world::Micros;
 
 /// So many rounds, each within a timeout of the last, are more likely a lease than reads.
 const ROUNDS_OF_LEASE: u32 = 12;

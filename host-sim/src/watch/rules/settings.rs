@@ -4,9 +4,9 @@ use quoring::transport::can::{Gist, Heard};
 use quoring::{Health, NodeId};
 
 use super::{Attendance, Leadership, NORMAL, PerNode, all_nodes};
+use crate::sim::Micros;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
-use crate::world::Micros;
 
 #[derive(Default)]
 pub(crate) struct NodeSettings {

@@ -1,0 +1,142 @@
+//! The test of a user's application.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::PathBuf;
+use std::sync::{Arc, mpsc};
+use std::{env, fs, io};
+
+use embassy_futures::block_on;
+use quoring::Application;
+
+use crate::pictures::RunPicture;
+use crate::sim::client::line_limit;
+use crate::sim::prng::Prng;
+use crate::{Options, Outputs, Subject, Workload, run};
+
+/// The number of commands in each run.
+const COMMANDS: usize = 200;
+
+const SHARED_STATE: &str = "\nnew applications differ, so the nodes probably share their state, as through an `Arc` \
+                            or a static: create one for each node with `quoring_sim::check_with`";
+
+/// Tests an application on simulated clusters, one for each seed. Nodes lose power, links and data
+/// at the worst moments, are replaced, and restore snapshots, while a client sends commands.
+/// `command` returns a command for a random number. The clusters have time stamps, and use version
+/// 0 of the commands.
+///
+/// Each node gets a clone of `application`. If it contains a `HashMap` or an `Arc`, use
+/// [`check_with`].
+///
+/// ```
+/// use quoring::{Application, Response, RestoreError, SaveError, StateReader, StateWriter};
+///
+/// #[derive(Clone, Default)]
+/// struct Counter(u64);
+///
+/// impl Application for Counter {
+///     fn apply(&mut self, command: &[u8]) -> Response {
+///         self.0 += command.iter().map(|&add| u64::from(add)).sum::<u64>();
+///         self.0.to_le_bytes().into()
+///     }
+///
+///     async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
+///         snapshot.write(&self.0.to_le_bytes()).await
+///     }
+///
+///     async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError> {
+///         let mut bytes = [0; 8];
+///         snapshot.fill(&mut bytes).await?;
+///         self.0 = u64::from_le_bytes(bytes);
+///         Ok(())
+///     }
+/// }
+///
+/// quoring_sim::check(Counter::default(), |random| vec![random as u8], 1..=5);
+/// ```
+///
+/// # Panics
+/// - A command or a deadline has different effects on two nodes, or another effect after a restart.
+/// - A restored state is not the one that was saved, or has another deadline.
+/// - A deadline stays after it was handled.
+/// - The application panics, or a command is too long.
+///
+/// The message names the seed, and a web page that shows the run. The same seed gives the same run.
+pub fn check<A>(application: A, command: impl Fn(u64) -> Vec<u8>, seeds: impl IntoIterator<Item = u64>)
+where
+    A: Application + Clone + Send + Sync + 'static,
+{
+    check_update(application, 0, command, seeds);
+}
+
+/// Tests an application like [`check`], on clusters that begin with the version of commands before
+/// `version`. In some runs all nodes get new firmware, and later commands have `version`.
+///
+/// # Panics
+/// See [`check`].
+pub fn check_update<A: Application + Clone + Send + Sync + 'static>(
+    application: A,
+    version: u8,
+    command: impl Fn(u64) -> Vec<u8>,
+    seeds: impl IntoIterator<Item = u64>,
+) {
+    check_with(move || application.clone(), version, command, seeds);
+}
+
+/// Tests an application like [`check_update`], and calls `create` for each start of a node.
+///
+/// Clones of a `HashMap` share its random order, but new ones do not, as on real nodes. So this
+/// finds effects that depend on that order. Such a run differs each time, also with the same seed.
+///
+/// # Panics
+/// See [`check`].
+pub fn check_with<A: Application + 'static>(
+    create: impl Fn() -> A + Send + Sync + 'static,
+    version: u8,
+    command: impl Fn(u64) -> Vec<u8>,
+    seeds: impl IntoIterator<Item = u64>,
+) {
+    let create = Arc::new(create);
+    for seed in seeds {
+        let initial_state = saved(&create());
+        let mut prng = Prng::new(seed, "commands");
+        let commands: Vec<_> = (0..COMMANDS).map(|_| command(prng.next())).collect();
+        let longest = commands.iter().map(Vec::len).max().unwrap_or(0);
+        let create_for_node = Arc::clone(&create);
+        let subject = Subject::with_version(move || create_for_node(), &commands, version);
+        let nodes = [3, 5][prng.below(2) as usize];
+        let options = Options { subject: Some(subject), ..Options::new(seed, nodes, Workload::Lines(commands.into())) };
+        let limit = line_limit(options.node_size().command);
+        assert!(longest <= limit, "a command has {longest} bytes; the simulator takes up to {limit}");
+        let outcome = run(&options, Outputs::default()).expect("the system can start a thread");
+        if !outcome.is_clean() {
+            let cause = if saved(&create()) == initial_state { "" } else { SHARED_STATE };
+            let picture = match draw(&options, version, seed) {
+                Ok(page) => format!("{} shows the run", page.display()),
+                Err(error) => format!("there is no picture of the run: {error}"),
+            };
+            let violations: String = outcome.violations.iter().map(|violation| format!("\n{violation}")).collect();
+            panic!("seed {seed}, {nodes} nodes; {picture}{cause}{violations}");
+        }
+    }
+}
+
+/// Returns the bytes that an application saves; `None` if it fails to.
+fn saved(application: &impl Application) -> Option<Vec<u8>> {
+    let mut bytes = Vec::new();
+    catch_unwind(AssertUnwindSafe(|| block_on(application.save(&mut bytes)))).ok()?.ok()?;
+    Some(bytes)
+}
+
+/// Repeats a run, and returns the path of a web page that shows it.
+fn draw(options: &Options, version: u8, seed: u64) -> io::Result<PathBuf> {
+    let (sender, events) = mpsc::channel();
+    let outcome = run(options, Outputs { events: Some(sender), ..Outputs::default() })?;
+    let command = match version {
+        0 => format!("quoring_sim::check(application, command, [{seed}])"),
+        _ => format!("quoring_sim::check_update(application, {version}, command, [{seed}])"),
+    };
+    let picture = RunPicture::of(command, &outcome, events.try_iter().collect());
+    let page = env::temp_dir().join(format!("quoring-seed-{seed}.html"));
+    fs::write(&page, picture.html())?;
+    Ok(page)
+}

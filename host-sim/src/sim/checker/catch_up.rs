@@ -1,0 +1,56 @@
+//! Progress of a slow follower: a leader does not give up one snapshot after the other while the
+//! follower takes them. Under load, the follower would never catch up.
+
+use std::collections::HashMap;
+
+use quoring_core::wire::{Frame, InstallSnapshot, Message};
+use quoring_core::{LogIndex, NodeId, Term};
+
+use super::CheckResult;
+use crate::sim::node::ELECTION_TIMEOUT;
+
+/// A leader may have begun to save the next snapshot before a transfer, but not again and again.
+const MAX_ABANDONED: u32 = 2;
+
+/// The newest transfer to each node in each term.
+#[derive(Default)]
+pub(super) struct CatchUpChecker(HashMap<(NodeId, Term), Transfer>);
+
+#[derive(Clone, Copy, Default)]
+struct Transfer {
+    last: LogIndex,
+    offset: u64,
+    pipeline: u32,
+    /// When the leader last went on to a later chunk; `None` before that, and after the last one.
+    advanced_at: Option<u64>,
+    /// The number of transfers in a row before this one that the leader gave up as they advanced.
+    abandoned: u32,
+}
+
+impl CatchUpChecker {
+    /// A node starts, and has lost the part of a snapshot that it had.
+    pub(super) fn on_start(&mut self, node: NodeId) {
+        self.0.retain(|(to, _), _| *to != node);
+    }
+
+    pub(super) fn check_frame(&mut self, frame: &Frame<'_>, now: u64) -> CheckResult {
+        let Message::InstallSnapshot(InstallSnapshot { snapshot, offset, data, pipeline }) = frame.message else {
+            return Ok(());
+        };
+        let transfer = self.0.entry((frame.to, frame.term)).or_default();
+        let last = snapshot.last.index;
+        if transfer.pipeline != pipeline {
+            // After a recovery request, even a late one, the leader probes the log again first.
+            let is_replaced = transfer.last != last && pipeline == transfer.pipeline.wrapping_add(1);
+            let has_advanced = transfer.advanced_at.is_some_and(|at| now - at < ELECTION_TIMEOUT.0);
+            let abandoned = if is_replaced && has_advanced { transfer.abandoned + 1 } else { 0 };
+            *transfer = Transfer { last, offset, pipeline, advanced_at: None, abandoned };
+        } else if transfer.offset != offset {
+            let is_last_chunk = offset + data.len() as u64 == snapshot.length;
+            transfer.advanced_at = (transfer.offset < offset && !is_last_chunk).then_some(now);
+            transfer.offset = offset;
+        }
+        let (count, to) = (transfer.abandoned, frame.to);
+        require!(count <= MAX_ABANDONED, "gave up {count} snapshots in a row while node {to} was taking them")
+    }
+}
