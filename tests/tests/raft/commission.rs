@@ -1,4 +1,4 @@
-//! A person confirms the first start. `drivers/tests/nodes/commission.rs` tests whole nodes.
+//! A person confirms the first start. `tests/tests/nodes/commission.rs` tests whole nodes.
 
 use quoring_core::{CommissionError, Generations, Raft, Wait};
 use quoring_tests::{Cluster, Id, Settings, THREE, node};

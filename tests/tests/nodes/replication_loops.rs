@@ -1,6 +1,6 @@
 //! Replication loops of a user's own, such as that of the example `multicast`.
 
-#[path = "../../examples/multicast/replicate.rs"]
+#[path = "../../../drivers/examples/multicast/replicate.rs"]
 mod example;
 
 use std::future::poll_fn;

@@ -1,6 +1,6 @@
 //! The valve of the guide: the timer of the cluster, and the local one.
 
-#[path = "../../examples/valve/valve.rs"]
+#[path = "../../../drivers/examples/valve/valve.rs"]
 mod example;
 
 use quoring::testing::Cluster;

@@ -165,7 +165,7 @@ fn the_guide_has_each_cause_with_its_remedy() {
         let (what, remedy) = sentence.split_once(": ").unwrap_or((&sentence, ""));
         format!("| {} | `{name}` | {what} | {remedy} |\n", cause.0).replace("|  |", "| |")
     });
-    assert_published(include_str!("../../guide/diagnosis.md"), &rows.collect::<String>());
+    assert_published(include_str!("../../../drivers/guide/diagnosis.md"), &rows.collect::<String>());
 }
 
 #[test]
@@ -189,7 +189,7 @@ fn health_frames_have_the_documented_bytes() {
     let alone = Health { missing, present, lasts: true, last, count: 3, ..alone };
     for (end_of_title, health) in [("no trouble", leader), ("in a row", alone)] {
         let bytes = health.encode().map(|byte| format!("{byte:02x}")).join(" ");
-        assert_published(include_str!("../../LINKS.md"), &format!("{end_of_title}\n{bytes}\n```"));
+        assert_published(include_str!("../../../drivers/LINKS.md"), &format!("{end_of_title}\n{bytes}\n```"));
         assert_eq!(Health::decode(&health.encode()), Some(health));
     }
 }
