@@ -16,7 +16,7 @@ use quoring_ring::DEFAULT_CRC32C;
 pub use self::settings::{Settings, THREE};
 use crate::disk::Disk;
 use crate::network::{Network, names_link};
-use crate::node::{Node, NodeMemory};
+use crate::node::Node;
 use crate::oracle::Oracle;
 use crate::replicator::FrameBuilder;
 use crate::{CLUSTER, Id, InFlight, encode, envelope, ids, ms, node};
@@ -28,7 +28,7 @@ pub struct Cluster {
     /// The true time. Each node has a clock of its own.
     pub now: Instant,
     /// All nodes but the witness.
-    pub nodes: BTreeMap<Id, Node<'static>>,
+    pub nodes: BTreeMap<Id, Node>,
     /// The witness, whose vote is durable at once.
     pub witness: Option<Witness>,
     pub network: Network,
@@ -88,7 +88,7 @@ impl Cluster {
     }
 
     /// Gives a node an input at the time of its clock, and handles its outputs.
-    pub fn input<T>(&mut self, id: Id, input: impl FnOnce(&mut Node<'static>, Instant) -> T) -> T {
+    pub fn input<T>(&mut self, id: Id, input: impl FnOnce(&mut Node, Instant) -> T) -> T {
         let now = self.clock(id);
         let result = input(&mut self[id], now);
         self.process_outputs(id);
@@ -96,14 +96,14 @@ impl Cluster {
     }
 
     /// Calls the core of a running node, and handles its outputs.
-    pub fn call<T>(&mut self, id: Id, call: impl FnOnce(&mut Raft<'static>, Instant) -> T) -> T {
+    pub fn call<T>(&mut self, id: Id, call: impl FnOnce(&mut Raft<'_>, Instant) -> T) -> T {
         self.input(id, |node, now| node.call(|raft| call(raft, now)))
     }
 
-    /// Starts a node from what its disk holds. Its memory is never freed.
+    /// Starts a node from what its disk holds.
     pub fn start(&mut self, id: Id) {
         let settings = self.settings;
-        self.input(id, |node, now| node.start(Box::leak(Box::new(NodeMemory::new(&settings))), &settings, now));
+        self.input(id, |node, now| node.start(&settings, now));
     }
 
     /// Cuts the power of a node; see [`Node::crash`].
@@ -187,7 +187,7 @@ impl Cluster {
     /// Advances the time to the deadline of a node and fires it. No other node notices.
     pub fn time_out(&mut self, id: Id) {
         self.now = self.now.max(self[id].deadline().expect("a deadline"));
-        self.call(id, Raft::handle_timeout);
+        self.call(id, |raft, now| raft.handle_timeout(now));
     }
 
     /// Advances the time, fires the deadlines of these nodes if they are due, and only then
@@ -269,7 +269,7 @@ impl Cluster {
         self[id].clock(self.now)
     }
 
-    pub fn running(&self) -> impl Iterator<Item = &Node<'static>> {
+    pub fn running(&self) -> impl Iterator<Item = &Node> {
         self.nodes.values().filter(|node| node.is_running())
     }
 
@@ -309,15 +309,15 @@ impl Cluster {
 }
 
 impl Index<Id> for Cluster {
-    type Output = Node<'static>;
+    type Output = Node;
 
-    fn index(&self, id: Id) -> &Node<'static> {
+    fn index(&self, id: Id) -> &Node {
         &self.nodes[&id]
     }
 }
 
 impl IndexMut<Id> for Cluster {
-    fn index_mut(&mut self, id: Id) -> &mut Node<'static> {
+    fn index_mut(&mut self, id: Id) -> &mut Node {
         self.nodes.get_mut(&id).expect("a node of the cluster")
     }
 }

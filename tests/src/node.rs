@@ -1,25 +1,26 @@
 //! A test node: a core with its ring buffer, the records that wait to be written, and the disk.
 
+mod memory;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 
-use quoring_core::{
-    Changes, Chunk, ChunkResult, Handled, Instant, Late, LogIndex, NodeSet, Progress, Raft, Role, Snapshot, Status,
-};
-use quoring_ring::{Applier, Checksum, Flusher, Handles, Origin, Position, Reader, Record, Records, Storage};
+use quoring_core::{Changes, Chunk, ChunkResult, Handled, Instant, LogIndex, NodeSet, Raft, Role, Snapshot, Status};
+use quoring_ring::{Position, Reader, Record, Records};
 
+use self::memory::{OwnedParts, Parts};
 use crate::disk::Disk;
 use crate::log::{AppState, Log};
-use crate::{Id, Settings};
+use crate::{Id, Settings, node};
 
 /// A node, which is running or down.
 #[derive(Default)]
-pub struct Node<'m> {
+pub struct Node {
     pub id: Id,
     /// What survives a power cut.
     pub disk: Disk,
     /// What does not.
-    pub running: Option<Running<'m>>,
+    pub running: Option<Running>,
     /// The drift of its clock in parts per million. Set it before the node starts.
     pub drift: i64,
     /// Whether it flushes, applies and stores snapshot chunks only when the test says so.
@@ -29,11 +30,8 @@ pub struct Node<'m> {
 }
 
 /// The volatile state of a running node.
-pub struct Running<'m> {
-    pub raft: &'m mut Raft<'m>,
-    pub reader: Reader<'m>,
-    flusher: Flusher<'m>,
-    applier: Applier<'m>,
+pub struct Running {
+    parts: OwnedParts,
     /// The log with everything that was accepted, durable or not.
     pub log: Log,
     /// The accepted records that the core does not know to be durable. Entries have an index.
@@ -58,62 +56,22 @@ pub struct Running<'m> {
     scratch: Vec<u8>,
 }
 
-/// The memory of a running node.
-pub struct NodeMemory<'m> {
-    ring: Box<dyn Ring>,
-    peers: Vec<Progress>,
-    forward_buffer: Vec<u8>,
-    raft: Late<Raft<'m>>,
-}
-
-/// A ring buffer whose size is chosen at run time.
-trait Ring {
-    fn handles(&mut self, origin: Origin, checksum: Checksum) -> Handles<'_>;
-}
-
-impl<const UNITS: usize, const SLOTS: usize> Ring for Storage<UNITS, SLOTS> {
-    fn handles(&mut self, origin: Origin, checksum: Checksum) -> Handles<'_> {
-        self.split(origin, checksum)
-    }
-}
-
-impl NodeMemory<'_> {
-    pub fn new(settings: &Settings) -> Self {
-        let ring: Box<dyn Ring> = match settings.ring {
-            (16, 8) => Box::new(Storage::<16, 8>::new()),
-            (32, 8) => Box::new(Storage::<32, 8>::new()),
-            (64, 8) => Box::new(Storage::<64, 8>::new()),
-            (64, 16) => Box::new(Storage::<64, 16>::new()),
-            (128, 32) => Box::new(Storage::<128, 32>::new()),
-            (256, 64) => Box::new(Storage::<256, 64>::new()),
-            (1024, 256) => Box::new(Storage::<1024, 256>::new()),
-            size => panic!("add {size:?} to the sizes of rings"),
-        };
-        let peers = vec![Progress::EMPTY; settings.nodes().len() as usize - 1];
-        Self { ring, peers, forward_buffer: vec![0; settings.forward_buffer], raft: Late::Empty }
-    }
-}
-
-impl<'m> Node<'m> {
+impl Node {
     /// Starts the node from what its disk holds.
-    pub fn start(&mut self, memory: &'m mut NodeMemory<'m>, settings: &Settings, now: Instant) {
-        let (config, recovered) = (settings.config(self.id), self.disk.recover());
-        let (origin, checksum) = (recovered.origin(config.origin), Checksum::new(config.cluster.0, config.crc));
-        let Handles { writer, flusher, applier, reader } = memory.ring.handles(origin, checksum);
-        let raft = Raft::new(&mut memory.raft, config, settings.frame, recovered, writer, &mut memory.peers, now);
-        let raft = raft.expect("a valid configuration");
-        raft.restore_promise(now, self.disk.promise);
-        if settings.has_generations && !settings.released.contains(config.id) {
-            raft.use_generations(&self.disk.generations());
-            raft.restore_commit(self.disk.committed);
-        }
-        raft.handle_capacity(&self.disk.capacity());
+    pub fn start(&mut self, settings: &Settings, now: Instant) {
+        let mut parts = OwnedParts::start(self.id, settings, self.disk.recover(), now);
+        let observed = parts.change(|Parts { raft, .. }| {
+            raft.restore_promise(now, self.disk.promise);
+            if settings.has_generations && !settings.released.contains(node(self.id)) {
+                raft.use_generations(&self.disk.generations());
+                raft.restore_commit(self.disk.committed);
+            }
+            raft.handle_capacity(&self.disk.capacity());
+            (raft.status(), raft.poll_timeout())
+        });
         self.running = Some(Running {
-            observed: (raft.status(), raft.poll_timeout()),
-            raft,
-            reader,
-            flusher,
-            applier,
+            parts,
+            observed,
             log: self.disk.log.clone(),
             pending: VecDeque::new(),
             flushed: 0,
@@ -126,7 +84,7 @@ impl<'m> Node<'m> {
             forwarder_changes: 0,
             scratch: vec![0; settings.ring.0 * 8 + 64],
         });
-        self.call(|raft| raft.set_forward_buffer(&mut memory.forward_buffer, settings.pipelines_forwarding));
+        self.call(|_| ());
     }
 
     /// Cuts the power. Of the records that the core does not know to be durable, the first `kept`
@@ -140,9 +98,9 @@ impl<'m> Node<'m> {
     }
 
     /// Calls the core, and checks what it reports.
-    pub fn call<T>(&mut self, call: impl FnOnce(&mut Raft<'m>) -> T) -> T {
+    pub fn call<T>(&mut self, call: impl FnOnce(&mut Raft<'_>) -> T) -> T {
         let running = self.running.as_mut().expect("the node runs");
-        let result = call(running.raft);
+        let result = running.call(call);
         running.take_changes();
         running.take_records(&self.disk);
         result
@@ -153,15 +111,15 @@ impl<'m> Node<'m> {
     pub fn receive(&mut self, now: Instant, bytes: &[u8]) {
         let Some(running) = &mut self.running else { return };
         for _ in 0..bytes.len() + 2 {
-            match running.raft.handle_message(now, bytes) {
+            match running.call(|raft| raft.handle_message(now, bytes)) {
                 Ok(Handled::NeedsFingerprint(index)) => {
                     match self.disk.fingerprint(index) {
-                        Some(fingerprint) => running.raft.provide_fingerprint(index, fingerprint),
-                        None => assert!(index <= running.raft.log_start(), "the disk lacks entry {index}"),
+                        Some(fingerprint) => running.call(|raft| raft.provide_fingerprint(index, fingerprint)),
+                        None => assert!(index <= running.raft().log_start(), "the disk lacks entry {index}"),
                     }
                     continue;
                 }
-                Ok(Handled::CommittedConflict(_) | Handled::DuplicateId) => running.raft.halt(),
+                Ok(Handled::CommittedConflict(_) | Handled::DuplicateId) => running.call(|raft| raft.halt()),
                 Ok(Handled::Chunk(chunk)) => running.chunk = Some((chunk, bytes[chunk.at..][..chunk.len].into(), None)),
                 Ok(Handled::Done) | Err(_) => {}
             }
@@ -215,7 +173,7 @@ impl<'m> Node<'m> {
         let running = self.running.as_mut()?;
         let records = Some(records.min(running.pending.len())).filter(|&records| records > 0)?;
         let bytes = running.pending.iter().take(records).map(|(bytes, _)| bytes.len()).sum();
-        let batch = running.flusher.gather(&mut running.scratch[..bytes]);
+        let batch = running.parts.change(|parts| parts.flusher.gather(&mut running.scratch[..bytes]));
         assert_eq!(batch.bytes, bytes, "the flusher gathers part of a record");
         running.writes.insert(number, (batch.end, running.flushed + records));
         Some(())
@@ -235,9 +193,9 @@ impl<'m> Node<'m> {
     pub fn complete_unreported(&mut self, number: u32) -> usize {
         let running = self.running.as_mut().expect("the node runs");
         let (end, end_record) = running.writes.remove(&number).expect("a write that is not complete");
-        let (before, done) = (running.reader.flushed(), end_record.saturating_sub(running.flushed));
-        running.flusher.publish(end);
-        assert_eq!(running.reader.flushed() != before, done > 0, "`flushed` moves only if records became durable");
+        let (before, done) = (running.reader().flushed(), end_record.saturating_sub(running.flushed));
+        running.parts.change(|parts| parts.flusher.publish(end));
+        assert_eq!(running.reader().flushed() != before, done > 0, "`flushed` moves only if records became durable");
         running.flushed += done;
         running.pending.drain(..done).for_each(|(bytes, _)| self.disk.push(bytes));
         done
@@ -253,17 +211,17 @@ impl<'m> Node<'m> {
     pub fn apply(&mut self) -> Vec<AppState> {
         let states: Vec<_> = std::iter::from_fn(|| self.running.as_mut()?.apply_next(&self.disk)).collect();
         if !states.is_empty() {
-            self.call(Raft::handle_applied);
+            self.call(|raft| raft.handle_applied());
         }
         states
     }
 
-    pub fn running(&self) -> &Running<'m> {
+    pub fn running(&self) -> &Running {
         self.running.as_ref().expect("the node runs")
     }
 
-    pub fn raft(&self) -> &Raft<'m> {
-        self.running().raft
+    pub fn raft(&self) -> &Raft<'_> {
+        self.running().raft()
     }
 
     pub fn status(&self) -> Status {
@@ -294,26 +252,39 @@ impl<'m> Node<'m> {
 
     /// Returns the true time of its next deadline.
     pub fn deadline(&self) -> Option<Instant> {
-        Some(self.true_time(self.running.as_ref()?.raft.poll_timeout()?))
+        Some(self.true_time(self.running.as_ref()?.raft().poll_timeout()?))
     }
 
     /// Returns the true time at which the output lease ends that its application sees.
     pub fn lease_end(&self) -> Instant {
-        self.true_time(Instant(self.running.as_ref().map_or(0, |running| running.reader.lease())))
+        self.true_time(Instant(self.running.as_ref().map_or(0, |running| running.reader().lease())))
     }
 }
 
-impl Running<'_> {
+impl Running {
+    pub fn raft(&self) -> &Raft<'_> {
+        &self.parts.borrow_dependent().raft
+    }
+
+    pub fn reader(&self) -> Reader<'_> {
+        self.parts.borrow_dependent().reader
+    }
+
+    /// Calls the core. Unlike [`Node::call`], it leaves the changes and the records to the caller.
+    pub fn call<T>(&mut self, call: impl FnOnce(&mut Raft<'_>) -> T) -> T {
+        self.parts.change(|parts| call(&mut parts.raft))
+    }
+
     /// Restores the newest snapshot or applies the next entry, if one of these is possible.
     fn apply_next(&mut self, disk: &Disk) -> Option<AppState> {
         let index = self.application.after.index.next();
-        if let Some(snapshot) = self.raft.snapshot().copied().filter(|newest| newest.last.index >= index) {
+        if let Some(snapshot) = self.raft().snapshot().copied().filter(|newest| newest.last.index >= index) {
             let bytes = disk.read_snapshot(&snapshot).expect("the disk lacks the newest snapshot");
             self.application = AppState::restore(bytes).expect("a snapshot of this application");
-            self.raft.handle_snapshot_restored(snapshot.last.index);
-        } else if self.reader.committed(index.0) >= index.0 {
-            let bytes = match self.applier.reader().copy(index.0, &mut self.scratch) {
-                Ok(copied) if copied.position.precedes(self.reader.flushed()) => &self.scratch[..copied.size],
+            self.call(|raft| raft.handle_snapshot_restored(snapshot.last.index));
+        } else if self.reader().committed(index.0) >= index.0 {
+            let bytes = match self.parts.borrow_dependent().applier.reader().copy(index.0, &mut self.scratch) {
+                Ok(copied) if copied.position.precedes(self.reader().flushed()) => &self.scratch[..copied.size],
                 Ok(_) => return None,
                 Err(_) => {
                     self.read_from_store += 1;
@@ -324,19 +295,20 @@ impl Running<'_> {
         } else {
             return None;
         }
-        self.applier.publish(self.application.after.index.0);
+        self.parts.change(|parts| parts.applier.publish(self.application.after.index.0));
         Some(self.application)
     }
 
     /// Checks that the core reports each change of what drivers read only after a report.
     fn take_changes(&mut self) {
-        let (changes, new, deadline) = (self.raft.take_changes(), self.raft.status(), self.raft.poll_timeout());
+        let changes = self.call(|raft| raft.take_changes());
+        let (new, deadline) = (self.raft().status(), self.raft().poll_timeout());
         let (old, armed) = std::mem::replace(&mut self.observed, (new, deadline));
         let shown =
             |status: Status| (status.role, status.leader.zip(Some(status.term)), status.members, status.is_recovering);
         for (what, flag, has_changed) in [
             ("an earlier deadline", Changes::DEADLINE, deadline.is_some() && deadline < armed),
-            ("lost leadership", Changes::RESIGNED, old.role == Role::Leader && self.raft.leads() != Some(old.term)),
+            ("lost leadership", Changes::RESIGNED, old.role == Role::Leader && self.raft().leads() != Some(old.term)),
             ("another leader", Changes::LEADER, (old.term, old.leader) != (new.term, new.leader)),
             ("another status", Changes::STATUS, shown(old) != shown(new)),
             ("accepted records", Changes::ACCEPTED, old.accepted != new.accepted),
@@ -351,7 +323,7 @@ impl Running<'_> {
 
     /// Adds newly accepted records to the log, and checks that earlier ones did not change.
     fn take_records(&mut self, disk: &Disk) {
-        let batch = self.flusher.gather(&mut self.scratch);
+        let batch = self.parts.change(|parts| parts.flusher.gather(&mut self.scratch));
         for (place, record) in Records::new(&self.scratch[..batch.bytes]).enumerate() {
             let record = record.expect("the ring holds whole records");
             if let Some((known, _)) = self.pending.get(place) {
@@ -368,7 +340,7 @@ impl Running<'_> {
 }
 
 /// The status line of scripts: `1 leads term 3: .. 1-2 | 3-3, committed 2, snapshot 1`.
-impl fmt::Display for Node<'_> {
+impl fmt::Display for Node {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let snapshot = |last: LogIndex| if last.0 > 0 { format!(", snapshot {last}") } else { String::new() };
         let Some(running) = &self.running else {

@@ -15,7 +15,7 @@ use crate::log::{AppState, Log};
 use crate::node::Node;
 use crate::{Id, InFlight, node};
 
-type Nodes = BTreeMap<Id, Node<'static>>;
+type Nodes = BTreeMap<Id, Node>;
 
 /// The checks, with everything that they must remember.
 #[derive(Default)]
@@ -101,11 +101,11 @@ impl Oracle {
             self.seen.remove(&id);
             return;
         };
-        running.raft.assert_invariants();
+        running.raft().assert_invariants();
         let (status, log, covered) = (node.status(), &running.log, disk.covered());
         let check = |holds: bool, what: &str| assert!(holds, "{what}: {status:?}");
         let contradicts = disk.log.get(covered.index).is_some_and(|entry| entry.state.after != covered);
-        let may_purge = running.raft.purgeable() >= covered.index;
+        let may_purge = running.raft().purgeable() >= covered.index;
         check(!contradicts || !may_purge, "the entry that contradicts the snapshot may be purged before the reset");
         let is_reset = running.pending.is_empty() && disk.log.start() == covered.index && !node.has_chunk();
         check(!is_reset || may_purge, "entries stay on the disk although the log was reset after them");
@@ -231,7 +231,7 @@ impl Oracle {
 
     /// Checks a read that began when everything up to `committed` was committed, and that sees
     /// everything up to `index`.
-    pub fn check_read(&self, node: &Node<'_>, committed: LogIndex, index: LogIndex) {
+    pub fn check_read(&self, node: &Node, committed: LogIndex, index: LogIndex) {
         let status @ Status { id, .. } = node.status();
         assert!(
             committed <= index,

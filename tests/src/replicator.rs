@@ -17,22 +17,22 @@ pub struct FrameBuilder {
 
 impl FrameBuilder {
     /// Asks the core what to send.
-    pub fn plan(sender: &mut Node<'_>, now: Instant, peer: Id, size: usize) -> Option<Self> {
+    pub fn plan(sender: &mut Node, now: Instant, peer: Id, size: usize) -> Option<Self> {
         let mut frame = vec![0; size];
-        let plan = sender.running.as_mut()?.raft.poll_transmit(now, node(peer), &mut frame)?;
+        let plan = sender.running.as_mut()?.call(|raft| raft.poll_transmit(now, node(peer), &mut frame))?;
         Some(Self { frame, plan, at: APPEND_HEADER })
     }
 
     /// Copies the next entry into the frame. Returns whether there was one, and `None` if it has
     /// left the ring buffer.
-    pub fn copy(&mut self, sender: &Node<'_>) -> Option<bool> {
+    pub fn copy(&mut self, sender: &Node) -> Option<bool> {
         let start = match self.plan {
             Transmit::FromRing(batch) if self.at < batch.len => {
                 batch.start.advanced(((self.at - batch.offset) / UNIT) as u32)
             }
             _ => return Some(false),
         };
-        let (reader, rest) = (sender.running().reader, &mut self.frame[self.at..]);
+        let (reader, rest) = (sender.running().reader(), &mut self.frame[self.at..]);
         reader.copy_span(start, &mut rest[..HEADER]).ok()?;
         let size = Header::decode(rest).ok()?.size();
         reader.copy_span(start, &mut rest[..size]).ok()?;
@@ -41,7 +41,7 @@ impl FrameBuilder {
     }
 
     /// Copies the rest and checks the plan. Returns the frame, or why it must not be sent.
-    pub fn finish(mut self, sender: &mut Node<'_>, now: Instant) -> Result<Vec<u8>, &'static str> {
+    pub fn finish(mut self, sender: &mut Node, now: Instant) -> Result<Vec<u8>, &'static str> {
         let len = match self.plan {
             Transmit::Frame(len) => Some(len),
             Transmit::FromStore(batch) => self.read_entries(sender, now, &batch),
@@ -50,10 +50,10 @@ impl FrameBuilder {
                 while self.copy(sender) == Some(true) {}
                 let running = sender.running.as_mut().expect("the node runs");
                 if self.at != batch.len {
-                    running.raft.retry_from_store(now, &batch);
+                    running.call(|raft| raft.retry_from_store(now, &batch));
                     return Err("an entry has left the ring");
                 }
-                (running.reader.leading() == batch.term.0).then_some(batch.len)
+                (running.reader().leading() == batch.term.0).then_some(batch.len)
             }
         };
         self.frame.truncate(len.ok_or("the plan is out of date")?);
@@ -61,15 +61,15 @@ impl FrameBuilder {
     }
 
     /// Copies as many entries from the store as fit. Returns the length of the frame.
-    fn read_entries(&mut self, sender: &mut Node<'_>, now: Instant, batch: &StoreBatch) -> Option<usize> {
+    fn read_entries(&mut self, sender: &mut Node, now: Instant, batch: &StoreBatch) -> Option<usize> {
         let (running, disk) = (sender.running.as_mut()?, &sender.disk);
         let (mut last, mut bytes) = (batch.first.previous(), 0);
         let Some(prev_fingerprint) = batch.prev_fingerprint.or_else(|| disk.fingerprint(last)) else {
-            assert!(last <= running.raft.log_start(), "the store lacks entry {last}, which was not purged");
+            assert!(last <= running.raft().log_start(), "the store lacks entry {last}, which was not purged");
             return None;
         };
         if batch.first <= batch.last && disk.read(batch.first).is_none() {
-            let is_gone = running.reader.leading() != batch.term.0 || batch.first <= running.raft.log_start();
+            let is_gone = running.reader().leading() != batch.term.0 || batch.first <= running.raft().log_start();
             assert!(is_gone, "the store lacks entry {}, which was not purged", batch.first);
             return None;
         }
@@ -79,16 +79,16 @@ impl FrameBuilder {
             self.frame[batch.offset + bytes..][..record.len()].copy_from_slice(record);
             (last, bytes) = (last.next(), bytes + record.len());
         }
-        running.raft.finish_append(now, batch, prev_fingerprint, last, bytes, &mut self.frame)
+        running.call(|raft| raft.finish_append(now, batch, prev_fingerprint, last, bytes, &mut self.frame))
     }
 
     /// Copies a chunk of the snapshot, unless a newer one has replaced it.
-    fn read_chunk(&mut self, sender: &mut Node<'_>, now: Instant, batch: &ChunkBatch) -> Option<usize> {
+    fn read_chunk(&mut self, sender: &mut Node, now: Instant, batch: &ChunkBatch) -> Option<usize> {
         let Some(bytes) = sender.disk.read_snapshot(&batch.snapshot) else {
             assert_ne!(sender.raft().snapshot(), Some(&batch.snapshot), "the disk lacks the newest snapshot");
             return None;
         };
         self.frame[CHUNK_HEADER..][..batch.len].copy_from_slice(&bytes[batch.offset as usize..][..batch.len]);
-        sender.running.as_mut()?.raft.finish_chunk(now, batch, &mut self.frame)
+        sender.running.as_mut()?.call(|raft| raft.finish_chunk(now, batch, &mut self.frame))
     }
 }

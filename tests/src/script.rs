@@ -126,7 +126,7 @@ impl Cluster {
             "replace" => self.for_nodes(words, |cluster, id| _ = cluster.replace(id, Disk::default())),
             "halt" => self.for_nodes(words, |cluster, id| cluster.call(id, |raft, _| raft.halt())),
             "timeout" => self.for_nodes(words, Self::time_out),
-            "suspect" => self.for_nodes(words, |cluster, id| cluster.call(id, Raft::suspect_leader)),
+            "suspect" => self.for_nodes(words, |cluster, id| cluster.call(id, |raft, now| raft.suspect_leader(now))),
             "apply" => self.for_nodes(words, Self::apply),
             "status" => self.for_nodes(words, |cluster, id| cluster.lines.push(cluster[id].to_string())),
             "wait" => self.now = self.now + ms(words.parse()),
@@ -203,11 +203,17 @@ impl Cluster {
             }
             "read" => show(self.read(id), |read| format!("r{read}")),
             "transfer" => {
-                let transfer = if words.has("at-once") { Raft::transfer_at_once } else { Raft::transfer };
+                let is_at_once = words.has("at-once");
                 let to = words.has("to").then(|| node(words.parse()));
-                show(self.call(id, |raft, now| transfer(raft, now, to)), |to| format!("transfers leadership to {to}"))
+                let transfer = |raft: &mut Raft<'_>, now| match is_at_once {
+                    true => raft.transfer_at_once(now, to),
+                    false => raft.transfer(now, to),
+                };
+                show(self.call(id, transfer), |to| format!("transfers leadership to {to}"))
             }
-            "open-forwarder" => show(self.call(id, Raft::open_forwarder), |client| format!("client {client}")),
+            "open-forwarder" => {
+                show(self.call(id, |raft, now| raft.open_forwarder(now)), |client| format!("client {client}"))
+            }
             "forward" => {
                 let texts: Vec<_> = words.0.drain(..).map(str::as_bytes).collect();
                 show(self.forward(id, &texts), |first| format!("commands from {first} on"))
@@ -358,7 +364,7 @@ fn show<T>(result: Result<T, impl Display>, text: impl FnOnce(T) -> String) -> S
 
 /// Returns the first pending records: `3-1` is an entry, `vote for 1 in term 3` a vote, `term 3,
 /// incarnation 2` a new incarnation, and `reset to 3-1` the reset of the log to a snapshot.
-fn show_pending(node: &Node<'_>, records: usize) -> String {
+fn show_pending(node: &Node, records: usize) -> String {
     let show = |(bytes, index): &(Vec<u8>, Option<LogIndex>)| {
         let record = Record::parse(bytes).expect("a whole record");
         let (header, term) = (record.header, record.header.term);

@@ -4,9 +4,7 @@
 use std::collections::BTreeMap;
 
 use quoring_core::wire::Message;
-use quoring_core::{
-    CloseReason, Duration, EntryId, Event, ForwarderState, HardState, Instant, LogIndex, Raft, Role, Term,
-};
+use quoring_core::{CloseReason, Duration, EntryId, Event, ForwarderState, HardState, Instant, LogIndex, Role, Term};
 use quoring_ring::Record;
 
 use crate::model::{Entry, Model, Written};
@@ -226,7 +224,7 @@ impl TracePlayer {
             Verb::Read if cluster.read(id).is_ok() && !cluster[id].is_leader() => {
                 model.for_each(Model::new_incarnation)
             }
-            Verb::OpenForwarder if cluster.call(id, Raft::open_forwarder).is_ok() => {
+            Verb::OpenForwarder if cluster.call(id, |raft, now| raft.open_forwarder(now)).is_ok() => {
                 model.for_each(Model::new_incarnation)
             }
             Verb::CloseForwarder => cluster.call(id, |raft, _| raft.close_forwarder(CloseReason::ByClient)),
@@ -264,8 +262,7 @@ impl TracePlayer {
 
     fn deliver(&mut self, place: usize) {
         let (frame, cluster) = (self.cluster.network.frames[place].clone(), &mut self.cluster);
-        let observe =
-            |node: &Node<'_>| node.is_running().then(|| (node.status(), node.raft().refusals().stale_response));
+        let observe = |node: &Node| node.is_running().then(|| (node.status(), node.raft().refusals().stale_response));
         let (id, before) = (frame.to, observe(&cluster[frame.to]));
         if cluster[id].has_chunk() {
             return;
@@ -334,7 +331,7 @@ impl TracePlayer {
 }
 
 /// Returns the pending records of a node in the form of the model.
-fn written(node: &Node<'_>) -> Vec<Written> {
+fn written(node: &Node) -> Vec<Written> {
     let mut incarnation = node.disk.hard_state().incarnation;
     let read = |(bytes, index): &(Vec<u8>, Option<LogIndex>)| {
         let record = Record::parse(bytes).expect("a whole record");

@@ -105,7 +105,7 @@ impl Cluster {
         clients.reads.retain_mut(|read| {
             let is_notified =
                 read.node == id && read.checked_at.replace(running.client_changes) != Some(running.client_changes);
-            match is_notified.then(|| running.raft.poll_read(read.round)).flatten() {
+            match is_notified.then(|| running.raft().poll_read(read.round)).flatten() {
                 None => return true,
                 Some(Ok(index)) => {
                     oracle.check_read(&nodes[&id], read.committed, index);
@@ -119,7 +119,7 @@ impl Cluster {
             }
             false
         });
-        let new = running.raft.forwarder();
+        let new = running.raft().forwarder();
         let before = clients.forwarders.insert(id, (new, running.forwarder_changes));
         let old = before.map(|(old, _)| old).filter(|old| old.client == new.client);
         let (state, accepted) = old.map_or((ForwarderState::Unused, 0), |old| (old.state, old.accepted));
@@ -131,7 +131,7 @@ impl Cluster {
             );
         }
         if new.accepted != accepted {
-            oracle.check_forwarded(running.raft.term(), &new);
+            oracle.check_forwarded(running.raft().term(), &new);
             clients.forwarded += new.accepted.wrapping_sub(accepted);
         }
     }

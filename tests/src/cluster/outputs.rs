@@ -42,8 +42,8 @@ impl Cluster {
         use Event::{BecameFollower, ElectionStarted, PreVoteStarted, VoteGranted};
         let Some(running) = self.nodes.get_mut(&id).and_then(|node| node.running.as_mut()) else { return };
         // Some tests use the smallest frames on purpose.
-        for event in
-            std::iter::from_fn(|| running.raft.poll_event()).filter(|event| *event != Event::NoSpaceForSessions)
+        for event in std::iter::from_fn(|| running.call(|raft| raft.poll_event()))
+            .filter(|event| *event != Event::NoSpaceForSessions)
         {
             let is_minor = matches!(
                 event,
@@ -83,7 +83,7 @@ impl Cluster {
     /// Whether the core reports that it has more for this peer.
     fn has_more(&mut self, id: Id, peer: Id) -> bool {
         let running = self[id].running.as_mut().expect("the node runs");
-        let peers = running.raft.take_changes().peers;
+        let peers = running.call(|raft| raft.take_changes()).peers;
         running.pending_peers = running.pending_peers.union(peers.without(node(peer)));
         peers.contains(node(peer))
     }
@@ -97,7 +97,10 @@ impl Cluster {
     /// share it. Returns whether the core had a plan.
     fn send_next(&mut self, id: Id, peer: Id, last: &mut Option<(RingBatch, Vec<u8>)>) -> bool {
         if let Some((batch, frame)) = last.as_mut().filter(|_| self.settings.shares_appends)
-            && self[id].running.as_mut().is_some_and(|running| running.raft.share_append(batch, node(peer), frame))
+            && self[id]
+                .running
+                .as_mut()
+                .is_some_and(|running| running.call(|raft| raft.share_append(batch, node(peer), frame)))
         {
             self.shared_appends += 1;
             self.send(id, peer, frame.clone());

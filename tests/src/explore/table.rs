@@ -19,7 +19,7 @@ use super::symmetry::Images;
 use super::{Cause, Input};
 use crate::disk::Disk;
 use crate::log::LogEntry;
-use crate::node::{Node, NodeMemory};
+use crate::node::Node;
 use crate::replicator::FrameBuilder;
 use crate::{BOOTSTRAP_ID, CLUSTER, Id, InFlight, Settings, hash, node, used_board_record};
 
@@ -229,13 +229,12 @@ impl Table {
     }
 
     /// Starts a node and gives it these inputs. `see` gets it, with the frame of the last input.
-    fn play<T>(&self, start: usize, inputs: &[Input], see: impl FnOnce(&mut Node<'_>, Option<Vec<u8>>) -> T) -> T {
+    fn play<T>(&self, start: usize, inputs: &[Input], see: impl FnOnce(&mut Node, Option<Vec<u8>>) -> T) -> T {
         let Start(board, restarts, disk) = &self.starts[start];
         // With these seeds, all starts of a node have different instance numbers.
         let settings = Settings { seed: 6 + u64::from(*restarts) + 32 * u64::from(board.number), ..self.settings };
-        let mut memory = NodeMemory::new(&settings);
         let (mut node, mut sent) = (Node { id: board.id, disk: disk.clone(), ..Node::default() }, None);
-        node.start(&mut memory, &settings, NOW);
+        node.start(&settings, NOW);
         for &input in inputs {
             node.call(|raft| raft.normalize(NOW));
             sent = None;
@@ -296,7 +295,7 @@ impl Table {
     }
 }
 
-fn send(sender: &mut Node<'_>, to: Id, cause: Cause, size: usize) -> Option<Vec<u8>> {
+fn send(sender: &mut Node, to: Id, cause: Cause, size: usize) -> Option<Vec<u8>> {
     if cause == Cause::Silence {
         sender.call(|raft| raft.miss_responses(NOW));
     }
@@ -315,17 +314,17 @@ fn send(sender: &mut Node<'_>, to: Id, cause: Cause, size: usize) -> Option<Vec<
 }
 
 impl Seen {
-    fn of(board: Board, node: &mut Node<'_>, sent: Option<Vec<u8>>) -> Self {
+    fn of(board: Board, node: &mut Node, sent: Option<Vec<u8>>) -> Self {
         let (running, status, hard, disk) = (node.running(), node.status(), node.disk.hard_state(), &node.disk.log);
         assert!(status.role != Role::Halted, "a node finds that the leader's log conflicts with a committed entry");
         let (log, mut hasher) = (&running.log.entries, DefaultHasher::new());
-        running.raft.hash_state(&mut hasher);
+        running.raft().hash_state(&mut hasher);
         (board, running.log.end().chain, disk.end().chain, hard, &running.pending).hash(&mut hasher);
         let mut pending = running.pending.iter().filter_map(|(bytes, _)| Some(Record::parse(bytes).ok()?.header));
         let pending_vote = pending.rfind(|header| header.kind == Kind::Vote);
         let is_durable = hard.term == status.term && pending_vote.is_none();
         let newest = pending_vote.map(|header| HardState::decode(status.term, header.flags, header.index_low));
-        let (answered, asks_again) = running.raft.recovery_answers();
+        let (answered, asks_again) = running.raft().recovery_answers();
         let facts = Facts {
             board,
             has_seat: hard.is_voter,
@@ -339,7 +338,7 @@ impl Seen {
             last_term: running.log.end().after.term,
             commands: log.iter().filter(|entry| entry.kind == Kind::Command).count() as u8,
             // The status tells of the end only when it is durable.
-            is_recovering: running.raft.consistent_at() == LogIndex::CEILING,
+            is_recovering: running.raft().consistent_at() == LogIndex::CEILING,
             answered,
             asks_again,
             ..Facts::default()

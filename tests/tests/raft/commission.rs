@@ -1,6 +1,6 @@
 //! A person confirms the first start. `tests/tests/nodes/commission.rs` tests whole nodes.
 
-use quoring_core::{CommissionError, Generations, Raft, Wait};
+use quoring_core::{CommissionError, Generations, Wait};
 use quoring_tests::{Cluster, Id, Settings, THREE, node};
 
 /// Starts these nodes, and lets them require a commission.
@@ -33,7 +33,7 @@ fn the_lowest_voter_with_a_log_takes_the_commission() {
     for (settings, first) in [(Settings::of(1, 0), 0), (THREE, 0), (Settings::of(5, 0), 0), (witness_first, 1)] {
         let mut cluster = waiting(settings);
         assert_all_wait_for(&cluster, first);
-        assert_eq!(cluster.call(first, Raft::commission), Ok(()));
+        assert_eq!(cluster.call(first, |raft, now| raft.commission(now)), Ok(()));
         cluster.play("run 10000; work");
         assert_eq!(cluster[first].raft().generations(), &Generations::FIRST);
     }
@@ -42,7 +42,7 @@ fn the_lowest_voter_with_a_log_takes_the_commission() {
 #[test]
 fn a_restart_before_the_first_entry_needs_another_commission() {
     let mut cluster = waiting(THREE);
-    assert_eq!(cluster.call(0, Raft::commission), Ok(()));
+    assert_eq!(cluster.call(0, |raft, now| raft.commission(now)), Ok(()));
     while cluster.running().any(|node| node.status().is_recovering) {
         cluster.step();
     }
@@ -50,7 +50,7 @@ fn a_restart_before_the_first_entry_needs_another_commission() {
     start(&mut cluster, 0..3);
     cluster.run(30_000);
     assert_all_wait_for(&cluster, 0);
-    assert_eq!(cluster.call(0, Raft::commission), Ok(()));
+    assert_eq!(cluster.call(0, |raft, now| raft.commission(now)), Ok(()));
     cluster.play("run 10000; work");
 }
 
@@ -58,7 +58,7 @@ fn a_restart_before_the_first_entry_needs_another_commission() {
 fn late_requests_of_a_commissioned_cluster_begin_no_other_one() {
     let mut lost = waiting(THREE);
     lost.clear_history();
-    assert_eq!(lost.call(0, Raft::commission), Ok(()));
+    assert_eq!(lost.call(0, |raft, now| raft.commission(now)), Ok(()));
     while lost.leader().is_none() {
         lost.step();
     }
@@ -74,5 +74,5 @@ fn late_requests_of_a_commissioned_cluster_begin_no_other_one() {
 fn a_halted_node_takes_no_commission() {
     let mut cluster = waiting(THREE);
     cluster.play("halt 0");
-    assert_eq!(cluster.call(0, Raft::commission), Err(CommissionError::NotWaiting));
+    assert_eq!(cluster.call(0, |raft, now| raft.commission(now)), Err(CommissionError::NotWaiting));
 }

@@ -120,12 +120,12 @@ fn receive(cluster: &mut Cluster, bytes: &[u8]) -> Result<Status, String> {
             forwarder.next.wrapping_sub(forwarder.accepted) >= forwarder.next.wrapping_sub(forwarder.sent);
         assert!(is_in_order && given.next == forwarder.next, "{forwarder:?}");
         // The node must be able to send its responses.
-        let raft = &mut target.running.as_mut().expect("the node runs").raft;
+        let running = target.running.as_mut().expect("the node runs");
         for peer in [1, 3].map(node) {
-            _ = (0..100).any(|_| raft.poll_transmit(now, peer, &mut [0; 512]).is_none());
+            _ = (0..100).any(|_| running.call(|raft| raft.poll_transmit(now, peer, &mut [0; 512])).is_none());
         }
-        raft.assert_invariants();
-        raft.status()
+        running.raft().assert_invariants();
+        running.raft().status()
     })
 }
 

@@ -5,9 +5,7 @@ use std::collections::BTreeSet;
 
 use quoring_core::ForwarderState::{Closed, Open, Opening};
 use quoring_core::wire::{Forward, ForwardOutcome, ForwardResponse, Item, Message};
-use quoring_core::{
-    Capabilities, ClientId, CloseReason, ForwarderStatus, LogIndex, Raft, Refused, Rejection, RequestId,
-};
+use quoring_core::{Capabilities, ClientId, CloseReason, ForwarderStatus, LogIndex, Refused, Rejection, RequestId};
 use quoring_ring::{Kind, Record};
 use quoring_tests::{Cluster, Id, Settings, THREE, hash, item, node, request, set};
 
@@ -84,12 +82,15 @@ fn a_forwarder_opens_when_a_quorum_has_confirmed_the_leader() {
 
 #[test]
 fn opening_a_forwarder_reports_why_it_fails() {
-    assert_eq!(Cluster::started(THREE).call(1, Raft::open_forwarder), Err(Refused::NoLeader));
+    assert_eq!(Cluster::started(THREE).call(1, |raft, now| raft.open_forwarder(now)), Err(Refused::NoLeader));
     let mut cluster = Cluster::with_leader(Settings { forward_buffer: 0, ..THREE });
-    assert_eq!(cluster.call(1, Raft::open_forwarder), Err(Refused::Unsupported));
+    assert_eq!(cluster.call(1, |raft, now| raft.open_forwarder(now)), Err(Refused::Unsupported));
     let mut cluster = Cluster::with_leader(THREE);
     cluster.play("halt 2");
-    assert_eq!([0, 2].map(|id| cluster.call(id, Raft::open_forwarder)), [Refused::NoLeader, Refused::Halted].map(Err));
+    assert_eq!(
+        [0, 2].map(|id| cluster.call(id, |raft, now| raft.open_forwarder(now))),
+        [Refused::NoLeader, Refused::Halted].map(Err)
+    );
     // The leader does not respond.
     cluster.play("restart 2; cut 1>0; open-forwarder 1");
     assert_eq!(cluster.forward(1, &[b"a"]), Err(Refused::Busy), "the forwarder is not open yet");
@@ -111,7 +112,11 @@ fn forwarding_needs_the_capability_on_all_nodes() {
         }
         assert_eq!(forwarder(&cluster).state, Closed(CloseReason::Unsupported), "node {incapable} has none");
         if incapable == 0 {
-            assert_eq!(cluster.call(1, Raft::open_forwarder), Err(Refused::Unsupported), "the follower knows it now");
+            assert_eq!(
+                cluster.call(1, |raft, now| raft.open_forwarder(now)),
+                Err(Refused::Unsupported),
+                "the follower knows it now"
+            );
         }
         // The leader may ask all peers once more before it refuses, in case one was updated.
         let mut proposed = propose_request(&mut cluster);

@@ -27,7 +27,7 @@ fn receive_again(cluster: &mut Cluster, frames: &[InFlight]) {
 }
 
 /// Returns whether all nodes have responded to the first request of this one.
-fn asks_again(node: &Node<'_>) -> bool {
+fn asks_again(node: &Node) -> bool {
     node.raft().recovery_answers().1
 }
 

@@ -8,7 +8,7 @@ use quoring_core::{
 };
 use quoring_ring::Kind;
 use quoring_tests::disk::{Disk, fingerprint};
-use quoring_tests::node::{Node, NodeMemory};
+use quoring_tests::node::Node;
 use quoring_tests::replicator::FrameBuilder;
 use quoring_tests::*;
 
@@ -37,7 +37,7 @@ fn command(term: u32, index: u64, text: &str) -> Vec<u8> {
 
 /// Node 2 without an oracle. The test plays the other nodes, and node 1 leads.
 struct Follower {
-    node: Node<'static>,
+    node: Node,
     now: Instant,
 }
 
@@ -51,7 +51,7 @@ impl Follower {
 
     fn on(disk: Disk) -> Self {
         let mut node = Node { id: 2, disk, ..Node::default() };
-        node.start(Box::leak(Box::new(NodeMemory::new(&THREE))), &THREE, Instant(1));
+        node.start(&THREE, Instant(1));
         Self { node, now: Instant(1) }
     }
 

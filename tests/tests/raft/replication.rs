@@ -199,7 +199,7 @@ fn entries_that_leave_the_ring_are_read_from_the_store_at_once() {
     let mut cluster = Cluster::with_leader(Settings { ring: (32, 8), frame: 96, ..THREE });
     cluster.play(&format!("hold replicator 0>2; propose 0 x; plan 0>2; {}", "settle; propose 0 x;".repeat(39)));
     assert_eq!(cluster.command("finish 0>2").unwrap(), "not sent: an entry has left the ring");
-    assert!(cluster[0].running.as_mut().unwrap().raft.take_changes().peers.contains(node(2)));
+    assert!(cluster[0].running.as_mut().unwrap().call(|raft| raft.take_changes()).peers.contains(node(2)));
     cluster.play("plan 0>2");
     assert_eq!(cluster.command("finish 0>2").unwrap(), "sent");
 }
@@ -300,7 +300,7 @@ fn a_copy_from_an_earlier_term_is_intact_and_known_to_be_stale() {
     let mut cluster = Cluster::default();
     let copies = Vec::from_iter(orders_of_writes().pop().unwrap().iter().map(|step| {
         cluster.play(step);
-        let reader = cluster[1].running().reader;
+        let reader = cluster[1].running().reader();
         (reader.copy(1, &mut [0; 64]).expect("the entry is in the ring"), reader.leading())
     }));
     assert_eq!(Vec::from_iter(copies.iter().map(|(copied, _)| copied.header.term)), [1, 3, 1, 4, 4, 4, 4, 4]);

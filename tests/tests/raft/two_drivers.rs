@@ -1,7 +1,7 @@
 //! A search for two nodes that drive the output at once. Each case is one disturbance, which comes
 //! before the cluster has recovered from the last ones.
 
-use quoring_core::{Duration, Instant, NodeSet, Planted, Raft};
+use quoring_core::{Duration, Instant, NodeSet, Planted};
 use quoring_kit::short_or_full;
 use quoring_tests::timed::{HASTY, TIMEOUT, TimedCluster};
 use quoring_tests::{Cluster, Id, Random, Settings, catch, node};
@@ -52,7 +52,7 @@ fn disturb(TimedCluster { cluster, random, stalled, .. }: &mut TimedCluster) {
         7..14 => cluster.set_cut(random.pick(&["N", "N>*", "*>N"]).replace('N', &victim.to_string()), true),
         14..16 => _ = stalled.insert(victim, cluster.now + span),
         16..18 => cluster.play(&format!("restart {any}")),
-        _ => cluster.call(any, Raft::suspect_leader),
+        _ => cluster.call(any, |raft, now| raft.suspect_leader(now)),
     }
 }
 
