@@ -310,7 +310,12 @@ fn send(sender: &mut Node, to: Id, cause: Cause, size: usize) -> Option<Vec<u8>>
         Cause::OutdatedRequest => raft.tell_term(node(to)),
         Cause::OldVote => raft.tell_generation(node(to)),
     });
-    FrameBuilder::plan(sender, NOW, to, size)?.finish(sender, NOW).ok()
+    let from = sender.id;
+    let is_to_learner = sender.status().members.learners.contains(node(to));
+    let mut frames = std::iter::from_fn(|| FrameBuilder::plan(sender, NOW, to, size)?.finish(sender, NOW).ok());
+    // Each tick first asks a learner for its capabilities, which a normalized node knows already.
+    // If that were the only frame, no learner would get its entries and become a voter.
+    frames.find(|frame| !is_to_learner || !InFlight::new(from, to, frame.clone()).is("confirm-leadership"))
 }
 
 impl Seen {
