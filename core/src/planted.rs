@@ -181,6 +181,10 @@ pub enum Planted {
     EndLeaseInChange,
     /// Steps down while a store erases for longer than the election timeout.
     StepDownInErase,
+    /// Recovers and votes although a node with a log has only sent responses that do not count.
+    RecoverBesideLog,
+    /// Tells each candidate that it has no seat, also one whose voters are outdated.
+    HelpOutdatedCandidate,
 }
 
 impl Planted {

@@ -33,7 +33,7 @@ mod walk;
 
 use std::hash::BuildHasher;
 
-use quoring_core::{NodeSet, Planted, Role};
+use quoring_core::{Members, NodeSet, Planted, Role};
 use rustc_hash::FxBuildHasher;
 
 pub use self::bounds::Bounds;
@@ -263,6 +263,14 @@ impl Explorer {
                 first = self.settle_after(first, Transition::Send(0, witness, Cause::Silence, Fate::Arrives));
             }
             assert!(!self.facts(&first, id).is_recovering, "the new board of node {id} does not count");
+        }
+        if let Some(voters) = self.bounds.later_voters {
+            first.changes += 1;
+            first = self.settle_after(first, Transition::Input(0, Input::ChangeVoters(voters)));
+            assert_eq!(self.table.logs[self.facts(&first, 0).committed].members, Members::voters(voters));
+        }
+        for &step in self.bounds.first_steps {
+            first = self.take(first, step);
         }
         if let Some(id) = self.bounds.late_founding {
             first.delayed[0] = self.founding_request(id);

@@ -75,6 +75,11 @@ impl NodeSet {
         self.0 &= !bit(node);
     }
 
+    /// Adds `node` if it `belongs` to this set, and otherwise removes it.
+    pub(crate) const fn set(&mut self, node: NodeId, belongs: bool) {
+        *self = if belongs { self.with(node) } else { self.without(node) };
+    }
+
     /// Returns this set with `node` added.
     #[must_use]
     pub const fn with(self, node: NodeId) -> Self {

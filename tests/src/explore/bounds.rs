@@ -1,5 +1,8 @@
 //! The cluster that is explored, and what may happen to it.
 
+use quoring_core::NodeSet;
+
+use super::Transition;
 use crate::Id;
 
 /// The limits of an exploration. Within them, all schedules are explored.
@@ -17,6 +20,10 @@ pub struct Bounds {
     /// A node whose board is replaced under the first leader before the exploration begins. The new
     /// board counts already, and the old one may return.
     pub replaced: Option<Id>,
+    /// The voters to which the first leader then changes, also before the exploration begins.
+    pub later_voters: Option<NodeSet>,
+    /// The steps with which all schedules begin after that. They count towards the bounds below.
+    pub first_steps: &'static [Transition],
     /// A node to which a request from the founding of the cluster is still on its way. That is one
     /// of the two frames that can be delayed.
     pub late_founding: Option<Id>,

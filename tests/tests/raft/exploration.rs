@@ -9,6 +9,7 @@
 //! ```
 
 mod generations;
+mod outdated_logs;
 
 use quoring_core::Planted::{self, *};
 use quoring_kit::short_or_full;
@@ -22,6 +23,8 @@ const TWO_TERMS: Bounds = Bounds {
     has_leader: true,
     has_generations: false,
     replaced: None,
+    later_voters: None,
+    first_steps: &[],
     late_founding: None,
     last_term: 3,
     commands: 0,

@@ -19,6 +19,7 @@ mod handover;
 mod lost_log;
 mod members;
 mod members_recovery;
+mod outdated_logs;
 mod output_lease;
 mod pair_commit;
 mod probation;
