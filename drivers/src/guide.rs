@@ -1,10 +1,12 @@
 //! The user's guide.
 #![doc = ""]
-#![doc = include_str!("../guide/rustdoc/links.md")]
-#![doc = include_str!("../guide/README.md")]
+#![cfg_attr(any(doc, doctest), doc = include_str!("../guide/rustdoc/links.md"))]
+#![cfg_attr(any(doc, doctest), doc = include_str!("../guide/README.md"))]
 
 // A package holds only the files below its crate. So `guide/rustdoc` has symbolic links to those of
 // other crates, and cargo copies them.
+//
+// Only rustdoc reads the pages. Otherwise a changed word would build all tests again.
 //
 // The pages link to each other by names. The definitions in `links.md`, which come first and count,
 // are for rustdoc; those at the end of each page are for readers of the repository.
@@ -14,8 +16,8 @@ macro_rules! pages {
     ($($(#[$summary:meta])* $name:ident: $path:literal $({ $($parts:tt)* })?)*) => {$(
         $(#[$summary])*
         #[doc = ""]
-        #[doc = include_str!("../guide/rustdoc/links.md")]
-        #[doc = include_str!(concat!("../", $path))]
+        #[cfg_attr(any(doc, doctest), doc = include_str!("../guide/rustdoc/links.md"))]
+        #[cfg_attr(any(doc, doctest), doc = include_str!(concat!("../", $path)))]
         pub mod $name { $($($parts)*)? }
     )*};
 }
@@ -24,7 +26,7 @@ macro_rules! pages {
 macro_rules! listings {
     ($($(#[$summary:meta])* $name:ident: $path:literal)*) => {$(
         $(#[$summary])*
-        #[doc = concat!("\n\n````ignore\n", include_str!(concat!("../", $path)), "````")]
+        #[cfg_attr(any(doc, doctest), doc = concat!("\n\n````ignore\n", include_str!(concat!("../", $path)), "````"))]
         pub mod $name {}
     )*};
 }
