@@ -18,7 +18,8 @@
 //!   nodes use generations.
 //!
 //! Snapshots, reads, leases, forwarded commands, pre-votes, flow control, the recovery of learners
-//! and appends with several entries are not explored.
+//! and appends with several entries are not explored. Without generations, neither is a learner
+//! that must catch up to become a voter, because the choice of a successor depends on the ids.
 //!
 //! To add an action, add a variant to [`Input`], pass it to the core in `table.rs`, and offer it in
 //! `steps`. If it contains ids, rename them in `symmetry.rs`.
@@ -115,6 +116,9 @@ pub enum Cause {
     Pending,
     /// A tick: the node repeats its requests, and a leader sends entries or a heartbeat.
     Tick,
+    /// The second frame of a tick. The first one asks a learner for a confirmation, and is lost.
+    /// Only the second one has the entries that the learner needs to become a voter.
+    TickForLearner,
     /// A tick after the other nodes were silent for a while: the node asks for the witness's vote.
     Silence,
     /// The leader's tick while entries are in flight, so it sends a heartbeat without any.
@@ -311,12 +315,15 @@ impl Explorer {
     }
 
     /// Returns why a node may send a frame to another one now.
-    fn causes(&self, sender: &Facts, receiver: &Facts, is_witness: bool) -> [(bool, Cause); 8] {
+    fn causes(&self, sender: &Facts, receiver: &Facts, is_witness: bool) -> [(bool, Cause); 9] {
         let generation = |facts: &Facts| self.table.logs[facts.log].generation(receiver.board.id);
         let (is_leader, is_candidate) = (sender.role == Role::Leader, sender.role == Role::Candidate);
+        let is_learner = self.table.logs[sender.log].members.learners.contains(node(receiver.board.id));
+        let may_promote = self.bounds.has_generations || self.bounds.later_voters.is_some();
         [
             (!is_leader && !is_witness, Cause::Pending),
             (is_leader || is_candidate && !is_witness || sender.is_recovering, Cause::Tick),
+            (is_leader && is_learner && may_promote && !is_witness, Cause::TickForLearner),
             // Without a response, a leader does not hand over.
             (self.bounds.witness.is_some() && is_leader || is_witness && is_candidate, Cause::Silence),
             (is_leader && !is_witness, Cause::Heartbeat),

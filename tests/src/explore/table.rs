@@ -299,23 +299,21 @@ fn send(sender: &mut Node, to: Id, cause: Cause, size: usize) -> Option<Vec<u8>>
     if cause == Cause::Silence {
         sender.call(|raft| raft.miss_responses(NOW));
     }
-    if matches!(cause, Cause::Tick | Cause::Heartbeat | Cause::Silence) {
+    if matches!(cause, Cause::Tick | Cause::TickForLearner | Cause::Heartbeat | Cause::Silence) {
         sender.call(|raft| raft.handle_timeout(NOW));
     }
     sender.call(|raft| match cause {
-        Cause::Pending | Cause::Tick | Cause::Silence => {}
+        Cause::Pending | Cause::Tick | Cause::TickForLearner | Cause::Silence => {}
         Cause::Heartbeat => raft.hold_entries(node(to)),
         Cause::VoteRequest => raft.repeat_vote(node(to)),
         Cause::RecoveryRequest => raft.repeat_recovery(node(to)),
         Cause::OutdatedRequest => raft.tell_term(node(to)),
         Cause::OldVote => raft.tell_generation(node(to)),
     });
-    let from = sender.id;
-    let is_to_learner = sender.status().members.learners.contains(node(to));
-    let mut frames = std::iter::from_fn(|| FrameBuilder::plan(sender, NOW, to, size)?.finish(sender, NOW).ok());
-    // Each tick first asks a learner for its capabilities, which a normalized node knows already.
-    // If that were the only frame, no learner would get its entries and become a voter.
-    frames.find(|frame| !is_to_learner || !InFlight::new(from, to, frame.clone()).is("confirm-leadership"))
+    if cause == Cause::TickForLearner {
+        FrameBuilder::plan(sender, NOW, to, size)?.finish(sender, NOW).ok()?;
+    }
+    FrameBuilder::plan(sender, NOW, to, size)?.finish(sender, NOW).ok()
 }
 
 impl Seen {

@@ -1,9 +1,9 @@
 //! Outdated logs: those that lack a committed change of the voters.
 //!
-//! A change needs a majority of the outgoing voters, so a node with an outdated log normally gets no
-//! quorum. But a spare from the factory, an old board or a copy of a log takes the place of a voter
-//! that had the change. If such a log names a pair, a blank board with the other id is all that it
-//! needs. No leader tells it better if its node was removed.
+//! A change needs a majority of the outgoing voters, so a node with an outdated log normally gets
+//! no quorum. But a spare from the factory, an old board or a copy of a log takes the place of a
+//! voter that had the change. If such a log names a pair, a blank board with the other id is all
+//! that it needs. No leader corrects it if its node was removed.
 //!
 //! ```text
 //!   the voters were 0, 1     the voters are 0, 2     node 1 starts from an old log
@@ -14,10 +14,10 @@
 //! Only the blank board hears both logs, so it must not help to elect node 1.
 //!
 //! # The rules
-//! 1. A recovering board waits for each node with a log that it hears, until a response of that node
-//!    counts. Until then it grants no vote, and does not recover by the rules of `ask_all.rs`. No
-//!    response counts while its sender hears another board with the same id, so an outdated node,
-//!    which hears no other board, would otherwise be the only one that is believed.
+//! 1. A recovering board waits for each node with a log that it hears, until a response of that
+//!    node counts. Meanwhile it grants no vote, and does not recover by the rules of `ask_all.rs`.
+//!    No response counts while its sender hears another board with the same id. So an outdated
+//!    node, which hears no other board, would otherwise be the only one that is believed.
 //! 2. A board without a seat helps a candidate only if that has the newest log that the board knows
 //!    of, or has responded with voters that are not outdated. By the rules of `ask_all.rs`, a board
 //!    votes for no older log anyway.
