@@ -1,6 +1,7 @@
 //! Tests that the checkers find faults that were put into the code on purpose.
 
 use quoring_core::Planted as Core;
+use quoring_kit::any_seed;
 use quoring_sim::PlantedFault::Core as InCore;
 use quoring_sim::{Checker, FrontEnds, Options, Outputs, PlantedFault, RingSize, WitnessRuns, Workload, run, run_with};
 
@@ -136,37 +137,33 @@ fn is_found(planted: PlantedFault, checkers: &[Checker], seed: u64) -> bool {
     outcome.violations.iter().any(|violation| checkers.contains(&violation.checker))
 }
 
-/// If this test becomes slow, run it with `--nocapture`, and put the seeds that it prints into the
-/// table.
 #[test]
 fn every_planted_fault_is_found_by_its_checker() {
     for &(planted, checkers, known) in FAULTS {
-        if !is_found(planted, checkers, known) {
-            let seed = (1..=SEEDS).find(|&seed| is_found(planted, checkers, seed));
-            println!("{planted:?}: {}", seed.unwrap_or_else(|| panic!("{checkers:?} do not find {planted:?}")));
-        }
+        let is_found = |seed| is_found(planted, checkers, seed);
+        assert!(any_seed(planted, known, SEEDS, is_found), "{checkers:?} do not find {planted:?}");
     }
 }
 
 #[test]
 fn faults_are_found_in_plain_nodes_too() {
-    for (fault, checker) in [
-        (Core::AcknowledgeUnflushed, Checker::SentIsDurable),
-        (Core::ApplyAccepted, Checker::Watermarks),
-        (Core::SkipRestore, Checker::StateMachineSafety),
-        (Core::ApplyTwice, Checker::Sessions),
-        (Core::StaleLease, Checker::Linearizability),
-        (Core::KeepLease, Checker::Leases),
-        (Core::NoWindow, Checker::Seals),
-        (Core::InheritSession, Checker::Sessions),
-        (Core::AdmitOwnEntries, Checker::Contracts),
+    for (fault, checker, known) in [
+        (Core::AcknowledgeUnflushed, Checker::SentIsDurable, 1),
+        (Core::ApplyAccepted, Checker::Watermarks, 1),
+        (Core::SkipRestore, Checker::StateMachineSafety, 1),
+        (Core::ApplyTwice, Checker::Sessions, 1),
+        (Core::StaleLease, Checker::Linearizability, 1),
+        (Core::KeepLease, Checker::Leases, 1),
+        (Core::NoWindow, Checker::Seals, 1),
+        (Core::InheritSession, Checker::Sessions, 1),
+        (Core::AdmitOwnEntries, Checker::Contracts, 1),
     ] {
         let is_found = |seed| {
             let options = Options { planted: Some(InCore(fault)), ..Options::new(seed, 3, Workload::Registers(600)) };
             let outcome = run_with(&options, FrontEnds::Plain, Outputs::default()).unwrap();
             outcome.violations.iter().any(|violation| violation.checker == checker)
         };
-        assert!((1..=SEEDS).any(is_found), "{checker:?} does not find {fault:?}");
+        assert!(any_seed(fault, known, SEEDS, is_found), "{checker:?} does not find {fault:?}");
     }
 }
 

@@ -3,7 +3,7 @@
 //! properties, and at any instant at most one node may hold the output lease.
 
 use quoring_core::{Duration, Members, NodeSet, Planted};
-use quoring_kit::short_or_full;
+use quoring_kit::{any_seed, short_or_full};
 use quoring_tests::disk::Disk;
 use quoring_tests::timed::{HASTY, TIMEOUT, TimedCluster};
 use quoring_tests::{Cluster, Id, Random, Settings, catch, ids, node};
@@ -174,8 +174,15 @@ fn clusters_survive_accidents_that_meet() {
 #[test]
 fn planted_faults_are_found_among_accidents() {
     use Planted::*;
-    for fault in [RecoverByMajority, RecoverBehind, VoteWhileRecovering, SkipJoint, KeepLease, ForgetLease] {
-        let seed = (0..3000).find(|&seed| failure(seed, false, Some(fault)).is_some());
-        println!("{fault:?} is found with seed {}", seed.unwrap_or_else(|| panic!("{fault:?} is not found")));
+    for (fault, known) in [
+        (RecoverByMajority, 0),
+        (RecoverBehind, 0),
+        (VoteWhileRecovering, 0),
+        (SkipJoint, 0),
+        (KeepLease, 0),
+        (ForgetLease, 0),
+    ] {
+        let shows = |seed| failure(seed, false, Some(fault)).is_some();
+        assert!(any_seed(fault, known, 2999, shows), "{fault:?} is not found");
     }
 }

@@ -2,7 +2,7 @@
 //! checks the safety properties.
 
 use quoring_core::{Event, Planted};
-use quoring_kit::short_or_full;
+use quoring_kit::{any_seed, short_or_full};
 use quoring_ring::Position;
 use quoring_tests::Settings;
 use quoring_tests::search::shrink;
@@ -80,6 +80,13 @@ fn the_traces_reach_all_parts_of_the_core() {
     assert_more(100, "appends shared", |player| player.cluster.shared_appends);
 }
 
+/// Returns a seed that is known to show a fault which only few seeds show.
+const fn known_seed(fault: Planted, reference: Reference) -> u64 {
+    match (fault, reference) {
+        _ => 0,
+    }
+}
+
 /// Proves that the model and the oracle detect broken rules. The simulator detects the planted
 /// faults of the drivers.
 #[test]
@@ -89,7 +96,8 @@ fn every_planted_fault_is_detected() {
     for fault in Planted::OF_REPLICATION.into_iter().filter(|fault| !elsewhere.contains(fault)) {
         let detects = |reference| {
             let broken = |seed| Settings { planted: Some(fault), ..roomy(seed) };
-            (0..1000).any(|seed| failure(broken(seed), reference, &generate(seed)).is_some())
+            let shows = |seed| failure(broken(seed), reference, &generate(seed)).is_some();
+            any_seed((fault, reference), known_seed(fault, reference), 999, shows)
         };
         // The model has no read rounds; only the oracle checks them.
         assert!(fault == Planted::StaleLease || detects(Reference::Model), "the model does not detect {fault:?}");
