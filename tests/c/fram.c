@@ -1,6 +1,7 @@
 /* The port for SPI FRAM, on a chip that takes its commands byte by byte and reports no error. */
 #include <string.h>
 
+#include "few_pages.h"
 #include "quoring_check_port.h"
 #include "quoring_fram.h"
 #include "world.h"
@@ -143,8 +144,18 @@ static void nothing_passes_the_end(void)
     SAYS(quoring_fram_open(&fram, flash), "leave one page");
 }
 
+static int open_pages(quoring_config_t *config, uint32_t pages)
+{
+    new_open_chip(0);
+    config->flash.page_size = 2 * KIB;
+    config->flash.log_pages = (uint16_t)(pages - 2);
+    config->flash.snapshot_pages = 1;
+    return quoring_fram_open(&fram, &config->flash) ? QUORING_E_FLASH : QUORING_OK;
+}
+
 int main(void)
 {
+    few_pages_serve_a_witness_and_a_node_is_told_to_take_five(open_pages);
     a_node_keeps_its_commands(32 * KIB);
     a_node_keeps_its_commands(64 * KIB);
     a_node_keeps_its_commands(128 * KIB);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "few_pages.h"
 #include "quoring_check_port.h"
 #include "quoring_linux.h"
 #include "world.h"
@@ -189,11 +190,22 @@ static void can_skips_other_frames_and_follows_the_controller(void)
     CHECK(can.state(&port) == QUORING_BUS_FAILED);
 }
 
+static int open_pages(quoring_config_t *own, uint32_t pages)
+{
+    if (access(PATHS[0], F_OK) == 0) remove_file(0);
+    own->flash.page_size = 4096;
+    own->flash.log_pages = (uint16_t)(pages - 2);
+    own->flash.snapshot_pages = 1;
+    return quoring_linux_file_open(files, &own->flash, PATHS[0]) ? QUORING_E_FLASH : QUORING_OK;
+}
+
 int main(void)
 {
     char folder[] = "target/c/linux.XXXXXX";
     CHECK(mkdtemp(folder));
     CHECK(chdir(folder) == 0);
+    few_pages_serve_a_witness_and_a_node_is_told_to_take_five(open_pages);
+    remove_file(0);
     clock_and_file_keep_the_rules();
     a_file_starts_only_on_its_board_until_it_is_formatted_or_moved();
     a_failed_sync_never_succeeds_later();

@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "../few_pages.h"
 #include "quoring_check_port.h"
 #include "quoring_task.h"
 #include "rig_parts.h"
@@ -376,6 +377,7 @@ void bench_run(const port_t *tested)
     port = tested;
     for (uint8_t id = 1; id < NODES; id++) start_peer(id);
     new_flash(boards);
+    few_pages_serve_a_witness_and_a_node_is_told_to_take_five(port->open_pages);
     /* Nobody knows what is in the flash of a board before its first format. */
     memset(boards->flash, 0, sizeof boards->flash);
     memset(boards->is_written, true, sizeof boards->is_written);

@@ -24,6 +24,7 @@ typedef struct {
     void (*deliver)(const packet_t *packet); /* as an interrupt */
     void (*fail_bus)(void);                  /* causes bus-off */
     void (*own_test)(void);                  /* may be NULL */
+    int (*open_pages)(quoring_config_t *config, uint32_t pages); /* for a smaller partition */
 } port_t;
 
 extern bool is_output_on;

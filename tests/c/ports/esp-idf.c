@@ -29,9 +29,10 @@ static bool queue_packet(uint32_t id, const uint8_t *bytes, size_t size)
 
 /* ---- Flash and ids --------------------------------------------------------------------------- */
 
+static esp_partition_t plain = {PAGES * PAGE, PAGE, false};
+
 const esp_partition_t *esp_partition_find_first(int type, int subtype, const char *label)
 {
-    static const esp_partition_t plain = {PAGES * PAGE, PAGE, false};
     static const esp_partition_t secret = {PAGES * PAGE, PAGE, true};
     return strcmp(label, "quoring") == 0 ? &plain : strcmp(label, "secret") == 0 ? &secret : NULL;
 }
@@ -305,11 +306,17 @@ void run_hardware(void)
     }
 }
 
+static int open_pages(quoring_config_t *config, uint32_t pages)
+{
+    plain.size = pages * PAGE;
+    return quoring_esp_open(config, "quoring");
+}
+
 static void open_port(quoring_config_t *config, quoring_can_t *can)
 {
     assert(quoring_esp_open(config, "missing") == QUORING_E_FLASH);
     assert(quoring_esp_open(config, "secret") == QUORING_E_FLASH);
-    assert(quoring_esp_open(config, "quoring") == QUORING_OK);
+    assert(open_pages(config, PAGES) == QUORING_OK);
     assert(quoring_esp_output(-1) == QUORING_E_ARGUMENT);
     assert(quoring_esp_output(PIN) == QUORING_OK);
     assert(quoring_esp_twai(&(quoring_can_t){.bit_rate = 83333}, TX_PIN, 5, NULL) == QUORING_E_BUS);
@@ -323,7 +330,7 @@ int main(int count, char **words)
 {
     bool has_can = strcmp(words[1], "twai") == 0;
     port = (port_t){has_can, open_port, quoring_esp_drive_until, quoring_esp_twai_send_until, crashes,
-                    has_can ? deliver_frame : deliver_datagram, fail_bus, NULL};
+                    has_can ? deliver_frame : deliver_datagram, fail_bus, NULL, open_pages};
     spawn(run_node, NULL, 1);
     spawn(run_wifi, NULL, 23);
     run_threads();

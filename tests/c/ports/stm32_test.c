@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "../few_pages.h"
 #include "quoring_check_port.h"
 
 #define COUNT(array) (sizeof(array) / sizeof *(array))
@@ -29,6 +30,7 @@ static const chip_t unsupported[] = {
     {H7, 0x480, 2048, 0, 0, false, 1024, 640},
 };
 
+static const chip_t *tested_chip;
 static quoring_flash_t flash;
 
 static uint64_t now_us(void *context)
@@ -61,10 +63,17 @@ static void only_whole_pages_of_the_chip_are_taken(const chip_t *chip)
     assert(open_flash(0, chip->kib + 128) == QUORING_E_PAGE);
     assert(open_flash(chip->log_from_kib, 0) == QUORING_E_LOG_SPACE);
     assert(open_flash(chip->log_from_kib, chip->log_kib) == QUORING_OK);
-    if (FAMILY == F4) return;
-    assert(open_flash(chip->log_from_kib, 4 * flash.page_size / KIB) == QUORING_E_LOG_SPACE);
-    assert(strstr(quoring_text(QUORING_E_LOG_SPACE), "five pages"));
-    assert(open_flash(chip->log_from_kib, chip->log_kib) == QUORING_OK);
+}
+
+/* The sectors of the F4 differ, so it searches for the size that has this many. */
+static int open_pages(quoring_config_t *config, uint32_t pages)
+{
+    uint32_t kib = 1;
+    while (open_flash(tested_chip->log_from_kib, kib) != QUORING_OK ||
+           flash.log_pages + 2u * flash.snapshot_pages != pages) {
+        assert(++kib <= tested_chip->log_kib);
+    }
+    return quoring_stm32_flash(&config->flash, MEMORY + tested_chip->log_from_kib * KIB, kib * KIB);
 }
 
 static void the_flash_keeps_the_rules_of_the_header(void)
@@ -147,6 +156,11 @@ static void test_flash(void)
         if (FAMILY == F1 || FAMILY == F4) continue;
         for (uint32_t page = 0; page < 5; page++) a_torn_word_is_an_error_until_it_is_erased(chip, page);
         if (FAMILY != H7) a_missing_handler_of_the_nmi_is_noticed(chip);
+    }
+    for (tested_chip = chips; tested_chip < chips + COUNT(chips); tested_chip++) {
+        if (tested_chip->family != FAMILY) continue;
+        reset_chip(tested_chip);
+        few_pages_serve_a_witness_and_a_node_is_told_to_take_five(open_pages);
     }
     for (const chip_t *chip = unsupported; chip < unsupported + COUNT(unsupported); chip++) {
         if (chip->family != FAMILY) continue;

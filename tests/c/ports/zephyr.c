@@ -375,6 +375,12 @@ static int open_at(quoring_config_t *config, off_t offset, size_t size)
     return quoring_zephyr_open(config);
 }
 
+static int open_pages(quoring_config_t *config, uint32_t pages)
+{
+    top = 0xFFFFFF;
+    return open_at(config, FIRST_FULL_PAGE, pages * PAGE);
+}
+
 static void open_port(quoring_config_t *config, quoring_can_t *can)
 {
     top = 0xFFFF;
@@ -383,7 +389,7 @@ static void open_port(quoring_config_t *config, quoring_can_t *can)
     assert(open_at(config, FIRST_FULL_PAGE - PAGE, PAGES * PAGE) == QUORING_E_PAGE);
     assert(open_at(config, FIRST_FULL_PAGE + 8, PAGES * PAGE) == QUORING_E_PAGE);
     assert(open_at(config, FIRST_FULL_PAGE, PAGES * PAGE - 8) == QUORING_E_PAGE);
-    assert(open_at(config, FIRST_FULL_PAGE, 4 * PAGE) == QUORING_E_LOG_SPACE);
+    assert(open_at(config, FIRST_FULL_PAGE, PAGE) == QUORING_E_LOG_SPACE);
     described_offset += PAGE;
     assert(quoring_zephyr_open(config) == QUORING_E_FLASH);
     assert(open_at(config, FIRST_FULL_PAGE, PAGES * PAGE) == QUORING_OK);
@@ -400,7 +406,7 @@ static void fail_bus(void) { fails_at_next_frame = true; }
 void quoring_main(void)
 {
     bench_run(&(port_t){true, open_port, quoring_zephyr_drive_until, quoring_zephyr_can_send_until, crashes, deliver,
-                        fail_bus, run_own_tests});
+                        fail_bus, run_own_tests, open_pages});
 }
 
 static void enter(void *thread) { ((struct k_thread *)thread)->entry(NULL, NULL, NULL); }

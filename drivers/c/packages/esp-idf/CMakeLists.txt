@@ -48,11 +48,15 @@ idf_component_register(SRCS ${sources} INCLUDE_DIRS ${folders} PRIV_REQUIRES ${r
 if(CONFIG_QUORING_PORT)
   # The header of the older driver for TWAI warns that it is deprecated. Only it runs on all versions.
   set_source_files_properties(${twai} PROPERTIES COMPILE_OPTIONS -Wno-cpp)
-  # esp_stop.c switches the output off before these functions.
+  # esp_stop.c switches the output off before these functions, and before the program's own
+  # wrappers of them, which get another name for that.
   foreach(function panicHandler xt_unhandled_exception esp_restart_noos esp_light_sleep_start)
-    target_link_libraries(${COMPONENT_LIB} INTERFACE "-Wl,--wrap=${function}")
+    idf_build_set_property(COMPILE_OPTIONS "-D__wrap_${function}=quoring_own_${function}" APPEND)
+    target_link_libraries(${COMPONENT_LIB} INTERFACE
+      "-Wl,--wrap=${function}" "-Wl,--undefined=quoring_own_${function}")
   endforeach()
-  target_link_libraries(${COMPONENT_LIB} INTERFACE "-Wl,--undefined=quoring_esp_stop")
+  target_link_libraries(${COMPONENT_LIB} INTERFACE
+    "-Wl,--undefined=quoring_esp_stop" "${CMAKE_CURRENT_LIST_DIR}/ports/esp-idf/esp_stop.ld")
 endif()
 
 if(library)

@@ -3,4 +3,4 @@ version: "@VERSION@"
 description: Raft consensus without an allocator
 license: MIT OR Apache-2.0
 dependencies:
-  idf: ">=5.0.1"
+  idf: ">=5.0"

@@ -58,8 +58,12 @@ zephyr_library_named(quoring_port)
 zephyr_library_sources("${port}/zephyr_clock.c" "${port}/zephyr_flash.c" "${port}/zephyr_kernel.c"
   "${port}/zephyr_stop.c" "${root}/ports/common/quoring_task.c" "${root}/testing/check_port.c"
   "${root}/testing/check_pair.c")
-# zephyr_stop.c switches the output off before these functions.
-zephyr_link_libraries(-Wl,--wrap=z_fatal_error,--wrap=sys_reboot,--wrap=sys_poweroff)
+# zephyr_stop.c switches the output off before these functions, and before the program's own
+# wrappers of them, which get another name for that.
+foreach(function z_fatal_error sys_reboot sys_poweroff)
+  zephyr_link_libraries(-Wl,--wrap=${function})
+  target_compile_definitions(zephyr_interface INTERFACE __wrap_${function}=quoring_own_${function})
+endforeach()
 if(CONFIG_CAN)
   zephyr_library_sources("${port}/zephyr_can.c")
 endif()

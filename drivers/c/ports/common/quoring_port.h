@@ -10,6 +10,9 @@
 /* No port keeps an output on for longer without another call. */
 #define QUORING_LONGEST_DRIVE_US 60000000u
 
+/* Another definition may replace such a function. One that nobody defines has the address NULL. */
+#define QUORING_WEAK __attribute__((weak))
+
 /* Returns the time from `now_us` to `end_us`, but at least 0 and at most `longest_us`. */
 static inline uint32_t quoring_time_left(uint64_t now_us, uint64_t end_us, uint32_t longest_us)
 {
@@ -18,13 +21,14 @@ static inline uint32_t quoring_time_left(uint64_t now_us, uint64_t end_us, uint3
 }
 
 /* Divides pages between the log and the two snapshots. These keep the size that the program has
- * set, or get one page each. Two pages in all are those of a witness. */
+ * set, or get one page each. A witness needs only two pages, and a port cannot tell it from a node.
+ * So it is the start of a node that refuses fewer than five. */
 static inline int quoring_divide_pages(quoring_flash_t *flash, uint32_t pages)
 {
-    if (pages > 2 && flash->snapshot_pages == 0) flash->snapshot_pages = 1;
+    if (pages < 2 || pages > UINT16_MAX) return QUORING_E_LOG_SPACE;
+    if (pages < 5 || flash->snapshot_pages == 0) flash->snapshot_pages = pages > 2;
     uint32_t taken = 2u * flash->snapshot_pages;
-    uint32_t fewest = taken == 0 ? 2 : taken + 3;
-    if (pages < fewest || pages > UINT16_MAX) return QUORING_E_LOG_SPACE;
+    if (pages <= taken) return QUORING_E_LOG_SPACE;
     flash->log_pages = (uint16_t)(pages - taken);
     return QUORING_OK;
 }

@@ -30,6 +30,7 @@ int quoring_esp_output(int pin)
     if (gpio_config(&mode) != ESP_OK) return QUORING_E_ARGUMENT;
     output = (gpio_num_t)pin;
     quoring_esp_stop.end_output = end_output;
+    quoring_esp_check_wrappers();
     return timer || esp_timer_create(&settings, &timer) == ESP_OK ? QUORING_OK : QUORING_E_MEMORY;
 }
 
@@ -41,6 +42,6 @@ void quoring_esp_drive_until(uint64_t end_us)
     uint32_t left = quoring_time_left((uint64_t)esp_timer_get_time() + LATENCY_US, end_us, QUORING_LONGEST_DRIVE_US);
     gpio_set_level(output, left > 0);
     if (left > 0 && esp_timer_start_once(timer, left) != ESP_OK) end_output(NULL);
-    if (quoring_esp_stop.has_begun) end_output(NULL);
+    if (quoring_esp_stop.under_way > 0) end_output(NULL);
     portEXIT_CRITICAL(&guard);
 }

@@ -60,6 +60,7 @@ static bool prepare(void)
     connection = REG_READ(register_of_pin());
     quoring_esp_controller.on_poll = tend;
     quoring_esp_stop.cut_off_frames = cut_off;
+    quoring_esp_check_wrappers();
     return esp_timer_create(&settings, &timer) == ESP_OK;
 }
 
@@ -85,7 +86,7 @@ int quoring_esp_twai_send_until(const quoring_can_frame_t *frame, uint8_t flags,
     if (!prepare()) return QUORING_E_MEMORY;
     tend();
     if (!set_timer(quoring_withdrawal_time(&quoring_esp_controller.bus, end_us, LATENCY_US))) return QUORING_E_EXPIRED;
-    if (quoring_esp_stop.has_begun) return QUORING_E_BUS;
+    if (quoring_esp_stop.under_way > 0) return QUORING_E_BUS;
     int result = quoring_esp_transmit(frame, flags);
     if (result == QUORING_OK) frames_of_cluster = quoring_esp_controller.frames_of_cluster;
     return result;

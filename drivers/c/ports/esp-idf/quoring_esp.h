@@ -1,5 +1,5 @@
-/* The port for ESP-IDF 5.0.1 to 6. CONFIG_QUORING_PORT adds it, with quoring_task.h. The chapter "Ports for
- * C" says on what it has run. */
+/* The port for ESP-IDF 5.0.1 to 6. CONFIG_QUORING_PORT adds it, with quoring_task.h. The README
+ * beside this folder says on what it has run. */
 #ifndef QUORING_ESP_H
 #define QUORING_ESP_H
 
@@ -15,7 +15,8 @@ extern "C" {
  * while the radio is on, or after bootloader_random_enable().
  *
  * Returns QUORING_E_FLASH unless the partition table has a line with this label and without the
- * flag `encrypted`, such as:   quoring, data, undefined, , 40K */
+ * flag `encrypted`, such as:   quoring, data, undefined, , 40K
+ * A node needs five pages of 4 KiB, and a witness two. */
 int quoring_esp_open(quoring_config_t *config, const char *partition_label);
 
 /* Makes a pin the output, and sets it low. It floats after power-on, so pull it down. A restart by
@@ -26,6 +27,11 @@ int quoring_esp_output(int pin);
 /* Keeps that pin high until this time, for a minute at most. An interrupt in RAM ends the output,
  * also during an erase, but not while the program hangs with interrupts off. */
 void quoring_esp_drive_until(uint64_t end_us);
+
+/* Does what the port does at a panic, so the output stays off until the restart. Only a crash
+ * recorder that comes before the port needs to call it: see "A crash recorder of your own" in the
+ * manual. It is in RAM, and takes no lock. */
+void quoring_esp_handle_crash(void);
 
 /* Takes a frame of another device, within quoring_poll(). `flags` are those of quoring_can_t. */
 typedef void quoring_esp_listener_t(const quoring_can_frame_t *frame, uint8_t flags);

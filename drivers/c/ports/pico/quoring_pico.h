@@ -14,7 +14,7 @@ extern "C" {
 /* Sets clock, chip id, random number and flash in `config`. The clock is time_us_64(). The node
  * gets `size` bytes from `offset` in the flash. Returns QUORING_E_PAGE unless these are whole
  * sectors behind the program. Leave out the last three sectors, which Bluetooth and the boot loader
- * of the RP2350 overwrite. */
+ * of the RP2350 overwrite. A node needs five sectors, and a witness two. */
 int quoring_pico_open(quoring_config_t *config, uint32_t offset, uint32_t size);
 
 /* Makes a UART the link to the node `peer`, and takes its interrupt. Call it for each peer, after

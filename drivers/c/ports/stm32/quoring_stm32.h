@@ -46,7 +46,7 @@ void quoring_stm32_drive_until(uint64_t end_us);
  * supply of 2.7 V, and the F1 its oscillator HSI. For an F105 or F107, define STM32F105xC or
  * STM32F107xC, as STM32CubeMX does. No other code may write or erase flash while the node erases.
  *
- * Returns QUORING_E_LOG_SPACE for fewer than five pages, unless they are the two of a witness.
+ * A node needs five pages, and a witness two. Returns QUORING_E_LOG_SPACE for fewer than two.
  * Returns QUORING_E_PAGE if the range is not whole pages of this chip, and for the L4+, the H7A3
  * and H7Bx, a G47x or G48x with one bank, an F4 with the option DB1M, and an F1's second bank. */
 int quoring_stm32_flash(quoring_flash_t *flash, uint32_t address, uint32_t size);

@@ -3,7 +3,7 @@
  *
  *     / {
  *         chosen {
- *             quoring,partition = &storage_partition;   // five pages or more, of equal size
+ *             quoring,partition = &storage_partition;   // five equal pages; a witness needs two
  *             quoring,clock = &counter0;                // counts up, for 60 s or more, from 1 kHz
  *             zephyr,canbus = &can1;
  *         };
@@ -73,6 +73,10 @@ int quoring_zephyr_output(void);
  * alarm ends the output. An erase can delay it, so it is set CONFIG_QUORING_STALL_MS earlier.
  * A fatal error, a reboot and a power-off end the output at once, before any handler of yours. */
 void quoring_zephyr_drive_until(uint64_t end_us);
+
+/* Does what the port does at a fatal error. Only a crash recorder that comes before the port needs
+ * to call it: see "A crash recorder of your own" in the manual. It takes no lock. */
+void quoring_zephyr_handle_crash(void);
 
 #ifdef __cplusplus
 }

@@ -65,11 +65,12 @@ int quoring_zephyr_clock(quoring_config_t *config)
 
 static const struct gpio_dt_spec output = GPIO_DT_SPEC_GET(DT_PATH(zephyr_user), quoring_gpios);
 static struct k_spinlock output_lock;
-static bool is_configured;
+static bool is_used; /* until then, the driver of the pin may not be ready */
+volatile bool quoring_zephyr_is_stopping;
 
 void quoring_zephyr_end_output(void)
 {
-    if (is_configured) gpio_pin_set_dt(&output, 0);
+    if (is_used) gpio_pin_set_dt(&output, 0);
 }
 
 static void end_output(const struct device *device, uint8_t channel, uint32_t value, void *context)
@@ -84,8 +85,10 @@ static void end_output(const struct device *device, uint8_t channel, uint32_t va
 int quoring_zephyr_output(void)
 {
     if (!device_is_ready(output.port) || counter_get_num_of_channels(counter) == 0) return QUORING_E_ARGUMENT;
-    is_configured = gpio_pin_configure_dt(&output, GPIO_OUTPUT_INACTIVE) == 0;
-    return is_configured ? QUORING_OK : QUORING_E_ARGUMENT;
+    quoring_zephyr_check_wrapper();
+    if (gpio_pin_configure_dt(&output, GPIO_OUTPUT_INACTIVE) != 0) return QUORING_E_ARGUMENT;
+    is_used = true;
+    return QUORING_OK;
 }
 
 /* Says once why the output stays off, although its end has just been moved to a later time. */
@@ -110,7 +113,8 @@ void quoring_zephyr_drive_until(uint64_t end_us)
     const struct counter_alarm_cfg alarm = {.callback = end_output, .ticks = counter_us_to_ticks(counter, left)};
     /* Some counters miss an alarm that is very near. */
     bool is_on = left >= USEC_PER_MSEC && alarm.ticks > 1 && counter_set_channel_alarm(counter, 0, &alarm) == 0;
-    gpio_pin_set_dt(&output, is_on);
+    is_used = true; /* the program may have configured the pin itself */
+    gpio_pin_set_dt(&output, is_on && !quoring_zephyr_is_stopping);
     k_spin_unlock(&output_lock, key);
     report_short_lease(end_us, is_on);
 }

@@ -57,6 +57,7 @@ static void watch(void *first, void *second, void *third)
     ARG_UNUSED(first);
     ARG_UNUSED(second);
     ARG_UNUSED(third);
+    quoring_zephyr_check_wrapper();
     for (;;) {
         k_sem_take(&has_frames, K_FOREVER);
         /* One long sleep would lose the time of each erase. */

@@ -1,5 +1,6 @@
 # A firmware project that gets Quoring in the way that USE names: one of the files beside this one.
-# Each of them links Quoring to the target `app`.
+# Each of them links Quoring to the target `app`. With an SDK, COMPONENT may name the source of
+# another library.
 cmake_minimum_required(VERSION 3.20)
 project(firmware C)
 

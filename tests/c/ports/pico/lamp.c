@@ -2,10 +2,12 @@
  * port's output. */
 #include "pico/stdlib.h"
 
+#include "../../few_pages.h"
 #include "quoring_check_port.h"
 #include "quoring_pico.h"
 
-enum { NODES = 3, FRAME = 256, LOG_PAGES = 3, LOG_OFFSET = 1 << 20, SECTOR = 4096 };
+enum { NODES = 3, FRAME = 256, LOG_PAGES = 3, SECTOR = 4096 };
+enum { LOG_OFFSET = 1 << 20, WITNESS_OFFSET = LOG_OFFSET + 8 * SECTOR };
 enum { STRAP_1 = 14, STRAP_2 = 15, BUTTON = 16, OUTPUT = 17, LAMP = 25 };
 enum { CYCLE_US = 20000, DRIFT_PPM = 200, SHORTEST_ERASE_US = 20000 };
 
@@ -23,6 +25,11 @@ static bool is_grounded(unsigned pin)
 {
     gpio_init(pin);
     return !gpio_get(pin);
+}
+
+static int open_pages(quoring_config_t *config, uint32_t pages)
+{
+    return quoring_pico_open(config, WITNESS_OFFSET, pages * SECTOR);
 }
 
 static void open_port(quoring_config_t *config)
@@ -48,6 +55,7 @@ int main(void)
     quoring_config_t config = {.size = sizeof config, .cluster = 1, .nodes = NODES, .frame = FRAME, .lease_drift_ppm = DRIFT_PPM};
     config.id = is_grounded(STRAP_1) + 2 * is_grounded(STRAP_2);
     config.app = (quoring_app_t){.apply = apply, .state = &is_lit, .state_size = sizeof is_lit};
+    few_pages_serve_a_witness_and_a_node_is_told_to_take_five(open_pages);
     open_port(&config);
     quoring_t *node;
     hard_assert(quoring_start(&node, memory, sizeof memory, &config) == QUORING_OK);

@@ -44,6 +44,7 @@ extern size_t described_size;
 
 void printk(const char *text);
 #define irq_lock() 0
+#define irq_unlock(key) (void)(key)
 
 typedef long atomic_t;
 #define atomic_get(value) (*(value))
