@@ -10,6 +10,10 @@ on:
 permissions:
   contents: read
 
+env:
+  # The published sizes are those of this version. `release.yml` names the same one.
+  RUST: 1.95.0
+
 jobs:
   checks:
     runs-on: ubuntu-24.04
@@ -21,6 +25,7 @@ jobs:
           fetch-depth: 0
       # `.ci/setup` installs Lean, actionlint and Renode with it.
       - uses: mamba-org/setup-micromamba@v2
+      - run: rustup default "$RUST"
       - run: .ci/run
       - if: failure()
         uses: actions/upload-artifact@v4

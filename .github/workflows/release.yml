@@ -10,6 +10,10 @@ on:
 permissions:
   contents: read
 
+env:
+  # The version with which `ci.yml` has checked the code.
+  RUST: 1.95.0
+
 defaults:
   run:
     shell: bash
@@ -21,6 +25,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: |
+          rustup default "$RUST"
           rustup component add rust-src
           rustup target add thumbv{6m,7m,8m.main}-none-eabi thumbv{7em,8m.main}-none-eabihf
           rustup target add riscv32im{c,ac}-unknown-none-elf wasm32v1-none
@@ -40,6 +45,7 @@ jobs:
       # On Windows, git would change the ends of the lines in the script.
       - run: git config --global core.autocrlf false
       - uses: actions/checkout@v4
+      - run: rustup default "$RUST"
       - if: runner.os == 'Linux'
         run: rustup target add x86_64-unknown-linux-musl
       - run: .ci/release program files
