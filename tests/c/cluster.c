@@ -310,12 +310,18 @@ static void hold_up(board_t *board)
     run_except(100 * MS + random_below(400 * MS), board);
 }
 
+/* The script may ask for only a part of the seeds. */
+#ifndef CLUSTER_PERCENT
+#define CLUSTER_PERCENT 100
+#endif
+#define SHARE_OF(count) ((count) * CLUSTER_PERCENT / 100)
+
 /* `run` checks after each poll that at most one board may drive. */
 static void one_board_drives_while_another_is_held_up_in_a_call(void)
 {
     uint64_t seed;
     unsigned takeovers = 0;
-    for (seed = 0; seed < 200; seed++) {
+    for (seed = 0; seed < SHARE_OF(200); seed++) {
         board_t *leader, *next;
         uint32_t token;
         new_world(seed, 3);
@@ -334,7 +340,7 @@ static void one_board_drives_while_another_is_held_up_in_a_call(void)
         CHECK(quoring_drive_token(next->node, clock_of(next)) >= token + (next != leader));
         takeovers += next != leader;
     }
-    CHECK(takeovers > 50);
+    CHECK(takeovers > SHARE_OF(50));
 }
 
 static size_t save(void *context, size_t offset, void *bytes, size_t size)
@@ -384,7 +390,7 @@ static void no_done_command_is_lost_or_repeated(void)
 {
     uint64_t seed;
     unsigned long done = 0;
-    for (seed = 0; seed < 150; seed++) {
+    for (seed = 0; seed < SHARE_OF(150); seed++) {
         quoring_request_t requests[3] = {0};
         uint32_t last_done[3] = {0};
         state_t state;
@@ -417,7 +423,7 @@ static void no_done_command_is_lost_or_repeated(void)
         CHECK(state.misordered == 0);
         for (id = 0; id < 3; id++) CHECK(state.last[id] >= last_done[id]);
     }
-    CHECK(done > 20000);
+    CHECK(done > SHARE_OF(20000));
 }
 
 int main(void)

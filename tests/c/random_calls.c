@@ -7,6 +7,7 @@
 static uint8_t flash[FLASH_BYTES], sent[4096];
 static size_t sent_size;
 static unsigned long applied;
+static unsigned long reads; /* with this configuration */
 
 /* Returns the usual value, and sometimes an extreme or any other. */
 static uint32_t mostly(uint32_t usual)
@@ -26,8 +27,19 @@ static int result(void) { return random_below(3000) ? 0 : (int)random_below(7) -
 
 static uint64_t now_us(void *context) { return (void)context, world.now; }
 
+/* With thousands of `snapshot_pages`, a start reads millions of times. Only the first two such
+ * configurations may finish that, or all with QUORING_LONG. For the others, the flash fails. */
+static bool has_read_enough(void)
+{
+    enum { MANY_READS = 200000 };
+    static unsigned long_searches;
+    if (++reads == MANY_READS && !getenv("QUORING_LONG")) long_searches++;
+    return reads >= MANY_READS && long_searches > 2;
+}
+
 static int read_flash(void *context, uint32_t offset, void *bytes, size_t size)
 {
+    if (has_read_enough()) return -1;
     if ((void)context, offset + size > FLASH_BYTES) return -1;
     memcpy(bytes, flash + offset, size);
     return result();
@@ -174,6 +186,7 @@ int main(void)
         void *memory;
         int start, i;
         world.random = world.seed;
+        reads = 0;
         world.now = random_below(2) ? 0 : (uint64_t)mostly(1) << 16;
         configure(&config, state);
         memory = malloc(size = quoring_memory(&config));

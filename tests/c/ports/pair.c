@@ -1,6 +1,8 @@
 /* The check for two boards passes good ones, and names each planted fault. The boards run in turns,
  * and each reading of a clock takes some time. */
+#undef _FORTIFY_SOURCE /* it refuses a jump to another stack */
 #include <assert.h>
+#include <setjmp.h>
 #include <stdio.h>
 #include <string.h>
 #include <ucontext.h>
@@ -29,15 +31,29 @@ typedef struct {
     uint64_t masked_us, output_end, erase_end;
     int result;
     char text[256];
-    ucontext_t context;
+    bool has_begun;
+    ucontext_t beginning;
+    jmp_buf place;
     char stack[1 << 16];
 } board_t;
 
 static board_t boards[2], *board;
-static ucontext_t scheduler;
+static jmp_buf scheduler;
 static uint64_t true_us, bus_free_us;
 
-static void pass_time(void) { swapcontext(&board->context, &scheduler); }
+/* These two switch stacks with jumps, because swapcontext() makes a system call each time. */
+static void pass_time(void)
+{
+    if (_setjmp(board->place) == 0) _longjmp(scheduler, 1);
+}
+
+static void give_turn(void)
+{
+    if (_setjmp(scheduler) != 0) return;
+    if (board->has_begun) _longjmp(board->place, 1);
+    board->has_begun = true;
+    setcontext(&board->beginning);
+}
 
 static uint64_t clock_at(uint64_t us) { return (uint64_t)((int64_t)us + (int64_t)us * board->faults.fast_ppm / SECOND); }
 
@@ -129,6 +145,7 @@ static void run_board(void)
     board->result = quoring_check_pair(&pair, board->text, sizeof board->text);
     assert(!board->is_masked && board->output_end == 0);
     board->is_over = true;
+    pass_time();
 }
 
 static void run(faults_t first, faults_t second)
@@ -137,15 +154,14 @@ static void run(faults_t first, faults_t second)
     for (board = boards; board < boards + 2; board++) {
         *board = (board_t){.faults = board == boards ? first : second};
         board->is_over = board->faults.is_off;
-        getcontext(&board->context);
-        board->context.uc_stack = (stack_t){.ss_sp = board->stack, .ss_size = sizeof board->stack};
-        board->context.uc_link = &scheduler;
-        makecontext(&board->context, run_board, 0);
+        getcontext(&board->beginning);
+        board->beginning.uc_stack = (stack_t){.ss_sp = board->stack, .ss_size = sizeof board->stack};
+        makecontext(&board->beginning, run_board, 0);
     }
     while (!boards[0].is_over || !boards[1].is_over) {
         true_us += READ_US;
         for (board = boards; board < boards + 2; board++) {
-            if (!board->is_over && true_us >= board->faults.start_us) swapcontext(&scheduler, &board->context);
+            if (!board->is_over && true_us >= board->faults.start_us) give_turn();
         }
         carry_frame(&boards[0], &boards[1]);
         carry_frame(&boards[1], &boards[0]);
