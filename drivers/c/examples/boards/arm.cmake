@@ -1,5 +1,5 @@
 # The toolchain file. Quoring chooses its library from these flags, and that for the Cortex-M0 runs
-# on all boards of the example.
+# on all boards of the examples.
 set(CMAKE_SYSTEM_NAME Generic)
 set(CMAKE_SYSTEM_PROCESSOR arm)
 set(CMAKE_C_COMPILER arm-none-eabi-gcc)
