@@ -55,9 +55,3 @@ add_dependencies(quoring::quoring quoring_cargo)
 
 set(quoring_SCOPE GLOBAL)
 include(ports/ports.cmake)
-
-if(CMAKE_SOURCE_DIR STREQUAL PROJECT_SOURCE_DIR AND NOT CMAKE_CROSSCOMPILING
-    AND EXISTS "${PROJECT_SOURCE_DIR}/examples/relays/CMakeLists.txt")
-  set(CMAKE_RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
-  add_subdirectory(examples/relays)
-endif()

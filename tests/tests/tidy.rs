@@ -71,8 +71,7 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
     let kb = |row: &str| first(row) / 1000.0;
     let (flash, ram) = (kb("image: all flash"), kb("all RAM, the deepest stack included"));
     let (leader, follower) = (first("instructions per entry, leader"), first("instructions per entry, follower"));
-    let relays = kb("`relays` with keys and changes of members: all flash");
-    let small_relays = kb("`relays` without keys and changes of members: all flash");
+    let least = |with: &str| kb(&format!("five functions and `QUORING_NO_KEY`, library {with} both: all flash"));
     let members = kb("with changes of members: all flash");
     let witness = kb("the witness itself, on a Cortex-M0: all flash");
     let witness_ram = kb("the witness itself: all RAM, the deepest stack included");
@@ -86,7 +85,7 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
         ("README.md", "main loop takes # kB", small),
         ("README.md", "and # kB of RAM", small_ram),
         ("README.md", "in Rust takes # kB", flash),
-        ("README.md", "in C with keys # kB", relays),
+        ("README.md", "`pump` in C # kB", pump),
         ("README.md", "drivers included | # kB", flash),
         ("README.md", "stack included | # kB", ram),
         ("README.md", "leader, follower | # and", leader),
@@ -95,13 +94,8 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
         ("README.md", "and # | | bytes", nth("64 clients: writes per second", 5)),
         ("drivers/c/examples/pump/README.md", "takes # kB of flash", pump),
         ("drivers/flash-log/STORE.md", "programs about # bytes", first("8 | 2,048 | 1")),
-        ("drivers/guide/tuning.md", "takes about # kB of flash", relays),
-        ("drivers/guide/tuning.md", "down to # kB of flash", small_relays),
-        (
-            "drivers/guide/tuning.md",
-            "| a node | # |",
-            kb("five functions and `QUORING_NO_KEY`, library with both: all flash"),
-        ),
+        ("drivers/guide/tuning.md", "down to # kB of flash", least("without")),
+        ("drivers/guide/tuning.md", "| a node | # |", least("with")),
         ("drivers/guide/tuning.md", "or # kB with a key", kb("with a key: deepest stack of `quoring_start`")),
         ("drivers/guide/tuning.md", "about # kB of RAM", kb("`quoring_memory`")),
         ("drivers/guide/tuning.md", "and # kB of stack", kb("deepest stack of `quoring_start`")),

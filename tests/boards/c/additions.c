@@ -1,7 +1,9 @@
 /* The program of least.c with the additions that macros choose. It is only linked, so that its size
  * shows what each of them costs.
  */
+#ifndef KEY
 #define QUORING_NO_KEY
+#endif
 #include "quoring_can.h"
 #include "quoring_diagnosis.h"
 #include "quoring_links.h"
@@ -53,6 +55,10 @@ int main(void)
 #endif
 #ifdef TEXTS
     quoring_waits_for(NULL, NULL, 0);
+#endif
+#ifdef NAMES
+    quoring_text(0);
+    quoring_event_text(0);
 #endif
 #ifdef NO_NODE
     quoring_witness_t *witness;

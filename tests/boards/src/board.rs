@@ -41,14 +41,9 @@ static MACHINE: LazyLock<[u8; 20]> = LazyLock::new(|| std::array::from_fn(|_| fa
 pub struct Flash(NamedTempFile);
 
 impl Flash {
-    pub fn zeroed() -> Result<Self> {
-        let file = NamedTempFile::new()?;
-        file.as_file().set_len(16 << 20)?;
-        Ok(Self(file))
-    }
-
     pub fn erased() -> Result<Self> {
-        let flash = Self::zeroed()?;
+        let flash = Self(NamedTempFile::new()?);
+        flash.0.as_file().set_len(16 << 20)?;
         flash.write(&vec![0xFF; FLASH_SIZE])?;
         flash.0.as_file().write_all_at(&*MACHINE, IDENTITY)?;
         Ok(flash)

@@ -44,7 +44,7 @@ pub fn build(name: &str, features: Features) -> Result<PathBuf> {
     let is_packaged = matches!(features, Features::All | Features::Small | Features::SmallForM0);
     let cargo_folder = if is_packaged { setup::built("c") } else { folder.join("cargo") };
     let mut options = vec![
-        format!("-DCMAKE_TOOLCHAIN_FILE={}", setup::source("drivers/c/examples/relays/cortex-m3.cmake").display()),
+        format!("-DCMAKE_TOOLCHAIN_FILE={}", setup::source("tests/boards/c/cortex-m3.cmake").display()),
         format!("-DQUORING_CARGO_DIR={}", cargo_folder.display()),
     ];
     options.extend(features.options().iter().map(ToString::to_string));

@@ -12,6 +12,7 @@
 #![cfg(unix)]
 
 mod budget;
+mod c_library;
 mod can;
 mod chips;
 mod cold_start;
@@ -21,7 +22,6 @@ mod panics;
 mod power_cut;
 mod priorities;
 mod recording;
-mod relays;
 mod riscv;
 mod small;
 mod updates;

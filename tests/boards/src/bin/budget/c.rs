@@ -1,4 +1,4 @@
-//! The costs of a node in C: the image `count`, and the flash of `relays` and `least`.
+//! The costs of a node in C: the image `count`, and the flash of the smallest programs.
 
 use quoring_boards::c::{self, Features};
 
@@ -36,8 +36,6 @@ pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
     }
     let without = (extent == Extent::All).then_some(("without", Features::NoKeysOrMembers));
     for (with, features) in [("with", Features::All)].into_iter().chain(without) {
-        let flash = Image::open(&c::build("relays", features)?)?.sizes().flash();
-        rows.push(Row::new(format!("`relays` {with} keys and changes of members: all flash"), flash));
         let least = Image::open(&c::build("least", features)?)?.sizes().flash();
         rows.push(Row::new(format!("five functions and `QUORING_NO_KEY`, library {with} both: all flash"), least));
     }
