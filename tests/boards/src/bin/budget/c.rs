@@ -43,6 +43,8 @@ pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
     c::measure(&c::build("count", Features::SmallForM0)?, &[c::load(&[0, 0]), vec![probe.option("")]].concat())?;
     let counts = per_command(&probe.report()?, LEADER)?;
     rows.push(Row::new("small library for the Cortex-M0: instructions per command, leader: median", median(&counts)));
+    let keyed = Image::open(&c::build("SEALED_CAN-TIME", Features::SmallForM0)?)?.sizes().flash();
+    rows.push(Row::new("small library for the Cortex-M0: a node on CAN with a key and time: all flash", keyed));
     Ok(rows)
 }
 

@@ -28,9 +28,9 @@ const BELOW_LOG_OF_PUMP: u64 = 232 * KIB;
 /// The commits of the releases.
 const RELEASE_0_1_1: &str = "9045e4d4fdfdc5b4649ae8526bde4acb6a07bfe0";
 const RELEASE_0_1_2: &str = "00cd33ff61aa593ac5b246fc12b77b7dfb217e4f";
+const RELEASE_0_1_3: &str = "65b29887866b32c3f8ca46cafe229905ac5b959e";
 
-const BATTERY: &str = "drivers/c/examples/battery";
-const PUMP: &str = "drivers/c/examples/pump";
+const C_EXAMPLES: &str = "drivers/c/examples";
 
 const TABLE: SizeTable = SizeTable { page: "benches/RESULTS.md", unit: Unit::Bytes };
 
@@ -46,7 +46,7 @@ struct Program {
     extent: Extent,
 }
 
-const PROGRAMS: [Program; 8] = [
+const PROGRAMS: [Program; 9] = [
     Program {
         name: "`stm32g474` of 0.1.1",
         space: STM32G474,
@@ -54,7 +54,7 @@ const PROGRAMS: [Program; 8] = [
         link: || released_stm32g474(RELEASE_0_1_1),
         extent: Extent::Shared,
     },
-    // It builds the drivers of its chip once more, and is far from its limit.
+    // It builds the drivers of its chip once more, and is far from its limit. 0.1.3 has the same.
     Program {
         name: "`stm32g474` of 0.1.2",
         space: STM32G474,
@@ -66,14 +66,28 @@ const PROGRAMS: [Program; 8] = [
         name: "`battery` of 0.1.2, STM32G0B1",
         space: BELOW_SMALL_LOG,
         room: 1_500,
-        link: || released_battery(RELEASE_0_1_2),
+        link: || battery(&released_example(RELEASE_0_1_2, "battery")?, RELEASE_0_1_2),
+        extent: Extent::Shared,
+    },
+    Program {
+        name: "`battery` of 0.1.3, STM32G0B1",
+        space: BELOW_SMALL_LOG,
+        room: 1_500,
+        link: || battery(&released_example(RELEASE_0_1_3, "battery")?, RELEASE_0_1_3),
+        extent: Extent::Shared,
+    },
+    Program {
+        name: "`pump` of 0.1.3, STM32G0B1",
+        space: BELOW_LOG_OF_PUMP,
+        room: 64_000,
+        link: || pump(&released_example(RELEASE_0_1_3, "pump")?, RELEASE_0_1_3),
         extent: Extent::Shared,
     },
     Program {
         name: "`battery`, STM32G0B1",
         space: BELOW_SMALL_LOG,
         room: 1_500,
-        link: || battery(&setup::source(BATTERY), "today"),
+        link: || battery(&setup::source(C_EXAMPLES).join("battery"), "today"),
         extent: Extent::Shared,
     },
     // Its room is for a boot loader, and for what users add.
@@ -81,7 +95,7 @@ const PROGRAMS: [Program; 8] = [
         name: "`pump`, STM32G0B1",
         space: BELOW_LOG_OF_PUMP,
         room: 64_000,
-        link: || stm32g0b1(&setup::source(PUMP), "pump", "thumbv6m-none-eabi"),
+        link: || pump(&setup::source(C_EXAMPLES).join("pump"), "today"),
         extent: Extent::Shared,
     },
     Program {
@@ -89,13 +103,6 @@ const PROGRAMS: [Program; 8] = [
         space: SmallBoard::FLASH - SmallBoard::STORE,
         room: 10_000,
         link: || flash(&Firmware::SMALL.build()?),
-        extent: Extent::Shared,
-    },
-    Program {
-        name: "C node on CAN with a key and time, Cortex-M0",
-        space: BELOW_SMALL_LOG,
-        room: 1_000,
-        link: || flash(&c::build("SEALED_CAN-TIME", Features::SmallForM0)?),
         extent: Extent::Shared,
     },
     Program {
@@ -151,15 +158,20 @@ fn released_stm32g474(commit: &str) -> Result<u64> {
     Ok(chips::link(&examples, "stm32g474")?.flash())
 }
 
-fn released_battery(commit: &str) -> Result<u64> {
-    let example = extract(commit, BATTERY)?;
+/// Returns the folder of a released example in C that builds with today's Quoring.
+fn released_example(commit: &str, name: &str) -> Result<PathBuf> {
+    let example = extract(commit, C_EXAMPLES)?.join(name);
     redirect(&example.join("CMakeLists.txt"), "${PROJECT_SOURCE_DIR}/../..", "drivers/c")?;
     redirect(&example.join("CMakeLists.txt"), "../..", "drivers/c")?;
-    battery(&example, commit)
+    Ok(example)
 }
 
 fn battery(example: &Path, version: &str) -> Result<u64> {
     stm32g0b1(example, &format!("battery/{version}"), "thumbv6m-none-eabi-small")
+}
+
+fn pump(example: &Path, version: &str) -> Result<u64> {
+    stm32g0b1(example, &format!("pump/{version}"), "thumbv6m-none-eabi")
 }
 
 /// Links an example in C for the STM32G0B1, in a build folder of this name.
