@@ -34,6 +34,10 @@ foreach(feature key members time digests witness)
   endif()
 endforeach()
 list(JOIN features "," features)
+# Under this name, cargo finds the library that it has built for the packages.
+if(features STREQUAL "key,members,time,digests,witness")
+  set(features default)
+endif()
 
 # This runs in each build, because only cargo knows which sources there are. The copy keeps its
 # date if nothing has changed, so programs are not linked again.
