@@ -44,7 +44,6 @@ c() {
 # The header has other sizes for 32 bits, and these are the ones that users have.
 chip() {
     require arm-none-eabi-gcc qemu-system-arm
-    unset RUSTUP_TOOLCHAIN # the oldest one lacks the target
     build_library "$ROOT" chip thumbv7m-none-eabi
     for headers in "$ROOT/drivers/c/include" "$RELEASE/c/include"; do
         link_program calls.c "$headers" chip \
@@ -84,7 +83,7 @@ link_old_and_new() {
     released=$(sources 0.1.1)
     build_library "$released" old
     build_library "$ROOT" new
-    link_program "$1" "$RELEASE/c/include" old cc -std=c99
+    link_program "$1" "$RELEASE/c/include" old cc -std=c99 "$COMPAT/unused.c"
     link_program "$1" "$ROOT/drivers/c/include" new cc -std=c99
 }
 

@@ -29,29 +29,19 @@ c() {
     require cc ar
     released=$(sources 0.1.2)
     build_with_ports "$ROOT" new
-    for program in calls numbers; do
-        python3 "$RELEASE/names.py" $program \
-            "$released"/drivers/c/{include,testing,ports/fram,ports/linux}/quoring*.h >"$WORK/$program.c"
-    done
+    check_names "$released" "$released"/drivers/c/{include,testing,ports/fram,ports/linux}/quoring*.h
     for tree in "$ROOT" "$released"; do
-        for file in "$WORK/calls.c" "$RELEASE/c/memory.c"; do
-            link_with new "$tree" "$file"
-            "$WORK/new"
-        done
+        link_with new "$tree" "$RELEASE/c/memory.c"
+        "$WORK/new"
         link_with new "$tree" "$released"/drivers/c/examples/battery/{test,battery}.c
         timeout 600 "$WORK/new" 2
         link_with new "$tree" "$RELEASE/c/board.c"
         for kind in flash fram pair; do boards stored $kind "$WORK/new"; done
     done
-    link_with new "$released" "$WORK/numbers.c"
-    "$WORK/new" >"$WORK/numbers.txt"
-    link_with new "$ROOT" "$WORK/numbers.c"
-    "$WORK/new" | diff -u "$WORK/numbers.txt" -
 }
 
 chip() {
     require arm-none-eabi-gcc qemu-system-arm
-    unset RUSTUP_TOOLCHAIN # the oldest one lacks the target
     released=$(sources 0.1.2)
     build_library "$ROOT" chip thumbv7m-none-eabi
     local gcc=(arm-none-eabi-gcc -std=gnu99 -mthumb -nostartfiles -Xlinker --gc-sections -O1 -Wall -Werror
@@ -72,7 +62,7 @@ update() {
     released=$(sources 0.1.2)
     build_with_ports "$released" old
     build_with_ports "$ROOT" new
-    link_with old "$released" "$RELEASE/c/board.c"
+    link_with old "$released" "$RELEASE/c/board.c" "$COMPAT/unused.c"
     link_with new "$ROOT" "$RELEASE/c/board.c"
     for kind in flash fram pair; do boards update $kind "$WORK/old" "$WORK/new"; done
     link_with new "$ROOT" "$COMPAT/two_buses.c"
@@ -91,18 +81,4 @@ update_hosts() {
 build_with_examples() {
     sources 0.1.2 >/dev/null
     build 0.1.2/programs
-}
-
-# Builds the C library of the sources `$1` as `$2.a`, and their rig and ports as `$2-ports.a`.
-build_with_ports() (
-    build_library "$1" "$2"
-    cd "$(mktemp -d "$WORK/XXXXXX")" || exit
-    cc -std=c99 -O1 -I"$1/drivers/c/include" -c "$1"/drivers/c/{testing,ports/fram,ports/linux}/*.c
-    ar rcs "$WORK/$2-ports.a" ./*.o
-)
-
-# Makes the program `$1` from these, the headers of the sources `$2`, and the other arguments.
-link_with() {
-    cc -std=c99 -Wall -Werror -Wno-deprecated-declarations -O1 -I"$2"/drivers/c/{include,testing,ports/fram,ports/linux} \
-        "${@:3}" "$WORK/$1-ports.a" "$WORK/$1.a" -o "$WORK/$1"
 }
