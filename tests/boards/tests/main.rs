@@ -28,6 +28,9 @@ mod updates;
 mod witness;
 
 /// Clusters with faults. Clients write and read all the time, and their results are checked.
+///
+/// `.ci/run` leaves `links`, `replaced` and `rot` to a long run. The simulator has such faults,
+/// and `mixture` has those of the links.
 mod clusters {
     mod crashes;
     mod links;
