@@ -149,8 +149,9 @@ impl Chip {
     }
 
     pub(crate) fn is_blank(&self) -> bool {
-        let blank = self.flash.geometry().erased.unwrap_or(0);
-        self.flash.image().iter().all(|&byte| byte == blank)
+        // Byte by byte, this would take a seventh of the time of a run.
+        let blank = [self.flash.geometry().erased.unwrap_or(0); 1024];
+        self.flash.image().chunks(blank.len()).all(|chunk| blank.starts_with(chunk))
     }
 
     /// Returns how often the node has written or erased something.
