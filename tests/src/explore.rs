@@ -116,8 +116,8 @@ pub enum Cause {
     Pending,
     /// A tick: the node repeats its requests, and a leader sends entries or a heartbeat.
     Tick,
-    /// The second frame of a tick. The first one asks a learner for a confirmation, and is lost.
-    /// Only the second one has the entries that the learner needs to become a voter.
+    /// A tick whose request for a confirmation is lost. That request precedes the entries which a
+    /// learner needs to become a voter.
     TickForLearner,
     /// A tick after the other nodes were silent for a while: the node asks for the witness's vote.
     Silence,
@@ -318,15 +318,16 @@ impl Explorer {
     fn causes(&self, sender: &Facts, receiver: &Facts, is_witness: bool) -> [(bool, Cause); 9] {
         let generation = |facts: &Facts| self.table.logs[facts.log].generation(receiver.board.id);
         let (is_leader, is_candidate) = (sender.role == Role::Leader, sender.role == Role::Candidate);
-        let is_learner = self.table.logs[sender.log].members.learners.contains(node(receiver.board.id));
+        let is_learner = sender.learners.contains(node(receiver.board.id));
         let may_promote = self.bounds.has_generations || self.bounds.later_voters.is_some();
+        let promotes = is_leader && is_learner && may_promote && !is_witness;
         [
             (!is_leader && !is_witness, Cause::Pending),
-            (is_leader || is_candidate && !is_witness || sender.is_recovering, Cause::Tick),
-            (is_leader && is_learner && may_promote && !is_witness, Cause::TickForLearner),
+            (is_leader && !promotes || is_candidate && !is_witness || sender.is_recovering, Cause::Tick),
+            (promotes, Cause::TickForLearner),
             // Without a response, a leader does not hand over.
             (self.bounds.witness.is_some() && is_leader || is_witness && is_candidate, Cause::Silence),
-            (is_leader && !is_witness, Cause::Heartbeat),
+            (is_leader && !promotes && !is_witness, Cause::Heartbeat),
             (receiver.role == Role::Candidate && receiver.term == sender.term, Cause::VoteRequest),
             (receiver.is_recovering && !is_witness, Cause::RecoveryRequest),
             (!is_leader && !is_witness && receiver.term < sender.term, Cause::OutdatedRequest),

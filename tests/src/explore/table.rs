@@ -46,6 +46,7 @@ pub(super) struct Facts {
     pub(super) witness_generation: u8,
     pub(super) role: Role,
     pub(super) term: Term,
+    pub(super) learners: NodeSet,
     /// The term and the vote on its disk.
     pub(super) durable_term: Term,
     pub(super) vote: Option<Id>,
@@ -310,10 +311,10 @@ fn send(sender: &mut Node, to: Id, cause: Cause, size: usize) -> Option<Vec<u8>>
         Cause::OutdatedRequest => raft.tell_term(node(to)),
         Cause::OldVote => raft.tell_generation(node(to)),
     });
-    if cause == Cause::TickForLearner {
-        FrameBuilder::plan(sender, NOW, to, size)?.finish(sender, NOW).ok()?;
-    }
-    FrameBuilder::plan(sender, NOW, to, size)?.finish(sender, NOW).ok()
+    let from = sender.id;
+    let is_confirmation = |frame: &[u8]| InFlight::new(from, to, frame.to_vec()).is("confirm-leadership");
+    let mut frames = std::iter::from_fn(|| FrameBuilder::plan(sender, NOW, to, size)?.finish(sender, NOW).ok());
+    frames.find(|frame| cause != Cause::TickForLearner || !is_confirmation(frame))
 }
 
 impl Seen {
@@ -333,6 +334,7 @@ impl Seen {
             has_seat: hard.is_voter,
             role: status.role,
             term: status.term,
+            learners: status.members.learners,
             durable_term: hard.term,
             vote: hard.vote.map(NodeId::get),
             new_vote: newest.or(is_durable.then_some(hard)).and_then(|hard| hard.vote).map(NodeId::get),
