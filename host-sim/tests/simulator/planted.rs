@@ -29,7 +29,7 @@ const FAULTS: &[(PlantedFault, &[Checker], u64)] = &[
     (InCore(Core::ForgetLease), &[Checker::Leases], 449),
     (InCore(Core::StreamGap), &[Checker::Streams], 1),
     (InCore(Core::ApplyTwice), &[Checker::Sessions], 1),
-    (InCore(Core::AgreeEarly), &[Checker::Contracts], 13),
+    (InCore(Core::AgreeEarly), &[Checker::Contracts], 14),
     (PlantedFault::Allocate, &[Checker::ConstantMemory], 2),
     (PlantedFault::Panic, &[Checker::NoPanic], 2),
     (PlantedFault::SkipEntry, &[Checker::StateMachineSafety], 1),
@@ -64,7 +64,7 @@ const FAULTS: &[(PlantedFault, &[Checker], u64)] = &[
     (InCore(Core::CommitByNewVoters), &[Checker::Commit], 2),
     (InCore(Core::ElectByNewVoters), &[Checker::ElectionSafety], 2),
     (InCore(Core::ChangeTwice), &[Checker::Commit, Checker::LeaderCompleteness, Checker::Liveness], 240),
-    (InCore(Core::KeepTruncatedMembers), &[Checker::Membership], 307),
+    (InCore(Core::KeepTruncatedMembers), &[Checker::Membership], 396),
     // Faults of clusters with a witness.
     (InCore(Core::CountWitnessWithoutVote), &[Checker::Commit], 1),
     (InCore(Core::CountWitnessAlone), &[Checker::Commit], 2),
@@ -80,11 +80,11 @@ const FAULTS: &[(PlantedFault, &[Checker], u64)] = &[
     (InCore(Core::HelloAlwaysAnswered), &[Checker::Seals], 1),
     (InCore(Core::OpensUnsealed), &[Checker::Seals], 1),
     // Faults in what clients are told, and a log that has become too small for their commands.
-    (InCore(Core::InheritSession), &[Checker::Sessions], 147),
+    (InCore(Core::InheritSession), &[Checker::Sessions], 426),
     (InCore(Core::RefusalUsesNumber), &[Checker::Sessions], 1),
     (InCore(Core::RejectStored), &[Checker::Sessions], 126),
     (InCore(Core::AdmitOwnEntries), &[Checker::Contracts], 1),
-    (InCore(Core::StayBusy), &[Checker::Liveness], 201),
+    (InCore(Core::StayBusy), &[Checker::Liveness], 237),
     // Faults that leave the output off, or with a marginal board.
     (InCore(Core::StayAfterLapse), &[Checker::Liveness], 139),
     (InCore(Core::ForgetLapses), &[Checker::Liveness], 26),
@@ -152,10 +152,10 @@ fn faults_are_found_in_plain_nodes_too() {
         (Core::ApplyAccepted, Checker::Watermarks, 1),
         (Core::SkipRestore, Checker::StateMachineSafety, 1),
         (Core::ApplyTwice, Checker::Sessions, 1),
-        (Core::StaleLease, Checker::Linearizability, 1),
-        (Core::KeepLease, Checker::Leases, 1),
+        (Core::StaleLease, Checker::Linearizability, 18),
+        (Core::KeepLease, Checker::Leases, 102),
         (Core::NoWindow, Checker::Seals, 1),
-        (Core::InheritSession, Checker::Sessions, 1),
+        (Core::InheritSession, Checker::Sessions, 169),
         (Core::AdmitOwnEntries, Checker::Contracts, 1),
     ] {
         let is_found = |seed| {

@@ -175,12 +175,12 @@ fn clusters_survive_accidents_that_meet() {
 fn planted_faults_are_found_among_accidents() {
     use Planted::*;
     for (fault, known) in [
-        (RecoverByMajority, 0),
-        (RecoverBehind, 0),
-        (VoteWhileRecovering, 0),
-        (SkipJoint, 0),
-        (KeepLease, 0),
-        (ForgetLease, 0),
+        (RecoverByMajority, 1),
+        (RecoverBehind, 5),
+        (VoteWhileRecovering, 8),
+        (SkipJoint, 6),
+        (KeepLease, 12),
+        (ForgetLease, 64),
     ] {
         let shows = |seed| failure(seed, false, Some(fault)).is_some();
         assert!(any_seed(fault, known, 2999, shows), "{fault:?} is not found");

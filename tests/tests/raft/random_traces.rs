@@ -81,8 +81,12 @@ fn the_traces_reach_all_parts_of_the_core() {
 }
 
 /// Returns a seed that is known to show a fault which only few seeds show.
-const fn known_seed(fault: Planted, reference: Reference) -> u64 {
-    match (fault, reference) {
+const fn known_seed(fault: Planted) -> u64 {
+    match fault {
+        Planted::AlwaysTruncate => 15,
+        Planted::InstallStale => 18,
+        Planted::NeverRetry => 24,
+        Planted::KeepLease => 580,
         _ => 0,
     }
 }
@@ -97,7 +101,7 @@ fn every_planted_fault_is_detected() {
         let detects = |reference| {
             let broken = |seed| Settings { planted: Some(fault), ..roomy(seed) };
             let shows = |seed| failure(broken(seed), reference, &generate(seed)).is_some();
-            any_seed((fault, reference), known_seed(fault, reference), 999, shows)
+            any_seed((fault, reference), known_seed(fault), 999, shows)
         };
         // The model has no read rounds; only the oracle checks them.
         assert!(fault == Planted::StaleLease || detects(Reference::Model), "the model does not detect {fault:?}");
