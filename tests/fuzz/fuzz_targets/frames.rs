@@ -113,7 +113,7 @@ impl Node<'_> {
         match *step {
             Step::Frame { kind, from, term, body } => {
                 let term = status.term.0.wrapping_add_signed(term.into());
-                let start = [0, 0, 0, 0, VERSION << 5 | kind % 21, 0, from % 4, 1];
+                let start = [0, 0, 0, 0, (VERSION << 5) | (kind % 21), 0, from % 4, 1];
                 self.receive(&[&start[..], &CLUSTER.0.to_le_bytes(), &term.to_le_bytes(), body].concat());
             }
             Step::Bytes(bytes) => self.receive(bytes),

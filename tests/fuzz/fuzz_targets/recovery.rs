@@ -216,7 +216,7 @@ impl Writer {
                 // An incarnation counts even in a record of an older term.
                 let (older, newer) = (u32::from(candidate >> 5 & 1), u32::from(candidate >> 6));
                 self.incarnation += newer;
-                record(crc, Kind::Vote, self.term - older, self.incarnation.into(), 0x80 | candidate % 32, &[])
+                record(crc, Kind::Vote, self.term - older, self.incarnation.into(), 0x80 | (candidate % 32), &[])
             }
             Operation::Purge => {
                 self.log.purge(LogIndex(self.covered));
