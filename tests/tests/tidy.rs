@@ -1,7 +1,7 @@
 //! Checks the form of all sources and texts: narrow comments, one type for each name, figures that
 //! agree with the measurements, and no ids of requirements in public documentation.
 //!
-//! `ONLY=core/src cargo test -p quoring-tests --test tidy` looks at one folder.
+//! `ONLY=core/src cargo test --test tidy` looks at one folder.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,6 +1,6 @@
 //! The transport for CAN on a model of the bus, in virtual time.
 //!
-//! `cargo test -p quoring --test can -- --nocapture` prints the tables of the guide.
+//! `cargo test --test can -- --nocapture` prints the tables of the guide.
 
 #![allow(missing_docs, unreachable_pub)]
 
