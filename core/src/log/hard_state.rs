@@ -10,7 +10,7 @@
 //! `voted` distinguishes a vote for node 0 from no vote.
 //!
 //! A record has a payload when one of two numbers changes: the promise of the node in microseconds
-//! (`raft/reads/promise.rs`), or its stored commit index (`raft/replication/stored_commit.rs`).
+//! (`raft/output/promise.rs`), or its stored commit index (`raft/replication/stored_commit.rs`).
 //! Both are little-endian, and an index of 0 is left out.
 //!
 //! ```text

@@ -12,7 +12,7 @@ use super::election::timeouts::Timers;
 use super::members::change::MemberChange;
 #[cfg(feature = "witness")]
 use super::members::witness::WitnessUse;
-use super::reads::fitness::Fitness;
+use super::output::fitness::Fitness;
 use super::reads::read_rounds::ReadRounds;
 use super::rejoin::recover::Recovering;
 use super::rejoin::support::OwnSupport;

@@ -27,7 +27,7 @@ pub(crate) struct ReadRounds {
     /// The round in progress, or the last one that was.
     pub(super) current: u64,
     /// Whether a read waits for the next round.
-    pub(super) is_requested: bool,
+    pub(crate) is_requested: bool,
     /// When the current round started.
     pub(super) started_at: Instant,
     // The following fields are used by a leader only.
@@ -35,7 +35,7 @@ pub(crate) struct ReadRounds {
     pub(super) start_index: LogIndex,
     pub(super) confirmed: NodeSet,
     /// The nodes whose last confirmation in this term promised enough for a lease.
-    pub(super) lease_voters: NodeSet,
+    pub(crate) lease_voters: NodeSet,
     /// No other leader can be elected before this time.
     pub(crate) lease_end: Instant,
 }

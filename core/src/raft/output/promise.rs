@@ -57,7 +57,7 @@ impl Raft<'_> {
     }
 
     /// Makes the promise that a leader has asked for.
-    pub(super) fn give_promise(&mut self, asked: u32) {
+    pub(crate) fn give_promise(&mut self, asked: u32) {
         if self.config.lease_drift.is_none() {
             return;
         }
@@ -94,6 +94,11 @@ impl Raft<'_> {
     #[inline(never)]
     pub(crate) fn lock_votes(&mut self, until: Instant) {
         self.state.vote_lockout = self.state.vote_lockout.max(until);
+    }
+
+    /// Returns whether a leader may rely on this node not to elect another one.
+    pub(crate) fn is_vote_locked(&self) -> bool {
+        self.now < self.state.vote_lockout
     }
 
     /// Returns when this leader may tell `successor` to take over: at once, or when no timer of

@@ -5,7 +5,7 @@
 //! 2. An unfit node votes and stores as usual. But it tells its leader, is no successor, and waits
 //!    longer before it campaigns. It can still win, because it alone may have the newest log, and
 //!    because commands must be committed also if all nodes are unfit.
-//! 3. An unfit leader hands over as soon as a fit voter has its log. `probation.rs` says to which
+//! 3. An unfit leader hands over as soon as a fit voter has its log. `record.rs` says to which
 //!    one, and keeps a fault of all nodes from passing the output around.
 //!
 //! These rules only shorten leases and delay candidates, so safety does not depend on them.
@@ -170,7 +170,7 @@ impl Raft<'_> {
 
     /// Returns whether a leader asks all peers in each tick, to learn which of them are fit.
     #[inline(never)]
-    pub(super) fn asks_for_fitness(&self) -> bool {
+    pub(crate) fn asks_for_fitness(&self) -> bool {
         self.state.fitness.is_used || self.peers.iter().any(Progress::is_unfit)
     }
 
