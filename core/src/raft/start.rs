@@ -12,7 +12,7 @@ use super::election::timeouts::Timers;
 use super::members::change::MemberChange;
 #[cfg(feature = "witness")]
 use super::members::witness::WitnessUse;
-use super::output::fitness::Fitness;
+use super::output::Output;
 use super::reads::read_rounds::ReadRounds;
 use super::rejoin::recover::Recovering;
 use super::rejoin::support::OwnSupport;
@@ -151,7 +151,7 @@ impl<'a> Raft<'a> {
             may_have_granted_lease = false;
         }
         if may_have_granted_lease || !is_voter || !has_bootstrap_id {
-            self.state.vote_lockout = self.now + self.config.election_timeout;
+            self.lock_votes(self.now + self.config.election_timeout);
         }
         self.reset_log();
         self.start_granting_leases();
@@ -185,7 +185,6 @@ impl State {
             false => instance::of_unknown(random.last()),
         };
         Self {
-            vote_lockout: Instant(0),
             store: *store,
             stored_commit: StoredCommit::default(),
             timers: Timers::default(),
@@ -211,8 +210,7 @@ impl State {
             leader: None,
             has_new_incarnation: false,
             is_successor: false,
-            is_released: false,
-            fitness: Fitness::new(config),
+            output: Output::new(config),
             candidate_instance: 0,
             is_recovering: false,
             has_known_log: false,

@@ -9,7 +9,7 @@ use super::election::timeouts::Timers;
 use super::members::change::MemberChange;
 #[cfg(feature = "witness")]
 use super::members::witness::WitnessUse;
-use super::output::fitness::Fitness;
+use super::output::Output;
 use super::reads::read_rounds::ReadRounds;
 use super::rejoin::recover::Recovering;
 use super::rejoin::support::OwnSupport;
@@ -23,7 +23,9 @@ use super::updates::digests::Digests;
 #[cfg(feature = "time")]
 use super::updates::time::ClusterClock;
 use crate::base::node_set::NodeSet;
-use crate::base::types::{EntryId, Instant, LogIndex, NodeId};
+#[cfg(feature = "planted-faults")]
+use crate::base::types::Instant;
+use crate::base::types::{EntryId, LogIndex, NodeId};
 use crate::log::Membership;
 use crate::log::generations::LogGenerations;
 use crate::log::log_state::LogState;
@@ -45,8 +47,6 @@ pub struct State {
     pub(crate) has_new_incarnation: bool,
     /// Whether the leader asked this node to take over, for a leadership transfer.
     pub(crate) is_successor: bool,
-    /// Whether that leader has released the output. It means nothing without `is_successor`.
-    pub(crate) is_released: bool,
     /// Whether a forwarded batch is waiting for space in the log.
     pub(crate) has_waiting_receivers: bool,
     /// The instance number of the sender of the last vote request.
@@ -79,6 +79,7 @@ pub struct State {
     pub(crate) read_rounds: ReadRounds,
     pub(crate) timers: Timers,
     pub(crate) random: Random,
+    pub(crate) output: Output,
     pub(crate) following: Following,
     pub(crate) leading: Leading,
     pub(crate) change: MemberChange,
@@ -90,14 +91,11 @@ pub struct State {
     pub(crate) log: LogState,
     #[cfg(feature = "time")]
     pub(crate) clock: ClusterClock,
-    /// This node grants no votes before this time, because a leader may have a lease.
-    pub(crate) vote_lockout: Instant,
     pub(crate) store: StoreSpace,
     pub(crate) snapshots: Snapshots,
     pub(crate) forwarder: Forwarder,
     pub(crate) recovering: Recovering,
     pub(crate) generations: LogGenerations,
-    pub(crate) fitness: Fitness,
     pub(crate) stored_commit: StoredCommit,
     /// The terms of the log.
     pub(crate) terms: TermCache,
@@ -113,9 +111,8 @@ impl State {
         let timeout = config.election_timeout;
         self.timers = Timers::normalized(now, timeout);
         self.random = Random::new(config.seed, config.id);
-        self.vote_lockout = Instant(0);
         self.read_rounds = ReadRounds::default();
-        self.fitness = Fitness::new(config);
+        self.output = Output::new(config);
         self.client_limit = ClientLimit::default();
         self.leading.normalize(now, now + timeout.times(2));
         #[cfg(feature = "witness")]

@@ -89,7 +89,7 @@ impl Raft<'_> {
 
     /// Returns whether this node could drive the output.
     pub fn is_fit(&self, now: Instant) -> bool {
-        now < self.state.fitness.until() && !self.is_halted()
+        now < self.fit_until() && !self.is_halted()
     }
 
     /// Returns whether the node has stopped.

@@ -130,7 +130,7 @@ impl Raft<'_> {
 
     fn fitness_wait(&self, now: Instant) -> Option<Wait> {
         let is_leader = self.state.role == Role::Leader;
-        let unfit = self.nodes_where(|peer| is_leader && peer.is_unfit(), now >= self.state.fitness.until());
+        let unfit = self.nodes_where(|peer| is_leader && peer.is_unfit(), now >= self.fit_until());
         let unfit = unfit.intersection(self.members().all());
         if unfit.is_empty() { self.keeps_failing(now).then_some(Wait::Lapses) } else { Some(Wait::Fitness { unfit }) }
     }

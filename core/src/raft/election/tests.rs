@@ -49,7 +49,7 @@ fn a_follower_trusts_its_leader_for_one_timeout_and_keeps_its_promise() {
     let end = Instant(1) + raft.config.election_timeout;
     assert!(raft.at(Instant(end.0 - 1)).has_live_leader() && !raft.at(end).has_live_leader());
     assert!(leader().at(NOW).has_live_leader() && !start().0.at(Instant(1)).has_live_leader());
-    raft.state.vote_lockout = NOW;
+    raft.lock_votes(NOW);
     assert_eq!(raft.poll_timeout(), Some(NOW));
 }
 

@@ -31,15 +31,11 @@ const NEVER: Instant = Instant(u64::MAX);
 
 /// What a node knows about its own application.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(crate) struct Fitness {
+pub(super) struct Fitness {
     /// The result of the last check.
     is_fit: bool,
     /// Whether the program has set a deadline or a timeout for its application.
     is_used: bool,
-    /// Whether the program has a job for the leader, if it says so.
-    pub(super) has_job: Option<bool>,
-    /// The number of lapses in the last probation.
-    pub(super) lapses: u8,
     /// The low half of the last applied index at the last check.
     applied: u32,
     /// The first check that found the application stalled with an entry to apply; `NEVER` if it has
@@ -49,39 +45,30 @@ pub(crate) struct Fitness {
     application_timeout: Duration,
     /// The deadline that the control loop has set.
     until: Instant,
-    pub(super) probation_end: Instant,
 }
 
 impl Fitness {
-    pub(crate) const fn new(config: &Config) -> Self {
+    pub(super) const fn new(config: &Config) -> Self {
         Self {
             is_fit: true,
             is_used: false,
-            has_job: None,
-            lapses: 0,
             applied: 0,
             stalled_since: NEVER,
             application_timeout: if config.lease_drift.is_some() { APPLICATION_TIMEOUT } else { NO_TIMEOUT },
             until: NEVER,
-            probation_end: Instant(0),
         }
     }
 
-    pub(crate) const fn is_fit(&self) -> bool {
+    pub(super) const fn is_fit(&self) -> bool {
         self.is_fit
     }
 
-    pub(crate) const fn is_used(&self) -> bool {
+    pub(super) const fn is_used(&self) -> bool {
         self.is_used
     }
 
-    /// Returns until when the node lets the others ask for votes first.
-    pub(crate) const fn lets_others_try_until(&self) -> Instant {
-        if self.is_fit { self.keeps_failing_until() } else { NEVER }
-    }
-
     /// Returns the deadline that the control loop has set.
-    pub(crate) const fn until(&self) -> Instant {
+    pub(super) const fn until(&self) -> Instant {
         self.until
     }
 }
@@ -91,7 +78,7 @@ impl Raft<'_> {
     /// The output lease ends then at the latest, and a leader hands over to a node that is fit.
     pub fn set_fit_until(&mut self, now: Instant, deadline: Instant) {
         self.now = now;
-        self.state.fitness.until = deadline;
+        self.state.output.fitness.until = deadline;
         self.use_fitness();
         self.check_fitness();
         self.publish_output();
@@ -100,15 +87,30 @@ impl Raft<'_> {
     /// Makes this node unfit while its application has had an entry to apply for longer than
     /// `timeout`. With leases, the default is ten seconds.
     pub fn set_application_timeout(&mut self, timeout: Duration) {
-        self.state.fitness.application_timeout = timeout;
+        self.state.output.fitness.application_timeout = timeout;
         if timeout != NO_TIMEOUT {
             self.use_fitness();
         }
     }
 
+    /// Returns the deadline that the control loop has set.
+    pub(crate) const fn fit_until(&self) -> Instant {
+        self.state.output.fitness.until
+    }
+
+    /// Returns whether the last check has found this node fit.
+    pub(crate) const fn can_drive(&self) -> bool {
+        self.state.output.fitness.is_fit
+    }
+
+    /// Returns until when the node lets the others ask for votes first.
+    pub(crate) const fn lets_others_try_until(&self) -> Instant {
+        if self.can_drive() { self.state.output.record.keeps_failing_until() } else { NEVER }
+    }
+
     /// Lets this node hand over when it leads and is unfit.
     pub(super) fn use_fitness(&mut self) {
-        self.state.fitness.is_used = true;
+        self.state.output.fitness.is_used = true;
         self.transfer_rules = Some(&TransferRules { tick: |raft| raft.tick_fitness(), ..TransferRules::PLANNED });
     }
 
@@ -117,7 +119,7 @@ impl Raft<'_> {
     pub(crate) fn check_fitness(&mut self) {
         let applied = self.applied();
         let has_work = applied < self.committed().min(self.state.durable);
-        let fitness = &mut self.state.fitness;
+        let fitness = &mut self.state.output.fitness;
         if !has_work {
             fitness.stalled_since = NEVER;
         } else if fitness.applied != applied.0 as u32 || fitness.stalled_since == NEVER {
@@ -146,7 +148,7 @@ impl Raft<'_> {
 
     /// Returns whether this leader should choose a successor now.
     fn needs_successor(&mut self) -> bool {
-        let is_due = !self.state.fitness.is_fit || self.prefers_clean_node();
+        let is_due = !self.state.output.fitness.is_fit || self.prefers_clean_node();
         // The successor may have reported since its choice that it is unfit, too.
         is_due && self.transfer_target().is_none_or(|chosen| self.peer(chosen).is_some_and(|peer| peer.is_unfit()))
     }
@@ -154,7 +156,9 @@ impl Raft<'_> {
     /// Returns whether this unfit leader must step down instead of handing over. That is so in a
     /// program that never sets its fitness, because it may lack the code for a transfer.
     pub(crate) fn must_make_way(&self) -> bool {
-        !self.state.fitness.is_fit && !self.state.fitness.is_used && self.has_fit_follower(Capabilities::NONE)
+        !self.state.output.fitness.is_fit
+            && !self.state.output.fitness.is_used
+            && self.has_fit_follower(Capabilities::NONE)
     }
 
     /// Returns whether a follower could take over: it has reported that it is fit and none of the
@@ -171,14 +175,14 @@ impl Raft<'_> {
     /// Returns whether a leader asks all peers in each tick, to learn which of them are fit.
     #[inline(never)]
     pub(crate) fn asks_for_fitness(&self) -> bool {
-        self.state.fitness.is_used || self.peers.iter().any(Progress::is_unfit)
+        self.state.output.fitness.is_used || self.peers.iter().any(Progress::is_unfit)
     }
 
     /// Returns the capabilities that a follower reports, which include whether it is fit and clean.
     pub(crate) fn reported_capabilities(&self) -> Capabilities {
         let record = if self.is_on_probation() { Capabilities::ON_PROBATION } else { Capabilities::NONE };
         let reported = self.config.capabilities.with(record);
-        if self.state.fitness.is_fit { reported } else { reported.of_unfit_node() }
+        if self.state.output.fitness.is_fit { reported } else { reported.of_unfit_node() }
     }
 
     /// Returns how much later an unfit follower campaigns.
@@ -188,7 +192,7 @@ impl Raft<'_> {
 
     /// Returns whether the application has had an entry to apply for longer than is normal.
     pub(crate) fn waits_for_application(&self, now: Instant) -> bool {
-        let fitness = &self.state.fitness;
+        let fitness = &self.state.output.fitness;
         let limit = self.config.election_timeout.times(NORMAL_STALL).min(fitness.application_timeout);
         fitness.applied == self.applied().0 as u32 && now >= fitness.stalled_since + limit
     }

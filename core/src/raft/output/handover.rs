@@ -14,10 +14,28 @@ use crate::base::capabilities::Capabilities;
 use crate::base::types::{Instant, NodeId};
 use crate::planted::Planted;
 use crate::raft::Raft;
-use crate::raft::replication::leader::Plan;
 use crate::raft::replication::progress::Progress;
 use crate::raft::replication::transfer::{Tick, TransferRules};
 use crate::report::error::TransferError;
+use crate::wire::TimeoutNow;
+
+/// The state of a handover, on both sides.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(super) struct Handover {
+    plan: Option<Plan>,
+    /// Whether the leader's request to the successor says that it may drive outputs at once.
+    releases: bool,
+    /// Whether the request that has made this node the successor has said so.
+    is_released: bool,
+}
+
+/// A transfer that waits for the end of the output lease.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+struct Plan {
+    successor: NodeId,
+    /// The node that the client has named.
+    wanted: Option<NodeId>,
+}
 
 impl Raft<'_> {
     /// Transfers the leadership to `to`, or to the best peer that is fit. Returns the successor.
@@ -50,14 +68,15 @@ impl Raft<'_> {
 
     /// Returns whether a transfer should be refused until a successor is ready. It should if this
     /// node is fit, and each possible successor supports the release of the output.
-    pub(crate) fn should_wait_for(&self, wanted: Option<NodeId>) -> bool {
+    fn should_wait_for(&self, wanted: Option<NodeId>) -> bool {
         let never_ready = self.nodes_where(|peer| !self.can_release_to(peer), false);
-        self.state.fitness.is_fit() && self.best_successor(self.candidates(wanted).intersection(never_ready)).is_none()
+        self.state.output.fitness.is_fit()
+            && self.best_successor(self.candidates(wanted).intersection(never_ready)).is_none()
     }
 
     /// Returns whether leases are used, and this node and the peer both support the release of the
     /// output.
-    pub(crate) fn can_release_to(&self, peer: &Progress) -> bool {
+    pub(super) fn can_release_to(&self, peer: &Progress) -> bool {
         self.config.lease_drift.is_some()
             && self.config.capabilities.has(Capabilities::HANDOVER)
             && peer.capabilities.is_some_and(|capabilities| capabilities.has(Capabilities::HANDOVER))
@@ -65,31 +84,31 @@ impl Raft<'_> {
 
     /// Returns whether no timer of this leader or an earlier one drives an output any more.
     #[inline(never)]
-    pub(crate) fn are_outputs_off(&self) -> bool {
-        let leading = &self.state.leading;
-        if self.has_fault(Planted::ReleaseWhileCareful) && self.now < leading.outputs_from() {
+    fn are_outputs_off(&self) -> bool {
+        let lease = &self.state.output.lease;
+        if self.has_fault(Planted::ReleaseWhileCareful) && self.now < lease.outputs_from() {
             return true;
         }
         if self.has_fault(Planted::ReleaseBeforeTimer)
-            && self.now >= leading.outputs_from().max(Instant(self.ring.reader().lease()))
+            && self.now >= lease.outputs_from().max(Instant(self.ring.reader().lease()))
         {
             return true;
         }
-        self.now >= leading.driven_until()
+        self.now >= lease.driven_until()
     }
 
     /// Plans a transfer, and lets the ticks advance it.
-    pub(crate) fn begin_plan(&mut self, plan: Plan) {
-        if !self.state.fitness.is_used() {
+    fn begin_plan(&mut self, plan: Plan) {
+        if !self.state.output.fitness.is_used() {
             self.transfer_rules = Some(&TransferRules::PLANNED);
         }
         self.plan_transfer(plan);
     }
 
     /// Stores a plan, and schedules a tick for the end of the output lease.
-    pub(crate) fn plan_transfer(&mut self, plan: Plan) {
-        self.state.leading.plan = Some(plan);
-        self.tick_no_later_than(self.state.leading.driven_until());
+    fn plan_transfer(&mut self, plan: Plan) {
+        self.state.output.handover.plan = Some(plan);
+        self.tick_no_later_than(self.state.output.lease.driven_until());
         // A client may wait for a transfer to another node, which the plan replaces.
         self.notify_clients();
     }
@@ -97,16 +116,14 @@ impl Raft<'_> {
     /// Starts an election in which this leader is its own successor.
     pub(crate) fn succeed_itself(&mut self) -> Tick {
         self.become_follower(None);
-        self.state.is_released = self.are_outputs_off();
-        self.state.is_successor = true;
-        self.start_election();
+        self.succeed_leader(self.are_outputs_off());
         Tick::Ends
     }
 
     /// Chooses the successor of the plan again, and begins the transfer when the outputs are off.
     /// If no peer could take over at once, the leader drops the plan and goes on driving.
     pub(crate) fn tick_plan(&mut self) -> Tick {
-        let Some(plan) = self.state.leading.plan() else { return self.tick_transfer() };
+        let Some(plan) = self.state.output.handover.plan else { return self.tick_transfer() };
         if cfg!(feature = "witness") && plan.successor == self.config.id {
             return self.tick_next_term(plan);
         }
@@ -123,7 +140,7 @@ impl Raft<'_> {
 
     /// Advances a plan in which this leader is its own successor: it starts an election when the
     /// outputs are off.
-    pub(crate) fn tick_next_term(&mut self, plan: Plan) -> Tick {
+    fn tick_next_term(&mut self, plan: Plan) -> Tick {
         if !self.are_outputs_off() {
             self.plan_transfer(plan);
         } else if self.can_campaign() {
@@ -135,5 +152,41 @@ impl Raft<'_> {
             self.fail_transfer();
         }
         Tick::GoesOn
+    }
+
+    /// Returns the successor of the handover that is planned.
+    pub(crate) fn planned_successor(&self) -> Option<NodeId> {
+        self.state.output.handover.plan.map(|plan| plan.successor)
+    }
+
+    /// Forgets the plan, because the transfer has begun or failed.
+    pub(crate) const fn forget_plan(&mut self) {
+        self.state.output.handover.plan = None;
+    }
+
+    /// Decides whether the next request to the successor releases the output.
+    pub(crate) fn decide_release(&mut self, successor: NodeId) {
+        let can_release = self.peers.iter().any(|peer| peer.node == successor && self.can_release_to(peer));
+        self.state.output.handover.releases = can_release && self.are_outputs_off();
+    }
+
+    /// Adds the release to the request for the successor, if the output is released.
+    pub(crate) fn with_release(&self, request: TimeoutNow) -> TimeoutNow {
+        if self.state.output.handover.releases { request.with_release() } else { request }
+    }
+
+    /// Starts an election as the successor of the leader, which may have released the output.
+    pub(crate) fn succeed_leader(&mut self, mut is_released: bool) {
+        if self.has_fault(Planted::KeepRelease) {
+            is_released |= self.is_released();
+        }
+        self.state.output.handover.is_released = is_released;
+        self.state.is_successor = true;
+        self.start_election();
+    }
+
+    /// Returns whether this successor may drive outputs at once.
+    pub(super) const fn is_released(&self) -> bool {
+        self.state.output.handover.is_released
     }
 }

@@ -1,56 +1,130 @@
-//! The output lease: the part of a leader's lease in which its application may drive outputs.
+//! The lease of a leader (Raft thesis, section 6.4.1), and the *output lease*: the part of it in
+//! which the application may drive outputs.
 //!
-//! The leader publishes its end in the ring. The application writes that time to a timer, so an
-//! output may be on until the latest end that was ever published, whatever the node says later.
+//! The leader publishes the end of the output lease in the ring. The application writes that time
+//! to a timer, so an output may be on until the latest end that was ever published, whatever the
+//! node says later.
 
 use crate::base::division::divide;
 use crate::base::node_set::NodeSet;
-use crate::base::types::{Duration, Instant};
+use crate::base::types::{Duration, Instant, NodeId};
 use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::report::event::{Role, count};
+
+/// The lease of a leader.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(super) struct Lease {
+    /// The nodes whose last confirmation in this term promised enough for a lease.
+    voters: NodeSet,
+    /// Whether the output lease waits for the application to apply the first entry of the term.
+    awaits_application: bool,
+    end: Instant,
+    outputs_from: Instant,
+    driven_until: Instant,
+}
+
+impl Lease {
+    pub(super) const fn voters(&self) -> NodeSet {
+        self.voters
+    }
+
+    /// Returns the time before which no other node drives; 0 without a lease.
+    pub(super) const fn end(&self) -> Instant {
+        self.end
+    }
+
+    /// Returns until when a timer of an earlier leader may drive an output.
+    pub(super) const fn outputs_from(&self) -> Instant {
+        self.outputs_from
+    }
+
+    /// Returns until when a timer of this leader or an earlier one may drive an output.
+    pub(super) const fn driven_until(&self) -> Instant {
+        self.driven_until
+    }
+}
 
 impl Raft<'_> {
     /// Returns the end of the leader's lease on its own clock, or `None` if it has no lease. No
     /// other leader is elected before that time.
     pub fn lease_end(&self) -> Option<Instant> {
-        let end = self.state.read_rounds.lease_end;
+        let end = self.state.output.lease.end;
         let is_leased =
             self.state.role == Role::Leader && end > Instant(0) && self.committed() >= self.state.leading.first_index();
         is_leased.then_some(end)
     }
 
-    /// Forgets the promises of earlier terms when this node starts to lead. With leases, it also
-    /// requests a round, which starts as soon as its first entry is committed.
-    pub(crate) const fn prepare_lease(&mut self) {
-        self.state.read_rounds.is_requested = self.config.lease_drift.is_some();
-        self.state.read_rounds.lease_voters = NodeSet::EMPTY.with(self.config.id);
+    /// Returns how often the output lease of this node has ended since its start, other than in a
+    /// planned handover. The number wraps on overflow.
+    pub fn lease_drops(&self, now: Instant) -> u32 {
+        self.lease_drops.wrapping_add(self.has_output_dropped(now).into())
     }
 
-    pub(crate) fn extend_lease(&mut self, end: Instant) {
-        self.state.read_rounds.lease_end = self.state.read_rounds.lease_end.max(end);
-        self.publish_output();
+    /// Returns whether this leader may serve reads without a round.
+    pub(crate) fn has_lease(&self) -> bool {
+        if self.has_fault(Planted::StaleLease) && self.state.output.lease.end > Instant(0) {
+            return true;
+        }
+        self.lease_end().is_some_and(|end| self.now < end)
+    }
+
+    /// Returns whether a timer of an earlier leader may still drive an output.
+    pub(crate) fn waits_for_earlier_lease(&self) -> bool {
+        self.now < self.state.output.lease.outputs_from
+    }
+
+    /// Begins a term without a lease. An earlier one may last until `outputs_from`.
+    pub(super) fn begin_lease(&mut self, outputs_from: Instant) {
+        if self.config.lease_drift.is_some() {
+            // The winner of the next election would not know of the earlier lease, so this node
+            // takes no part in one.
+            self.lock_votes(outputs_from);
+        }
+        let lease = &mut self.state.output.lease;
+        lease.voters = NodeSet::EMPTY.with(self.config.id);
+        lease.outputs_from = outputs_from;
+        lease.driven_until = outputs_from;
+    }
+
+    /// Records the promise of a peer, in microseconds. A lease is as long as this leader's election
+    /// timeout, so a shorter promise does not support it.
+    pub(crate) fn note_promise(&mut self, peer: NodeId, promise: u32) {
+        self.state.output.lease.voters.set(peer, Duration(promise.into()) >= self.config.election_timeout);
+    }
+
+    /// Extends the lease if the nodes that have confirmed a round have promised enough.
+    pub(crate) fn extend_lease(&mut self, confirmed: NodeSet, round_start: Instant) {
+        // After a transfer has begun, its successor can win in spite of the promises. So they
+        // support no lease in this term.
+        if self.state.leading.has_allowed_election() && !self.has_fault(Planted::KeepLease) {
+            return;
+        }
+        let voters = self.with_witness_vote(self.state.output.lease.voters.intersection(confirmed));
+        if let Some(length) = self.lease_length().filter(|_| self.members().is_quorum(voters)) {
+            let lease = &mut self.state.output.lease;
+            lease.end = lease.end.max(round_start + length);
+            self.publish_output();
+        }
     }
 
     /// Gives up the lease. Call it before anything is sent that lets another node lead.
     pub(crate) fn end_lease(&mut self) {
         // A timer of this node may drive an output until the lease would have ended. Until then,
         // the node votes only for the successor in a transfer, which waits for that timer.
-        self.lock_votes(self.state.read_rounds.lease_end);
-        self.state.read_rounds.lease_end = Instant(0);
+        self.lock_votes_for_lease();
+        self.state.output.lease.end = Instant(0);
         self.publish_output();
     }
 
-    /// Returns whether the lease is valid.
-    pub(crate) fn has_lease(&self) -> bool {
-        if self.has_fault(Planted::StaleLease) && self.state.read_rounds.lease_end > Instant(0) {
-            return true;
-        }
-        self.lease_end().is_some_and(|end| self.now < end)
+    /// Locks the votes of this leader until the present end of its lease.
+    pub(crate) fn lock_votes_for_lease(&mut self) {
+        self.lock_votes(self.state.output.lease.end);
     }
 
-    /// Returns the length of a lease, counted from the start of its round.
-    pub(crate) fn lease(&self) -> Option<Duration> {
+    /// Returns the length of a lease, counted from the start of its round: the election timeout,
+    /// less the drift of two clocks, and less one heartbeat interval for their resolution.
+    fn lease_length(&self) -> Option<Duration> {
         const MILLION: u32 = 1_000_000;
         let drift = self.config.lease_drift?;
         let shortened = self.config.election_timeout.times(MILLION.saturating_sub(drift));
@@ -61,40 +135,42 @@ impl Raft<'_> {
         Some(Duration(safe.saturating_sub(self.config.heartbeat_interval.0)))
     }
 
-    /// Returns how often the output lease of this node has ended since its start, other than in a
-    /// planned handover. The number wraps on overflow.
-    pub fn lease_drops(&self, now: Instant) -> u32 {
-        self.lease_drops.wrapping_add(self.has_output_dropped(now).into())
+    /// Publishes the output lease if it has waited for the application, which has made progress.
+    pub(crate) fn resume_output(&mut self) {
+        if self.state.output.lease.awaits_application {
+            self.publish_output();
+        }
     }
 
     /// Publishes until when the application may drive outputs.
     #[inline(never)]
     pub(crate) fn publish_output(&mut self) {
-        self.state.leading.awaits_application = self.applied() < self.state.leading.first_index();
+        self.state.output.lease.awaits_application = self.applied() < self.state.leading.first_index();
         let end = self.output_end();
         // A lease that is given up counts as a drop, even if its end is still ahead.
         if self.has_output_dropped(if end == Instant(0) { Instant(u64::MAX) } else { self.now }) {
             count(&mut self.lease_drops);
-            if self.has_output_dropped(self.now) || self.now >= self.state.fitness.until() {
+            if self.has_output_dropped(self.now) || self.now >= self.fit_until() {
                 self.note_lapse();
             }
         }
-        self.state.leading.drive_until(end);
+        let lease = &mut self.state.output.lease;
+        lease.driven_until = lease.driven_until.max(end);
         self.ring.set_lease(end.0);
     }
 
     /// Returns until when the application may drive outputs; 0 if it may not drive now.
     #[inline(never)]
     fn output_end(&self) -> Instant {
-        let leading = &self.state.leading;
+        let lease = &self.state.output.lease;
         // The application must first apply all entries of earlier leaders, and their timers must
         // have run out.
-        if leading.awaits_application || self.now < leading.outputs_from() {
+        if lease.awaits_application || self.waits_for_earlier_lease() {
             return Instant(0);
         }
-        let mut end = self.state.read_rounds.lease_end.min(self.state.fitness.until());
-        if leading.plan().is_some() || !self.state.fitness.is_fit() {
-            end = end.min(leading.driven_until());
+        let mut end = lease.end.min(self.fit_until());
+        if self.planned_successor().is_some() || !self.state.output.fitness.is_fit() {
+            end = end.min(lease.driven_until);
         }
         if self.now < end { end } else { Instant(0) }
     }
@@ -102,6 +178,7 @@ impl Raft<'_> {
     /// Returns whether the published lease is over at the time `at`, although no handover is
     /// planned.
     fn has_output_dropped(&self, at: Instant) -> bool {
-        (1..=at.0).contains(&self.ring.reader().lease()) && self.state.leading.plan().is_none()
+        let end = Instant(self.ring.reader().lease());
+        end != Instant(0) && end <= at && self.planned_successor().is_none()
     }
 }

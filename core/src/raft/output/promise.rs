@@ -42,7 +42,7 @@ impl Raft<'_> {
     pub fn voters_without_promise(&self) -> NodeSet {
         let needs_promises = self.leads().is_some() && self.config.lease_drift.is_some();
         let confirming = self.nodes_where(|peer| needs_promises && peer.capabilities.is_some(), false);
-        confirming.intersection(self.members().voters).difference(self.state.read_rounds.lease_voters)
+        confirming.intersection(self.members().voters).difference(self.state.output.lease.voters())
     }
 
     /// Returns the length of this node's promise. No lease that it has supported is longer.
@@ -85,7 +85,7 @@ impl Raft<'_> {
     /// Changes the stored promise, unless a longer one still runs. Confirmations and vote requests
     /// leave only when it is durable.
     fn store_promise(&mut self, length: Duration) {
-        if length >= self.promise() || self.state.vote_lockout <= self.now + length {
+        if length >= self.promise() || self.state.output.locked_until <= self.now + length {
             self.state.hard.set_promise(micros(length));
         }
     }
@@ -93,12 +93,17 @@ impl Raft<'_> {
     /// Keeps this node from granting votes and from asking for them before `until`.
     #[inline(never)]
     pub(crate) fn lock_votes(&mut self, until: Instant) {
-        self.state.vote_lockout = self.state.vote_lockout.max(until);
+        self.state.output.locked_until = self.state.output.locked_until.max(until);
+    }
+
+    /// Returns the time before which this node grants no votes.
+    pub(crate) const fn votes_locked_until(&self) -> Instant {
+        self.state.output.locked_until
     }
 
     /// Returns whether a leader may rely on this node not to elect another one.
     pub(crate) fn is_vote_locked(&self) -> bool {
-        self.now < self.state.vote_lockout
+        self.now < self.state.output.locked_until
     }
 
     /// Returns when this leader may tell `successor` to take over: at once, or when no timer of
@@ -113,11 +118,11 @@ impl Raft<'_> {
         if self.has_fault(Planted::ForgetWitnessLease) {
             has_more_candidates = false;
         }
-        let waits_long_enough = self.state.read_rounds.lease_voters.contains(successor)
+        let waits_long_enough = self.state.output.lease.voters().contains(successor)
             && self.promise() == self.config.election_timeout
             && !has_more_candidates;
         let is_at_once = self.config.lease_drift.is_none() || waits_long_enough;
-        if is_at_once { Instant(0) } else { self.state.leading.driven_until() }
+        if is_at_once { Instant(0) } else { self.state.output.lease.driven_until() }
     }
 }
 

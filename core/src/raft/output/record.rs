@@ -15,7 +15,6 @@
 //!
 //! These rules only choose among leaders, so safety does not depend on them.
 
-use super::fitness::Fitness;
 use crate::base::capabilities::Capabilities;
 use crate::base::types::{Instant, NodeId};
 use crate::planted::Planted;
@@ -30,7 +29,19 @@ const SHORTEST_OFFICE: u32 = 3;
 /// A node keeps failing if it has had this many lapses in one probation.
 const REPEATED_LAPSES: u8 = 3;
 
-impl Fitness {
+/// What a node remembers of its own lapses.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(super) struct Record {
+    /// Whether the program has a job for the leader, if it says so.
+    has_job: Option<bool>,
+    /// The number of lapses in the last probation.
+    lapses: u8,
+    /// Whether this node has had a lapse since its election.
+    pub(super) has_lapsed: bool,
+    probation_end: Instant,
+}
+
+impl Record {
     /// Returns whether the probation after the last lapse or handover still runs.
     fn remembers_lapse(&self, now: Instant) -> bool {
         now < self.probation_end
@@ -52,11 +63,11 @@ impl Raft<'_> {
         self.now = now;
         let leads = self.state.role == Role::Leader;
         // The errors that a follower sees may all be those of its leader.
-        if !leads && !self.state.fitness.remembers_lapse(now) {
+        if !leads && !self.state.output.record.remembers_lapse(now) {
             return;
         }
         self.note_lapse();
-        let cannot_hand_over = leads && !self.state.fitness.is_used();
+        let cannot_hand_over = leads && !self.state.output.fitness.is_used();
         if cannot_hand_over && self.keeps_failing(now) && self.has_fit_follower(Capabilities::ON_PROBATION) {
             self.step_down(StepDownReason::LinkLost);
         }
@@ -65,33 +76,33 @@ impl Raft<'_> {
     /// Says whether the program has a job for the leader. From now on, this node is on probation
     /// exactly while it has none, and then hands over to a node that has one.
     pub fn set_has_job(&mut self, has_job: bool) {
-        self.state.fitness.has_job = Some(has_job);
+        self.state.output.record.has_job = Some(has_job);
         self.use_fitness();
     }
 
     /// Records a lapse.
     #[inline(never)]
     pub(super) fn note_lapse(&mut self) {
-        let fitness = &mut self.state.fitness;
-        fitness.lapses = if fitness.remembers_lapse(self.now) { fitness.lapses.saturating_add(1) } else { 1 };
-        self.state.leading.has_lapsed = true;
+        let record = &mut self.state.output.record;
+        record.lapses = if record.remembers_lapse(self.now) { record.lapses.saturating_add(1) } else { 1 };
+        self.state.output.record.has_lapsed = true;
         self.begin_probation();
     }
 
     pub(super) fn begin_probation(&mut self) {
-        self.state.fitness.probation_end = self.now + self.config.election_timeout.times(PROBATION);
+        self.state.output.record.probation_end = self.now + self.config.election_timeout.times(PROBATION);
     }
 
     pub(super) fn is_on_probation(&self) -> bool {
         if self.has_fault(Planted::ForgetLapses) {
             return false;
         }
-        self.state.fitness.has_job.map_or(self.state.fitness.remembers_lapse(self.now), |has_job| !has_job)
+        self.state.output.record.has_job.map_or(self.state.output.record.remembers_lapse(self.now), |has_job| !has_job)
     }
 
     /// Returns whether this node has had one lapse after the other until lately.
     pub(crate) fn keeps_failing(&self, now: Instant) -> bool {
-        now < self.state.fitness.keeps_failing_until()
+        now < self.state.output.record.keeps_failing_until()
     }
 
     /// Returns whether this leader would rather have a clean node lead, although it is fit.
@@ -99,7 +110,7 @@ impl Raft<'_> {
         if self.has_fault(Planted::StayAfterLapse) {
             return false;
         }
-        self.state.fitness.has_job.map_or(self.state.leading.has_lapsed, |has_job| !has_job)
+        self.state.output.record.has_job.map_or(self.state.output.record.has_lapsed, |has_job| !has_job)
     }
 
     /// Returns whether the record of this successor lets the leader hand over by itself now.
@@ -109,7 +120,7 @@ impl Raft<'_> {
             is_clean = false;
         }
         let office = self.config.heartbeat_interval.times(self.state.leading.ticks_in_office());
-        is_clean || !self.state.fitness.is_fit() && office >= self.config.election_timeout.times(SHORTEST_OFFICE)
+        is_clean || !self.state.output.fitness.is_fit() && office >= self.config.election_timeout.times(SHORTEST_OFFICE)
     }
 }
 

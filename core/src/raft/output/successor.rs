@@ -8,7 +8,7 @@ use crate::raft::replication::progress::{Progress, ReplicationMode};
 
 impl Raft<'_> {
     /// Returns the peer that [`transfer`](Self::transfer) would choose now.
-    pub(crate) fn next_successor(&self) -> Option<NodeId> {
+    pub(super) fn next_successor(&self) -> Option<NodeId> {
         self.successor_for_plan(None).or_else(|| self.best_successor(self.candidates(None)))
     }
 
@@ -33,7 +33,7 @@ impl Raft<'_> {
 
     /// Returns the successor for a plan. A peer that has just failed would leave the output without
     /// a driver, so peers that have responded very recently come first.
-    pub(crate) fn successor_for_plan(&self, wanted: Option<NodeId>) -> Option<NodeId> {
+    pub(super) fn successor_for_plan(&self, wanted: Option<NodeId>) -> Option<NodeId> {
         self.ready_successor(wanted, self.config.heartbeat_interval.times(2))
             .or_else(|| self.ready_successor(wanted, Duration(self.config.election_timeout.0 / 2)))
     }
@@ -41,14 +41,14 @@ impl Raft<'_> {
     /// Returns the best successor that could drive the output at once, and has responded `within`
     /// this time.
     #[inline(never)]
-    pub(crate) fn ready_successor(&self, wanted: Option<NodeId>, within: Duration) -> Option<NodeId> {
+    fn ready_successor(&self, wanted: Option<NodeId>, within: Duration) -> Option<NodeId> {
         let is_ready =
             |peer: &Progress| self.has_responded(peer, within) && !self.lags(peer) && self.can_release_to(peer);
         self.best_successor(self.nodes_where(is_ready, false).intersection(self.candidates(wanted)))
     }
 
     /// Returns whether a peer needs a snapshot, or lacks more committed entries than fit the ring.
-    pub(crate) fn lags(&self, peer: &Progress) -> bool {
+    fn lags(&self, peer: &Progress) -> bool {
         peer.mode == ReplicationMode::Snapshot || self.committed().since(peer.matched) > self.ring.slots() as u64
     }
 
@@ -60,13 +60,13 @@ impl Raft<'_> {
     /// Returns whether a peer can take over: it is a fit voter, it is not the witness, and it
     /// responds.
     #[inline(never)]
-    pub(crate) fn can_succeed(&self, peer: &Progress) -> bool {
+    pub(super) fn can_succeed(&self, peer: &Progress) -> bool {
         self.has_responded(peer, self.config.election_timeout)
             && self.config.without_witness(self.members().voters).contains(peer.node)
             && !peer.is_unfit()
     }
 
-    pub(crate) fn has_responded(&self, peer: &Progress, within: Duration) -> bool {
+    fn has_responded(&self, peer: &Progress, within: Duration) -> bool {
         self.now - peer.responded_at <= within
     }
 }

@@ -27,17 +27,13 @@ pub(crate) struct ReadRounds {
     /// The round in progress, or the last one that was.
     pub(super) current: u64,
     /// Whether a read waits for the next round.
-    pub(crate) is_requested: bool,
+    pub(super) is_requested: bool,
     /// When the current round started.
     pub(super) started_at: Instant,
     // The following fields are used by a leader only.
     /// The commit index when the current round started.
     pub(super) start_index: LogIndex,
     pub(super) confirmed: NodeSet,
-    /// The nodes whose last confirmation in this term promised enough for a lease.
-    pub(crate) lease_voters: NodeSet,
-    /// No other leader can be elected before this time.
-    pub(crate) lease_end: Instant,
 }
 
 impl ReadRounds {
