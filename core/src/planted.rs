@@ -169,14 +169,18 @@ pub enum Planted {
     StayBusy,
     /// Keeps the output after a lapse if it is fit again at the next heartbeat.
     StayAfterLapse,
-    /// Is never on probation, and hands over to the first of equal successors.
+    /// Never has a record, and hands over to the first of equal successors.
     ForgetLapses,
-    /// Waits as long for a clean successor as for one on probation.
+    /// Waits as long for a clean successor as for one with a record.
     PauseForCleanNode,
     /// Hands over to the preferred node at once, however often that has failed.
     HandBackAtOnce,
-    /// Takes no notice when it loses its link.
-    IgnoreLinkLoss,
+    /// Says that it is fit although its application is behind.
+    HideBacklog,
+    /// Gives up the lease when it renews its term.
+    EndLeaseInRenewal,
+    /// Renews its term while the lease of an earlier leader may run, and does not wait for that.
+    RenewWhileCareful,
     /// Gives up the lease with each entry that changes the members.
     EndLeaseInChange,
     /// Steps down while a store erases for longer than the election timeout.

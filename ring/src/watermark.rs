@@ -36,6 +36,8 @@ pub(crate) struct CoreMarks {
     /// The term of this node while it leads, otherwise 0. It is cleared before anything of another
     /// leader is written.
     pub(crate) leading: AtomicU32,
+    /// The last term that this node has led, or 0.
+    pub(crate) last_led: AtomicU32,
 }
 
 /// Watermarks of one writer, in their own cache lines.
@@ -77,6 +79,7 @@ impl Watermarks {
                 last: zero(),
                 committed: zero(),
                 leading: zero(),
+                last_led: zero(),
             }),
             flushed: Line::new(zero()),
             applied: Line::new(zero()),
@@ -90,10 +93,10 @@ impl Watermarks {
     }
 
     #[cfg(all(test, not(loom)))]
-    pub(crate) fn all(&self) -> [&AtomicU32; 10] {
-        let CoreMarks { tail, accepted, last, committed, leading } = &*self.core;
+    pub(crate) fn all(&self) -> [&AtomicU32; 11] {
+        let CoreMarks { tail, accepted, last, committed, leading, last_led } = &*self.core;
         let [high, even, odd] = self.lease.words();
-        [tail, accepted, last, committed, leading, high, even, odd, &self.flushed, &self.applied]
+        [tail, accepted, last, committed, leading, last_led, high, even, odd, &self.flushed, &self.applied]
     }
 
     /// Sets all watermarks to the state in which a ring starts.
@@ -104,6 +107,7 @@ impl Watermarks {
         self.core.last.store(origin.last as u32, Relaxed);
         self.core.committed.store(origin.committed as u32, Relaxed);
         self.core.leading.store(0, Relaxed);
+        self.core.last_led.store(0, Relaxed);
         self.lease.set(0);
         self.applied.store(origin.applied as u32, Relaxed);
     }

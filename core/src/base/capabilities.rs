@@ -11,8 +11,7 @@ use super::members::CAN_CHANGE;
 ///  | sessions | command version | 0 | limits | handover | generations | time | members | clients |
 ///  +----------+-----------------+---+--------+----------+-------------+------+---------+---------+
 /// ```
-/// In its reports, a follower also sets bit 6 while it is unfit, and bit 7 while it is on
-/// probation.
+/// In its reports, a follower also sets bit 6 while it is unfit, and bit 7 while it has a record.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "recording", derive(serde::Serialize, serde::Deserialize))]
@@ -46,7 +45,7 @@ impl Capabilities {
     /// As a leader, checks the time limits of forwarded commands.
     pub const TIME_LIMITS: Self = Self(32);
     /// In the report of a follower: it has failed at the output lately.
-    pub(crate) const ON_PROBATION: Self = Self(0x80);
+    pub(crate) const RECORD: Self = Self(0x80);
     /// All features of this version, with any number of sessions.
     pub const ALL: Self = Self(
         Self::CLIENTS.0

@@ -103,7 +103,7 @@ impl<'a> Raft<'a> {
             config: *config,
             forward_buffer: &mut [],
             approach_target: None,
-            transfer_rules: None,
+            tick_plan: None,
             lease_drops: 0,
         });
         raft.state.terms.copy_from(&recovered.terms);

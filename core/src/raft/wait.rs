@@ -132,7 +132,7 @@ impl Raft<'_> {
         let is_leader = self.state.role == Role::Leader;
         let unfit = self.nodes_where(|peer| is_leader && peer.is_unfit(), now >= self.fit_until());
         let unfit = unfit.intersection(self.members().all());
-        if unfit.is_empty() { self.keeps_failing(now).then_some(Wait::Lapses) } else { Some(Wait::Fitness { unfit }) }
+        (!unfit.is_empty()).then_some(Wait::Fitness { unfit })
     }
 
     /// Returns the peers among `nodes` that were not heard within an election timeout.

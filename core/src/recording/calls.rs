@@ -44,6 +44,7 @@ impl<'a> RecordedRaft<'a> {
         self.part(UNLISTED_NODE, &(now, node), |raft| raft.handle_unlisted_node(now, node));
     }
 
+    #[allow(deprecated)]
     pub fn handle_link_loss(&mut self, now: Instant) {
         self.part(LINK_LOSS, &now, |raft| raft.handle_link_loss(now));
     }

@@ -1,6 +1,8 @@
 //! What a node reports about itself: events for its log output, its status, and counters of refused
 //! messages.
 
+#![allow(deprecated)] // The deprecated variants still have texts.
+
 use core::fmt;
 
 use quoring_ring::Position;
@@ -165,9 +167,11 @@ pub enum StepDownReason {
     LogFull,
     /// A quorum responds, but nothing was committed for eight election timeouts and at least 2 s.
     NoCommit,
-    /// The application applies no entries, and another node can drive the outputs.
+    /// Never reported. Up to version 0.1.3, a leader stepped down when its application hung.
+    #[deprecated(since = "0.1.4", note = "such a leader hands over")]
     ApplicationStalled,
-    /// The node keeps losing its link, and another one has no such trouble.
+    /// Never reported. In version 0.1.3, a leader stepped down when it kept losing its link.
+    #[deprecated(since = "0.1.4", note = "a leader stays while it has its lease")]
     LinkLost,
 }
 

@@ -1,5 +1,7 @@
 //! What a node waits for, and what an operator can do about it.
 
+#![allow(deprecated)] // The deprecated variants still have texts.
+
 use core::fmt;
 
 use super::cause::{Cause, Trouble};
@@ -93,9 +95,8 @@ pub enum Wait {
         /// The node that takes the call.
         node: NodeId,
     },
-    /// This node has lost its link or the output three times, with less than 60 election timeouts
-    /// in between. It leaves the output to other nodes if it can. The wait ends when as much time
-    /// has passed without such a lapse.
+    /// Never returned. Version 0.1.3 returned it after three losses of the link or the output.
+    #[deprecated(since = "0.1.4", note = "the diagnosis counts lost leases, and names faults of the link")]
     Lapses,
     /// This node misses nodes that are on the link, but their log is of another cluster than its
     /// own. One of the boards has run elsewhere, as a used spare has, and must be erased.

@@ -67,7 +67,7 @@ impl<'a> OutputLease<'a> {
     pub fn token(&self, now: Instant) -> Option<Term> {
         // In this order: if the lease ends and another one begins in between, the token is too old
         // instead of too new.
-        let term = Term(self.ring.leading());
+        let term = Term(self.ring.last_led());
         (self.holds(now) && term > Term::ZERO).then_some(term)
     }
 }

@@ -90,7 +90,6 @@ const FAULTS: &[(PlantedFault, &[Checker], u64)] = &[
     (InCore(Core::ForgetLapses), &[Checker::Liveness], 26),
     (InCore(Core::PauseForCleanNode), &[Checker::Liveness], 7),
     (InCore(Core::HandBackAtOnce), &[Checker::Liveness], 7),
-    (InCore(Core::IgnoreLinkLoss), &[Checker::Liveness], 18),
     (InCore(Core::EndLeaseInChange), &[Checker::Liveness], 47),
     (InCore(Core::StepDownInErase), &[Checker::Liveness], 97),
 ];

@@ -1,30 +1,26 @@
-//! Fitness: whether the application of a node can drive outputs. The control loop renews a deadline
-//! with `set_fit_until`. A node is unfit after that deadline, and while its application hangs.
+//! Fitness: whether the application of a node can drive outputs.
 //!
-//! 1. The output lease ends at the deadline or earlier, and an unfit leader does not extend it.
-//! 2. An unfit node votes and stores as usual. But it tells its leader, is no successor, and waits
-//!    longer before it campaigns. It can still win, because it alone may have the newest log, and
-//!    because commands must be committed also if all nodes are unfit.
-//! 3. An unfit leader hands over as soon as a fit voter has its log. `record.rs` says to which
-//!    one, and keeps a fault of all nodes from passing the output around.
+//! The control loop renews a deadline with `set_fit_until`. A node is *unfit* after that deadline,
+//! and while its application hangs. Its output lease ends then. It votes and stores as usual.
 //!
-//! These rules only shorten leases and delay candidates, so safety does not depend on them.
+//! A node is *behind* while its application has much to apply or is busy, as when it replays its
+//! log or saves a snapshot. It could not take over at once, so it tells its leader that it is
+//! unfit. But a holder that is behind goes on driving.
 
 use crate::base::capabilities::Capabilities;
 use crate::base::types::{Duration, Instant};
 use crate::config::Config;
+use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::replication::progress::Progress;
-use crate::raft::replication::transfer::{Tick, TransferRules};
 use crate::report::changes::Changes;
+use crate::report::event::Role;
 
 /// After this many election timeouts, a node reports that it waits for its application.
 const NORMAL_STALL: u32 = 3;
 /// With leases, a node is unfit after its application has applied nothing for this time, unless the
 /// program sets another. It is long, because saving a snapshot can take seconds.
 const APPLICATION_TIMEOUT: Duration = Duration::from_millis(10_000);
-/// The election timeouts by which an unfit follower campaigns later.
-const CAMPAIGN_DELAY: u32 = 3;
 
 const NO_TIMEOUT: Duration = Duration(u64::MAX);
 const NEVER: Instant = Instant(u64::MAX);
@@ -34,7 +30,9 @@ const NEVER: Instant = Instant(u64::MAX);
 pub(super) struct Fitness {
     /// The result of the last check.
     is_fit: bool,
-    /// Whether the program has set a deadline or a timeout for its application.
+    /// Whether the application has fallen behind, and has not caught up since.
+    is_behind: bool,
+    /// Whether the node has leases, or the program has said something about its fitness.
     is_used: bool,
     /// The low half of the last applied index at the last check.
     applied: u32,
@@ -51,7 +49,8 @@ impl Fitness {
     pub(super) const fn new(config: &Config) -> Self {
         Self {
             is_fit: true,
-            is_used: false,
+            is_behind: false,
+            is_used: config.lease_drift.is_some(),
             applied: 0,
             stalled_since: NEVER,
             application_timeout: if config.lease_drift.is_some() { APPLICATION_TIMEOUT } else { NO_TIMEOUT },
@@ -59,17 +58,8 @@ impl Fitness {
         }
     }
 
-    pub(super) const fn is_fit(&self) -> bool {
-        self.is_fit
-    }
-
-    pub(super) const fn is_used(&self) -> bool {
-        self.is_used
-    }
-
-    /// Returns the deadline that the control loop has set.
-    pub(super) const fn until(&self) -> Instant {
-        self.until
+    pub(super) const fn is_behind(&self) -> bool {
+        self.is_behind
     }
 }
 
@@ -81,7 +71,7 @@ impl Raft<'_> {
         self.state.output.fitness.until = deadline;
         self.use_fitness();
         self.check_fitness();
-        self.publish_output();
+        self.drive_or_offer();
     }
 
     /// Makes this node unfit while its application has had an entry to apply for longer than
@@ -103,73 +93,50 @@ impl Raft<'_> {
         self.state.output.fitness.is_fit
     }
 
-    /// Returns until when the node lets the others ask for votes first.
-    pub(crate) const fn lets_others_try_until(&self) -> Instant {
-        if self.can_drive() { self.state.output.record.keeps_failing_until() } else { NEVER }
-    }
-
-    /// Lets this node hand over when it leads and is unfit.
+    /// Notes that the program speaks about its fitness. Such a leader may have to leave while it
+    /// drives.
     pub(super) fn use_fitness(&mut self) {
         self.state.output.fitness.is_used = true;
-        self.transfer_rules = Some(&TransferRules { tick: |raft| raft.tick_fitness(), ..TransferRules::PLANNED });
+        self.use_plans();
     }
 
-    /// Finds out whether this node is fit now.
+    /// Finds out whether this node is fit now, and whether it is behind.
     #[inline(never)]
     pub(crate) fn check_fitness(&mut self) {
-        let applied = self.applied();
-        let has_work = applied < self.committed().min(self.state.durable);
+        let (now, applied, has_work) = (self.now, self.applied(), self.has_entry_to_apply());
+        let has_backlog = self.last().since(applied) > self.ring.slots() as u64;
         let fitness = &mut self.state.output.fitness;
         if !has_work {
             fitness.stalled_since = NEVER;
         } else if fitness.applied != applied.0 as u32 || fitness.stalled_since == NEVER {
-            fitness.stalled_since = self.now;
+            fitness.stalled_since = now;
         }
         fitness.applied = applied.0 as u32;
-        let is_fit = self.now < fitness.until && self.now < fitness.stalled_since + fitness.application_timeout;
-        if fitness.is_fit != is_fit {
-            fitness.is_fit = is_fit;
+        let stall = now - fitness.stalled_since;
+        let is_fit = now < fitness.until && (!has_work || stall < fitness.application_timeout);
+        let is_behind = has_backlog || stall >= self.config.heartbeat_interval || fitness.is_behind && has_work;
+        let is_behind = is_behind && self.config.lease_drift.is_some();
+        let has_lapsed = fitness.is_fit && !is_fit && self.state.role == Role::Leader;
+        if (fitness.is_fit, fitness.is_behind) != (is_fit, is_behind) {
+            (fitness.is_fit, fitness.is_behind) = (is_fit, is_behind);
+            // Both change when this node asks for votes.
             self.state.changes.add(Changes::DEADLINE);
         }
-    }
-
-    /// Starts a transfer if another node should lead and can take over. Then advances any transfer.
-    fn tick_fitness(&mut self) -> Tick {
-        if self.needs_successor()
-            && self.has_fit_follower(Capabilities::NONE)
-            && self.next_successor().is_some_and(|successor| self.may_hand_over_to(successor))
-            // The transfer names nobody, so that it may choose again if this successor fails.
-            && self.transfer(self.now, None).is_ok()
-        {
-            self.begin_probation();
+        if has_lapsed {
+            self.note_lapse();
         }
-        self.tick_plan()
     }
 
-    /// Returns whether this leader should choose a successor now.
-    fn needs_successor(&mut self) -> bool {
-        let is_due = !self.state.output.fitness.is_fit || self.prefers_clean_node();
-        // The successor may have reported since its choice that it is unfit, too.
-        is_due && self.transfer_target().is_none_or(|chosen| self.peer(chosen).is_some_and(|peer| peer.is_unfit()))
+    /// Notes that the application has made progress. Under load, it may have caught up only between
+    /// two other checks.
+    pub(super) fn check_catching_up(&mut self) {
+        if self.state.output.fitness.is_behind {
+            self.check_fitness();
+        }
     }
 
-    /// Returns whether this unfit leader must step down instead of handing over. That is so in a
-    /// program that never sets its fitness, because it may lack the code for a transfer.
-    pub(crate) fn must_make_way(&self) -> bool {
-        !self.state.output.fitness.is_fit
-            && !self.state.output.fitness.is_used
-            && self.has_fit_follower(Capabilities::NONE)
-    }
-
-    /// Returns whether a follower could take over: it has reported that it is fit and none of the
-    /// `unwanted` things, and it has an entry of this leader's term.
-    #[inline(never)]
-    pub(super) fn has_fit_follower(&self, unwanted: Capabilities) -> bool {
-        self.peers.iter().any(|peer| {
-            self.can_succeed(peer)
-                && peer.capabilities.is_some_and(|reported| !reported.has_any(unwanted))
-                && peer.matched >= self.state.leading.first_index()
-        })
+    fn has_entry_to_apply(&self) -> bool {
+        self.applied() < self.committed().min(self.state.durable)
     }
 
     /// Returns whether a leader asks all peers in each tick, to learn which of them are fit.
@@ -180,14 +147,10 @@ impl Raft<'_> {
 
     /// Returns the capabilities that a follower reports, which include whether it is fit and clean.
     pub(crate) fn reported_capabilities(&self) -> Capabilities {
-        let record = if self.is_on_probation() { Capabilities::ON_PROBATION } else { Capabilities::NONE };
+        let record = if self.reports_record() { Capabilities::RECORD } else { Capabilities::NONE };
         let reported = self.config.capabilities.with(record);
-        if self.state.output.fitness.is_fit { reported } else { reported.of_unfit_node() }
-    }
-
-    /// Returns how much later an unfit follower campaigns.
-    pub(crate) const fn campaign_delay(&self) -> Duration {
-        self.config.election_timeout.times(CAMPAIGN_DELAY)
+        let is_behind = self.state.output.fitness.is_behind && !self.has_fault(Planted::HideBacklog);
+        if self.can_drive() && !is_behind { reported } else { reported.of_unfit_node() }
     }
 
     /// Returns whether the application has had an entry to apply for longer than is normal.

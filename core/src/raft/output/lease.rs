@@ -19,7 +19,10 @@ pub(super) struct Lease {
     voters: NodeSet,
     /// Whether the output lease waits for the application to apply the first entry of the term.
     awaits_application: bool,
+    /// Whether the lease is of the term before a renewal. It then serves the output only.
+    is_carried_over: bool,
     end: Instant,
+    /// Until when a timer of an earlier leader may drive an output.
     outputs_from: Instant,
     driven_until: Instant,
 }
@@ -29,14 +32,19 @@ impl Lease {
         self.voters
     }
 
+    pub(super) const fn awaits_application(&self) -> bool {
+        self.awaits_application
+    }
+
+    /// Keeps the lease for the output while the leader renews its term.
+    #[cfg(feature = "witness")]
+    pub(super) const fn carry_over(&mut self) {
+        self.is_carried_over = true;
+    }
+
     /// Returns the time before which no other node drives; 0 without a lease.
     pub(super) const fn end(&self) -> Instant {
         self.end
-    }
-
-    /// Returns until when a timer of an earlier leader may drive an output.
-    pub(super) const fn outputs_from(&self) -> Instant {
-        self.outputs_from
     }
 
     /// Returns until when a timer of this leader or an earlier one may drive an output.
@@ -49,10 +57,9 @@ impl Raft<'_> {
     /// Returns the end of the leader's lease on its own clock, or `None` if it has no lease. No
     /// other leader is elected before that time.
     pub fn lease_end(&self) -> Option<Instant> {
-        let end = self.state.output.lease.end;
-        let is_leased =
-            self.state.role == Role::Leader && end > Instant(0) && self.committed() >= self.state.leading.first_index();
-        is_leased.then_some(end)
+        let Lease { end, is_carried_over, .. } = self.state.output.lease;
+        let knows_commits = self.state.role == Role::Leader && self.committed() >= self.state.leading.first_index();
+        (knows_commits && end > Instant(0) && !is_carried_over).then_some(end)
     }
 
     /// Returns how often the output lease of this node has ended since its start, other than in a
@@ -74,15 +81,35 @@ impl Raft<'_> {
         self.now < self.state.output.lease.outputs_from
     }
 
-    /// Begins a term without a lease. An earlier one may last until `outputs_from`.
+    /// Returns whether this node has begun a renewal, and neither leads yet nor has given up.
+    pub(crate) fn is_renewing_term(&self) -> bool {
+        let is_carried_over = cfg!(feature = "witness") && self.state.output.lease.is_carried_over;
+        is_carried_over && self.state.is_successor && self.state.role != Role::Halted
+    }
+
+    /// Returns for how long the extension of the lease has been overdue. It is due one heartbeat
+    /// interval after the last one, unless voters promise too little.
+    #[cfg(feature = "witness")]
+    pub(crate) fn lease_delay(&self) -> Duration {
+        let end = self.state.output.lease.end;
+        let length = self.lease_length().filter(|_| end > Instant(0) && self.voters_without_promise().is_empty());
+        length.map_or(Duration::ZERO, |length| self.now + length - (end + self.config.heartbeat_interval))
+    }
+
+    /// Begins a term in which no node has promised anything yet. The lease of an earlier leader may
+    /// last until `outputs_from`.
     pub(super) fn begin_lease(&mut self, outputs_from: Instant) {
+        self.state.output.lease.voters = NodeSet::EMPTY.with(self.config.id);
+        if self.is_renewing_term() {
+            return;
+        }
         if self.config.lease_drift.is_some() {
             // The winner of the next election would not know of the earlier lease, so this node
             // takes no part in one.
             self.lock_votes(outputs_from);
         }
         let lease = &mut self.state.output.lease;
-        lease.voters = NodeSet::EMPTY.with(self.config.id);
+        lease.awaits_application = true;
         lease.outputs_from = outputs_from;
         lease.driven_until = outputs_from;
     }
@@ -104,7 +131,8 @@ impl Raft<'_> {
         if let Some(length) = self.lease_length().filter(|_| self.members().is_quorum(voters)) {
             let lease = &mut self.state.output.lease;
             lease.end = lease.end.max(round_start + length);
-            self.publish_output();
+            lease.is_carried_over = false;
+            self.drive_or_offer();
         }
     }
 
@@ -114,6 +142,7 @@ impl Raft<'_> {
         // the node votes only for the successor in a transfer, which waits for that timer.
         self.lock_votes_for_lease();
         self.state.output.lease.end = Instant(0);
+        self.state.output.lease.is_carried_over = false;
         self.publish_output();
     }
 
@@ -135,27 +164,38 @@ impl Raft<'_> {
         Some(Duration(safe.saturating_sub(self.config.heartbeat_interval.0)))
     }
 
-    /// Publishes the output lease if it has waited for the application, which has made progress.
-    pub(crate) fn resume_output(&mut self) {
-        if self.state.output.lease.awaits_application {
-            self.publish_output();
+    /// Extends the output lease. But if that has run out, a ready node gets the offer first.
+    #[inline(never)]
+    pub(super) fn drive_or_offer(&mut self) {
+        self.check_output();
+        self.offer_output();
+        self.publish_output();
+    }
+
+    /// Notes a lapse if the published lease has run out.
+    #[inline(never)]
+    pub(crate) fn check_output(&mut self) {
+        if self.has_output_dropped(self.now) {
+            count(&mut self.lease_drops);
+            self.ring.set_lease(0);
+            self.note_lapse();
         }
     }
 
     /// Publishes until when the application may drive outputs.
     #[inline(never)]
-    pub(crate) fn publish_output(&mut self) {
-        self.state.output.lease.awaits_application = self.applied() < self.state.leading.first_index();
+    pub(super) fn publish_output(&mut self) {
+        self.check_output();
+        self.state.output.lease.awaits_application &= self.applied() < self.state.leading.first_index();
         let end = self.output_end();
         // A lease that is given up counts as a drop, even if its end is still ahead.
-        if self.has_output_dropped(if end == Instant(0) { Instant(u64::MAX) } else { self.now }) {
+        if end == Instant(0) && self.has_output_dropped(Instant(u64::MAX)) {
             count(&mut self.lease_drops);
-            if self.has_output_dropped(self.now) || self.now >= self.fit_until() {
-                self.note_lapse();
-            }
         }
-        let lease = &mut self.state.output.lease;
-        lease.driven_until = lease.driven_until.max(end);
+        if end > self.state.output.lease.driven_until {
+            self.state.output.lease.driven_until = end;
+            self.state.output.record.close_lapse();
+        }
         self.ring.set_lease(end.0);
     }
 
@@ -169,7 +209,7 @@ impl Raft<'_> {
             return Instant(0);
         }
         let mut end = lease.end.min(self.fit_until());
-        if self.planned_successor().is_some() || !self.state.output.fitness.is_fit() {
+        if self.planned_successor().is_some() || !self.can_drive() {
             end = end.min(lease.driven_until);
         }
         if self.now < end { end } else { Instant(0) }

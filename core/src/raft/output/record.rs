@@ -1,132 +1,104 @@
-//! Probation: the cluster remembers which nodes have failed at the output, and prefers the others.
+//! The record: a node remembers that it has lost the output, and the others then come first.
 //!
-//! 1. A *lapse* is a drop of the output that the node has not asked for, or a loss of its link
-//!    while it leads or is on probation. A node is on probation for 60 election timeouts after a
-//!    lapse, and after it has handed over by itself. It tells its leader. Other nodes are *clean*.
-//! 2. A leader that has had a lapse in its term hands over to a clean node, even if it is fit
-//!    again.
-//! 3. All nodes may have the same fault, such as a broken actuator. So a node on probation gets the
-//!    leadership only from an unfit leader that has led for three election timeouts.
-//! 4. A program that never sets its fitness may lack the code for a handover. Its leader steps down
-//!    for a clean node if it keeps losing its link. It stays after other lapses, which may be those
-//!    of its followers, because nobody drives for an election timeout when it steps down.
-//! 5. A node that keeps failing campaigns as late as an unfit one. Otherwise, two such nodes could
-//!    take turns beside a healthy one.
+//! Only the output is evidence. A node has a record for 60 election timeouts after a *lapse*: its
+//! own lease or its fitness has run out while it led. Errors on a link are none, because they may
+//! all be those of another board. A follower tells its leader of its record. Other nodes are
+//! *clean*.
 //!
-//! These rules only choose among leaders, so safety does not depend on them.
+//! A record never moves the output. It only changes the order of successors and of candidates.
 
 use crate::base::capabilities::Capabilities;
-use crate::base::types::{Instant, NodeId};
+use crate::base::types::Instant;
 use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::replication::progress::Progress;
-use crate::report::event::{Role, StepDownReason};
 
-/// For how many election timeouts a node is on probation.
-const PROBATION: u32 = 60;
-/// For how many election timeouts a node leads before it hands over to one on probation.
+/// For how many election timeouts a node has a record after a lapse.
+const RECORD_LENGTH: u32 = 60;
+/// For how many election timeouts a node leads if it was handed the output in spite of its record.
 const SHORTEST_OFFICE: u32 = 3;
-/// A node keeps failing if it has had this many lapses in one probation.
-const REPEATED_LAPSES: u8 = 3;
 
 /// What a node remembers of its own lapses.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Record {
     /// Whether the program has a job for the leader, if it says so.
     has_job: Option<bool>,
-    /// The number of lapses in the last probation.
-    lapses: u8,
-    /// Whether this node has had a lapse since its election.
-    pub(super) has_lapsed: bool,
-    probation_end: Instant,
+    /// Whether this leader has had a lapse, and has not extended its output lease since.
+    has_just_lapsed: bool,
+    /// Whether this leader had a record when the last one handed over to it.
+    is_last_resort: bool,
+    /// When the record ends.
+    until: Instant,
 }
 
 impl Record {
-    /// Returns whether the probation after the last lapse or handover still runs.
-    fn remembers_lapse(&self, now: Instant) -> bool {
-        now < self.probation_end
-    }
-
-    /// Returns until when the node counts as one that keeps failing.
-    pub(super) const fn keeps_failing_until(&self) -> Instant {
-        if self.lapses >= REPEATED_LAPSES { self.probation_end } else { Instant(0) }
+    /// Notes that the leader extends its output lease, or begins a term. It then stays.
+    pub(super) const fn close_lapse(&mut self) {
+        self.has_just_lapsed = false;
     }
 }
 
 impl Raft<'_> {
-    /// Tells this node that errors have taken it off its link, or nearly so. That is a lapse if it
-    /// leads or is on probation.
+    /// Does nothing, because the errors on a link may all be those of another board.
+    #[deprecated(since = "0.1.4", note = "a node notices by itself when its lease runs out")]
     pub fn handle_link_loss(&mut self, now: Instant) {
-        if self.has_fault(Planted::IgnoreLinkLoss) {
-            return;
-        }
-        self.now = now;
-        let leads = self.state.role == Role::Leader;
-        // The errors that a follower sees may all be those of its leader.
-        if !leads && !self.state.output.record.remembers_lapse(now) {
-            return;
-        }
-        self.note_lapse();
-        let cannot_hand_over = leads && !self.state.output.fitness.is_used();
-        if cannot_hand_over && self.keeps_failing(now) && self.has_fit_follower(Capabilities::ON_PROBATION) {
-            self.step_down(StepDownReason::LinkLost);
-        }
+        let _ = now;
     }
 
-    /// Says whether the program has a job for the leader. From now on, this node is on probation
-    /// exactly while it has none, and then hands over to a node that has one.
+    /// Says whether the program has a job for the leader. From now on, this node reports a record
+    /// exactly while it has no job, and then hands over to a node that has one.
     pub fn set_has_job(&mut self, has_job: bool) {
         self.state.output.record.has_job = Some(has_job);
         self.use_fitness();
     }
 
-    /// Records a lapse.
+    /// Notes that the lease or the fitness of this leader has run out.
     #[inline(never)]
     pub(super) fn note_lapse(&mut self) {
         let record = &mut self.state.output.record;
-        record.lapses = if record.remembers_lapse(self.now) { record.lapses.saturating_add(1) } else { 1 };
-        self.state.output.record.has_lapsed = true;
-        self.begin_probation();
+        record.has_just_lapsed = true;
+        record.until = self.now + self.config.election_timeout.times(RECORD_LENGTH);
     }
 
-    pub(super) fn begin_probation(&mut self) {
-        self.state.output.record.probation_end = self.now + self.config.election_timeout.times(PROBATION);
+    /// Notes how this node has got the term that it has just won.
+    pub(super) fn begin_office(&mut self) {
+        let is_handed_over = self.state.is_successor && !self.is_renewing_term();
+        self.state.output.record.is_last_resort = is_handed_over && self.has_record();
+        self.state.output.record.close_lapse();
     }
 
-    pub(super) fn is_on_probation(&self) -> bool {
-        if self.has_fault(Planted::ForgetLapses) {
-            return false;
-        }
-        self.state.output.record.has_job.map_or(self.state.output.record.remembers_lapse(self.now), |has_job| !has_job)
+    /// Returns whether this node has had a lapse lately.
+    pub(super) fn has_record(&self) -> bool {
+        self.now < self.state.output.record.until && !self.has_fault(Planted::ForgetLapses)
     }
 
-    /// Returns whether this node has had one lapse after the other until lately.
-    pub(crate) fn keeps_failing(&self, now: Instant) -> bool {
-        now < self.state.output.record.keeps_failing_until()
+    /// Returns whether this follower tells its leader that it has a record.
+    pub(super) fn reports_record(&self) -> bool {
+        self.state.output.record.has_job.map_or(self.has_record(), |has_job| !has_job)
     }
 
-    /// Returns whether this leader would rather have a clean node lead, although it is fit.
+    /// Returns whether this leader would rather have a clean node drive, even if it could itself.
     pub(super) fn prefers_clean_node(&self) -> bool {
         if self.has_fault(Planted::StayAfterLapse) {
             return false;
         }
-        self.state.output.record.has_job.map_or(self.state.output.record.has_lapsed, |has_job| !has_job)
+        let record = &self.state.output.record;
+        record.has_job.map_or(record.has_just_lapsed, |has_job| !has_job)
     }
 
-    /// Returns whether the record of this successor lets the leader hand over by itself now.
-    pub(super) fn may_hand_over_to(&mut self, successor: NodeId) -> bool {
-        let mut is_clean = self.peer(successor).is_some_and(|peer| peer.is_clean());
-        if self.has_fault(Planted::PauseForCleanNode) {
-            is_clean = false;
-        }
+    /// Returns whether a leader that cannot drive may hand over to a node with a record now.
+    ///
+    /// All nodes may have the same fault, such as a broken actuator. Without a pause, they would
+    /// pass the output around as fast as they can elect each other.
+    pub(super) fn has_led_long_enough(&self) -> bool {
         let office = self.config.heartbeat_interval.times(self.state.leading.ticks_in_office());
-        is_clean || !self.state.output.fitness.is_fit() && office >= self.config.election_timeout.times(SHORTEST_OFFICE)
+        !self.state.output.record.is_last_resort || office >= self.config.election_timeout.times(SHORTEST_OFFICE)
     }
 }
 
 impl Progress {
-    /// Returns whether the peer has reported to this leader that it is not on probation.
-    pub(crate) fn is_clean(&self) -> bool {
-        self.capabilities.is_some_and(|reported| !reported.has_any(Capabilities::ON_PROBATION))
+    /// Returns whether the peer has reported to this leader that it has no record.
+    pub(super) fn is_clean(&self) -> bool {
+        self.capabilities.is_some_and(|reported| !reported.has_any(Capabilities::RECORD))
     }
 }

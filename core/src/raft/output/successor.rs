@@ -1,17 +1,55 @@
-//! The choice of a successor.
+//! Who drives next: the offer of a leader that has lost the output, the order of successors, and
+//! the order of candidates. These rules only choose among leaders, so safety needs none of them.
 
 use crate::base::node_set::NodeSet;
 use crate::base::types::{Duration, NodeId};
 use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::replication::progress::{Progress, ReplicationMode};
+use crate::raft::replication::transfer::Tick;
+use crate::report::event::Role;
 
+// The offer.
 impl Raft<'_> {
-    /// Returns the peer that [`transfer`](Self::transfer) would choose now.
-    pub(super) fn next_successor(&self) -> Option<NodeId> {
-        self.successor_for_plan(None).or_else(|| self.best_successor(self.candidates(None)))
+    /// Offers the output to a ready node, if this leader has lost it or cannot drive.
+    #[inline(never)]
+    pub(crate) fn offer_output(&mut self) -> Tick {
+        let Some(successor) = self.successor_for_offer() else { return Tick::GoesOn };
+        if self.can_release_to(successor) && !self.are_outputs_off() {
+            self.plan_offer(successor);
+            return Tick::GoesOn;
+        }
+        self.begin_transfer(successor);
+        Tick::Ends
     }
 
+    /// Returns the node that gets an offer now, if any.
+    fn successor_for_offer(&mut self) -> Option<NodeId> {
+        let output = &self.state.output;
+        let cannot_drive = !self.can_drive() || output.lease.awaits_application() && output.fitness.is_behind();
+        let is_due = self.state.role == Role::Leader && (cannot_drive || self.prefers_clean_node());
+        if !is_due || !self.state.leading.can_transfer(self.now) {
+            return None;
+        }
+        // An earlier choice stands while that node is ready.
+        let ready = self.ready_peers(self.config.heartbeat_interval.times(2));
+        if self.transfer_target().is_some_and(|chosen| ready.contains(chosen)) {
+            return None;
+        }
+        let successor = self.best_successor(ready)?;
+        let is_clean = self.peer(successor)?.is_clean() && !self.has_fault(Planted::PauseForCleanNode);
+        let is_better = if cannot_drive {
+            is_clean || self.has_led_long_enough()
+        } else {
+            // Without a release, nobody would drive for an election timeout.
+            is_clean && (self.can_release_to(successor) || self.config.lease_drift.is_none())
+        };
+        is_better.then_some(successor)
+    }
+}
+
+// The order of successors.
+impl Raft<'_> {
     /// Returns the best peer in `nodes` that can take over: a clean one, and among those the one
     /// with the most complete log. Among equals it is the next one after this node, so that two
     /// faulty nodes do not pass the output back and forth.
@@ -31,20 +69,12 @@ impl Raft<'_> {
         best.map(|peer| peer.node)
     }
 
-    /// Returns the successor for a plan. A peer that has just failed would leave the output without
-    /// a driver, so peers that have responded very recently come first.
-    pub(super) fn successor_for_plan(&self, wanted: Option<NodeId>) -> Option<NodeId> {
-        self.ready_successor(wanted, self.config.heartbeat_interval.times(2))
-            .or_else(|| self.ready_successor(wanted, Duration(self.config.election_timeout.0 / 2)))
-    }
-
-    /// Returns the best successor that could drive the output at once, and has responded `within`
-    /// this time.
+    /// Returns the peers that are *ready*: they have responded `within` this time, have said that
+    /// they are fit, and do not lag.
     #[inline(never)]
-    fn ready_successor(&self, wanted: Option<NodeId>, within: Duration) -> Option<NodeId> {
-        let is_ready =
-            |peer: &Progress| self.has_responded(peer, within) && !self.lags(peer) && self.can_release_to(peer);
-        self.best_successor(self.nodes_where(is_ready, false).intersection(self.candidates(wanted)))
+    pub(super) fn ready_peers(&self, within: Duration) -> NodeSet {
+        let is_fit = |peer: &Progress| peer.capabilities.is_some() && !peer.is_unfit();
+        self.nodes_where(|peer| self.now - peer.responded_at <= within && is_fit(peer) && !self.lags(peer), false)
     }
 
     /// Returns whether a peer needs a snapshot, or lacks more committed entries than fit the ring.
@@ -59,14 +89,29 @@ impl Raft<'_> {
 
     /// Returns whether a peer can take over: it is a fit voter, it is not the witness, and it
     /// responds.
-    #[inline(never)]
-    pub(super) fn can_succeed(&self, peer: &Progress) -> bool {
-        self.has_responded(peer, self.config.election_timeout)
+    fn can_succeed(&self, peer: &Progress) -> bool {
+        self.now - peer.responded_at <= self.config.election_timeout
             && self.config.without_witness(self.members().voters).contains(peer.node)
             && !peer.is_unfit()
     }
+}
 
-    fn has_responded(&self, peer: &Progress, within: Duration) -> bool {
-        self.now - peer.responded_at <= within
+// The order of candidates.
+impl Raft<'_> {
+    /// Returns the least time that this follower adds to its election timeout, so that better nodes
+    /// ask for votes first.
+    ///
+    /// A node that is behind or has a record adds the most that chance may add for any node. So the
+    /// bound of a takeover holds after any history. An unfit node comes after these. It must still
+    /// be able to win: it alone may have the newest log, or all nodes may be unfit.
+    pub(crate) fn campaign_delay(&self) -> Duration {
+        let longest_random = self.config.election_jitter();
+        if !self.can_drive() {
+            longest_random.times(2)
+        } else if self.state.output.fitness.is_behind() || self.has_record() {
+            longest_random
+        } else {
+            Duration::ZERO
+        }
     }
 }

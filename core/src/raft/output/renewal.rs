@@ -1,0 +1,37 @@
+//! A renewal: the holder begins the next term itself, and drives on meanwhile.
+//!
+//! The vote of a witness counts for one term, in which entries may exist on the leader only. So the
+//! leader needs another term when the silent node is back: see `raft/members/witness.rs`. Only a
+//! lease is a reason to keep another node from driving, and that of the old term still runs:
+//!
+//! 1. The leader has waited for earlier leases. It locks its votes until the end of its own, and
+//!    asks for votes as its own successor.
+//! 2. Its output lease goes on up to that end. It serves no reads with the old lease, because a
+//!    node that the witness elects commits entries without a wait.
+//! 3. If it wins, it need not wait. Its handovers wait for the ends of both terms.
+//!
+//! If it does not win, its lease ends as usual. `Lease.lean` calls this `renewal`.
+
+use crate::planted::Planted;
+use crate::raft::Raft;
+
+impl Raft<'_> {
+    /// Returns whether this leader may renew its term now.
+    pub(crate) fn can_renew_term(&mut self) -> bool {
+        let is_waiting = self.config.lease_drift.is_some() && self.waits_for_earlier_lease();
+        let is_waiting = is_waiting && !self.has_fault(Planted::RenewWhileCareful);
+        !is_waiting && self.transfer_target().is_none() && self.can_campaign()
+    }
+
+    /// Starts an election in which this leader is its own successor, and keeps its output lease.
+    pub(crate) fn renew_term(&mut self) {
+        self.lock_votes_for_lease();
+        if self.has_fault(Planted::EndLeaseInRenewal) {
+            return self.succeed_itself();
+        }
+        self.state.output.lease.carry_over();
+        self.resign();
+        self.state.has_waiting_receivers = false;
+        self.succeed_leader(true);
+    }
+}
