@@ -46,8 +46,11 @@ structure Run (Voter : Type) where
   successor : Nat → Prop
   /-- Whether that leader has said that nobody drives the output any more. -/
   released : Nat → Prop
+  /-- Whether that leader is the same voter, and has begun this term while it drove the output. -/
+  renewed : Nat → Prop
   /-- The latest end of the output lease that the leader of a term ever publishes, on its clock. It
-      is before the end of its leases if it plans a handover, or is not fit for so long. -/
+      is before the end of its leases if it plans a handover, or is not fit for so long. After a
+      renewal, an end within a lease of the old term counts for both terms. -/
   lastEnd : Nat → Nat
   /-- Whether it waits before it drives the output, and for how many ticks. -/
   isCareful : Nat → Prop
@@ -112,8 +115,14 @@ structure Obeys (majority quorum : Nat → (Voter → Prop) → Prop) (witness :
   waitsItself : ∀ t s n d t' v, r.confirm t s n d → r.vote t' n v → t < t' → ¬ r.successor t' →
     r.leader t = some n →
     r.clock n s + c.lease t ≤ r.clock n v
-  /-- A successor is careful, unless the output was released. -/
-  successor : ∀ t, r.successor t → r.isCareful t ∨ r.released t
+  /-- A successor is careful, unless the output was released, or it has renewed its term. -/
+  successor : ∀ t, r.successor t → r.isCareful t ∨ r.released t ∨ r.renewed t
+  /-- A leader renews its term only after it has waited. Its timeout stays, and it remembers each
+      end that it has published. -/
+  renewal : ∀ t', r.renewed t' →
+    ∃ t who, t' = t + 1 ∧ r.leader t = some who ∧ r.leader t' = some who ∧
+      r.elected t ≤ r.elected t' ∧ HasWaited r t who (r.elected t') ∧
+      c.timeout t ≤ c.timeout t' ∧ r.lastEnd t ≤ r.lastEnd t'
   /-- Only the leader of the term just before releases the output. -/
   releasedBy : ∀ t', r.released t' →
     ∃ t who, t' = t + 1 ∧ r.leader t = some who ∧ r.elected t ≤ r.elected t'
@@ -125,7 +134,7 @@ structure Obeys (majority quorum : Nat → (Voter → Prop) → Prop) (witness :
     r.lastEnd t ≤ r.clock who (r.elected (t + 1))
   /-- A leader hands over at once only if its successor waits long enough. Otherwise it first waits
       itself, also for each end that it has published. -/
-  handover : ∀ t', r.successor t' →
+  handover : ∀ t', r.successor t' → ¬ r.renewed t' →
     ∃ t who, t' = t + 1 ∧ r.leader t = some who ∧ r.elected t ≤ r.elected t' ∧
       (r.wait t ≤ c.timeout t ∧ c.timeout t ≤ r.wait t' ∨ HasWaited r t who (r.elected t') ∧
         r.lastEnd t ≤ r.clock who (r.elected t'))
@@ -162,16 +171,20 @@ structure Obeys (majority quorum : Nat → (Voter → Prop) → Prop) (witness :
   /-- It also waits for the end of its own lease, unless the new voters have granted that, too. -/
   finalWaitsForLease : ∀ t i a s who, r.final t i a → r.leader t = some who → r.lease t s →
     ¬ r.grantedBy t s i → r.clock who s + c.lease t ≤ r.clock who a
+  /-- And it waits for the end of its leases of earlier terms. -/
+  finalWaitsForOldLease : ∀ t u i a s who, r.final u i a → t < u → r.leader t = some who →
+    r.leader u = some who → r.lease t s → r.clock who s + c.lease t ≤ r.clock who a
 
-/-- A leader that was elected with the vote of a witness is careful, unless the output was released.
-    It is an **assumption** that no earlier leader had a longer election timeout than it waits. -/
+/-- A leader that was elected with the vote of a witness is careful, unless the output was released,
+    or it has renewed its term. It is an **assumption** that no earlier leader had a longer election
+    timeout than it waits. -/
 def CarefulWithWitness (witness : Nat → Prop) (c : Setup) (r : Run Voter) : Prop :=
-  ∀ t n v, witness (r.id n) → r.vote t n v → v ≤ r.elected t → ¬ r.released t →
+  ∀ t n v, witness (r.id n) → r.vote t n v → v ≤ r.elected t → ¬ r.released t → ¬ r.renewed t →
     r.isCareful t ∧ ∀ s, s < t → c.timeout s ≤ r.wait t
 
 /-- Voter `who` drives the output at time `x` as the leader of term `t`: it got a lease with a round
     that began less than the length of a lease ago, and publishes a later end. This includes a timer
-    that was set before the leader gave up its lease. -/
+    that was set before the leader gave up its lease, and the time after a renewal. -/
 def Drives (c : Setup) (r : Run Voter) (t : Nat) (who : Voter) (x : Nat) : Prop :=
   r.leader t = some who ∧ ∃ s, r.lease t s ∧ r.elected t ≤ s ∧ s ≤ x ∧
     r.clock who x < r.clock who s + c.lease t ∧ HasWaited r t who x ∧ r.clock who x < r.lastEnd t

@@ -152,12 +152,12 @@ theorem one_holder {Voter : Type} {majority quorum : Nat → (Voter → Prop) �
     {witness : Nat → Prop} {c : Setup} {r : Run Voter}
     (h : Obeys majority quorum witness c r) (w : CarefulWithWitness witness c r)
     {t u now : Nat} {a b : Voter} :
-    Drives c r t a now → Drives c r u b now → t = u ∧ a = b := by
+    Drives c r t a now → Drives c r u b now → a = b := by
   intro x y
   rcases Nat.lt_trichotomy t u with lt | rfl | gt
-  · exact (not_later h w x y lt).elim
-  · exact ⟨rfl, same_leader x y⟩
-  · exact (not_later h w y x gt).elim
+  · exact same_later h w x y lt
+  · exact same_leader x y
+  · exact (same_later h w y x gt).symm
 
 end Lease
 

@@ -45,6 +45,7 @@ def run : Run Five where
   electedBy := fun _ i => i = 0
   successor := fun t => t = 2
   released := fun _ => False
+  renewed := fun _ => False
   lastEnd := fun t => t + 8
   isCareful := fun t => t = 2
   vote := fun t n v => n ∈ voters t ∧ v = t
@@ -109,9 +110,10 @@ theorem two_holders :
       exact (free _ _ _ ht hn hw hv h su).elim
     · exact fun _ h => Or.inl h
     · exact fun _ h => h.elim
+    · exact fun _ h => h.elim
     · exact fun _ _ h => h.elim
     · exact fun _ _ h => h.elim
-    · rintro _ rfl; exact ⟨1, a, rfl, rfl, by decide, Or.inl (by decide)⟩
+    · rintro _ rfl _; exact ⟨1, a, rfl, rfl, by decide, Or.inl (by decide)⟩
     · exact fun _ _ _ _ _ _ _ _ _ _ x y => (y (same _ _ x)).elim
     · exact fun _ _ _ h => h.elim
     · exact fun _ _ _ _ _ h => h.elim
@@ -126,6 +128,7 @@ theorem two_holders :
     · exact fun t s t' _ _ _ => Or.inl ⟨0, rfl, rfl⟩
     · exact fun _ _ _ _ h => h.elim
     · exact fun _ _ _ _ _ h => h.elim
+    · exact fun _ _ _ _ _ _ h => h.elim
   · exact ⟨rfl, 1, ⟨Or.inl rfl, rfl⟩, by decide, by decide, by decide,
       by simp [run, HasWaited], by decide⟩
   · exact ⟨rfl, 3, ⟨Or.inr rfl, rfl⟩, by decide, by decide, by decide,

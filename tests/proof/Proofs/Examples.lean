@@ -56,7 +56,7 @@ def setup : Setup := ⟨fun _ => 10, fun _ => 8, 100, 1, by decide, fun _ => by 
 example : ∃ r : Run Unit, Obeys (fun _ A => A ()) (fun _ A => A ()) (fun _ => False) setup r ∧ CarefulWithWitness (fun _ => False) setup r ∧
     Drives setup r 1 () 5 := by
   refine ⟨{ clock := fun _ x => x, leader := fun t => if t = 1 then some () else none, elected := fun _ => 0, electedBy := fun _ i => i = 0,
-            id := fun _ => 0, wait := fun _ => 10, released := fun _ => False, lastEnd := fun _ => 8, seated := fun _ _ _ => False, sponsor := fun _ _ _ => False,
+            id := fun _ => 0, wait := fun _ => 10, released := fun _ => False, renewed := fun _ => False, lastEnd := fun _ => 8, seated := fun _ _ _ => False, sponsor := fun _ _ _ => False,
             successor := fun _ => False, isCareful := fun _ => False, vote := fun t _ v => t = 1 ∧ v = 0, confirm := fun t s _ d => t = 1 ∧ s = 0 ∧ d = 0,
             lease := fun t s => t = 1 ∧ s = 0, grantedBy := fun _ _ i => i = 0, final := fun _ _ _ => False }, ?_, fun _ _ _ w => w.elim, ?_⟩
   · have one : ∀ t, (if t = 1 then some () else none) ≠ none → t = 1 := fun t h => Classical.byContradiction fun e => h (if_neg e)
@@ -75,6 +75,7 @@ example : ∃ r : Run Unit, Obeys (fun _ A => A ()) (fun _ A => A ()) (fun _ => 
     · rintro t s n d t' v ⟨rfl, _, _⟩ ⟨rfl, _⟩ lt; omega
     · exact fun _ h => Or.inl h
     · exact fun _ h => h.elim
+    · exact fun _ h => h.elim
     · exact fun _ _ h => h.elim
     · exact fun _ _ h => h.elim
     · exact fun _ h => h.elim
@@ -86,6 +87,7 @@ example : ∃ r : Run Unit, Obeys (fun _ A => A ()) (fun _ A => A ()) (fun _ => 
       have := one t' l; omega
     · exact fun _ _ _ _ h => h.elim
     · exact fun _ _ _ _ _ h => h.elim
+    · exact fun _ _ _ _ _ _ h => h.elim
   · exact ⟨by simp, 0, ⟨rfl, rfl⟩, Nat.le_refl _, Nat.zero_le _, by simp [setup], fun e => e.elim, by simp⟩
 
 end Lease

@@ -36,12 +36,14 @@ theorem lease_is_shorter (h : Obeys majority quorum witness c r) {holder other :
   have e₄ : k * p ≤ k * q := Nat.mul_le_mul_left k pq
   omega
 
-/-- When a later leader is elected, the lease has ended on its holder, or the new leader waits long enough. -/
+/-- When a later leader is elected, the lease has ended on its holder, or the new leader waits long enough.
+    Or the holder has only renewed its term, and remembers the end that it has published. -/
 theorem ended (h : Obeys majority quorum witness c r) (w : CarefulWithWitness witness c r)
     {t s x : Nat} {who : Voter} (lead : r.leader t = some who) (hs : r.lease t s) (sx : s ≤ x) (lease : r.clock who x < r.clock who s + c.lease t)
     (published : r.clock who x < r.lastEnd t) :
     ∀ t', t < t' → r.leader t' ≠ none → s ≤ r.elected t' ∧
-      (r.isCareful t' ∧ c.timeout t ≤ r.wait t' ∨ r.clock who x < r.clock who (r.elected t')) := by
+      ((r.isCareful t' ∧ c.timeout t ≤ r.wait t' ∨ r.clock who x < r.clock who (r.elected t')) ∨
+        r.leader t' = some who ∧ c.timeout t ≤ c.timeout t' ∧ r.clock who x < r.lastEnd t') := by
   have began : ∀ {a}, r.clock who x < r.clock who a → s ≤ a := fun {a} done =>
     Nat.le_of_not_lt fun e => by have := h.forward who a x (by omega); omega
   -- After an election timeout that another node began later, the lease has ended.
@@ -51,28 +53,48 @@ theorem ended (h : Obeys majority quorum witness c r) (w : CarefulWithWitness wi
   induction t' using Nat.strongRecOn with
   | _ t' ih =>
   intro lt lead'
-  -- It has also ended when a leader in between has waited.
-  have waited : ∀ {u n a}, t < u → u < t' → r.leader u = some n → r.elected u ≤ a → HasWaited r u n a → r.clock who x < r.clock who a := by
+  -- It has also ended when a leader in between has waited, unless that is the holder after renewals.
+  have waited : ∀ {u n a}, t ≤ u → u < t' → r.leader u = some n → r.elected u ≤ a → HasWaited r u n a →
+      r.clock who x < r.clock who a ∨ n = who ∧ c.timeout t ≤ c.timeout u ∧ r.clock who x < r.lastEnd u := by
     intro u n a tu ut leadU ea done
-    obtain ⟨se, ⟨careful, enough⟩ | x⟩ := ih u ut tu (by simp [leadU])
-    · exact over (n := n) se ea (by have := done careful; omega)
-    · exact Nat.le_trans x (h.forward who _ _ ea)
+    rcases Nat.lt_or_eq_of_le tu with tu | rfl
+    · obtain ⟨se, (⟨careful, enough⟩ | x) | ⟨same, kept⟩⟩ := ih u ut tu (by simp [leadU])
+      · exact Or.inl (over (n := n) se ea (by have := done careful; omega))
+      · exact Or.inl (Nat.le_trans x (h.forward who _ _ ea))
+      · exact Or.inr ⟨Option.some.inj (leadU.symm.trans same), kept⟩
+    · exact Or.inr ⟨Option.some.inj (leadU.symm.trans lead), Nat.le_refl _, published⟩
+  -- It has ended in any case when that leader has also waited for its timers.
+  have off : ∀ {u n a}, t ≤ u → u < t' → r.leader u = some n → r.elected u ≤ a → HasWaited r u n a →
+      r.lastEnd u ≤ r.clock n a → r.clock who x < r.clock who a := by
+    intro u n a tu ut leadU ea done timer
+    rcases waited tu ut leadU ea done with x | ⟨rfl, _, x⟩
+    · exact x
+    · exact Nat.lt_of_lt_of_le x timer
+  by_cases renewed : r.renewed t'
+  · obtain ⟨u, n, rfl, leadU, leadNext, eu, done, timeout, ends⟩ := h.renewal t' renewed
+    rcases waited (Nat.le_of_lt_succ lt) (Nat.lt_succ_self u) leadU eu done with x | ⟨rfl, longer, x⟩
+    · exact ⟨began x, Or.inl (Or.inr x)⟩
+    · refine ⟨?_, Or.inr ⟨leadNext, by omega, by omega⟩⟩
+      obtain ⟨_, _, ⟨d, hd⟩, _⟩ := h.granted t s n hs lead
+      obtain ⟨_, own, _, votes⟩ := h.won (u + 1) n leadNext
+      obtain ⟨v, ve, hv⟩ := votes n own
+      have := h.after t s n d hd; have := h.newest t s n d (u + 1) v hd hv lt; omega
+  refine And.imp_right Or.inl (?_ : _ ∧ _)
   by_cases released : r.released t'
   · obtain ⟨u, n, rfl, leadU, eu⟩ := h.releasedBy t' released
-    suffices done : r.clock who x < r.clock who (r.elected (u + 1)) from ⟨began done, Or.inr done⟩
-    rcases Nat.lt_or_eq_of_le (Nat.le_of_lt_succ lt) with tu | rfl
-    · exact waited tu (by omega) leadU eu (h.releaseWaits u n released leadU)
-    · exact Nat.lt_of_lt_of_le published (h.releaseWaitsForTimer t who released lead)
+    have done := off (Nat.le_of_lt_succ lt) (Nat.lt_succ_self u) leadU eu (h.releaseWaits u n released leadU) (h.releaseWaitsForTimer u n released leadU)
+    exact ⟨began done, Or.inr done⟩
   have successor : r.successor t' → r.isCareful t' ∧ c.timeout t ≤ r.wait t' ∨ r.clock who x < r.clock who (r.elected t') := by
     intro su
-    have careful := (h.successor _ su).resolve_right released
-    obtain ⟨u, n, rfl, leadU, eu, rule⟩ := h.handover t' su
-    rcases Nat.lt_or_eq_of_le (Nat.le_of_lt_succ lt) with tu | rfl
-    · rcases rule with ⟨short, enough⟩ | ⟨done, _⟩
-      · exact (ih u (by omega) tu (by simp [leadU])).2.imp (fun x => ⟨careful, by omega⟩) (Nat.le_trans · (h.forward who _ _ eu))
-      · exact Or.inr (waited tu (by omega) leadU eu done)
-    · rw [lead] at leadU; cases leadU
-      exact rule.imp (fun x => ⟨careful, x.2⟩) (Nat.lt_of_lt_of_le published ·.2)
+    have careful := (h.successor _ su).resolve_right (not_or.mpr ⟨released, renewed⟩)
+    obtain ⟨u, n, rfl, leadU, eu, ⟨short, enough⟩ | ⟨done, timer⟩⟩ := h.handover t' su renewed
+    · rcases Nat.lt_or_eq_of_le (Nat.le_of_lt_succ lt) with tu | rfl
+      · rcases (ih u (by omega) tu (by simp [leadU])).2 with (⟨_, _⟩ | x) | ⟨_, _, _⟩
+        · exact Or.inl ⟨careful, by omega⟩
+        · exact Or.inr (Nat.le_trans x (h.forward who _ _ eu))
+        · exact Or.inl ⟨careful, by omega⟩
+      · exact Or.inl ⟨careful, enough⟩
+    · exact Or.inr (off (Nat.le_of_lt_succ lt) (Nat.lt_succ_self u) leadU eu done timer)
   suffices H : s ≤ r.elected t' ∧ (¬ r.successor t' → r.isCareful t' ∧ c.timeout t ≤ r.wait t' ∨ r.clock who x < r.clock who (r.elected t')) from
     ⟨H.1, Classical.byCases successor H.2⟩
   obtain ⟨Q, granted, own, confirmed⟩ := h.granted t s who hs lead
@@ -93,7 +115,7 @@ theorem ended (h : Obeys majority quorum witness c r) (w : CarefulWithWitness wi
       rcases confirmed n hn with ⟨d, hd⟩ | ⟨wn, v, hv⟩
       · exact (node n d m hd hm sameId).imp id (Or.inr ∘ ·)
       · obtain ⟨v', ve, hv'⟩ := votes m hm
-        refine ⟨?_, fun _ => Or.inl ((w t' m v' (sameId ▸ wn) hv' ve released).imp id (· t lt))⟩
+        refine ⟨?_, fun _ => Or.inl ((w t' m v' (sameId ▸ wn) hv' ve released renewed).imp id (· t lt))⟩
         rcases h.witnessVotes t t' n m v v' wn sameId hv hv' ve lt same with ⟨u, tu, ut, leadU, eu⟩ | ⟨u, _, a, tu, led, sponsored, ae⟩
         · exact Nat.le_trans (ih u ut tu leadU).1 eu
         · rw [lead] at led; cases led
@@ -116,30 +138,37 @@ theorem ended (h : Obeys majority quorum witness c r) (w : CarefulWithWitness wi
     · obtain ⟨giver, leadU, ea, rule⟩ := h.seatsLater u m a seated
       obtain ⟨se, x⟩ := ih u ut tu (by simp [leadU])
       refine ⟨by omega, fun su => ?_⟩
+      have long : c.timeout t ≤ c.timeout u → _ := fun longer => over (n := m) (Nat.le_trans se ea) av (by have := waits su; omega)
       rcases rule with short | done
-      · rcases x with ⟨_, enough⟩ | x
-        · exact over (n := m) (Nat.le_trans se ea) av (by have := waits su; omega)
+      · rcases x with (⟨_, enough⟩ | x) | ⟨_, longer, _⟩
+        · exact long (by omega)
         · exact Nat.le_trans x (h.forward who _ _ (by omega))
-      · exact Nat.le_trans (waited tu ut leadU ea done) (h.forward who _ _ av)
+        · exact long longer
+      · rcases waited (Nat.le_of_lt tu) ut leadU ea done with x | ⟨_, longer, _⟩
+        · exact Nat.le_trans x (h.forward who _ _ av)
+        · exact long longer
     · exact ⟨Nat.le_trans (own rfl) av, fun su => over (own rfl) av (waits su)⟩
   · obtain ⟨whoU, hu⟩ := Option.ne_none_iff_exists'.mp leadU
     obtain ⟨ea, careful⟩ := h.finalWaits u i a whoU fin hu
     have done : r.clock who x < r.clock who a := by
       rcases Nat.lt_or_eq_of_le tu with tu | rfl
-      · exact waited tu ut hu ea careful
+      · rcases waited (Nat.le_of_lt tu) ut hu ea careful with x | ⟨rfl, _⟩
+        · exact x
+        · exact Nat.lt_of_lt_of_le lease <| h.finalWaitsForOldLease t u i a s whoU fin tu lead hu hs
       · exact Nat.lt_of_lt_of_le lease <| h.finalWaitsForLease t i a s who fin lead hs ng
     exact ⟨Nat.le_trans (began done) ae, fun _ => Or.inr (Nat.le_trans done (h.forward who a _ ae))⟩
 
-theorem not_later (h : Obeys majority quorum witness c r)
+theorem same_later (h : Obeys majority quorum witness c r)
     (w : CarefulWithWitness witness c r) {t t' x : Nat} {who who' : Voter}
-    (a : Drives c r t who x) (b : Drives c r t' who' x) (lt : t < t') : False := by
+    (a : Drives c r t who x) (b : Drives c r t' who' x) (lt : t < t') : who = who' := by
   obtain ⟨lead, s, hs, _, sx, lease, _, published⟩ := a
   obtain ⟨lead', s', _, es', sx', _, careful, _⟩ := b
   have ex := Nat.le_trans es' sx'
   obtain ⟨se, y⟩ := ended h w lead hs sx lease published t' lt (by rw [lead']; simp)
-  rcases y with y | y
-  · exact lease_is_shorter (other := who') h sx se ex (Nat.le_refl x) lease (by have := careful y.1; omega)
+  rcases y with (y | y) | ⟨same, _⟩
+  · exact (lease_is_shorter (other := who') h sx se ex (Nat.le_refl x) lease (by have := careful y.1; omega)).elim
   · have := h.forward who _ _ ex; omega
+  · exact Option.some.inj (same.symm.trans lead')
 
 theorem same_leader {t x : Nat} {who who' : Voter}
     (a : Drives c r t who x) (b : Drives c r t who' x) : who = who' := by

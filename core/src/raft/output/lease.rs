@@ -174,7 +174,7 @@ impl Raft<'_> {
 
     /// Notes a lapse if the published lease has run out.
     #[inline(never)]
-    pub(crate) fn check_output(&mut self) {
+    pub(super) fn check_output(&mut self) {
         if self.has_output_dropped(self.now) {
             count(&mut self.lease_drops);
             self.ring.set_lease(0);
@@ -192,10 +192,8 @@ impl Raft<'_> {
         if end == Instant(0) && self.has_output_dropped(Instant(u64::MAX)) {
             count(&mut self.lease_drops);
         }
-        if end > self.state.output.lease.driven_until {
-            self.state.output.lease.driven_until = end;
-            self.state.output.record.close_lapse();
-        }
+        let lease = &mut self.state.output.lease;
+        lease.driven_until = lease.driven_until.max(end);
         self.ring.set_lease(end.0);
     }
 

@@ -15,6 +15,9 @@ use crate::raft::replication::progress::Progress;
 
 /// For how many election timeouts a node has a record after a lapse.
 const RECORD_LENGTH: u32 = 60;
+/// For how many heartbeat ticks a leader still offers the output after it has got it back. It may
+/// have stood still itself, and needs a round to learn which nodes are ready.
+const OFFER_TICKS: u8 = 2;
 /// For how many election timeouts a node leads if it was handed the output in spite of its record.
 const SHORTEST_OFFICE: u32 = 3;
 
@@ -23,19 +26,12 @@ const SHORTEST_OFFICE: u32 = 3;
 pub(super) struct Record {
     /// Whether the program has a job for the leader, if it says so.
     has_job: Option<bool>,
-    /// Whether this leader has had a lapse, and has not extended its output lease since.
-    has_just_lapsed: bool,
+    /// For how many more ticks with the output this leader offers it, because of a lapse.
+    offer_ticks: u8,
     /// Whether this leader had a record when the last one handed over to it.
     is_last_resort: bool,
     /// When the record ends.
     until: Instant,
-}
-
-impl Record {
-    /// Notes that the leader extends its output lease, or begins a term. It then stays.
-    pub(super) const fn close_lapse(&mut self) {
-        self.has_just_lapsed = false;
-    }
 }
 
 impl Raft<'_> {
@@ -56,7 +52,7 @@ impl Raft<'_> {
     #[inline(never)]
     pub(super) fn note_lapse(&mut self) {
         let record = &mut self.state.output.record;
-        record.has_just_lapsed = true;
+        record.offer_ticks = OFFER_TICKS;
         record.until = self.now + self.config.election_timeout.times(RECORD_LENGTH);
     }
 
@@ -64,7 +60,12 @@ impl Raft<'_> {
     pub(super) fn begin_office(&mut self) {
         let is_handed_over = self.state.is_successor && !self.is_renewing_term();
         self.state.output.record.is_last_resort = is_handed_over && self.has_record();
-        self.state.output.record.close_lapse();
+        self.state.output.record.offer_ticks = 0;
+    }
+
+    /// Counts a tick in which this leader has found no successor, and drives.
+    pub(super) const fn count_tick_with_output(&mut self) {
+        self.state.output.record.offer_ticks = self.state.output.record.offer_ticks.saturating_sub(1);
     }
 
     /// Returns whether this node has had a lapse lately.
@@ -83,7 +84,7 @@ impl Raft<'_> {
             return false;
         }
         let record = &self.state.output.record;
-        record.has_job.map_or(record.has_just_lapsed, |has_job| !has_job)
+        record.has_job.map_or(record.offer_ticks > 0, |has_job| !has_job)
     }
 
     /// Returns whether a leader that cannot drive may hand over to a node with a record now.

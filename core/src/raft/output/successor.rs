@@ -11,9 +11,22 @@ use crate::report::event::Role;
 
 // The offer.
 impl Raft<'_> {
+    /// Handles the heartbeat tick of a leader: offers the output if that is due, and advances a
+    /// planned handover.
+    pub(crate) fn tick_output(&mut self) -> Tick {
+        self.check_output();
+        if self.offer_output() == Tick::Ends {
+            return Tick::Ends;
+        }
+        if self.ring.reader().lease() > 0 {
+            self.count_tick_with_output();
+        }
+        self.tick_plan.map_or(Tick::GoesOn, |tick| tick(self))
+    }
+
     /// Offers the output to a ready node, if this leader has lost it or cannot drive.
     #[inline(never)]
-    pub(crate) fn offer_output(&mut self) -> Tick {
+    pub(super) fn offer_output(&mut self) -> Tick {
         let Some(successor) = self.successor_for_offer() else { return Tick::GoesOn };
         if self.can_release_to(successor) && !self.are_outputs_off() {
             self.plan_offer(successor);
@@ -77,9 +90,12 @@ impl Raft<'_> {
         self.nodes_where(|peer| self.now - peer.responded_at <= within && is_fit(peer) && !self.lags(peer), false)
     }
 
-    /// Returns whether a peer needs a snapshot, or lacks more committed entries than fit the ring.
+    /// Returns whether a peer needs a snapshot, lacks the first entry of this term, or lacks more
+    /// committed entries than fit the ring.
     fn lags(&self, peer: &Progress) -> bool {
-        peer.mode == ReplicationMode::Snapshot || self.committed().since(peer.matched) > self.ring.slots() as u64
+        peer.mode == ReplicationMode::Snapshot
+            || peer.matched < self.state.leading.first_index()
+            || self.committed().since(peer.matched) > self.ring.slots() as u64
     }
 
     /// Returns the possible successors: the node that a client wants, or else all peers.
