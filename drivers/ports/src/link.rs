@@ -57,6 +57,7 @@ pub trait Link {
     }
 
     /// See [`Transport::take_link_loss`].
+    #[deprecated(since = "0.1.4", note = "no node calls it: tell of errors in `report`")]
     fn take_link_loss(&mut self) -> bool {
         false
     }

@@ -76,9 +76,8 @@ pub trait Transport {
         None
     }
 
-    /// Returns whether errors have taken this node off the link since the last call, or nearly so,
-    /// as when a CAN controller becomes error passive. A leader to which that happens leaves the
-    /// output to another node.
+    /// Has no effect. The errors that a node sees on its link may all be those of other devices.
+    #[deprecated(since = "0.1.4", note = "no node calls it: tell of errors in `report`")]
     fn take_link_loss(&self) -> bool {
         false
     }
@@ -124,10 +123,6 @@ impl<T: Transport> Transport for &T {
 
     fn take_unlisted_node(&self) -> Option<NodeId> {
         T::take_unlisted_node(self)
-    }
-
-    fn take_link_loss(&self) -> bool {
-        T::take_link_loss(self)
     }
 
     fn report(&self) -> LinkReport {

@@ -231,10 +231,6 @@ impl<M: RawMutex, T: Transport, const FRAGMENT: usize, const FRAME: usize, const
         self.link.take_unlisted_node()
     }
 
-    fn take_link_loss(&self) -> bool {
-        self.link.take_link_loss()
-    }
-
     fn report(&self) -> LinkReport {
         self.link.report()
     }

@@ -137,8 +137,7 @@ impl<A: Link, B: Link, C: Clock, const PEERS: usize> Redundant<A, B, C, PEERS> {
     ) -> Received {
         let now = self.clock.now();
         if self.watch.is_due(now) {
-            let losses = [self.first.take_link_loss(), self.second.take_link_loss()];
-            self.watch.handle_reports(now, [self.first.report(), self.second.report()], losses);
+            self.watch.handle_reports(now, [self.first.report(), self.second.report()]);
         }
         let mut deadline = None;
         for side in [self.turn, self.turn.other()] {
@@ -208,10 +207,6 @@ impl<A: Link, B: Link, C: Clock, const PEERS: usize> Link for Redundant<A, B, C,
 
     fn take_unlisted_node(&mut self) -> Option<NodeId> {
         self.first.take_unlisted_node().or_else(|| self.second.take_unlisted_node())
-    }
-
-    fn take_link_loss(&mut self) -> bool {
-        self.watch.take_loss()
     }
 
     fn report(&self) -> LinkReport {

@@ -87,19 +87,6 @@ fn a_node_goes_on_after_bus_off() {
 }
 
 #[test]
-fn a_holder_with_a_bad_transceiver_steps_aside_and_says_so() {
-    for setup in [CLASSIC.with_lease(), CLASSIC.with_lease().sealed()] {
-        let bench = setup.start();
-        let [bad, others @ ..] = bench.roles();
-        sleep(ms(3000));
-        bench.bus.controller(bad.number).bad_frames = 2;
-        sleep(ms(30_000));
-        assert!(others.iter().any(|node| node.output_lease().holds(now())), "{setup:?}");
-        assert_eq!(bad.waits_for(), Some(quoring::Wait::Lapses));
-    }
-}
-
-#[test]
 fn a_node_alone_on_the_bus_is_error_passive_until_another_one_starts() {
     let bench = CLASSIC.start();
     let [leader, followers @ ..] = bench.roles();

@@ -21,13 +21,12 @@ struct Wire {
     arriving: VecDeque<Vec<u8>>,
     deadline: Option<Instant>,
     report: LinkReport,
-    has_lost_link: bool,
 }
 
 impl Default for Wire {
     fn default() -> Self {
-        let (sent, arriving, deadline, has_lost_link) = Default::default();
-        Self { result: Sending::Taken, sent, arriving, deadline, report: LinkReport::NONE, has_lost_link }
+        let (sent, arriving, deadline) = Default::default();
+        Self { result: Sending::Taken, sent, arriving, deadline, report: LinkReport::NONE }
     }
 }
 
@@ -43,10 +42,6 @@ impl Link for Wire {
         };
         buffer[..frame.len()].copy_from_slice(&frame);
         Received::Frame(frame.len())
-    }
-
-    fn take_link_loss(&mut self) -> bool {
-        std::mem::take(&mut self.has_lost_link)
     }
 
     fn report(&self) -> LinkReport {
@@ -188,18 +183,6 @@ fn a_link_that_delivers_too_little_is_reported_with_the_peer() {
     assert_eq!(trouble(|interval| [2, usize::from(interval % 3 == 0)]), Trouble { cause: Cause::SECOND_LINK, nodes });
     assert_eq!(trouble(|_| [20, 1]), Trouble::NONE, "it is only slower");
     assert_eq!(trouble(|interval| [usize::from(interval % 2 == 0); 2]), Trouble::NONE);
-}
-
-#[test]
-fn the_node_learns_of_a_lost_bus_only_if_the_other_link_is_down() {
-    for (second, is_passed_on) in [(1, false), (0, true)] {
-        let mut links = links(Sending::Taken, Sending::Taken);
-        hear(&mut links, 3, |_| [1, second]);
-        wire(&mut links, Side::First).has_lost_link = true;
-        hear(&mut links, 1, |_| [1, second]);
-        assert_eq!([links.take_link_loss(), links.take_link_loss()], [is_passed_on, false]);
-        assert_eq!(links.status(Side::First).fault, Cause::WAS_BUS_OFF);
-    }
 }
 
 #[test]

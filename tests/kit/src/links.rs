@@ -166,10 +166,6 @@ impl<T: Transport, const TRAILER: usize> Transport for Link<T, TRAILER> {
         self.transport.take_unlisted_node()
     }
 
-    fn take_link_loss(&self) -> bool {
-        self.transport.take_link_loss()
-    }
-
     fn report(&self) -> LinkReport {
         self.transport.report()
     }
@@ -198,7 +194,6 @@ pub struct Boxed {
     set_incarnation: &'static dyn Fn(u32),
     pipelines: &'static dyn Fn() -> bool,
     take_unlisted_node: &'static dyn Fn() -> Option<NodeId>,
-    take_link_loss: &'static dyn Fn() -> bool,
     report: &'static dyn Fn() -> LinkReport,
     send: &'static SendFn,
     receive: &'static ReceiveFn,
@@ -219,7 +214,6 @@ impl Boxed {
             set_incarnation: leak(move |incarnation| link.set_incarnation(incarnation)),
             pipelines: leak(move || link.pipelines()),
             take_unlisted_node: leak(move || link.take_unlisted_node()),
-            take_link_loss: leak(move || link.take_link_loss()),
             report: leak(move || link.report()),
             send: Box::leak(send),
             receive: Box::leak(receive),
@@ -270,10 +264,6 @@ impl Transport for Boxed {
 
     fn take_unlisted_node(&self) -> Option<NodeId> {
         (self.take_unlisted_node)()
-    }
-
-    fn take_link_loss(&self) -> bool {
-        (self.take_link_loss)()
     }
 
     fn report(&self) -> LinkReport {

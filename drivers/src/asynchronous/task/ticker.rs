@@ -56,8 +56,7 @@ impl<'a, P: Platform> Ticker<'a, P> {
             }
             let now = shared.now();
             let unlisted = shared.transport.take_unlisted_node();
-            let has_lost_link = shared.transport.take_link_loss();
-            tick(&mut shared, now, unlisted, has_lost_link);
+            tick(&mut shared, now, unlisted);
         }
     }
 }

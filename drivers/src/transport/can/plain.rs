@@ -45,10 +45,6 @@ impl<M: RawMutex, P: CanPort, C: Clock> Link for Can<'_, M, P, C> {
         self.pump_mut().link.unlisted.take()
     }
 
-    fn take_link_loss(&mut self) -> bool {
-        core::mem::take(&mut self.pump_mut().link.has_lost_link)
-    }
-
     fn report(&self) -> LinkReport {
         self.with(Pump::report)
     }

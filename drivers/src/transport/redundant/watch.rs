@@ -32,7 +32,6 @@ pub(super) struct Watch<const PEERS: usize> {
     next_reports: Instant,
     /// The report of both together.
     report: LinkReport,
-    has_lost_both: bool,
     links: [Findings; 2],
     hearings: [Hearing; PEERS],
 }
@@ -66,7 +65,6 @@ impl<const PEERS: usize> Watch<PEERS> {
             times: Times { heartbeat: config.heartbeat_interval, timeout: config.election_timeout },
             next_reports: Instant(0),
             report: LinkReport::NONE,
-            has_lost_both: false,
             links: [Findings::default(); 2],
             hearings: [Hearing::SILENCE; PEERS],
         }
@@ -112,30 +110,18 @@ impl<const PEERS: usize> Watch<PEERS> {
         now >= self.next_reports
     }
 
-    /// Takes the report of each link, and whether it has lost its bus for a moment.
-    pub(super) fn handle_reports(&mut self, now: Instant, reports: [LinkReport; 2], losses: [bool; 2]) {
+    /// Takes the report of each link.
+    pub(super) fn handle_reports(&mut self, now: Instant, reports: [LinkReport; 2]) {
         self.next_reports = now + self.times.heartbeat;
         let mut sum = LinkReport::NONE;
-        for ((link, report), is_lost) in self.links.iter_mut().zip(&reports).zip(losses) {
-            link.handle_report(report, is_lost, now + self.times.timeout);
+        for (link, report) in self.links.iter_mut().zip(&reports) {
+            link.handle_report(report, now + self.times.timeout);
             sum.foreign_frames = sum.foreign_frames.wrapping_add(report.foreign_frames);
             sum.bus_offs = sum.bus_offs.wrapping_add(report.bus_offs);
             sum.lost_messages = sum.lost_messages.wrapping_add(report.lost_messages);
         }
-        self.has_lost_both |= Side::BOTH.iter().any(|side| losses[*side as usize] && self.is_down(side.other(), now));
         sum.fault = self.trouble(now, [reports[0].fault, reports[1].fault]);
         self.report = sum;
-    }
-
-    /// Returns whether a link has a fault, or is late for a peer.
-    fn is_down(&self, side: Side, now: Instant) -> bool {
-        now < self.links[side as usize].faulty_until
-            || self.peers.iter().any(|peer| self.late_link(peer, now) == Some(side))
-    }
-
-    /// Returns whether a link has lost its bus since the last call, while the other one was down.
-    pub(super) fn take_loss(&mut self) -> bool {
-        core::mem::take(&mut self.has_lost_both)
     }
 
     pub(super) const fn report(&self) -> LinkReport {
@@ -175,12 +161,10 @@ impl<const PEERS: usize> Watch<PEERS> {
 
 impl Findings {
     /// Keeps what a report says until `end`.
-    fn handle_report(&mut self, report: &LinkReport, is_lost: bool, end: Instant) {
+    fn handle_report(&mut self, report: &LinkReport, end: Instant) {
         self.hears_own_id = report.fault.cause == Cause::OWN_IDENTIFIERS;
         if !report.fault.is_none() {
             (self.fault, self.faulty_until) = (report.fault.cause, end);
-        } else if is_lost {
-            (self.fault, self.faulty_until) = (Cause::WAS_BUS_OFF, end);
         }
         let errors = report.foreign_frames.wrapping_add(report.bus_offs).wrapping_add(report.lost_messages);
         if core::mem::replace(&mut self.errors, errors) != errors {

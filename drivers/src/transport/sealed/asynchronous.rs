@@ -44,10 +44,6 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transpo
         self.with(|state| state.unlisted.take()).or_else(|| self.link.take_unlisted_node())
     }
 
-    fn take_link_loss(&self) -> bool {
-        self.link.take_link_loss()
-    }
-
     fn report(&self) -> LinkReport {
         self.report_above(self.link.report())
     }

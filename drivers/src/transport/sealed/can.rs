@@ -103,10 +103,6 @@ impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Transport fo
         self.sealed.take_unlisted_node()
     }
 
-    fn take_link_loss(&self) -> bool {
-        self.sealed.take_link_loss()
-    }
-
     fn report(&self) -> LinkReport {
         Transport::report(&self.sealed)
     }
@@ -185,10 +181,6 @@ impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Link for Sea
 
     fn take_unlisted_node(&mut self) -> Option<NodeId> {
         Link::take_unlisted_node(&mut self.sealed)
-    }
-
-    fn take_link_loss(&mut self) -> bool {
-        Link::take_link_loss(&mut self.sealed)
     }
 
     fn report(&self) -> LinkReport {

@@ -84,10 +84,6 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transpo
         self.sealed.take_unlisted_node()
     }
 
-    fn take_link_loss(&self) -> bool {
-        self.sealed.take_link_loss()
-    }
-
     fn report(&self) -> LinkReport {
         // It takes frames without a key, so those are no fault.
         self.sealed.link().report()

@@ -57,10 +57,6 @@ impl<M: RawMutex, T: Link, C: Clock, const PEERS: usize, K: Cipher> Link for Sea
         self.state.get_mut().get_mut().unlisted.take().or_else(|| self.link.take_unlisted_node())
     }
 
-    fn take_link_loss(&mut self) -> bool {
-        self.link.take_link_loss()
-    }
-
     fn report(&self) -> LinkReport {
         self.report_above(self.link.report())
     }

@@ -138,10 +138,6 @@ impl<M: RawMutex, L: BelowSeal, C: Clock, const PEERS: usize, K: Mac> Link for S
         self.sealed.take_unlisted_node()
     }
 
-    fn take_link_loss(&mut self) -> bool {
-        self.sealed.take_link_loss()
-    }
-
     fn report(&self) -> LinkReport {
         self.sealed.report()
     }

@@ -175,10 +175,6 @@ impl SimLink {
 impl Transport for SimLink {
     type Error = LinkError;
 
-    fn take_link_loss(&self) -> bool {
-        self.open.world.slots[self.open.node].has_lost_link.take()
-    }
-
     fn needs_incarnation(&self) -> bool {
         self.sealed.as_ref().is_some_and(|sealed| sealed.needs_incarnation())
     }

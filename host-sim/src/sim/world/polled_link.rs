@@ -58,10 +58,6 @@ impl Link for PolledLink {
         self.sealed.as_mut().map_or(Some(len), |sealed| sealed.seal(peer, buffer, len))
     }
 
-    fn take_link_loss(&mut self) -> bool {
-        self.open.world.slots[self.open.node].has_lost_link.take()
-    }
-
     fn needs_incarnation(&self) -> bool {
         self.sealed.as_ref().is_some_and(|sealed| sealed.needs_incarnation())
     }

@@ -201,8 +201,4 @@ impl<L: Link> Link for SharedLink<L> {
     fn pipelines(&self) -> bool {
         self.0.borrow().pipelines()
     }
-
-    fn take_link_loss(&mut self) -> bool {
-        self.0.borrow_mut().take_link_loss()
-    }
 }
