@@ -104,6 +104,8 @@ impl CanLink<'_> {
         for index in (self.turn..self.peers.len()).chain(0..self.turn).filter(waits) {
             match self.delayed_until(index).filter(|end| now < *end) {
                 Some(end) => pause = Pause::Until(end),
+                // A peer that misses frames may never get in step, and would starve the others.
+                None if self.pace.has_losses() => return Ok(index),
                 None => return Ok(self.peer_out_of_step(index).or_else(|| self.peer_behind(index)).unwrap_or(index)),
             }
         }
