@@ -172,7 +172,7 @@ impl Heard {
     }
 
     fn of_hello(sender: NodeId, Greeting { uses_tags, forgotten, asked, .. }: Greeting) -> Self {
-        if asked == u8::MAX {
+        if forgotten & asked == u8::MAX {
             return Self::new(sender, 0, Gist::Join { uses_tags });
         }
         Self::new(sender, asked, Gist::Hello { uses_tags, forgotten: NodeSet::from_bits(forgotten.into()) })

@@ -23,6 +23,9 @@ impl CanLink<'_> {
     /// Follows the controller off the bus and back.
     pub(super) fn follow_bus(&mut self, now: Instant, bus: BusState) {
         let before = core::mem::replace(&mut self.status.bus, bus);
+        if bus != BusState::Active {
+            self.has_errors_until = now + self.election_timeout;
+        }
         if bus == BusState::Off {
             if before != bus {
                 count(&mut self.status.bus_offs);
@@ -44,6 +47,12 @@ impl CanLink<'_> {
     /// Returns whether frames must wait for the end of bus-off. A port may drop them until then.
     pub(super) fn waits_for_recovery(&self) -> bool {
         self.status.bus == BusState::Off && !self.has_left_bus
+    }
+
+    /// Returns whether the controller has lately been error passive or worse. It then misses frames
+    /// at any pace, and longer pauses would only slow the healthy nodes.
+    pub(super) fn has_errors(&self, now: Instant) -> bool {
+        now < self.has_errors_until
     }
 
     fn leave_bus(&mut self, now: Instant) {
