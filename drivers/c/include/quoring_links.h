@@ -17,7 +17,7 @@ extern "C" {
 #endif
 
 /* To add to the memory of a node or a witness, beside the bytes of each of the two links. */
-#define QUORING_LINKS_BYTES 736
+#define QUORING_LINKS_BYTES 960
 
 /* The configuration has space for one link, so the functions below copy both links here. Make it
  * static: it must last as long as the configuration is used. */
@@ -41,7 +41,7 @@ enum { QUORING_FIRST_LINK, QUORING_SECOND_LINK };
 
 /* A fault stays here for up to two election timeouts after its end. */
 typedef struct {
-    uint32_t missing; /* one bit for each node of which it delivers much less than the other */
+    uint32_t missing; /* one bit for each node of which it delivers much less or later than the other */
     uint8_t fault;    /* QUORING_CAUSE_...: what keeps this node from sending on the link */
     bool has_errors;  /* it has counted a bus-off, a damaged message, or a frame of a stranger */
 } quoring_link_status_t;

@@ -1,7 +1,7 @@
 //! One link made of two, so that a broken wire does not stop the cluster.
 //! [The guide](crate::guide::two_links) shows its use.
 //!
-//! Each message is sent on both links, and all that arrives is passed on. Raft copes with
+//! Each message is sent on both links, and all that arrives in time is passed on. Raft copes with
 //! duplicates, so nothing switches over, no byte is added, and other nodes may have only one link.
 //!
 //! ```text
@@ -10,11 +10,13 @@
 //!            '--> second link --'
 //! ```
 //!
-//! `copies.rs` decides when a message counts as sent. `hearing.rs` compares what the links deliver,
-//! and `watch.rs` reports one that has failed while the other still works.
+//! `copies.rs` decides when a message counts as sent. `hearing.rs` compares how much the links
+//! deliver, and `lag.rs` how late. `watch.rs` reports one that has failed while the other works.
 
 mod copies;
 mod hearing;
+mod lag;
+mod position;
 mod watch;
 
 use core::fmt;
@@ -144,12 +146,11 @@ impl<A: Link, B: Link, C: Clock, const PEERS: usize> Redundant<A, B, C, PEERS> {
             let until = match receive(self, side, buffer) {
                 Received::Nothing => continue,
                 Received::NothingUntil(until) => until,
-                Received::Frame(_) if self.watch.is_ignored(side, now) => now,
-                Received::Frame(len) => {
+                Received::Frame(len) if self.watch.admit(now, side, buffer.get(..len).unwrap_or_default()) => {
                     self.turn = side.other();
-                    self.watch.handle_frame(now, side, buffer.get(..len).unwrap_or_default());
                     return Received::Frame(len);
                 }
+                Received::Frame(_) => now,
             };
             deadline = Some(deadline.map_or(until, |other: Instant| other.min(until)));
         }
@@ -182,9 +183,9 @@ impl<A: Link, B: Link, C: Clock, const PEERS: usize> Link for Redundant<A, B, C,
             self.has_lost_copy[side as usize] &= sending != Sending::Taken;
             sending
         });
-        let (sending, loser) = copies.decide(now, |busy| match self.watch.late_link(peer, now) {
+        let (sending, loser) = copies.decide(now, |busy| match self.watch.quiet_link(peer, now) {
             _ if !is_kept => Patience::NotAtAll,
-            Some(late) if late != busy => Patience::UntilTaken,
+            Some(quiet) if quiet != busy => Patience::UntilTaken,
             None if !self.has_lost_copy[busy as usize] => Patience::UntilDeadline,
             _ => Patience::NotAtAll,
         });

@@ -69,7 +69,7 @@ impl Hearing {
 
     /// Returns the link that has delivered nothing while the other one did so for one and a half
     /// heartbeat intervals.
-    pub(super) fn late_link(&self, times: Times) -> Option<Side> {
+    pub(super) fn quiet_link(&self, times: Times) -> Option<Side> {
         (self.alone_for.0 >= times.heartbeat.0 + times.heartbeat.0 / 2).then_some(self.latest.other())
     }
 

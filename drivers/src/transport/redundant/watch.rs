@@ -4,9 +4,12 @@
 use quoring_core::wire::{is_replication, sender_to};
 use quoring_core::{Cause, Config, Instant, NodeId, NodeSet, Trouble};
 use quoring_ports::LinkReport;
+use quoring_ring::Crc32c;
 
 use super::Side;
 use super::hearing::{Hearing, Times};
+use super::lag::Lag;
+use super::position::{Position, Scale};
 
 /// How one of two links works. A fault stays here for up to two election timeouts after its end.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -14,8 +17,8 @@ use super::hearing::{Hearing, Times};
 #[non_exhaustive]
 #[repr(C)] // It is `quoring_link_status_t`.
 pub struct LinkStatus {
-    /// The peers of which it has delivered nothing for an election timeout, or much less than the
-    /// other link. A peer that is silent on both links is not among them.
+    /// The peers of which it has delivered nothing for an election timeout, or much less or much
+    /// later than the other link. A peer that is silent on both links is not among them.
     pub missing: NodeSet,
     /// What keeps this node from sending on the link, such as [`Cause::BUS_OFF`].
     pub fault: Cause,
@@ -28,12 +31,15 @@ pub(super) struct Watch<const PEERS: usize> {
     own: NodeId,
     peers: NodeSet,
     times: Times,
+    scale: Scale,
+    crc: Crc32c,
     /// When the links are asked for their reports next.
     next_reports: Instant,
     /// The report of both together.
     report: LinkReport,
     links: [Findings; 2],
     hearings: [Hearing; PEERS],
+    lags: [Lag; PEERS],
 }
 
 /// What is known about one link.
@@ -63,10 +69,13 @@ impl<const PEERS: usize> Watch<PEERS> {
             own: config.id,
             peers: config.peers(),
             times: Times { heartbeat: config.heartbeat_interval, timeout: config.election_timeout },
+            scale: if config.lease_drift.is_some() { Scale::Rounds } else { Scale::Indexes },
+            crc: config.crc,
             next_reports: Instant(0),
             report: LinkReport::NONE,
             links: [Findings::default(); 2],
             hearings: [Hearing::SILENCE; PEERS],
+            lags: [Lag::NONE; PEERS],
         }
     }
 
@@ -75,18 +84,30 @@ impl<const PEERS: usize> Watch<PEERS> {
         self.peers.contains(peer).then(|| self.peers.rank(peer))
     }
 
-    pub(super) fn handle_frame(&mut self, now: Instant, side: Side, frame: &[u8]) {
-        let place = sender_to(frame, self.own).and_then(|peer| self.place(peer));
-        let Some(hearing) = place.and_then(|place| self.hearings.get_mut(place)) else { return };
+    /// Notes a frame that has arrived, and returns whether the node gets it.
+    pub(super) fn admit(&mut self, now: Instant, side: Side, frame: &[u8]) -> bool {
+        if self.is_ignored(side, now) {
+            return false;
+        }
+        let Some(place) = sender_to(frame, self.own).and_then(|peer| self.place(peer)) else { return true };
+        let (Some(hearing), Some(lag)) = (self.hearings.get_mut(place), self.lags.get_mut(place)) else { return true };
+        if let Some(position) = Position::of(frame, self.scale, self.crc) {
+            lag.add(now, side, position, self.scale, self.times.timeout);
+        }
+        // A seal drops late copies itself, and a forged mark on one link must not silence the other.
+        if lag.is_late(side, now) && !lag.is_sealed {
+            return false;
+        }
         hearing.add(now, side, self.times);
         if is_replication(frame) {
             self.links[side as usize].replicates_until = now + self.times.timeout;
         }
+        true
     }
 
-    /// See [`Hearing::late_link`].
-    pub(super) fn late_link(&self, peer: NodeId, now: Instant) -> Option<Side> {
-        self.hearing(peer, now)?.late_link(self.times)
+    /// See [`Hearing::quiet_link`].
+    pub(super) fn quiet_link(&self, peer: NodeId, now: Instant) -> Option<Side> {
+        self.hearing(peer, now)?.quiet_link(self.times)
     }
 
     /// Returns the latest messages of a peer, unless it is silent.
@@ -101,7 +122,7 @@ impl<const PEERS: usize> Watch<PEERS> {
     /// halt. But it may hear the node's other controller, on the same bus. The node need not halt
     /// while it leads or follows through the other link: if there is a twin, the peers hear both,
     /// and stop one.
-    pub(super) fn is_ignored(&self, side: Side, now: Instant) -> bool {
+    fn is_ignored(&self, side: Side, now: Instant) -> bool {
         self.links[side as usize].hears_own_id && now < self.links[side.other() as usize].replicates_until
     }
 
@@ -131,8 +152,10 @@ impl<const PEERS: usize> Watch<PEERS> {
     #[inline(never)]
     pub(super) fn status(&self, side: Side, now: Instant) -> LinkStatus {
         let link = &self.links[side as usize];
-        let is_missing =
-            |peer: &NodeId| self.hearing(*peer, now).and_then(|it| it.failed_link(self.times)) == Some(side);
+        let is_late = |peer| self.place(peer).and_then(|it| self.lags.get(it)).is_some_and(|it| it.is_late(side, now));
+        let is_missing = |peer: &NodeId| {
+            self.hearing(*peer, now).is_some_and(|it| it.failed_link(self.times) == Some(side) || is_late(*peer))
+        };
         LinkStatus {
             missing: self.peers.iter().filter(is_missing).collect(),
             fault: if now < link.faulty_until { link.fault } else { Cause::NONE },
