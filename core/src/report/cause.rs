@@ -56,8 +56,10 @@ causes! {
     // The link.
     OWN_IDENTIFIERS = 10: "hears its own CAN identifiers: check `id` and `first_id`, and switch the echo off",
     STRANGER = 11: "has heard another device with identifiers of the cluster: check `id`, `nodes` and `first_id`",
-    BUS_OFF = 12: "is bus-off: check transceiver and bit rate, and let the controller recover",
-    WAS_BUS_OFF = 13: "has been bus-off: check transceiver, cable and bit rate",
+    BUS_OFF = 12:
+        "is bus-off, which any device can cause: check cable and bit rate, and let the controller recover",
+    WAS_BUS_OFF = 13:
+        "has been bus-off, which any device can cause: check cable and bit rate, and compare with the other nodes",
     DRIVER_ERRORS = 14: "gets errors from the CAN driver: check that the controller is started",
     ALONE = 15: "is alone on the bus: check cable, termination and bit rate",
     CANNOT_SEND = 16:
@@ -65,7 +67,9 @@ causes! {
          not taken the frame",
     FIRST_LINK = 17: "has trouble with " nodes " on its first link: mend that before the other fails",
     SECOND_LINK = 18: "has trouble with " nodes " on its second link: mend that before the other fails",
-    LOST_MESSAGES = 19: "has lost parts of messages: check the receive queue, and that all nodes have the same `frame`",
+    LOST_MESSAGES = 19:
+        "has lost parts of messages: check the receive queue, that all nodes have the same `frame`, and with bus errors \
+         its transceiver",
 
     // Settings and logs that differ between nodes.
     OTHER_KEY = 20:
@@ -80,6 +84,11 @@ causes! {
     OLD_FIRMWARE = 24: "cannot take in " nodes ": install firmware with Quoring 0.1.2 or later there",
     NO_PROMISE = 25: "gets no support for the lease from " nodes ": give all nodes the same drift and timeout",
     NOT_MEMBER = 26: "is not a member (removed, or not added yet): change the members to add it, or switch it off",
+
+    // The whole bus.
+    BUS_ERRORS = 27:
+        "keeps seeing errors on the bus: check cable and termination, then the transceiver of a node that alone \
+         loses messages or goes bus-off",
 
     // The application and the flash.
     STUCK_TIMER = 30: "applies nothing: `on_deadline` must remove the deadline, or set a later one",

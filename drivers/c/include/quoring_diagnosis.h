@@ -39,6 +39,9 @@ enum {
     QUORING_CAUSE_NO_PROMISE = 25,
     QUORING_CAUSE_NOT_MEMBER = 26,
 
+    /* The whole bus. */
+    QUORING_CAUSE_BUS_ERRORS = 27,
+
     /* The application and the flash. */
     QUORING_CAUSE_STUCK_TIMER = 30,
     QUORING_CAUSE_OTHER_STATE = 31,

@@ -43,7 +43,7 @@ enum { QUORING_FIRST_LINK, QUORING_SECOND_LINK };
 typedef struct {
     uint32_t missing; /* one bit for each node of which it delivers much less or later than the other */
     uint8_t fault;    /* QUORING_CAUSE_...: what keeps this node from sending on the link */
-    bool has_errors;  /* it has counted a bus-off, a damaged message, or a frame of a stranger */
+    bool has_errors;  /* it has counted bus errors, a damaged message, or a frame of a stranger */
 } quoring_link_status_t;
 
 /* Tells how one of the two links works. Returns QUORING_E_ARGUMENT if the node has only one. */

@@ -14,6 +14,9 @@ pub struct LinkReport {
     pub foreign_frames: u32,
     /// How often errors have taken the node off the bus.
     pub bus_offs: u32,
+    /// How often the node has seen so many errors on the bus that its controller left the normal
+    /// state. Any device on the bus may have caused them.
+    pub bus_errors: u32,
     /// Messages of which a part was lost or damaged.
     pub lost_messages: u32,
     /// The peers that seem to have another key, or none.
@@ -22,6 +25,12 @@ pub struct LinkReport {
 
 impl LinkReport {
     /// The report of a link that knows of no fault.
-    pub const NONE: Self =
-        Self { fault: Trouble::NONE, foreign_frames: 0, bus_offs: 0, lost_messages: 0, other_keys: NodeSet::EMPTY };
+    pub const NONE: Self = Self {
+        fault: Trouble::NONE,
+        foreign_frames: 0,
+        bus_offs: 0,
+        bus_errors: 0,
+        lost_messages: 0,
+        other_keys: NodeSet::EMPTY,
+    };
 }

@@ -4,6 +4,7 @@
 use quoring_core::{Cause, Duration, Instant, NodeSet, Trouble};
 use quoring_ports::LinkReport;
 
+use super::bus_errors::BusErrors;
 use super::health::{NORMAL, waits_for};
 use super::{Common, Core, Halt};
 
@@ -35,6 +36,7 @@ pub struct Diagnosis {
     last_at: Instant,
     /// The low bits of each count at the last look.
     counts: [u16; COUNTED.len()],
+    bus_errors: BusErrors,
 }
 
 /// All that a diagnosis is made from.
@@ -60,6 +62,7 @@ impl Diagnosis {
             since: Instant(0),
             last_at: Instant(0),
             counts: [0; _],
+            bus_errors: BusErrors::NONE,
         }
     }
 
@@ -95,7 +98,14 @@ impl Diagnosis {
                 self.remember(Trouble::own(cause), count, now, timeout);
             }
         }
-        self.follow(symptoms.present(), now, timeout);
+        let mut present = symptoms.present();
+        // Errors that stop the cluster show as that, and are over with it.
+        let rides_through = raft.leader().is_some() && symptoms.link.fault.is_none();
+        self.bus_errors.look(symptoms.link.bus_errors, rides_through.then_some(now), timeout);
+        if matches!(present.cause, Cause::NONE | Cause::CATCHING_UP) && self.bus_errors.recur(now) {
+            present = Trouble::own(Cause::BUS_ERRORS);
+        }
+        self.follow(present, now, timeout);
     }
 
     /// Follows the present trouble, and remembers it when it begins to last.
@@ -109,7 +119,10 @@ impl Diagnosis {
         }
         self.lasts = 1;
         // On a busy cluster, each look may find some follower an entry behind.
-        if present.cause != Cause::CATCHING_UP {
+        let is_normal = present.cause == Cause::CATCHING_UP;
+        // Those tell whose fault the errors are.
+        let has_detail = matches!(self.last.cause, Cause::WAS_BUS_OFF | Cause::LOST_MESSAGES);
+        if !(is_normal || present.cause == Cause::BUS_ERRORS && has_detail) {
             let before = if present.cause == self.last.cause { self.count } else { 0 };
             self.remember(present, u32::from(before) + 1, now, timeout);
         }

@@ -22,7 +22,7 @@ pub struct LinkStatus {
     pub missing: NodeSet,
     /// What keeps this node from sending on the link, such as [`Cause::BUS_OFF`].
     pub fault: Cause,
-    /// Whether it has counted a bus-off, a damaged message, or a frame of a stranger.
+    /// Whether it has counted bus errors, a damaged message, or a frame of a stranger.
     pub has_errors: bool,
 }
 
@@ -139,6 +139,7 @@ impl<const PEERS: usize> Watch<PEERS> {
             link.handle_report(report, now + self.times.timeout);
             sum.foreign_frames = sum.foreign_frames.wrapping_add(report.foreign_frames);
             sum.bus_offs = sum.bus_offs.wrapping_add(report.bus_offs);
+            sum.bus_errors = sum.bus_errors.wrapping_add(report.bus_errors);
             sum.lost_messages = sum.lost_messages.wrapping_add(report.lost_messages);
         }
         sum.fault = self.trouble(now, [reports[0].fault, reports[1].fault]);
@@ -189,7 +190,8 @@ impl Findings {
         if !report.fault.is_none() {
             (self.fault, self.faulty_until) = (report.fault.cause, end);
         }
-        let errors = report.foreign_frames.wrapping_add(report.bus_offs).wrapping_add(report.lost_messages);
+        let counts = [report.foreign_frames, report.bus_offs, report.bus_errors, report.lost_messages];
+        let errors = counts.into_iter().fold(0, u32::wrapping_add);
         if core::mem::replace(&mut self.errors, errors) != errors {
             self.has_errors_until = end;
         }

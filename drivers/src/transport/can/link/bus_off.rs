@@ -25,6 +25,10 @@ impl CanLink<'_> {
         let before = core::mem::replace(&mut self.status.bus, bus);
         if bus != BusState::Active {
             self.has_errors_until = now + self.election_timeout;
+            // The first node that starts becomes error passive only because it is alone.
+            if before == BusState::Active && self.has_peers(now) {
+                count(&mut self.bus_errors);
+            }
         }
         if bus == BusState::Off {
             if before != bus {
