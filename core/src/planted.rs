@@ -175,12 +175,8 @@ pub enum Planted {
     PauseForCleanNode,
     /// Hands over to the preferred node at once, however often that has failed.
     HandBackAtOnce,
-    /// Says that it is fit although its application is behind.
-    HideBacklog,
     /// Gives up the lease when it renews its term.
     EndLeaseInRenewal,
-    /// Renews its term while the lease of an earlier leader may run, and does not wait for that.
-    RenewWhileCareful,
     /// Gives up the lease with each entry that changes the members.
     EndLeaseInChange,
     /// Steps down while a store erases for longer than the election timeout.

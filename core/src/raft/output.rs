@@ -43,7 +43,7 @@ use self::fitness::Fitness;
 use self::handover::Handover;
 use self::lease::Lease;
 use self::record::Record;
-use crate::base::types::Instant;
+use crate::base::types::{Instant, LogIndex};
 use crate::config::Config;
 use crate::raft::Raft;
 use crate::report::event::Role;
@@ -60,12 +60,13 @@ pub(crate) struct Output {
 }
 
 impl Output {
-    pub(crate) fn new(config: &Config) -> Self {
+    /// Returns the state of a node that starts with a log up to `last`.
+    pub(crate) fn new(config: &Config, last: LogIndex) -> Self {
         Self {
             lease: Lease::default(),
             handover: Handover::default(),
             locked_until: Instant(0),
-            fitness: Fitness::new(config),
+            fitness: Fitness::new(config, last),
             record: Record::default(),
         }
     }
@@ -82,7 +83,6 @@ impl Raft<'_> {
 
     /// Handles progress of the application, for which the output may have waited.
     pub(crate) fn resume_output(&mut self) {
-        self.check_catching_up();
         if self.state.output.lease.awaits_application() {
             self.publish_output();
         }

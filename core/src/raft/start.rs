@@ -210,7 +210,7 @@ impl State {
             leader: None,
             has_new_incarnation: false,
             is_successor: false,
-            output: Output::new(config),
+            output: Output::new(config, recovered.last),
             candidate_instance: 0,
             is_recovering: false,
             has_known_log: false,

@@ -112,7 +112,7 @@ impl State {
         self.timers = Timers::normalized(now, timeout);
         self.random = Random::new(config.seed, config.id);
         self.read_rounds = ReadRounds::default();
-        self.output = Output::new(config);
+        self.output = Output::new(config, LogIndex::ZERO);
         self.client_limit = ClientLimit::default();
         self.leading.normalize(now, now + timeout.times(2));
         #[cfg(feature = "witness")]

@@ -35,6 +35,8 @@ use crate::{FaultSet, Options, WitnessRuns, Workload};
 
 pub(crate) const MILLISECOND: Micros = 1_000;
 pub(crate) const SECOND: Micros = 1_000_000;
+/// For how long a ready task may be delayed.
+pub(crate) const LONGEST_TASK_DELAY: Micros = 5 * MILLISECOND;
 
 /// The kinds of faults in one run, and how frequent and hard they are. Rates are per million.
 pub(crate) struct FaultPlan {
@@ -244,8 +246,7 @@ impl FaultPlan {
             let (length, blocked) = (length + 2 * SECOND, self.blocked.clone());
             return Epoch { length, links, blocked, injections, pauses_writes: false };
         }
-        if self.standby.is_some_and(|standby| standby.trouble == Trouble::Erases) {
-            let (length, injections) = standby::draw_erases(&mut self.prng, self.nodes);
+        if let Some((length, injections)) = self.standby.and_then(|it| it.draw_epoch(&mut self.prng, self.nodes)) {
             return Epoch { length, links, blocked: self.blocked.clone(), injections, pauses_writes: false };
         }
         if let Some(epoch) = self.lease_attacks.as_mut().and_then(|attacks| attacks.epoch(leader, links)) {

@@ -61,6 +61,7 @@ pub(crate) use self::variant::{FrontEnd, Variant};
 pub(crate) use self::witness::*;
 use crate::log_memory::LogMemory;
 use crate::sim::client::{OPERATOR, REQUEST_TIMEOUT};
+use crate::sim::faults::LONGEST_TASK_DELAY;
 use crate::sim::faults::NEW;
 use crate::sim::prng::Prng;
 use crate::sim::world::{SimEvent, SimLink, World, uncounted};
@@ -178,7 +179,8 @@ fn step(spec: &NodeSpec, prng: &mut Prng, node: &SimNode<'_>, tasks: &mut Execut
     let Some(task) = tasks.choose(prng) else { return };
     if prng.chance(world.rates.delay) {
         world.count_fault(Fault::TaskDelays);
-        return world.schedule_after(prng.octaves(1, 5_000), SimEvent::Wake(tasks.tasks[task].waker.clone()));
+        return world
+            .schedule_after(prng.octaves(1, LONGEST_TASK_DELAY), SimEvent::Wake(tasks.tasks[task].waker.clone()));
     }
     let mut seen = None;
     let allocated = measure(|| {

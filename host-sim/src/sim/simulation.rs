@@ -16,11 +16,12 @@ mod rescue;
 mod resets;
 mod spares;
 mod standby;
+mod takeover;
 
 use std::rc::Rc;
 use std::task::{Context, Waker};
 
-use quoring::{NodeSet, Role, Status};
+use quoring::{NodeSet, Role, Status, Term};
 
 use self::boards::{Backup, Rollback};
 use self::end::Failover;
@@ -69,6 +70,10 @@ pub(crate) struct Simulation {
     failover: Option<Failover>,
     /// The longest time without a driver that is promised, until the first one drives.
     longest_gap: Option<Micros>,
+    /// The last term whose leader has waited for its application while nobody drove.
+    busy_term: Option<Term>,
+    /// Whether the holder has lost power once more, after everything was done.
+    has_last_takeover: bool,
     /// The members that stay off until the end.
     dead: NodeSet,
     /// The number of complete commands, and since when a client has waited for the next one.
@@ -143,6 +148,8 @@ impl Simulation {
             quiet_until: 0,
             failover: None,
             longest_gap: None,
+            busy_term: None,
+            has_last_takeover: false,
             dead: NodeSet::EMPTY,
             last_completion: (0, Micros::MAX),
             next_epoch: 0,
@@ -222,7 +229,7 @@ impl Simulation {
             Phase::Faults(_) if self.clients.are_done() => self.heal(),
             Phase::Faults(_) => {}
             Phase::Healing(deadline) => match self.unfinished() {
-                None => return true,
+                None => return !self.fail_last_holder(),
                 Some(what) if now > deadline => self.stuck(&format!("not everything was done in time; {what}")),
                 Some(_) => self.watch_commands(),
             },
@@ -419,6 +426,7 @@ impl Simulation {
                 self.slots[node].is_misconfigured = true;
             }
             Injection::AddDuplicateId { tries } => self.add_second_board(node, tries),
+            Injection::ShortLink { span } => self.short_link(span),
             Injection::MakeUnfit { span } => self.make_unfit(node, span),
             Injection::TransferLeadership { to } => self.operator.transfer(&world, node, to),
             Injection::FaultingCommand { span } => self.begin_faulting_command(span),
@@ -438,8 +446,7 @@ impl Simulation {
         let (world, now) = (Rc::clone(&self.world), self.world.now());
         let faulting_span = self.plan.dead_ends.last_faulting_span(&world.hardware);
         let entries = self.options.workload.entries();
-        let saving_span = world.hardware.saving_span(entries, self.plan.store_latency);
-        let deadline = now + faulting_span + saving_span + HEALING_SPAN + entries * HEALING_SPAN_PER_ENTRY;
+        let deadline = now + faulting_span + self.saving_span() + HEALING_SPAN + entries * HEALING_SPAN_PER_ENTRY;
         world.trace(Source::Simulator, "faults end", format_args!("everything must be done before {deadline} us"));
         self.phase = Phase::Healing(deadline);
         world.have_faults_ended.set(true);
@@ -455,6 +462,11 @@ impl Simulation {
         }
     }
 
+    /// Returns how long a node may spend on saving snapshots while it applies the whole workload.
+    fn saving_span(&self) -> Micros {
+        self.world.hardware.saving_span(self.options.workload.entries(), self.plan.store_latency)
+    }
+
     /// Ends all current faults of links, stores and running nodes.
     fn clear_faults(&mut self) {
         let (world, now) = (&self.world, self.world.now());
@@ -463,6 +475,7 @@ impl Simulation {
         world.network.borrow_mut().profile = self.plan.fair_links();
         world.network.borrow_mut().slow_link = None;
         world.set_blocked(vec![0; self.slots.len()]);
+        (0..self.options.nodes).for_each(|node| world.unplug(node, now));
         for (slot, chip) in self.slots.iter_mut().zip(&world.chips) {
             (slot.crash, slot.crash_in_write, slot.paused_until) = (None, None, now);
             slot.reset_loop = None;

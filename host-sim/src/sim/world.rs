@@ -102,8 +102,6 @@ pub(crate) struct SharedSlot {
     pub(crate) output_end: Cell<Instant>,
     /// The deadline that its control loop has set, until the node is told.
     pub(crate) fit_until: Cell<Option<Instant>>,
-    /// Whether it has lost its link, until the node is told.
-    pub(crate) has_lost_link: Cell<bool>,
     /// The token and the end of its output lease that the checker knows.
     shown_output: Cell<Option<(Term, Instant)>>,
     /// The end of its output lease that the trace shows.

@@ -90,6 +90,7 @@ const FAULTS: &[(PlantedFault, &[Checker], u64)] = &[
     (InCore(Core::ForgetLapses), &[Checker::Liveness], 26),
     (InCore(Core::PauseForCleanNode), &[Checker::Liveness], 7),
     (InCore(Core::HandBackAtOnce), &[Checker::Liveness], 7),
+    (InCore(Core::EndLeaseInRenewal), &[Checker::Liveness], 1),
     (InCore(Core::EndLeaseInChange), &[Checker::Liveness], 47),
     (InCore(Core::StepDownInErase), &[Checker::Liveness], 97),
 ];
@@ -125,6 +126,7 @@ fn is_found(planted: PlantedFault, checkers: &[Checker], seed: u64) -> bool {
     let ring = if seed.is_multiple_of(2) { RingSize::Small } else { RingSize::Medium };
     let (nodes, witness) = match planted {
         InCore(core) if Core::OF_WITNESS.contains(&core) => (3, WitnessRuns::All),
+        InCore(Core::EndLeaseInRenewal) => (3, WitnessRuns::All),
         InCore(Core::WitnessFollowsAnySponsor) => (5, WitnessRuns::All),
         // With five nodes, it shows in less than one of a thousand runs.
         InCore(Core::ChangeTwice) => (3, WitnessRuns::None),

@@ -65,9 +65,9 @@ fn an_unfit_node_that_an_older_leader_chooses_passes_the_leadership_on() {
     let mut cluster = driven(Settings { without_capabilities: set(&[0]), ..LEASED });
     set_fit_until(&mut cluster, &[1], UNFIT);
     cluster.play("transfer 0 to 1; settle");
-    assert_eq!(cluster.leader(), Some(1));
+    assert!(cluster[1].status().term.0 > 1, "it has accepted");
     cluster.run(3000);
-    assert_eq!(driver(&cluster), Some(2));
+    assert!(matches!(driver(&cluster), Some(0 | 2)));
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn a_fault_that_moves_with_the_output_does_not_chase_it_around() {
         cluster.run(50);
     }
     let handovers = cluster[0].status().term.0 - 1;
-    assert!(handovers <= 2 + 30 / 3, "two clean nodes take over at once, and then one in three seconds: {handovers}");
+    assert!(handovers <= 3 + 30 / 3, "each node hands over at once, and then one in three seconds: {handovers}");
 }
 
 #[test]
@@ -273,4 +273,41 @@ fn an_unfit_node_delays_only_its_first_election() {
     }
     cluster.play("run 2000 losing vote-granted");
     assert!(cluster[1].status().term.0 > 2);
+}
+
+/// Returns a cluster in which the application of node 1 replays its log.
+fn with_backlog() -> Cluster {
+    let mut cluster = driven(LEASED);
+    cluster.play("work; run 200; restart 1; hold application 1; run 110");
+    cluster
+}
+
+#[test]
+fn a_node_whose_application_is_behind_or_busy_is_no_successor() {
+    let mut busy = driven(LEASED);
+    busy.play("hold application 1; propose 0 x; run 300");
+    for mut cluster in [with_backlog(), busy] {
+        assert_eq!(cluster.call(0, |raft, now| raft.transfer(now, Some(node(1)))), Err(TransferError::NoSuccessor));
+        set_fit_until(&mut cluster, &[0], UNFIT);
+        cluster.run(1000);
+        assert_eq!(driver(&cluster), Some(2));
+        cluster.play("release application 1; run 100; transfer 2 to 1");
+        assert_eq!(time_without_driver(&mut cluster, 2000), ms(0));
+        assert_eq!(driver(&cluster), Some(1));
+    }
+}
+
+#[test]
+fn a_node_whose_application_is_behind_lets_another_one_win() {
+    let mut cluster = with_backlog();
+    cluster.play("run 1000; crash 0; run 1300");
+    assert_eq!((driver(&cluster), cluster[2].status().term.0), (Some(2), 2));
+}
+
+#[test]
+fn a_new_leader_whose_application_is_busy_passes_the_output_on() {
+    let mut cluster = driven(LEASED);
+    cluster.play("hold application 1; transfer 0 to 1");
+    assert!(time_without_driver(&mut cluster, 3000) <= LEASED.heartbeat_interval.times(2));
+    assert_eq!(driver(&cluster), Some(2), "{:#?}", cluster.lines);
 }

@@ -240,7 +240,7 @@ fn a_spare_without_generations_never_counts_in_a_cluster_that_uses_them() {
 /// Returns two nodes and a witness, of which node 0 leads.
 fn pair_with_witness() -> Cluster {
     let mut cluster = Cluster::started(Settings { witness: Some(2), ..THREE });
-    cluster.play("elect 1; run 5000");
+    cluster.play("elect 1; run 4000; transfer 1 to 0; run 1000");
     assert_eq!(cluster.leader(), Some(0));
     assert!(cluster.witness.as_ref().is_some_and(|witness| witness.vote().is_some()));
     cluster
@@ -249,7 +249,7 @@ fn pair_with_witness() -> Cluster {
 /// Returns this many nodes and a witness, of which node 1 leads.
 fn nodes_with_witness(nodes: Id) -> Cluster {
     let mut cluster = Cluster::started(Settings { witness: Some(nodes), ..Settings::of(u32::from(nodes) + 1, 0) });
-    cluster.play("elect 0; run 5000");
+    cluster.play("elect 1; run 5000");
     assert_eq!(cluster.leader(), Some(1));
     cluster
 }
@@ -280,7 +280,7 @@ fn a_restart_of_the_node_that_the_witness_stands_for_does_not_stop_a_majority() 
             Settings { witness: Some(nodes), has_generations: false, ..Settings::of(u32::from(nodes) + 1, 0) };
         let mut cluster = Cluster::started(settings);
         cluster.witness = Some(Witness::from_record(&settings.config(nodes), None));
-        cluster.play(&format!("elect 0; run 5000; crash {others}; run 3000; work"));
+        cluster.play(&format!("elect 1; run 5000; crash {others}; run 3000; work"));
         cluster.play("hold disk 1; propose 1 y; settle; restart 1; release disk 1");
         assert!(cluster[1].status().last < cluster[0].status().last);
         cluster.play("run 10000; work");

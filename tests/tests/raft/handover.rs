@@ -11,10 +11,6 @@ pub(crate) const LEASED: Settings = Settings { lease_drift: Some(100), ..THREE }
 pub(crate) fn driven(settings: Settings) -> Cluster {
     let mut cluster = Cluster::with_leader(settings);
     cluster.run(3000);
-    // A leader hands over after it has adopted the blank witness.
-    if let Some(leader @ 1..) = cluster.leader() {
-        cluster.play(&format!("transfer {leader} to 0; run 3000"));
-    }
     assert!(cluster[0].lease_end() > cluster.now);
     cluster
 }
@@ -53,14 +49,6 @@ fn a_leader_commits_while_its_lease_runs_out() {
     let end = cluster[0].lease_end();
     cluster.play("transfer 0; work");
     assert_eq!(cluster[0].lease_end(), end);
-}
-
-#[test]
-fn a_leader_that_needed_the_witness_hands_over_without_a_hole() {
-    let mut cluster = driven(Settings { witness: Some(2), ..LEASED });
-    cluster.play("crash 1; run 5000; start 1");
-    assert_eq!(time_without_driver(&mut cluster, 5000), ms(0));
-    assert_eq!(cluster.leader(), Some(1));
 }
 
 #[test]
@@ -166,7 +154,8 @@ fn a_new_leader_drives_as_soon_as_its_application_has_caught_up() {
 #[test]
 fn each_drop_of_the_lease_is_counted_once() {
     let mut cluster = driven(LEASED);
-    let steps = [("run 1500 losing confirm-leadership", 1), ("run 500", 1), ("cut 0; run 3000", 2)];
+    let steps =
+        [("run 1500 losing confirm-leadership", 1), ("run 1500; transfer 1 to 0; run 1500", 1), ("cut 0; run 3000", 2)];
     for (script, count) in steps {
         cluster.play(script);
         assert_eq!(drops(&mut cluster), count, "{script}");

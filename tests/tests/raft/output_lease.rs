@@ -232,7 +232,7 @@ fn a_former_leader_grants_no_vote_before_the_end_of_the_lease_that_it_gave_up() 
 #[test]
 fn a_leader_drives_only_when_its_application_has_caught_up() {
     let mut cluster = Cluster::started(Settings { lease_drift: Some(0), ..THREE });
-    cluster.play("hold application 0; elect 0; run 3000");
+    cluster.play("hold application; elect 0; run 3000");
     assert!(cluster[0].is_leader() && cluster[0].lease_end() <= cluster.now);
     cluster.play("release application 0; run 1000");
     assert!(cluster[0].lease_end() > cluster.now);

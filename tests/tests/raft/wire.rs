@@ -241,8 +241,7 @@ fn nodes_send_generations_where_the_vectors_have_them() {
 
     let mut cluster = Cluster::started(Settings { witness: Some(2), ..THREE });
     // The first witness is blank, too, and gets generation 1.
-    cluster.play("elect 1; run 5000; replace 1; run 20000");
-    assert_eq!(cluster.leader(), Some(1), "a node that is back becomes the leader");
+    cluster.play("elect 0; run 5000; replace 1; run 20000; transfer 0 to 1; run 1000");
     cluster.replace_witness(0x5678);
     // The cluster does not record the frames of its witness.
     let mut responses = Vec::new();

@@ -20,7 +20,7 @@ fn pair_without_generations(script: &str) -> Cluster {
 
 fn pair_with(settings: Settings, script: &str) -> Cluster {
     let mut cluster = Cluster::started(Settings { witness: Some(2), ..settings });
-    cluster.play("elect 1; run 10000");
+    cluster.play("elect 1; run 5000; transfer 1 to 0; run 5000");
     assert!(has_voted(&cluster) && cluster.leader() == Some(0), "{:#?}", cluster.lines);
     cluster.clear_history();
     cluster.play(script);
@@ -169,7 +169,7 @@ fn an_earlier_response_of_the_witness_does_not_count() {
     }
 }
 
-/// The other node is back, but the request to take over does not arrive.
+/// The other node is back, but the leader has not renewed its term yet.
 #[test]
 fn a_leader_tolerates_no_failure_while_it_has_the_vote_of_the_witness() {
     let mut cluster = pair("run 700 losing *>1; run 300 losing timeout-now");
@@ -177,7 +177,7 @@ fn a_leader_tolerates_no_failure_while_it_has_the_vote_of_the_witness() {
         |cluster: &mut Cluster, id| cluster.call(id, |raft, now| (raft.waits_for(now), raft.tolerates_failure(now)));
     assert_eq!(state(&mut cluster, 0), (Some(Wait::Witness { witness: node(2) }), false));
     cluster.run(3000);
-    assert_eq!(state(&mut cluster, 1), (None, true));
+    assert_eq!(state(&mut cluster, 0), (None, true));
 }
 
 /// The store of the other node hangs, while its network works.
@@ -188,11 +188,11 @@ fn a_leader_tolerates_no_failure_while_it_has_the_vote_of_the_witness() {
 fn the_witness_replaces_a_node_whose_store_hangs() {
     let mut cluster = pair("hold disk 1");
     for _ in 0..10 {
-        // No transfer to the other node is tried, which would refuse commands for a while.
+        // No renewal is tried, which the other node could not complete.
         cluster.play("propose 0 x; run 800");
         assert_eq!(cluster[0].status().committed, cluster[0].status().last);
     }
-    cluster.play("release disk 1; run 2000; work");
+    cluster.play("release disk 1; run 2000; work; crash 0; run 3000");
     assert_eq!(cluster.leader(), Some(1));
 }
 

@@ -3,14 +3,13 @@
 //! The control loop renews a deadline with `set_fit_until`. A node is *unfit* after that deadline,
 //! and while its application hangs. Its output lease ends then. It votes and stores as usual.
 //!
-//! A node is *behind* while its application has much to apply or is busy, as when it replays its
-//! log or saves a snapshot. It could not take over at once, so it tells its leader that it is
-//! unfit. But a holder that is behind goes on driving.
+//! A node is *behind* until its application has replayed the log after a start, and while it needs
+//! more than a heartbeat interval for what is committed, as when it saves a snapshot. It could not
+//! take over at once, so it tells its leader that it is unfit. A holder that is behind drives on.
 
 use crate::base::capabilities::Capabilities;
-use crate::base::types::{Duration, Instant};
+use crate::base::types::{Duration, Instant, LogIndex};
 use crate::config::Config;
-use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::replication::progress::Progress;
 use crate::report::changes::Changes;
@@ -30,7 +29,7 @@ const NEVER: Instant = Instant(u64::MAX);
 pub(super) struct Fitness {
     /// The result of the last check.
     is_fit: bool,
-    /// Whether the application has fallen behind, and has not caught up since.
+    /// Whether the last check has found the application behind.
     is_behind: bool,
     /// Whether the node has leases, or the program has said something about its fitness.
     is_used: bool,
@@ -41,19 +40,25 @@ pub(super) struct Fitness {
     stalled_since: Instant,
     /// For how long the application may stall before the node is unfit.
     application_timeout: Duration,
+    /// The application is behind unless it has applied this entry by `goal_deadline`.
+    goal: LogIndex,
+    goal_deadline: Instant,
     /// The deadline that the control loop has set.
     until: Instant,
 }
 
 impl Fitness {
-    pub(super) const fn new(config: &Config) -> Self {
+    /// Returns the fitness of a node that starts with a log up to `last`.
+    pub(super) const fn new(config: &Config, last: LogIndex) -> Self {
         Self {
             is_fit: true,
-            is_behind: false,
+            is_behind: config.lease_drift.is_some() && last.0 > 0,
             is_used: config.lease_drift.is_some(),
             applied: 0,
             stalled_since: NEVER,
             application_timeout: if config.lease_drift.is_some() { APPLICATION_TIMEOUT } else { NO_TIMEOUT },
+            goal: last,
+            goal_deadline: Instant(0),
             until: NEVER,
         }
     }
@@ -100,22 +105,24 @@ impl Raft<'_> {
         self.use_plans();
     }
 
-    /// Finds out whether this node is fit now, and whether it is behind.
+    /// Finds out whether this node is fit now, whether it is behind, and whether it is clean.
     #[inline(never)]
     pub(crate) fn check_fitness(&mut self) {
-        let (now, applied, has_work) = (self.now, self.applied(), self.has_entry_to_apply());
-        let has_backlog = self.last().since(applied) > self.ring.slots() as u64;
+        let (now, applied, last) = (self.now, self.applied(), self.last());
+        let applicable = self.committed().min(self.state.durable);
         let fitness = &mut self.state.output.fitness;
-        if !has_work {
+        if applied >= applicable {
             fitness.stalled_since = NEVER;
         } else if fitness.applied != applied.0 as u32 || fitness.stalled_since == NEVER {
             fitness.stalled_since = now;
         }
         fitness.applied = applied.0 as u32;
-        let stall = now - fitness.stalled_since;
-        let is_fit = now < fitness.until && (!has_work || stall < fitness.application_timeout);
-        let is_behind = has_backlog || stall >= self.config.heartbeat_interval || fitness.is_behind && has_work;
-        let is_behind = is_behind && self.config.lease_drift.is_some();
+        // The end of the log may have been replaced since the start.
+        if applied >= fitness.goal.min(last) {
+            (fitness.goal, fitness.goal_deadline) = (applicable, now + self.config.heartbeat_interval);
+        }
+        let is_fit = now < fitness.until && now < fitness.stalled_since + fitness.application_timeout;
+        let is_behind = now >= fitness.goal_deadline && self.config.lease_drift.is_some();
         let has_lapsed = fitness.is_fit && !is_fit && self.state.role == Role::Leader;
         if (fitness.is_fit, fitness.is_behind) != (is_fit, is_behind) {
             (fitness.is_fit, fitness.is_behind) = (is_fit, is_behind);
@@ -125,18 +132,7 @@ impl Raft<'_> {
         if has_lapsed {
             self.note_lapse();
         }
-    }
-
-    /// Notes that the application has made progress. Under load, it may have caught up only between
-    /// two other checks.
-    pub(super) fn check_catching_up(&mut self) {
-        if self.state.output.fitness.is_behind {
-            self.check_fitness();
-        }
-    }
-
-    fn has_entry_to_apply(&self) -> bool {
-        self.applied() < self.committed().min(self.state.durable)
+        self.check_record();
     }
 
     /// Returns whether a leader asks all peers in each tick, to learn which of them are fit.
@@ -149,8 +145,7 @@ impl Raft<'_> {
     pub(crate) fn reported_capabilities(&self) -> Capabilities {
         let record = if self.reports_record() { Capabilities::RECORD } else { Capabilities::NONE };
         let reported = self.config.capabilities.with(record);
-        let is_behind = self.state.output.fitness.is_behind && !self.has_fault(Planted::HideBacklog);
-        if self.can_drive() && !is_behind { reported } else { reported.of_unfit_node() }
+        if self.can_drive() && !self.state.output.fitness.is_behind { reported } else { reported.of_unfit_node() }
     }
 
     /// Returns whether the application has had an entry to apply for longer than is normal.

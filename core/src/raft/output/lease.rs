@@ -87,13 +87,13 @@ impl Raft<'_> {
         is_carried_over && self.state.is_successor && self.state.role != Role::Halted
     }
 
-    /// Returns for how long the extension of the lease has been overdue. It is due one heartbeat
-    /// interval after the last one, unless voters promise too little.
-    #[cfg(feature = "witness")]
-    pub(crate) fn lease_delay(&self) -> Duration {
+    /// Returns whether the lease is late: a third of the time from the due extension to its end has
+    /// passed. It is never late for want of promises.
+    pub(crate) fn is_lease_late(&self) -> bool {
         let end = self.state.output.lease.end;
         let length = self.lease_length().filter(|_| end > Instant(0) && self.voters_without_promise().is_empty());
-        length.map_or(Duration::ZERO, |length| self.now + length - (end + self.config.heartbeat_interval))
+        let reserve = length.map(|length| Duration(length.0.saturating_sub(self.config.heartbeat_interval.0)));
+        reserve.is_some_and(|reserve| (end - self.now).times(3) <= reserve.times(2))
     }
 
     /// Begins a term in which no node has promised anything yet. The lease of an earlier leader may

@@ -12,13 +12,14 @@ use crate::base::types::Instant;
 use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::replication::progress::Progress;
+use crate::report::changes::Changes;
 
 /// For how many election timeouts a node has a record after a lapse.
 const RECORD_LENGTH: u32 = 60;
 /// For how many heartbeat ticks a leader still offers the output after it has got it back. It may
 /// have stood still itself, and needs a round to learn which nodes are ready.
 const OFFER_TICKS: u8 = 2;
-/// For how many election timeouts a node leads if it was handed the output in spite of its record.
+/// For how many election timeouts a node leads if it was handed the output as a last resort.
 const SHORTEST_OFFICE: u32 = 3;
 
 /// What a node remembers of its own lapses.
@@ -28,9 +29,11 @@ pub(super) struct Record {
     has_job: Option<bool>,
     /// For how many more ticks with the output this leader offers it, because of a lapse.
     offer_ticks: u8,
-    /// Whether this leader had a record when the last one handed over to it.
+    /// Whether the last lapse came soon after the election.
+    has_failed_early: bool,
+    /// Whether this leader had a record of such a lapse when the last one handed over to it.
     is_last_resort: bool,
-    /// When the record ends.
+    /// When the record ends; 0 without one.
     until: Instant,
 }
 
@@ -51,7 +54,9 @@ impl Raft<'_> {
     /// Notes that the lease or the fitness of this leader has run out.
     #[inline(never)]
     pub(super) fn note_lapse(&mut self) {
+        let is_early = self.is_new_in_office();
         let record = &mut self.state.output.record;
+        record.has_failed_early = is_early;
         record.offer_ticks = OFFER_TICKS;
         record.until = self.now + self.config.election_timeout.times(RECORD_LENGTH);
     }
@@ -59,7 +64,8 @@ impl Raft<'_> {
     /// Notes how this node has got the term that it has just won.
     pub(super) fn begin_office(&mut self) {
         let is_handed_over = self.state.is_successor && !self.is_renewing_term();
-        self.state.output.record.is_last_resort = is_handed_over && self.has_record();
+        let has_failed_early = self.has_record() && self.state.output.record.has_failed_early;
+        self.state.output.record.is_last_resort = is_handed_over && has_failed_early;
         self.state.output.record.offer_ticks = 0;
     }
 
@@ -68,9 +74,17 @@ impl Raft<'_> {
         self.state.output.record.offer_ticks = self.state.output.record.offer_ticks.saturating_sub(1);
     }
 
+    /// Ends a record that is old enough. The node then asks for votes earlier.
+    pub(super) fn check_record(&mut self) {
+        if self.has_record() && self.now >= self.state.output.record.until {
+            self.state.output.record.until = Instant(0);
+            self.state.changes.add(Changes::DEADLINE);
+        }
+    }
+
     /// Returns whether this node has had a lapse lately.
     pub(super) fn has_record(&self) -> bool {
-        self.now < self.state.output.record.until && !self.has_fault(Planted::ForgetLapses)
+        self.state.output.record.until > Instant(0) && !self.has_fault(Planted::ForgetLapses)
     }
 
     /// Returns whether this follower tells its leader that it has a record.
@@ -78,13 +92,17 @@ impl Raft<'_> {
         self.state.output.record.has_job.map_or(self.has_record(), |has_job| !has_job)
     }
 
+    /// Returns whether this leader has had a lapse just now.
+    pub(crate) const fn has_just_lapsed(&self) -> bool {
+        self.state.output.record.offer_ticks > 0
+    }
+
     /// Returns whether this leader would rather have a clean node drive, even if it could itself.
     pub(super) fn prefers_clean_node(&self) -> bool {
         if self.has_fault(Planted::StayAfterLapse) {
             return false;
         }
-        let record = &self.state.output.record;
-        record.has_job.map_or(record.offer_ticks > 0, |has_job| !has_job)
+        self.state.output.record.has_job.map_or(self.has_just_lapsed(), |has_job| !has_job)
     }
 
     /// Returns whether a leader that cannot drive may hand over to a node with a record now.
@@ -92,8 +110,12 @@ impl Raft<'_> {
     /// All nodes may have the same fault, such as a broken actuator. Without a pause, they would
     /// pass the output around as fast as they can elect each other.
     pub(super) fn has_led_long_enough(&self) -> bool {
+        !self.state.output.record.is_last_resort || !self.is_new_in_office()
+    }
+
+    fn is_new_in_office(&self) -> bool {
         let office = self.config.heartbeat_interval.times(self.state.leading.ticks_in_office());
-        !self.state.output.record.is_last_resort || office >= self.config.election_timeout.times(SHORTEST_OFFICE)
+        office < self.config.election_timeout.times(SHORTEST_OFFICE)
     }
 }
 

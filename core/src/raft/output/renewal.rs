@@ -19,7 +19,6 @@ impl Raft<'_> {
     /// Returns whether this leader may renew its term now.
     pub(crate) fn can_renew_term(&mut self) -> bool {
         let is_waiting = self.config.lease_drift.is_some() && self.waits_for_earlier_lease();
-        let is_waiting = is_waiting && !self.has_fault(Planted::RenewWhileCareful);
         !is_waiting && self.transfer_target().is_none() && self.can_campaign()
     }
 

@@ -77,10 +77,22 @@ impl OutputChecker {
         }
     }
 
+    /// Lets a gap count from this time at the earliest.
+    pub(crate) fn count_from(&mut self, time: Micros) {
+        self.promise.iter_mut().for_each(|promise| promise.from = promise.from.max(time));
+    }
+
     pub(crate) fn check_gap(&self, now: Micros) -> CheckResult {
         let Some(GapPromise { from, longest }) = self.promise else { return Ok(()) };
+        let longest = if self.must_holder_stay() { 0 } else { longest };
         let gap = now.saturating_sub(self.dark_from.max(from));
         require!(gap <= longest, "nobody has driven the output for {gap} us; at most {longest} us are promised")
+    }
+
+    /// Returns whether the last holder is healthy, and no board is preferred to it.
+    fn must_holder_stay(&self) -> bool {
+        let (Some(holder), Some(marginal)) = (self.holder, &self.marginal) else { return false };
+        !marginal.has_preferred && !marginal.boards.contains(id_of(holder.node))
     }
 
     /// Checks that the node may take the output from the holder. Call it before `check_token`.

@@ -5,8 +5,8 @@ use std::fmt;
 use super::MILLISECOND;
 use crate::sim::world::Micros;
 
-/// A fault that is injected at a node. `FailLeader`, `PowerLoss` and `Rescue` choose their nodes
-/// themselves.
+/// A fault that is injected at a node. `FailLeader`, `PowerLoss`, `ShortLink` and `Rescue` choose
+/// their nodes themselves.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Injection {
     /// The node loses power after this many steps.
@@ -35,6 +35,8 @@ pub(crate) enum Injection {
     ChangeClockRate { ppm: i32 },
     /// No task of the node runs for a while.
     Pause { span: Micros },
+    /// All nodes are off the link for a while, as in a short circuit of a bus.
+    ShortLink { span: Micros },
     /// The control loop says for a while that the node is not fit.
     MakeUnfit { span: Micros },
     /// The leader is told to transfer leadership. If there is none, another node refuses.
@@ -109,6 +111,7 @@ impl fmt::Display for Injection {
             Self::FaultingCommand { span } => format!("the next command resets all nodes for {}", time(span)),
             Self::ResetLoop { span, all: true, .. } => format!("all nodes reset again and again for {}", time(span)),
             Self::ResetLoop { span, all: false, .. } => format!("the node resets again and again for {}", time(span)),
+            Self::ShortLink { span } => format!("all nodes are off the link for {}", time(span)),
             Self::MakeUnfit { span } => format!("not fit for {}", time(span)),
             Self::SlowLink { span, .. } => format!("power loss, then a slow link for {}", time(span)),
         })

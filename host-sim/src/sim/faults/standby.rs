@@ -1,12 +1,13 @@
-//! Hot standby: marginal boards, and routine work that must not switch the output off.
+//! Hot standby: marginal boards, trouble of the whole link, and routine work that must not switch
+//! the output off.
 //!
 //! The guide promises how long nobody drives only if nothing else fails. So half of the runs with a
-//! marginal board are *calm*, and so are all with routine work: they have no other fault.
+//! marginal board are *calm*, and so are all with other trouble: they have no further fault.
 
 use quoring::NodeSet;
 
 use super::{Injection, MILLISECOND, SECOND, choose_witness};
-use crate::sim::node::{HEARTBEAT, id_of};
+use crate::sim::node::{ELECTION_TIMEOUT, HEARTBEAT, id_of};
 use crate::sim::prng::Prng;
 use crate::sim::world::Micros;
 use crate::{FaultSet, Options, Workload};
@@ -28,7 +29,9 @@ pub(crate) enum Trouble {
     Changes,
     /// Stores erase in the background, for longer than the election timeout.
     Erases,
-    /// These boards have a defect. At least one voter is healthy.
+    /// All boards lose the link at once, again and again. In between, the holder loses power.
+    Outages,
+    /// These boards have a defect. At least one voter with a log is healthy.
     Marginal(NodeSet, Defect),
 }
 
@@ -41,8 +44,8 @@ pub(crate) enum Defect {
     Overheats { after: Micros, span: Micros },
     /// When it has driven for some time, it resets.
     BrownsOut { after: Micros },
-    /// Its transceiver takes it off the bus for a moment in each period.
-    LosesLink { period: Micros },
+    /// Its plug is loose, so it is off the link for a while in each period.
+    LosesLink { period: Micros, span: Micros },
 }
 
 impl StandbyPlan {
@@ -53,26 +56,43 @@ impl StandbyPlan {
         if options.faults != FaultSet::All || options.nodes < 3 || !is_usual || prng.below(4) > 0 {
             return None;
         }
-        // A witness does not drive, and its leader begins new terms by itself.
-        let is_calm = choose_witness(options).is_none() && prng.below(2) == 0;
-        let first = prng.below(options.nodes as u64) as usize;
+        let is_calm = prng.below(2) == 0;
+        let witness = choose_witness(options);
         let mut plan = Self { trouble: Trouble::Changes, is_calm, has_control_loops: true, preferred: None };
-        if is_calm && prng.below(3) == 0 {
-            plan.trouble = [Trouble::Changes, Trouble::Erases][prng.below(2) as usize];
+        if is_calm && prng.below(5) < 2 {
+            // Routine changes keep no witness. An erase that delays a renewal is a known limit.
+            let troubles = [Trouble::Outages, Trouble::Changes, Trouble::Erases];
+            plan.trouble = troubles[prng.below(if witness.is_some() { 1 } else { 3 }) as usize];
             plan.has_control_loops = prng.below(2) == 0;
             return Some(plan);
         }
+        let with_log = Vec::from_iter((0..options.nodes).filter(|&node| Some(node) != witness));
         let defect = Defect::draw(prng);
         let count = match defect {
             // Two such boards could be off at once.
-            Defect::BrownsOut { .. } => 1,
-            _ => prng.between(1, options.nodes as u64 - 1) as usize,
+            Defect::BrownsOut { .. } | Defect::LosesLink { .. } => 1,
+            _ => prng.between(1, with_log.len() as u64 - 1) as usize,
         };
-        let boards = (first..first + count).map(|node| id_of(node % options.nodes)).collect();
+        let place = prng.below(with_log.len() as u64) as usize;
+        let first = with_log[place];
+        let boards = with_log.iter().cycle().skip(place).take(count).map(|&node| id_of(node)).collect();
         plan.trouble = Trouble::Marginal(boards, defect);
         plan.has_control_loops = defect.needs_control_loop() || prng.below(2) == 0;
         plan.preferred = Some(first).filter(|_| count == 1 && prng.below(2) == 0);
         Some(plan)
+    }
+
+    /// Draws the length and the injections of an epoch, if the trouble has epochs of its own.
+    pub(super) fn draw_epoch(
+        &self,
+        prng: &mut Prng,
+        nodes: usize,
+    ) -> Option<(Micros, Vec<(Micros, usize, Injection)>)> {
+        match self.trouble {
+            Trouble::Erases => Some(draw_erases(prng, nodes)),
+            Trouble::Outages => Some(draw_outage(prng)),
+            Trouble::Changes | Trouble::Marginal(..) => None,
+        }
     }
 
     /// Returns the defect of a node, if it is marginal.
@@ -91,7 +111,11 @@ impl Defect {
             0 => Self::Flickers { period },
             1 => Self::Overheats { after, span: prng.octaves(100 * MILLISECOND, 2 * SECOND) },
             2 => Self::BrownsOut { after },
-            _ => Self::LosesLink { period },
+            _ => {
+                // The board is back for long enough to follow a leader again.
+                let span = prng.octaves(HEARTBEAT.0 / 2, 2 * ELECTION_TIMEOUT.0);
+                Self::LosesLink { period: period + 4 * ELECTION_TIMEOUT.0, span }
+            }
         }
     }
 
@@ -101,10 +125,18 @@ impl Defect {
 }
 
 /// Draws the length of an epoch, and lets about half of the stores erase in it.
-pub(super) fn draw_erases(prng: &mut Prng, nodes: usize) -> (Micros, Vec<(Micros, usize, Injection)>) {
+fn draw_erases(prng: &mut Prng, nodes: usize) -> (Micros, Vec<(Micros, usize, Injection)>) {
     let erase = |node| {
         let (at, span) = (prng.below(SECOND / 4), prng.between(SECOND / 4, 3 * SECOND / 2));
         (prng.below(2) == 0).then_some((at, node, Injection::StallStore { span }))
     };
     (2 * SECOND, (0..nodes).filter_map(erase).collect())
+}
+
+/// Draws an epoch that begins with a failure of the whole link, or less often of the leader.
+fn draw_outage(prng: &mut Prng) -> (Micros, Vec<(Micros, usize, Injection)>) {
+    let span = prng.octaves(ELECTION_TIMEOUT.0 / 2, 4 * ELECTION_TIMEOUT.0);
+    let failure =
+        if prng.below(4) == 0 { Injection::FailLeader { outage: span } } else { Injection::ShortLink { span } };
+    (span + SECOND, vec![(0, 0, failure)])
 }

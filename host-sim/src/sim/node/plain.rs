@@ -21,6 +21,7 @@ use self::requests::Requests;
 use self::state::State;
 use super::{CLIENTS, NodeSpec, SESSIONS, SimClock, SimStore};
 use crate::log_memory::LogMemory;
+use crate::sim::faults::LONGEST_TASK_DELAY;
 use crate::sim::prng::Prng;
 use crate::sim::world::{Micros, PolledLink};
 use crate::{Checker, Fault};
@@ -78,7 +79,7 @@ impl MainLoop<'_, '_> {
             world.sleep_until(self.state.busy_until).await;
             if prng.chance(world.rates.delay) {
                 world.count_fault(Fault::TaskDelays);
-                world.sleep_until(world.now() + prng.octaves(1, 5_000)).await;
+                world.sleep_until(world.now() + prng.octaves(1, LONGEST_TASK_DELAY)).await;
             }
             let mut next = None;
             let allocated = measure(|| next = self.step());

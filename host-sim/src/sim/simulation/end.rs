@@ -70,9 +70,9 @@ impl Simulation {
         let is_calm = !has_fault && !world.lasting_members.get().is_empty();
         let (before, since) = self.last_completion;
         let saving_span = world.hardware.saving_span(32, self.plan.store_latency);
-        if self.plan.lease_drift.is_some() && !self.has_few_faults() {
+        if self.plan.lease_drift.is_some() && !self.has_few_faults() && !self.has_last_takeover {
             let promise = &mut world.checkers.borrow_mut().output.promise;
-            let from_now = GapPromise { from: world.now(), longest: MAX_STALL + saving_span };
+            let from_now = GapPromise { from: world.now(), longest: MAX_STALL };
             *promise = promise.or(Some(from_now)).filter(|_| is_calm);
         }
         if done > before || !is_calm || !self.clients.are_waiting() {

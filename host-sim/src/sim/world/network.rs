@@ -67,6 +67,8 @@ pub(crate) struct Network {
     pub(crate) slow_link: Option<SlowLink>,
     /// Bit `to` of `blocked[from]` is set if that link loses all frames.
     blocked: Vec<u32>,
+    /// Until when each node is off the link.
+    unplugged_until: Vec<Micros>,
     /// Whether the current partition has stopped a frame, and so is counted.
     is_partition_counted: bool,
     links: Vec<Link>,
@@ -105,6 +107,7 @@ impl Network {
             longest_frame,
             slow_link: None,
             blocked,
+            unplugged_until: vec![0; nodes],
             is_partition_counted: false,
             links,
             ports,
@@ -138,6 +141,8 @@ impl Network {
         if self.blocked[link.0] & (1 << link.1) != 0 {
             self.faults.push(Fault::PartitionDrops);
             self.faults.extend((!std::mem::replace(&mut self.is_partition_counted, true)).then_some(Fault::Partitions));
+        } else if now < self.unplugged_until[link.0].max(self.unplugged_until[link.1]) {
+            self.faults.push(Fault::Dropped);
         } else if frame.len() > self.longest_frame {
             self.faults.push(Fault::TooLong);
         } else if self.prng.chance(self.profile.loss) {
@@ -361,6 +366,11 @@ impl World {
         self.record(|| Happening::Partition(blocked.iter().copied().take(self.nodes()).collect()));
         let network = &mut *self.network.borrow_mut();
         (network.blocked, network.is_partition_counted) = (blocked, false);
+    }
+
+    /// Takes a node off the link until `end`.
+    pub(crate) fn unplug(&self, node: usize, end: Micros) {
+        self.network.borrow_mut().unplugged_until[node] = end;
     }
 
     pub(crate) fn arrive(&self, delivery: Delivery) {

@@ -1,6 +1,6 @@
-//! The cluster remembers which nodes have failed at the output, and prefers the others.
+//! A holder that has lost the output offers it, and nodes without such a record come first.
 
-use quoring_core::{Role, Wait};
+use quoring_core::Role;
 use quoring_tests::{Cluster, Id, ms, node};
 
 use crate::fitness::{FIT, UNFIT, driver, set_fit_until, waits_for};
@@ -30,11 +30,6 @@ fn fail_holder(cluster: &mut Cluster) -> Id {
     driver(cluster).filter(|&next| next != holder).expect("another node drives")
 }
 
-fn lose_link(cluster: &mut Cluster, id: Id) {
-    cluster.call(id, |raft, now| raft.handle_link_loss(now));
-    cluster.run(200);
-}
-
 #[test]
 fn a_deadline_that_runs_out_between_two_heartbeats_leads_to_a_handover() {
     for phase in 0..10 {
@@ -58,17 +53,6 @@ fn a_holder_that_flickers_hands_over_and_a_follower_that_flickers_stays_clean() 
     assert_eq!(driver(&cluster), Some(1));
     cluster.run(70_000);
     assert_eq!(driver(&cluster), Some(1));
-}
-
-#[test]
-fn a_lease_that_runs_out_for_want_of_confirmations_is_a_lapse() {
-    let mut cluster = with_control_loops();
-    cluster.play("cut 0");
-    while driver(&cluster).is_some() {
-        cluster.run(1);
-    }
-    cluster.play("heal; run 3000");
-    assert_eq!((driver(&cluster), cluster[1].status().term.0), (Some(1), 2));
 }
 
 #[test]
@@ -97,7 +81,7 @@ fn a_handover_that_is_given_up_for_an_unfit_successor_is_no_lapse() {
 }
 
 #[test]
-fn a_clean_node_is_the_successor_until_the_probation_of_another_one_has_ended() {
+fn a_clean_node_is_the_successor_until_the_record_of_another_one_has_ended() {
     for (pause, successor) in [(55_000, 1), (61_000, 0)] {
         let mut cluster = with_control_loops();
         assert_eq!(fail_holder(&mut cluster), 1);
@@ -116,7 +100,7 @@ fn among_equal_successors_the_next_one_takes_over() {
 }
 
 #[test]
-fn a_node_on_probation_keeps_an_output_that_it_is_given_and_leaves_it_at_once_if_it_fails() {
+fn a_node_with_a_record_keeps_an_output_that_it_is_given_and_leaves_it_at_once_if_it_fails() {
     let mut cluster = with_control_loops();
     assert_eq!(fail_holder(&mut cluster), 1);
     cluster.play("transfer 1 to 0; run 1500");
@@ -125,107 +109,130 @@ fn a_node_on_probation_keeps_an_output_that_it_is_given_and_leaves_it_at_once_if
 }
 
 #[test]
-fn a_node_on_probation_takes_over_only_from_an_unfit_leader_after_three_timeouts() {
-    let mut cluster = with_control_loops();
-    assert_eq!([(); 2].map(|()| fail_holder(&mut cluster)), [1, 2]);
-    set_fit_until(&mut cluster, &[2], UNFIT);
-    assert!((ms(2200)..ms(2900)).contains(&time_without_driver(&mut cluster, 4000)));
-    assert_eq!(driver(&cluster), Some(0));
-    set_fit_until(&mut cluster, &[2], FIT);
-    cluster.run(4000);
-    flicker(&mut cluster, 0);
-    cluster.run(20_000);
-    assert_eq!(driver(&cluster), Some(0));
-}
-
-#[test]
-fn a_leader_whose_application_has_hung_is_on_probation() {
+fn a_leader_whose_application_has_hung_has_a_record() {
     let mut cluster = with_control_loops();
     cluster.call(0, |raft, _| raft.set_application_timeout(ms(500)));
     cluster.play("hold application 0; propose 0 x; run 2000; release application 0; transfer 1 to 2; run 2000");
     assert_eq!(fail_holder(&mut cluster), 1);
 }
 
-#[test]
-fn a_holder_that_can_hand_over_does_so_when_it_has_lost_its_link() {
+/// Cuts the holder off until its lease has run out, but not for long enough for an election.
+fn lose_lease(cluster: &mut Cluster) {
+    let holder = driver(cluster).expect("a node drives");
+    cluster.play(&format!("cut {holder}"));
+    while driver(cluster).is_some() {
+        cluster.run(1);
+    }
+    cluster.play("heal");
+}
+
+/// Returns a cluster in which all nodes have a record, and node 2 drives.
+fn with_records() -> Cluster {
     let mut cluster = with_control_loops();
-    (0..3).for_each(|_| cluster.call(0, |raft, now| raft.handle_link_loss(now)));
+    assert_eq!([(); 2].map(|()| fail_holder(&mut cluster)), [1, 2]);
+    flicker(&mut cluster, 2);
+    cluster.run(2000);
+    assert_eq!(driver(&cluster), Some(2));
+    cluster
+}
+
+#[test]
+fn a_holder_whose_lease_has_run_out_offers_the_output_in_each_program() {
+    for mut cluster in [driven(LEASED), with_control_loops()] {
+        lose_lease(&mut cluster);
+        assert!(time_without_driver(&mut cluster, 3000) <= LEASED.heartbeat_interval);
+        assert_eq!((driver(&cluster), cluster[1].status().term.0), (Some(1), 2));
+    }
+}
+
+#[test]
+fn a_holder_that_has_lost_the_output_needs_no_acknowledgement_for_its_offer() {
+    let mut cluster = with_control_loops();
+    let deadline = cluster.now + ms(1000);
+    set_fit_until(&mut cluster, &[0], deadline);
+    cluster.play("run 999; propose 0 x; run 200 losing *>0");
+    assert_eq!(driver(&cluster), Some(1));
+}
+
+#[test]
+fn after_a_long_outage_of_the_link_a_takeover_is_as_quick_as_ever() {
+    for outage in (0..20).map(|phase| 20_000 + 370 * phase) {
+        let mut cluster = driven(LEASED);
+        cluster.play(&format!("crash 0; cut 1; run {outage}; heal"));
+        assert!(time_without_driver(&mut cluster, 4000) <= ms(1450), "{outage}");
+    }
+}
+
+#[test]
+fn a_holder_that_has_stood_still_offers_the_output_after_its_next_round() {
+    let mut cluster = with_control_loops();
+    let deadline = cluster.now + ms(100);
+    set_fit_until(&mut cluster, &[0], deadline);
+    cluster.play("wait 400");
+    set_fit_until(&mut cluster, &[0], FIT);
     assert_eq!(time_without_driver(&mut cluster, 2000), ms(0));
     assert_eq!(driver(&cluster), Some(1));
 }
 
 #[test]
-fn another_holder_steps_down_at_its_third_loss_of_the_link_and_says_so_for_a_while() {
-    for phase in 0..10 {
-        let mut cluster = driven(LEASED);
-        cluster.run(phase * 10);
-        (0..2).for_each(|_| lose_link(&mut cluster, 0));
-        assert_eq!((driver(&cluster), waits_for(&mut cluster, 0)), (Some(0), None));
-        lose_link(&mut cluster, 0);
-        assert_eq!(cluster.leader(), None);
-        // It would be elected if it asked for votes.
-        cluster.play("run 2500 losing request-pre-vote 1>*");
-        assert_eq!((driver(&cluster), waits_for(&mut cluster, 0)), (Some(2), Some(Wait::Lapses)));
-        cluster.run(60_000);
-        assert_eq!(waits_for(&mut cluster, 0), None);
-    }
+fn an_old_lapse_does_not_move_the_output_when_another_record_ends() {
+    let mut cluster = with_records();
+    cluster.run(30_000);
+    flicker(&mut cluster, 2);
+    let term = cluster[2].status().term;
+    cluster.run(70_000);
+    assert_eq!((driver(&cluster), cluster[2].status().term), (Some(2), term));
 }
 
 #[test]
-fn a_leader_that_has_stepped_down_for_its_link_lets_the_others_campaign_first() {
-    let mut cluster = driven(LEASED);
-    (0..3).for_each(|_| lose_link(&mut cluster, 0));
-    let deadline = cluster.call(0, |raft, _| raft.poll_timeout());
-    assert!(deadline > Some(cluster.now + ms(3000)));
+fn only_a_leader_that_was_the_last_resort_pauses_before_it_hands_over() {
+    let mut cluster = with_records();
+    // Node 0 has led for long before its lapse, and node 1 only briefly.
+    assert_eq!([(); 2].map(|()| fail_holder(&mut cluster)), [0, 1]);
+    set_fit_until(&mut cluster, &[1], UNFIT);
+    assert!((ms(1500)..ms(3000)).contains(&time_without_driver(&mut cluster, 4000)));
+    assert_eq!(driver(&cluster), Some(2));
 }
 
-/// Node 0 has heard and followed another leader since it stepped down.
 #[test]
-fn two_nodes_that_keep_losing_the_link_do_not_take_turns() {
-    for phase in 0..10 {
+fn a_node_with_a_record_lets_a_clean_one_win() {
+    for phase in 0..20 {
         let mut cluster = driven(LEASED);
-        cluster.run(phase * 10);
-        (0..3).for_each(|_| lose_link(&mut cluster, 0));
-        cluster.play("run 2500 losing request-pre-vote 2>*");
-        assert_eq!(driver(&cluster), Some(1));
-        (0..3).for_each(|_| lose_link(&mut cluster, 1));
-        // Node 0 would be elected if it asked for votes in this time.
-        cluster.play("run 1500 losing request-pre-vote 2>*; run 3000");
+        cluster.run(phase * 37);
+        lose_lease(&mut cluster);
+        cluster.play("run 1000; crash 1; run 1300");
         assert_eq!(driver(&cluster), Some(2), "{phase}");
     }
 }
 
 #[test]
-fn a_node_that_keeps_losing_the_link_does_not_campaign_at_a_hint() {
+fn records_of_all_nodes_do_not_lengthen_a_takeover_beyond_the_random_time() {
+    for phase in 0..10 {
+        let mut cluster = with_records();
+        cluster.play(&format!("run {}; crash 2", 10 * phase));
+        assert!(time_without_driver(&mut cluster, 3000) <= ms(1250), "{phase}");
+    }
+}
+
+#[test]
+fn a_node_with_a_record_does_not_campaign_at_a_hint() {
     let mut cluster = driven(LEASED);
-    (0..3).for_each(|_| lose_link(&mut cluster, 0));
-    cluster.play("run 2500; cut 0; run 1100");
+    lose_lease(&mut cluster);
+    cluster.play("run 1000; cut 0; run 1100");
     cluster.call(0, |raft, now| raft.suspect_leader(now));
     assert_eq!((cluster[0].status().role, cluster[0].status().leader), (Role::Follower, None));
 }
 
 #[test]
-fn rare_losses_of_the_link_change_nothing() {
-    let mut cluster = driven(LEASED);
-    for _ in 0..4 {
-        lose_link(&mut cluster, 0);
-        cluster.run(61_000);
-    }
-    assert_eq!(cluster[0].status().term.0, 1);
-}
-
-#[test]
-fn if_all_nodes_keep_losing_the_link_the_leadership_stays_once_each_has_had_it() {
-    let mut cluster = driven(LEASED);
-    let terms = [15, 50].map(|losses| {
-        for _ in 0..losses {
-            (0..3).for_each(|id| lose_link(&mut cluster, id));
-            cluster.run(2000);
+#[allow(deprecated)]
+fn errors_on_the_link_are_no_evidence() {
+    for mut cluster in [driven(LEASED), with_control_loops()] {
+        for _ in 0..10 {
+            cluster.call(0, |raft, now| raft.handle_link_loss(now));
+            assert_eq!(time_without_driver(&mut cluster, 500), ms(0));
         }
-        cluster[0].status().term.0
-    });
-    assert!(terms[0] >= 3 && terms[0] == terms[1], "{terms:?}");
-    assert_eq!([0, 1, 2].map(|id| waits_for(&mut cluster, id)), [Some(Wait::Lapses); 3]);
+        assert_eq!((cluster[0].status().term.0, waits_for(&mut cluster, 0)), (1, None));
+    }
 }
 
 #[test]
@@ -245,13 +252,12 @@ fn a_leader_without_a_job_gives_way_only_to_a_node_that_has_one() {
     }
     assert_eq!(time_without_driver(&mut cluster, 5000), ms(0));
     assert_eq!((cluster[0].status().term.0, waits_for(&mut cluster, 0)), (1, None));
-    // A lapse does not keep the job from the only node that has one.
-    lose_link(&mut cluster, 2);
     cluster.call(2, |raft, _| raft.set_has_job(true));
     cluster.run(2000);
     assert_eq!(driver(&cluster), Some(2));
     cluster.call(1, |raft, _| raft.set_has_job(true));
-    lose_link(&mut cluster, 2);
+    // A lapse does not take the job from a node that has one.
+    flicker(&mut cluster, 2);
     cluster.run(2000);
     assert_eq!(cluster[1].status().leader, Some(node(2)));
 }

@@ -1,0 +1,122 @@
+//! A witness, node 2, stands in without a gap when the standby dies, returns or keeps resetting.
+
+use quoring_core::Role;
+use quoring_tests::{Cluster, Settings, ms};
+
+use crate::fitness::{FIT, UNFIT, driver, set_fit_until};
+use crate::handover::{LEASED, driven, drops, time_without_driver};
+
+const PAIR: Settings = Settings { witness: Some(2), ..LEASED };
+
+/// Returns a pair whose leader has just asked the standby for its vote in a renewal.
+fn renewing() -> Cluster {
+    let mut cluster = driven(PAIR);
+    cluster.play("crash 1; run 3000; start 1");
+    while cluster[0].is_leader() {
+        cluster.play("run 1 losing 1>0 vote-granted");
+    }
+    assert_eq!(cluster[0].status().role, Role::Candidate);
+    cluster
+}
+
+#[test]
+fn a_standby_that_keeps_resetting_costs_no_gap() {
+    for (off, on) in [(50, 300), (400, 130), (700, 700), (2000, 3000)] {
+        let mut cluster = driven(PAIR);
+        for _ in 0..10 {
+            cluster.play("crash 1");
+            assert_eq!(time_without_driver(&mut cluster, off), ms(0), "{off} {on}");
+            cluster.play("start 1");
+            assert_eq!(time_without_driver(&mut cluster, on), ms(0), "{off} {on}");
+        }
+        assert_eq!((driver(&cluster), drops(&mut cluster)), (Some(0), 0));
+        cluster.play("run 1500; crash 0; run 3000");
+        assert_eq!(driver(&cluster), Some(1), "the leader no longer needed the witness");
+    }
+}
+
+#[test]
+fn the_witness_is_asked_while_half_of_the_lease_is_left() {
+    for phase in 0..10 {
+        let mut cluster = driven(PAIR);
+        cluster.play(&format!("run {}; crash 1", 10 * phase));
+        let end = cluster[0].lease_end();
+        while cluster[0].lease_end() == end {
+            cluster.run(1);
+        }
+        assert!(end - cluster.now >= ms(450), "{phase}: {:?}", end - cluster.now);
+    }
+}
+
+#[test]
+fn a_standby_that_dies_in_the_renewal_costs_no_gap() {
+    for last_steps in ["", "run 100 losing append;"] {
+        let mut cluster = renewing();
+        cluster.play(&format!("{last_steps} crash 1"));
+        assert_eq!(time_without_driver(&mut cluster, 3000), ms(0), "{last_steps}");
+    }
+}
+
+#[test]
+fn a_leader_does_not_risk_an_election_while_the_standby_responds_only_now_and_then() {
+    let mut cluster = driven(PAIR);
+    cluster.play("crash 1; run 3000; start 1");
+    let term = cluster[0].status().term;
+    (0..20).for_each(|_| cluster.play("run 600; run 200 losing 1>0"));
+    assert_eq!(cluster[0].status().term, term);
+}
+
+#[test]
+fn a_partner_that_keeps_restarting_does_not_keep_the_witness_from_being_asked() {
+    let mut cluster = driven(PAIR);
+    (0..10).for_each(|_| cluster.play("restart 0; run 300"));
+    assert_eq!(driver(&cluster), Some(1));
+}
+
+#[test]
+fn a_holder_that_renews_its_term_obeys_its_fitness() {
+    let mut cluster = renewing();
+    for (deadline, holder) in [(UNFIT, None), (FIT, Some(0))] {
+        set_fit_until(&mut cluster, &[0], deadline);
+        assert_eq!(driver(&cluster), holder);
+    }
+}
+
+#[test]
+fn the_lease_of_the_old_term_serves_no_reads() {
+    let mut cluster = renewing();
+    cluster.play("run 100 losing confirm-leadership");
+    assert!(cluster[0].is_leader() && cluster[0].status().committed == cluster[0].status().last);
+    assert_eq!((cluster.call(0, |raft, _| raft.lease_end()), driver(&cluster)), (None, Some(0)));
+}
+
+#[test]
+fn a_renewal_that_fails_ends_with_the_old_lease() {
+    for failure in ["cut 0; run 1000", "halt 0"] {
+        let mut cluster = renewing();
+        cluster.play(failure);
+        assert_eq!(driver(&cluster), None, "{failure}");
+    }
+}
+
+/// The oracle fails the test if two timers run at once.
+#[test]
+fn a_handover_after_a_renewal_waits_for_the_timer_of_the_old_term() {
+    let mut cluster = renewing();
+    let end = cluster[0].lease_end();
+    cluster.play("run 100; transfer 0 to 1");
+    while driver(&cluster) != Some(1) {
+        cluster.run(1);
+    }
+    assert!(cluster.now >= end);
+}
+
+#[test]
+fn commands_that_are_on_their_way_are_committed_before_the_renewal() {
+    let mut cluster = driven(PAIR);
+    cluster.play("crash 1; run 3000; start 1; run 500; hold disk 0; propose 0 x; run 1000");
+    assert!(cluster[0].is_leader());
+    let term = cluster[0].status().term;
+    cluster.play("release disk 0; run 200; work");
+    assert_eq!(Some(cluster[0].status().term), term.next());
+}
