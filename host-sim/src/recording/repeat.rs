@@ -256,6 +256,7 @@ impl Board {
                 RecordedItem::RequireCommission => core.raft.require_commission(),
                 RecordedItem::Commission(now) => _ = core.raft.commission(now),
                 RecordedItem::UnlistedNode(now, node) => core.raft.handle_unlisted_node(now, node),
+                #[allow(deprecated)]
                 RecordedItem::LinkLoss(now) => core.raft.handle_link_loss(now),
                 RecordedItem::HasJob(has_job) => core.raft.set_has_job(has_job),
                 RecordedItem::TransferAtOnce(now, to) => _ = core.raft.transfer_at_once(now, to),

@@ -131,7 +131,7 @@ fn a_fault_that_moves_with_the_output_does_not_chase_it_around() {
         cluster.run(50);
     }
     let handovers = cluster[0].status().term.0 - 1;
-    assert!(handovers <= 3 + 30 / 3, "each node hands over at once, and then one in three seconds: {handovers}");
+    assert!(handovers <= 3 + 3 + 24 / 4, "the pauses are none, 2 s, and then 4 s for each node: {handovers}");
 }
 
 #[test]

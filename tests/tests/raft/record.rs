@@ -159,7 +159,7 @@ fn after_a_long_outage_of_the_link_a_takeover_is_as_quick_as_ever() {
     for outage in (0..20).map(|phase| 20_000 + 370 * phase) {
         let mut cluster = driven(LEASED);
         cluster.play(&format!("crash 0; cut 1; run {outage}; heal"));
-        assert!(time_without_driver(&mut cluster, 4000) <= ms(1450), "{outage}");
+        assert!(time_without_driver(&mut cluster, 4000) <= ms(300), "{outage}");
     }
 }
 
@@ -190,7 +190,7 @@ fn only_a_leader_that_was_the_last_resort_pauses_before_it_hands_over() {
     // Node 0 has led for long before its lapse, and node 1 only briefly.
     assert_eq!([(); 2].map(|()| fail_holder(&mut cluster)), [0, 1]);
     set_fit_until(&mut cluster, &[1], UNFIT);
-    assert!((ms(1500)..ms(3000)).contains(&time_without_driver(&mut cluster, 4000)));
+    assert!((ms(1300)..ms(2000)).contains(&time_without_driver(&mut cluster, 4000)));
     assert_eq!(driver(&cluster), Some(2));
 }
 
@@ -202,6 +202,18 @@ fn a_node_with_a_record_lets_a_clean_one_win() {
         lose_lease(&mut cluster);
         cluster.play("run 1000; crash 1; run 1300");
         assert_eq!(driver(&cluster), Some(2), "{phase}");
+    }
+}
+
+#[test]
+fn only_a_node_that_has_restarted_while_it_led_has_a_record() {
+    for (before, successor) in [("run 1", 1), ("transfer 0 to 1; run 1500", 0)] {
+        let mut cluster = driven(LEASED);
+        cluster.play(&format!("{before}; restart 0; run 3000"));
+        if cluster.leader() == Some(1) {
+            cluster.play("transfer 1 to 2; run 1500");
+        }
+        assert_eq!(fail_holder(&mut cluster), successor);
     }
 }
 

@@ -1,9 +1,9 @@
 //! The record: a node remembers that it has lost the output, and the others then come first.
 //!
 //! Only the output is evidence. A node has a record for 60 election timeouts after a *lapse*: its
-//! own lease or its fitness has run out while it led. Errors on a link are none, because they may
-//! all be those of another board. A follower tells its leader of its record. Other nodes are
-//! *clean*.
+//! own lease or its fitness has run out, or it has restarted, while it led. Errors on a link are no
+//! lapse, because they may all be those of another board. A follower tells its leader of its
+//! record. Other nodes are *clean*.
 //!
 //! A record never moves the output. It only changes the order of successors and of candidates.
 
@@ -19,8 +19,8 @@ const RECORD_LENGTH: u32 = 60;
 /// For how many heartbeat ticks a leader still offers the output after it has got it back. It may
 /// have stood still itself, and needs a round to learn which nodes are ready.
 const OFFER_TICKS: u8 = 2;
-/// For how many election timeouts a node leads if it was handed the output as a last resort.
-const SHORTEST_OFFICE: u32 = 3;
+/// A lapse is *early* if it comes within this many election timeouts after the election.
+const EARLY: u32 = 2;
 
 /// What a node remembers of its own lapses.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
@@ -29,10 +29,10 @@ pub(super) struct Record {
     has_job: Option<bool>,
     /// For how many more ticks with the output this leader offers it, because of a lapse.
     offer_ticks: u8,
-    /// Whether the last lapse came soon after the election.
-    has_failed_early: bool,
-    /// Whether this leader had a record of such a lapse when the last one handed over to it.
-    is_last_resort: bool,
+    /// The number of early lapses in a row, at most 2.
+    early_lapses: u8,
+    /// That number at the election, if the last leader has handed over to this one.
+    pauses: u8,
     /// When the record ends; 0 without one.
     until: Instant,
 }
@@ -54,19 +54,35 @@ impl Raft<'_> {
     /// Notes that the lease or the fitness of this leader has run out.
     #[inline(never)]
     pub(super) fn note_lapse(&mut self) {
-        let is_early = self.is_new_in_office();
+        let is_early = !self.has_led_for(EARLY);
         let record = &mut self.state.output.record;
-        record.has_failed_early = is_early;
+        if record.offer_ticks == 0 {
+            record.early_lapses = if is_early { (record.early_lapses + 1).min(2) } else { 0 };
+        }
         record.offer_ticks = OFFER_TICKS;
-        record.until = self.now + self.config.election_timeout.times(RECORD_LENGTH);
+        self.begin_record();
+    }
+
+    /// Gives a node that starts a record if it has led its last term, and so has not handed over.
+    /// The log cannot tell that from a lost election, but a needless record costs little.
+    pub(crate) fn restore_record(&mut self) {
+        let hard = &self.state.hard;
+        let has_led = hard.vote == Some(self.config.id) && self.state.terms.last_term() == hard.term;
+        if has_led && self.config.lease_drift.is_some() {
+            self.begin_record();
+        }
+    }
+
+    fn begin_record(&mut self) {
+        self.state.output.record.until = self.now + self.config.election_timeout.times(RECORD_LENGTH);
     }
 
     /// Notes how this node has got the term that it has just won.
     pub(super) fn begin_office(&mut self) {
-        let is_handed_over = self.state.is_successor && !self.is_renewing_term();
-        let has_failed_early = self.has_record() && self.state.output.record.has_failed_early;
-        self.state.output.record.is_last_resort = is_handed_over && has_failed_early;
-        self.state.output.record.offer_ticks = 0;
+        let is_last_resort = self.state.is_successor && !self.is_renewing_term() && self.has_record();
+        let record = &mut self.state.output.record;
+        record.pauses = if is_last_resort { record.early_lapses } else { 0 };
+        record.offer_ticks = 0;
     }
 
     /// Counts a tick in which this leader has found no successor, and drives.
@@ -108,14 +124,15 @@ impl Raft<'_> {
     /// Returns whether a leader that cannot drive may hand over to a node with a record now.
     ///
     /// All nodes may have the same fault, such as a broken actuator. Without a pause, they would
-    /// pass the output around as fast as they can elect each other.
+    /// pass the output around as fast as they can elect each other. The first pause is short,
+    /// because the early lapse may have been chance.
     pub(super) fn has_led_long_enough(&self) -> bool {
-        !self.state.output.record.is_last_resort || !self.is_new_in_office()
+        self.has_led_for(EARLY * u32::from(self.state.output.record.pauses))
     }
 
-    fn is_new_in_office(&self) -> bool {
+    fn has_led_for(&self, timeouts: u32) -> bool {
         let office = self.config.heartbeat_interval.times(self.state.leading.ticks_in_office());
-        office < self.config.election_timeout.times(SHORTEST_OFFICE)
+        office >= self.config.election_timeout.times(timeouts)
     }
 }
 
