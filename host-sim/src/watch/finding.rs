@@ -37,6 +37,7 @@ pub(super) enum Symptom {
     LacksDrift,
     OnlyDrift,
     Halts(Told),
+    SharedBusOff,
     BusOff,
     Restarts,
 
@@ -162,9 +163,15 @@ impl Symptom {
                 "Node # has a drift for the lease, but the others have none.",
                 "Give all nodes the same `lease_drift` (in C: `lease_drift_ppm`). Until then nobody drives the output.",
             ),
+            Self::SharedBusOff => (
+                "Several nodes go bus-off.",
+                "Check the cables, the termination and the bit rates. A device with a bad receiver does that, too: \
+                 look for a node that loses messages.",
+            ),
             Self::BusOff => (
                 "Node # goes bus-off.",
-                "Check its transceiver, its cable and its bit rate. With CAN FD, check the sample points, too.",
+                "Check its transceiver, its cable and its bit rate. With CAN FD, check the sample points, too. \
+                 Errors of the whole bus can look the same, because they hit the node that sends most.",
             ),
             Self::Restarts => ("Node # restarts again and again.", "Check its power supply and its watchdog."),
             Self::Destroyed => (

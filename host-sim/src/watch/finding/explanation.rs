@@ -43,6 +43,9 @@ impl Finding {
             // A majority may be left.
             NoWinner => !matches!(self.symptom, Silent | NeverHeard),
             Elections | Waits(_) => true,
+            BusOff | BusErrors | Destroyed | Rejoins | JoinedAgain if self.symptom == SharedBusOff => true,
+            // It may name the node with the bad receiver.
+            Reports(told) if self.symptom == SharedBusOff => told.cause != Cause::LOST_MESSAGES,
             JoinedAgain if matches!(self.symptom, ClusterSilent | BusSilent) => true,
             NoRenewal => matches!(self.symptom, LacksDrift | OnlyDrift),
             // A node with a wrong id asks for others, and its own place is empty.
@@ -77,8 +80,10 @@ impl Symptom {
 
     /// Returns whether a node has told it about one of its links.
     fn is_told_of_link(self) -> bool {
-        let is_of_link = |told: Told| (Cause::OWN_IDENTIFIERS..Cause::OTHER_KEY).contains(&told.cause);
-        self == Self::BusOff || matches!(self, Self::Reports(told) if is_of_link(told))
+        let is_of_link =
+            |cause| (Cause::OWN_IDENTIFIERS..Cause::OTHER_KEY).contains(&cause) || cause == Cause::BUS_ERRORS;
+        matches!(self, Self::BusOff | Self::SharedBusOff)
+            || matches!(self, Self::Reports(told) if is_of_link(told.cause))
     }
 
     fn blocks_bus(self) -> bool {

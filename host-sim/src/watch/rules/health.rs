@@ -2,13 +2,16 @@
 
 use quoring::{Cause, Health, NodeId, Trouble};
 
-use super::{NORMAL, PerNode, Series};
+use super::{NORMAL, PerNode, Series, all_nodes};
 use crate::watch::finding::{Symptom, Told};
 use crate::watch::journal::Journal;
 use crate::watch::log::{InterfaceName, LoggedFrame};
 
 /// So many counts that go back cannot be restarts whose hellos the log lacks.
 const SETBACKS: u32 = 3;
+
+/// Nodes that go bus-off within so many timeouts have one cause.
+const TOGETHER: u64 = 10;
 
 #[derive(Default)]
 pub(crate) struct HealthReports {
@@ -21,6 +24,7 @@ pub(crate) struct HealthReports {
     /// How often each node had joined the bus at that frame.
     joins: PerNode<u64>,
     setbacks: PerNode<Series>,
+    bus_offs: PerNode<Series>,
 }
 
 impl HealthReports {
@@ -63,13 +67,16 @@ impl HealthReports {
         }
     }
 
-    fn report(&self, node: NodeId, Trouble { cause, nodes }: Trouble, journal: &mut Journal) {
+    fn report(&mut self, node: NodeId, Trouble { cause, nodes }: Trouble, journal: &mut Journal) {
         let told = Told { cause, nodes: nodes.bits() & u32::from(u8::MAX) };
         let symptom = match cause {
             // The story has them, and knows whether they were planned.
             Cause::NONE | Cause::LOST_LEASE | Cause::ELECTIONS => return,
             Cause::DUPLICATE_ID => Symptom::Twins,
-            Cause::BUS_OFF | Cause::WAS_BUS_OFF => Symptom::BusOff,
+            Cause::BUS_OFF | Cause::WAS_BUS_OFF => {
+                self.look_for_shared_bus_off(node, journal);
+                Symptom::BusOff
+            }
             // The bus shows better whether the missing node has another key, or is silent.
             Cause::OTHER_KEY => Symptom::Waits(told),
             _ if cause <= Cause::STOPPED => Symptom::Halts(told),
@@ -78,5 +85,15 @@ impl HealthReports {
         };
         let link = told.link().zip(self.links).map(|(place, links)| links[place]);
         journal.on(link, |journal| journal.find(symptom.of(node), journal.now));
+    }
+
+    /// A bad transmitter takes only its own node off the bus.
+    fn look_for_shared_bus_off(&mut self, node: NodeId, journal: &mut Journal) {
+        self.bus_offs[node].add(TOGETHER, journal);
+        let others = all_nodes().filter(|other| *other != node).map(|other| self.bus_offs[other]);
+        let recent = others.filter(|series| series.count > 0 && !journal.has_passed(TOGETHER, series.last));
+        if let Some(first) = recent.map(|series| series.first).min() {
+            journal.find(Symptom::SharedBusOff.of_bus(), first);
+        }
     }
 }

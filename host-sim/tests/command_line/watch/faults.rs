@@ -292,6 +292,18 @@ fn two_boards_with_one_id_that_start_together_are_named() {
 }
 
 #[test]
+fn no_node_is_blamed_if_several_go_bus_off() {
+    let machine = CLASSIC.start(8);
+    machine.nodes.commit(0..5);
+    machine.run(RECOVERY);
+    machine.take_log();
+    machine.bus.wires().noise.destroyed = 2;
+    machine.run(FAULTY);
+    let output = watch(machine.take_log(), &CLASSIC.options()).output;
+    assert_eq!(findings(&output), ["Several nodes go bus-off."], "{output}");
+}
+
+#[test]
 fn one_log_of_all_faults_names_each_of_them() {
     let cases = Workshop::new(CLASSIC, 9).cases();
     let log = String::from_iter(cases.iter().flat_map(|case| [&*case.log, &case.aftermath]));
