@@ -51,6 +51,30 @@ static void bus_offs_are_counted_and_remembered(void)
     }
 }
 
+/* A controller that leaves bus-off by itself may seem to be only error passive. */
+static void have_errors(int state)
+{
+    bus.controllers[0].state = state;
+    first->next_poll = 0;
+    run_bus(5 * MS);
+    bus.controllers[0].state = QUORING_BUS_ACTIVE;
+    watch(5);
+}
+
+static void errors_that_keep_coming_back_raise_an_alarm(int state, uint8_t last)
+{
+    uint8_t data[8];
+    start_on_can();
+    have_errors(state);
+    have_errors(state);
+    CHECK(diagnosis.present.cause == QUORING_CAUSE_NONE);
+    have_errors(state);
+    EXPECT(quoring_health(first->node, &diagnosis, data), QUORING_OK);
+    CHECK(diagnosis.lasts && data[3] == QUORING_CAUSE_BUS_ERRORS && data[5] == last);
+    watch(120);
+    CHECK(diagnosis.present.cause == QUORING_CAUSE_NONE && diagnosis.last.cause == last);
+}
+
 static void a_stranger_in_the_block_is_remembered(void)
 {
     start_on_can();
@@ -124,6 +148,8 @@ static void a_send_that_stays_busy_is_named(void)
 int main(void)
 {
     bus_offs_are_counted_and_remembered();
+    errors_that_keep_coming_back_raise_an_alarm(QUORING_BUS_OFF, QUORING_CAUSE_WAS_BUS_OFF);
+    errors_that_keep_coming_back_raise_an_alarm(QUORING_BUS_PASSIVE, QUORING_CAUSE_BUS_ERRORS);
     a_stranger_in_the_block_is_remembered();
     the_health_frame_has_the_diagnosis();
     another_key_is_named_only_until_it_is_corrected();

@@ -118,6 +118,63 @@ static void two_links_of_the_user_work_when_one_is_dead(void)
     SAYS(sentence_of(leader), "on its first link");
 }
 
+/* ---- A link that lags ------------------------------------------------------------------------ */
+
+enum { LAG = 10 * SECOND, BUFFERED = 1024 };
+
+/* The messages on their way to each board. */
+static struct modem {
+    struct { uint64_t at; size_t size; uint8_t bytes[256]; } messages[BUFFERED];
+    unsigned first, end;
+} modems[3];
+
+static int send_late(void *context, uint8_t to, const void *bytes, size_t size)
+{
+    (void)context;
+    struct modem *modem = &modems[to];
+    CHECK(modem->end - modem->first < BUFFERED);
+    unsigned place = modem->end++ % BUFFERED;
+    modem->messages[place].at = world.now + LAG;
+    modem->messages[place].size = size;
+    memcpy(modem->messages[place].bytes, bytes, size);
+    return 0;
+}
+
+static size_t receive_late(void *context, void *bytes, size_t size)
+{
+    struct modem *modem = context;
+    unsigned place = modem->first % BUFFERED;
+    if (modem->first == modem->end || world.now < modem->messages[place].at) return 0;
+    CHECK(modem->messages[place].size <= size);
+    modem->first++;
+    memcpy(bytes, modem->messages[place].bytes, modem->messages[place].size);
+    return modem->messages[place].size;
+}
+
+static void a_link_that_lags_is_reported_and_does_no_harm(void)
+{
+    new_world(1, 3);
+    for (int id = 0; id < 3; id++) {
+        quoring_config_t *config = &world.boards[id].config;
+        config->lease_drift_ppm = 200;
+        EXPECT(quoring_add_second_link(config, &links[id], &(quoring_link_t){&modems[id], send_late, receive_late}), QUORING_OK);
+    }
+    power_on_all();
+    run(3 * LAG);
+    board_t *leader = await_leader(), *follower = other_than(leader);
+    SAYS(sentence_of(leader), "on its second link");
+
+    power_off(follower);
+    EXPECT(power_on(follower), QUORING_OK);
+    run(2 * LAG);
+    EXPECT(status_of(follower).halt, QUORING_OK);
+
+    power_off(leader);
+    uint64_t death = world.now;
+    await_leader();
+    CHECK(world.now - death < LAG / 3);
+}
+
 /* ---- Twins and a witness --------------------------------------------------------------------- */
 
 /* The twin has both buses or only the first, and all cables or only that of the first bus. */
@@ -192,6 +249,7 @@ int main(void)
     mistakes_are_refused();
     the_macros_give_enough_memory();
     two_links_of_the_user_work_when_one_is_dead();
+    a_link_that_lags_is_reported_and_does_no_harm();
     for (int is_of_leader = 0; is_of_leader < 2; is_of_leader++) {
         a_twin_halts(1, false, is_of_leader);
         a_twin_halts(2, false, is_of_leader);

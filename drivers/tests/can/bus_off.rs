@@ -12,6 +12,54 @@ fn set_state(end: &End, state: BusState) {
     end.receive(&[]);
 }
 
+/// Keeps a controller off the bus for half an election timeout.
+fn leave_bus(end: &End) {
+    set_state(end, BusState::Off);
+    sleep(ms(500));
+    set_state(end, BusState::Off);
+}
+
+/// This port, as many, would take frames during bus-off, and drop them.
+#[test]
+fn messages_wait_for_the_end_of_a_short_bus_off() {
+    for setup in [PAIR, PAIR.sealed()] {
+        let ends = Ends::running(setup);
+        let [leader, follower] = [&ends.ends[0], &ends.ends[1]];
+        let messages = [append(1, 1, 9, 9, &[&[7; 40]]), confirm(1, 5)];
+        leader.controls().space = Some(1);
+        let mut frames = leader.send(&messages[..1]);
+        set_state(leader, BusState::Off);
+        leader.controls().space = None;
+        sleep(ms(499));
+        assert!(leader.send(&messages[1..]).is_empty());
+        leader.controls().state = BusState::Active;
+        frames.extend(leader.send(&[]));
+        assert_eq!(follower.receive(&frames), messages);
+        assert!(follower.send(&[]).is_empty(), "nobody has asked for a hello");
+    }
+}
+
+/// On a shorted bus, the controller recovers again and again, but no frame leaves.
+#[test]
+fn short_bus_offs_add_up_only_while_no_frame_leaves() {
+    for (space, unsent) in [(Some(0), 1), (None, 0)] {
+        let ends = Ends::running(PAIR);
+        let leader = &ends.ends[0];
+        leader.controls().space = space;
+        leader.send(&[confirm(1, 5), confirm(1, 6)]);
+        for state in [BusState::Off, BusState::Active].repeat(40) {
+            set_state(leader, state);
+            sleep(ms(10));
+        }
+        assert_eq!(leader.status().unsent, unsent);
+        leader.controls().space = None;
+        leader.send(&[]);
+        leader.controls().state = BusState::Off;
+        leader.send(&[confirm(1, 7)]);
+        assert_eq!(leader.status().unsent, unsent, "the next one is short again");
+    }
+}
+
 /// One message is partly sent, one waits, and one comes while the controller is off the bus.
 #[test]
 fn messages_that_would_be_late_are_dropped_and_counted() {
@@ -19,7 +67,7 @@ fn messages_that_would_be_late_are_dropped_and_counted() {
     let leader = &ends.ends[0];
     leader.controls().space = Some(1);
     leader.send(&[append(1, 1, 9, 9, &[&[7; 40]]), confirm(1, 5)]);
-    set_state(leader, BusState::Off);
+    leave_bus(leader);
     leader.send(&[confirm(1, 6)]);
     leader.controls().space = None;
     leader.controls().state = BusState::Active;
@@ -39,11 +87,11 @@ fn one_time_off_the_bus_is_counted_once() {
 
 /// Both have lost messages that their short forms would build on.
 #[test]
-fn the_first_messages_after_bus_off_arrive_in_both_directions() {
+fn the_first_messages_after_a_long_bus_off_arrive_in_both_directions() {
     for off in [0, 1] {
         let ends = Ends::running(PAIR);
         let _lost = ends.ends[0].send(&[append(1, 1, 9, 9, &[b"on"])]);
-        set_state(&ends.ends[off], BusState::Off);
+        leave_bus(&ends.ends[off]);
         ends.ends[off].controls().state = BusState::Active;
         ends.settle();
         ends.check(0, &[append(1, 1, 10, 9, &[])]);

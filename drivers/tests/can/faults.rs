@@ -1,5 +1,7 @@
 //! Clusters on a bus with faults: lost frames, restarts, broken transmitters.
 
+use quoring::{Cause, Diagnosis};
+
 use crate::*;
 
 /// Disturbs the bus and restarts nodes while clients send commands. Each link checks that it
@@ -84,6 +86,24 @@ fn a_node_goes_on_after_bus_off() {
         }
     });
     assert!(commands > 100);
+}
+
+#[test]
+fn a_holder_with_a_bad_transceiver_keeps_the_output_and_raises_an_alarm() {
+    for setup in [CLASSIC.with_lease(), CLASSIC.with_lease().sealed()] {
+        let bench = setup.start();
+        let [bad, ..] = bench.roles();
+        let mut diagnosis = Diagnosis::new();
+        sleep(ms(3000));
+        bench.bus.controller(bad.number).bad_frames = 2;
+        for _ in 0..300 {
+            sleep(ms(100));
+            assert!(bad.output_lease().holds(now()), "{setup:?}");
+            bad.diagnose(&mut diagnosis);
+        }
+        assert_eq!((diagnosis.present().cause, diagnosis.lasts()), (Cause::BUS_ERRORS, true));
+        assert_eq!(diagnosis.last().cause, Cause::WAS_BUS_OFF);
+    }
 }
 
 #[test]

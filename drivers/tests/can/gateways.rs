@@ -76,6 +76,24 @@ fn a_cluster_is_as_fast_again_when_the_losses_have_ended() {
     assert!(bench.speed::<1>() > 0.9 * usual);
 }
 
+/// The pauses shrink with each frame, but an idle cluster sends few.
+#[test]
+fn an_idle_cluster_is_as_fast_again_soon_after_the_losses() {
+    let time_of_commands = |lost| {
+        let bench = CLASSIC.start();
+        let leader = bench.leader();
+        bench.bus.wires().noise.lost = lost;
+        leader.commit_numbers(0..100);
+        bench.bus.wires().noise.lost = 0;
+        sleep(ms(4000));
+        let begin = now();
+        leader.commit_numbers(100..120);
+        (now() - begin).0
+    };
+    let (usual, after_losses) = (time_of_commands(0), time_of_commands(50));
+    assert!(after_losses < usual * 5 / 4, "{after_losses} us instead of {usual}");
+}
+
 #[test]
 fn a_controller_that_reorders_bursts_gets_no_more() {
     let bench = CLASSIC.start();

@@ -1,9 +1,10 @@
 //! Single frames that are lost, doubled or damaged.
 
-use quoring::transport::can::CanFrame;
+use quoring::transport::can::{BusState, CanFrame};
 use quoring_kit::{ms, reset_time, sleep};
 
-use crate::pair::{End, Ends, PAIR, confirm, flipped, message};
+use crate::bench::Setup;
+use crate::pair::{End, Ends, PAIR, append, confirm, flipped, message};
 
 /// Returns a message that is always sent in full, in many segments.
 fn chunk(number: u32) -> Vec<u8> {
@@ -53,6 +54,43 @@ fn a_message_that_is_longer_than_the_buffer_is_counted_once() {
     // The length of a message follows the first byte of its first segment.
     let outcome = disturb_first(|frames| frames[0] = flipped(&frames[0], 1, 0x80));
     assert_eq!(outcome, (vec![chunk(2)], 1));
+}
+
+/// A hello that asks only some nodes makes them slow down. That helps behind a gateway, but not
+/// with a bad receiver.
+#[test]
+fn a_node_that_was_error_passive_asks_nobody_to_slow_down() {
+    let slows_down = |frames: Vec<CanFrame>| frames.iter().any(|hello| hello.data()[3] == 1);
+    for state in [BusState::Active, BusState::Passive] {
+        let ends = Ends::running(PAIR);
+        let follower = &ends.ends[1];
+        let mut frames = ends.ends[0].send(&[chunk(1)]);
+        frames.remove(2);
+        follower.controls().state = state;
+        follower.receive(&[]);
+        follower.controls().state = BusState::Active;
+        follower.receive(&frames);
+        assert_eq!(slows_down(follower.send(&[])), state == BusState::Active, "after a lost segment");
+
+        follower.send(&[message(3, [1, 0], &[8, 1])]);
+        sleep(ms(2000));
+        follower.controls().state = state;
+        follower.receive(&[]);
+        let hello = follower.send(&[message(3, [1, 0], &[9, 1])]);
+        assert_eq!(hello.len(), 1);
+        assert_eq!(slows_down(hello), state == BusState::Active, "after a silence");
+    }
+}
+
+/// Entries wait for another follower to get in step, so that one message serves both.
+#[test]
+fn a_follower_that_never_gets_in_step_does_not_starve_the_others() {
+    let ends = Ends::running(Setup { nodes: 3, ..PAIR });
+    let refusals = [8, 9, 10].map(|term| message(3, [0, 2], &[term, 0]));
+    let frames = ends.ends[0].send(&[&refusals[..], &[append(1, 1, 9, 9, &[b"on"])]].concat());
+    let before_entries = frames.iter().take_while(|frame| ends.ends[1].receive(&[**frame]).is_empty());
+    let overtaking = ends.ends[2].receive(&Vec::from_iter(before_entries.copied()));
+    assert!(overtaking.len() <= 1, "{} messages", overtaking.len());
 }
 
 /// Returns two transports whose first hellos were lost.

@@ -6,6 +6,7 @@ mod embassy_udp;
 mod ethernet;
 mod fragments;
 mod half_duplex;
+mod lag;
 mod plain;
 mod radio;
 mod redundant;

@@ -9,16 +9,16 @@ use quoring_ports::{Link, Received, Sending};
 use crate::*;
 
 /// The default heartbeat interval and election timeout, in milliseconds.
-const HEARTBEAT: u64 = 100;
-const TIMEOUT: u64 = 1000;
+pub(crate) const HEARTBEAT: u64 = 100;
+pub(crate) const TIMEOUT: u64 = 1000;
 
 const KEY: [u8; 16] = *b"a key for tests!";
 
 #[derive(Debug)]
-struct Wire {
+pub(crate) struct Wire {
     result: Sending,
     sent: Vec<Vec<u8>>,
-    arriving: VecDeque<Vec<u8>>,
+    pub(crate) arriving: VecDeque<Vec<u8>>,
     deadline: Option<Instant>,
     report: LinkReport,
 }
@@ -49,9 +49,9 @@ impl Link for Wire {
     }
 }
 
-type Links = Redundant<Wire, Wire, VirtualClock, 2>;
+pub(crate) type Links = Redundant<Wire, Wire, VirtualClock, 2>;
 
-fn config(node: usize) -> Config {
+pub(crate) fn config(node: usize) -> Config {
     Config::new(node_id(node), CLUSTER, NodeSet::first(3))
 }
 
@@ -67,7 +67,7 @@ fn links(first: Sending, second: Sending) -> Links {
     links
 }
 
-fn wire(links: &mut Links, side: Side) -> &mut Wire {
+pub(crate) fn wire(links: &mut Links, side: Side) -> &mut Wire {
     let (first, second) = links.links_mut();
     if side == Side::First { first } else { second }
 }
@@ -183,6 +183,14 @@ fn a_link_that_delivers_too_little_is_reported_with_the_peer() {
     assert_eq!(trouble(|interval| [2, usize::from(interval % 3 == 0)]), Trouble { cause: Cause::SECOND_LINK, nodes });
     assert_eq!(trouble(|_| [20, 1]), Trouble::NONE, "it is only slower");
     assert_eq!(trouble(|interval| [usize::from(interval % 2 == 0); 2]), Trouble::NONE);
+}
+
+#[test]
+fn errors_on_one_bus_are_reported_with_that_link() {
+    let mut links = links(Sending::Taken, Sending::Taken);
+    wire(&mut links, Side::Second).report.bus_errors = 1;
+    hear(&mut links, 2, |_| [1, 1]);
+    assert_eq!((links.report().fault.cause, links.report().bus_errors), (Cause::SECOND_LINK, 1));
 }
 
 #[test]
