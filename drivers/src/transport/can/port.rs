@@ -23,8 +23,8 @@ use crate::transport::copy;
 ///    See also [`KEEPS_ORDER`](Self::KEEPS_ORDER).
 /// 2. **No echo**: frames that this port has sent are not received.
 /// 3. **No errors**: the controller repeats a frame after a bus error. Frames may be lost or arrive
-///    twice. After bus-off, the port or its controller starts the recovery. Meanwhile the
-///    transport offers a frame now and then, which the port may drop or refuse.
+///    twice. After bus-off, the port or its controller starts the recovery. If that takes
+///    long, the transport offers a frame now and then, which the port may drop or refuse.
 /// 4. **Never blocks**: the transport calls it while it holds its mutex.
 pub trait CanPort {
     /// Whether frames with different identifiers leave in order, too. Set it to `false` if the

@@ -38,7 +38,7 @@ pub struct CanStatus {
     pub sent_short: u32,
     /// Messages that were sent in full.
     pub sent_full: u32,
-    /// Messages that were dropped, because the bus was off or took no frames.
+    /// Messages that were dropped, because the bus was off for long or took no frames.
     pub unsent: u32,
     /// Messages of which a part was lost or damaged. If this grows on a bus without errors, a
     /// receive queue is too short, or a controller changes the order of frames.
