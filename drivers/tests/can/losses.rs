@@ -84,8 +84,9 @@ fn a_node_that_was_error_passive_asks_nobody_to_slow_down() {
 
 /// Entries wait for another follower to get in step, so that one message serves both.
 #[test]
-fn a_follower_that_never_gets_in_step_does_not_starve_the_others() {
-    let ends = Ends::running(Setup { nodes: 3, ..PAIR });
+fn a_follower_that_never_gets_in_step_does_not_hold_the_lease_up() {
+    let ends = Ends::running(Setup { nodes: 3, ..PAIR.with_lease() });
+    sleep(ms(300));
     let refusals = [8, 9, 10].map(|term| message(3, [0, 2], &[term, 0]));
     let frames = ends.ends[0].send(&[&refusals[..], &[append(1, 1, 9, 9, &[b"on"])]].concat());
     let before_entries = frames.iter().take_while(|frame| ends.ends[1].receive(&[**frame]).is_empty());

@@ -2,7 +2,7 @@
 
 use quoring::{Cause, NodeSet};
 
-use super::{Finding, Symptom, Told};
+use super::{Finding, Symptom};
 
 impl Finding {
     /// Returns whether the other finding may follow from this one, if both have the same time.

@@ -104,11 +104,9 @@ impl CanLink<'_> {
         for index in (self.turn..self.peers.len()).chain(0..self.turn).filter(waits) {
             match self.delayed_until(index).filter(|end| now < *end) {
                 Some(end) => pause = Pause::Until(end),
-                None => {
-                    let preferred = self.peer_out_of_step(index).or_else(|| self.peer_behind(index));
-                    // Not twice in a row: a peer that misses frames may never get in step.
-                    return Ok(preferred.filter(|other| other + 1 != self.turn).unwrap_or(index));
-                }
+                // A peer that misses frames may never get in step, and would hold the renewal up.
+                None if self.pace.is_renewal_overdue(now) => return Ok(index),
+                None => return Ok(self.peer_out_of_step(index).or_else(|| self.peer_behind(index)).unwrap_or(index)),
             }
         }
         Err(pause)
