@@ -10,27 +10,27 @@ use crate::*;
 /// The heartbeat intervals of an election timeout.
 const INTERVALS: u32 = (TIMEOUT / HEARTBEAT) as u32;
 
-/// Returns a message of node 1 for node 0 in term 7.
-fn message(kind: u8, instance: u8, words: &[u32]) -> Vec<u8> {
-    let words = [CLUSTER.0, 7].into_iter().chain(words.iter().copied()).flat_map(u32::to_le_bytes);
+/// Returns a message of node 1 for node 0.
+fn message(kind: u8, instance: u8, term: u32, words: &[u32]) -> Vec<u8> {
+    let words = [CLUSTER.0, term].into_iter().chain(words.iter().copied()).flat_map(u32::to_le_bytes);
     let counted = Vec::from_iter([0x40 | kind, instance, 1, 0].into_iter().chain(words));
     [&DEFAULT_CRC32C(0, &counted).to_le_bytes(), &counted[..]].concat()
 }
 
 fn round(number: u32) -> Vec<u8> {
-    message(10, 2, &[number, 1, 0])
+    message(10, 2, 7, &[number, 1, 0])
 }
 
 fn round_response(number: u32) -> Vec<u8> {
-    message(11, 2, &[number, 1, 0])
+    message(11, 2, 7, &[number, 1, 0])
 }
 
 fn commit_index(index: u32) -> Vec<u8> {
-    message(5, 2, &[index, 0, index, 0, 7, 1, 0, 0])
+    message(5, 2, 7, &[index, 0, index, 0, 7, 1, 0, 0])
 }
 
 fn append_response(index: u32) -> Vec<u8> {
-    message(6, 2, &[index, 0, index, 0, 1, 4096])
+    message(6, 2, 7, &[index, 0, index, 0, 1, 4096])
 }
 
 fn links(lease_drift: Option<u32>) -> Links {
@@ -94,6 +94,20 @@ fn a_late_link_does_not_keep_a_dead_peer_alive() {
     }
 }
 
+/// The late link never shows the instance or the term that the other one does.
+#[test]
+fn a_late_link_is_ignored_while_a_peer_keeps_restarting() {
+    const LIFE: u32 = 20;
+    let of_follower = |time: u32| message(11, (time / LIFE * 4 + 2) as u8, 7, &[time, 1, 0]);
+    let of_leader = |time: u32| message(10, (time / LIFE * 4 + 2) as u8, time / LIFE, &[time % LIFE, 1, 0]);
+    for sent in [of_follower, of_leader] {
+        let mut links = links_with_lease();
+        let frames = |time| [Some(sent(time)), Some(sent(time - LIFE))];
+        run(&mut links, LIFE..2 * LIFE, frames);
+        assert_eq!(run(&mut links, 2 * LIFE..10 * LIFE, frames), [8 * LIFE, 0]);
+    }
+}
+
 #[test]
 fn a_link_counts_again_when_it_has_caught_up() {
     let mut links = links_with_lease();
@@ -125,8 +139,8 @@ fn a_link_that_is_slower_or_loses_messages_is_not_late() {
 /// The peers must hear both twins to stop one.
 #[test]
 fn a_twin_or_a_damaged_message_makes_no_link_seem_late() {
-    let twins = |number| [Some(round(number)), Some(message(10, 6, &[number + 50, 1, 0]))];
-    assert_eq!(run(&mut links_with_lease(), 0..100, twins), [100, 100]);
+    let twins = |index| [Some(append_response(index)), Some(message(6, 6, 7, &[index + 50, 0, index + 50, 0, 1, 0]))];
+    assert_eq!(run(&mut links(None), 0..100, twins), [100, 100]);
 
     let (mut links, mut damaged) = (links_with_lease(), round(0));
     damaged[17] ^= 1;

@@ -1,5 +1,7 @@
 //! The place of a message among those of its sender. Messages have no running number, but the
-//! frequent ones have one that only grows: the round, or an index.
+//! frequent ones have one that only grows within a term: the round, or an index.
+
+use core::cmp::Ordering;
 
 use quoring_core::wire::{APPEND_HEADER, VERSION};
 use quoring_ring::Crc32c;
@@ -24,8 +26,9 @@ pub(super) enum Scale {
 pub(super) struct Position {
     /// The low 24 bits of the number, at the top, so that differences wrap with it.
     number: u32,
-    /// A hash of the sender's instance, cluster and term. Only equal series can be compared, so
-    /// a twin or a stranger never makes a link seem late.
+    /// The low bits of the term.
+    term: u8,
+    /// A hash of what two messages must have in common to be compared.
     series: u16,
     /// Whether a seal follows the message.
     pub(super) is_sealed: bool,
@@ -47,16 +50,23 @@ impl Position {
         }
         // Only an append is long enough to have the size of its records there.
         let records = message.get(40..).and_then(<[u8]>::first_chunk).map_or(0, |size| u16::from_le_bytes(*size));
+        // All instances of a node repeat the same rounds. But a twin has a log of its own, and the
+        // node must go on hearing it.
+        let instance = if scale == Scale::Indexes { instance } else { 0 };
+        let cluster = message.get(8..12)?;
         Some(Self {
             number: u32::from_le_bytes(*message.get(offset..)?.first_chunk()?) << 8,
-            series: crc(instance.into(), message.get(8..16)?) as u16,
+            term: *message.get(12)?,
+            series: crc(instance.into(), cluster) as u16,
             is_sealed: frame.len() > checked + usize::from(records),
         })
     }
 
     /// Returns whether this position is before, at or after another one; `None` if the two are of
     /// different series.
-    pub(super) fn compare(self, other: Self) -> Option<core::cmp::Ordering> {
-        (self.series == other.series).then(|| self.number.wrapping_sub(other.number).cast_signed().cmp(&0))
+    pub(super) fn compare(self, other: Self) -> Option<Ordering> {
+        let by_term = self.term.wrapping_sub(other.term).cast_signed().cmp(&0);
+        let by_number = self.number.wrapping_sub(other.number).cast_signed().cmp(&0);
+        (self.series == other.series).then_some(by_term.then(by_number))
     }
 }
