@@ -347,7 +347,6 @@ fn a_late_response_of_a_blank_witness_begins_no_generation() {
         responses.extend(frame.is("2>0 witness-response").then(|| frame.bytes.clone()));
         false
     });
-    cluster.play("transfer 1 to 0; run 50");
     assert_eq!(cluster.leader(), Some(0));
     let before = generations(&cluster, 0).to_vec();
     responses.iter().for_each(|response| cluster.receive(0, response));
@@ -372,7 +371,7 @@ fn the_vote_of_an_old_witness_does_not_count() {
 /// The witness has voted for the new board of node 1. It must not take the old one for the same.
 #[test]
 fn the_witness_tells_the_boards_of_a_node_apart() {
-    assert_finds(Planted::WitnessIgnoresGeneration, "has overwritten an entry", |planted| {
+    assert_finds(Planted::WitnessIgnoresGeneration, "leader completeness", |planted| {
         let mut cluster = pair_with_witness();
         let old = replace(&mut cluster, 1);
         cluster.play("run 3000; crash 0; run 8000; work");

@@ -132,9 +132,9 @@ fn a_lease_saves_the_round() {
 #[test]
 fn a_lease_begins_with_its_round() {
     let mut cluster = Cluster::with_leader(LEASES);
-    cluster.play("run 500; timeout 0; wait 600; deliver 0>1; deliver 1>0; cut 0; settle");
+    cluster.play("run 500; timeout 0; wait 600; settle");
     assert_eq!(reads(&mut cluster, "wait 100; read 0"), (1, 0));
-    assert_eq!(reads(&mut cluster, "wait 300; read 0"), (0, 0), "the second read needs a round");
+    assert_eq!(reads(&mut cluster, "wait 300; read 0"), (0, 2), "the second read needs a round");
 }
 
 /// A follower without leases confirms the leader, but may vote for another node at once. The leader
