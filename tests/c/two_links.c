@@ -197,9 +197,10 @@ static void await_health(void)
     }
 }
 
-static void one_bus_has_a_gap_with_each_fault(void)
+/* It may ride through a loose contact. */
+static void one_bus_has_a_gap_with_each_lasting_fault(void)
 {
-    for (uint8_t fault = QUORING_LINK_CUT; fault <= QUORING_LINK_LOOSE; fault++) {
+    for (uint8_t fault = QUORING_LINK_CUT; fault <= QUORING_LINK_LOSSY; fault++) {
         start(ONE_BUS, fault);
         CHECK(suffer(QUORING_FIRST_LINK, ALL, fault, 10, 0).gap_us > 0);
     }
@@ -394,7 +395,7 @@ int main(int count, char **words)
         a_healthy_cluster_reports_nothing(*each);
         the_cluster_survives_all_faults_together(*each, (uint64_t)(each - setups));
     }
-    one_bus_has_a_gap_with_each_fault();
+    one_bus_has_a_gap_with_each_lasting_fault();
     each_bus_has_short_tags();
     the_health_frame_names_link_and_peer();
     a_dead_board_is_no_fault_of_a_link();

@@ -17,7 +17,7 @@ extern "C" {
 #endif
 
 /* To add to the memory of a node or a witness, beside the bytes of each of the two links. */
-#define QUORING_LINKS_BYTES 960
+#define QUORING_LINKS_BYTES 928
 
 /* The configuration has space for one link, so the functions below copy both links here. Make it
  * static: it must last as long as the configuration is used. */

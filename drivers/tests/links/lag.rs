@@ -71,13 +71,16 @@ fn a_late_link_is_soon_ignored_and_reported() {
         [(Some(200), round), (Some(200), round_response), (None, commit_index), (None, append_response)];
     for (lease_drift, kind) in kinds {
         for (lags, cause) in
-            [([0, 5], Cause::SECOND_LINK), ([0, 500], Cause::SECOND_LINK), ([50, 0], Cause::FIRST_LINK)]
+            [([0, 7], Cause::SECOND_LINK), ([0, 500], Cause::SECOND_LINK), ([50, 0], Cause::FIRST_LINK)]
         {
             let mut links = links(lease_drift);
             // The numbers wrap meanwhile.
             let frames = |interval: u32| lags.map(|lag| Some(kind(interval.wrapping_sub(100 + lag))));
-            run(&mut links, 0..INTERVALS / 2, frames);
-            assert_eq!(run(&mut links, INTERVALS / 2..300, frames), lags.map(|lag| if lag == 0 { 295 } else { 0 }));
+            run(&mut links, 0..INTERVALS, frames);
+            assert_eq!(
+                run(&mut links, INTERVALS..300, frames),
+                lags.map(|lag| if lag == 0 { 300 - INTERVALS } else { 0 })
+            );
             assert_eq!(links.report().fault.cause, cause);
         }
     }
@@ -118,7 +121,7 @@ fn a_link_counts_again_when_it_has_caught_up() {
 
 #[test]
 fn a_late_link_counts_again_when_the_other_one_stays_silent() {
-    const LAG: u32 = 5;
+    const LAG: u32 = 7;
     let mut links = links_with_lease();
     run(&mut links, LAG..50, |number| [Some(round(number)), Some(round(number - LAG))]);
     let (alone, end) = (|number| [None, Some(round(number - LAG))], 50 + 3 * LAG + INTERVALS);
@@ -128,8 +131,8 @@ fn a_late_link_counts_again_when_the_other_one_stays_silent() {
 
 #[test]
 fn a_link_that_is_slower_or_loses_messages_is_not_late() {
-    let slower = |number| [Some(round(number)), Some(round(number - 2))];
-    assert_eq!(run(&mut links_with_lease(), 2..102, slower), [100, 100]);
+    let slower = |number| [Some(round(number)), Some(round(number - 5))];
+    assert_eq!(run(&mut links_with_lease(), 5..105, slower), [100, 100]);
     let lossy = |number: u32| [Some(round(number)), number.is_multiple_of(10).then(|| round(number))];
     assert_eq!(run(&mut links_with_lease(), 0..100, lossy), [100, 10]);
     let idle = |number: u32| [Some(commit_index(9)), number.is_multiple_of(10).then(|| commit_index(9))];

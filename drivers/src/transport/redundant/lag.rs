@@ -20,8 +20,8 @@ use quoring_core::{Duration, Instant};
 use super::Side;
 use super::position::{Position, Scale};
 
-/// The part of an election timeout by which a link may lag.
-const LIMIT: u64 = 4;
+/// The part of an election timeout by which a link may lag. A later one cannot renew a lease.
+const LIMIT: u64 = 2;
 
 /// After how many election timeouts a mark is given up. The other link may be cut.
 const LONGEST_WAIT: u32 = 16;
