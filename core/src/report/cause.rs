@@ -59,7 +59,7 @@ causes! {
     BUS_OFF = 12:
         "is bus-off, which any device can cause: check cable and bit rate, and let the controller recover",
     WAS_BUS_OFF = 13:
-        "has been bus-off, which any device can cause: check cable and bit rate, and compare with the other nodes",
+        "has been bus-off, which any device can cause: check cable and bit rate, and compare with the other boards",
     DRIVER_ERRORS = 14: "gets errors from the CAN driver: check that the controller is started",
     ALONE = 15: "is alone on the bus: check cable, termination and bit rate",
     CANNOT_SEND = 16:

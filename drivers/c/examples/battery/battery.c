@@ -68,7 +68,7 @@ void battery_step(bool is_pressed, uint64_t now_us)
     battery.was_pressed = is_pressed;
 
 #ifdef WITH_WITNESS
-    /* A node that comes back would take the lead, but does not know how much time is left. */
+    /* A node that has restarted may get the lead, but does not know how much time is left. */
     bool is_fit = battery.state.closed_until == 0 || quoring_local_deadline(node) != 0;
     quoring_fit_until(node, is_fit ? QUORING_NEVER : 0);
 #endif

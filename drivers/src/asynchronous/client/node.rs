@@ -246,7 +246,7 @@ impl<'a, P: Platform> Node<'a, P> {
     /// If this node leads and `preferred` is up to date, this node hands over to it. If that fails,
     /// it tries again after ten election timeouts, because no commands are accepted during a
     /// transfer. If `preferred` loses the leadership again and again, it gets it back only after
-    /// [a wait that doubles](crate::guide::takeover#probation).
+    /// [a wait that doubles](crate::guide::takeover#handovers).
     pub async fn prefer_leader(&self, preferred: NodeId) {
         let mut preference = Preference::new(preferred);
         let mut watch = self.watch();
@@ -310,11 +310,11 @@ impl<'a, P: Platform> Node<'a, P> {
     ///
     /// - A planned handover waits only until the deadline. If you shorten a deadline, it waits for
     ///   the end that the output's timer may still have.
-    /// - An unfit node asks for votes three election timeouts later than the others. If only it has
-    ///   the newest entries, it wins after that delay, passes them on, and hands over.
+    /// - An unfit node asks for votes after the others. If only it has the newest entries, it wins,
+    ///   passes them on, and hands over.
     /// - A leader that is being removed drives on until one of the new voters is fit.
     /// - A leader whose deadline has run out hands over even if it is fit again, and the cluster
-    ///   [prefers other nodes](crate::guide::takeover#probation) for a while.
+    ///   [prefers other nodes](crate::guide::takeover#who-drives-next) for a while.
     pub fn set_fit_until(&self, deadline: Instant) {
         let now = self.shared.now();
         self.shared.step(|state| state.raft.set_fit_until(now, deadline));
@@ -332,10 +332,9 @@ impl<'a, P: Platform> Node<'a, P> {
     /// With an output lease, the default is ten seconds. `Duration(u64::MAX)` switches the check
     /// off, which is the default without a lease.
     ///
-    /// After `timeout`, a leader hands over, and another node drives within an election timeout. If
-    /// you have called neither this method nor `set_fit_until`, the leader steps down instead,
-    /// which takes as long as a failure. `waits_for` reports `Wait::Application` after `timeout` or
-    /// three election timeouts, whichever is shorter.
+    /// After `timeout`, a leader hands over, and another node drives within an election timeout.
+    /// `waits_for` reports `Wait::Application` after `timeout` or three election timeouts,
+    /// whichever is shorter.
     pub fn set_application_timeout(&self, timeout: Duration) {
         self.shared.with(|state| state.raft.set_application_timeout(timeout));
     }

@@ -3,7 +3,7 @@
 //! The preferred node may fail each time that it drives, and forgets that if it resets. So the
 //! other nodes count how often it has lost the leadership, and make it wait longer each time.
 
-use quoring_core::{Duration, Instant, NodeId, PeerStatus, Planted};
+use quoring_core::{Duration, Instant, NodeId, PeerStatus, Planted, TransferError};
 
 use super::{NextPoll, Routine, Transfer};
 use crate::engine::{Core, has_fault};
@@ -85,6 +85,8 @@ impl Routine for Preference {
                 NextPoll::AfterProgress
             }
             Some(Ok(_)) => NextPoll::AfterElection,
+            // It may still replay its log. This attempt has paused no command.
+            Some(Err(TransferError::NoSuccessor)) => NextPoll::At(now + raft.config().election_timeout),
             Some(Err(_)) => NextPoll::At(now + timeouts(raft, PAUSE_AFTER_FAILURE)),
         }
     }
