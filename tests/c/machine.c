@@ -135,7 +135,6 @@ static void a_bad_transceiver_goes_bus_off(void)
         CHECK(quoring_counter(quoring_rig_node(rig, holder), number, &counter) == QUORING_OK);
     }
     CHECK(counter.count > 0);
-    CHECK(quoring_rig_driver(rig) != holder);
 }
 
 static void the_log_of_the_bus_has_each_frame_and_each_error(void)

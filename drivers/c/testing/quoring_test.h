@@ -60,6 +60,9 @@ typedef struct {
     quoring_can_t second_can;
     quoring_rs485_t second_rs485;
     bool is_second_link_new; /* the old firmware has only the first link */
+    /* Or the usual delay of a gateway or modem, which keeps the order and can fall behind. With a
+     * key, the nodes get it as their first link, so that CAN has short tags. */
+    uint64_t second_gateway_us;
 } quoring_rig_config_t;
 
 enum {
@@ -75,7 +78,13 @@ enum {
     QUORING_FAULT_TRANSCEIVER = 128, /* many frames of a board have errors, up to bus-off */
     QUORING_FAULT_DEVICE = 256,      /* another device loses its power or its link */
     QUORING_FAULT_LINK = 512,        /* one of two links has a QUORING_LINK_... fault */
-    QUORING_FAULT_MACHINE = 1023     /* all faults */
+    QUORING_FAULT_MACHINE = 1023,    /* all of the above */
+
+    QUORING_FAULT_RECEIVER = 1024, /* a board sees errors in good frames */
+    QUORING_FAULT_SPARKS = 2048,   /* all frames are damaged for up to 30 ms */
+    QUORING_FAULT_SENSOR = 4096,   /* the sensor of a board fails, or the one that all share */
+    QUORING_FAULT_LAG = 8192,      /* the gateway falls behind */
+    QUORING_FAULT_FIELD = 16383    /* all of the above */
 };
 
 /* Returns a rig whose boards are switched on by the first run, which also reports wrong settings.
@@ -104,6 +113,10 @@ const char *quoring_rig_finish(quoring_rig_t *rig);
 /* Returns the time of the board that runs now, for firmware that has its own function for that. */
 uint64_t quoring_rig_now_us(void);
 
+/* Lets the callback that runs now take this long, as a slow `apply` does. It blocks the board as an
+ * erase does. */
+void quoring_rig_spend(uint64_t us);
+
 /* Restarts the board that runs now, after the present callback. Before that, the rig stops its node
  * and calls `repair`, unless that is NULL. It may erase or rescue the log, and returns the result. */
 typedef int quoring_rig_repair_t(void *memory, size_t size, const quoring_config_t *config);
@@ -111,7 +124,10 @@ void quoring_rig_restart(quoring_rig_repair_t *repair);
 
 /* ---- Other devices, and your own frames, on CAN ------------------------------------------------
  * Each board and each device has three mailboxes, of which the cluster takes two at most. A frame
- * stays there until another controller acknowledges it, or until its sender restarts. */
+ * stays there until another controller acknowledges it, or until its sender restarts.
+ *
+ * The controllers count errors of sending and of receiving as ISO 11898-1 says. So the fault of one
+ * can make the others error passive, or take them off the bus. They return by themselves. */
 
 /* A drive, a sensor or a panel. Its clock begins at 0 with each start. Callbacks may be NULL. */
 typedef struct {
@@ -124,7 +140,7 @@ typedef struct {
 } quoring_rig_device_t;
 
 /* Adds one of up to 8 devices, before the first run. Returns its id, which follows those of the
- * boards. The functions for power, plug, hang, transceiver and faults take it, too. */
+ * boards. The functions for power, plug, hang, transceiver, receiver and faults take it, too. */
 uint8_t quoring_rig_add_device(quoring_rig_t *rig, const quoring_rig_device_t *device);
 
 /* Send a frame from the board or device that runs now, as the functions of the ports do. The second
@@ -159,7 +175,8 @@ uint64_t quoring_rig_time_us(const quoring_rig_t *rig);
 
 /* Returns the QUORING_FAULT_... bits that act on a board or a device now, also those that you have
  * caused. POWER means that it is off, BLANK that it has not got the log since it was replaced, and
- * FIRMWARE that it has the new one. DEVICE is never set. */
+ * FIRMWARE that it has the new one. DEVICE is never set. Let SENSOR fail the checks of your
+ * firmware, because the rig does nothing else with it. */
 uint32_t quoring_rig_faults(const quoring_rig_t *rig, uint8_t id);
 
 /* Returns the node of a board; NULL if it is off or the witness. The named variables are that
@@ -181,6 +198,20 @@ void quoring_rig_hang(quoring_rig_t *rig, uint8_t id, bool hangs);
 /* Lets this percentage of the sender's frames have an error; 0 mends the transceiver. */
 void quoring_rig_transceiver(quoring_rig_t *rig, uint8_t id, uint8_t error_percent);
 
+/* Lets the receiver see an error in this percentage of the frames; 0 mends it. Until it is error
+ * passive, its error flag destroys those frames for all. */
+void quoring_rig_receiver(quoring_rig_t *rig, uint8_t id, uint8_t error_percent);
+
+/* Damages all frames on the first CAN bus for this long. */
+void quoring_rig_sparks(quoring_rig_t *rig, uint64_t us);
+
+/* Breaks or mends the sensor of a board, or with QUORING_NO_NODE the one that all share. Callbacks
+ * may call it, too. */
+void quoring_rig_sensor(quoring_rig_t *rig, uint8_t id, bool works);
+
+/* Lets the gateway delay each new message by this much more; 0 ends that. */
+void quoring_rig_lag(quoring_rig_t *rig, uint64_t us);
+
 enum {
     QUORING_LINK_WORKS,
     QUORING_LINK_CUT,
@@ -198,6 +229,48 @@ void quoring_rig_link(quoring_rig_t *rig, uint8_t link, uint8_t id, uint8_t faul
 
 /* Puts a blank board in the place of this one, and switches it on. */
 void quoring_rig_replace(quoring_rig_t *rig, uint8_t id);
+
+/* ---- The oracle --------------------------------------------------------------------------------
+ * It knows all faults, and judges whether the output lease is held whenever it can be. A gap is a
+ * time without a holder. A board is healthy if it runs, is connected, has caught up, has working
+ * sensors and devices, and is not marginal. Sparks excuse nothing, nor does one bad link of two.
+ *
+ *  A. Two boards never hold the lease at once.
+ *  B. A holder has no gap if it and a majority have been healthy for two election timeouts. Only a
+ *     preference, a request or a witness may cost a handover, of half a timeout.
+ *  C. With a healthy board and a majority, a gap ends within the time of a takeover, whatever has
+ *     happened earlier. A leader or candidate that fails meanwhile begins a new gap.
+ *  D. A fault costs at most 2 gaps. A marginal board costs 4 in all, or 22 if it is preferred or
+ *     beside a witness.
+ *  E. No board halts.
+ *  F. While the shared sensor fails, the lease moves at most once in three timeouts. Beyond that,
+ *     it may move twice for each board, and twice for each other fault.
+ *
+ * All boards must be voters. Beside a witness, a node that was away need not lead alone. If your
+ * firmware is unfit for a reason of its own, say so with quoring_rig_sensor(). */
+
+/* Starts the oracle, when the cluster has a holder. `takeover_us` is the longest gap that
+ * `quoring bound --lease` gives. `preferred` is the id of quoring_prefer_leader(), or
+ * QUORING_NO_NODE. Unless `trace` is NULL, it gets a line for each fault and each gap. */
+void quoring_rig_judge(quoring_rig_t *rig, uint64_t takeover_us, uint8_t preferred, FILE *trace);
+
+/* Tells the oracle that this board is asked for a handover. Callbacks may call it, too. */
+void quoring_rig_expect_handover(quoring_rig_t *rig, uint8_t id);
+
+/* Tells the oracle that this board is marginal: these QUORING_FAULT_... bits keep coming back. */
+void quoring_rig_expect_faults(quoring_rig_t *rig, uint8_t id, uint32_t faults);
+
+typedef struct {
+    const char *failure;      /* as quoring_rig_run() returns it */
+    uint32_t broken;          /* one bit for each rule, beginning with A */
+    uint32_t gaps;            /* in which a board could have driven */
+    uint64_t off_us;          /* the time without a holder */
+    uint64_t needless_off_us; /* the part of it in which a board could have driven */
+} quoring_rig_verdict_t;
+
+/* Ends the oracle. A broken rule fails the rig only now, so that the figures cover the whole run.
+ * quoring_rig_finish() begins with this call. */
+quoring_rig_verdict_t quoring_rig_verdict(quoring_rig_t *rig);
 
 #ifdef __cplusplus
 }

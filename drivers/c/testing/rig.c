@@ -4,8 +4,12 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-/* In version 0.1.2, the configuration ends before `hear`. */
-static bool is_known_size(size_t size) { return size == sizeof(quoring_rig_config_t) || size == offsetof(quoring_rig_config_t, hear); }
+/* The configuration ends before `hear` in version 0.1.2, and before the gateway in 0.1.3. */
+static bool is_known_size(size_t size)
+{
+    return size == sizeof(quoring_rig_config_t) || size == offsetof(quoring_rig_config_t, hear) ||
+           size == offsetof(quoring_rig_config_t, second_gateway_us);
+}
 
 quoring_rig_t *quoring_rig_new(const quoring_rig_config_t *config)
 {
@@ -46,6 +50,7 @@ void quoring_rig_free(quoring_rig_t *rig)
     }
     qrig_free_history(rig);
     qrig_free_variables(rig);
+    free(rig->oracle);
     free(rig);
 }
 
@@ -68,7 +73,8 @@ static uint64_t run_operator(quoring_rig_t *rig)
 
 bool qrig_advance(quoring_rig_t *rig, uint64_t us)
 {
-    uint64_t end = rig->now + earlier(us, NEVER - rig->now);
+    uint64_t begin = rig->now;
+    uint64_t end = begin + earlier(us, NEVER - begin);
     while (!rig->failure[0]) {
         uint64_t next = run_operator(rig);
         EACH_STATION(station, rig) {
@@ -77,6 +83,7 @@ bool qrig_advance(quoring_rig_t *rig, uint64_t us)
         next = earlier(next, qrig_run_faults(rig));
         next = earlier(next, qrig_run_links(rig));
         EACH_STATION(station, rig) next = earlier(next, qrig_next_turn(station));
+        if (rig->oracle) next = earlier(next, qrig_run_oracle(rig->oracle, rig->faults || rig->now == begin));
         if (rig->now == end) break;
         rig->now = earlier(later(next, rig->now + 1), end);
     }
@@ -145,6 +152,34 @@ void quoring_rig_transceiver(quoring_rig_t *rig, uint8_t id, uint8_t error_perce
     board->errors_end = NEVER;
 }
 
+void quoring_rig_receiver(quoring_rig_t *rig, uint8_t id, uint8_t error_percent)
+{
+    board_t *board = station_with(rig, id);
+    if (!board) return;
+    board->receiver_error_percent = error_percent;
+    board->receiver_end = error_percent ? NEVER : 0;
+}
+
+void quoring_rig_sparks(quoring_rig_t *rig, uint64_t us)
+{
+    if (!rig->wires[QUORING_FIRST_LINK].can) qrig_fail(rig, "sparks need a `bit_rate` in `can`.");
+    rig->sparks_end = rig->now + earlier(us, NEVER - rig->now);
+}
+
+void quoring_rig_sensor(quoring_rig_t *rig, uint8_t id, bool works)
+{
+    uint64_t end = works ? 0 : NEVER;
+    if (id == QUORING_NO_NODE) rig->sensor_end = end;
+    else if (board_with(rig, id)) rig->boards[id].sensor_end = end;
+}
+
+void quoring_rig_lag(quoring_rig_t *rig, uint64_t us)
+{
+    if (us && !rig->wires[QUORING_SECOND_LINK].is_gateway) qrig_fail(rig, "a lag needs `second_gateway_us`.");
+    rig->lag_us = earlier(us, NEVER / 2); /* so that the time of an arrival cannot overflow */
+    rig->lag_end = us ? NEVER : 0;
+}
+
 void quoring_rig_link(quoring_rig_t *rig, uint8_t link, uint8_t id, uint8_t fault)
 {
     bool has_two_buses = rig->wires[0].can && rig->wires[1].can;
@@ -179,6 +214,17 @@ void qrig_fail(quoring_rig_t *rig, const char *format, ...)
     va_start(arguments, format);
     vsnprintf(rig->failure + used, sizeof rig->failure - (size_t)used, format, arguments);
     va_end(arguments);
+}
+
+void qrig_trace(const quoring_rig_t *rig, const char *format, ...)
+{
+    if (!rig->trace) return;
+    fprintf(rig->trace, "%8.3f  ", (double)rig->now / SECOND);
+    va_list arguments;
+    va_start(arguments, format);
+    vfprintf(rig->trace, format, arguments);
+    va_end(arguments);
+    fputc('\n', rig->trace);
 }
 
 uint32_t qrig_random(quoring_rig_t *rig, uint64_t limit) { return qrig_draw(&rig->random, limit); }

@@ -22,32 +22,50 @@
 
 enum { MS = 1000, SECOND = 1000 * MS };
 enum { MAX_BOARDS = 8, MAX_DEVICES = 8, MAX_STATIONS = MAX_BOARDS + MAX_DEVICES, FIRMWARES = 2, MAX_LINKS = 2 };
+enum { SENTENCE_BYTES = 640 };
 enum { CROWDING = 20 }; /* a frame takes this many times as long on a crowded link */
 
 typedef struct board board_t;
 typedef struct wire wire_t;
+typedef struct oracle oracle_t;
+
+/* What waits in a gateway for one board. */
+typedef struct message {
+    struct message *next;
+    uint64_t arrival;
+    size_t size;
+    uint8_t bytes[];
+} message_t;
+
+typedef struct {
+    message_t *first, *last;
+    unsigned count;
+} buffer_t;
 
 /* What connects a station to one link: a CAN controller, a UART, or a socket. */
 typedef struct {
     board_t *station;
     wire_t *wire;
     qrig_queue_t inbox, mailboxes;
-    unsigned errors; /* the transmit error counter on CAN */
+    buffer_t buffer; /* in the place of the inbox, behind a gateway */
+    unsigned send_errors, receive_errors; /* the counters of CAN */
     uint64_t bus_off_end;
+    uint64_t next_attempt; /* to send, while no other controller is on its bus */
     uint64_t write_end; /* of its next bytes on RS-485; 0 while it does not send */
     size_t written;     /* bytes of that frame */
 } port_t;
 
-/* A link: a CAN bus, an RS-485 line, or a network for datagrams. */
+/* A link: a CAN bus, an RS-485 line, a network for datagrams, or a gateway. */
 struct wire {
     quoring_rig_t *rig;
     uint8_t number;
     const quoring_can_t *can; /* or NULL */
     uint32_t baud;            /* or 0 */
+    bool is_gateway;
 
     port_t *sender; /* of the frame on the CAN bus, or NULL */
     unsigned sent_mailbox;
-    uint64_t frame_end;
+    uint64_t frame_begin, frame_end;
 
     uint8_t fault, faulty_id;
     uint64_t fault_end; /* NEVER if the test decides */
@@ -76,9 +94,13 @@ struct board {
     quoring_links_t links;
 
     uint64_t next_turn;
-    bool is_second_turn;
-    uint64_t erase_end;
-    uint64_t drive_end_clock;
+    uint64_t second_turn; /* or NEVER */
+    uint64_t busy_end; /* of an erase, or of the time that a callback spends */
+    unsigned starts;
+    quoring_status_t status; /* after its last turn; of a witness, only `halt` */
+
+    uint64_t drive_end_clock, lease_end;           /* what its timers have */
+    uint64_t next_drive_end_clock, next_lease_end; /* what they get when it is no longer busy */
 
     uint64_t base_time, base_clock; /* a moment since which its clock has had this drift */
     uint32_t drift_ppm;
@@ -88,8 +110,10 @@ struct board {
     bool is_hung;
     bool is_replaced; /* and has not got the log yet */
     bool cuts_next_erase;
-    uint8_t error_percent;
+    uint8_t error_percent, receiver_error_percent;
     uint64_t power_back, plug_back, hang_end, errors_end; /* NEVER if the test decides */
+    uint64_t receiver_end, sensor_end;                    /* these two faults act until then */
+    uint32_t traced_faults;
 
     bool must_restart;
     quoring_rig_repair_t *repair;
@@ -122,7 +146,7 @@ struct quoring_rig {
     quoring_rig_config_t config;
     uint64_t now;
     uint64_t random;
-    char failure[640];
+    char failure[SENTENCE_BYTES];
     board_t boards[MAX_STATIONS]; /* the devices follow the boards */
     uint8_t stations;
     variable_t *variables;
@@ -136,8 +160,13 @@ struct quoring_rig {
 
     uint32_t faults;
     uint64_t next_fault;
-    uint64_t loss_end;
+    uint64_t loss_end, sparks_end, sensor_end, lag_end; /* the faults act until then */
+    uint64_t lag_us;
     unsigned checks_to_blank; /* that must find the cluster healthy; 0 if no blank board waits */
+
+    oracle_t *oracle; /* or NULL */
+    FILE *trace;      /* or NULL */
+    uint32_t traced_faults;
 
     entry_t *history; /* by index */
     size_t history_size;
@@ -148,19 +177,27 @@ struct quoring_rig {
 static inline uint64_t earlier(uint64_t one, uint64_t other) { return one < other ? one : other; }
 static inline uint64_t later(uint64_t one, uint64_t other) { return one > other ? one : other; }
 static inline bool is_device(const board_t *station) { return station->id >= station->rig->config.nodes; }
+static inline bool holds_lease(const board_t *board) { return board->rig->now < board->lease_end; }
+
+#if defined(__GNUC__)
+#define LIKE_PRINTF __attribute__((format(printf, 2, 3)))
+#else
+#define LIKE_PRINTF
+#endif
 
 /* rig.c */
-#if defined(__GNUC__)
-__attribute__((format(printf, 2, 3)))
-#endif
-void qrig_fail(quoring_rig_t *rig, const char *format, ...);
+LIKE_PRINTF void qrig_fail(quoring_rig_t *rig, const char *format, ...);
+LIKE_PRINTF void qrig_trace(const quoring_rig_t *rig, const char *format, ...);
 uint32_t qrig_random(quoring_rig_t *rig, uint64_t limit);
 uint64_t qrig_timeout(const quoring_rig_t *rig);
 /* Lets time pass, and returns whether the rig has not failed. */
 bool qrig_advance(quoring_rig_t *rig, uint64_t us);
 
 /* rig_board.c */
+bool qrig_is_witness(const board_t *board);
 quoring_status_t qrig_status(board_t *board);
+/* Lets a board take its next turn at once, as an interrupt does. A device keeps its cycle. */
+void qrig_wake(board_t *station);
 void qrig_power_on(board_t *board);
 void qrig_power_off(board_t *board);
 uint64_t qrig_next_turn(const board_t *board);
@@ -197,12 +234,18 @@ void qrig_reset_ports(board_t *station);
 uint64_t qrig_next_arrival(const board_t *station);
 /* Returns whether the link of a port has this QUORING_LINK_... fault there. */
 bool qrig_has_fault(const port_t *port, uint8_t fault);
+bool qrig_has_second_link(const board_t *station);
 /* Returns the wire that a port is on now; NULL for none. */
 wire_t *qrig_wire_of(const port_t *port);
 /* Returns how often a port gets a frame from this wire: once, unless a fault interferes. */
 unsigned qrig_copies_for(const port_t *port, const wire_t *wire);
 /* Does what is due on the links, and returns when the next thing is. */
 uint64_t qrig_run_links(quoring_rig_t *rig);
+
+/* rig_gateway.c */
+void qrig_buffer_message(port_t *receiver, uint64_t sent, const void *bytes, size_t size);
+size_t qrig_take_message(void *port, void *bytes, size_t size);
+void qrig_clear_buffer(port_t *port);
 
 /* rig_line.c */
 quoring_rs485_t qrig_line_of(port_t *port);
@@ -214,6 +257,19 @@ void qrig_empty_mailboxes(port_t *port);
 /* Tells the waiting frames of a board until when their lease lasts. */
 void qrig_note_lease(board_t *board);
 uint64_t qrig_run_bus(wire_t *bus);
+
+/* rig_errors.c */
+typedef enum { FRAME_SENT, FRAME_DAMAGED, FRAME_UNACKNOWLEDGED } frame_fate_t;
+/* Returns QUORING_BUS_ACTIVE, QUORING_BUS_PASSIVE or QUORING_BUS_OFF. */
+int qrig_bus_state(const port_t *port);
+void qrig_count_sending(port_t *port, frame_fate_t fate);
+bool qrig_counts_missing_acknowledgement(const port_t *port);
+/* Lets a receiver flag an error that only it has seen. Returns whether that destroys the frame. */
+bool qrig_flag_error(port_t *port);
+void qrig_count_bad_reception(port_t *port);
+void qrig_count_good_reception(port_t *port);
+/* Tells a controller that is bus-off of a frame that has kept the bus busy. */
+void qrig_delay_recovery(port_t *port, uint64_t frame_us);
 
 /* rig_history.c */
 void qrig_watch_app(board_t *board);
@@ -228,6 +284,16 @@ void qrig_set_faults(quoring_rig_t *rig, uint32_t faults);
 void qrig_cut_power(board_t *board);
 /* Begins and ends the faults that are due, and returns when the next one is. */
 uint64_t qrig_run_faults(quoring_rig_t *rig);
+bool qrig_has_bad_receiver(const board_t *station);
+/* Returns the QUORING_FAULT_... bits of a station, without those of the whole machine. */
+uint32_t qrig_own_faults(const board_t *station);
+uint32_t qrig_shared_faults(const quoring_rig_t *rig);
+/* Writes the faults that have begun or ended since the last call to the trace. */
+void qrig_trace_faults(quoring_rig_t *rig);
+
+/* rig_oracle.c */
+/* Looks at the machine, and returns when the oracle must do so again. */
+uint64_t qrig_run_oracle(oracle_t *oracle, bool may_faults_differ);
 
 /* rig_recovery.c */
 board_t *qrig_leader(quoring_rig_t *rig);

@@ -3,10 +3,14 @@
 
 enum { TURN_US = 20 };
 
+/* `step` may make a request, so a second turn follows. It waits for about one frame on CAN, because
+ * the turn for the next frame of a burst does as well, and a test then runs faster. */
+enum { SECOND_TURN_US = 300 };
+
 /* A rescue raises the term by more than this, and nothing else does. */
 enum { TERMS_OF_A_RESCUE = 1000000 };
 
-static bool is_witness(const board_t *board)
+bool qrig_is_witness(const board_t *board)
 {
     return board->config.additions.witness_code && board->config.additions.witness_id == board->id;
 }
@@ -17,6 +21,11 @@ quoring_status_t qrig_status(board_t *board)
     board->clock_reads = 0;
     if (board->node) quoring_status(board->node, &status);
     return status;
+}
+
+void qrig_wake(board_t *station)
+{
+    if (!is_device(station)) station->next_turn = station->rig->now;
 }
 
 void qrig_power_off(board_t *board)
@@ -30,8 +39,10 @@ void qrig_power_off(board_t *board)
     board->memory = NULL;
     board->node = NULL;
     board->witness = NULL;
-    board->erase_end = 0;
-    board->drive_end_clock = 0;
+    board->busy_end = 0;
+    board->status = (quoring_status_t){0};
+    board->drive_end_clock = board->next_drive_end_clock = 0;
+    board->lease_end = board->next_lease_end = 0;
     board->chip.has_failed = false;
     board->chip.writes_to_cut = 0;
     board->cuts_next_erase = false;
@@ -93,7 +104,7 @@ static void start_if_ready(board_t *board)
         return;
     }
     int result = configure(board);
-    if (result == QUORING_OK) result = is_witness(board) ? start_witness(board) : start_node(board);
+    if (result == QUORING_OK) result = qrig_is_witness(board) ? start_witness(board) : start_node(board);
     if (result == QUORING_OK) return;
     qrig_fail(board->rig, "board %u does not start: %s.", board->id, quoring_text(result));
     qrig_power_off(board);
@@ -108,6 +119,8 @@ void qrig_power_on(board_t *board)
     board->base_clock = 0;
     board->next_turn = board->rig->now;
     board->is_on = true;
+    board->second_turn = NEVER;
+    board->starts++;
     if (is_device(board)) qrig_start_device(board);
     else start_if_ready(board);
 }
@@ -145,11 +158,11 @@ uint8_t quoring_rig_driver(const quoring_rig_t *rig)
     return QUORING_NO_NODE;
 }
 
-static void drive_until(board_t *board, uint64_t end_clock)
+static void set_timers(board_t *board)
 {
     quoring_rig_t *rig = board->rig;
-    /* A board that is ahead of the rig extends its output in the turn after its erase. */
-    board->drive_end_clock = board->erase_end > rig->now ? earlier(end_clock, board->drive_end_clock) : end_clock;
+    board->lease_end = board->next_lease_end;
+    board->drive_end_clock = board->next_drive_end_clock;
     if (!drives(board)) return;
     rig->last_drive = rig->now;
     EACH_BOARD(other, rig) {
@@ -159,14 +172,25 @@ static void drive_until(board_t *board, uint64_t end_clock)
     }
 }
 
+/* A board that is ahead of the rig extends its output when the rig has caught up with it. */
+static void drive_until(board_t *board, uint64_t end_clock)
+{
+    board->next_lease_end = qrig_time_at(board, quoring_drive_end(board->node));
+    board->next_drive_end_clock = end_clock;
+    if (board->busy_end > board->rig->now) board->drive_end_clock = earlier(end_clock, board->drive_end_clock);
+    else set_timers(board);
+}
+
 /* ---- Turns ----------------------------------------------------------------------------------- */
 
 uint64_t qrig_next_turn(const board_t *board)
 {
     if (!board->is_on || board->is_hung) return NEVER;
-    if (board->must_restart) return board->erase_end;
-    return later(earlier(board->next_turn, qrig_next_arrival(board)), board->erase_end);
+    if (board->must_restart) return board->busy_end;
+    return later(earlier(board->next_turn, qrig_next_arrival(board)), board->busy_end);
 }
+
+static uint64_t clock_now(const board_t *board) { return qrig_clock_at(board, qrig_board_time(board)); }
 
 /* Looks at a board after the library or the firmware has run, and returns whether it still runs. */
 static bool inspect(board_t *board)
@@ -176,11 +200,14 @@ static bool inspect(board_t *board)
         qrig_cut_power(board);
         return false;
     }
-    quoring_status_t status = qrig_status(board);
-    int halt = board->witness ? quoring_witness_halt(board->witness) : (int)status.halt;
+    /* A poll reads the clock, so without that the status is as it was. */
+    if (board->clock_reads > 0) board->status = qrig_status(board);
+    board->clock_reads = 0;
+    if (board->witness) board->status.halt = quoring_witness_halt(board->witness);
+    int halt = (int)board->status.halt;
     if (halt) qrig_fail(board->rig, "board %u has halted: %s.", board->id, quoring_text(halt));
-    if (!halt && board->node) qrig_check_state(board, &status);
-    if (!status.is_recovering) board->is_replaced = false;
+    if (!halt && board->node) qrig_check_state(board, &board->status);
+    if (!board->status.is_recovering) board->is_replaced = false;
     qrig_note_lease(board);
     return !halt;
 }
@@ -188,18 +215,19 @@ static bool inspect(board_t *board)
 static void run_loop(board_t *board)
 {
     quoring_rig_t *rig = board->rig;
+    bool is_second_turn = board->next_turn == board->second_turn && qrig_next_arrival(board) > rig->now;
+    if (board->busy_end == rig->now) set_timers(board);
     uint64_t next_clock = board->witness ? quoring_witness_poll(board->witness) : quoring_poll(board->node);
     if (!inspect(board)) return;
+    uint64_t end_clock = 0;
     if (board->node && rig->config.step) {
-        uint64_t end_clock = rig->config.step(rig->config.context, board->id, board->node, qrig_read_clock(board));
+        end_clock = rig->config.step(rig->config.context, board->id, board->node, clock_now(board));
         if (!inspect(board)) return;
-        drive_until(board, end_clock);
-        /* The step may have made a request, so a second turn follows at once. */
-        board->is_second_turn = !board->is_second_turn;
+        board->second_turn = is_second_turn ? NEVER : rig->now + SECOND_TURN_US;
     }
-    next_clock = earlier(next_clock, qrig_read_clock(board) + rig->config.cycle_us);
-    if (board->is_second_turn || board->erase_end > rig->now) next_clock = 0;
-    board->next_turn = later(qrig_time_at(board, next_clock), rig->now + TURN_US);
+    if (board->node) drive_until(board, end_clock);
+    next_clock = board->busy_end > rig->now ? 0 : earlier(next_clock, clock_now(board) + rig->config.cycle_us);
+    board->next_turn = later(earlier(qrig_time_at(board, next_clock), board->second_turn), rig->now + TURN_US);
 }
 
 void qrig_take_turn(board_t *board)

@@ -1,10 +1,8 @@
-/* The CAN bus and its controllers: mailboxes, arbitration, bit time and errors. */
+/* The CAN bus and its controllers: mailboxes, arbitration, bit time, and the fate of each frame.
+ * rig_errors.c has their error counters. */
 #include "rig.h"
 
 enum { MAILBOXES = 3, MAILBOXES_OF_CLUSTER = 2 };
-
-/* From the standard for CAN. */
-enum { ERROR_WEIGHT = 8, PASSIVE_ERRORS = 128, BUS_OFF_ERRORS = 256, RECOVERY_BITS = 128 * 11 };
 
 /* Counts the pause after the frame, and a tenth more for stuff bits. */
 static uint64_t duration(const quoring_can_t *can, uint8_t flags, size_t size)
@@ -63,12 +61,7 @@ static int receive_frame(void *context, quoring_can_frame_t *frame)
     return QUORING_OK;
 }
 
-static int bus_state(void *context)
-{
-    const port_t *port = context;
-    if (port->station->rig->now < port->bus_off_end) return QUORING_BUS_OFF;
-    return is_heard(port) && port->errors < PASSIVE_ERRORS ? QUORING_BUS_ACTIVE : QUORING_BUS_PASSIVE;
-}
+static int bus_state(void *port) { return qrig_bus_state(port); }
 
 quoring_can_t qrig_can_of(port_t *port)
 {
@@ -152,7 +145,7 @@ quoring_rig_origin_t quoring_rig_origin(void)
 static void pass_to_listener(board_t *station, const quoring_can_frame_t *frame, uint8_t flags)
 {
     quoring_rig_t *rig = station->rig;
-    if (station->is_hung || station->erase_end > rig->now) return;
+    if (station->is_hung || station->busy_end > rig->now) return;
     qrig_enter(station);
     if (is_device(station)) {
         if (station->device.hear) station->device.hear(station->device.context, frame, flags, qrig_read_clock(station));
@@ -206,27 +199,38 @@ static void offer_frames(port_t *port, wire_t *bus)
         if (frame->time > now || (bus->sender && rank(frame_on_bus(bus)) <= rank(frame))) continue;
         bus->sender = port;
         bus->sent_mailbox = at;
+        bus->frame_begin = now;
         bus->frame_end = now + time_on_bus(port, bus, frame);
     }
 }
 
-static void arbitrate(wire_t *bus)
+static bool wants_to_send(const port_t *port, const wire_t *bus)
 {
-    EACH_PORT(port, bus->rig) {
-        bool can_send = port->mailboxes.count && qrig_wire_of(port) == bus && is_heard(port);
-        if (can_send && !qrig_has_fault(port, QUORING_LINK_FLOODED)) offer_frames(port, bus);
-    }
+    return port->mailboxes.count && qrig_wire_of(port) == bus && is_heard(port) && !qrig_has_fault(port, QUORING_LINK_FLOODED);
 }
 
-static void count_error(port_t *port, const wire_t *bus)
+/* A passive controller that has just sent lets all others go first. */
+static void arbitrate(wire_t *bus, port_t *last_sender)
 {
-    quoring_rig_t *rig = bus->rig;
-    log_frame(bus, &BUS_ERROR, QUORING_CAN_EXTENDED);
-    port->errors += ERROR_WEIGHT;
-    if (port->errors < BUS_OFF_ERRORS) return;
-    port->errors = 0;
-    if (!is_device(port->station)) port->station->next_turn = rig->now;
-    port->bus_off_end = rig->now + (uint64_t)RECOVERY_BITS * SECOND / bus->can->bit_rate;
+    port_t *suspended = last_sender && qrig_bus_state(last_sender) != QUORING_BUS_ACTIVE ? last_sender : NULL;
+    EACH_PORT(port, bus->rig) {
+        if (port != suspended && wants_to_send(port, bus)) offer_frames(port, bus);
+    }
+    if (suspended && !bus->sender && wants_to_send(suspended, bus)) offer_frames(suspended, bus);
+}
+
+/* Lets a controller that nobody hears repeat its frame, and returns when that counts again. */
+static uint64_t send_alone(port_t *port)
+{
+    uint64_t now = port->station->rig->now;
+    const qrig_frame_t *frame = &port->mailboxes.frames[0];
+    if (frame->time > now) return frame->time;
+    if (!qrig_counts_missing_acknowledgement(port) || is_heard(port)) return NEVER;
+    if (port->next_attempt <= now) {
+        qrig_count_sending(port, FRAME_UNACKNOWLEDGED);
+        port->next_attempt = now + duration(port->wire->can, frame->flags, frame->data.size);
+    }
+    return port->next_attempt;
 }
 
 /* Returns whether the filter of a port takes a frame for the node. */
@@ -236,7 +240,14 @@ static bool is_of_cluster(const port_t *port, uint32_t id, uint8_t flags)
     return ((flags ^ can->flags) & QUORING_CAN_EXTENDED) == 0 && (id & QUORING_CAN_MASK) == can->first_id;
 }
 
-static void deliver(port_t *sender, const wire_t *bus)
+/* The receivers of a frame, and those of them that have seen an error in it. */
+typedef struct {
+    port_t *ports[MAX_STATIONS * MAX_LINKS];
+    bool has_missed[MAX_STATIONS * MAX_LINKS];
+    unsigned count;
+} audience_t;
+
+static void deliver(port_t *sender, const wire_t *bus, const audience_t *audience)
 {
     quoring_rig_t *rig = bus->rig;
     const qrig_frame_t *sent = &sender->mailboxes.frames[bus->sent_mailbox];
@@ -247,8 +258,9 @@ static void deliver(port_t *sender, const wire_t *bus)
     rig->origin = (quoring_rig_origin_t){sender->station->id, sent->token, rig->now - sent->time, late};
     qrig_drop(&sender->mailboxes, bus->sent_mailbox);
     log_frame(bus, &frame, flags);
-    EACH_PORT(receiver, rig) {
-        if (receiver == sender || !receiver->wire->can) continue;
+    for (unsigned at = 0; at < audience->count; at++) {
+        port_t *receiver = audience->ports[at];
+        if (audience->has_missed[at]) continue;
         bool is_for_node = is_of_cluster(receiver, frame.id, flags);
         if (is_for_node ? !receiver->station->memory : receiver->wire->number != QUORING_FIRST_LINK) continue;
         for (unsigned copies = qrig_copies_for(receiver, bus); copies > 0; copies--) {
@@ -258,12 +270,40 @@ static void deliver(port_t *sender, const wire_t *bus)
     }
 }
 
-/* The bad transceiver of a station is that of its first link. */
-static bool has_error(const port_t *port)
+/* The bad transceiver or receiver of a station is that of its first link. */
+static bool errs(const port_t *port, uint8_t percent)
 {
-    if (qrig_has_fault(port, QUORING_LINK_SHORTED)) return true;
-    uint8_t percent = port->wire->number == QUORING_FIRST_LINK ? port->station->error_percent : 0;
-    return percent && qrig_random(port->station->rig, 100) < percent;
+    return percent && port->wire->number == QUORING_FIRST_LINK && qrig_random(port->station->rig, 100) < percent;
+}
+
+static void gather(audience_t *audience, const port_t *sender, const wire_t *bus)
+{
+    quoring_rig_t *rig = bus->rig;
+    audience->count = 0;
+    EACH_PORT(port, rig) {
+        if (port->wire == bus && rig->now < port->bus_off_end) qrig_delay_recovery(port, bus->frame_end - bus->frame_begin);
+        if (port != sender && qrig_wire_of(port) == bus) audience->ports[audience->count++] = port;
+    }
+}
+
+/* Decides what becomes of a frame, and lets its receivers count that. */
+static frame_fate_t receive(audience_t *audience, const port_t *sender, const wire_t *bus)
+{
+    bool has_sparks = bus->number == QUORING_FIRST_LINK && bus->frame_begin < bus->rig->sparks_end;
+    bool is_bad_for_all = has_sparks || errs(sender, sender->station->error_percent);
+    bool is_damaged = is_bad_for_all, is_acknowledged = false;
+    for (unsigned at = 0; at < audience->count; at++) {
+        port_t *port = audience->ports[at];
+        bool errs_alone = !is_bad_for_all && qrig_has_bad_receiver(port->station) && errs(port, port->station->receiver_error_percent);
+        audience->has_missed[at] = errs_alone;
+        is_acknowledged |= !errs_alone;
+        if (errs_alone && qrig_flag_error(port)) is_damaged = true;
+    }
+    for (unsigned at = 0; at < audience->count; at++) {
+        if (is_damaged || audience->has_missed[at]) qrig_count_bad_reception(audience->ports[at]);
+        else qrig_count_good_reception(audience->ports[at]);
+    }
+    return is_damaged ? FRAME_DAMAGED : is_acknowledged ? FRAME_SENT : FRAME_UNACKNOWLEDGED;
 }
 
 static void end_frame(wire_t *bus)
@@ -271,25 +311,34 @@ static void end_frame(wire_t *bus)
     port_t *sender = bus->sender;
     bus->sender = NULL;
     if (qrig_wire_of(sender) != bus || !is_heard(sender)) return;
-    if (has_error(sender)) {
-        count_error(sender, bus);
+    audience_t audience;
+    frame_fate_t fate = FRAME_DAMAGED;
+    /* With a short circuit, no bit reaches the others. */
+    if (!qrig_has_fault(sender, QUORING_LINK_SHORTED)) {
+        gather(&audience, sender, bus);
+        fate = receive(&audience, sender, bus);
+    }
+    qrig_count_sending(sender, fate);
+    if (fate != FRAME_SENT) {
+        log_frame(bus, &BUS_ERROR, QUORING_CAN_EXTENDED);
         return;
     }
-    if (sender->errors) sender->errors--;
-    if (!is_device(sender->station)) sender->station->next_turn = bus->rig->now;
-    deliver(sender, bus);
+    qrig_wake(sender->station);
+    deliver(sender, bus, &audience);
 }
 
 uint64_t qrig_run_bus(wire_t *bus)
 {
     quoring_rig_t *rig = bus->rig;
+    port_t *last_sender = bus->sender;
     if (bus->sender && bus->frame_end <= rig->now) end_frame(bus);
     uint64_t next = NEVER;
     EACH_STATION(station, rig) {
         port_t *port = &station->ports[bus->number];
-        next = earlier(next, withdraw(port));
+        if (port->mailboxes.count) next = earlier(next, withdraw(port));
+        if (port->mailboxes.count && port != bus->sender) next = earlier(next, send_alone(port));
         if (port->bus_off_end > rig->now) next = earlier(next, port->bus_off_end);
     }
-    if (!bus->sender) arbitrate(bus);
+    if (!bus->sender) arbitrate(bus, last_sender);
     return bus->sender ? earlier(next, bus->frame_end) : next;
 }

@@ -4,7 +4,7 @@
 enum { MILLION = 1000000, MAX_READS_PER_TURN = 1000000 };
 
 /* An erase returns at once, and its board is ahead of the rig until the erase would have ended. */
-uint64_t qrig_board_time(const board_t *board) { return later(board->rig->now, board->erase_end); }
+uint64_t qrig_board_time(const board_t *board) { return later(board->rig->now, board->busy_end); }
 
 uint64_t qrig_clock_at(const board_t *board, uint64_t time)
 {
@@ -16,13 +16,14 @@ uint64_t qrig_clock_at(const board_t *board, uint64_t time)
 uint64_t qrig_time_at(const board_t *board, uint64_t clock)
 {
     uint64_t shown = later(clock, board->base_clock) - board->base_clock;
+    if (!board->drift_ppm) return board->base_time + shown; /* a division is slow */
     return board->base_time + shown - shown * board->drift_ppm / (MILLION + board->drift_ppm);
 }
 
 void qrig_set_drift(board_t *board, uint32_t ppm)
 {
-    /* During an erase, the board has already seen a later value. */
-    if (board->erase_end > board->rig->now) return;
+    /* A busy board has already seen a later value. */
+    if (board->busy_end > board->rig->now) return;
     board->base_clock = qrig_clock_at(board, board->rig->now);
     board->base_time = board->rig->now;
     board->drift_ppm = ppm;
@@ -41,6 +42,12 @@ uint64_t qrig_read_clock(void *context)
         qrig_exit(board->rig->failure);
     }
     return qrig_clock_at(board, qrig_board_time(board));
+}
+
+void quoring_rig_spend(uint64_t us)
+{
+    board_t *board = qrig_entered();
+    if (board) board->busy_end = qrig_board_time(board) + earlier(us, UINT32_MAX);
 }
 
 uint64_t quoring_rig_now_us(void) { return qrig_entered() ? qrig_read_clock(qrig_entered()) : 0; }

@@ -17,7 +17,7 @@ static int erase_flash(void *context, uint32_t offset)
     if (board->cuts_next_erase) qrig_tear_page(&board->chip, offset);
     int result = qrig_erase_chip(&board->chip, offset);
     /* The time is odd, because a node takes exactly 1 or 2 ms for a tick that has stood still. */
-    if (result == QUORING_OK) board->erase_end = qrig_board_time(board) + (board->rig->config.erase_us | 1);
+    if (result == QUORING_OK) board->busy_end = qrig_board_time(board) + (board->rig->config.erase_us | 1);
     return result;
 }
 

@@ -176,8 +176,8 @@ __attribute__((noinline, no_sanitize_address))
 #endif
 static void soil_stack(uint8_t value)
 {
-    volatile uint8_t bytes[STACK_BYTES];
-    for (size_t at = 0; at < sizeof bytes; at++) bytes[at] = value;
+    volatile uint64_t words[STACK_BYTES / sizeof(uint64_t)];
+    for (size_t at = 0; at < sizeof words / sizeof *words; at++) words[at] = value * 0x0101010101010101u;
 }
 
 static size_t apply(void *context, const void *command, size_t size, uint8_t response[QUORING_RESPONSE_LIMIT])

@@ -22,6 +22,7 @@ board_t *qrig_unhealthy_board(quoring_rig_t *rig)
     board_t *leader = qrig_leader(rig);
     EACH_BOARD(board, rig) {
         if (!leader || !board->memory || board->is_unplugged || board->is_hung || board->error_percent) return board;
+        if (qrig_has_bad_receiver(board)) return board;
         quoring_status_t status = qrig_status(board);
         if (is_member(board, leader) && (status.is_recovering || status.leader != leader->id)) return board;
     }
@@ -97,13 +98,15 @@ static void check_restart(quoring_rig_t *rig)
 
 const char *quoring_rig_finish(quoring_rig_t *rig)
 {
-    if (rig->failure[0]) return rig->failure;
+    if (quoring_rig_verdict(rig).failure) return rig->failure;
     qrig_set_faults(rig, 0);
+    rig->sparks_end = rig->sensor_end = rig->lag_end = 0;
     EACH_WIRE(wire, rig) quoring_rig_link(rig, wire->number, QUORING_NO_NODE, QUORING_LINK_WORKS);
     EACH_STATION(station, rig) {
         quoring_rig_plug(rig, station->id, true);
         quoring_rig_hang(rig, station->id, false);
         quoring_rig_transceiver(rig, station->id, 0);
+        station->receiver_end = station->sensor_end = 0;
         if (!station->is_on) qrig_power_on(station);
     }
     rig->next_operation = NEVER;
