@@ -1,0 +1,193 @@
+/* The machine that the judge tries: its boards with their firmware, and an actuator. */
+#include "judge.h"
+#include "quoring_witness.h"
+#include "rig_parts.h"
+
+/* These times are scaled. */
+enum { USUAL_TIMEOUT_US = 500 * MS, CYCLE_US = 20 * MS, FIT_US = 200 * MS, SLOW_APPLY_US = 5 * MS };
+enum { BETWEEN_COMMANDS_US = 200 * MS, BETWEEN_FRAMES_US = 100 * MS };
+
+enum { ACTUATOR_ID = 0x202, GATEWAY_US = 2 * MS };
+
+/* The timeouts and takeovers are those of `quoring bound --lease --round-trip 20ms --write 2ms`,
+ * rounded up. The first chip has those of the guide for 250 kbit/s, which allow a tenth more. */
+static const chip_t CHIPS[] = {
+    {"STM32G0", 40 * MS, 2048, 8, 30, 4096, 500 * MS, 1200 * MS, 1700 * MS},
+    {"FRAM", 0, 2048, 8, 30, 4096, 300 * MS, 600 * MS, 910 * MS},
+    {"nRF52", 85 * MS, 4096, 4, 15, 4096, 700 * MS, 1700 * MS, 2400 * MS},
+    {"RP2040", 400 * MS, 4096, 4, 10, 4096, 2300 * MS, 5700 * MS, 8300 * MS},
+    {"STM32F4", 1000 * MS, 128 * 1024, 4, 3, 256, 5300 * MS, 13400 * MS, 19200 * MS},
+};
+enum { CHIP_COUNT = sizeof CHIPS / sizeof *CHIPS };
+
+machine_t machine;
+
+/* Each board has its own copy of these two. The first is the replicated state. */
+static uint64_t commands, next_check_us;
+
+static uint64_t next_command_us, next_frame_us;
+static uint32_t highest_token;
+
+uint64_t scaled(uint64_t us) { return us * machine.chip->timeout_us / USUAL_TIMEOUT_US; }
+uint64_t cycle_us(void) { return scaled(CYCLE_US); }
+
+/* ---- The firmware ---------------------------------------------------------------------------- */
+
+static size_t apply(void *context, const void *command, size_t size, uint8_t *response)
+{
+    (void)context, (void)command, (void)size, (void)response;
+    commands++;
+    if (machine.applies_slowly) quoring_rig_spend(scaled(SLOW_APPLY_US));
+    return 0;
+}
+
+static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *config)
+{
+    (void)context, (void)firmware;
+    const chip_t *chip = machine.chip;
+    use_library(id, machine.is_updated[id] ? TESTED : machine.libraries[id]);
+    config->frame = 128;
+    config->election_timeout_us = chip->timeout_us;
+    config->lease_drift_ppm = 200;
+    config->key = machine.has_key ? (const uint8_t *)"key of the judge" : NULL;
+    config->snapshot_after = chip->snapshot_after;
+    config->flash.page_size = chip->page_size;
+    config->flash.word_size = chip->word_size;
+    config->flash.log_pages = chip->log_pages;
+    config->flash.overwrites = chip->erase_us == 0;
+    config->app = (quoring_app_t){.apply = apply, .state = &commands, .state_size = sizeof commands};
+    quoring_witness_option_t witness = {.option.size = sizeof witness, .id = WITNESS};
+    if (machine.has_witness) quoring_add_witness(config, &witness);
+}
+
+static void started(void *context, uint8_t id, quoring_t *node)
+{
+    (void)context, (void)id;
+    if (machine.sets_fitness) quoring_fit_until(node, 0);
+    if (machine.preferred != QUORING_NO_NODE) quoring_prefer_leader(node, machine.preferred);
+}
+
+/* A board sees a broken actuator from the moment at which it drives until another board does. */
+static bool passes_checks(uint8_t id)
+{
+    bool sees_broken_actuator = machine.is_actuator_broken && id == machine.last_driver;
+    return !sees_broken_actuator && !machine.sees_failed_sensor[id];
+}
+
+static void drive(quoring_t *node)
+{
+    uint64_t now = quoring_rig_time_us(machine.rig);
+    if (now >= next_command_us) {
+        next_command_us = now + scaled(BETWEEN_COMMANDS_US);
+        quoring_forget(node, quoring_submit(node, &now, sizeof now));
+    }
+    if (!machine.sends_frames || now < next_frame_us) return;
+    const quoring_can_frame_t frame = {.id = ACTUATOR_ID, .size = 2};
+    if (quoring_rig_send_until(&frame, 0, quoring_drive_end(node)) == QUORING_OK) next_frame_us = now + scaled(BETWEEN_FRAMES_US);
+}
+
+static void trace_events(uint8_t id, quoring_t *node)
+{
+    double seconds = (double)quoring_rig_time_us(machine.rig) / SECOND;
+    quoring_event_t event;
+    while (quoring_event(node, &event) == QUORING_OK) {
+        fprintf(machine.trace, "%8.3f  board %u: %s (%llu)\n", seconds, id, quoring_event_text(event.exact_type),
+                (unsigned long long)event.number);
+    }
+}
+
+static uint64_t step(void *context, uint8_t id, quoring_t *node, uint64_t now_us)
+{
+    (void)context;
+    if (machine.trace) trace_events(id, node);
+    if (quoring_may_drive(node, now_us)) {
+        machine.last_driver = id;
+        drive(node);
+    }
+    if (machine.sets_fitness && now_us >= next_check_us && passes_checks(id)) {
+        quoring_fit_until(node, now_us + scaled(FIT_US));
+        next_check_us = now_us + cycle_us() / 4;
+    }
+    return quoring_drive_end(node);
+}
+
+/* The actuator obeys each frame, so none may come late, or after one of a later holder. */
+static void hear_in_actuator(void *context, const quoring_can_frame_t *frame, uint8_t flags, uint64_t now_us)
+{
+    (void)context, (void)frame, (void)flags;
+    quoring_rig_origin_t origin = quoring_rig_origin();
+    if (origin.token != 0 && origin.token >= highest_token && origin.late_us == 0) {
+        highest_token = origin.token;
+        machine.good_frames++;
+        return;
+    }
+    machine.bad_frames++;
+    if (!machine.trace) return;
+    fprintf(machine.trace, "%8.3f  RULE G IS BROKEN: a frame of board %u is %llu us late, with token %u after %u\n",
+            (double)now_us / SECOND, origin.sender, (unsigned long long)origin.late_us, origin.token, highest_token);
+}
+
+/* ---- The machine ----------------------------------------------------------------------------- */
+
+static bool one_in(uint64_t *stream, unsigned count) { return qrig_draw(stream, count) == 0; }
+
+void draw_machine(uint64_t *stream)
+{
+    quoring_rig_free(machine.rig);
+    machine = (machine_t){.last_driver = QUORING_NO_NODE};
+    machine.chip = one_in(stream, 3) ? &CHIPS[1 + qrig_draw(stream, CHIP_COUNT - 1)] : &CHIPS[0];
+    machine.boards = one_in(stream, 4) ? 5 : 3;
+    machine.has_witness = machine.boards == 3 && one_in(stream, 3);
+    if (one_in(stream, 3)) machine.links = one_in(stream, 2) ? TWO_BUSES : BUS_AND_GATEWAY;
+    machine.preferred = one_in(stream, 4) ? (uint8_t)qrig_draw(stream, 2) : QUORING_NO_NODE;
+    machine.sets_fitness = !one_in(stream, 4);
+    machine.applies_slowly = one_in(stream, 4);
+    machine.has_key = one_in(stream, 4);
+    machine.sends_frames = one_in(stream, 2);
+}
+
+bool needs_more_than_0_1_2(void) { return machine.links != ONE_BUS || machine.preferred != QUORING_NO_NODE; }
+
+void mix_libraries(uint64_t *stream)
+{
+    unsigned old_boards = 1 + qrig_draw(stream, (1u << machine.boards) - 2);
+    machine.is_mixed = true;
+    machine.sends_frames = true;
+    for (uint8_t id = 0; id < machine.boards; id++) {
+        if (!(old_boards >> id & 1)) continue;
+        machine.libraries[id] = needs_more_than_0_1_2() || one_in(stream, 2) ? RELEASE_0_1_3 : RELEASE_0_1_2;
+    }
+}
+
+void build_machine(uint64_t seed, FILE *trace)
+{
+    quoring_rig_config_t config = {
+        .size = sizeof config, .seed = seed, .nodes = machine.boards,
+        .can = {.first_id = 0x680, .bit_rate = 500000, .keeps_order = true},
+        .erase_us = machine.chip->erase_us, .cycle_us = (uint32_t)cycle_us(),
+        .boot = boot, .started = started, .step = step,
+    };
+    if (machine.links == TWO_BUSES) config.second_can = config.can;
+    if (machine.links == BUS_AND_GATEWAY) config.second_gateway_us = GATEWAY_US;
+    machine.rig = quoring_rig_new(&config);
+    machine.trace = trace;
+    next_command_us = next_frame_us = highest_token = 0;
+    QUORING_RIG_VARIABLE(machine.rig, commands);
+    QUORING_RIG_VARIABLE(machine.rig, next_check_us);
+    quoring_rig_device_t actuator = {.cycle_us = 60 * SECOND, .hear = hear_in_actuator};
+    if (machine.sends_frames) quoring_rig_add_device(machine.rig, &actuator);
+}
+
+void print_machine(void)
+{
+    printf("%s, %s", machine.has_witness ? "witness" : machine.boards == 5 ? "five" : "three", machine.chip->name);
+    if (machine.links != ONE_BUS) printf(machine.links == TWO_BUSES ? ", two buses" : ", gateway");
+    if (machine.preferred != QUORING_NO_NODE) printf(", prefers %u", machine.preferred);
+    if (!machine.sets_fitness) printf(", no fit_until");
+    if (machine.applies_slowly) printf(", slow apply");
+    if (machine.has_key) printf(", key");
+    if (machine.sends_frames) printf(", frames");
+    for (uint8_t id = 0; id < machine.boards; id++) {
+        if (machine.libraries[id] != TESTED) printf(", board %u has %s", id, LIBRARY_NAMES[machine.libraries[id]]);
+    }
+}

@@ -1,0 +1,140 @@
+/* The judge of the output. Each seed draws a machine and its troubles, and the oracle of the rig
+ * judges the run by the rules A to F of quoring_test.h. The judge adds two rules:
+ *
+ *  G. The actuator gets no frame after the end of its lease, or after one with a higher token.
+ *  H. The rig finds nothing else, such as states that differ.
+ *
+ * `tests/c/check` builds and runs it, and says how to choose seeds and libraries.
+ * usage: judge FOLDER FIRST COUNT, or judge FOLDER SEED trace */
+#include <stdlib.h>
+#include <string.h>
+
+#include "judge.h"
+#include "rig_parts.h"
+
+#define RULE(letter) (1u << ((letter) - 'A'))
+
+enum { RULES = 8 };
+
+/* A node of a release keeps the guarantees, but may cost more time without a driver. */
+enum { RULES_OF_MIXED_VERSIONS = RULE('A') | RULE('E') | RULE('G') | RULE('H') };
+
+/* The table has a row for each kind of trouble, and then these. */
+enum { SEVERAL = KINDS, MIXED, ALL, ROWS };
+
+typedef struct {
+    unsigned runs, failed, broken[RULES];
+    double time, off, needless_off; /* in election timeouts, so that all chips weigh the same */
+} row_t;
+
+/* ---- One run --------------------------------------------------------------------------------- */
+
+static void draw_run(uint64_t seed)
+{
+    uint64_t stream = seed * 0x2545F4914F6CDD1Du;
+    draw_machine(&stream);
+    draw_troubles(&stream);
+    /* A restarted node of 0.1.3 halts at its own late messages, whatever its peers do. */
+    if (qrig_draw(&stream, 10) == 0 && !has_trouble(LAGGING_GATEWAY)) mix_libraries(&stream);
+}
+
+static quoring_rig_verdict_t run(uint64_t seed, FILE *trace)
+{
+    build_machine(seed, trace);
+    quoring_rig_t *rig = machine.rig;
+    const char *stop = quoring_rig_run(rig, calm_start_us(), 0);
+    if (!stop && machine.last_driver == QUORING_NO_NODE) {
+        return (quoring_rig_verdict_t){.failure = "nobody drives after the first start", .broken = RULE('H')};
+    }
+    uint64_t takeover_us = machine.has_witness ? machine.chip->takeover_with_witness_us : machine.chip->takeover_us;
+    quoring_rig_judge(rig, takeover_us, machine.preferred, trace);
+    stop = suffer_troubles();
+    quoring_rig_verdict_t verdict = quoring_rig_verdict(rig);
+    if (stop && !(verdict.broken & (RULE('A') | RULE('E')))) verdict.broken |= RULE('H');
+    if (machine.sends_frames && (machine.bad_frames || !machine.good_frames)) verdict.broken |= RULE('G');
+    if (machine.is_mixed) verdict.broken &= RULES_OF_MIXED_VERSIONS;
+    verdict.failure = stop;
+    return verdict;
+}
+
+static void print_verdict(const quoring_rig_verdict_t *verdict)
+{
+    printf("%u gaps, %.1f s off; %s", verdict->gaps, (double)verdict->needless_off_us / SECOND, verdict->broken ? "fails " : "holds");
+    for (char rule = 'A'; rule < 'A' + RULES; rule++) {
+        if (verdict->broken & RULE(rule)) putchar(rule);
+    }
+    if (verdict->failure) printf("\n  %s", verdict->failure);
+}
+
+static void print_run(uint64_t seed, const quoring_rig_verdict_t *verdict)
+{
+    printf("seed %llu: ", (unsigned long long)seed);
+    print_machine();
+    printf("; ");
+    print_troubles();
+    printf("; ");
+    print_verdict(verdict);
+    printf("\n");
+    fflush(stdout);
+}
+
+/* ---- The table ------------------------------------------------------------------------------- */
+
+static void add_run(row_t *row, const quoring_rig_verdict_t *verdict)
+{
+    row->runs++;
+    row->failed += verdict->broken != 0;
+    for (int rule = 0; rule < RULES; rule++) row->broken[rule] += verdict->broken >> rule & 1;
+    row->time += (double)quoring_rig_time_us(machine.rig) / machine.chip->timeout_us;
+    row->off += (double)verdict->off_us / machine.chip->timeout_us;
+    row->needless_off += (double)verdict->needless_off_us / machine.chip->timeout_us;
+}
+
+static void print_row(const char *name, const row_t *row)
+{
+    printf("| %-15s | %4u | %7u | %5.2f | %10.2f |", name, row->runs, row->failed, 100 * row->off / row->time,
+           100 * row->needless_off / row->time);
+    for (int rule = 0; rule < RULES; rule++) {
+        if (row->broken[rule]) printf(" %c: %u", 'A' + rule, row->broken[rule]);
+    }
+    printf(" |\n");
+}
+
+static void print_table(const row_t rows[ROWS])
+{
+    static const char *const names[] = {"two or three", "mixed versions", "all"};
+    printf("| trouble         | runs | failing | %% off | %% needless | broken rules |\n");
+    printf("|-----------------|-----:|--------:|------:|-----------:|--------------|\n");
+    for (int at = 0; at < ROWS; at++) {
+        if (rows[at].runs) print_row(at < KINDS ? name_of((kind_t)at) : names[at - KINDS], &rows[at]);
+    }
+}
+
+int main(int count, char **words)
+{
+    if (count != 4) {
+        fprintf(stderr, "usage: judge FOLDER FIRST COUNT, or judge FOLDER SEED trace\n");
+        return 2;
+    }
+    load_libraries(words[1]);
+    FILE *trace = strcmp(words[3], "trace") == 0 ? stdout : NULL;
+    uint64_t first = strtoull(words[2], NULL, 10), seeds = trace ? 1 : strtoull(words[3], NULL, 10);
+    bool is_like_0_1_2 = quoring_version() < 103 || getenv("LIKE_0_1_2");
+    row_t rows[ROWS] = {{0}};
+    for (uint64_t seed = first; seed - first < seeds; seed++) {
+        draw_run(seed);
+        if (is_like_0_1_2 && needs_more_than_0_1_2()) continue;
+        quoring_rig_verdict_t verdict = run(seed, trace);
+        if (verdict.broken || trace) print_run(seed, &verdict);
+        add_run(&rows[machine.is_mixed ? MIXED : (int)only_trouble()], &verdict);
+        add_run(&rows[ALL], &verdict);
+    }
+    quoring_rig_free(machine.rig);
+    if (!rows[ALL].runs) {
+        fprintf(stderr, "nothing has run: there are no seeds, or 0.1.2 lacks what their machines need\n");
+        return 2;
+    }
+    if (!trace) print_table(rows);
+    if (!trace && rows[ALL].failed) printf("To see a run: SEEDS='NUMBER trace' tests/c/check judge\n");
+    return rows[ALL].failed > 0;
+}
