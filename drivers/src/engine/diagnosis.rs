@@ -120,7 +120,7 @@ impl Diagnosis {
         self.lasts = 1;
         // On a busy cluster, each look may find some follower an entry behind.
         let is_normal = present.cause == Cause::CATCHING_UP;
-        // Those tell whose fault the errors are.
+        // These causes help to find whose fault the errors on the bus are.
         let has_detail = matches!(self.last.cause, Cause::WAS_BUS_OFF | Cause::LOST_MESSAGES);
         if !(is_normal || present.cause == Cause::BUS_ERRORS && has_detail) {
             let before = if present.cause == self.last.cause { self.count } else { 0 };

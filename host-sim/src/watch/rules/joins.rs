@@ -1,7 +1,7 @@
 //! Nodes that join the bus again, and two nodes with one id.
 //!
-//! A node joins after a start and after a long bus-off. A start draws a new instance number, and so does a
-//! recovery. But only a second node brings an earlier number back.
+//! A node joins after a start and after a long bus-off. A start draws a new instance number, and so
+//! does a recovery. But only a second node brings an earlier number back.
 
 use quoring::transport::can::{Gist, Heard};
 

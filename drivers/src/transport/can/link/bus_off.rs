@@ -11,7 +11,7 @@
 //! ```
 //!
 //! From (2) on, it drops all messages: a late heartbeat would only delay the next election. The
-//! time for (2) runs across recoveries, because on a shorted bus a controller recovers all the time.
+//! time for (2) runs across recoveries, because a controller on a shorted bus keeps recovering.
 
 use quoring_core::{Duration, Instant};
 
@@ -19,12 +19,15 @@ use super::status::count;
 use super::{CanLink, HELLO_INTERVAL};
 use crate::transport::can::BusState;
 
+/// For how many received frames a node remembers that its controller was error passive or worse.
+const FRAMES_AFTER_ERRORS: u8 = 64;
+
 impl CanLink<'_> {
     /// Follows the controller off the bus and back.
     pub(super) fn follow_bus(&mut self, now: Instant, bus: BusState) {
         let before = core::mem::replace(&mut self.status.bus, bus);
         if bus != BusState::Active {
-            self.has_errors_until = now + self.election_timeout;
+            self.frames_after_errors = FRAMES_AFTER_ERRORS;
             // The first node that starts becomes error passive only because it is alone.
             if before == BusState::Active && self.has_peers(now) {
                 count(&mut self.bus_errors);
@@ -35,8 +38,7 @@ impl CanLink<'_> {
                 count(&mut self.status.bus_offs);
                 self.id_watch.interrupt();
             }
-            let since = *self.held_up_since.get_or_insert(now);
-            if !self.has_left_bus && now >= since + Duration(self.election_timeout.0 / 2) {
+            if self.hold_up(now).0 >= self.election_timeout.0 / 2 && !self.has_left_bus {
                 self.leave_bus(now);
             }
         } else if core::mem::take(&mut self.has_left_bus) {
@@ -48,6 +50,12 @@ impl CanLink<'_> {
         }
     }
 
+    /// Notes that the controller takes no frame, and returns for how long it has taken none.
+    #[inline(never)]
+    pub(super) fn hold_up(&mut self, now: Instant) -> Duration {
+        now - *self.held_up_since.get_or_insert(now)
+    }
+
     /// Returns whether frames must wait for the end of bus-off. A port may drop them until then.
     pub(super) fn waits_for_recovery(&self) -> bool {
         self.status.bus == BusState::Off && !self.has_left_bus
@@ -55,8 +63,8 @@ impl CanLink<'_> {
 
     /// Returns whether the controller has lately been error passive or worse. It then misses frames
     /// at any pace, and longer pauses would only slow the healthy nodes.
-    pub(super) fn has_errors(&self, now: Instant) -> bool {
-        now < self.has_errors_until
+    pub(super) const fn has_errors(&self) -> bool {
+        self.frames_after_errors > 0
     }
 
     fn leave_bus(&mut self, now: Instant) {
