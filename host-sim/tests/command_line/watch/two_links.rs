@@ -69,11 +69,8 @@ fn plant(machine: &TwoBuses, fault: Fault, side: usize, place: usize) -> Vec<Str
         }
         Fault::BadTransceiver => {
             bus.controller(place).bad_frames = 2;
-            of_node(&[
-                "node # joins the bus again",
-                "node # has restarted, or was bus-off",
-                "bus errors come with the frames of node #",
-            ])
+            // A frame of the leader can overtake the repeat of a destroyed one, and hide its sender.
+            of_node(&["bus errors come with the frames of node #", "the adapter reports errors"])
         }
         Fault::DeafReceiver => {
             bus.controller(place).filter = Some(Box::new(|_| false));
@@ -108,12 +105,9 @@ impl Fault {
     fn is_named(self, found: &[&str], link: &str, expected: &[String]) -> bool {
         let says = |finding: &str, words: &str| finding.starts_with(&format!("On {link}, {words}"));
         let is_expected = |finding: &&str| expected.iter().any(|words| says(finding, words));
-        if self != Self::BadTransceiver {
-            return found.len() == 1 && is_expected(&found[0]);
-        }
-        // Its errors and its bus-offs may each get a finding, as they do on a single bus.
-        let is_about_errors = |finding| says(finding, "the adapter reports errors");
-        found.iter().any(is_expected) && found.iter().all(|finding| is_expected(finding) || is_about_errors(finding))
+        // Errors may get one finding before their sender stands out, and one after.
+        let most = if self == Self::BadTransceiver { 2 } else { 1 };
+        (1..=most).contains(&found.len()) && found.iter().all(is_expected)
     }
 }
 
