@@ -106,6 +106,7 @@ pub enum RecoveredRecord {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
+#[repr(u32)] // With a tag of one byte, a chip would pass the error on byte by byte.
 pub enum RecoveryError {
     /// The record is damaged, or of another cluster.
     Record(RecordError),

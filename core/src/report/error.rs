@@ -9,6 +9,7 @@ use crate::base::types::{NodeId, Rejection};
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
+#[repr(u32)] // With a tag of one byte, a chip would pass the error on byte by byte.
 pub enum Refused {
     /// Another node leads. Send the request to that node.
     NotLeader {

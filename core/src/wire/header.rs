@@ -45,6 +45,7 @@ pub(crate) struct Sender {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
+#[repr(u32)] // With a tag of one byte, a chip would pass the error on byte by byte.
 pub enum FrameError {
     /// The frame has the wrong length for its kind.
     Length,
