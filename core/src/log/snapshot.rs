@@ -35,7 +35,6 @@ impl Snapshot {
     }
 
     /// Returns the last entry that a snapshot covers, or the position before the first entry.
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn covered(snapshot: Option<&Self>) -> &EntryId {
         snapshot.map_or(&EntryId::ZERO, |snapshot| &snapshot.last)
     }

@@ -72,6 +72,7 @@ impl TermCache {
     }
 
     /// Becomes equal to `other`. A clone would pass through the stack.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn copy_from(&mut self, other: &Self) {
         self.newest = other.newest;
         self.looked_up = other.looked_up;
@@ -120,6 +121,7 @@ impl TermCache {
     }
 
     /// Returns whether entry `index` is a provisional no-op; `None` if its run was forgotten.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn is_provisional(&self, index: LogIndex) -> Option<bool> {
         let run = if index >= self.newest.first { &self.newest } else { self.older_run(index)? };
         Some(run.provisional > 0 && run.first == index)

@@ -24,10 +24,17 @@ impl Clock for EmbassyClock {
     }
 
     async fn sleep_until(&self, deadline: Instant) {
-        // An expired timer would still cost one more poll of the task.
-        if self.now() < deadline {
-            Timer::at(embassy_time::Instant::from_ticks(RATE.ticks(deadline))).await;
+        if let Some(timer) = self.timer(deadline) {
+            timer.await;
         }
+    }
+}
+
+impl EmbassyClock {
+    /// Returns a timer, unless the deadline has passed: that would cost one more poll of the task.
+    #[inline(never)] // A node sleeps in five places.
+    fn timer(self, deadline: Instant) -> Option<Timer> {
+        (self.now() < deadline).then(|| Timer::at(embassy_time::Instant::from_ticks(RATE.ticks(deadline))))
     }
 }
 

@@ -139,6 +139,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     }
 
     /// Returns whether a new page can be begun while another one remains for a merge.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(super) fn can_open(&self) -> bool {
         self.pages.available() >= 2 && self.sequence < u32::MAX
     }

@@ -79,6 +79,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     }
 
     /// Returns a range of the medium that was loaded last.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn loaded(&self, at: u32, length: u32) -> &[u8] {
         self.buffer.as_ref().get(self.place(at, length)).unwrap_or_default()
     }
@@ -251,6 +252,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     }
 
     /// Appends a byte `count` times.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(super) fn push_repeated(&mut self, byte: u8, count: u32) -> Result<(), M::Error> {
         for _ in 0..count {
             self.push(&Aligned([byte]))?;

@@ -118,6 +118,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         Ok(self.continue_with(None))
     }
 
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(super) fn step_begin_snapshot(&mut self, last: EntryId) -> Step<Failure<M::Error>> {
         let wipe = if self.progress.stage == Stage::New { self.snapshots.begin(&mut self.io, last)? } else { None };
         Ok(self.continue_with(wipe))

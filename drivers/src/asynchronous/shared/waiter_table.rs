@@ -223,11 +223,13 @@ impl WakeSet {
         self.0 = if value { self.0 | bit.0 } else { self.0 & !bit.0 };
     }
 
-    /// Returns the first slot of a set that is not empty.
+    /// Removes the first slot of a set that is not empty, and returns it.
     // Inlined, it takes a dozen instructions in ten places.
     #[cfg_attr(target_pointer_width = "32", inline(never))]
-    const fn first(self) -> usize {
-        self.0.trailing_zeros() as usize
+    const fn take_first(&mut self) -> usize {
+        let slot = self.0.trailing_zeros() as usize;
+        self.0 &= self.0.wrapping_sub(1);
+        slot
     }
 
     /// Returns the last slot of the set.
@@ -246,11 +248,6 @@ impl Iterator for WakeSet {
     type Item = usize;
 
     fn next(&mut self) -> Option<usize> {
-        if self.0 == 0 {
-            return None;
-        }
-        let slot = self.first();
-        self.0 &= self.0 - 1;
-        Some(slot)
+        (self.0 != 0).then(|| self.take_first())
     }
 }

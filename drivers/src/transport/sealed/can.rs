@@ -73,6 +73,7 @@ impl<'b, M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> SealedCa
 }
 
 /// Returns the tag that a message and its number must have in the session with its sender.
+#[cfg_attr(target_pointer_width = "32", inline(never))]
 pub(super) fn tag_of<const PEERS: usize>(
     state: &Mutex<impl RawMutex, RefCell<SealedState<PEERS>>>,
     mac: &impl Mac,

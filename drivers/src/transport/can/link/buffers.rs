@@ -86,6 +86,7 @@ impl PeerBytes<'_> {
         self.bytes.get(self.middle(peer)..self.start(peer + 1)).unwrap_or_default()
     }
 
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn outbox_mut(&mut self, peer: usize) -> &mut [u8] {
         let range = self.middle(peer)..self.start(peer + 1);
         self.bytes.get_mut(range).unwrap_or_default()
