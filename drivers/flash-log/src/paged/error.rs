@@ -11,6 +11,7 @@ use super::format::Owner;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
+#[repr(u32)] // With a tag of one byte, a chip would pass the error on byte by byte.
 pub enum Error<E> {
     /// The medium failed.
     Medium(E),
