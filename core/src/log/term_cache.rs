@@ -72,7 +72,6 @@ impl TermCache {
     }
 
     /// Becomes equal to `other`. A clone would pass through the stack.
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn copy_from(&mut self, other: &Self) {
         self.newest = other.newest;
         self.looked_up = other.looked_up;

@@ -61,7 +61,6 @@ pub(crate) struct Output {
 
 impl Output {
     /// Returns the state of a node that starts with a log up to `last`.
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn new(config: &Config, last: LogIndex) -> Self {
         Self {
             lease: Lease::default(),

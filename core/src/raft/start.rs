@@ -123,7 +123,6 @@ impl<'a> Raft<'a> {
     }
 
     /// Gives each peer its element of `peers`.
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn assign_peers(&mut self) {
         for (number, (node, peer)) in (1..).zip(self.config.peers().iter().zip(self.peers.iter_mut())) {
             // Discard what was scheduled before a restart.
@@ -135,7 +134,6 @@ impl<'a> Raft<'a> {
     }
 
     /// Starts the timers, and the recovery if the node needs one.
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn begin(&mut self) {
         let is_voter = self.state.hard.is_voter;
         let has_bootstrap_id = self.state.envelope.bootstrap_id > 0;

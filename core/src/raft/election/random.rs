@@ -7,7 +7,6 @@ use crate::base::types::NodeId;
 pub(crate) struct Random(u64);
 
 impl Random {
-    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn new(seed: u64, node: NodeId) -> Self {
         // Mix in the node id, so that nodes with equal seeds draw different timeouts (the finalizer
         // of splitmix64).
