@@ -4,8 +4,10 @@
 #[cfg(feature = "time")]
 use quoring_ring::{Header, Kind};
 
+#[cfg(feature = "time")]
+use crate::base::bytes::u64_at;
 #[cfg(feature = "versions")]
-use crate::base::bytes::{put_u32, put_u64};
+use crate::base::bytes::{put_u32, put_u64, u32_at};
 use crate::base::capabilities::Capabilities;
 #[cfg(feature = "time")]
 use crate::base::types::{Duration, Timestamp};
@@ -49,7 +51,7 @@ impl LogState {
     pub fn add_capabilities(&mut self, payload: &[u8]) {
         // A longer payload is that of a new generation.
         if let Ok(bits) = <&[u8; 4]>::try_from(payload) {
-            self.capabilities = self.capabilities.union(Capabilities::from_bits(u32::from_le_bytes(*bits)));
+            self.capabilities = self.capabilities.union(Capabilities::from_bits(u32_at::<0, _>(bits)));
         }
     }
 
@@ -58,7 +60,7 @@ impl LogState {
     pub fn advance_time(&mut self, header: &Header, payload: &[u8]) {
         match payload.first_chunk() {
             Some(time) if header.kind == Kind::Time => {
-                self.time = self.time.max(Timestamp(u64::from_le_bytes(*time)));
+                self.time = self.time.max(Timestamp(u64_at::<0, 8>(time)));
             }
             _ => self.time = self.time + Duration::of_stamp(header.flags),
         }

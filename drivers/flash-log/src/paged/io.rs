@@ -6,7 +6,7 @@ use core::ops::Range;
 use super::batch::NewBatch;
 use super::buffers::{Aligned, Buffers};
 use super::error::Error;
-use super::format::{Format, HEADER};
+use super::format::{Format, HEADER, field};
 use super::headers::PageHeader;
 use super::mend::Corrections;
 use super::operation::{Erase, Operation};
@@ -173,7 +173,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
 
     /// Reads a field of 4 bytes; `None` if it is unreadable.
     pub(super) fn field(&mut self, at: u32) -> Result<Option<u32>, M::Error> {
-        Ok(self.array(at)?.map(|bytes| u32::from_le_bytes(*bytes)))
+        Ok(self.array::<4>(at)?.map(|bytes| field(bytes, 0)))
     }
 
     /// Continues the checksum `sum` over a range; `None` if the range is unreadable.

@@ -161,7 +161,7 @@ impl LiveRecords {
     /// Returns the current position, so that a later read of `next` can continue here.
     pub(super) const fn position(&self, next: LogIndex) -> ReadPosition {
         let RecordCursor { scan, at, end, .. } = self.cursor;
-        let count = self.limit.0.saturating_sub(next.0);
+        let count = self.limit.since(next);
         let count = if count < u32::MAX as u64 { count as u32 } else { u32::MAX };
         ReadPosition { next, count, scan_offset: scan.at, at, end, batch: scan.number, page: scan.page() as u16 }
     }

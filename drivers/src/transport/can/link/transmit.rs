@@ -13,6 +13,7 @@ use crate::transport::can::CanFrame;
 use crate::transport::can::codec::cursor::Cursor;
 use crate::transport::can::codec::format::{Greeting, MessageHead};
 use crate::transport::can::codec::layout::{CommonPart, MessageKind, TERM, is_commit_only, repeated_part};
+use crate::transport::can::codec::read_word;
 use crate::transport::can::codec::segments::MESSAGE_OFFSET;
 use crate::transport::can::codec::tags::{Unsealed, is_sealed_hello};
 
@@ -151,9 +152,8 @@ impl CanLink<'_> {
         let peer = self.peers.get(index)?;
         let (payload, frame) = peer.outbox.get(self.bytes.outbox(index), 0)?;
         if payload == Payload::Fragment {
-            if let Some((&[a, b, c, d, is_extended], data)) = frame.split_first_chunk() {
-                self.ready =
-                    config::id(u32::from_le_bytes([a, b, c, d]), is_extended != 0).map(|id| CanFrame::new(id, data));
+            if let Some(([id @ .., is_extended], data)) = frame.split_first_chunk::<5>() {
+                self.ready = config::id(read_word(id), *is_extended != 0).map(|id| CanFrame::new(id, data));
             }
             return self.remove_first(index);
         }
