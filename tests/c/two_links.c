@@ -402,6 +402,9 @@ int main(int count, char **words)
     a_stranger_silences_only_its_own_bus();
     for (uint8_t id = 0; id < NODES; id++) both_controllers_on_one_bus_are_reported(TWO_BUSES, id, id);
     both_controllers_on_one_bus_are_reported(TWO_BUSES, ALL, 1);
+    both_controllers_on_one_bus_are_reported(TWO_BUSES, 1, 15);
+    both_controllers_on_one_bus_are_reported(TWO_BUSES, 2, 29);
+    both_controllers_on_one_bus_are_reported(TWO_BUSES, ALL, 29);
     both_controllers_on_one_bus_are_reported(SHORT_TAGS, 1, 2);
     a_leader_with_a_bad_transceiver_keeps_the_output();
     a_cluster_gets_its_second_link_board_by_board(TWO_BUSES);

@@ -45,6 +45,7 @@ use self::lease::Lease;
 use self::record::Record;
 use crate::base::types::{Instant, LogIndex};
 use crate::config::Config;
+use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::report::event::Role;
 
@@ -96,6 +97,8 @@ impl Raft<'_> {
         assert!(published <= lease.driven_until(), "a handover would not wait for the output lease");
         assert!(published <= self.fit_until(), "the output lease outlasts the fitness");
         let may_have_lease = self.state.role == Role::Leader || self.is_renewing_term();
+        // The checker of reads must find this fault by itself.
+        let may_have_lease = may_have_lease || self.has_fault(Planted::StaleLease);
         assert!(may_have_lease || lease.end() == Instant(0), "a node that does not lead has a lease");
     }
 }

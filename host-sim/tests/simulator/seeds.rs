@@ -50,7 +50,11 @@ fn twenty_seeds_pass_and_include_every_fault_and_action() {
 
 #[test]
 fn old_boards_and_lasting_faults_do_not_stop_the_cluster() {
-    let mut runs = clean(1..=60, Options { witness: WitnessRuns::All, ..small_ring(3, 300) });
+    let with_witness = Options { witness: WitnessRuns::All, ..small_ring(3, 300) };
+    let mut runs = clean(1..=60, with_witness.clone());
+    // Only few seeds bring an old witness back.
+    let mut more = (61..=400).flat_map(|seed| clean([seed], with_witness.clone()));
+    runs.extend(more.find(|run| run.counts.further(FurtherFault::OldWitnesses) > 0));
     // No page wears out beside a witness.
     let mut others =
         (1..=200).flat_map(|seed| clean([seed], Options { witness: WitnessRuns::None, ..small_ring(3, 300) }));

@@ -94,7 +94,7 @@ impl<const PEERS: usize> Watch<PEERS> {
         if let Some(position) = Position::of(frame, self.scale, self.crc) {
             lag.add(now, side, position, self.scale, self.times.timeout);
         }
-        // A seal drops late copies itself. Below it, a forged mark must not silence a good link.
+        // A seal drops late copies itself. Below it, a forged mark must not mute a good link.
         if lag.is_late(side, now) && !lag.is_sealed {
             return false;
         }

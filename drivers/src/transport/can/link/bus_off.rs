@@ -10,8 +10,8 @@
 //!     '------(4) recovers, and greets all peers-------------------------------'
 //! ```
 //!
-//! From (2) on, it drops all messages: a late heartbeat would only delay the next election. The
-//! time for (2) runs across recoveries, because a controller on a shorted bus keeps recovering.
+//! From (2) on, it drops all messages: a late heartbeat would only delay the next election.
+//! The time for (2) runs across recoveries, because a controller on a shorted bus keeps recovering.
 
 use quoring_core::{Duration, Instant};
 
@@ -37,6 +37,8 @@ impl CanLink<'_> {
             if before != bus {
                 count(&mut self.status.bus_offs);
                 self.id_watch.interrupt();
+                let start = if now < self.bus_off_series.end { self.bus_off_series.start } else { now };
+                self.bus_off_series = start..now + self.heartbeat;
             }
             if self.hold_up(now).0 >= self.election_timeout.0 / 2 && !self.has_left_bus {
                 self.leave_bus(now);
@@ -59,6 +61,12 @@ impl CanLink<'_> {
     /// Returns whether frames must wait for the end of bus-off. A port may drop them until then.
     pub(super) fn waits_for_recovery(&self) -> bool {
         self.status.bus == BusState::Off && !self.has_left_bus
+    }
+
+    /// Returns whether the controller has gone bus-off in each heartbeat interval for half an
+    /// election timeout. It may still take frames, because the program withdraws the waiting ones.
+    pub(super) fn keeps_going_off(&self, now: Instant) -> bool {
+        now < self.bus_off_series.end && (now - self.bus_off_series.start).0 >= self.election_timeout.0 / 2
     }
 
     /// Returns whether the controller has lately been error passive or worse. It then misses frames
