@@ -11,7 +11,7 @@ use crate::{Instant, Transmit};
 const CHANGES: &[Change<Raft<'static>>] = &[
     |_| {},
     |raft| _ = raft.transfer(Instant(1), Some(id(2))).unwrap(),
-    |raft| raft.state.leading.begin(NOW, LogIndex(2), raft.ring.flushed(), NOW),
+    |raft| raft.state.leading.begin(NOW, LogIndex(2), raft.ring.flushed()),
     |raft| raft.peers[1].instances.last += 1,
     |raft| raft.peers[1].mode = ReplicationMode::Probe,
     |raft| raft.peers[1].pending.set(Pending::HEARTBEAT),
