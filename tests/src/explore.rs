@@ -339,7 +339,14 @@ impl Explorer {
     /// assumes not to happen has no effect.
     fn take(&mut self, state: ClusterState, transition: Transition) -> ClusterState {
         let after = self.apply(state, transition);
-        if after.world == WorldId::EXCLUDED { state } else { after }
+        if after.world == WorldId::EXCLUDED || self.renews_beyond_bounds(&state, &after) { state } else { after }
+    }
+
+    /// Returns whether a leader has renewed a term that is later than the last one to explore.
+    fn renews_beyond_bounds(&self, before: &ClusterState, after: &ClusterState) -> bool {
+        self.ids().map(|id| (self.facts(before, id), self.facts(after, id))).any(|(before, after)| {
+            before.role == Role::Leader && after.role == Role::Candidate && before.term.0 > self.bounds.last_term
+        })
     }
 
     fn apply(&mut self, mut state: ClusterState, transition: Transition) -> ClusterState {

@@ -50,16 +50,17 @@ fn twenty_seeds_pass_and_include_every_fault_and_action() {
 
 #[test]
 fn old_boards_and_lasting_faults_do_not_stop_the_cluster() {
-    let with_witness = Options { witness: WitnessRuns::All, ..small_ring(3, 300) };
-    let mut runs = clean(1..=60, with_witness.clone());
-    // Only few seeds bring an old witness back.
-    let mut more = (61..=400).flat_map(|seed| clean([seed], with_witness.clone()));
-    runs.extend(more.find(|run| run.counts.further(FurtherFault::OldWitnesses) > 0));
-    // No page wears out beside a witness.
-    let mut others =
-        (1..=200).flat_map(|seed| clean([seed], Options { witness: WitnessRuns::None, ..small_ring(3, 300) }));
-    runs.extend(others.find(|run| run.counts.further(FurtherFault::WornPages) > 0));
+    let with = |witness| Options { witness, ..small_ring(3, 300) };
+    let mut runs = clean(1..=60, with(WitnessRuns::All));
+    // Some faults are rare, and no page wears out beside a witness.
+    let both_kinds = |seed| [WitnessRuns::None, WitnessRuns::All].map(|witness| (seed, with(witness)));
+    let mut others = (61..=500).flat_map(both_kinds).flat_map(|(seed, options)| clean([seed], options));
     for fault in FurtherFault::all() {
+        while runs.iter().all(|run| run.counts.further(fault) == 0)
+            && let Some(run) = others.next()
+        {
+            runs.push(run);
+        }
         assert!(runs.iter().any(|run| run.counts.further(fault) > 0), "{fault:?} did not occur");
     }
 }

@@ -86,10 +86,13 @@ impl Model {
     /// that hears nobody asks for ever, so it does not always get its way.
     fn gives_way(&mut self, now: Instant, from: NodeId, request: &VoteRequest) -> bool {
         if self.role == Role::PreCandidate {
-            if (self.compare_log(request).is_gt() || from < self.id) && self.attempts % 2 == 1 {
-                (self.role, self.heard_at) = (Role::Follower, now);
+            if self.compare_log(request).is_le() && from > self.id {
+                return false;
             }
-            return self.role == Role::Follower;
+            if self.attempts % 2 == 1 {
+                (self.role, self.heard_at) = (Role::Follower, now);
+                return true;
+            }
         }
         let (is_same, until) = (self.preferred.0 == Some(from), self.preferred.1);
         if now < until || is_same && now < until + self.interval {

@@ -233,7 +233,8 @@ fn a_former_leader_grants_no_vote_before_the_end_of_the_lease_that_it_gave_up() 
 fn a_leader_drives_only_when_its_application_has_caught_up() {
     let mut cluster = Cluster::started(Settings { lease_drift: Some(0), ..THREE });
     cluster.play("hold application; elect 0; run 3000");
-    assert!(cluster[0].is_leader() && cluster[0].lease_end() <= cluster.now);
-    cluster.play("release application 0; run 1000");
-    assert!(cluster[0].lease_end() > cluster.now);
+    let leader = cluster.leader().expect("a leader");
+    assert!(cluster.running().all(|node| node.lease_end() <= cluster.now));
+    cluster.play(&format!("release application {leader}; run 1000"));
+    assert!(cluster[leader].lease_end() > cluster.now);
 }

@@ -17,6 +17,10 @@ fn the_range_of_election_timeouts_grows_with_failures_up_to_a_limit() {
         };
         let longest = (0..200).map(|_| draw()).max().unwrap();
         assert!((range * 9 / 10..=range).contains(&longest), "{longest} of {range}");
+        // An attempt in silence does not count.
+        raft.peers[0].record_frame(Instant(0));
+        raft.at(NOW).start_pre_vote();
+        raft.peers[0].record_frame(NOW);
         raft.at(NOW).start_pre_vote();
     }
     raft.at(NOW).become_follower(Some(id(1)));

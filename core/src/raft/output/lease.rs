@@ -129,6 +129,7 @@ impl Raft<'_> {
         }
         let voters = self.with_witness_vote(self.state.output.lease.voters.intersection(confirmed));
         if let Some(length) = self.lease_length().filter(|_| self.members().is_quorum(voters)) {
+            self.check_output();
             let lease = &mut self.state.output.lease;
             lease.end = lease.end.max(round_start + length);
             lease.is_carried_over = false;
@@ -178,7 +179,10 @@ impl Raft<'_> {
         if self.has_output_dropped(self.now) {
             count(&mut self.lease_drops);
             self.ring.set_lease(0);
-            self.note_lapse();
+            // The first leases of a term are short if the election has crowded the link.
+            if self.now < self.state.output.lease.end || self.is_settled() {
+                self.note_lapse();
+            }
         }
     }
 

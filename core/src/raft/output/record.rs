@@ -54,7 +54,7 @@ impl Raft<'_> {
     /// Notes that the lease or the fitness of this leader has run out.
     #[inline(never)]
     pub(super) fn note_lapse(&mut self) {
-        let is_early = !self.has_led_for(EARLY);
+        let is_early = !self.is_settled();
         let record = &mut self.state.output.record;
         if record.offer_ticks == 0 {
             record.early_lapses = if is_early { (record.early_lapses + 1).min(2) } else { 0 };
@@ -128,6 +128,11 @@ impl Raft<'_> {
     /// because the early lapse may have been chance.
     pub(super) fn has_led_long_enough(&self) -> bool {
         self.has_led_for(EARLY * u32::from(self.state.output.record.pauses))
+    }
+
+    /// Returns whether this node has led for so long that a lapse is not early.
+    pub(super) fn is_settled(&self) -> bool {
+        self.has_led_for(EARLY)
     }
 
     fn has_led_for(&self, timeouts: u32) -> bool {

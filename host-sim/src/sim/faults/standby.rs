@@ -12,6 +12,9 @@ use crate::sim::prng::Prng;
 use crate::sim::world::Micros;
 use crate::{FaultSet, Options, Workload};
 
+/// The length of an epoch, and its injections with their times and their nodes.
+type Schedule = (Micros, Vec<(Micros, usize, Injection)>);
+
 /// The part of a run's faults that is about the output.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StandbyPlan {
@@ -83,11 +86,7 @@ impl StandbyPlan {
     }
 
     /// Draws the length and the injections of an epoch, if the trouble has epochs of its own.
-    pub(super) fn draw_epoch(
-        &self,
-        prng: &mut Prng,
-        nodes: usize,
-    ) -> Option<(Micros, Vec<(Micros, usize, Injection)>)> {
+    pub(super) fn draw_epoch(&self, prng: &mut Prng, nodes: usize) -> Option<Schedule> {
         match self.trouble {
             Trouble::Erases => Some(draw_erases(prng, nodes)),
             Trouble::Outages => Some(draw_outage(prng)),
@@ -125,7 +124,7 @@ impl Defect {
 }
 
 /// Draws the length of an epoch, and lets about half of the stores erase in it.
-fn draw_erases(prng: &mut Prng, nodes: usize) -> (Micros, Vec<(Micros, usize, Injection)>) {
+fn draw_erases(prng: &mut Prng, nodes: usize) -> Schedule {
     let erase = |node| {
         let (at, span) = (prng.below(SECOND / 4), prng.between(SECOND / 4, 3 * SECOND / 2));
         (prng.below(2) == 0).then_some((at, node, Injection::StallStore { span }))
@@ -134,7 +133,7 @@ fn draw_erases(prng: &mut Prng, nodes: usize) -> (Micros, Vec<(Micros, usize, In
 }
 
 /// Draws an epoch that begins with a failure of the whole link, or less often of the leader.
-fn draw_outage(prng: &mut Prng) -> (Micros, Vec<(Micros, usize, Injection)>) {
+fn draw_outage(prng: &mut Prng) -> Schedule {
     let span = prng.octaves(ELECTION_TIMEOUT.0 / 2, 4 * ELECTION_TIMEOUT.0);
     let failure =
         if prng.below(4) == 0 { Injection::FailLeader { outage: span } } else { Injection::ShortLink { span } };

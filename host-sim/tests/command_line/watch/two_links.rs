@@ -69,7 +69,7 @@ fn plant(machine: &TwoBuses, fault: Fault, side: usize, place: usize) -> Vec<Str
         }
         Fault::BadTransceiver => {
             bus.controller(place).bad_frames = 2;
-            // A frame of the leader can overtake the repeat of a destroyed one, and hide its sender.
+            // A frame of the leader can overtake the repeat of a destroyed one, and so hide it.
             of_node(&["bus errors come with the frames of node #", "the adapter reports errors"])
         }
         Fault::DeafReceiver => {
