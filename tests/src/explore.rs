@@ -339,7 +339,11 @@ impl Explorer {
     /// assumes not to happen has no effect.
     fn take(&mut self, state: ClusterState, transition: Transition) -> ClusterState {
         let after = self.apply(state, transition);
-        if after.world == WorldId::EXCLUDED || self.renews_beyond_bounds(&state, &after) { state } else { after }
+        if self.renews_beyond_bounds(&state, &after) {
+            self.inputs.clear();
+            return state;
+        }
+        if after.world == WorldId::EXCLUDED { state } else { after }
     }
 
     /// Returns whether a leader has renewed a term that is later than the last one to explore.
@@ -456,7 +460,12 @@ impl Explorer {
 
     fn settle(&mut self, state: ClusterState) -> ClusterState {
         let arrives = |step: &Transition| matches!(step, Transition::Send(_, _, cause, Fate::Arrives) if *cause != Cause::Silence);
-        let after = self.steps(&state).into_iter().filter(arrives).fold(state, |state, step| self.take(state, step));
+        let after = self.steps(&state).into_iter().filter(arrives).fold(state, |state, step| {
+            // A leader may have begun a renewal since, and then needs no witness for its election.
+            let asks_witness = matches!(step, Transition::Send(from, to, ..)
+                if self.bounds.witness == Some(to) && self.facts(&state, from).role == Role::Candidate);
+            if asks_witness { state } else { self.take(state, step) }
+        });
         if after == state { state } else { self.settle(after) }
     }
 

@@ -233,6 +233,14 @@ impl Model {
         self.successor = Some((to, self.successor.map_or(now + self.timeout, |(_, deadline)| deadline)));
     }
 
+    /// Follows the offer of a leader whose lease has run out. The model does not know when that is.
+    pub(crate) fn follow_offer(&mut self, now: Instant, to: Option<NodeId>) {
+        let is_new = |to: &NodeId| self.has_leases && self.successor.is_none_or(|(successor, _)| successor != *to);
+        if let Some(to) = to.filter(is_new) {
+            self.transfer(now, to);
+        }
+    }
+
     /// Handles a deadline. It may also be a retry: of a candidate's request for votes, or of a
     /// follower's request to its leader. The core says so by its status, and by whether it `asks`
     /// for pre-votes. `transfers` tells whether it is still handing over.

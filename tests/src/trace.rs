@@ -215,7 +215,13 @@ impl TracePlayer {
                 cluster.time_out(id);
                 let asks = cluster.events.iter().any(|event| matches!(event, Event::PreVoteStarted { .. }));
                 let transfers = cluster[id].raft().transfer_target().is_some();
-                model.for_each(|model| model.time_out(cluster.clock(id), &cluster[id].status(), asks, transfers));
+                // A follower that finds its application behind lets the others ask first.
+                let next_timeout = cluster.clock(id) + cluster[id].raft().config().election_timeout;
+                let is_follower = cluster[id].status().role == Role::Follower;
+                let is_delayed = is_follower && cluster[id].raft().poll_timeout() < Some(next_timeout);
+                model
+                    .filter(|_| !is_delayed)
+                    .for_each(|model| model.time_out(cluster.clock(id), &cluster[id].status(), asks, transfers));
             }
             Verb::Propose | Verb::ProposeAtLeader => {
                 let command = vec![number as u8 % 64; size % 64];
@@ -301,6 +307,7 @@ impl TracePlayer {
         let Some(model) = self.models.get_mut(&id).filter(|_| node.is_running()) else { return };
         // The model does not know when its lease ends. A former leader elects no other node before.
         model.lock_out(node.raft().lease_end().unwrap_or(Instant(0)));
+        model.follow_offer(self.cluster.clock(id), node.raft().transfer_target());
         model.assert_status(&node.status(), node.has_chunk());
         assert_eq!(model.written, written(node), "node {id} writes other records than the model");
         for frame in new {

@@ -243,7 +243,9 @@ impl Model {
             Message::ReadIndexResponse(response) => knows_commit && response.index.0 <= self.committed,
             Message::TimeoutNow(request) => {
                 let is_successor = leads && self.successor.is_some_and(|(successor, _)| successor == to);
-                is_successor && self.peer(to).matched == self.last() && request.last_entry().0 == self.last()
+                // An offer does not wait for the acknowledgement.
+                let has_log = is_successor && (self.has_leases || self.peer(to).matched == self.last());
+                has_log && request.last_entry().0 == self.last()
             }
             Message::Forward(forward) => follows && has_incarnation && forward.client.node() == Some(self.id),
             Message::ForwardResponse(ok) => knows_commit && self.peer(to).forwarder == (ok.client, ok.next),
