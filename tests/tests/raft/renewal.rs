@@ -100,6 +100,13 @@ fn the_lease_of_the_old_term_serves_no_reads() {
 }
 
 #[test]
+fn a_clock_that_has_stood_still_ends_the_lease_of_the_old_term() {
+    let mut cluster = renewing();
+    cluster.call(0, |raft, _| raft.handle_clock_stop());
+    assert_eq!(driver(&cluster), None);
+}
+
+#[test]
 fn a_renewal_that_fails_ends_with_the_old_lease() {
     for failure in ["cut 0; run 1000", "halt 0"] {
         let mut cluster = renewing();

@@ -111,7 +111,7 @@ impl Raft<'_> {
         let lease = &mut self.state.output.lease;
         lease.awaits_application = true;
         lease.outputs_from = outputs_from;
-        lease.driven_until = outputs_from;
+        lease.driven_until = lease.driven_until.max(outputs_from);
     }
 
     /// Records the promise of a peer, in microseconds. A lease is as long as this leader's election

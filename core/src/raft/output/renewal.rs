@@ -1,8 +1,8 @@
 //! A renewal: the holder begins the next term itself, and drives on meanwhile.
 //!
 //! The vote of a witness counts for one term, in which entries may exist on the leader only. So the
-//! leader needs another term when the silent node is back: see `raft/members/witness.rs`. Only a
-//! lease is a reason to keep another node from driving, and that of the old term still runs:
+//! leader needs another term when the silent node is back: see `raft/members/witness.rs`. No other
+//! node can drive before the lease of the old term ends, so the holder may use all of it:
 //!
 //! 1. The leader has waited for earlier leases. It locks its votes until the end of its own, and
 //!    asks for votes as its own successor.
