@@ -29,6 +29,13 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
+    /// Does what `==` does, with one copy of that code on a chip.
+    #[doc(hidden)]
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
+    pub fn equals(&self, other: &Self) -> bool {
+        self == other
+    }
+
     /// Returns the membership of a log that starts after this snapshot.
     pub(crate) const fn membership(&self) -> Membership {
         Membership::after(self.last.index, self.members)

@@ -133,6 +133,7 @@ pub struct Chunk {
 
 impl Chunk {
     /// Returns whether this chunk completes the snapshot. The store then finishes it.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub const fn is_last(&self) -> bool {
         self.offset + self.len as u64 == self.snapshot.length
     }

@@ -93,7 +93,7 @@ pub(crate) trait FrontEnd<'a>: Sized {
 
     /// Returns whether another snapshot is the newest one.
     fn is_superseded(&mut self, snapshot: &Snapshot) -> bool {
-        self.with_core(|raft| raft.snapshot() != Some(snapshot))
+        self.with_core(|raft| raft.snapshot().is_none_or(|newest| !newest.equals(snapshot)))
     }
 
     /// Returns whether this node has a protocol fault, for a test. Normal builds have none.

@@ -72,14 +72,14 @@ impl Raft<'_> {
         if self.has_fault(Planted::ForgetLapses) {
             own = u8::MAX;
         }
-        let rank = |peer: &Progress| (peer.is_clean(), peer.matched, peer.node.get() > own);
-        let mut best: Option<&Progress> = None;
+        let mut best = None;
         for peer in self.peers.iter().filter(|peer| nodes.contains(peer.node) && self.can_succeed(peer)) {
-            if best.is_none_or(|best| rank(peer) > rank(best)) {
-                best = Some(peer);
+            let rank = (peer.is_clean(), peer.matched, peer.node.get() > own);
+            if best.is_none_or(|(best_rank, _)| rank > best_rank) {
+                best = Some((rank, peer.node));
             }
         }
-        best.map(|peer| peer.node)
+        best.map(|(_, node)| node)
     }
 
     /// Returns the peers that are *ready*: they have responded `within` this time, have said that
@@ -87,7 +87,7 @@ impl Raft<'_> {
     #[inline(never)]
     pub(super) fn ready_peers(&self, within: Duration) -> NodeSet {
         let is_fit = |peer: &Progress| peer.capabilities.is_some() && !peer.is_unfit();
-        self.nodes_where(|peer| self.now - peer.responded_at <= within && is_fit(peer) && !self.lags(peer), false)
+        self.nodes_where(|peer| self.has_responded(peer, within) && is_fit(peer) && !self.lags(peer), false)
     }
 
     /// Returns whether a peer needs a snapshot, lacks the first entry of this term, or lacks more
@@ -106,7 +106,7 @@ impl Raft<'_> {
     /// Returns whether a peer can take over: it is a fit voter, it is not the witness, and it
     /// responds.
     fn can_succeed(&self, peer: &Progress) -> bool {
-        self.now - peer.responded_at <= self.config.election_timeout
+        self.has_responded(peer, self.config.election_timeout)
             && self.config.without_witness(self.members().voters).contains(peer.node)
             && !peer.is_unfit()
     }

@@ -59,6 +59,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     }
 
     /// Notes damage at an offset of a page.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(super) const fn corrupt(&mut self, page: usize, offset: u32, flaw: Flaw) -> Failure<M::Error> {
         self.fail(Error::Corrupt { page: page as u32, offset, damage: flaw.damage() })
     }

@@ -3,6 +3,8 @@
 use core::convert::Infallible;
 use core::ops::Range;
 
+use quoring_core::divide_word;
+
 use super::batch::NewBatch;
 use super::buffers::{Aligned, Buffers};
 use super::error::Error;
@@ -122,7 +124,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     fn fill(&mut self, at: u32, length: u32) -> Result<(), M::Error> {
         let page = self.format.page();
         let Range { start, end } = self.around(at, length);
-        let into_page = start.checked_rem(page).unwrap_or_default();
+        let (_, into_page) = divide_word(start, page);
         let ahead = (page - into_page).min(self.around(self.largest_record(), 0).start).max(end - start);
         // Words further on may be unreadable: try the requested ones alone.
         self.fill_exactly(start, ahead).or_else(|_| self.fill_exactly(start, end - start))

@@ -31,7 +31,8 @@ struct Correction {
 }
 
 impl Correction {
-    const NONE: Self = Self { at: u32::MAX, mask: u8::MAX };
+    /// No byte has this offset. If all five bytes were equal, a chip would link `memset` for them.
+    const NONE: Self = Self { at: u32::MAX, mask: 0 };
 
     const fn is_in(self, offsets: &Range<u32>) -> bool {
         offsets.start <= self.at && self.at < offsets.end

@@ -2,6 +2,7 @@
 
 use core::task::{Poll, ready};
 
+use quoring_core::divide_word;
 use quoring_ports::Medium;
 
 use super::buffers::Buffers;
@@ -44,7 +45,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
 
     /// Returns the number of the page of the last erase.
     pub(super) fn erased_page(&self) -> usize {
-        self.erase.base.checked_div(self.format.page()).unwrap_or_default() as usize
+        divide_word(self.erase.base, self.format.page()).0 as usize
     }
 
     /// Returns whether flash was erased since the last call.

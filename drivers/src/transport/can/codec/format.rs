@@ -131,6 +131,7 @@ impl Greeting {
 
 impl Single {
     /// Returns the form of the message that has `position` others before it.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) const fn form(&self, position: usize) -> Option<ShortForm<'static>> {
         match (self.round, position) {
             (Some(round), 0) => Some(ShortForm::Round(round)),

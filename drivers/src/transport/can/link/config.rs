@@ -1,7 +1,7 @@
 //! The settings of a bus: identifiers, bit rates, frame format and share.
 
 use embedded_can::{ExtendedId, Id, StandardId};
-use quoring_core::Duration;
+use quoring_core::{Duration, divide_word};
 
 /// The number of nodes that the identifiers tell apart.
 pub(crate) const NODES: u8 = 8;
@@ -160,7 +160,7 @@ impl CanConfig {
 
 #[inline(never)]
 fn micros(bits: u32, bit_rate: u32) -> u32 {
-    (bits * 1_000_000).checked_div(bit_rate).unwrap_or(0)
+    divide_word(bits * 1_000_000, bit_rate).0
 }
 
 /// Returns the identifier with this number; `None` if it is too large.

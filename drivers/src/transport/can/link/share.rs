@@ -1,6 +1,6 @@
 //! How much of the bus a cluster takes, in percent of its time.
 
-use quoring_core::{Config, Duration};
+use quoring_core::{Config, Duration, divide_word};
 
 use super::config::CanConfig;
 use crate::transport::can::CanError;
@@ -52,7 +52,7 @@ impl BusShare {
 #[inline(always)]
 pub(super) fn needed(node: &Config, bus: &CanConfig, peers: u32, longest: u32) -> u32 {
     let bytes = (LONG_MESSAGES * longest).max(TERM_BYTES * peers);
-    let segments = bytes / (bus.frame_size() as u32 - 1);
+    let segments = divide_word(bytes, bus.frame_size() as u32 - 1).0;
     let for_timeout = percent(segments, bus.micros_of_frame(bus.frame_size()), node.election_timeout);
     let for_heartbeat = percent(HEARTBEAT_FRAMES * peers, bus.micros_of_frame(8), node.heartbeat_interval);
     for_timeout.max(for_heartbeat)
@@ -61,6 +61,6 @@ pub(super) fn needed(node: &Config, bus: &CanConfig, peers: u32, longest: u32) -
 /// Returns how much of `span` some frames of `micros` each take.
 #[inline(never)]
 fn percent(frames: u32, micros: u32, span: Duration) -> u32 {
-    let hundredth = u32::try_from(span.0).unwrap_or(u32::MAX) / 100;
-    frames.saturating_mul(micros) / hundredth.max(1)
+    let hundredth = divide_word(u32::try_from(span.0).unwrap_or(u32::MAX), 100).0;
+    divide_word(frames.saturating_mul(micros), hundredth.max(1)).0
 }
