@@ -174,6 +174,9 @@ fn a_preferred_node_is_asked_only_if_it_is_up_to_date_and_rarely_if_it_does_not_
         assert_eq!((0..30).filter(is_paused).count(), 0);
         preferred.store.set_fault(Fault::None);
         assert!((9..13).contains(&(0..80).filter(is_paused).count()), "one transfer takes an election timeout");
+        // The second attempt follows after 10 election timeouts, and the third one after 60 more.
+        assert!((9..13).contains(&(0..600).filter(is_paused).count()));
+        assert!((9..13).contains(&(0..100).filter(is_paused).count()));
         halt(leader, leader);
         sleep(ms(11_000));
         assert!(task.iter().all(Client::is_done));

@@ -245,8 +245,8 @@ impl<'a, P: Platform> Node<'a, P> {
     ///
     /// If this node leads and `preferred` is up to date, this node hands over to it. If that fails,
     /// it tries again after ten election timeouts, because no commands are accepted during a
-    /// transfer. If `preferred` loses the leadership again and again, it gets it back only after
-    /// [a wait that doubles](crate::guide::takeover#handovers).
+    /// transfer. If `preferred` keeps losing the leadership or failing to take it, it gets it only
+    /// after [a wait that doubles](crate::guide::takeover#handovers).
     pub async fn prefer_leader(&self, preferred: NodeId) {
         let mut preference = Preference::new(preferred);
         let mut watch = self.watch();

@@ -1,7 +1,8 @@
 //! A preferred leader: each other node that leads hands over to it.
 //!
 //! The preferred node may fail each time that it drives, and forgets that if it resets. So the
-//! other nodes count how often it has lost the leadership, and make it wait longer each time.
+//! other nodes count how often it has lost the leadership, and make it wait longer each time. A
+//! transfer that fails counts as a loss, too, because it may have cost the output.
 
 use quoring_core::{Duration, Instant, NodeId, PeerStatus, Planted, TransferError};
 
@@ -22,10 +23,11 @@ pub(crate) struct Preference {
     preferred: NodeId,
     /// The transfer that is under way.
     transfer: Option<Transfer>,
-    /// Whether the last known leader is the preferred node, and since when that is so or not so.
+    /// Whether the last known leader is the preferred node.
     leads: bool,
+    /// When it has begun to lead, or else the time of its last loss.
     since: Instant,
-    /// How often it has lost the leadership.
+    /// How often it has lost the leadership, or has failed to take it over.
     losses: u8,
 }
 
@@ -44,11 +46,17 @@ impl Preference {
             return;
         }
         if self.leads {
-            let was_steady = now - self.since >= timeouts(raft, STEADY);
-            self.losses = if was_steady { 1 } else { (self.losses + 1).min(MAX_LOSSES) };
+            if now - self.since >= timeouts(raft, STEADY) {
+                self.losses = 0;
+            }
+            self.count_loss();
         }
         self.leads = !self.leads;
         self.since = now;
+    }
+
+    fn count_loss(&mut self) {
+        self.losses = (self.losses + 1).min(MAX_LOSSES);
     }
 
     /// Returns whether the preferred node has waited long enough since its last loss.
@@ -87,7 +95,11 @@ impl Routine for Preference {
             Some(Ok(_)) => NextPoll::AfterElection,
             // It may still replay its log. This attempt has paused no command.
             Some(Err(TransferError::NoSuccessor)) => NextPoll::At(now + raft.config().election_timeout),
-            Some(Err(_)) => NextPoll::At(now + timeouts(raft, PAUSE_AFTER_FAILURE)),
+            Some(Err(_)) => {
+                self.count_loss();
+                self.since = now;
+                NextPoll::At(now + timeouts(raft, PAUSE_AFTER_FAILURE))
+            }
         }
     }
 }
