@@ -111,6 +111,19 @@ fn a_late_link_is_ignored_while_a_peer_keeps_restarting() {
     }
 }
 
+/// The peer had no leader before its restart, so the late link has no round of it.
+#[test]
+fn pre_votes_of_an_earlier_term_show_that_a_link_is_late() {
+    for (kind, words) in [(1, &[9, 0, 6, 7][..]), (3, &[7, 1])] {
+        for (term, passed) in [(6, 0), (7, 100 - INTERVALS)] {
+            let mut links = links_with_lease();
+            let frames = |number| [Some(round_response(number)), Some(message(kind, 6, term, words))];
+            run(&mut links, 0..INTERVALS, frames);
+            assert_eq!(run(&mut links, INTERVALS..100, frames), [100 - INTERVALS, passed]);
+        }
+    }
+}
+
 #[test]
 fn a_link_counts_again_when_it_has_caught_up() {
     let mut links = links_with_lease();

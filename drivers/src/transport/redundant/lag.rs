@@ -61,6 +61,10 @@ impl Lag {
         let age = now - self.marked_at;
         let mark = self.mark.filter(|_| age < timeout.times(LONGEST_WAIT));
         let order = mark.and_then(|mark| position.compare(mark));
+        // A position that is not exact can be late, but cannot be a mark.
+        if !position.is_exact() && (side == self.ahead || order != Some(Ordering::Less)) {
+            return;
+        }
         if side == self.ahead && mark.is_some() && order != Some(Ordering::Less) {
             return;
         }
