@@ -46,7 +46,9 @@ impl Attendance {
         }
         self.nodes[heard.sender].speak(heard, reign, journal);
         // Only a hello proves that a node is expected. Other frames may be those of a stranger.
-        let called = if is_hello { heard.receivers } else { heard.receivers.intersection(self.known) };
+        // A node without peers asks for all ids, its own included, so it expects none of them.
+        let names_peers = is_hello && !heard.receivers.contains(heard.sender);
+        let called = if names_peers { heard.receivers } else { heard.receivers.intersection(self.known) };
         called.iter().for_each(|node| _ = self.nodes[node].calls.add(2 * NORMAL, journal));
     }
 
