@@ -72,6 +72,8 @@ pub(crate) struct Simulation {
     longest_gap: Option<Micros>,
     /// The last term whose leader has waited for its application while nobody drove.
     busy_term: Option<Term>,
+    /// How far the transfers of snapshots had got when nobody drove last.
+    snapshot_bytes_sent: u64,
     /// Whether the holder has lost power once more, after everything was done.
     has_last_takeover: bool,
     /// The members that stay off until the end.
@@ -149,6 +151,7 @@ impl Simulation {
             failover: None,
             longest_gap: None,
             busy_term: None,
+            snapshot_bytes_sent: 0,
             has_last_takeover: false,
             dead: NodeSet::EMPTY,
             last_completion: (0, Micros::MAX),

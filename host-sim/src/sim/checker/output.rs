@@ -1,7 +1,7 @@
 //! The output: each holder has a higher token than the one before, and no gap is longer than the
 //! guide promises. In a calm run, a healthy board soon gets the output, and then keeps it.
 
-use quoring_core::{NodeSet, Term};
+use quoring_core::{NodeId, NodeSet, Term};
 
 use super::CheckResult;
 use crate::sim::node::{ELECTION_TIMEOUT, id_of};
@@ -40,6 +40,8 @@ pub(crate) struct GapPromise {
 pub(crate) struct MarginalBoards {
     boards: NodeSet,
     has_preferred: bool,
+    /// Whether one of them has got the leadership since the last driver, but was busy.
+    was_busy: bool,
     /// How often they may fail at the output before a healthy board drives.
     allowed_failures: u32,
     /// How often they have done so since a healthy board drove.
@@ -82,6 +84,12 @@ impl OutputChecker {
         self.promise.iter_mut().for_each(|promise| promise.from = promise.from.max(time));
     }
 
+    /// A leader waits for its application, and may pass the output on without having driven.
+    pub(crate) fn on_busy_leader(&mut self, leader: NodeId, now: Micros) {
+        self.count_from(now);
+        self.marginal.iter_mut().for_each(|marginal| marginal.was_busy |= marginal.boards.contains(leader));
+    }
+
     pub(crate) fn check_gap(&self, now: Micros) -> CheckResult {
         let Some(GapPromise { from, longest }) = self.promise else { return Ok(()) };
         let longest = if self.must_holder_stay() { 0 } else { longest };
@@ -103,7 +111,9 @@ impl OutputChecker {
         if is_healthy && !was_healthy {
             (marginal.failures, marginal.takeovers) = (0, (count + 1, now));
         }
-        let has_earned_it = marginal.has_preferred && !is_healthy && (count < 2 || now >= last + WAIT_OF_PREFERRED);
+        let went_to_marginal = std::mem::take(&mut marginal.was_busy) || !is_healthy;
+        let has_earned_it =
+            marginal.has_preferred && went_to_marginal && (count < 2 || now >= last + WAIT_OF_PREFERRED);
         let what = format_args!("took the output from the healthy node {}", holder.node);
         require!(!was_healthy || node == holder.node || has_earned_it, "{what}, after {count} takeovers")
     }

@@ -63,11 +63,7 @@ impl Simulation {
     /// have ended and the members last.
     pub(super) fn watch_commands(&mut self) {
         let (world, done) = (&self.world, self.clients.done());
-        let is_faulting = world.faulting.get().is_some_and(|(_, until)| world.now() < until);
-        let is_slow = world.chips.iter().any(|chip| chip.borrow().has_lasting_fault(world.now()));
-        let is_disturbed = world.now() <= world.disturbed_until.get();
-        let has_fault = is_faulting || is_slow || is_disturbed || self.are_faults_paused();
-        let is_calm = !has_fault && !world.lasting_members.get().is_empty();
+        let is_calm = !self.has_fault_in_effect() && !world.lasting_members.get().is_empty();
         let (before, since) = self.last_completion;
         let saving_span = world.hardware.saving_span(32, self.plan.store_latency);
         if self.plan.lease_drift.is_some() && !self.has_few_faults() && !self.has_last_takeover {
@@ -83,6 +79,14 @@ impl Simulation {
         } else if world.now() > since + MAX_STALL + saving_span {
             self.stuck(&format!("no command was completed for {} us", world.now() - since));
         }
+    }
+
+    /// Returns whether a fault that was injected earlier can still disturb the cluster.
+    pub(super) fn has_fault_in_effect(&self) -> bool {
+        let (world, now) = (&self.world, self.world.now());
+        let is_faulting = world.faulting.get().is_some_and(|(_, until)| now < until);
+        let is_slow = world.chips.iter().any(|chip| chip.borrow().has_lasting_fault(now));
+        is_faulting || is_slow || now <= world.disturbed_until.get() || self.are_faults_paused()
     }
 
     /// Returns how many committed entries the slowest member has yet to apply.

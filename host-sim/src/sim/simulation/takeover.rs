@@ -18,6 +18,7 @@ impl Simulation {
         let is_driven = world.checkers.borrow().output.is_driven(now);
         if !is_driven {
             self.allow_for_application();
+            self.allow_for_snapshot();
         }
         let checked = world.checkers.borrow().output.check_gap(now);
         checked.unwrap_or_else(|what| self.stuck(&what));
@@ -41,6 +42,16 @@ impl Simulation {
         };
         let has_successor = self.with_log(self.members().voters).iter().any(|node| is_free(node.get().into()));
         if self.busy_term.replace(leader.term) != Some(leader.term) || !has_successor {
+            self.world.checkers.borrow_mut().output.on_busy_leader(leader.id, self.world.now());
+        }
+    }
+
+    /// Stands for the known limit "The majority needs a follower that is far behind". Each further
+    /// chunk of a snapshot lets the gap count anew, but not against the bound of a takeover.
+    fn allow_for_snapshot(&mut self) {
+        let sent = self.world.network.borrow().snapshot_bytes_sent();
+        let has_progress = std::mem::replace(&mut self.snapshot_bytes_sent, sent) < sent;
+        if has_progress && !self.has_few_faults() && !self.has_last_takeover {
             self.world.checkers.borrow_mut().output.count_from(self.world.now());
         }
     }
@@ -93,9 +104,7 @@ impl Simulation {
     /// takeover holds after any history. Returns whether it has.
     pub(super) fn fail_last_holder(&mut self) -> bool {
         let (world, now) = (Rc::clone(&self.world), self.world.now());
-        let is_sound = now > world.disturbed_until.get()
-            && self.dead.is_empty()
-            && world.chips.iter().all(|chip| !chip.borrow().has_lasting_fault(now));
+        let is_sound = !self.has_fault_in_effect() && self.dead.is_empty();
         // The bound is that of one election timeout, and needs a majority without the holder.
         let has_bound = !self.plan.firmware.has_unequal_timeouts && self.members().voters.len() >= 3;
         let is_due = self.options.faults == FaultSet::All && !self.has_few_faults() && !self.has_last_takeover;

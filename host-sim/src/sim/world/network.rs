@@ -130,6 +130,11 @@ impl Network {
         self.prng.chance(self.profile.io_errors)
     }
 
+    /// Returns how many bytes have been sent of the snapshots that are under way.
+    pub(crate) fn snapshot_bytes_sent(&self) -> u64 {
+        self.ports.iter().filter_map(|port| port.chunk).map(|(_, _, offset)| offset).sum()
+    }
+
     /// Decides how long a frame waits until its link takes it.
     pub(super) fn draw_wait(&mut self) -> Micros {
         if self.prng.chance(self.profile.congestion) { self.prng.octaves(10, 5_000) } else { 0 }
