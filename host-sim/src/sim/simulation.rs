@@ -345,6 +345,7 @@ impl Simulation {
             SimEvent::EpochStart if self.next_epoch > world.now() => world.schedule(self.next_epoch, event),
             SimEvent::PowerLoss(node, outage) => {
                 world.disturbed_until.update(|until| until.max(world.now()));
+                self.end_last_takeover();
                 self.crash(node, outage);
             }
             SimEvent::EpochStart => self.begin_epoch(),

@@ -122,6 +122,12 @@ impl Simulation {
         true
     }
 
+    /// Ends the promise for the last takeover, because a second board loses power. That may have
+    /// been scheduled long before.
+    pub(super) fn end_last_takeover(&self) {
+        self.world.checkers.borrow_mut().output.promise.take_if(|_| self.has_last_takeover);
+    }
+
     fn takeover_bound(&self) -> Micros {
         let (round_trip, write) = self.longest_steps();
         let delays = if self.plan.rates.delay > 0 { 2 * LONGEST_TASK_DELAY } else { 0 };
