@@ -72,7 +72,7 @@ pub(crate) struct Simulation {
     longest_gap: Option<Micros>,
     /// The last term whose leader has waited for its application while nobody drove.
     busy_term: Option<Term>,
-    /// How far the transfers of snapshots had got when nobody drove last.
+    /// How far the transfers of snapshots had got at the last look.
     snapshot_bytes_sent: u64,
     /// Whether the holder has lost power once more, after everything was done.
     has_last_takeover: bool,
@@ -345,7 +345,6 @@ impl Simulation {
             SimEvent::EpochStart if self.next_epoch > world.now() => world.schedule(self.next_epoch, event),
             SimEvent::PowerLoss(node, outage) => {
                 world.disturbed_until.update(|until| until.max(world.now()));
-                self.end_last_takeover();
                 self.crash(node, outage);
             }
             SimEvent::EpochStart => self.begin_epoch(),

@@ -39,8 +39,8 @@ pub(crate) struct GapPromise {
 #[derive(Default)]
 pub(crate) struct MarginalBoards {
     boards: NodeSet,
-    has_preferred: bool,
-    /// Whether one of them has got the leadership since the last driver, but was busy.
+    preferred: Option<NodeId>,
+    /// Whether the preferred board has got the leadership since the last driver, but was busy.
     was_busy: bool,
     /// How often they may fail at the output before a healthy board drives.
     allowed_failures: u32,
@@ -54,6 +54,11 @@ impl OutputChecker {
     /// Returns for how long the node has been the holder, if it drives now.
     pub(crate) fn has_driven(&self, node: usize, now: Micros) -> Option<Micros> {
         self.holder.filter(|holder| holder.node == node && self.is_driven(now)).map(|holder| now - holder.since)
+    }
+
+    /// Returns the node that drives, or has driven last.
+    pub(crate) fn last_holder(&self) -> Option<usize> {
+        self.holder.map(|holder| holder.node)
     }
 
     pub(crate) const fn is_driven(&self, now: Micros) -> bool {
@@ -87,7 +92,7 @@ impl OutputChecker {
     /// A leader waits for its application, and may pass the output on without having driven.
     pub(crate) fn on_busy_leader(&mut self, leader: NodeId, now: Micros) {
         self.count_from(now);
-        self.marginal.iter_mut().for_each(|marginal| marginal.was_busy |= marginal.boards.contains(leader));
+        self.marginal.iter_mut().for_each(|marginal| marginal.was_busy |= marginal.preferred == Some(leader));
     }
 
     pub(crate) fn check_gap(&self, now: Micros) -> CheckResult {
@@ -100,7 +105,7 @@ impl OutputChecker {
     /// Returns whether the last holder is healthy, and no board is preferred to it.
     fn must_holder_stay(&self) -> bool {
         let (Some(holder), Some(marginal)) = (self.holder, &self.marginal) else { return false };
-        !marginal.has_preferred && !marginal.boards.contains(id_of(holder.node))
+        marginal.preferred.is_none() && !marginal.boards.contains(id_of(holder.node))
     }
 
     /// Checks that the node may take the output from the holder. Call it before `check_token`.
@@ -113,7 +118,7 @@ impl OutputChecker {
         }
         let went_to_marginal = std::mem::take(&mut marginal.was_busy) || !is_healthy;
         let has_earned_it =
-            marginal.has_preferred && went_to_marginal && (count < 2 || now >= last + WAIT_OF_PREFERRED);
+            marginal.preferred.is_some() && went_to_marginal && (count < 2 || now >= last + WAIT_OF_PREFERRED);
         let what = format_args!("took the output from the healthy node {}", holder.node);
         require!(!was_healthy || node == holder.node || has_earned_it, "{what}, after {count} takeovers")
     }
@@ -127,8 +132,8 @@ impl OutputChecker {
 }
 
 impl MarginalBoards {
-    pub(crate) fn new(boards: NodeSet, has_preferred: bool, allowed_failures: u32) -> Self {
-        Self { boards, has_preferred, allowed_failures, ..Self::default() }
+    pub(crate) fn new(boards: NodeSet, preferred: Option<NodeId>, allowed_failures: u32) -> Self {
+        Self { boards, preferred, allowed_failures, ..Self::default() }
     }
 }
 

@@ -277,12 +277,12 @@ impl World {
         let memory = LogMemory::default();
         let config = Config::new(id_of(node), CLUSTER, voters);
         let mut log = Bus::instant(self, node).open(&memory);
-        let mut call = |tag| block_on(quoring::continue_log(&mut log, &config, tag, voters));
-        // A call with a wrong tag changes nothing, and returns the right one.
-        let first = call(LogTag::NONE)?;
-        let Repair::OtherLog(tag) = first else { return Ok(first) };
+        let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
+        block_on(log.recover(&mut recovery)).map_err(StartError::Store)?;
+        let tag = LogTag::of(&recovery.finish().map_err(StartError::Recovery)?, &config);
+        self.trace(node, "rescue", format_args!("of the log {tag}"));
         self.chips[node].borrow_mut().is_appending = true;
-        let repair = call(tag);
+        let repair = block_on(quoring::continue_log(&mut log, &config, tag, voters));
         self.chips[node].borrow_mut().is_appending = false;
         repair
     }

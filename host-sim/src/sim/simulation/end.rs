@@ -66,7 +66,7 @@ impl Simulation {
         let is_calm = !self.has_fault_in_effect() && !world.lasting_members.get().is_empty();
         let (before, since) = self.last_completion;
         let saving_span = world.hardware.saving_span(32, self.plan.store_latency);
-        if self.plan.lease_drift.is_some() && !self.has_few_faults() && !self.has_last_takeover {
+        if self.plan.lease_drift.is_some() && !self.has_bound_of_guide() {
             let promise = &mut world.checkers.borrow_mut().output.promise;
             let from_now = GapPromise { from: world.now(), longest: MAX_STALL };
             *promise = promise.or(Some(from_now)).filter(|_| is_calm);

@@ -2,13 +2,13 @@
 
 use std::rc::Rc;
 
-use quoring::{Duration, Status};
+use quoring::{Duration, Role, Status};
 
 use super::{HEALING_SPAN, LAST_OUTAGE, Phase, Simulation};
 use crate::FaultSet;
 use crate::sim::checker::{GapPromise, MarginalBoards};
 use crate::sim::faults::{Defect, LONGEST_TASK_DELAY, StandbyPlan, Trouble};
-use crate::sim::node::{ELECTION_TIMEOUT, HEARTBEAT};
+use crate::sim::node::{ELECTION_TIMEOUT, HEARTBEAT, id_of};
 use crate::sim::world::{Micros, Source};
 
 impl Simulation {
@@ -16,9 +16,10 @@ impl Simulation {
     pub(super) fn watch_output(&mut self) {
         let (world, now) = (Rc::clone(&self.world), self.world.now());
         let is_driven = world.checkers.borrow().output.is_driven(now);
+        self.allow_for_snapshot();
         if !is_driven {
             self.allow_for_application();
-            self.allow_for_snapshot();
+            self.allow_for_split_vote();
         }
         let checked = world.checkers.borrow().output.check_gap(now);
         checked.unwrap_or_else(|what| self.stuck(&what));
@@ -46,14 +47,40 @@ impl Simulation {
         }
     }
 
+    /// Stands for the known limit "The old leader's link returns during the election". The gap
+    /// counts anew while the last holder and another one of four voters are candidates.
+    fn allow_for_split_vote(&self) {
+        let output = &mut self.world.checkers.borrow_mut().output;
+        let term_as_candidate =
+            |node| self.status(node).filter(|status| status.role == Role::Candidate).map(|it| it.term);
+        let Some(term) = output.last_holder().and_then(term_as_candidate) else { return };
+        let candidates = (0..self.options.nodes).filter(|&node| term_as_candidate(node) == Some(term)).count();
+        if candidates >= 2 && self.options.nodes == 4 && !self.has_last_takeover {
+            output.count_from(self.world.now());
+        }
+    }
+
     /// Stands for the known limit "The majority needs a follower that is far behind". Each further
-    /// chunk of a snapshot lets the gap count anew, but not against the bound of a takeover.
+    /// chunk of a snapshot lets the waits for a driver and for a command count anew.
     fn allow_for_snapshot(&mut self) {
         let sent = self.world.network.borrow().snapshot_bytes_sent();
         let has_progress = std::mem::replace(&mut self.snapshot_bytes_sent, sent) < sent;
-        if has_progress && !self.has_few_faults() && !self.has_last_takeover {
+        if has_progress && !self.has_bound_of_guide() && !self.has_quorum_with_committed_entries() {
             self.world.checkers.borrow_mut().output.count_from(self.world.now());
+            self.last_completion.1 = self.last_completion.1.max(self.world.now());
         }
+    }
+
+    fn has_quorum_with_committed_entries(&self) -> bool {
+        let committed = self.world.checkers.borrow().commit.last();
+        let has_them = |node: &usize| self.status(*node).is_some_and(|status| status.durable.0 >= committed);
+        let nodes = (0..self.options.nodes).filter(has_them).map(id_of).collect();
+        self.members().is_quorum(nodes)
+    }
+
+    /// Whether a gap must now end within a bound that the guide gives.
+    pub(super) fn has_bound_of_guide(&self) -> bool {
+        self.has_few_faults() || self.has_last_takeover
     }
 
     /// Whether the faults of this run are so few that the guide promises a longest gap.
@@ -75,7 +102,7 @@ impl Simulation {
             Some(StandbyPlan { trouble: Trouble::Marginal(boards, defect), preferred, .. }) => {
                 let (longest, failures_of_each) = self.cost_of(defect, boards.len());
                 let failures = failures_of_each.saturating_mul(boards.len());
-                let marginal = MarginalBoards::new(boards, preferred.is_some(), failures);
+                let marginal = MarginalBoards::new(boards, preferred.map(id_of), failures);
                 self.world.checkers.borrow_mut().output.marginal = Some(marginal);
                 longest
             }
@@ -104,10 +131,10 @@ impl Simulation {
     /// takeover holds after any history. Returns whether it has.
     pub(super) fn fail_last_holder(&mut self) -> bool {
         let (world, now) = (Rc::clone(&self.world), self.world.now());
-        let is_sound = !self.has_fault_in_effect() && self.dead.is_empty();
+        let is_sound = !self.has_fault_in_effect() && self.dead.is_empty() && !world.is_power_loss_scheduled();
         // The bound is that of one election timeout, and needs a majority without the holder.
         let has_bound = !self.plan.firmware.has_unequal_timeouts && self.members().voters.len() >= 3;
-        let is_due = self.options.faults == FaultSet::All && !self.has_few_faults() && !self.has_last_takeover;
+        let is_due = self.options.faults == FaultSet::All && !self.has_bound_of_guide();
         let holder =
             (0..self.options.nodes).find(|&node| world.checkers.borrow().output.has_driven(node, now).is_some());
         let Some(holder) = holder.filter(|_| is_due && is_sound && has_bound) else { return false };
@@ -120,12 +147,6 @@ impl Simulation {
         self.phase = Phase::Healing(now + HEALING_SPAN + self.saving_span());
         self.crash(holder, LAST_OUTAGE);
         true
-    }
-
-    /// Ends the promise for the last takeover, because a second board loses power. That may have
-    /// been scheduled long before.
-    pub(super) fn end_last_takeover(&self) {
-        self.world.checkers.borrow_mut().output.promise.take_if(|_| self.has_last_takeover);
     }
 
     fn takeover_bound(&self) -> Micros {
