@@ -45,17 +45,19 @@ impl Preference {
         if raft.leader().is_none_or(|leader| (leader == self.preferred) == self.leads) {
             return;
         }
-        if self.leads {
-            if now - self.since >= timeouts(raft, STEADY) {
-                self.losses = 0;
-            }
-            self.count_loss();
-        }
         self.leads = !self.leads;
-        self.since = now;
+        if self.leads {
+            self.since = now;
+            return;
+        }
+        if now - self.since >= timeouts(raft, STEADY) {
+            self.losses = 0;
+        }
+        self.count_loss(now);
     }
 
-    fn count_loss(&mut self) {
+    fn count_loss(&mut self, now: Instant) {
+        self.since = now;
         self.losses = (self.losses + 1).min(MAX_LOSSES);
     }
 
@@ -96,8 +98,7 @@ impl Routine for Preference {
             // It may still replay its log. This attempt has paused no command.
             Some(Err(TransferError::NoSuccessor)) => NextPoll::At(now + raft.config().election_timeout),
             Some(Err(_)) => {
-                self.count_loss();
-                self.since = now;
+                self.count_loss(now);
                 NextPoll::At(now + timeouts(raft, PAUSE_AFTER_FAILURE))
             }
         }
