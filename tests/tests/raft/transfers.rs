@@ -29,6 +29,16 @@ fn without_a_name_the_most_up_to_date_peer_is_the_successor() {
     assert_eq!(cluster.leader(), Some(2));
 }
 
+/// Bug: the next node took over, so an update in the order of the ids moved the output each time.
+#[test]
+fn among_equal_peers_the_lowest_id_is_the_successor() {
+    let mut cluster = played(5, 0, "settle");
+    for (leader, successor) in [(0, 1), (1, 0)] {
+        assert_eq!(transfer(&mut cluster, leader, None), Ok(successor));
+        cluster.settle();
+    }
+}
+
 #[test]
 fn the_successor_starts_an_election_only_with_the_whole_log_on_its_disk() {
     let mut cluster = played(3, 0, "hold disk 1; propose 0 x 3 times; settle; transfer 0 to 1; timeout 0; settle");

@@ -121,7 +121,7 @@ impl Raft<'_> {
     /// a driver, so peers that have responded very recently come first.
     fn successor_for_plan(&self, wanted: Option<NodeId>) -> Option<NodeId> {
         let candidates = self.candidates(wanted).intersection(self.peers_with_release());
-        let best = |within| self.best_successor(self.ready_peers(within).intersection(candidates));
+        let best = |within| self.best_successor(self.ready_peers(within).intersection(candidates), 0);
         best(self.config.heartbeat_interval.times(2)).or_else(|| best(Duration(self.config.election_timeout.0 / 2)))
     }
 
@@ -129,7 +129,7 @@ impl Raft<'_> {
     /// node is fit, and each possible successor supports the release of the output.
     fn should_wait_for(&self, wanted: Option<NodeId>) -> bool {
         let never_ready = self.candidates(wanted).difference(self.peers_with_release());
-        self.can_drive() && self.best_successor(never_ready).is_none()
+        self.can_drive() && self.best_successor(never_ready, 0).is_none()
     }
 }
 

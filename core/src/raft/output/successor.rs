@@ -49,7 +49,9 @@ impl Raft<'_> {
         if self.transfer_target().is_some_and(|chosen| ready.contains(chosen)) {
             return None;
         }
-        let successor = self.best_successor(ready)?;
+        // The nodes take turns, so that two faulty ones do not pass the output back and forth.
+        let from = if self.has_fault(Planted::ForgetLapses) { 0 } else { self.config.id.get() };
+        let successor = self.best_successor(ready, from)?;
         let is_clean = self.peer(successor)?.is_clean() && !self.has_fault(Planted::PauseForCleanNode);
         let is_better = if cannot_drive {
             is_clean || self.has_led_long_enough()
@@ -64,17 +66,15 @@ impl Raft<'_> {
 // The order of successors.
 impl Raft<'_> {
     /// Returns the best peer in `nodes` that can take over: a clean one, and among those the one
-    /// with the most complete log. Among equals it is the next one after this node, so that two
-    /// faulty nodes do not pass the output back and forth.
+    /// with the most complete log. Among equals it is the first one from the id `from` on.
+    ///
+    /// Only an offer begins at this node. If a transfer did, the output would run ahead of a
+    /// person who updates one board after the other.
     #[inline(never)]
-    pub(crate) fn best_successor(&self, nodes: NodeSet) -> Option<NodeId> {
-        let mut own = self.config.id.get();
-        if self.has_fault(Planted::ForgetLapses) {
-            own = u8::MAX;
-        }
+    pub(crate) fn best_successor(&self, nodes: NodeSet, from: u8) -> Option<NodeId> {
         let mut best = None;
         for peer in self.peers.iter().filter(|peer| nodes.contains(peer.node) && self.can_succeed(peer)) {
-            let rank = (peer.is_clean(), peer.matched, peer.node.get() > own);
+            let rank = (peer.is_clean(), peer.matched, peer.node.get() >= from);
             if best.is_none_or(|(best_rank, _)| rank > best_rank) {
                 best = Some((rank, peer.node));
             }
