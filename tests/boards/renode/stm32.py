@@ -43,7 +43,12 @@ STM32H743 = Chip(
     can="fdcan1",
     unique_id=0x1FF1_E800,
     log=range(0x0810_0000, 0x0820_0000),
-    corrections=(*TIMER, 'sysbus Tag <0x5C001000 4> "IDC" 0x20036450', "sysbus WriteWord 0x1FF1E880 2048"),
+    corrections=(
+        *TIMER,
+        'sysbus Tag <0x5C001000 4> "IDC" 0x20036450',
+        'sysbus Tag <0x58024804 4> "PWR_CSR1: the supply is ready" 0x2000',
+        "sysbus WriteWord 0x1FF1E880 2048",
+    ),
 )
 STM32F407 = Chip(
     description=CPUS / "stm32f4.repl",

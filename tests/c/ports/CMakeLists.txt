@@ -34,6 +34,8 @@ endforeach()
 foreach(family f4 g0)
   add_stm32_test(stm32${family}_sampled ${family} QUORING_STM32_SAMPLE_POINT=800 QUORING_STM32_DATA_SAMPLE_POINT=800)
 endforeach()
+# The time after this sample point has more quanta than the jump width of bxCAN can have.
+add_stm32_test(stm32f4_sampled_early f4 QUORING_STM32_SAMPLE_POINT=750 QUORING_STM32_DATA_SAMPLE_POINT=750)
 
 foreach(sdk zephyr esp-idf)
   file(GLOB sources ../../../drivers/c/ports/${sdk}/*.c)

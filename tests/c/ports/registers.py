@@ -89,13 +89,15 @@ def timer(chip: Chip) -> Table:
         "UID": chip.address("UID"),
         **tim.offsets("CR1 CR2 SMCR DIER SR EGR CCER CNT PSC ARR"),
         "CCMR1": tim.offset("ccmr_output"),
+        "CCMR2": tim.offset("ccmr_output") + 4,
+        "DIER_UIE": tim.bits("DierCore", "uie"),
         **{f"CCR{channel}": compare + 4 * (channel - 1) for channel in (1, 2, 3)},
         **{f"DIER_CC{channel}IE": tim.bits("Dier1ch", "ccie") << channel - 1 for channel in (1, 3)},
         **{f"SR_CC{channel}IF": tim.bits("Sr1ch", "ccif") << channel - 1 for channel in (1, 3)},
         "CR1_CEN": tim.bits("Cr1Core", "cen"),
         "EGR_UG": tim.bits("EgrCore", "ug"),
         "CCER_CC2E": tim.bits("Ccer1ch", "cce") << 4,
-    }
+    } | ({"TIM3_IRQ": chip.interrupt("TIM3")} if chip.family == "F1" else {})
 
 
 def flash(chip: Chip) -> Table:
@@ -126,10 +128,13 @@ def flash(chip: Chip) -> Table:
     if chip.family == "H7":
         in_bank = {"KEYR": "keyr", "SR": "sr", "CR": "cr", "CLEAR": "ccr"}
         table |= {name: unit.offset("bank") + unit.offset(register) for name, register in in_bank.items()}
+        table["CR_ECC_INTERRUPTS"] = unit.bits("Cr", "sneccerrie", "dbeccerrie")
         return table | {"SECTOR": page, "DBGMCU_IDC": chip.address("DBGMCU")}
     cache = ("icen", "icrst") if chip.family == "G0" else ("dcen", "dcrst")
     table |= {"CACHE_ENABLE": unit.bits("Acr", cache[0]), "CACHE_RESET": unit.bits("Acr", cache[1])}
-    if chip.family != "G0":
+    if chip.family == "G0":
+        table |= unit.flags("Acr", "ACR_PRFTEN")
+    else:
         table["DBGMCU_IDCODE"] = chip.address("DBGMCU")
     return table | (unit.offsets("OPTCR") if chip.family == "F4" else unit.offsets("OPTR") | {"PAGE": page})
 
@@ -176,7 +181,7 @@ def fdcan(chip: Chip) -> Table:
         "CAN": can.address,
         "RAM": chip.address("FDCANRAM" if is_h7 else "FDCANRAM1"),
         "CAN_IRQ": chip.interrupt(r"\w*FDCAN1?_IT0"),
-        **can.offsets("DBTP CCCR NBTP PSR TDCR IR IE ILE TXBC TXFQS TXBRP TXBAR TXBTIE"),
+        **can.offsets("DBTP CCCR NBTP PSR TDCR IR IE ILS ILE TXBC TXFQS TXBRP TXBAR TXBTIE"),
         "GFC": can.offset("gfc" if is_h7 else "rxgfc"),
         "RXF0S": can.offset("rxfs"),
         "RXF0A": can.offset("rxfa"),
@@ -189,7 +194,8 @@ def fdcan(chip: Chip) -> Table:
         "TXFQS_FULL": can.bits("Txfqs", "tfqf"),
     }
     if is_h7:
-        return table | can.offsets("SIDFC XIDFC RXESC TXESC") | {"RXF0C": can.offset("rxfc")}
+        table |= {"RXF0C": can.offset("rxfc"), "RXF1C": can.offset("rxfc") + 16, "PART_BEGIN": can.bits("Txbc", "tbsa")}
+        return table | can.offsets("SIDFC XIDFC RXESC TXESC")
     ram = Peripheral(chip, "FDCANRAM1")
     parts = {"STANDARD_FILTER": "flssa", "EXTENDED_FILTER": "flesa", "RX_FIFO": "rxfifo0", "TX_FIFO": "txbuf"}
     return table | {name: ram.offset(part) for name, part in parts.items()}
@@ -205,6 +211,27 @@ def second_can(chip: Chip) -> Table:
     line = chip.interrupt("TIM16_FDCAN_IT0" if chip.family == "G0" else "FDCAN2_IT0")
     table = {"SECOND_CAN": chip.address("FDCAN2"), "SECOND_CAN_IRQ": line}
     return table if chip.family == "H7" else table | {"SECOND_RAM": chip.address("FDCANRAM2")}
+
+
+def board(chip: Chip) -> dict[str, Table]:
+    """Returns the table for the board of the examples, if that sets up more than clocks and pins."""
+    if chip.macro == "STM32H743xx":
+        power = Peripheral(chip, "PWR")
+        table = {name: power.address + offset for name, offset in power.offsets("CSR1 CR3").items()}
+        table |= power.flags("Csr1", "CSR1_ACTVOSRDY") | power.flags("Cr3", "CR3_LDOEN")
+        return {f"{C}/examples/boards/stm32h743.c": table}
+    if chip.macro != "STM32G474xx":
+        return {}
+    clocks, console = Peripheral(chip, "RCC"), Peripheral(chip, "USART2")
+    table = {
+        **{name: chip.address(name) for name in ("GPIOA", "IWDG", "USART2")},
+        **{name: clocks.address + offset for name, offset in clocks.offsets("CFGR AHB2ENR APB1ENR1").items()},
+        **clocks.flags("Apb1enr1", "APB1ENR1_TIM2EN APB1ENR1_USART2EN APB1ENR1_FDCANEN"),
+        **console.offsets("CR1 BRR ISR TDR"),
+        **console.flags("Cr1", "CR1_UE CR1_TE"),
+        **console.flags("Isr", "ISR_TXE"),
+    }
+    return {f"{C}/examples/boards/stm32g474.c": table}
 
 
 def compile_with(chip: Chip, file: str, table: Table, *definitions: str) -> str:
@@ -230,6 +257,7 @@ def main() -> None:
         chip = Chip(sources, name)
         can = bxcan if chip.family in ("F1", "F4", "L4") else fdcan
         tables = {"stm32_timer.c": timer(chip), "stm32_flash.c": flash(chip), "stm32_guard.c": guard(chip), "stm32_can.c": can(chip)}
+        tables |= board(chip)
         for file, table in tables.items():
             errors = compile_with(chip, file, table)
             assert not errors, errors

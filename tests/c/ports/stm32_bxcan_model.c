@@ -8,7 +8,7 @@
 
 enum { CAN = 0x40006400, SIZE = 0x400, MCR = 0, MSR = 4, TSR = 8, RF0R = 0x0C, IER = 0x14, ESR = 0x18, BTR = 0x1C };
 enum { TX = 0x180, RX = 0x1B0, FMR = 0x200, FS1R = 0x20C, FA1R = 0x21C, F0R1 = 0x240, F0R2 = 0x244 };
-enum { MAILBOXES = 3, MAILBOX = 16, BANKS = 28 };
+enum { NART = 1 << 4, MAILBOXES = 3, MAILBOX = 16, BANKS = 28 };
 enum { INRQ = 1, TXFP = 1 << 2, ABOM = 1 << 6, BOFF = 1 << 2, TXRQ = 1, RFOM = 1 << 5, TMEIE = 1, FMPIE0 = 2, FINIT = 1 };
 
 typedef struct {
@@ -64,7 +64,8 @@ unsigned can_run_bus(int bus)
     if ((can->registers[MCR] & INRQ) || can->registers[ESR]) return 0;
     unsigned frames = can->waiting;
     while (can->waiting > 0) {
-        assert(can->registers[MCR] & TXFP);
+        assert((can->registers[MCR] & (TXFP | NART)) == TXFP);
+        assert(can->registers[BTR] >> 30 == 0); /* the modes for tests */
         const uint32_t *frame = mailbox(can, can->order[0]);
         release(can, 0);
         can->has_sent = true;
@@ -88,6 +89,8 @@ int can_raised_interrupt(int bus)
 bit_t can_nominal_bit(int bus)
 {
     uint32_t value = models[bus].registers[BTR];
+    uint32_t jump = value >> 24 & 63; /* SJW has two bits, and the next four are reserved */
+    assert(jump <= 3 && jump <= (value >> 20 & 7));
     return bit_of(value & 1023, value >> 16 & 15, value >> 20 & 7);
 }
 
@@ -111,6 +114,7 @@ uint32_t can_get(uint32_t address)
     if (at == MSR) return can->registers[MCR] & 3;
     if (at == TSR) return empty_mailboxes(can) << 26;
     if (at == RF0R) return can->stored - can->released;
+    if (at - RX < MAILBOX) assert(are_interrupts_masked); /* a handler with a higher priority could take it too */
     if (at - RX < MAILBOX) return can->fifo[can->released % MAILBOXES][at - RX];
     return can->registers[at];
 }

@@ -29,7 +29,8 @@ static void each_bit_is_exact_or_refused(void)
         assert(!HAS_FDCAN || can_data_bit(bus).length == hz / can.data_bit_rate);
         assert(1000 * can_data_bit(bus).sample == QUORING_STM32_DATA_SAMPLE_POINT * can_data_bit(bus).length);
     }
-    assert(ports[bus].start(&can, 16000000, NULL) == QUORING_E_BUS);
+    assert(is_refusal(ports[bus].start(&can, 17000000, NULL), QUORING_E_BUS, "sample point"));
+    if (QUORING_STM32_SAMPLE_POINT == 800) assert(ports[bus].start(&can, 16000000, NULL) == QUORING_E_BUS);
 }
 
 #else
@@ -55,6 +56,7 @@ static void each_bit_is_exact_or_refused(void)
     can = (quoring_can_t){.bit_rate = 500000, .data_bit_rate = 2000000, .flags = QUORING_CAN_FD};
     assert(ports[bus].start(&can, 80000000, NULL) == (HAS_FDCAN ? QUORING_OK : QUORING_E_BUS));
     if (HAS_FDCAN) check_bit(can_data_bit(bus), 40);
+    else assert(strstr(quoring_stm32_refusal(), "no CAN FD"));
 }
 
 #endif
@@ -100,12 +102,119 @@ static void the_same_number_in_29_bits_goes_to_the_listener(void)
     assert(can.receive(NULL, &frame) == QUORING_BUSY);
 }
 
+static int start(void)
+{
+    can = (quoring_can_t){.first_id = 0x680, .bit_rate = 500000};
+    return ports[bus].start(&can, CAN_HZ, NULL);
+}
+
+static bool does_frame_return(void)
+{
+    quoring_can_frame_t frame = {.id = 0x680};
+    return can.send(NULL, &frame) == QUORING_OK && can_run_bus(bus) == 1 && can.receive(NULL, &frame) == QUORING_OK;
+}
+
+static void the_settings_of_the_hal_are_replaced_also_after_its_start(void)
+{
+    for (int is_started = 0; is_started < 2; is_started++) {
+        hal_init_can(bus);
+        if (is_started) hal_start_can(bus);
+        assert(start() == QUORING_OK);
+        assert(does_frame_return());
+    }
+}
+
+static void a_controller_that_the_hal_takes_back_counts_as_off_and_stays_so(void)
+{
+    uint32_t mask = mask_interrupts();
+    for (int is_at_bus_off = 0; is_at_bus_off < 2; is_at_bus_off++) {
+        assert(start() == QUORING_OK);
+        if (is_at_bus_off) can_fail_bus(bus);
+        hal_init_can(bus);
+        assert(can.state(NULL) == QUORING_BUS_OFF);
+        assert(!does_frame_return());
+    }
+    restore_interrupts(mask);
+}
+
+static void bus_off_ends_in_the_interrupt_and_also_without_it(void)
+{
+    assert(start() == QUORING_OK);
+    can_fail_bus(bus);
+    assert(does_frame_return());
+
+    uint32_t mask = mask_interrupts();
+    can_fail_bus(bus);
+    hal_can_interrupt();
+    restore_interrupts(mask);
+    assert(can.state(NULL) == QUORING_BUS_OFF);
+    assert(does_frame_return());
+}
+
+static void no_frame_outlives_a_start_even_if_that_is_refused(void)
+{
+    for (int is_refused = 0; is_refused < 2; is_refused++) {
+        assert(start() == QUORING_OK);
+        assert(ports[bus].send(&(quoring_can_frame_t){.id = 0x202}, 0) == QUORING_OK);
+        can_fail_bus(bus);
+        if (is_refused) can.bit_rate = 0;
+        assert(ports[bus].start(&can, CAN_HZ, NULL) == (is_refused ? QUORING_E_BUS : QUORING_OK));
+        assert(can_run_bus(bus) == 0);
+    }
+}
+
+static void a_handler_that_calls_only_the_hal_is_noticed_while_interrupts_are_on(void)
+{
+    handler_t before = handler;
+    handler = ONLY_HAL;
+    assert(is_refusal(start(), QUORING_E_CALLBACK, "quoring_stm32_can_interrupt"));
+    handler = before;
+
+    uint32_t mask = mask_interrupts();
+    assert(start() == QUORING_OK);
+    restore_interrupts(mask);
+    assert(does_frame_return());
+}
+
+static void the_hal_may_run_fdcan2_of_an_h7_behind_the_ports_memory(void)
+{
+    hal_give_memory_to_fdcan2(QUORING_STM32_CAN_WORDS - 1, 1);
+    assert(is_refusal(start(), QUORING_E_BUS, "MessageRAMOffset"));
+    hal_give_memory_to_fdcan2(QUORING_STM32_CAN_WORDS, 1);
+    assert(start() == QUORING_OK);
+    hal_give_memory_to_fdcan2(0, 0);
+    assert(start() == QUORING_OK);
+}
+
+static void revision_y_of_the_h743_gets_only_one_controller(void)
+{
+    reset_chip(&(chip_t){.device = 0x450});
+    revision = REVISION_Y;
+    assert(bus == 0 ? start() == QUORING_OK : is_refusal(start(), QUORING_E_BUS, "revision Y"));
+    if (BUSES == 1) {
+        hal_give_memory_to_fdcan2(QUORING_STM32_CAN_WORDS, 1);
+        assert(is_refusal(start(), QUORING_E_BUS, "revision Y"));
+    }
+    reset_chip(&(chip_t){.device = 0x483}); /* the H723 counts its own revisions */
+    assert(start() == QUORING_OK);
+    reset_chip(&(chip_t){.device = 0x450});
+    revision = REVISION_V;
+    assert(start() == QUORING_OK);
+}
+
 void test_can(int tested)
 {
     bus = tested;
-    assert(ports[bus].send(&(quoring_can_frame_t){0}, 0) == QUORING_E_BUS);
+    if (handler == ONLY_PORT) assert(ports[bus].send(&(quoring_can_frame_t){0}, 0) == QUORING_E_BUS);
     each_bit_is_exact_or_refused();
     uint8_t last_flags = HAS_FDCAN ? QUORING_CAN_EXTENDED | QUORING_CAN_FD : QUORING_CAN_EXTENDED;
     for (uint8_t flags = 0; flags <= last_flags; flags++) frames_arrive_whole_and_in_order_also_after_bus_off(flags);
     the_same_number_in_29_bits_goes_to_the_listener();
+    the_settings_of_the_hal_are_replaced_also_after_its_start();
+    a_controller_that_the_hal_takes_back_counts_as_off_and_stays_so();
+    bus_off_ends_in_the_interrupt_and_also_without_it();
+    no_frame_outlives_a_start_even_if_that_is_refused();
+    a_handler_that_calls_only_the_hal_is_noticed_while_interrupts_are_on();
+    if (FAMILY == H7 && BUSES == 1) the_hal_may_run_fdcan2_of_an_h7_behind_the_ports_memory();
+    if (FAMILY == H7) revision_y_of_the_h743_gets_only_one_controller();
 }

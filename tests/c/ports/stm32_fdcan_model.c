@@ -10,10 +10,10 @@
 
 enum { CAN = ON_H7(0x4000A000, 0x40006400), RAM = ON_H7(0x4000AC00, FAMILY == G0 ? 0x4000B400 : 0x4000A400) };
 enum { SIZE = 0x400, RAM_SIZE = ON_H7(4 * QUORING_STM32_CAN_WORDS, 0x350) }; /* for each controller */
-enum { DBTP = 0x0C, CCCR = 0x18, TIMING = 0x1C, PSR = 0x44, IR = 0x50, IE = 0x54, ILE = 0x5C, GFC = 0x80 };
+enum { DBTP = 0x0C, CCCR = 0x18, TIMING = 0x1C, PSR = 0x44, IR = 0x50, IE = 0x54, ILS = 0x58, ILE = 0x5C, GFC = 0x80 };
 enum { RXF0S = ON_H7(0xA4, 0x90), RXF0A = RXF0S + 4, TXFQS = 0xC4, TXBRP = ON_H7(0xCC, 0xC8), TXBAR = ON_H7(0xD0, 0xCC) };
 enum { INIT = 1, CCE = 2, FDOE = 1 << 8, BUS_OFF = 1 << 7, IR_RECEIVED = 1, IR_BUS_OFF = ON_H7(1 << 25, 1 << 19) };
-enum { SLOTS = 3, ELEMENT_WORDS = 18 };
+enum { MON = 1 << 5, DAR = 1 << 6, SLOTS = 3, ELEMENT_WORDS = 18 };
 
 typedef struct {
     uint32_t registers[SIZE];
@@ -38,7 +38,7 @@ static void interrupt(int bus, uint32_t cause)
 int can_raised_interrupt(int bus)
 {
     const uint32_t *registers = models[bus].registers;
-    if (!(registers[IR] & registers[IE]) || !(registers[ILE] & 1)) return 0;
+    if (!(registers[IR] & registers[IE] & ~registers[ILS]) || !(registers[ILE] & 1)) return 0;
     return ON_H7(19 + bus, FAMILY == G4 && bus == 1 ? 86 : 21);
 }
 
@@ -69,6 +69,7 @@ unsigned can_run_bus(int bus)
 {
     model_t *can = &models[bus];
     if (can->registers[CCCR] & INIT) return 0;
+    assert(!(can->registers[CCCR] & (MON | DAR)));
     unsigned frames = can->requested - can->sent;
     can->registers[PSR] = 0;
     while (can->sent != can->requested) {
@@ -98,7 +99,7 @@ bit_t can_data_bit(int bus)
     return bit_of(value >> 16 & 31, value >> 8 & 31, value >> 4 & 15);
 }
 
-bool is_can_address(uint32_t address) { return address - CAN < BUSES * SIZE || address - RAM < sizeof ram; }
+bool is_can_address(uint32_t address) { return address - CAN < ON_H7(2, BUSES) * SIZE || address - RAM < sizeof ram; }
 
 static uint32_t pending(const model_t *can)
 {
@@ -140,6 +141,7 @@ void can_put(uint32_t address, uint32_t value)
     uint32_t at = address % SIZE;
     bool is_open = (can->registers[CCCR] & (INIT | CCE)) == (INIT | CCE);
     if (at == TIMING || at == DBTP || at == GFC) assert(is_open);
+    if (at == RXF0A) assert(are_interrupts_masked); /* a handler with a higher priority could empty the FIFO */
     if (at == CCCR && !is_open) write_mode(bus, value);
     else if (at == IR) can->registers[at] &= ~value;
     else if (at == RXF0A) can->acknowledged += value == can->acknowledged % SLOTS;

@@ -16,11 +16,13 @@ enum { CLEAR = FAMILY == H7 ? 0x14 : SR, OPTIONS = BY_KIND(0x14, 0x1C, 0x20), EC
 enum { PG = BY_KIND(1, 2, 1), ERASE = BY_KIND(2, 4, 2), START = ON_F1(1 << 6, BY_KIND(1 << 16, 1 << 7, 1 << 16)) };
 enum { BUSY = FAMILY == G0 ? 1 << 18 : ON_F1(1, BY_KIND(1 << 16, 4, 1 << 16)), WRPERR = BY_KIND(16, 1 << 17, 16) };
 enum { CACHE = FAMILY == G0 ? 1 << 9 : ON_F1(0, 1 << 10), DBECCERR = 1 << 26, ECCC = 1 << 30, LINE = 32 };
+enum { PREFETCH = 1 << 8, OPEN = FAMILY == H7 ? 1 << 26 /* DBECCERRIE */ : 0 };
 
 bool is_protected;
 bool is_stuck;
 bool has_nmi_handler;
 bool interrupts_after_each_write;
+uint32_t revision = REVISION_V;
 
 static chip_t chip;
 static uint32_t words[512 * KIB];
@@ -37,7 +39,7 @@ static struct {
     bool are_faults_masked;
 } state;
 
-/* The caches are on, and a boot loader has left flags of errors. */
+/* HAL_Init() has switched caches and prefetch on, and a boot loader has left flags of errors. */
 void reset_chip(const chip_t *new_chip)
 {
     chip = *new_chip;
@@ -48,7 +50,7 @@ void reset_chip(const chip_t *new_chip)
         state.registers[bank + CR] = LOCK;
         state.registers[bank + SR] = WRPERR;
     }
-    state.registers[0] = CACHE;
+    state.registers[0] = CACHE | PREFETCH;
     state.registers[OPTIONS] = chip.options;
     state.processor_control = 1 << 16;
     has_nmi_handler = true;
@@ -61,8 +63,18 @@ void tear_word(uint32_t offset)
     state.registers[ECCR] = ECCC;
 }
 
+bool is_prefetching(void) { return state.registers[0] & PREFETCH; }
+
 void mask_faults(void) { state.are_faults_masked = true; }
-void unmask_faults(void) { state.are_faults_masked = false; }
+
+/* HAL_FLASH_IRQHandler() runs at once, and clears the flag of a torn word. */
+void unmask_faults(void)
+{
+    state.are_faults_masked = false;
+    for (int bank = 0; bank <= 0x100; bank += 0x100) {
+        if (state.registers[bank + CR] & OPEN) state.registers[bank + SR] &= ~(uint32_t)DBECCERR;
+    }
+}
 
 void barrier(void)
 {
@@ -70,9 +82,14 @@ void barrier(void)
     state.is_nmi_pending = false;
     if (is_taken) assert(quoring_stm32_nmi());
     timer_take_interrupt();
+    take_pending_can_interrupts();
 }
 
 static uint32_t *controller_of(uint32_t offset) { return state.registers + (FAMILY == H7 && offset >= 1024 * KIB ? 0x100 : 0); }
+
+void hal_open_flash(uint32_t offset) { controller_of(offset)[CR] = OPEN; }
+bool is_flash_open(uint32_t offset) { return (controller_of(offset)[CR] & (LOCK | OPEN)) == OPEN; }
+bool is_flash_idle(uint32_t offset) { return state.busy_reads == 0 && !(controller_of(offset)[CR] & (PG | ERASE)); }
 
 static void reject(uint32_t offset)
 {
@@ -173,6 +190,7 @@ uint32_t get(uint32_t address)
     if (address - MEMORY < sizeof words) return read_memory(address - MEMORY);
     if (is_can_address(address)) return can_get(address);
     if (is_timer_address(address)) return timer_get(address);
+    if (is_nvic_address(address)) return nvic_get(address);
     if (address - FLASH < 0x200) {
         if (address % 0x100 == SR && is_stuck) return BUSY;
         if (address % 0x100 != SR || state.busy_reads == 0) return state.registers[address - FLASH];
@@ -182,7 +200,7 @@ uint32_t get(uint32_t address)
     if (address == ON_F1(0x1FFFF7E0u, BY_KIND(0x1FFF7A20u, 0x1FF1E880u, 0x1FFF75E0u))) {
         return FAMILY == F4 ? chip.kib << 16 : 0xFFFF0000 | chip.kib;
     }
-    if (address == (FAMILY == H7 ? 0x5C001000 : 0xE0042000)) return ON_F1(0, 0x10006000 | chip.device);
+    if (address == (FAMILY == H7 ? 0x5C001000 : 0xE0042000)) return ON_F1(0, revision << 16 | 0x6000 | chip.device);
     if (address == 0x40021060) return state.clocks;
     if (address == 0x40010000) return (state.clocks & chip.is_swapped) << 8;
     assert(address == 0xE000ED14);
@@ -199,6 +217,7 @@ void put(uint32_t address, uint32_t value)
     else if (address == 0xE000ED04) state.is_nmi_pending = value >> 31;
     else if (address == 0xE000ED14) state.processor_control = value;
     else if (address == 0xE000EF5C) state.cached_line = state.cached_line == value - MEMORY ? 0 : state.cached_line;
-    else enable_interrupts(address, value);
+    else if (is_nvic_address(address)) nvic_put(address, value);
+    else assert(false);
     if (interrupts_after_each_write) run_can_handler();
 }

@@ -188,7 +188,7 @@ static void can2_needs_its_own_clock_and_that_of_can1(void)
 {
     for (int bus = 0; bus < 2; bus++) {
         is_can_clock_off[bus] = true;
-        assert(start(1, NULL) == QUORING_E_BUS);
+        assert(is_refusal(start(1, NULL), QUORING_E_BUS, "enable its clock"));
         is_can_clock_off[bus] = false;
         assert(start(1, NULL) == QUORING_OK);
     }

@@ -33,6 +33,8 @@ static const chip_t unsupported[] = {
 static const chip_t *tested_chip;
 static quoring_flash_t flash;
 
+bool is_refusal(int result, int error, const char *words) { return result == error && strstr(quoring_stm32_refusal(), words); }
+
 static uint64_t now_us(void *context)
 {
     static uint64_t time_us;
@@ -121,10 +123,37 @@ static void protected_flash_is_an_error(void)
     assert(erase(0) == QUORING_OK);
 }
 
+static void prefetch_ends_with_either_first_call_but_only_on_a_g0_with_two_banks(const chip_t *chip)
+{
+    bool is_faulty = FAMILY == G0 && chip->kib > 128;
+    reset_chip(chip);
+    assert(quoring_stm32_clock(&(quoring_config_t){0}, TIMER_HZ) == QUORING_OK);
+    assert(is_prefetching() == !is_faulty);
+    reset_chip(chip);
+    assert(open_flash(chip->log_from_kib, chip->log_kib) == QUORING_OK);
+    assert(erase(0) == QUORING_OK);
+    assert(is_prefetching() == !is_faulty);
+}
+
+static void the_hal_finds_the_flash_as_it_has_left_it(const chip_t *chip)
+{
+    const uint8_t zeros[32] = {0};
+    uint32_t log = chip->log_from_kib * KIB;
+    for (int is_open = 0; is_open < 2; is_open++) {
+        if (is_open) hal_open_flash(log);
+        assert(flash.write(NULL, 0, zeros, sizeof zeros) == QUORING_OK);
+        assert(flash.erase(NULL, 0) == QUORING_BUSY);
+        assert(flash.read(NULL, 0, NULL, 0) == QUORING_OK); /* as the header advises */
+        assert(is_flash_idle(log));
+        assert(is_flash_open(log) == is_open);
+        assert(erase(0) == QUORING_OK);
+    }
+}
+
 static void a_missing_handler_of_the_nmi_is_noticed(const chip_t *chip)
 {
     has_nmi_handler = false;
-    assert(open_flash(chip->log_from_kib, chip->log_kib) == QUORING_E_CALLBACK);
+    assert(is_refusal(open_flash(chip->log_from_kib, chip->log_kib), QUORING_E_CALLBACK, "NMI_Handler"));
 }
 
 static void a_controller_that_stays_busy_is_an_error(void)
@@ -145,12 +174,14 @@ static void test_flash(void)
 {
     for (const chip_t *chip = chips; chip < chips + COUNT(chips); chip++) {
         if (chip->family != FAMILY) continue;
-        reset_chip(chip);
         flash = (quoring_flash_t){0};
+        prefetch_ends_with_either_first_call_but_only_on_a_g0_with_two_banks(chip);
+        reset_chip(chip);
         only_whole_pages_of_the_chip_are_taken(chip);
         the_flash_keeps_the_rules_of_the_header();
         a_read_shows_each_change_at_once_and_after_an_abandoned_erase();
         protected_flash_is_an_error();
+        the_hal_finds_the_flash_as_it_has_left_it(chip);
         /* The wait of the others is longer than a test should be. */
         if (FAMILY != F4 && FAMILY != H7) a_controller_that_stays_busy_is_an_error();
         if (FAMILY == F1 || FAMILY == F4) continue;
@@ -165,19 +196,22 @@ static void test_flash(void)
     for (const chip_t *chip = unsupported; chip < unsupported + COUNT(unsupported); chip++) {
         if (chip->family != FAMILY) continue;
         reset_chip(chip);
-        assert(open_flash(chip->log_from_kib, chip->log_kib) == QUORING_E_PAGE);
+        assert(is_refusal(open_flash(chip->log_from_kib, chip->log_kib), QUORING_E_PAGE, "banks"));
     }
 }
 
 int main(void)
 {
+    assert(!quoring_stm32_refusal());
     if (BUSES == 1) test_flash(); /* a second controller changes nothing there */
     test_timer();
-    for (int bus = 0; bus < BUSES; bus++) {
-        test_can(bus);
-        test_withdrawal(bus);
-    }
+    for (handler = ONLY_PORT; handler <= PORT_THEN_HAL; handler++) {
+        for (int bus = 0; bus < BUSES; bus++) {
+            test_can(bus);
+            test_withdrawal(bus);
+        }
 #ifdef QUORING_STM32_SECOND_CAN
-    test_both_controllers();
+        test_both_controllers();
 #endif
+    }
 }

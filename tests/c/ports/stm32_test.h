@@ -23,6 +23,7 @@ enum { F1, F4, G0, G4, H7, L4 };
 
 enum { MEMORY = 0x08000000, KIB = 1024, HAS_FDCAN = FAMILY == G0 || FAMILY == G4 || FAMILY == H7 };
 enum { MS = 1000, SECOND = 1000 * MS, TIMER_HZ = 72000000, CAN_HZ = 20000000 };
+enum { TIM2_INTERRUPT = FAMILY == G0 ? 15 : 28, REVISION_Y = 0x1003, REVISION_V = 0x2003 };
 
 #ifdef QUORING_STM32_SECOND_CAN
 enum { BUSES = 2 };
@@ -44,9 +45,17 @@ typedef struct {
 extern bool is_protected;
 extern bool is_stuck; /* the controller stays busy */
 extern bool has_nmi_handler;
+extern uint32_t revision;
 
 void reset_chip(const chip_t *chip);
 void tear_word(uint32_t offset);
+bool is_prefetching(void);
+
+/* The program uses the flash through the HAL: it unlocks it, and on the H7 enables the interrupt
+ * for torn words. */
+void hal_open_flash(uint32_t offset);
+bool is_flash_open(uint32_t offset);
+bool is_flash_idle(uint32_t offset);
 
 /* TIM2 and TIM3. Each reading of TIM2's counter takes a microsecond. */
 extern uint64_t true_us;
@@ -58,6 +67,7 @@ uint32_t timer_get(uint32_t address);
 void timer_put(uint32_t address, uint32_t value);
 void timer_run(uint64_t us);
 void timer_take_interrupt(void);
+void timer_set_pending(bool is_set);
 
 /* The tests of stm32_can_test.c, stm32_timer_test.c and stm32_second_can_test.c. */
 void test_can(int bus);
@@ -91,10 +101,33 @@ uint32_t can_frame_us(int bus);
 
 /* The interrupts of CAN. One that is raised without being enabled ends the test. */
 extern bool interrupts_after_each_write;
-void enable_interrupts(uint32_t address, uint32_t bits);
+bool is_nvic_address(uint32_t address);
+uint32_t nvic_get(uint32_t address);
+void nvic_put(uint32_t address, uint32_t bits);
+void take_pending_can_interrupts(void);
 int can_raised_interrupt(int bus); /* its number; 0 for none */
 void take_can_interrupts(void);
 void run_can_handler(void);
+
+/* What the handlers of CAN and TIM2 call. STM32CubeMX leaves a place before and after the HAL. */
+typedef enum { ONLY_PORT, HAL_THEN_PORT, PORT_THEN_HAL, ONLY_HAL } handler_t;
+extern handler_t handler;
+void run_handler(void (*of_port)(void), void (*of_hal)(void));
+
+/* These clear each flag whose interrupt is enabled. */
+void hal_can_interrupt(void);
+void hal_timer_interrupt(void);
+
+/* These choose the settings that suit the port least. */
+void hal_init_can(int bus);
+void hal_init_timer(uint32_t timer);
+
+void hal_start_can(int bus);
+void hal_give_memory_to_fdcan2(uint32_t first_word, uint32_t frames);
+void hal_take_tick(uint32_t timer, bool is_taken);
+
+/* Returns whether the port has refused with this error, and with these words in its sentence. */
+bool is_refusal(int result, int error, const char *words);
 
 /* Both are in cycles of the controller's clock. */
 typedef struct {

@@ -3,12 +3,11 @@
 
 #include "stm32_test.h"
 
-#define NVIC_ISPR 0xE000E200u
-#define NVIC_ICPR 0xE000E280u
 #define COUNTER_MASK (FAMILY == F1 ? 0xFFFFu : 0xFFFFFFFFu)
 
 enum { TIM2 = 0x40000000, TIM3 = 0x400, CR1 = 0, CR2 = 4, SMCR = 8, DIER = 0x0C, SR = 0x10, EGR = 0x14 };
-enum { CCMR1 = 0x18, CNT = 0x24, PSC = 0x28, CCR1 = 0x34, OUTPUT = 2 };
+enum { CCMR1 = 0x18, CCMR2 = 0x1C, CCER = 0x20, CNT = 0x24, PSC = 0x28, ARR = 0x2C, CCR1 = 0x34, CCR3 = 0x3C };
+enum { OUTPUT = 2, CC2S = 3 << 8, CC2E = 1 << 4, OC3PE = 1 << 3 };
 enum { LOW_AT_MATCH = 2, LOW = 4, HIGH = 5 };
 
 uint64_t true_us;
@@ -18,17 +17,20 @@ bool are_interrupts_masked;
 
 static uint32_t registers[2 * TIM3];
 static uint32_t tick_us = 1, tick_phase;
+static uint32_t upper_prescaler;
 static uint64_t wrap_us; /* when TIM2 has last wrapped */
 static bool is_pending, is_in_handler;
 
 static bool is_raised(void) { return is_pending || (registers[SR] & registers[DIER]); }
+
+void timer_set_pending(bool is_set) { is_pending = is_set; }
 
 void timer_take_interrupt(void)
 {
     if (are_interrupts_masked || is_in_handler || !is_raised()) return;
     is_pending = false;
     is_in_handler = true;
-    if (has_timer_handler) quoring_stm32_timer_interrupt();
+    if (has_timer_handler) run_handler(quoring_stm32_timer_interrupt, hal_timer_interrupt);
     is_in_handler = false;
 }
 
@@ -60,6 +62,7 @@ static void tick(void)
 static void count_wrap(void)
 {
     bool is_chained = registers[CR2] == 0x20 && registers[TIM3 + SMCR] == 0x17 && registers[TIM3 + CR1];
+    if (is_chained) assert(upper_prescaler == 0 && registers[TIM3 + ARR] == 0xFFFF);
     if (is_chained && wrap_us) registers[TIM3 + CNT] = (registers[TIM3 + CNT] + 1) & 0xFFFF;
     wrap_us = 0;
 }
@@ -69,7 +72,7 @@ void timer_run(uint64_t us)
     for (uint64_t end = true_us + us; true_us < end;) {
         count_wrap();
         true_us++;
-        if (registers[CR1] && ++tick_phase % tick_us == 0) tick();
+        if (registers[CR1] && registers[SMCR] == 0 && ++tick_phase % tick_us == 0) tick();
         timer_take_interrupt();
     }
 }
@@ -80,7 +83,7 @@ void wait_for_interrupt(void)
     while (!is_raised()) timer_run(1);
 }
 
-bool is_timer_address(uint32_t address) { return address - TIM2 < 2 * TIM3 || address == NVIC_ISPR || address == NVIC_ICPR; }
+bool is_timer_address(uint32_t address) { return address - TIM2 < 2 * TIM3; }
 
 uint32_t timer_get(uint32_t address)
 {
@@ -102,9 +105,11 @@ void timer_put(uint32_t address, uint32_t value)
 {
     uint32_t at = address - TIM2;
     assert(FAMILY == F1 || at - TIM3 >= TIM3);
-    if (address == NVIC_ISPR || address == NVIC_ICPR) is_pending = address == NVIC_ISPR;
-    else if (at == SR) registers[at] &= value;
+    if (at == CCR3 && (registers[CCMR2] & OC3PE)) return; /* it waits in a buffer until the counter wraps */
+    if (at == CCMR1 && (registers[CCER] & CC2E)) value = (value & ~CC2S) | (registers[CCMR1] & CC2S);
+    if (at == SR) registers[at] &= value;
     else if (at == EGR) load_prescaler();
+    else if (at == TIM3 + EGR) upper_prescaler = registers[TIM3 + PSC];
     else registers[at] = value;
-    if (at == CCMR1 && value >> 12 != LOW_AT_MATCH) is_output_on = value >> 12 == HIGH;
+    if (at == CCMR1 && value >> 12 != LOW_AT_MATCH) is_output_on = value >> 12 == HIGH && !(value & CC2S);
 }

@@ -8,6 +8,8 @@ enum { TICK_US = FAMILY == F1 ? 100 : 1, LEASE_US = 50 * MS, ERASE_US = 2 * LEAS
 /* A frame is withdrawn at most this early: by a frame of CAN FD for each bus, and a reserve. */
 enum { MARGIN_US = BUSES * 1500 + 1500 };
 
+enum { TIM2 = 0x40000000, TIM3 = 0x40000400, LAST_TIMER = FAMILY == F1 ? TIM3 : TIM2 };
+
 static const quoring_can_frame_t RUN = {.id = 0x202, .size = 1};
 static const quoring_can_frame_t OF_CLUSTER = {.id = 0x680, .size = 8};
 
@@ -31,6 +33,15 @@ static int erase_with_stall(void *context, uint32_t offset)
     frames_during_erase = can_run_bus(bus);
     restore_interrupts(mask);
     return QUORING_OK;
+}
+
+static void the_time_base_of_the_hal_is_not_taken_away(void)
+{
+    for (uint32_t timer = TIM2; timer <= LAST_TIMER; timer += TIM3 - TIM2) {
+        hal_take_tick(timer, true);
+        assert(is_refusal(quoring_stm32_clock(&config, TIMER_HZ), QUORING_E_CLOCK_STOOD, "time base"));
+        hal_take_tick(timer, false);
+    }
 }
 
 static void the_clock_neither_jumps_nor_loses_time_when_a_counter_wraps(void)
@@ -69,7 +80,7 @@ static void a_missing_handler_of_the_timer_is_noticed(void)
 {
     assert(send_for(LEASE_US) == QUORING_E_CALLBACK);
     has_timer_handler = false;
-    assert(quoring_stm32_withdrawal(&config) == QUORING_E_CALLBACK);
+    assert(is_refusal(quoring_stm32_withdrawal(&config), QUORING_E_CALLBACK, "handler of TIM2"));
     assert(send_for(LEASE_US) == QUORING_E_CALLBACK);
     has_timer_handler = true;
     assert(quoring_stm32_withdrawal(&config) == QUORING_OK);
@@ -94,6 +105,23 @@ static void no_frame_slips_through_whose_end_is_near(void)
         timer_run(us - FRAME_US);
         assert(can_run_bus(bus) == 0);
     }
+}
+
+static void a_frame_waits_through_bus_off_only_until_its_end(void)
+{
+    for (int is_late = 0; is_late < 2; is_late++) {
+        assert(send_for(LEASE_US) == QUORING_OK);
+        can_fail_bus(bus);
+        timer_run(is_late ? LEASE_US - FRAME_US : LEASE_US / 2);
+        assert(can.state(NULL) == QUORING_BUS_OFF);
+        assert(can_run_bus(bus) == !is_late);
+    }
+    can_fail_bus(bus);
+    assert(send_for(LEASE_US) == QUORING_OK);
+    timer_run(LEASE_US - FRAME_US);
+    assert(can_run_bus(bus) == 0);
+    assert(send_for(LEASE_US) == QUORING_OK);
+    assert(can_run_bus(bus) == 1);
 }
 
 static void the_earliest_end_counts(void)
@@ -179,6 +207,9 @@ static void the_controller_keeps_its_format_after_a_withdrawal(void)
 void test_timer(void)
 {
     config.flash.erase = erase_with_stall;
+    assert(is_refusal(quoring_stm32_clock(&config, TIMER_HZ + 1), QUORING_E_ARGUMENT, "megahertz"));
+    the_time_base_of_the_hal_is_not_taken_away();
+    for (uint32_t timer = TIM2; timer <= LAST_TIMER; timer += TIM3 - TIM2) hal_init_timer(timer);
     assert(quoring_stm32_clock(&config, TIMER_HZ) == QUORING_OK);
     the_clock_neither_jumps_nor_loses_time_when_a_counter_wraps();
     the_output_ends_in_time_while_interrupts_are_off();
@@ -188,10 +219,13 @@ void test_timer(void)
 void test_withdrawal(int tested)
 {
     bus = tested;
+    config.flash.erase = erase_with_stall;
+    assert(quoring_stm32_withdrawal(&config) == QUORING_OK);
     can = (quoring_can_t){.first_id = 0x680, .bit_rate = 500000, .flags = HAS_FDCAN ? QUORING_CAN_FD : 0};
     assert(ports[bus].start(&can, CAN_HZ, NULL) == QUORING_OK);
     a_frame_waits_until_shortly_before_its_end_while_the_loop_hangs();
     no_frame_slips_through_whose_end_is_near();
+    a_frame_waits_through_bus_off_only_until_its_end();
     the_earliest_end_counts();
     a_frame_that_has_left_takes_no_others_with_it();
     a_sleep_keeps_the_alarm();

@@ -6,11 +6,18 @@
 #include "quoring_stm32.h"
 
 /* Processor, timer and CAN all run on a crystal of this frequency. */
+#ifdef QUORING_STM32G4
+enum { BOARD_HZ = 24000000 };
+#else
 enum { BOARD_HZ = 16000000 };
+#endif
 
 extern char log_begin[], log_end[]; /* from the linker script */
 #define BOARD_LOG ((uint32_t)log_begin)
 #define BOARD_LOG_SIZE ((uint32_t)log_end - BOARD_LOG)
+
+/* Only the H743 has it, and needs it before it writes its RAM. */
+void board_start_supply(void);
 
 /* Sets up clocks and pins, and returns the id that the jumpers show. */
 uint8_t board_start(void);
@@ -18,7 +25,7 @@ uint8_t board_start(void);
 bool board_is_pressed(void);
 
 /* Only the boards of the pump have a second button, and the watchdog. That resets the chip unless
- * it is fed every second. */
+ * it is fed within about a second. On the F1 that is 0.8 s, and 0.5 s if its oscillator is fast. */
 bool board_is_erase_pressed(void);
 void board_start_watchdog(void);
 void board_feed_watchdog(void);
@@ -27,6 +34,9 @@ void board_feed_watchdog(void);
 bool board_is_output_on(void);
 
 void board_reset(void);
+
+/* Writes to the console. Only the NUCLEO-G474RE has one, and the others do nothing. */
+void board_print(const char *text);
 
 /* Only the board of the witness has it. */
 uint64_t board_random(void);

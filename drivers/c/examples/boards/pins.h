@@ -7,7 +7,12 @@
 #define REGISTER(address) (*(volatile uint32_t *)(address))
 
 /* All are on port A. The buttons and the two jumpers of the id connect their pins to ground. */
-enum { BUTTON = 0, OUTPUT = 1, ID_1 = 4, ID_2 = 5, ERASE_BUTTON = 6, CAN_RX = 11, CAN_TX = 12 };
+enum { BUTTON = 0, OUTPUT = 1, ID_1 = 4, ERASE_BUTTON = 6, CAN_RX = 11, CAN_TX = 12 };
+#ifdef QUORING_STM32G4
+enum { ID_2 = 7 }; /* the LED of the NUCLEO-G474RE is on PA5 */
+#else
+enum { ID_2 = 5 };
+#endif
 enum { INPUTS = 1 << BUTTON | 1 << ID_1 | 1 << ID_2 | 1 << ERASE_BUTTON };
 
 /* A board with a second bus has it on port B. */
@@ -53,7 +58,7 @@ static inline void set_function(uint32_t port, uint32_t pin, uint32_t function)
 
 static inline void set_pins(uint32_t port, uint32_t timer_function, uint32_t can_function)
 {
-    for (uint32_t pin = 0; pin <= ERASE_BUTTON; pin++) {
+    for (uint32_t pin = 0; INPUTS >> pin != 0; pin++) {
         if (INPUTS >> pin & 1) set_input(port, pin);
     }
     set_function(port, OUTPUT, timer_function);
@@ -72,7 +77,8 @@ static inline bool is_grounded(uint32_t port, uint32_t pin) { return !(REGISTER(
 /* Call it after the start of the crystal, during which the pull-ups have charged the pins. */
 static inline uint8_t read_id(uint32_t port) { return is_grounded(port, ID_1) + 2 * is_grounded(port, ID_2); }
 
-/* It counts 4,096 ticks of the internal oscillator divided by 8. */
+/* It counts 4,096 ticks of the internal oscillator divided by 8. That has 32 kHz, but 40 kHz on
+ * the F1. */
 static inline void start_watchdog(uint32_t iwdg)
 {
     REGISTER(iwdg) = 0xCCCC;

@@ -32,6 +32,8 @@ void board_check(int result)
     if (result != QUORING_OK) board_stop(result);
 }
 
+__attribute__((weak)) void board_print(const char *text) { (void)text; }
+
 static void on_fault(void) { board_stop(QUORING_E_HALTED); }
 
 static void on_nmi(void)
@@ -42,6 +44,9 @@ static void on_nmi(void)
 
 void on_reset(void)
 {
+#ifdef QUORING_STM32H7
+    board_start_supply();
+#endif
     memcpy(data_begin, data_in_flash, (size_t)(data_end - data_begin));
     memset(bss_begin, 0, (size_t)(bss_end - bss_begin));
     main();

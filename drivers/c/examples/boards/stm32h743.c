@@ -3,6 +3,14 @@
 
 enum { RCC = 0x58024400, CFGR = RCC + 0x10, AHB4ENR = RCC + 0xE0, APB1LENR = RCC + 0xE8, APB1HENR = RCC + 0xEC };
 enum { GPIOA = 0x58020000, GPIOB = 0x58020400, IWDG = 0x58004800 };
+enum { PWR = 0x58024800, CSR1 = PWR + 0x04, CR3 = PWR + 0x0C, CSR1_ACTVOSRDY = 1 << 13, CR3_LDOEN = 1 << 1 };
+
+/* The chip leaves its limited first mode when it is told that its own regulator supplies the core. */
+void board_start_supply(void)
+{
+    REGISTER(CR3) |= CR3_LDOEN;
+    while (!(REGISTER(CSR1) & CSR1_ACTVOSRDY)) {}
+}
 
 uint8_t board_start(void)
 {

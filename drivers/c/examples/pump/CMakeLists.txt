@@ -29,6 +29,13 @@ if(CMAKE_CROSSCOMPILING)
   add_firmware(stm32g0b1_check stm32g0b1 stm32g0b1cc stm32g0 check.c)
   add_firmware(stm32f103_check stm32f103 stm32f103rc stm32f1 check.c)
 
+  # The USB drive of a NUCLEO-G474RE takes a plain image.
+  add_firmware(nucleo_pump stm32g474 stm32g474re stm32g4 main.c pump.c service.c)
+  add_firmware(nucleo_check stm32g474 stm32g474re stm32g4 check.c)
+  foreach(name nucleo_pump nucleo_check)
+    add_custom_command(TARGET ${name} POST_BUILD COMMAND "${CMAKE_OBJCOPY}" -O binary ${name}.elf ${name}.bin)
+  endforeach()
+
   add_firmware(stm32g0b1_two_links stm32g0b1 stm32g0b1cc stm32g0 main.c pump.c service.c)
   add_firmware(stm32f105_two_links stm32f103 stm32f103rc stm32f1 main.c pump.c service.c)
   add_firmware(stm32h743_two_links stm32h743 stm32h743 stm32h7 main.c pump.c service.c)

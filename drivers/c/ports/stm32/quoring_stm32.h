@@ -2,8 +2,14 @@
  *
  * Compile its sources with the name of the family defined, such as QUORING_STM32G0. Your program
  * sets up the clocks and the pins, and enables the clocks of TIM2 and of the CAN controller. The
- * first three parts below work without each other. The README beside this folder says on what the
- * port has run.
+ * parts for the clock, the flash and CAN work without each other. The README beside this folder says
+ * on what the port has run.
+ *
+ * In a project of STM32CubeMX, start the port after all functions MX_..._Init(). It replaces their
+ * settings of its timers and CAN controllers, and the handlers may keep their calls of the HAL.
+ *
+ * On a G0 with more than 128 KiB, quoring_stm32_clock() and quoring_stm32_flash() switch prefetch
+ * off, because it can deliver wrong instructions there (erratum 2.2.10 of ST's ES0548).
  */
 #ifndef QUORING_STM32_H
 #define QUORING_STM32_H
@@ -14,6 +20,10 @@
 extern "C" {
 #endif
 
+/* Returns the cause and the way out if a function below has refused to start, and otherwise NULL.
+ * For those errors, quoring_text() knows only the causes in the library. */
+const char *quoring_stm32_refusal(void);
+
 /* ---- Clock, sleep and output, on TIM2 -----------------------------------------------------------
  * These functions need no interrupt handler. TIM2 stands still in Stop and Standby, so do not use
  * these modes. On the F1, whose timers have 16 bits, the port also takes TIM3, so enable its clock.
@@ -22,7 +32,8 @@ extern "C" {
 
 /* Starts TIM2, and sets the clock and the chip id in `config`. `timer_hz` is the timer's input:
  * twice the clock of its bus if that is divided. Returns QUORING_E_ARGUMENT unless it is whole
- * megahertz, and QUORING_E_CLOCK_STOOD if the timer's clock is not enabled. */
+ * megahertz, and QUORING_E_CLOCK_STOOD if the timer's clock is not enabled, or if the timer is the
+ * time base of the HAL. */
 int quoring_stm32_clock(quoring_config_t *config, uint32_t timer_hz);
 
 /* Returns the time. Interrupts may call it. */
@@ -44,7 +55,11 @@ void quoring_stm32_drive_until(uint64_t end_us);
 /* Fills `flash` for the pages from `address` on, which your linker script leaves free. If sectors
  * differ in size, as on the F4, it uses as much of each as the smallest one has. The F4 needs a
  * supply of 2.7 V, and the F1 its oscillator HSI. For an F105 or F107, define STM32F105xC or
- * STM32F107xC, as STM32CubeMX does. No other code may write or erase flash while the node erases.
+ * STM32F107xC, as STM32CubeMX does.
+ *
+ * An erase of the node can go on between two polls, and no other code may write or erase flash
+ * meanwhile. So first call `flash->read` with a size of 0, which waits for its end. The port leaves
+ * the flash locked or unlocked, as it has found it.
  *
  * A node needs five pages, and a witness two. Returns QUORING_E_LOG_SPACE for fewer than two.
  * Returns QUORING_E_PAGE if the range is not whole pages of this chip, and for the L4+, the H7A3
@@ -71,7 +86,8 @@ int quoring_stm32_read(uint32_t address, void *bytes, size_t size);
 
 /* The H7's controllers share one memory, of which the port takes this many words. If the HAL runs
  * FDCAN2, use this number as its `MessageRAMOffset`. With two controllers, the port takes twice as
- * many. */
+ * many. Up to revision Y, the H74x and H75x can run only one controller (ST's ES0392). Of bxCAN, the
+ * port takes the filter bank 0, and for CAN2 the bank 14. */
 #define QUORING_STM32_CAN_WORDS 768
 
 /* Takes a frame of another device, in the interrupt. `flags` are those of quoring_can_t. */
@@ -79,23 +95,25 @@ typedef void quoring_stm32_listener_t(const quoring_can_frame_t *frame, uint8_t 
 
 /* Starts the controller for the identifiers, bit rates and flags in `can`, and fills in the rest
  * of it for quoring_add_can(). `clock_hz` is the controller's clock, which must come from a
- * crystal. Without a `listener`, the controller drops the frames of other devices.
+ * crystal, after any divider. Without a `listener`, the controller drops the frames of other devices.
+ * Frames that still wait from an earlier start are dropped, also if this one fails.
  *
  * Returns QUORING_E_BUS if the clock is no multiple of a bit rate or less than 8 times as high, if
- * it cannot give a sample point that you have stated, if the controller does not respond, or if it
- * has no CAN FD. */
+ * it cannot give a sample point that you have stated, if the controller does not respond, if it has
+ * no CAN FD, or if an H7 cannot run it beside the other one. */
 int quoring_stm32_can(quoring_can_t *can, uint32_t clock_hz, quoring_stm32_listener_t *listener);
 
 /* Call it in the handler of FDCAN1_IT0, or in those of CAN1_TX and CAN1_RX0 with equal priorities.
- * quoring_stm32_can() enables these interrupts. */
+ * quoring_stm32_can() enables these interrupts, and raises each once. Without this call, the board
+ * hangs in the handler or gets QUORING_E_CALLBACK. */
 void quoring_stm32_can_interrupt(void);
 
 /* Sends a frame of your own, from any task or interrupt. Frames leave in order, and the cluster
  * leaves one of the three mailboxes to you. Returns QUORING_BUSY if there is no space, and
  * QUORING_E_TOO_LARGE if its format cannot hold it.
  *
- * The frame waits for as long as nobody acknowledges it, even for hours. So do not drive an output
- * with this function, but with quoring_stm32_can_send_until(). */
+ * The frame waits through bus-off, and for as long as nobody acknowledges it, even for hours. So do
+ * not drive an output with this function, but with quoring_stm32_can_send_until(). */
 int quoring_stm32_can_send(const quoring_can_frame_t *frame, uint8_t flags);
 
 /* ---- Frames that must not arrive late -----------------------------------------------------------
@@ -146,7 +164,7 @@ void quoring_stm32_can_withdraw(void);
 
 /* Does quoring_stm32_can() for the second controller, and fills in `can` for
  * quoring_add_second_can(). CAN2 needs the clock of CAN1 beside its own, and gets QUORING_E_BUS
- * without it. Start both controllers before you send, because interrupts are off meanwhile. */
+ * without it. Start both controllers before you send. */
 int quoring_stm32_second_can(quoring_can_t *can, uint32_t clock_hz, quoring_stm32_listener_t *listener);
 
 /* These do quoring_stm32_can_send() and quoring_stm32_can_send_until() on the second bus. */

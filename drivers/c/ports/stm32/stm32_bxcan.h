@@ -14,6 +14,10 @@ enum { TSR_ALL_RQCP = 0x010101, TSR_ALL_ABRQ = 0x808080, TSR_TME0 = 1 << 26, RF0
 enum { IER_TMEIE = 1, IER_FMPIE0 = 1 << 1, ESR_EPVF = 1 << 1, ESR_BOFF = 1 << 2 };
 enum { ID_TXRQ = 1, ID_RTR = 1 << 1, ID_IDE = 1 << 2 };
 enum { FMR_FINIT = 1, FMR_CAN2SB = 0x3F << 8, BANK_BYTES = 8, SECOND_BANK = 14 };
+enum { LONGEST_JUMP = 4 }; /* the quanta that fit into SJW */
+
+/* Frames leave in order, a full FIFO drops the newest one, and bus-off ends by itself. */
+enum { MODE = MCR_TXFP | MCR_RFLM | MCR_ABOM };
 
 static uint32_t registers_of(controller_t controller) { return IS_SECOND(controller) ? SECOND_CAN : CAN; }
 
@@ -30,7 +34,9 @@ static bool set_filter(controller_t controller)
     uint32_t bank = IS_SECOND(controller) ? SECOND_BANK : 0;
     uint32_t bit = 1u << bank;
     put_bits(CAN + FMR, FMR_FINIT, FMR_FINIT);
-    if (CONTROLLERS == 2) put_bits(CAN + FMR, FMR_CAN2SB, SECOND_BANK << 8); /* a boot loader may have moved it */
+    /* A boot loader may have moved the border, and HAL_CAN_ConfigFilter() can give all banks to CAN2. */
+    if (CONTROLLERS == 2) put_bits(CAN + FMR, FMR_CAN2SB, SECOND_BANK << 8);
+    else if (!(get(CAN + FMR) & FMR_CAN2SB)) put_bits(CAN + FMR, FMR_CAN2SB, 1 << 8);
     put_bits(CAN + FA1R, bit, 0);
     put_bits(CAN + FM1R, bit, 0);   /* with a mask */
     put_bits(CAN + FS1R, bit, bit); /* of 32 bits */
@@ -42,28 +48,35 @@ static bool set_filter(controller_t controller)
     return !IS_SECOND(controller) || (get(CAN + FA1R) & bit);
 }
 
+/* A frame that is on the bus is finished, but not repeated. */
+static void empty_mailboxes(controller_t controller) { put(registers_of(controller) + TSR, TSR_ALL_ABRQ); }
+
+/* The mailboxes would keep their frames, which would leave after the next start, however late. */
+static bool stop_controller(controller_t controller)
+{
+    uint32_t can = registers_of(controller);
+    put(can + IER, 0);
+    empty_mailboxes(controller);
+    put(can + MCR, MODE | MCR_INRQ);
+    return reaches(can + MSR, MSR_INAK | MSR_SLAK, MSR_INAK);
+}
+
 /* It does not wait for the end of the initialization, which needs an idle bus. */
-static bool start_controller(controller_t controller, uint32_t clock_hz)
+static refusal_t start_controller(controller_t controller, uint32_t clock_hz)
 {
     uint32_t can = registers_of(controller);
     const quoring_can_t *bus = &driver_of(controller)->bus;
-    /* Frames leave in order, a full FIFO drops the newest one, and bus-off ends by itself. */
-    const uint32_t mode = MCR_TXFP | MCR_RFLM | MCR_ABOM;
+    if (bus->flags & QUORING_CAN_FD) return NO_CAN_FD;
     timing_t bit = find_timing(clock_hz, bus->bit_rate, 17000 / SAMPLE_POINT, SAMPLE_POINT, IS_SAMPLE_POINT_STATED);
-    if (bit.prescaler == 0 || bit.prescaler > 1024 || (bus->flags & QUORING_CAN_FD)) return false;
-    put(can + MCR, mode | MCR_INRQ);
-    if (!reaches(can + MSR, MSR_INAK | MSR_SLAK, MSR_INAK)) return false;
-    put(can + BTR, (bit.after - 1) << 24 | (bit.after - 1) << 20 | (bit.before - 1) << 16 | (bit.prescaler - 1));
-    if (!set_filter(controller)) return false;
+    if (bit.prescaler == 0 || bit.prescaler > 1024) return NO_BIT_TIMING;
+    uint32_t jump = bit.after < LONGEST_JUMP ? bit.after : LONGEST_JUMP;
+    put(can + BTR, (jump - 1) << 24 | (bit.after - 1) << 20 | (bit.before - 1) << 16 | (bit.prescaler - 1));
+    if (!set_filter(controller)) return CAN_IS_OFF;
+    if (!connect_interrupt(IS_SECOND(controller) ? SECOND_TX_IRQ : TX_IRQ)) return NO_CAN_HANDLER;
+    if (!connect_interrupt(IS_SECOND(controller) ? SECOND_RX0_IRQ : RX0_IRQ)) return NO_CAN_HANDLER;
     put(can + IER, IER_TMEIE | IER_FMPIE0);
-    put(can + MCR, mode);
-    if (IS_SECOND(controller)) {
-        enable_interrupt(SECOND_TX_IRQ);
-        enable_interrupt(SECOND_RX0_IRQ);
-    } else {
-        put(NVIC_ISER, 1u << TX_IRQ | 1u << RX0_IRQ);
-    }
-    return true;
+    put(can + MCR, MODE);
+    return NO_REFUSAL;
 }
 
 static void acknowledge_interrupt(controller_t controller) { put(registers_of(controller) + TSR, TSR_ALL_RQCP); }
@@ -92,9 +105,6 @@ static uint32_t identifier_in(controller_t controller, uint32_t number)
     return get(registers_of(controller) + TX_MAILBOX + 16 * number) & ~(uint32_t)ID_TXRQ;
 }
 
-/* A frame that is on the bus is finished, but not repeated. */
-static void empty_mailboxes(controller_t controller) { put(registers_of(controller) + TSR, TSR_ALL_ABRQ); }
-
 static bool give_frame(controller_t controller, const quoring_can_frame_t *frame, uint8_t flags)
 {
     for (uint32_t number = 0; number < MAILBOXES; number++) {
@@ -110,6 +120,8 @@ static bool give_frame(controller_t controller, const quoring_can_frame_t *frame
 
 static int bus_state(controller_t controller)
 {
-    uint32_t status = get(registers_of(controller) + ESR);
+    uint32_t can = registers_of(controller);
+    if (get(can + MCR) & MCR_INRQ) return QUORING_BUS_OFF; /* other code has stopped it */
+    uint32_t status = get(can + ESR);
     return status & ESR_BOFF ? QUORING_BUS_OFF : status & ESR_EPVF ? QUORING_BUS_PASSIVE : QUORING_BUS_ACTIVE;
 }

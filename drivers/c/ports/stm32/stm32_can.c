@@ -1,6 +1,6 @@
 /* The queues of received frames and the bit timing. The header for each kind of controller provides
- * start_controller(), acknowledge_interrupt(), take_frame(), give_frame(), bus_state(), encode(),
- * full_mailboxes(), identifier_in() and empty_mailboxes(). */
+ * stop_controller(), start_controller(), acknowledge_interrupt(), take_frame(), give_frame(),
+ * bus_state(), encode(), full_mailboxes(), identifier_in() and empty_mailboxes(). */
 #include <string.h>
 
 #include "stm32_chip.h"
@@ -60,10 +60,22 @@ typedef struct {
 } driver_t;
 
 static driver_t drivers[CONTROLLERS];
+static volatile bool has_handler;
 
 static driver_t *driver_of(controller_t controller) { return IS_SECOND(controller) ? drivers + 1 : drivers; }
 
-static void enable_interrupt(uint32_t number) { put(NVIC_ISER + number / 32 * 4, 1u << number % 32); }
+/* Enables an interrupt, and raises it once. Returns false if its handler has run without calling
+ * the port. While interrupts are off, as before the start of a scheduler, it cannot tell. */
+static bool connect_interrupt(uint32_t number)
+{
+    uint32_t word = number / 32 * 4;
+    uint32_t bit = 1u << number % 32;
+    has_handler = false;
+    put(NVIC_ISER + word, bit);
+    put(NVIC_ISPR + word, bit);
+    barrier();
+    return (get(NVIC_ISPR + word) & bit) || has_handler;
+}
 
 /* Finds the timing with the most quanta that gives exactly this rate. */
 static timing_t find_timing(uint32_t clock_hz, uint32_t bit_rate, uint32_t most_quanta, uint32_t point, bool is_stated)
@@ -117,19 +129,23 @@ static bool pass_frame(controller_t controller)
     driver_t *driver = driver_of(controller);
     quoring_can_frame_t frame;
     uint8_t flags;
-    if (!take_frame(controller, &frame, &flags)) return false;
-    if (!quoring_is_own_frame(&driver->bus, frame.id, flags)) {
-        if (driver->listener) driver->listener(&frame, flags);
-    } else if (driver->queued - driver->taken < QUORING_STM32_FRAMES) {
+    /* A handler with a higher priority could take the same frame, or empty the FIFO. */
+    uint32_t mask = mask_interrupts();
+    bool has_frame = take_frame(controller, &frame, &flags);
+    bool is_own = has_frame && quoring_is_own_frame(&driver->bus, frame.id, flags);
+    if (is_own && driver->queued - driver->taken < QUORING_STM32_FRAMES) {
         driver->queue[driver->queued % QUORING_STM32_FRAMES] = frame;
         driver->queued++;
     }
-    return true;
+    restore_interrupts(mask);
+    if (has_frame && !is_own && driver->listener) driver->listener(&frame, flags);
+    return has_frame;
 }
 
 /* The controllers take turns, so that a flood on one bus does not fill the FIFO of the other. */
 void quoring_stm32_can_interrupt(void)
 {
+    has_handler = true;
     acknowledge_interrupt(FIRST);
     if (CONTROLLERS == 2) acknowledge_interrupt(SECOND);
     for (bool has_passed = true; has_passed;) {
@@ -193,20 +209,21 @@ static int receive_frame(controller_t controller, quoring_can_frame_t *frame)
     return QUORING_OK;
 }
 
-static bool start(controller_t controller, quoring_can_t *can, uint32_t clock_hz, quoring_stm32_listener_t *listener)
+static int start(controller_t controller, quoring_can_t *can, uint32_t clock_hz, quoring_stm32_listener_t *listener)
 {
     driver_t *driver = driver_of(controller);
-    /* An interrupt of the other controller would find this one half set up. */
-    uint32_t mask = CONTROLLERS == 2 ? mask_interrupts() : 0;
+    /* An interrupt could start the controller again before it is stopped for good. */
+    uint32_t mask = mask_interrupts();
+    bool is_stopped = stop_controller(controller);
     driver->bus = *can;
     driver->listener = listener;
     driver->taken = driver->queued;
-    bool is_started = start_controller(controller, clock_hz);
-    if (CONTROLLERS == 2) restore_interrupts(mask);
-    if (!is_started) return false;
+    restore_interrupts(mask);
+    refusal_t refusal = is_stopped ? start_controller(controller, clock_hz) : CAN_IS_OFF;
+    if (refusal != NO_REFUSAL) return refuse(refusal, refusal == NO_CAN_HANDLER ? QUORING_E_CALLBACK : QUORING_E_BUS);
     can->option.size = sizeof *can;
     can->keeps_order = true;
-    return true;
+    return QUORING_OK;
 }
 
 /* Each controller has its own callbacks, because `context` belongs to the program. */
@@ -230,7 +247,8 @@ static int state_of_first(void *context)
 
 int quoring_stm32_can(quoring_can_t *can, uint32_t clock_hz, quoring_stm32_listener_t *listener)
 {
-    if (!start(FIRST, can, clock_hz, listener)) return QUORING_E_BUS;
+    int result = start(FIRST, can, clock_hz, listener);
+    if (result != QUORING_OK) return result;
     can->send = send_on_first;
     can->receive = receive_on_first;
     can->state = state_of_first;
@@ -261,7 +279,8 @@ static int state_of_second(void *context)
 
 int quoring_stm32_second_can(quoring_can_t *can, uint32_t clock_hz, quoring_stm32_listener_t *listener)
 {
-    if (!start(SECOND, can, clock_hz, listener)) return QUORING_E_BUS;
+    int result = start(SECOND, can, clock_hz, listener);
+    if (result != QUORING_OK) return result;
     can->send = send_on_second;
     can->receive = receive_on_second;
     can->state = state_of_second;

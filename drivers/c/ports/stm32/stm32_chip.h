@@ -24,6 +24,12 @@ enum { FLASH = 0x52002000, UID = 0x1FF1E800, TIM2_IRQ = 28 };
 #define NVIC_ICPR 0xE000E280u
 #define DBGMCU_IDCODE 0xE0042000u /* of the F4, G4 and L4 */
 
+#if defined(QUORING_STM32H7)
+enum { DBGMCU_IDC = 0x5C001000, H74X_H75X = 0x450, H72X_H73X = 0x483 };
+#elif defined(QUORING_STM32G0) || defined(QUORING_STM32G4) || defined(QUORING_STM32L4)
+enum { FLASH_KIB = 0x1FFF75E0 };
+#endif
+
 /* For functions of which the compiler would make copies that take more flash than the calls. */
 #define NOT_INLINED __attribute__((noinline))
 
@@ -75,6 +81,46 @@ static inline void resume_cache(uint32_t enable)
     put(FLASH, control | CACHE_RESET);
     put(FLASH, control);
     put(FLASH, control | enable);
+}
+
+/* A G0 with more than 128 KiB can prefetch wrong instructions at a branch between its banks,
+ * whatever its options say (erratum 2.2.10 of ES0548). HAL_Init() switches prefetch on. */
+#ifdef QUORING_STM32G0
+enum { ACR_PRFTEN = 1 << 8 };
+
+static inline void stop_faulty_prefetch(void)
+{
+    if ((get(FLASH_KIB) & 0xFFFF) > 128) put(FLASH, get(FLASH) & ~(uint32_t)ACR_PRFTEN);
+}
+#else
+static inline void stop_faulty_prefetch(void) {}
+#endif
+
+/* Why the port does not start. */
+typedef enum {
+    NO_REFUSAL,
+    ODD_TIMER_CLOCK,
+    TIMER_IS_OFF,
+    TIMER_IS_TAKEN,
+    NO_TIMER_HANDLER,
+    NO_WHOLE_PAGES,
+    NO_NMI_HANDLER,
+    CAN_IS_OFF,
+    NO_CAN_HANDLER,
+    NO_BIT_TIMING,
+    NO_CAN_FD,
+    CAN_MEMORY_IS_TAKEN,
+    OLD_REVISION
+} refusal_t;
+
+/* Each source defines it, because a program may compile only some of them. */
+QUORING_WEAK uint8_t quoring_stm32_last_refusal;
+
+/* Keeps the cause for quoring_stm32_refusal(), and returns the error. */
+static inline int refuse(refusal_t refusal, int error)
+{
+    quoring_stm32_last_refusal = (uint8_t)refusal;
+    return error;
 }
 
 /* Returns whether a torn word would be caught. */

@@ -7,7 +7,8 @@ enum { ELEMENT = 72, STANDARD_FILTER = 0, EXTENDED_FILTER = 0x70, RX_FIFO = 0xB0
 #ifdef QUORING_STM32H7
 enum { CAN = 0x4000A000, RAM = 0x4000AC00, CAN_IRQ = 19, RX_FRAMES = 32, TX_FIFO = RX_FIFO + RX_FRAMES * ELEMENT };
 enum { SECOND_CAN = 0x4000A400, SECOND_RAM = RAM + 4 * QUORING_STM32_CAN_WORDS, SECOND_CAN_IRQ = 20 };
-enum { SIDFC = 0x84, XIDFC = 0x88, RXF0C = 0xA0, RXESC = 0xBC, TXESC = 0xC8 };
+enum { SIDFC = 0x84, XIDFC = 0x88, RXF0C = 0xA0, RXF1C = 0xB0, RXESC = 0xBC, TXESC = 0xC8 };
+enum { PART_BEGIN = 0xFFFC, PART_SIZE = 0x3FFF << 16, REVISION_Y = 0x1003 };
 enum { RXF0S = 0xA4, RXF0A = 0xA8, TXBRP = 0xCC, TXBAR = 0xD0, TXBTIE = 0xE0, IR_TC = 1 << 9, IR_BO = 1 << 25 };
 #else
 #ifdef QUORING_STM32G0
@@ -20,8 +21,8 @@ enum { SECOND_CAN = 0x40006800, SECOND_RAM = RAM + TX_FIFO + MAILBOXES * ELEMENT
 enum { RXF0S = 0x90, RXF0A = 0x94, TXBRP = 0xC8, TXBAR = 0xCC, TXBTIE = 0xDC, IR_TC = 1 << 7, IR_BO = 1 << 19 };
 #endif
 
-enum { DBTP = 0x0C, CCCR = 0x18, NBTP = 0x1C, PSR = 0x44, TDCR = 0x48, IR = 0x50, IE = 0x54, ILE = 0x5C };
-enum { GFC = 0x80, TXBC = 0xC0, TXFQS = 0xC4 };
+enum { DBTP = 0x0C, CCCR = 0x18, NBTP = 0x1C, PSR = 0x44, TDCR = 0x48, IR = 0x50, IE = 0x54 };
+enum { ILS = 0x58, ILE = 0x5C, GFC = 0x80, TXBC = 0xC0, TXFQS = 0xC4 };
 enum { CCCR_INIT = 1, CCCR_CCE = 1 << 1, CCCR_FDOE = 1 << 8, CCCR_BRSE = 1 << 9, DBTP_TDC = 1 << 23 };
 enum { PSR_EP = 1 << 5, PSR_BO = 1 << 7, IR_RF0N = 1, TXFQS_FULL = 1 << 21 };
 enum { GFC_REJECT_REMOTE = 0x03, GFC_REJECT_OTHERS = 0x28 };
@@ -82,38 +83,93 @@ static bool set_data_rate(controller_t controller, uint32_t clock_hz)
     return true;
 }
 
-static bool start_controller(controller_t controller, uint32_t clock_hz)
+#ifdef QUORING_STM32H7
+
+/* Returns whether a register of FDCAN2 describes a part of the memory that begins below `end`. */
+static bool has_part_below(uint32_t at, uint32_t end)
+{
+    uint32_t part = get(SECOND_CAN + at);
+    return (part & PART_SIZE) != 0 && (part & PART_BEGIN) < end;
+}
+
+/* Returns whether other code has given FDCAN2 any memory below `end`. */
+static bool is_other_below(uint32_t end)
+{
+    static const uint8_t parts[] = {SIDFC, XIDFC, RXF0C, RXF1C, TXBC};
+    for (uint32_t number = 0; CONTROLLERS == 1 && number < sizeof parts; number++) {
+        if (has_part_below(parts[number], end)) return true;
+    }
+    return false;
+}
+
+/* The older revisions have an erratum for two controllers (ES0392), and STM32CubeMX gives both the
+ * same memory unless it is told otherwise. */
+static refusal_t check_sharing(controller_t controller)
+{
+    uint32_t id = get(DBGMCU_IDC);
+    bool is_old = (id & 0xFFF) == H74X_H75X && id >> 16 <= REVISION_Y;
+    if (is_old && (IS_SECOND(controller) || is_other_below(UINT32_MAX))) return OLD_REVISION;
+    return is_other_below(4 * QUORING_STM32_CAN_WORDS) ? CAN_MEMORY_IS_TAKEN : NO_REFUSAL;
+}
+
+#endif
+
+/* Access to the configuration empties all FIFOs. It keeps the format of the frames. */
+static bool stop_controller(controller_t controller)
+{
+    uint32_t can = registers_of(controller);
+    uint32_t mode = get(can + CCCR) & (CCCR_FDOE | CCCR_BRSE);
+    put(can + CCCR, mode | CCCR_INIT);
+    bool is_stopped = reaches(can + CCCR, CCCR_INIT, CCCR_INIT);
+    put(can + CCCR, mode | CCCR_INIT | CCCR_CCE);
+    return is_stopped;
+}
+
+static refusal_t start_controller(controller_t controller, uint32_t clock_hz)
 {
     uint32_t can = registers_of(controller);
     const quoring_can_t *bus = &driver_of(controller)->bus;
+#ifdef QUORING_STM32H7
+    refusal_t refusal = check_sharing(controller);
+    if (refusal != NO_REFUSAL) return refusal;
+#endif
     timing_t bit = find_timing(clock_hz, bus->bit_rate, 256, SAMPLE_POINT, IS_SAMPLE_POINT_STATED);
-    if (bit.prescaler == 0 || bit.prescaler > 512) return false;
-    put(can + CCCR, CCCR_INIT);
-    if (!reaches(can + CCCR, CCCR_INIT, CCCR_INIT)) return false;
-    put(can + CCCR, CCCR_INIT | CCCR_CCE);
+    if (bit.prescaler == 0 || bit.prescaler > 512) return NO_BIT_TIMING;
     put(can + NBTP, (bit.after - 1) << 25 | (bit.prescaler - 1) << 16 | (bit.before - 1) << 8 | (bit.after - 1));
     uint32_t mode = bus->flags & QUORING_CAN_FD ? CCCR_FDOE : 0;
     if (mode != 0 && bus->data_bit_rate > bus->bit_rate) {
-        if (!set_data_rate(controller, clock_hz)) return false;
+        if (!set_data_rate(controller, clock_hz)) return NO_BIT_TIMING;
         mode |= CCCR_BRSE;
     }
     put(can + CCCR, CCCR_INIT | CCCR_CCE | mode);
     lay_out_memory(controller);
     put(can + TXBTIE, (1 << MAILBOXES) - 1);
     put(can + IE, IR_RF0N | IR_TC | IR_BO);
+    put(can + ILS, 0); /* all causes take the first line */
     put(can + ILE, 1);
+    if (!connect_interrupt(IS_SECOND(controller) ? SECOND_CAN_IRQ : CAN_IRQ)) return NO_CAN_HANDLER;
     put(can + CCCR, mode);
-    enable_interrupt(IS_SECOND(controller) ? SECOND_CAN_IRQ : CAN_IRQ);
-    return reaches(can + CCCR, CCCR_INIT, 0);
+    return reaches(can + CCCR, CCCR_INIT, 0) ? NO_REFUSAL : CAN_IS_OFF;
+}
+
+/* The controller stops at bus-off, and recovers only when it is started again. This function does
+ * that by the state, because HAL_FDCAN_IRQHandler() clears the flag of the interrupt. A controller
+ * that other code has stopped counts as off, and stays so. */
+static int bus_state(controller_t controller)
+{
+    uint32_t can = registers_of(controller);
+    uint32_t status = get(can + PSR);
+    uint32_t control = get(can + CCCR);
+    if ((status & PSR_BO) && (control & (CCCR_INIT | CCCR_CCE)) == CCCR_INIT) put(can + CCCR, control - CCCR_INIT);
+    if ((status & PSR_BO) || (control & CCCR_INIT)) return QUORING_BUS_OFF;
+    return status & PSR_EP ? QUORING_BUS_PASSIVE : QUORING_BUS_ACTIVE;
 }
 
 static void acknowledge_interrupt(controller_t controller)
 {
     uint32_t can = registers_of(controller);
-    uint32_t causes = get(can + IR);
-    put(can + IR, causes);
-    /* The controller stops at bus-off, and recovers only when it is started again. */
-    if (causes & IR_BO) put(can + CCCR, get(can + CCCR) & ~(uint32_t)CCCR_INIT);
+    put(can + IR, get(can + IR));
+    bus_state(controller);
 }
 
 static bool take_frame(controller_t controller, quoring_can_frame_t *frame, uint8_t *flags)
@@ -139,15 +195,12 @@ static uint32_t full_mailboxes(controller_t controller) { return get(registers_o
 
 static uint32_t identifier_in(controller_t controller, uint32_t number) { return get(memory_of(controller) + TX_FIFO + number * ELEMENT); }
 
-/* The frames of a FIFO cannot be cancelled, but access to the configuration empties all FIFOs. */
+/* The frames of a FIFO cannot be cancelled, but a stop drops them. */
 static void empty_mailboxes(controller_t controller)
 {
     uint32_t can = registers_of(controller);
-    uint32_t mode = get(can + CCCR) & (CCCR_FDOE | CCCR_BRSE);
-    put(can + CCCR, mode | CCCR_INIT);
-    reaches(can + CCCR, CCCR_INIT, CCCR_INIT);
-    put(can + CCCR, mode | CCCR_INIT | CCCR_CCE);
-    put(can + CCCR, mode);
+    stop_controller(controller);
+    put(can + CCCR, get(can + CCCR) & (CCCR_FDOE | CCCR_BRSE));
     reaches(can + CCCR, CCCR_INIT, 0);
 }
 
@@ -165,10 +218,4 @@ static bool give_frame(controller_t controller, const quoring_can_frame_t *frame
     put_data(element + 8, frame, sizes[code]);
     put(can + TXBAR, 1u << index);
     return true;
-}
-
-static int bus_state(controller_t controller)
-{
-    uint32_t status = get(registers_of(controller) + PSR);
-    return status & PSR_BO ? QUORING_BUS_OFF : status & PSR_EP ? QUORING_BUS_PASSIVE : QUORING_BUS_ACTIVE;
 }

@@ -22,6 +22,13 @@ typedef struct {
 #include "stm32_flash_g0_g4_l4.h"
 #endif
 
+/* The bits of CR that belong to the program. The HAL expects flash that it has unlocked to stay so. */
+#ifdef QUORING_STM32H7
+#define CR_KEPT (CR_LOCK | CR_ECC_INTERRUPTS)
+#else
+#define CR_KEPT CR_LOCK
+#endif
+
 static uint32_t first_page; /* its offset in the flash of the chip */
 static uint32_t page_size;
 
@@ -29,6 +36,7 @@ static uint32_t page_size;
 static struct {
     uint32_t controller; /* 0 if there is none */
     uint32_t cache;
+    uint32_t kept; /* from CR */
     uint32_t offset;
 } operation;
 
@@ -67,8 +75,9 @@ static bool begin(uint32_t controller, uint32_t control)
 {
     if (!becomes_ready(controller)) return false;
     operation.controller = controller;
+    operation.kept = get(controller + CR) & CR_KEPT;
     /* Keys for a controller that is unlocked would lock it until the next reset. */
-    if (get(controller + CR) & CR_LOCK) {
+    if (operation.kept & CR_LOCK) {
         put(controller + KEYR, 0x45670123);
         put(controller + KEYR, 0xCDEF89AB);
     }
@@ -90,7 +99,7 @@ static int finish(void)
         errors &= get(controller + SR);
         put(controller + CLEAR, errors);
         put(controller + CR, CR_IDLE);
-        put(controller + CR, CR_IDLE | CR_LOCK);
+        put(controller + CR, CR_IDLE | operation.kept);
     }
     resume_cache(operation.cache);
     operation.controller = 0;
@@ -159,15 +168,16 @@ static int erase_flash(void *context, uint32_t offset)
 int quoring_stm32_flash(quoring_flash_t *flash, uint32_t address, uint32_t size)
 {
     uint32_t pages = 0;
+    stop_faulty_prefetch();
     first_page = address - FLASH_MEMORY;
     page_size = size;
     for (uint32_t at = 0; at < size; pages++) {
         uint32_t found = find_page(first_page + at).size;
-        if (found == 0 || found > size - at) return QUORING_E_PAGE;
+        if (found == 0 || found > size - at) return refuse(NO_WHOLE_PAGES, QUORING_E_PAGE);
         if (found < page_size) page_size = found;
         at += found;
     }
-    if (!quoring_stm32_is_guarded()) return QUORING_E_CALLBACK;
+    if (!quoring_stm32_is_guarded()) return refuse(NO_NMI_HANDLER, QUORING_E_CALLBACK);
     flash->page_size = page_size;
     flash->word_size = WORD;
     flash->writes_in_order = true;

@@ -1,7 +1,7 @@
 /* The part of stm32_flash.c for the G0, G4 and L4. An erase names the physical bank, so it must
  * know whether a boot loader has swapped the banks. */
 
-enum { WORD = 8, HAS_EQUAL_PAGES = true, LONGEST_WAIT = 1 << 21, PAGE = 2 * KIB, FLASH_KIB = 0x1FFF75E0 };
+enum { WORD = 8, HAS_EQUAL_PAGES = true, LONGEST_WAIT = 1 << 21, PAGE = 2 * KIB };
 enum { KEYR = 0x08, SR = 0x10, CLEAR = SR, CR = 0x14, OPTR = 0x20 };
 enum { SR_ERRORS = 0x3FA, CR_IDLE = 0, CR_WRITE = 1, CR_ERASE = 2, CR_START = 1 << 16 };
 #define CR_LOCK (1u << 31)

@@ -5,8 +5,8 @@ enum { WORD = 32, HAS_EQUAL_PAGES = true, LONGEST_WAIT = 1 << 29, SECTOR = 128 *
 enum { KEYR = 0x04, CR = 0x0C, SR = 0x10, CLEAR = 0x14 };
 enum { SR_BUSY = 1 | 1 << 2, SR_ERRORS = 0x006E0000 };
 enum { CR_IDLE = 3 << 4 /* 64 bits at a time */, CR_WRITE = CR_IDLE | 2, CR_ERASE = CR_IDLE | 4 };
-enum { CR_LOCK = 1, CR_START = 1 << 7 };
-enum { DBGMCU_IDC = 0x5C001000, H74X_H75X = 0x450, H72X_H73X = 0x483, FLASH_KIB = 0x1FF1E880 };
+enum { CR_LOCK = 1, CR_START = 1 << 7, CR_ECC_INTERRUPTS = 3 << 25 };
+enum { FLASH_KIB = 0x1FF1E880 };
 
 static page_t find_page(uint32_t offset)
 {

@@ -60,8 +60,9 @@ int quoring_stm32_read(uint32_t address, void *bytes, size_t size)
     copy(address, bytes, size);
     put(SCB_CCR, control);
     barrier();
+    bool is_rejected = take_rejection(); /* before HAL_FLASH_IRQHandler() can clear the flag */
     unmask_faults();
-    return take_rejection() ? QUORING_E_FLASH : QUORING_OK;
+    return is_rejected ? QUORING_E_FLASH : QUORING_OK;
 }
 
 #else /* The others raise the NMI. */

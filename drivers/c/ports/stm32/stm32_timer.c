@@ -3,21 +3,44 @@
 #include "stm32_chip.h"
 
 enum { TIM2 = 0x40000000, TIM3 = 0x40000400 };
-enum { CR1 = 0x00, CR2 = 0x04, SMCR = 0x08, DIER = 0x0C, SR = 0x10, EGR = 0x14, CCMR1 = 0x18, CCER = 0x20 };
-enum { CNT = 0x24, PSC = 0x28, ARR = 0x2C, CCR1 = 0x34, CCR2 = 0x38, CCR3 = 0x3C };
-enum { CR1_CEN = 1, DIER_CC1IE = 1 << 1, DIER_CC3IE = 1 << 3, SR_CC1IF = 1 << 1, SR_CC3IF = 1 << 3 };
+enum { CR1 = 0x00, CR2 = 0x04, SMCR = 0x08, DIER = 0x0C, SR = 0x10, EGR = 0x14, CCMR1 = 0x18, CCMR2 = 0x1C };
+enum { CCER = 0x20, CNT = 0x24, PSC = 0x28, ARR = 0x2C, CCR1 = 0x34, CCR2 = 0x38, CCR3 = 0x3C };
+enum { CR1_CEN = 1, DIER_UIE = 1, DIER_CC1IE = 1 << 1, DIER_CC3IE = 1 << 3, SR_CC1IF = 1 << 1, SR_CC3IF = 1 << 3 };
 enum { EGR_UG = 1, CCER_CC2E = 1 << 4 };
 enum { LOW_AT_MATCH = 2 << 12, LOW = 4 << 12, HIGH = 5 << 12 }; /* modes of channel 2 in CCMR1 */
 enum { MEGAHERTZ = 1000000, UID_BYTES = 12 };
+
+/* Returns whether a timer gives other code its tick, as it does as the time base of the HAL. */
+static bool gives_tick(uint32_t timer, uint32_t interrupt)
+{
+    return get(timer + DIER) & DIER_UIE & get(NVIC_ISER) >> interrupt;
+}
+
+/* Stops a timer, and undoes the modes that generated code may have set. */
+static void clear_modes(uint32_t timer)
+{
+    put(timer + DIER, 0);
+    put(timer + SMCR, 0);
+    put(timer + CR1, 0);
+    put(timer + CCER, 0); /* a channel can become an output only while it is off */
+    put(timer + CCMR2, 0);
+}
 
 #ifdef QUORING_STM32F1
 
 /* TIM2 has 16 bits, and TIM3 counts its wraps. The ticks are long, so that a lease fits into one
  * period of TIM2. */
 enum { TICK_US = 100, LONGEST_DRIVE_US = 6000000, CR2_MMS_UPDATE = 2 << 4, SMCR_COUNTS_TIM2 = 1 << 4 | 7 };
+enum { TIM3_IRQ = 29 };
+
+static bool is_taken(void) { return gives_tick(TIM2, TIM2_IRQ) || gives_tick(TIM3, TIM3_IRQ); }
 
 static bool start_upper_half(void)
 {
+    clear_modes(TIM3);
+    put(TIM3 + PSC, 0);
+    put(TIM3 + ARR, UINT16_MAX);
+    put(TIM3 + EGR, EGR_UG);
     put(TIM2 + CR2, CR2_MMS_UPDATE);
     put(TIM3 + SMCR, SMCR_COUNTS_TIM2);
     put(TIM3 + CR1, CR1_CEN);
@@ -38,6 +61,7 @@ static uint32_t read_counter(void)
 
 enum { TICK_US = 1, LONGEST_DRIVE_US = QUORING_LONGEST_DRIVE_US };
 
+static bool is_taken(void) { return gives_tick(TIM2, TIM2_IRQ); }
 static bool start_upper_half(void) { return true; }
 static uint32_t read_counter(void) { return get(TIM2 + CNT); }
 
@@ -66,15 +90,17 @@ static uint64_t now_us(void *context)
 
 int quoring_stm32_clock(quoring_config_t *config, uint32_t timer_hz)
 {
-    if (timer_hz == 0 || timer_hz % MEGAHERTZ != 0) return QUORING_E_ARGUMENT;
-    put(TIM2 + DIER, 0);
+    stop_faulty_prefetch();
+    if (timer_hz == 0 || timer_hz % MEGAHERTZ != 0) return refuse(ODD_TIMER_CLOCK, QUORING_E_ARGUMENT);
+    if (is_taken()) return refuse(TIMER_IS_TAKEN, QUORING_E_CLOCK_STOOD);
+    clear_modes(TIM2);
     put(TIM2 + CCMR1, LOW);
     put(TIM2 + CCER, CCER_CC2E);
     put(TIM2 + PSC, timer_hz / MEGAHERTZ * TICK_US - 1);
     put(TIM2 + ARR, UINT32_MAX);
     put(TIM2 + EGR, EGR_UG); /* loads the prescaler */
     put(TIM2 + CR1, CR1_CEN);
-    if (get(TIM2 + CR1) != CR1_CEN || !start_upper_half()) return QUORING_E_CLOCK_STOOD;
+    if (get(TIM2 + CR1) != CR1_CEN || !start_upper_half()) return refuse(TIMER_IS_OFF, QUORING_E_CLOCK_STOOD);
     put(NVIC_ISER, 1u << TIM2_IRQ);
     config->now_us = now_us;
     config->chip_id = (const void *)UID;

@@ -135,5 +135,5 @@ int quoring_stm32_withdrawal(quoring_config_t *config)
     has_handler = false;
     put(NVIC_ISPR, 1u << TIM2_IRQ);
     barrier();
-    return has_handler ? QUORING_OK : QUORING_E_CALLBACK;
+    return has_handler ? QUORING_OK : refuse(NO_TIMER_HANDLER, QUORING_E_CALLBACK);
 }

@@ -1,0 +1,35 @@
+/* The sentence for each refusal. Only a program that asks for one pays for them. */
+#include "stm32_chip.h"
+
+const char *quoring_stm32_refusal(void)
+{
+    switch ((refusal_t)quoring_stm32_last_refusal) {
+    case NO_REFUSAL:
+        break;
+    case ODD_TIMER_CLOCK:
+        return "the clock of TIM2 must be whole megahertz";
+    case TIMER_IS_OFF:
+        return "the timer does not run: enable the clock of TIM2, and on the F1 that of TIM3";
+    case TIMER_IS_TAKEN:
+        return "other code takes its tick from TIM2, or on the F1 from TIM3: give the HAL another time base";
+    case NO_TIMER_HANDLER:
+        return "the handler of TIM2 must call quoring_stm32_timer_interrupt(), and interrupts must be on";
+    case NO_WHOLE_PAGES:
+        return "the range is not whole pages of this chip, or the port does not know the chip or its option for banks";
+    case NO_NMI_HANDLER:
+        return "NMI_Handler must begin with `if (quoring_stm32_nmi()) return;`";
+    case CAN_IS_OFF:
+        return "the CAN controller does not respond: enable its clock, and for CAN2 that of CAN1, and assign its pins";
+    case NO_CAN_HANDLER:
+        return "a handler of CAN does not call quoring_stm32_can_interrupt(): the HAL's function is not enough";
+    case NO_BIT_TIMING:
+        return "the clock of CAN must be a multiple of each bit rate, 8 times as high or more, and fit a stated sample point";
+    case NO_CAN_FD:
+        return "this chip has no CAN FD: leave out QUORING_CAN_FD";
+    case CAN_MEMORY_IS_TAKEN:
+        return "FDCAN2 uses the memory of FDCAN1: set its `MessageRAMOffset` to QUORING_STM32_CAN_WORDS";
+    case OLD_REVISION:
+        return "up to revision Y, this chip reads wrong data while both FDCAN run: use only one, or take revision V";
+    }
+    return NULL;
+}
