@@ -206,7 +206,6 @@ static void the_controller_keeps_its_format_after_a_withdrawal(void)
 
 void test_timer(void)
 {
-    config.flash.erase = erase_with_stall;
     assert(is_refusal(quoring_stm32_clock(&config, TIMER_HZ + 1), QUORING_E_ARGUMENT, "megahertz"));
     the_time_base_of_the_hal_is_not_taken_away();
     for (uint32_t timer = TIM2; timer <= LAST_TIMER; timer += TIM3 - TIM2) hal_init_timer(timer);

@@ -2,8 +2,8 @@
  *
  * Compile its sources with the name of the family defined, such as QUORING_STM32G0. Your program
  * sets up the clocks and the pins, and enables the clocks of TIM2 and of the CAN controller. The
- * parts for the clock, the flash and CAN work without each other. The README beside this folder says
- * on what the port has run.
+ * parts for the clock, the flash and CAN work without each other. The README beside this folder
+ * says on what the port has run.
  *
  * In a project of STM32CubeMX, start the port after all functions MX_..._Init(). It replaces their
  * settings of its timers and CAN controllers, and the handlers may keep their calls of the HAL.
@@ -86,17 +86,17 @@ int quoring_stm32_read(uint32_t address, void *bytes, size_t size);
 
 /* The H7's controllers share one memory, of which the port takes this many words. If the HAL runs
  * FDCAN2, use this number as its `MessageRAMOffset`. With two controllers, the port takes twice as
- * many. Up to revision Y, the H74x and H75x can run only one controller (ST's ES0392). Of bxCAN, the
- * port takes the filter bank 0, and for CAN2 the bank 14. */
+ * many. Up to revision Y, the H74x and H75x can run only one controller (ST's ES0392). */
 #define QUORING_STM32_CAN_WORDS 768
 
 /* Takes a frame of another device, in the interrupt. `flags` are those of quoring_can_t. */
 typedef void quoring_stm32_listener_t(const quoring_can_frame_t *frame, uint8_t flags);
 
 /* Starts the controller for the identifiers, bit rates and flags in `can`, and fills in the rest
- * of it for quoring_add_can(). `clock_hz` is the controller's clock, which must come from a
- * crystal, after any divider. Without a `listener`, the controller drops the frames of other devices.
- * Frames that still wait from an earlier start are dropped, also if this one fails.
+ * of it for quoring_add_can(). `clock_hz` is the controller's clock after any divider, and must
+ * come from a crystal. Without a `listener`, the controller drops the frames of other devices.
+ * Frames that wait from an earlier start are dropped, also if this one fails. On bxCAN, the port
+ * takes the filter bank 0.
  *
  * Returns QUORING_E_BUS if the clock is no multiple of a bit rate or less than 8 times as high, if
  * it cannot give a sample point that you have stated, if the controller does not respond, if it has

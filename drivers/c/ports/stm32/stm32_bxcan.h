@@ -34,7 +34,7 @@ static bool set_filter(controller_t controller)
     uint32_t bank = IS_SECOND(controller) ? SECOND_BANK : 0;
     uint32_t bit = 1u << bank;
     put_bits(CAN + FMR, FMR_FINIT, FMR_FINIT);
-    /* A boot loader may have moved the border, and HAL_CAN_ConfigFilter() can give all banks to CAN2. */
+    /* A boot loader or HAL_CAN_ConfigFilter() may have given all banks to one controller. */
     if (CONTROLLERS == 2) put_bits(CAN + FMR, FMR_CAN2SB, SECOND_BANK << 8);
     else if (!(get(CAN + FMR) & FMR_CAN2SB)) put_bits(CAN + FMR, FMR_CAN2SB, 1 << 8);
     put_bits(CAN + FA1R, bit, 0);

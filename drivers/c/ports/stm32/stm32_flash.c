@@ -22,7 +22,7 @@ typedef struct {
 #include "stm32_flash_g0_g4_l4.h"
 #endif
 
-/* The bits of CR that belong to the program. The HAL expects flash that it has unlocked to stay so. */
+/* The program's bits of CR. The HAL expects flash that it has unlocked to stay so. */
 #ifdef QUORING_STM32H7
 #define CR_KEPT (CR_LOCK | CR_ECC_INTERRUPTS)
 #else

@@ -13,7 +13,7 @@ enum { MEGAHERTZ = 1000000, UID_BYTES = 12 };
 /* Returns whether a timer gives other code its tick, as it does as the time base of the HAL. */
 static bool gives_tick(uint32_t timer, uint32_t interrupt)
 {
-    return get(timer + DIER) & DIER_UIE & get(NVIC_ISER) >> interrupt;
+    return (get(timer + DIER) & DIER_UIE) && (get(NVIC_ISER) >> interrupt & 1);
 }
 
 /* Stops a timer, and undoes the modes that generated code may have set. */
