@@ -33,6 +33,11 @@ build = YAML().load(module / "zephyr/module.yml")["build"]
 assert (module / build["cmake"] / "CMakeLists.txt").is_file()
 kconfig = kconfiglib.Kconfig(str(module / build["kconfig"]))
 assert kconfig.syms["QUORING"].assignable == (0, 2) and not kconfig.warnings
+for option in ["QUORING", "QUORING_PORT"]:
+    kconfig.syms[option].set_value("y")
+assert kconfig.syms["QUORING_STALL_IS_GIVEN"].str_value == "n"
+kconfig.syms["QUORING_STALL_MS"].set_value("400")
+assert kconfig.syms["QUORING_STALL_IS_GIVEN"].str_value == "y"
 assert not kconfiglib.Kconfig(str(packages / "esp-idf/quoring/Kconfig")).warnings
 
 # The real list of licences would be downloaded.

@@ -281,6 +281,30 @@ static void a_frame_is_withdrawn_while_the_node_hangs_whenever_an_erase_begins(v
     }
 }
 
+static void pass_time_until(uint64_t time_us, bool does_node_hang)
+{
+    if (does_node_hang) assert(quoring_task_lock());
+    while (true_us < time_us) compute(STEP_US);
+    if (does_node_hang) quoring_task_unlock();
+}
+
+/* The short ends just after the frame's time, or much later. */
+static void a_frame_does_not_outlive_its_time_through_bus_off(void)
+{
+    for (int round = 0; round < 4; round++) {
+        bool does_node_hang = round & 1;
+        frames_for_drive = 0;
+        uint64_t end = true_us + SECOND;
+        *port->is_shorted = true;
+        assert(send_to_drive(config.now_us(NULL) + SECOND) == QUORING_OK);
+        pass_time_until(round & 2 ? end + 5 * SECOND : end, does_node_hang);
+        *port->is_shorted = false;
+        pass_time_until(true_us + SECOND / 10, does_node_hang);
+        assert(submit(PATIENCE_US) == QUORING_OK);
+        assert(frames_for_drive == 0);
+    }
+}
+
 static bool another_board_drives(void) { return quoring_may_drive(boards[1].node, true_us) || quoring_may_drive(boards[2].node, true_us); }
 
 void bench_halt(void)
@@ -344,6 +368,7 @@ static void run_tests(void *context)
     the_output_ends_in_time_whenever_an_erase_begins();
     if (port->has_can) a_frame_that_leaves_in_time_arrives_once();
     if (port->has_can) a_frame_is_withdrawn_while_the_node_hangs_whenever_an_erase_begins();
+    if (port->has_can) a_frame_does_not_outlive_its_time_through_bus_off();
     the_output_of_a_holder_that_crashes_is_off_before_the_next_board_drives();
     the_clock_runs_through_stalls_and_wraps();
     sleep_ticks(SECOND / TICK_US);

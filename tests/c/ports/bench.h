@@ -25,6 +25,7 @@ typedef struct {
     void (*fail_bus)(void);                  /* causes bus-off */
     void (*own_test)(void);                  /* may be NULL */
     int (*open_pages)(quoring_config_t *config, uint32_t pages); /* for a smaller partition */
+    bool *is_shorted;                        /* each attempt to send then ends in bus-off */
 } port_t;
 
 extern bool is_output_on;

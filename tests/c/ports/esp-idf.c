@@ -155,6 +155,9 @@ static queue_t alerts = {.capacity = 1};
 static uint32_t enabled_alerts;
 static twai_filter_config_t acceptance;
 static int state;
+static bool is_shorted;
+static bool is_alone;            /* nobody acknowledges its frames */
+static bool is_status_overtaken; /* by the timer's interrupt, before the caller can use it */
 
 static void alert(uint32_t cause)
 {
@@ -165,7 +168,9 @@ static esp_err_t change_state(int from, int to)
 {
     if (state != from) return ESP_ERR_INVALID_STATE;
     state = to;
-    outgoing.count = 0;
+    /* Frames count as waiting until the recovery begins, and a start also drops the received ones. */
+    if (to != TWAI_STATE_BUS_OFF) outgoing.count = 0;
+    if (to == TWAI_STATE_RUNNING) messages.count = 0;
     return ESP_OK;
 }
 
@@ -192,6 +197,8 @@ esp_err_t twai_receive(twai_message_t *message, uint32_t ticks) { return queue_t
 esp_err_t twai_get_status_info(twai_status_info_t *status)
 {
     *status = (twai_status_info_t){.state = state, .msgs_to_tx = (uint32_t)outgoing.count};
+    while (is_status_overtaken && tx_signal == TWAI_SIGNAL) stall(STEP_US);
+    is_status_overtaken = false;
     return ESP_OK;
 }
 
@@ -220,6 +227,20 @@ static void fail_bus(void)
 {
     change_state(TWAI_STATE_RUNNING, TWAI_STATE_BUS_OFF);
     alert(TWAI_ALERT_BUS_OFF);
+}
+
+static void a_frame_is_withdrawn_although_the_one_before_became_due_during_the_call(void)
+{
+    const quoring_can_frame_t frame = {.id = DRIVE_ID};
+    assert(quoring_task_lock());
+    is_alone = true;
+    assert(quoring_esp_twai_send_until(&frame, 0, true_us + TICK_US) == QUORING_OK);
+    is_status_overtaken = true;
+    assert(quoring_esp_twai_send_until(&frame, 0, true_us + 2 * TICK_US) == QUORING_OK);
+    compute(2 * TICK_US);
+    assert(tx_signal != TWAI_SIGNAL);
+    is_alone = false;
+    quoring_task_unlock();
 }
 
 /* ---- ESP-NOW --------------------------------------------------------------------------------- */
@@ -299,8 +320,10 @@ void run_hardware(void)
     /* A controller that does not hear its own bits counts errors. */
     bool is_cut_off = port.has_can && tx_signal != TWAI_SIGNAL;
     if (is_cut_off && outgoing.count > 0 && true_us % (3 * SECOND / 10) == 0) fail_bus();
-    if (change_state(TWAI_STATE_RECOVERING, TWAI_STATE_STOPPED) == ESP_OK) alert(TWAI_ALERT_BUS_RECOVERED);
-    if (outgoing.count > 0 && !is_cut_off && (bench_send((packet_t *)outgoing.items) || !port.has_can)) {
+    if (is_shorted && outgoing.count > 0 && state == TWAI_STATE_RUNNING) fail_bus();
+    if (!is_shorted && change_state(TWAI_STATE_RECOVERING, TWAI_STATE_STOPPED) == ESP_OK) alert(TWAI_ALERT_BUS_RECOVERED);
+    bool is_heard = !is_cut_off && !is_alone && state != TWAI_STATE_BUS_OFF;
+    if (outgoing.count > 0 && is_heard && (bench_send((packet_t *)outgoing.items) || !port.has_can)) {
         queue_take(&outgoing, NULL, 0);
         alert(TWAI_ALERT_TX_SUCCESS);
     }
@@ -330,7 +353,8 @@ int main(int count, char **words)
 {
     bool has_can = strcmp(words[1], "twai") == 0;
     port = (port_t){has_can, open_port, quoring_esp_drive_until, quoring_esp_twai_send_until, crashes,
-                    has_can ? deliver_frame : deliver_datagram, fail_bus, NULL, open_pages};
+                    has_can ? deliver_frame : deliver_datagram, fail_bus, NULL, open_pages, &is_shorted};
+    if (has_can) port.own_test = a_frame_is_withdrawn_although_the_one_before_became_due_during_the_call;
     spawn(run_node, NULL, 1);
     spawn(run_wifi, NULL, 23);
     run_threads();

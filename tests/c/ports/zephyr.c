@@ -1,6 +1,7 @@
 /* A mock of Zephyr, with the port on it. The flash driver spins and needs alignment, the counter
  * has 24 bits, the CAN controller sends its newest frame first, only the first filter that fits gets
- * a frame, and a fatal error or a reboot leaves the pin as it is. */
+ * a frame, and a fatal error or a reboot leaves the pin as it is. The argument chooses the driver
+ * for CAN: `bxcan`, which is the default, `m_can` or `mcp2515`. */
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -168,8 +169,25 @@ static struct {
     void *context;
 } mailboxes[MAILBOXES];
 static int full_mailboxes;
-static bool fails_at_next_frame, fails_at_next_start;
+static bool fails_at_next_frame, fails_at_next_start = true;
+static bool is_shorted;
+static bool is_stuck; /* a dominant level keeps the controller within a frame */
 static uint64_t recovery_us;
+
+/* What the drivers do with waiting frames at bus-off. Those for FlexCAN, the SJA1000 and the
+ * MCP251xFD are like that for M_CAN. */
+static const struct {
+    const char *name;
+    bool reports_frames, keeps_frames;
+} drivers[] = {{"bxcan", true, true}, {"m_can", true, false}, {"mcp2515", false, true}}, *driver = drivers;
+
+/* A driver reports each frame once at most. */
+static void report(int mailbox, int error)
+{
+    can_tx_callback_t callback = mailboxes[mailbox].callback;
+    mailboxes[mailbox].callback = NULL;
+    if (callback && !is_halted) callback(NULL, error, mailboxes[mailbox].context);
+}
 
 uint8_t can_dlc_to_bytes(uint8_t code) { return code == 15 ? 64 : code; }
 
@@ -182,7 +200,7 @@ int can_set_bitrate(const struct device *device, uint32_t bit_rate)
 int can_start(const struct device *device)
 {
     if (state != CAN_STATE_STOPPED) return -EALREADY;
-    bool fails = fails_at_next_start;
+    bool fails = fails_at_next_start || is_shorted;
     fails_at_next_start = false;
     if (fails) return -EIO;
     state = CAN_STATE_ERROR_ACTIVE;
@@ -193,12 +211,10 @@ int can_stop(const struct device *device)
 {
     assert(masks == 0);
     if (state == CAN_STATE_STOPPED) return -EALREADY;
+    if (is_stuck) return -EIO;
     state = CAN_STATE_STOPPED;
     fails_at_next_start = true; /* as on a shorted bus */
-    while (full_mailboxes > 0) {
-        full_mailboxes--;
-        mailboxes[full_mailboxes].callback(NULL, -ENETDOWN, mailboxes[full_mailboxes].context);
-    }
+    while (full_mailboxes > 0) report(--full_mailboxes, -ENETDOWN);
     return 0;
 }
 
@@ -255,18 +271,25 @@ static void deliver(const packet_t *packet)
     pass_to_filter(&(struct can_frame){.id = packet->id, .dlc = 8, .flags = CAN_FRAME_RTR});
 }
 
+static void go_bus_off(bool reports_frames, bool keeps_frames)
+{
+    state = CAN_STATE_BUS_OFF;
+    recovery_us = true_us + STEP_US;
+    for (int mailbox = 0; reports_frames && mailbox < full_mailboxes; mailbox++) report(mailbox, -ENETUNREACH);
+    if (!keeps_frames) full_mailboxes = 0;
+}
+
 static void run_controller(void)
 {
     if (state == CAN_STATE_BUS_OFF && true_us > recovery_us) state = CAN_STATE_ERROR_ACTIVE;
-    if (full_mailboxes == 0) return;
+    if (full_mailboxes == 0 || state == CAN_STATE_BUS_OFF || is_stuck) return;
     if (fails_at_next_frame) {
         fails_at_next_frame = false;
-        full_mailboxes = 0;
-        state = CAN_STATE_BUS_OFF;
-        recovery_us = true_us + STEP_US;
+        go_bus_off(false, false);
+    } else if (is_shorted) {
+        go_bus_off(driver->reports_frames, driver->keeps_frames);
     } else if (bench_send(&mailboxes[full_mailboxes - 1].packet)) {
-        full_mailboxes--;
-        if (!is_halted) mailboxes[full_mailboxes].callback(NULL, 0, mailboxes[full_mailboxes].context);
+        report(--full_mailboxes, 0);
     }
 }
 
@@ -324,12 +347,29 @@ static void a_lease_that_is_shorter_than_the_stall_is_reported(void)
     assert(!is_output_on && strstr(console, "CONFIG_QUORING_STALL_MS"));
 }
 
+/* The port's own start has failed just before, so it makes a pause. */
+static void a_frame_is_withdrawn_in_time_after_the_program_has_started_the_controller(void)
+{
+    const quoring_can_frame_t frame = {.id = DRIVE_ID};
+    const uint32_t latency_us = CONFIG_QUORING_STALL_MS * USEC_PER_MSEC + 3 * TICK_US;
+    assert(quoring_task_lock());
+    for (int round = 0; round < 2; round++) {
+        is_shorted = true;
+        assert(quoring_zephyr_can_send_until(&frame, 0, quoring_zephyr_now_us() + latency_us) == QUORING_OK);
+        sleep_ticks(3);
+        is_shorted = false;
+        assert(can_start(&zephyr_canbus) == 0); /* so it was stopped */
+    }
+    quoring_task_unlock();
+}
+
 static void run_own_tests(void)
 {
     assert(locked_states >> PM_STATE_SUSPEND_TO_IDLE == 7);
     the_shell_shows_the_node();
     the_listener_gets_the_frames_of_other_devices();
     a_lease_that_is_shorter_than_the_stall_is_reported();
+    a_frame_is_withdrawn_in_time_after_the_program_has_started_the_controller();
 }
 
 /* ---- Crashes, as the linker leads them through the port -------------------------------------- */
@@ -348,10 +388,28 @@ void __real_z_fatal_error(unsigned int reason, const void *registers) { bench_ha
 void __real_sys_reboot(int type) { reset_controller_and_halt(); }
 void __real_sys_poweroff(void) { reset_controller_and_halt(); }
 
-static void fail_an_assertion(void) { __wrap_z_fatal_error(0, NULL); }
-static void reboot(void) { __wrap_sys_reboot(0); }
+void sys_reboot(int type) { __wrap_sys_reboot(type); }
 
-static void (*const crashes[])(void) = {fail_an_assertion, reboot, __wrap_sys_poweroff, NULL};
+static void fail_an_assertion(void) { __wrap_z_fatal_error(0, NULL); }
+static void reboot(void) { sys_reboot(0); }
+
+static void fail_an_assertion_after_bus_off(void)
+{
+    is_shorted = true;
+    sleep_ticks(1);
+    is_shorted = false;
+    fail_an_assertion();
+}
+
+/* Only a reboot can then withdraw the frame. */
+static void make_the_controller_unable_to_stop(void)
+{
+    is_stuck = true;
+    sleep_ticks(5 * SECOND / TICK_US);
+}
+
+static void (*const crashes[])(void) = {fail_an_assertion, fail_an_assertion_after_bus_off, reboot, __wrap_sys_poweroff,
+                                        make_the_controller_unable_to_stop, NULL};
 
 /* ---- The program ----------------------------------------------------------------------------- */
 
@@ -406,13 +464,14 @@ static void fail_bus(void) { fails_at_next_frame = true; }
 void quoring_main(void)
 {
     bench_run(&(port_t){true, open_port, quoring_zephyr_drive_until, quoring_zephyr_can_send_until, crashes, deliver,
-                        fail_bus, run_own_tests, open_pages});
+                        fail_bus, run_own_tests, open_pages, &is_shorted});
 }
 
 static void enter(void *thread) { ((struct k_thread *)thread)->entry(NULL, NULL, NULL); }
 
-int main(void)
+int main(int count, char **words)
 {
+    while (count > 1 && strcmp(driver->name, words[1]) != 0) assert(++driver < drivers + ARRAY_SIZE(drivers));
     extern struct k_thread quoring_thread, quoring_eraser, quoring_withdrawer;
     spawn(enter, &quoring_thread, -quoring_thread.priority);
     spawn(enter, &quoring_eraser, -quoring_eraser.priority);

@@ -37,9 +37,12 @@ static bool have_left(void)
     return twai_get_status_info(&status) == ESP_OK && status.msgs_to_tx <= quoring_esp_controller.frames_of_cluster - frames_of_cluster;
 }
 
+/* The timer may fire during have_left(). A frame must then wait no more, or the next one would rely
+ * on a timer that has run out. */
 static void tend(void)
 {
-    if (is_waiting && (is_cut_off || have_left())) {
+    if (is_waiting && !have_left() && !is_cut_off) return;
+    if (is_waiting) {
         is_waiting = false;
         esp_timer_stop(timer);
     }

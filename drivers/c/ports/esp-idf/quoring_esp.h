@@ -1,5 +1,5 @@
-/* The port for ESP-IDF 5.0.1 to 6. CONFIG_QUORING_PORT adds it, with quoring_task.h. The README
- * beside this folder says on what it has run. */
+/* The port for ESP-IDF 5.0.1 to 6. CONFIG_QUORING_PORT adds it, with quoring_task.h. "Other
+ * ports for C" in the manual says on what it has run. */
 #ifndef QUORING_ESP_H
 #define QUORING_ESP_H
 

@@ -1,5 +1,5 @@
-/* The port for Zephyr 3.7 and later. CONFIG_QUORING_PORT adds it, with quoring_task.h. The README
- * beside this folder says on what it has run. It finds its devices in the devicetree:
+/* The port for Zephyr 3.7 and later. CONFIG_QUORING_PORT adds it, with quoring_task.h. "Other
+ * ports for C" in the manual says on what it has run. It finds its devices in the devicetree:
  *
  *     / {
  *         chosen {
@@ -45,7 +45,7 @@ uint64_t quoring_zephyr_now_us(void);
 /* With CONFIG_CAN: adds a filter for the identifiers in `can`, and fills in the rest of it for
  * quoring_add_can(). It sets the bit rates and starts the controller, unless that runs already.
  * So for other sample points than Zephyr's, start it yourself. Returns QUORING_E_BUS if the driver
- * fails.
+ * refuses the settings. If only the start fails, as on a shorted bus, the node tries it again.
  *
  * Your program may send its own frames. Its filters must not accept those of the cluster, because
  * only one filter gets each frame. To hear all other devices, use the next function. */
@@ -60,7 +60,8 @@ int quoring_zephyr_can_with_listener(quoring_can_t *can, quoring_zephyr_listener
 /* With CONFIG_QUORING_WITHDRAWAL: sends a frame of your own from a thread, and withdraws it if it
  * cannot arrive by `end_us`, such as quoring_drive_end(). A thread of the highest priority restarts
  * the controller for that, CONFIG_QUORING_STALL_MS and two ticks earlier, and all waiting frames
- * are lost. If such a frame waits at a fatal error, the port reboots at once.
+ * are lost. It does so also for a frame that the driver has reported as failed. If the controller
+ * does not stop, or if such a frame waits at a fatal error, the port reboots at once.
  *
  * Returns QUORING_BUSY if there is no space, QUORING_E_EXPIRED if it is too late already,
  * QUORING_E_TOO_LARGE if its format cannot hold it, and QUORING_E_BUS if the driver refuses it. */

@@ -14,6 +14,7 @@ static const struct device *const controller = DEVICE_DT_GET(DT_CHOSEN(zephyr_ca
 static K_SEM_DEFINE(may_send, 1, 1);
 K_MSGQ_DEFINE(quoring_received, sizeof(struct can_frame), CONFIG_QUORING_CAN_FRAMES, 4);
 static uint64_t last_send_us;
+static uint64_t next_start_us; /* 0 unless the first start has failed */
 static quoring_can_t bus;
 static quoring_zephyr_listener_t *listener;
 static int filter_ids[2] = {-1, -1};
@@ -89,10 +90,19 @@ static int receive_frame(void *context, quoring_can_frame_t *frame)
     return QUORING_OK;
 }
 
+/* A start fails with -EIO while the bus is shorted. The node must go on when that is over. */
+static int try_start(void)
+{
+    int error = can_start(controller);
+    next_start_us = error == -EIO ? quoring_zephyr_now_us() + START_PAUSE_MS * USEC_PER_MSEC : 0;
+    return error == -EIO ? 0 : error;
+}
+
 /* The drivers recover from bus-off, unless the program has chosen CAN_MODE_MANUAL_RECOVERY. */
 static int bus_state(void *context)
 {
     ARG_UNUSED(context);
+    if (next_start_us != 0 && quoring_zephyr_now_us() >= next_start_us) try_start();
     enum can_state state;
     if (can_get_state(controller, &state, NULL) != 0 || state == CAN_STATE_STOPPED) return QUORING_BUS_FAILED;
     if (state == CAN_STATE_BUS_OFF) return QUORING_BUS_OFF;
@@ -108,7 +118,7 @@ static int start_controller(const quoring_can_t *can)
     if (error == 0 && is_fd) error = can_set_mode(controller, CAN_MODE_FD);
     if (error == 0 && is_fd && can->data_bit_rate > can->bit_rate) error = can_set_bitrate_data(controller, can->data_bit_rate);
 #endif
-    return error == 0 ? can_start(controller) : error;
+    return error == 0 ? try_start() : error;
 }
 
 /* Opens the controller with one or two filters. */

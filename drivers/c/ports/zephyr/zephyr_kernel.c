@@ -36,6 +36,9 @@ int quoring_zephyr_open(quoring_config_t *config)
         config->random = number;
     }
 #endif
+#ifdef CONFIG_QUORING_WITHDRAWAL
+    quoring_zephyr_check_wrapper();
+#endif
     int result = quoring_zephyr_clock(config);
     if (result == QUORING_OK) result = quoring_zephyr_flash(&config->flash);
     return result == QUORING_OK ? quoring_task_open(config) : result;

@@ -11,6 +11,9 @@
 #define QUORING_HAS_OUTPUT
 #endif
 
+/* A CAN driver may spin for 10 ms before a start fails, so other threads need time in between. */
+enum { START_PAUSE_MS = 100 };
+
 int quoring_zephyr_clock(quoring_config_t *config);
 int quoring_zephyr_flash(quoring_flash_t *flash);
 
@@ -29,7 +32,8 @@ const quoring_can_t *quoring_zephyr_bus(void);
 
 struct device;
 
-/* Gives the controller a frame. The driver calls `on_sent` when it has left or has failed. */
+/* Gives the controller a frame. The driver calls `on_sent` when it has left or has failed. A frame
+ * that has failed may leave later. */
 typedef void quoring_zephyr_sent_t(const struct device *device, int error, void *context);
 int quoring_zephyr_transmit(const quoring_can_frame_t *frame, uint8_t flags, quoring_zephyr_sent_t *on_sent, void *context);
 

@@ -2,14 +2,15 @@
  * may call that. So a thread watches the clock while such frames wait. */
 #include <zephyr/drivers/can.h>
 #include <zephyr/kernel.h>
+#include <zephyr/sys/reboot.h>
 
 #include "zephyr_parts.h"
 
 /* The thread may come late by an erase, and by a sleep of a millisecond that is rounded up. */
 #define LATENCY_US ((CONFIG_QUORING_STALL_MS + 1) * USEC_PER_MSEC + k_ticks_to_us_ceil32(2))
 
-/* A driver may spin for 10 ms before a start fails, so other threads need time in between. */
-enum { RETRY_MS = 100 };
+/* The stop of an MCP2515 can fail only because a frame is on the bus. */
+enum { STOP_ATTEMPTS = 3 };
 
 static const struct device *const controller = DEVICE_DT_GET(DT_CHOSEN(zephyr_canbus));
 static K_MUTEX_DEFINE(mutex);
@@ -23,24 +24,34 @@ static volatile uintptr_t stops;
 
 bool quoring_zephyr_has_waiting_frames(void) { return atomic_get(&waiting) > 0; }
 
+/* A frame that has failed still counts. At bus-off, the driver for bxCAN reports an error but keeps
+ * the frame, and sends it after the recovery. */
 static void on_sent(const struct device *device, int error, void *stop)
 {
     ARG_UNUSED(device);
-    ARG_UNUSED(error);
-    if ((uintptr_t)stop == stops) atomic_dec(&waiting);
+    if (error == 0 && (uintptr_t)stop == stops) atomic_dec(&waiting);
     quoring_task_wake();
+}
+
+/* The drivers for bxCAN and M_CAN abort no frame if the stop fails, so only a reset is left. */
+static void stop_or_reboot(void)
+{
+    for (int attempt = 0; attempt < STOP_ATTEMPTS; attempt++) {
+        int error = can_stop(controller);
+        if (error == 0) must_start = true;
+        if (error == 0 || error == -EALREADY) return;
+    }
+    sys_reboot(SYS_REBOOT_COLD);
 }
 
 static void withdraw_if_due(void)
 {
     k_mutex_lock(&mutex, K_FOREVER);
-    bool is_due = quoring_zephyr_has_waiting_frames() && quoring_zephyr_now_us() >= withdrawal_us;
-    int error = is_due ? can_stop(controller) : -EAGAIN;
-    if (error == 0 || error == -EALREADY) {
+    if (quoring_zephyr_has_waiting_frames() && quoring_zephyr_now_us() >= withdrawal_us) {
+        stop_or_reboot();
         stops++;
         atomic_set(&waiting, 0);
     }
-    if (error == 0) must_start = true;
     k_mutex_unlock(&mutex);
 }
 
@@ -57,12 +68,12 @@ static void watch(void *first, void *second, void *third)
     ARG_UNUSED(first);
     ARG_UNUSED(second);
     ARG_UNUSED(third);
-    quoring_zephyr_check_wrapper();
     for (;;) {
         k_sem_take(&has_frames, K_FOREVER);
         /* One long sleep would lose the time of each erase. */
         while (quoring_zephyr_has_waiting_frames() || must_start) {
-            k_sleep(K_MSEC(must_start ? RETRY_MS : 1));
+            /* A new frame ends the pause: the program may have started the controller itself. */
+            k_sem_take(&has_frames, K_MSEC(must_start ? START_PAUSE_MS : 1));
             withdraw_if_due();
             start_if_stopped();
         }
@@ -77,10 +88,13 @@ static int send_locked(const quoring_can_frame_t *frame, uint8_t flags, uint64_t
     if (quoring_zephyr_now_us() >= time_us) return QUORING_E_EXPIRED;
     bool is_first = atomic_inc(&waiting) == 0;
     int result = quoring_zephyr_transmit(frame, flags, on_sent, (void *)stops);
-    if (result != QUORING_OK) atomic_dec(&waiting);
-    else if (is_first || time_us < withdrawal_us) withdrawal_us = time_us;
+    if (result != QUORING_OK) {
+        atomic_dec(&waiting);
+        return result;
+    }
+    if (is_first || time_us < withdrawal_us) withdrawal_us = time_us;
     k_sem_give(&has_frames);
-    return result;
+    return QUORING_OK;
 }
 
 int quoring_zephyr_can_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)

@@ -26,6 +26,12 @@
 #define USEC_PER_MSEC 1000u
 #define USEC_PER_SEC 1000000u
 
+/* The tests of refusals describe other flash. A condition takes a missing macro for 0. */
+#ifndef ERASE_MS
+#define ERASE_MS 80
+#endif
+#define LACKS_max_erase_time (ERASE_MS == 0)
+
 struct device { bool is_ready; };
 extern const struct device quoring_clock, zephyr_canbus, zephyr_entropy, zephyr_user;
 #define device_is_ready(device) (device)->is_ready
@@ -33,10 +39,10 @@ extern const struct device quoring_clock, zephyr_canbus, zephyr_entropy, zephyr_
 #define DT_CHOSEN(name) name
 #define DT_PATH(name) name
 #define DT_HAS_CHOSEN(name) 1
-#define DT_NODE_HAS_PROP(node, name) 1
-#define DT_NODE_HAS_COMPAT(node, name) 0
+#define DT_NODE_HAS_PROP(node, name) (!LACKS_##name)
+#define DT_NODE_HAS_COMPAT(node, name) IS_##name
 #define DT_FIXED_PARTITION_ID(node) 0
-#define DT_PROP_OR(node, name, otherwise) 80
+#define DT_PROP_OR(node, name, otherwise) (LACKS_##name ? otherwise : ERASE_MS)
 #define DT_REG_ADDR(node) described_offset
 #define DT_REG_SIZE(node) described_size
 extern off_t described_offset;
