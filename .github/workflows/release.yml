@@ -23,14 +23,14 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: |
           rustup default "$RUST"
           rustup component add rust-src
           rustup target add thumbv{6m,7m,8m.main}-none-eabi thumbv{7em,8m.main}-none-eabihf
           rustup target add riscv32im{c,ac}-unknown-none-elf wasm32v1-none
       - run: .ci/release packages files
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: packages
           path: files
@@ -44,12 +44,12 @@ jobs:
     steps:
       # On Windows, git would change the ends of the lines in the script.
       - run: git config --global core.autocrlf false
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: rustup default "$RUST"
       - if: runner.os == 'Linux'
         run: rustup target add x86_64-unknown-linux-musl
       - run: .ci/release program files
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.system }}
           path: files
@@ -64,7 +64,7 @@ jobs:
       GH_TOKEN: ${{ github.token }}
       GH_REPO: ${{ github.repository }}
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           merge-multiple: true
       - name: Check that the tag names the version of the files
