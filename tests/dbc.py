@@ -1,7 +1,7 @@
 """Loads the DBC file on standard input in strict mode, and decodes frames with it.
 
-The file is that of `quoring watch --dbc --first-id 0x680 --health-id 0x18FF0000`. The single frames
-are vectors of `drivers/LINKS.md`.
+The file is that of `quoring watch --dbc --first-id 0x680 --health-id 0x18FF0000`, and of `--fd` if
+this script gets that option. The single frames are vectors of `drivers/LINKS.md`.
 """
 
 import sys
@@ -22,6 +22,10 @@ FRAMES: list[tuple[str, int, str, dict[str, object]]] = [
 database = load_string(sys.stdin.read(), "dbc", strict=True)
 assert isinstance(database, Database)
 assert len(database.messages) == 32 + 8
+for message in database.messages:
+    is_fd = "--fd" in sys.argv and not message.name.endswith("Health")
+    assert message.is_fd == is_fd, message.name
+    assert message.length == (64 if is_fd and not message.name.endswith("Single") else 8), message.name
 for name, identifier, data, expected in FRAMES:
     message = database.get_message_by_name(name)
     signals = message.decode_simple(bytes.fromhex(data))

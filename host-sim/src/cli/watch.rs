@@ -55,6 +55,12 @@ pub(crate) struct Watch {
     /// bits if it is above 0x7FF, or is written with eight digits.
     #[arg(long, requires = "first_id", conflicts_with_all = ["log", "links", "frames", "timeline"])]
     dbc: bool,
+    /// Describe a cluster on CAN FD in the DBC file.
+    #[arg(long, requires = "dbc")]
+    fd: bool,
+    /// Write the DBC file there, instead of printing it.
+    #[arg(long, value_name = "FILE", requires = "dbc")]
+    output: Option<PathBuf>,
 }
 
 impl Watch {
@@ -62,7 +68,11 @@ impl Watch {
     pub(super) fn execute(self) -> Result<bool> {
         self.check()?;
         if let Some(&first) = self.first_id.first().filter(|_| self.dbc) {
-            print(dbc::file(first, self.health_id));
+            let text = dbc::file(first, self.health_id, self.fd);
+            if self.output.is_none() {
+                print(&text);
+            }
+            save(self.output.as_deref(), || text)?;
             return Ok(true);
         }
         match self.watch() {

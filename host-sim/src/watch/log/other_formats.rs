@@ -21,9 +21,10 @@ pub(super) fn advice(line: &[u8]) -> Option<String> {
         return Some("the log is compressed: unpack it, as in `zcat bus.log.gz | quoring watch`".into());
     }
     let (_, suffix) = CONVERTIBLE.iter().find(|(start, _)| line.starts_with(start))?;
+    let package = if *suffix == "mf4" { "\"python-can[mf4]\"" } else { "python-can" };
     Some(format!(
         "this log has the format {}: convert it with `can_logconvert bus.{suffix} bus.log`, which \
-         `pip install python-can` installs",
+         `pip install {package}` installs",
         suffix.to_uppercase()
     ))
 }

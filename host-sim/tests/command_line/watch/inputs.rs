@@ -98,11 +98,12 @@ fn other_lines_and_a_cut_last_line_are_skipped_and_counted() {
 #[test]
 fn what_is_no_log_is_refused_with_the_way_out() {
     let without_stamps = in_columns(&power_cut(CLASSIC), |_, _| String::new(), "", "");
-    let inputs: [(&[u8], &str); 9] = [
+    let inputs: [(&[u8], &str); 10] = [
         (without_stamps.as_bytes(), "no time stamps: log them with `candump -L"),
         (b"date Tue Nov 14 22:13:20.442 2023\nbase hex  timestamps absolute\n", "can_logconvert bus.asc"),
         (b";$FILEVERSION=2.1\r\n", "can_logconvert bus.trc"),
         (b"LOGG\x90\0\0\0\x05", "can_logconvert bus.blf"),
+        (b"MDF     4.10    \n", "bus.mf4 bus.log`, which `pip install \"python-can[mf4]\"`"),
         (b"timestamp,arbitration_id,extended,remote,error,dlc,data\n", "can_logconvert bus.csv"),
         (b"\x1F\x8B\x08\0\n", "compressed"),
         (b"Dear colleague,\n", "no log of candump. Line 1 is \"Dear colleague,\""),

@@ -99,3 +99,12 @@ fn the_dbc_file_reserves_each_identifier() {
     let numbers = file.lines().filter_map(|line| line.strip_prefix("BO_ ")?.split(' ').next()?.parse::<u32>().ok());
     assert!(numbers.eq((0x680..0x6A0).chain(0x98FF_0000..0x98FF_0008)));
 }
+
+/// Windows PowerShell would turn the printed text into UTF-16.
+#[test]
+fn the_dbc_file_is_written_to_a_file_and_gives_the_segments_of_can_fd_64_bytes() {
+    assert_eq!(quoring("watch --dbc --first-id 0x680 --fd --output quoring.dbc").text(0), "");
+    let file = String::from_utf8(read("quoring.dbc")).unwrap();
+    assert_contains(&file, &["Quoring0_Single: 8 ", "Quoring0_Entries: 64 ", "\"VFrameFormat\" BO_ 1664 14;"]);
+    quoring("watch --fd").refused("--dbc");
+}
