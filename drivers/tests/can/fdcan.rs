@@ -6,6 +6,11 @@ pub use crate::can::{self as config, self as enums, self as filter, self as fram
 pub use crate::registers::IT0InterruptHandler;
 use crate::*;
 
+thread_local! {
+    /// Whether the last frame was one of CAN FD.
+    pub static HAS_WRITTEN_FD: Cell<bool> = const { Cell::new(false) };
+}
+
 #[derive(Clone, Copy, PartialEq, Default)]
 pub enum TxBufferMode {
     #[default]
@@ -78,6 +83,7 @@ pub struct Filter<T> {
 
 pub enum StandardFilterSlot {
     _0,
+    _1,
 }
 
 pub type ExtendedFilterSlot = StandardFilterSlot;
@@ -136,8 +142,8 @@ impl<const SIZE: usize> TxFdBuf<SIZE> {
 pub struct Fdcan {
     port: Port,
     config: FdCanConfig,
-    /// Whether it is for 29 bits, its identifier and its mask.
-    filter: Cell<Option<(bool, u32, u32)>>,
+    /// For each slot: whether its filter is for 29 bits, its identifier and its mask.
+    filters: [Cell<Option<(bool, u32, u32)>>; 2],
 }
 
 pub type CanConfigurator<'d> = Fdcan;
@@ -146,7 +152,7 @@ pub type BufferedCanFd<'d, const TX: usize, const RX: usize> = Fdcan;
 impl Fdcan {
     /// Returns a driver for the simulated controller of this port.
     pub fn new(port: Port) -> Self {
-        Self { port, config: FdCanConfig::default(), filter: Cell::default() }
+        Self { port, config: FdCanConfig::default(), filters: Default::default() }
     }
 
     pub const fn config(&self) -> FdCanConfig {
@@ -161,14 +167,14 @@ impl Fdcan {
         self
     }
 
-    pub fn set_standard_filter(&self, _: StandardFilterSlot, filter: Filter<u16>) {
+    pub fn set_standard_filter(&self, slot: StandardFilterSlot, filter: Filter<u16>) {
         let Filter { filter: FilterType::BitMask { filter, mask }, action: Action::StoreInFifo0 } = filter;
-        self.filter.replace(Some((false, filter.into(), mask.into())));
+        self.filters[slot as usize].set(Some((false, filter.into(), mask.into())));
     }
 
-    pub fn set_extended_filter(&self, _: ExtendedFilterSlot, filter: Filter<u32>) {
+    pub fn set_extended_filter(&self, slot: ExtendedFilterSlot, filter: Filter<u32>) {
         let FilterType::BitMask { filter, mask } = filter.filter;
-        self.filter.replace(Some((true, filter, mask)));
+        self.filters[slot as usize].set(Some((true, filter, mask)));
     }
 
     pub fn set_bitrate(&mut self, bit_rate: u32) {
@@ -187,14 +193,14 @@ impl Fdcan {
     pub fn buffered_fd<const TX: usize, const RX: usize>(self, _: &mut TxFdBuf<TX>, _: &mut RxFdBuf<RX>) -> Self {
         let FdCanConfig { mode, global: GlobalFilter(rejects), bit_rate, data_rate, allows_fd } = self.config;
         let data_rate = data_rate.filter(|_| allows_fd);
-        let (Port { bus, place, .. }, filter) = (self.port, self.filter.get());
+        let (Port { bus, place, .. }, filters) = (self.port, self.filters.each_ref().map(Cell::get));
         assert_eq!(bit_rate, bus.bit_rate);
-        let mut controller = Controller::new(move |id| match (id, filter) {
-            _ if !rejects => true,
+        let accepts = |id, filter| match (id, filter) {
             (Id::Standard(id), Some((false, first, mask))) => u32::from(id.as_raw()) & mask == first & mask,
             (Id::Extended(id), Some((true, first, mask))) => id.as_raw() & mask == first & mask,
             _ => false,
-        });
+        };
+        let mut controller = Controller::new(move |id| !rejects || filters.iter().any(|filter| accepts(id, *filter)));
         // The chip has three mailboxes. Frames in the driver's queue follow them in order.
         let (order, queued) = if mode == TxBufferMode::Fifo { (Order::Fifo, TX) } else { (Order::IdThenMailbox, 0) };
         (controller.order, controller.mailboxes, controller.depth) = (order, 3 + queued, RX);
@@ -210,6 +216,7 @@ impl Fdcan {
     }
 
     pub fn try_write(&self, FdFrame(header, frame): FdFrame) -> Result<(), &'static str> {
+        HAS_WRITTEN_FD.set(header.is_fd);
         let format = match self.port.format {
             // The driver ignores the request for delay compensation.
             Format::Fd(3_000_001..) if header.switches_rate => panic!("the controller sees a bit error in each frame"),

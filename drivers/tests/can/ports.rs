@@ -86,3 +86,39 @@ fn the_port_for_fdcan_also_withdraws_the_frames_in_the_queue_of_its_driver() {
         fdcan::Port::start(can::Fdcan::new(port), leak(fdcan::queues()), crate::withdrawal::BUS, 0)
     });
 }
+
+/// Frames on the bus of [`FD`]: an identifier, a length, and whether the frame may be classic.
+pub const FORMATS: [(u16, usize, bool); 3] = [(0x202, 8, true), (0x202, 12, false), (0x680, 8, false)];
+
+/// Returns the driver of a controller that is alone on a bus for CAN FD.
+fn lone_driver() -> (&'static Bus, can::Fdcan) {
+    reset_time();
+    let bus = Bus::start(FD.bit_rate.into(), 0, 1);
+    (bus, can::Fdcan::new(bus.attach(0, Controller::new(|_| true), FD.format)))
+}
+
+#[test]
+fn the_port_for_fdcan_sends_the_short_frames_of_the_program_as_classic_ones_if_it_is_told_so() {
+    for is_told in [false, true] {
+        let port = fdcan::Port::start(lone_driver().1, leak(fdcan::queues()), FD.can_config(), 2_000_000);
+        let mut port = if is_told { port.with_classic_frames() } else { port };
+        for (id, len, may_be_classic) in FORMATS {
+            let frame = CanFrame::new(standard(id), &vec![0; len]);
+            assert!(port.poll_send(&mut Context::from_waker(Waker::noop()), &frame).is_ready());
+            assert_eq!(can::HAS_WRITTEN_FD.get(), !(is_told && may_be_classic), "{frame:?}");
+        }
+    }
+}
+
+#[test]
+fn the_port_for_fdcan_keeps_the_filters_of_the_program() {
+    let (bus, driver) = lone_driver();
+    let (filter, action) = (can::FilterType::BitMask { filter: 0x181, mask: 0x7FF }, can::Action::StoreInFifo0);
+    driver.set_standard_filter(can::StandardFilterSlot::_1, can::Filter { filter, action });
+    let mut port = fdcan::Port::start(driver, leak(fdcan::queues()), FD.can_config(), 2_000_000);
+    for (id, is_accepted) in [(0x181, true), (0x182, false), (0x680, true)] {
+        bus.inject(CanFrame::new(standard(id), &[]));
+        sleep(ms(5));
+        assert_eq!(port.poll_receive(&mut Context::from_waker(Waker::noop())).is_ready(), is_accepted, "{id:#x}");
+    }
+}

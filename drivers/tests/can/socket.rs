@@ -82,6 +82,19 @@ fn the_port_writes_frames_of_linux_and_reads_its_error_frames() {
     }
 }
 
+#[test]
+fn the_short_frames_of_the_program_are_classic_if_the_port_is_told_so() {
+    for is_told in [false, true] {
+        let (own, kernel) = UnixDatagram::pair().unwrap();
+        let port = SocketCan::from_socket(own.into(), FD.can_config()).unwrap();
+        let mut port = if is_told { port.with_classic_frames() } else { port };
+        for (id, len, may_be_classic) in crate::ports::FORMATS {
+            block_on(poll_fn(|cx| port.poll_send(cx, &CanFrame::new(standard(id), &vec![0; len]))));
+            assert_eq!(kernel.recv(&mut [0; 100]).unwrap(), if is_told && may_be_classic { 16 } else { 72 });
+        }
+    }
+}
+
 /// Returns a port for classic CAN, and the other end of its socket.
 fn classic_port() -> (SocketCan, UnixDatagram) {
     let (own, kernel) = UnixDatagram::pair().unwrap();

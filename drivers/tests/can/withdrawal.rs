@@ -83,6 +83,21 @@ pub fn check<P: CanPort + Withdraw>(depth: usize, open: impl Fn(Port) -> P) {
         board.hang(LEASE);
         assert_eq!(board.touch(), 0, "the earliest end counts");
     }
+
+    // The controller keeps its frames through each bus-off, and sends them when it has recovered.
+    for (span, arrivals) in [(Duration(LEASE.0 / 2), 1), (LEASE, 0)] {
+        let board = Board::new(&open);
+        board.bus.controller(BOARD).is_broken = true;
+        board.send_for(LEASE).unwrap();
+        let end = now() + span;
+        while board.bus.controller(BOARD).state() != BusState::Off {
+            assert!(now() < end);
+            board.hang(ms(1));
+        }
+        board.hang(end - now());
+        board.bus.controller(BOARD).is_broken = false;
+        assert_eq!((0..4).map(|_| board.touch()).sum::<usize>(), arrivals);
+    }
 }
 
 /// A driver without interrupts.

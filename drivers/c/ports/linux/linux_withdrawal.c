@@ -4,6 +4,7 @@
 #define _GNU_SOURCE
 #endif
 #include <errno.h>
+#include <limits.h>
 #include <linux/can/raw.h>
 #include <net/if.h>
 #include <poll.h>
@@ -55,6 +56,19 @@ static bool bind_bus(helper_t *helper)
     return bind(helper->bus, (const struct sockaddr *)&address, sizeof address) == 0;
 }
 
+/* These drivers confirm a frame when their USB adapter has taken it, before it has left. */
+static bool confirms_early(const char *interface)
+{
+    static const char *const drivers[] = {"ems_usb", "gs_usb", "mcba_usb", "peak_usb", "usb_8dev"};
+    char path[64], link[PATH_MAX] = {0};
+    snprintf(path, sizeof path, "/sys/class/net/%s/device/driver", interface);
+    const char *slash = readlink(path, link, sizeof link - 1) > 0 ? strrchr(link, '/') : NULL;
+    for (size_t at = 0; slash && at < sizeof drivers / sizeof *drivers; at++) {
+        if (strcmp(slash + 1, drivers[at]) == 0) return true;
+    }
+    return false;
+}
+
 static bool reports_frames(const char *interface)
 {
     char path[64];
@@ -63,7 +77,7 @@ static bool reports_frames(const char *interface)
     FILE *file = fopen(path, "re");
     if (file && fscanf(file, "%x", &flags) != 1) flags = 0;
     if (file) fclose(file);
-    return flags & REPORTS_FRAMES;
+    return (flags & REPORTS_FRAMES) && !confirms_early(interface);
 }
 
 static const char *prepare(helper_t *helper)
@@ -75,8 +89,9 @@ static const char *prepare(helper_t *helper)
         return "the kernel refuses the options of the CAN socket";
     }
     if (!change_flags(helper, 0, 0)) return "the program may not take the interface down: give it CAP_NET_ADMIN";
+    if (reports_frames(helper->interface.ifr_name)) return NULL;
     errno = ENOTSUP;
-    return reports_frames(helper->interface.ifr_name) ? NULL : "the driver does not report when a frame has left: use another adapter, or the guard";
+    return "the driver does not report when a frame has left: use another adapter, or the guard";
 }
 
 /* ---- The helper ------------------------------------------------------------------------------ */

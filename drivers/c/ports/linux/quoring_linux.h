@@ -63,7 +63,8 @@ typedef struct {
 } quoring_linux_withdrawal_t;
 
 /* Starts a helper process for the next function, which ends when `fd` is closed and no frame waits.
- * The program needs CAP_NET_ADMIN, and a driver that reports when a frame has left. */
+ * The program needs CAP_NET_ADMIN, and a driver that reports when a frame has left. Those of many
+ * USB adapters do not, and are refused. */
 const char *quoring_linux_withdrawal_open(quoring_linux_withdrawal_t *withdrawal, const char *interface);
 
 /* Sends a frame of your own, from one thread at a time. If it has not left 20 ms before `end_us`,

@@ -156,6 +156,14 @@ impl CanConfig {
         let (raw, is_extended) = raw(id);
         (raw & Self::MASK == self.first && is_extended == self.is_extended).then_some(raw as u8 % NODES)
     }
+
+    /// Returns whether a frame is one of the program that fits into classic CAN. The macros for
+    /// ports call it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn may_be_classic(&self, frame: &super::super::CanFrame) -> bool {
+        frame.data().len() <= 8 && self.sender(frame.id()).is_none()
+    }
 }
 
 #[inline(never)]

@@ -26,6 +26,14 @@
 /// With `fdcan_port!(fdcan, withdraws from FDCAN1)`, the port can also
 /// [`Withdraw`](crate::transport::can::Withdraw) frames. Name the controller that it runs on, and
 /// enable the driver's feature `unstable-pac`.
+///
+/// # The frames of other devices
+/// The filter in slot 0 accepts the cluster's frames, and all others are rejected. For the listener
+/// of a [`SharedPort`](crate::transport::can::SharedPort), set filters in further slots before the
+/// start, with the action `StoreInFifo0`.
+///
+/// With a cluster on CAN FD, the program's frames are those of CAN FD, too. After
+/// `port.with_classic_frames()`, they are classic if they have up to 8 bytes.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __fdcan_port {
@@ -107,6 +115,7 @@ macro_rules! __fdcan_port {
                 bus: CanConfig,
                 /// The bit rate for the data that it sends, unless that is the nominal one.
                 fast_rate: Option<u32>,
+                has_classic_frames: bool,
             }
 
             impl Port {
@@ -146,14 +155,20 @@ macro_rules! __fdcan_port {
                         can.properties().set_standard_filter(StandardFilterSlot::_0, Filter { filter, action });
                     }
                     let fast_rate = (bus.is_fd() && data_bit_rate <= UNCOMPENSATED).then_some(data_bit_rate);
-                    Self { can: can.into_normal_mode().buffered_fd(tx, rx), bus, fast_rate }
+                    Self { can: can.into_normal_mode().buffered_fd(tx, rx), bus, fast_rate, has_classic_frames: false }
+                }
+
+                /// Sends the program's frames of up to 8 bytes as classic ones, also with CAN FD.
+                pub fn with_classic_frames(self) -> Self {
+                    Self { has_classic_frames: true, ..self }
                 }
             }
 
             impl CanPort for Port {
                 fn poll_send(&mut self, cx: &mut Context<'_>, frame: &CanFrame) -> Poll<()> {
                     let (id, len) = (frame.id(), frame.data().len() as u8);
-                    let header = if self.bus.is_fd() {
+                    let is_classic = self.has_classic_frames && self.bus.may_be_classic(frame);
+                    let header = if self.bus.is_fd() && !is_classic {
                         Header::new_fd(id, len, false, self.fast_rate.is_some())
                     } else {
                         Header::new(id, len, false)

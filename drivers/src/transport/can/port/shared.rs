@@ -16,6 +16,9 @@ use crate::transport::can::CanConfig;
 /// A port or driver that can take back the frames that it was given. An interrupt may call it.
 pub trait Withdraw {
     /// Returns whether a frame of the program may still wait. It may count the cluster's, too.
+    ///
+    /// Ask the controller: many keep their frames through a bus-off, although the driver has
+    /// reported an error.
     fn is_sending(&mut self) -> bool;
 
     /// Drops all waiting frames, also those in a queue of the driver. The controller may finish a
@@ -107,6 +110,9 @@ impl<M: RawMutex, P: CanPort + Withdraw, C: Clock> SharedPort<M, P, C> {
 
     /// Passes the frames of other devices to `listener`, as far as the controller's filters accept
     /// them. It runs in the node's task, and must not call the transport.
+    ///
+    /// **The ports for FDCAN and for Linux accept only the cluster's frames.** Add filters as
+    /// [`fdcan_port!`](crate::transport::can::fdcan_port) says, or on Linux read a second socket.
     #[must_use]
     pub fn with_listener(self, listener: fn(&CanFrame)) -> Self {
         Self { listener, ..self }
@@ -114,6 +120,9 @@ impl<M: RawMutex, P: CanPort + Withdraw, C: Clock> SharedPort<M, P, C> {
 
     /// Sends a frame, and withdraws it if it cannot arrive by `end`, such as that of the output
     /// lease. All waiting frames are withdrawn at once, at the earliest of their ends.
+    ///
+    /// The frame has the format of the cluster's frames. If that is CAN FD and the receiver expects
+    /// classic frames, call `with_classic_frames` on the port.
     ///
     /// # Errors
     /// See [`NotSent`].

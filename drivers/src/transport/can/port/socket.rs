@@ -31,6 +31,7 @@ pub struct SocketCan {
     /// The name of the interface, unless the program has opened the socket.
     interface: Option<String>,
     bus: CanConfig,
+    has_classic_frames: bool,
     state: BusState,
     failed_writes: u32,
 }
@@ -65,14 +66,23 @@ impl SocketCan {
         Self::new(socket.into(), bus)
     }
 
+    /// Sends the program's frames of up to 8 bytes as classic ones. By default, they have the
+    /// format of the cluster's frames, which may be CAN FD.
+    #[must_use]
+    pub fn with_classic_frames(self) -> Self {
+        Self { has_classic_frames: true, ..self }
+    }
+
     fn new(socket: CanFdSocket, bus: CanConfig) -> io::Result<Self> {
-        Ok(Self { socket: Async::new(socket)?, interface: None, bus, state: BusState::Active, failed_writes: 0 })
+        let socket = Async::new(socket)?;
+        Ok(Self { socket, interface: None, bus, has_classic_frames: false, state: BusState::Active, failed_writes: 0 })
     }
 
     fn poll_write(&self, cx: &mut Context<'_>, frame: &CanFrame) -> Poll<io::Result<()>> {
         let socket = self.socket.get_ref();
+        let is_classic = self.has_classic_frames && self.bus.may_be_classic(frame);
         loop {
-            let written = if self.bus.is_fd() {
+            let written = if self.bus.is_fd() && !is_classic {
                 CanFdFrame::with_flags(frame.id(), frame.data(), FdFlags::BRS).map(|frame| socket.write_frame(&frame))
             } else {
                 CanDataFrame::new(frame.id(), frame.data()).map(|frame| socket.write_frame(&frame))

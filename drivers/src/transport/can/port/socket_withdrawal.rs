@@ -16,6 +16,9 @@ use super::shared::Withdraw;
 use super::socket::SocketCan;
 use crate::transport::can::{BusState, CanConfig, CanFrame, CanPort};
 
+/// The drivers that confirm a frame when their USB adapter has taken it, before it has left.
+const CONFIRM_EARLY: [&str; 5] = ["ems_usb", "gs_usb", "mcba_usb", "peak_usb", "usb_8dev"];
+
 /// A [`SocketCan`] that can [`Withdraw`] frames, by taking its interface down and up again.
 ///
 /// The program needs the capability `CAP_NET_ADMIN`. If it is killed, its frames stay in the queue
@@ -36,10 +39,10 @@ impl WithdrawingSocketCan {
     ///
     /// # Errors
     /// Those of that function. Or the program may not take the interface down, or its driver does
-    /// not report when a frame has left.
+    /// not report when a frame has left, like those of many USB adapters.
     pub fn open(interface: &str, bus: CanConfig) -> io::Result<Self> {
         let port = SocketCan::open(interface, bus)?;
-        if flags(interface)? & IFF_ECHO == 0 {
+        if flags(interface)? & IFF_ECHO == 0 || confirms_early(interface) {
             let advice = format!(
                 "the driver of {interface} does not report when a frame has left: use another adapter, or the guard"
             );
@@ -52,6 +55,12 @@ impl WithdrawingSocketCan {
             )
         })?;
         Ok(Self { port, interface: interface.into(), bus, observer: None, waiting: VecDeque::new() })
+    }
+
+    /// Does what [`SocketCan::with_classic_frames`] does.
+    #[must_use]
+    pub fn with_classic_frames(self) -> Self {
+        Self { port: self.port.with_classic_frames(), ..self }
     }
 
     /// Takes a new observer, which has no earlier frames and knows an adapter that was plugged in
@@ -73,6 +82,11 @@ impl WithdrawingSocketCan {
 fn flags(interface: &str) -> io::Result<i32> {
     let text = fs::read_to_string(format!("/sys/class/net/{interface}/flags"))?;
     i32::from_str_radix(text.trim().trim_start_matches("0x"), 16).map_err(io::Error::other)
+}
+
+fn confirms_early(interface: &str) -> bool {
+    let driver = fs::read_link(format!("/sys/class/net/{interface}/device/driver"));
+    driver.is_ok_and(|driver| CONFIRM_EARLY.iter().any(|name| driver.ends_with(name)))
 }
 
 /// Gives the flags in `mask` the values in `flags`, with a request of `rtnetlink(7)`.
