@@ -1,6 +1,6 @@
 /* The port for the Raspberry Pi Pico SDK 2, in a main loop. Call all of it on one core. If the
- * other core runs, it must call flash_safe_execute_core_init() first. The README beside this folder
- * says on what it has run. */
+ * other core runs, it must call flash_safe_execute_core_init() first. "Other ports for C" in the
+ * manual says on what it has run. */
 #ifndef QUORING_PICO_H
 #define QUORING_PICO_H
 
