@@ -99,15 +99,16 @@ fn lone_driver() -> (&'static Bus, can::Fdcan) {
 
 #[test]
 fn the_port_for_fdcan_sends_the_short_frames_of_the_program_as_classic_ones_if_it_is_told_so() {
-    for is_told in [false, true] {
-        let port = fdcan::Port::start(lone_driver().1, leak(fdcan::queues()), FD.can_config(), 2_000_000);
-        let mut port = if is_told { port.with_classic_frames() } else { port };
+    fn check(mut port: impl CanPort + quoring::transport::can::Withdraw, is_told: bool) {
         for (id, len, may_be_classic) in FORMATS {
             let frame = CanFrame::new(standard(id), &vec![0; len]);
             assert!(port.poll_send(&mut Context::from_waker(Waker::noop()), &frame).is_ready());
             assert_eq!(can::HAS_WRITTEN_FD.get(), !(is_told && may_be_classic), "{frame:?}");
         }
     }
+    let start = || fdcan::Port::start(lone_driver().1, leak(fdcan::queues()), FD.can_config(), 2_000_000);
+    check(start(), false);
+    check(start().with_classic_frames(), true);
 }
 
 #[test]

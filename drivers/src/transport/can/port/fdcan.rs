@@ -33,7 +33,8 @@
 /// start, with the action `StoreInFifo0`.
 ///
 /// With a cluster on CAN FD, the program's frames are those of CAN FD, too. After
-/// `port.with_classic_frames()`, they are classic if they have up to 8 bytes.
+/// `port.with_classic_frames()`, they are classic if they have up to 8 bytes. That port has the
+/// type `Port<true>`.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __fdcan_port {
@@ -66,7 +67,7 @@ macro_rules! __fdcan_port {
                 _ = (0..1_000_000).any(|_| pac::$controller.cccr().read().init() == is_stopped);
             }
 
-            impl $crate::transport::can::Withdraw for $module::Port {
+            impl<const CLASSIC: bool> $crate::transport::can::Withdraw for $module::Port<CLASSIC> {
                 fn is_sending(&mut self) -> bool {
                     drain_queue();
                     pac::$controller.txbrp().read().0 != 0
@@ -110,12 +111,11 @@ macro_rules! __fdcan_port {
             }
 
             /// The port on an FDCAN controller.
-            pub struct Port {
+            pub struct Port<const HAS_CLASSIC_FRAMES: bool = false> {
                 can: BufferedCanFd<'static, QUEUED, 16>,
                 bus: CanConfig,
                 /// The bit rate for the data that it sends, unless that is the nominal one.
                 fast_rate: Option<u32>,
-                has_classic_frames: bool,
             }
 
             impl Port {
@@ -155,19 +155,19 @@ macro_rules! __fdcan_port {
                         can.properties().set_standard_filter(StandardFilterSlot::_0, Filter { filter, action });
                     }
                     let fast_rate = (bus.is_fd() && data_bit_rate <= UNCOMPENSATED).then_some(data_bit_rate);
-                    Self { can: can.into_normal_mode().buffered_fd(tx, rx), bus, fast_rate, has_classic_frames: false }
+                    Self { can: can.into_normal_mode().buffered_fd(tx, rx), bus, fast_rate }
                 }
 
                 /// Sends the program's frames of up to 8 bytes as classic ones, also with CAN FD.
-                pub fn with_classic_frames(self) -> Self {
-                    Self { has_classic_frames: true, ..self }
+                pub fn with_classic_frames(self) -> Port<true> {
+                    Port { can: self.can, bus: self.bus, fast_rate: self.fast_rate }
                 }
             }
 
-            impl CanPort for Port {
+            impl<const HAS_CLASSIC_FRAMES: bool> CanPort for Port<HAS_CLASSIC_FRAMES> {
                 fn poll_send(&mut self, cx: &mut Context<'_>, frame: &CanFrame) -> Poll<()> {
                     let (id, len) = (frame.id(), frame.data().len() as u8);
-                    let is_classic = self.has_classic_frames && self.bus.may_be_classic(frame);
+                    let is_classic = HAS_CLASSIC_FRAMES && self.bus.may_be_classic(frame);
                     let header = if self.bus.is_fd() && !is_classic {
                         Header::new_fd(id, len, false, self.fast_rate.is_some())
                     } else {
