@@ -26,6 +26,15 @@
 /// With `fdcan_port!(fdcan, withdraws from FDCAN1)`, the port can also
 /// [`Withdraw`](crate::transport::can::Withdraw) frames. Name the controller that it runs on, and
 /// enable the driver's feature `unstable-pac`.
+///
+/// # The frames of other devices
+/// The filter in slot 0 accepts the cluster's frames, and all others are rejected. For the listener
+/// of a [`SharedPort`](crate::transport::can::SharedPort), set filters in further slots before the
+/// start, with the action `StoreInFifo0`.
+///
+/// With a cluster on CAN FD, the program's frames are those of CAN FD, too. After
+/// `port.with_classic_frames()`, they are classic if they have up to 8 bytes. That port has the
+/// type `Port<true>`.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __fdcan_port {
@@ -58,7 +67,7 @@ macro_rules! __fdcan_port {
                 _ = (0..1_000_000).any(|_| pac::$controller.cccr().read().init() == is_stopped);
             }
 
-            impl $crate::transport::can::Withdraw for $module::Port {
+            impl<const CLASSIC: bool> $crate::transport::can::Withdraw for $module::Port<CLASSIC> {
                 fn is_sending(&mut self) -> bool {
                     drain_queue();
                     pac::$controller.txbrp().read().0 != 0
@@ -102,7 +111,7 @@ macro_rules! __fdcan_port {
             }
 
             /// The port on an FDCAN controller.
-            pub struct Port {
+            pub struct Port<const HAS_CLASSIC_FRAMES: bool = false> {
                 can: BufferedCanFd<'static, QUEUED, 16>,
                 bus: CanConfig,
                 /// The bit rate for the data that it sends, unless that is the nominal one.
@@ -148,12 +157,18 @@ macro_rules! __fdcan_port {
                     let fast_rate = (bus.is_fd() && data_bit_rate <= UNCOMPENSATED).then_some(data_bit_rate);
                     Self { can: can.into_normal_mode().buffered_fd(tx, rx), bus, fast_rate }
                 }
+
+                /// Sends the program's frames of up to 8 bytes as classic ones, also with CAN FD.
+                pub fn with_classic_frames(self) -> Port<true> {
+                    Port { can: self.can, bus: self.bus, fast_rate: self.fast_rate }
+                }
             }
 
-            impl CanPort for Port {
+            impl<const HAS_CLASSIC_FRAMES: bool> CanPort for Port<HAS_CLASSIC_FRAMES> {
                 fn poll_send(&mut self, cx: &mut Context<'_>, frame: &CanFrame) -> Poll<()> {
                     let (id, len) = (frame.id(), frame.data().len() as u8);
-                    let header = if self.bus.is_fd() {
+                    let is_classic = HAS_CLASSIC_FRAMES && self.bus.may_be_classic(frame);
+                    let header = if self.bus.is_fd() && !is_classic {
                         Header::new_fd(id, len, false, self.fast_rate.is_some())
                     } else {
                         Header::new(id, len, false)
