@@ -2,7 +2,7 @@
  *
  * Compile its sources with the name of the family defined, such as QUORING_STM32G0. Your program
  * sets up the clocks and the pins, and enables the clocks of TIM2 and of the CAN controller. The
- * parts for the clock, the flash and CAN work without each other. The README beside this folder
+ * parts for the clock, the flash and CAN work without each other. "Other ports for C" in the manual
  * says on what the port has run.
  *
  * In a project of STM32CubeMX, start the port after all functions MX_..._Init(). It replaces their
