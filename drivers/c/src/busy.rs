@@ -6,7 +6,7 @@
 use core::task::Poll;
 
 use crate::code::Code;
-use crate::config::{RawClock, RawHooks};
+use crate::config::RawClock;
 
 const SECOND: u32 = 1_000_000;
 
@@ -28,16 +28,14 @@ impl FlashFailed {
 /// Measures how long a callback has been busy.
 pub struct BusyWatch {
     pub clock: RawClock,
-    /// Those of the caller, while the library itself waits for the flash.
-    pub hooks: RawHooks,
     /// The low half of the time at which the last second was counted.
     counted_at: u32,
     seconds: u8,
 }
 
 impl BusyWatch {
-    pub const fn new(clock: RawClock, hooks: RawHooks) -> Self {
-        Self { clock, hooks, counted_at: 0, seconds: 0 }
+    pub const fn new(clock: RawClock) -> Self {
+        Self { clock, counted_at: 0, seconds: 0 }
     }
 
     /// Fails if the flash has been busy for too long. It may still be, so it must not be used.
@@ -58,7 +56,6 @@ impl BusyWatch {
             self.seconds = self.seconds.saturating_add(1);
         }
         self.check()?;
-        self.hooks.idle();
         Poll::Pending
     }
 }

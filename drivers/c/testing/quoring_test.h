@@ -3,7 +3,8 @@
  *
  * Compile the files rig*.c of this folder with your test. Use one rig at a time, from one thread.
  *
- * The rig avoids the known limits, and each erase blocks its board. Three checks can miss a fault:
+ * The rig avoids the known limits, and each erase blocks its board. Reads and writes take no time,
+ * so it cannot show that a start outlasts your watchdog. Three checks can miss a fault:
  *  - A variable that you forgot to name is noticed only if it changes a state or a response.
  *  - A pointer that is equal on all boards is recognized only by its high address, as is usual on
  *    64-bit Linux.

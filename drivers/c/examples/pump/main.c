@@ -3,7 +3,7 @@
 
 #include "boards/board.h"
 
-enum { MOST_LOG_PAGES = 10 };
+enum { MOST_LOG_PAGES = 10, LONGEST_ERASE_US = 5 * SECOND };
 
 #ifdef PUMP_TWO_LINKS
 enum { LINK_BYTES = 2 * QUORING_CAN_BYTES(NODES, FRAME) + QUORING_LINKS_BYTES };
@@ -29,8 +29,11 @@ uint32_t load_cluster(void)
 int store_cluster(uint32_t cluster)
 {
     const uint32_t words[8] = {cluster, ~cluster}; /* the longest flash word */
+    uint64_t end_us = quoring_stm32_now_us() + LONGEST_ERASE_US;
     int result;
-    while ((result = config.flash.erase(config.flash.context, page_of_cluster())) == QUORING_BUSY) board_feed_watchdog();
+    while ((result = config.flash.erase(config.flash.context, page_of_cluster())) == QUORING_BUSY) {
+        if (quoring_stm32_now_us() < end_us) board_feed_watchdog();
+    }
     return result == QUORING_OK ? config.flash.write(config.flash.context, page_of_cluster(), words, sizeof words) : result;
 }
 
@@ -62,7 +65,7 @@ static void open_port(void)
     board_check(quoring_add_hooks(&config, &hooks));
 }
 
-/* Only this function feeds the watchdog, apart from waits for the flash. */
+/* Only this function feeds the watchdog, apart from long work on the flash. */
 static void end_cycle(uint64_t next_us)
 {
     uint64_t latest_us = quoring_stm32_now_us() + CYCLE_US;

@@ -18,7 +18,8 @@ extern "C" {
 
 /* ---- In the node's task, which may call all functions of the node ---------------------------- */
 
-/* Makes the caller the node's task, and lets lower tasks run while a start waits for the flash.
+/* Makes the caller the node's task, and lets lower tasks run during a start. If this task itself
+ * feeds a watchdog, add your own `idle` afterwards, which feeds it and sleeps for a tick.
  * Set the clock in `config` first. Call it again before each later start. */
 int quoring_task_open(quoring_config_t *config);
 
