@@ -61,12 +61,14 @@ fn row(flash: &Flash) -> String {
     let log = format!("--page {page_kib}k --pages {log_pages} --word {word} --endurance {endurance}");
     let wear = quoring(format!("wear --json {log} --entry 8 --rate {}", 1.0 / 60.0)).json(0);
     let years = wear["years"].as_f64().unwrap().floor();
-    format!("| {name} | {erase} | {timeouts} | {log_pages} × {page_kib} KiB | {years} |\n")
+    format!("| {name} | {erase} | {timeouts} | {log_pages} × {page_kib} KiB | {years} |")
 }
 
 #[test]
 fn the_guide_has_the_timeout_and_the_life_of_each_usual_chip() {
-    let fram = format!("| FRAM | none | {} | | no limit |\n", timeouts("--write 1ms"));
-    let rows = FLASHES.map(|flash| row(&flash)).concat() + &fram;
-    assert_published(include_str!("../../../drivers/guide/c-ports.md"), &rows);
+    let fram = format!("| FRAM | none | {} | | no limit |", timeouts("--write 1ms"));
+    // `tests/boards/renode/starts.py` checks the last column.
+    for row in FLASHES.iter().map(row).chain([fram]) {
+        assert_published(include_str!("../../../drivers/guide/c-ports.md"), &row);
+    }
 }

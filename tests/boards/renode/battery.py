@@ -9,12 +9,20 @@ The arguments are the linked programs. All times are those of the boards.
 import sys
 from pathlib import Path
 
+from full_logs import Pages, fill_logs
 from monitor import BOOLEANS, Monitor, start_renode
 from stm32 import STM32F407, STM32H743, Board, Chip, connect_boards
 
 # As in battery.h, in seconds.
 HOLD = 20
 ELECTION_TIMEOUT = 1
+
+# As in battery.c and battery.h.
+CLUSTER, FRAME, STATE_BYTES = 0x4241_5454, 128, 32
+PAGES = Pages(128 << 10, word=32, log=6)
+
+# The seconds for a start with a full log, an election, and the commands since the last snapshot.
+SLOW_START = 10
 
 
 class Battery:
@@ -99,6 +107,17 @@ def an_old_command_closes_nothing_after_a_power_cut_of_all_boards(battery: Batte
     battery.close()
 
 
+def all_boards_start_with_full_logs(battery: Battery) -> None:
+    logs = fill_logs(battery.monitor.folder, [PAGES] * 3, cluster=CLUSTER, frame=FRAME, state_bytes=STATE_BYTES)
+    for board, log in zip(battery.boards, logs):
+        board.switch_off()
+        board.load_log(log)
+        board.switch_on()
+    assert not battery.driver_after(SLOW_START)
+    battery.close().switch_off()
+    assert battery.driver_after(4 * ELECTION_TIMEOUT)
+
+
 def main() -> None:
     if len(sys.argv) != 4:
         sys.exit(__doc__)
@@ -113,6 +132,7 @@ def main() -> None:
         the_output_of_a_program_that_crashes_is_off_before_the_next_board_drives,
         the_timer_ends_the_output_of_a_program_that_hangs,
         an_old_command_closes_nothing_after_a_power_cut_of_all_boards,
+        all_boards_start_with_full_logs,
     ]
     for name, boards, tests in [("three nodes", three, failover + rules), ("with a witness", pair, failover)]:
         with start_renode() as monitor:

@@ -4,7 +4,7 @@
 usage: emulate.py PROGRAM
 
 It presses buttons, cuts the power, and looks at the lamps. All times are those of the boards, so a
-busy host changes nothing. `QUORING_LONG=1` adds many commands, and a blank board.
+busy host changes nothing. `QUORING_LONG=1` adds many commands, a blank board, and full logs.
 """
 
 import os
@@ -12,10 +12,17 @@ import sys
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from monitor import BOOLEANS, HERE, Monitor, address_of, start_renode
+from full_logs import Pages, fill_logs
+from monitor import BOOLEANS, HERE, Monitor, address_of, set_speed, start_renode
 
 # The seconds in which the lamps must follow: a dozen of the longest election timeouts.
 PATIENCE = 60
+
+# The seconds for a start with a full log, an election, and the commands since the last snapshot.
+SLOW_START = 20
+
+# Both chips have this speed after a reset, and the examples keep it.
+MEGAHERTZ = 64
 
 
 @dataclass(frozen=True)
@@ -33,6 +40,8 @@ class Example:
     program: int
     unique_id: int
     log: range
+    pages: Pages
+    frame: int
 
 
 STM32H743 = Example(
@@ -47,6 +56,8 @@ STM32H743 = Example(
     program=0x0800_0000,
     unique_id=0x1FF1_E800,
     log=range(0x0810_0000, 0x0820_0000),
+    pages=Pages(128 << 10, word=32, log=4, snapshot=2, writes_in_order=False),
+    frame=1024,
 )
 NRF52840 = Example(
     script="nrf52840.resc",
@@ -60,11 +71,13 @@ NRF52840 = Example(
     program=0,
     unique_id=0x1000_0060,
     log=range(0x9_0000, 0x10_0000),
+    pages=Pages(4 << 10, word=4, log=108, snapshot=2, writes_in_order=False),
+    frame=256,
 )
 EXAMPLES = {
     "stm32h743": STM32H743,
     # A controller does not hear its own frames.
-    "stm32h743-can": replace(STM32H743, create_link='CreateCANHub "link" loopback=false', port="fdcan1"),
+    "stm32h743-can": replace(STM32H743, create_link='CreateCANHub "link" loopback=false', port="fdcan1", frame=256),
     "nrf52840": NRF52840,
 }
 
@@ -77,6 +90,7 @@ class Board:
         self.is_on = False
         monitor.ask(f'mach create "board{number}"')
         self.ask(f'include "{HERE / self.example.script}"')
+        self.ask(set_speed(MEGAHERTZ))
         self.ask(f'sysbus LoadELF "{program}"')
         self.ask(f"sysbus WriteDoubleWord {self.example.unique_id} {1000 + number}")
         self.ask(f"connector Connect sysbus.{self.example.port} link")
@@ -90,8 +104,10 @@ class Board:
         return self.monitor.ask(f'mach set "board{self.number}"; {command}')
 
     def erase(self) -> None:
-        log = self.example.log
-        self.ask(f'sysbus LoadBinary "{self.monitor.blank(len(log))}" {log.start}')
+        self.load_log(self.monitor.blank(len(self.example.log)))
+
+    def load_log(self, file: Path) -> None:
+        self.ask(f'sysbus LoadBinary "{file}" {self.example.log.start}')
 
     def switch_on(self, grounded_pins: int | None = None) -> None:
         """Starts the program. Unless other bits are given, the id pins show the board's number."""
@@ -124,6 +140,10 @@ class Board:
 
     def has_log(self) -> bool:
         return int(self.ask(f"sysbus ReadDoubleWord {self.example.log.start}"), 16) != 0xFFFF_FFFF
+
+    def cluster_id(self) -> int:
+        """Returns it from the header of the first page. Each build of an example has its own."""
+        return int(self.ask(f"sysbus ReadDoubleWord {self.example.log.start + 4}"), 16)
 
 
 class Cluster:
@@ -207,6 +227,21 @@ def the_state_survives_a_power_cut_of_all_boards(cluster: Cluster) -> None:
     cluster.switch_lamps(cluster.boards[2])
 
 
+def all_boards_start_with_full_logs(cluster: Cluster) -> None:
+    first = cluster.boards[0]
+    layouts = [first.example.pages] * 3
+    logs = fill_logs(cluster.monitor.folder, layouts, cluster=first.cluster_id(), frame=first.example.frame, state_bytes=1)
+    for board, log in zip(cluster.boards, logs):
+        board.switch_off()
+        board.load_log(log)
+    for board in cluster.boards:
+        board.switch_on()
+    cluster.monitor.run(SLOW_START)
+    cluster.is_lit = first.is_lit()
+    for board in cluster.boards:
+        cluster.switch_lamps(board)
+
+
 def main() -> None:
     if len(sys.argv) != 2 or Path(sys.argv[1]).name not in EXAMPLES:
         sys.exit(f"usage: emulate.py PROGRAM, the linked file of one of {', '.join(EXAMPLES)}")
@@ -217,9 +252,12 @@ def main() -> None:
         each_button_switches_all_lamps,
         any_two_boards_go_on_and_the_third_catches_up,
     ]
-    if os.environ.get("QUORING_LONG") == "1":
+    is_long = os.environ.get("QUORING_LONG") == "1"
+    if is_long:
         tests += [each_of_many_commands_takes_effect_once, a_blank_board_gets_the_state]
     tests.append(the_state_survives_a_power_cut_of_all_boards)
+    if is_long:
+        tests.append(all_boards_start_with_full_logs)
     with start_renode() as monitor:
         cluster = Cluster(monitor, program)
         for test in tests:

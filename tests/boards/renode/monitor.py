@@ -10,7 +10,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-RENODE = HERE.parents[2] / "target/renode"
+ROOT = HERE.parents[2]
+RENODE = ROOT / "target/renode"
 
 BOOLEANS = {"True": True, "False": False}
 
@@ -72,6 +73,13 @@ def start_renode() -> Iterator[Monitor]:
         finally:
             monitor.process.kill()
             monitor.process.wait()
+
+
+def set_speed(megahertz: int) -> str:
+    """Returns the command that gives a processor its real speed: about three instructions in four
+    cycles, because branches, loads and the flash take more than one. Renode's default is 100 million.
+    """
+    return f"cpu PerformanceInMips {megahertz * 3 // 4}"
 
 
 def address_of(program: Path, pattern: str) -> int:

@@ -4,12 +4,16 @@ first with one bus, then with two.
 
 usage: pump.py FOLDER
 
-The folder has the linked programs. All times are those of the boards.
+The folder has the linked programs. All times are those of the boards. `QUORING_LONG=1` gives full
+logs also to the boards with two buses.
 """
 
+import os
+import struct
 import sys
 from pathlib import Path
 
+from full_logs import Pages, fill_logs
 from monitor import Monitor, start_renode
 from stm32 import (
     STM32F103,
@@ -25,6 +29,7 @@ from stm32 import (
 
 # As in frames.h and pump.h.
 START, STOP, SWAP = 1, 2, 3
+FRAME, STATE_BYTES = 128, 8
 HOLD = 3.1
 TAKEOVER = 3
 
@@ -38,6 +43,13 @@ FIRST_BUS, SECOND_BUS = 0, 1
 
 # A fault is named within two election timeouts, and a health frame leaves each second.
 REPORT = 3
+
+# The logs of the three boards, as main.c divides their flash. The id of the cluster follows them.
+LAYOUTS = [Pages(2 << 10, word=8, log=9), Pages(2 << 10, word=2, log=9), Pages(128 << 10, word=32, log=5)]
+CLUSTER = 4711
+
+# The seconds for a start with a full log, an election, and the commands since the last snapshot.
+SLOW_START = 15
 
 ONE_BUS = {"stm32g0b1": STM32G0B1, "stm32f103": STM32F103, "stm32h743": STM32H743}
 TWO_BUSES = {
@@ -120,6 +132,25 @@ def the_two_small_chips_go_on_by_themselves(pump: Pump) -> None:
     assert pump.read("Running") == 2
 
 
+def each_board_starts_with_a_full_log_in_spite_of_its_watchdog(pump: Pump) -> None:
+    logs = fill_logs(pump.monitor.folder, LAYOUTS, cluster=CLUSTER, frame=FRAME, state_bytes=STATE_BYTES)
+    for board, log in zip(pump.boards, logs):
+        log.write_bytes(log.read_bytes() + struct.pack("<ii", CLUSTER, ~CLUSTER))
+        board.switch_off()
+        board.load_log(log)
+    # Two boards have a majority only if both have started.
+    pump.g0b1.switch_on()
+    pump.h743.switch_on()
+    assert any(pump.is_driven() for _ in range(5 * SLOW_START)), "the machine does not start"
+    pump.f1.switch_on()
+    pump.press(START)
+    assert pump.read("Running") == 1
+    pump.h743.switch_off()
+    pump.monitor.run(TAKEOVER)
+    pump.press(SWAP)
+    assert pump.read("Running") == 2
+
+
 def cut_and_mend(pump: Pump, bus: int, boards: list[Board]) -> None:
     """Unplugs some boards from a bus for a while, during which the cluster must commit a press."""
     holder = pump.read("Leader")
@@ -155,12 +186,15 @@ def main() -> None:
         a_loose_plug_does_not_start_the_stopped_pump,
         the_watchdog_restarts_a_board_that_has_crashed,
         the_two_small_chips_go_on_by_themselves,
+        each_board_starts_with_a_full_log_in_spite_of_its_watchdog,
     ]
     with_two_buses = [
         a_new_machine_waits_for_a_person_and_then_pumps,
         the_output_has_no_gap_when_the_first_bus_is_cut_behind_the_holder_and_the_devices,
         the_output_has_no_gap_when_the_second_bus_is_cut,
     ]
+    if os.environ.get("QUORING_LONG") == "1":
+        with_two_buses.append(each_board_starts_with_a_full_log_in_spite_of_its_watchdog)
     for name, chips, tests in [("one bus", ONE_BUS, with_one_bus), ("two buses", TWO_BUSES, with_two_buses)]:
         with start_renode() as monitor:
             pump = Pump(monitor, folder, chips)

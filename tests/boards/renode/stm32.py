@@ -4,10 +4,11 @@ import re
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from monitor import BOOLEANS, HERE, RENODE, Monitor, address_of
+from monitor import BOOLEANS, HERE, RENODE, Monitor, address_of, set_speed
 
 CPUS = RENODE / "share/renode-cli/platforms/cpus"
 
+MEGAHERTZ = 16  # as in board.h
 FLASH = 0x0800_0000
 UNDEFINED_INSTRUCTION = 0xDE00
 
@@ -30,6 +31,8 @@ class Chip:
     second_can: str | None = None
     # Only our model of a controller has a plug, and keeps its frames while that is out.
     has_plug: bool = False
+    # Entries that replace wrong ones of the description.
+    overrides: str = ""
 
 
 # Our timer replaces that of Renode.
@@ -44,6 +47,7 @@ STM32H743 = Chip(
     unique_id=0x1FF1_E800,
     log=range(0x0810_0000, 0x0820_0000),
     corrections=(*TIMER, 'sysbus Tag <0x5C001000 4> "IDC" 0x20036450', "sysbus WriteWord 0x1FF1E880 2048"),
+    overrides="\nwatchdog: { frequency: 32000 }\n",
 )
 STM32F407 = Chip(
     description=CPUS / "stm32f4.repl",
@@ -91,13 +95,14 @@ class Board:
         # Renode would download the names of the registers.
         text = chip.description.read_text()
         description = monitor.folder / chip.description.name
-        description.write_text(re.sub(r".*ApplySVD.*\n", "", text))
+        description.write_text(re.sub(r".*ApplySVD.*\n", "", text) + chip.overrides)
         monitor.ask(f'mach create "board{number}"')
         self.ask(f'machine LoadPlatformDescription "{description}"')
+        self.ask(set_speed(MEGAHERTZ))
         for correction in chip.corrections:
             self.ask(correction)
         self.ask(f'sysbus LoadELF "{program}"')
-        self.ask(f'sysbus LoadBinary "{monitor.blank(len(chip.log))}" {chip.log.start}')
+        self.load_log(monitor.blank(len(chip.log)))
         self.ask(f"sysbus WriteDoubleWord {chip.unique_id} {1000 + number}")
         monitor.ask(f'emulation CreateCANHub "nowhere{number}" loopback=false')
         self.controllers = [name for name in (chip.can, chip.second_can) if name]
@@ -112,6 +117,9 @@ class Board:
 
     def ask(self, command: str) -> str:
         return self.monitor.ask(f'mach set "board{self.number}"; {command}')
+
+    def load_log(self, file: Path) -> None:
+        self.ask(f'sysbus LoadBinary "{file}" {self.chip.log.start}')
 
     def switch_on(self) -> None:
         self.ask("cpu IsHalted false")
