@@ -165,6 +165,15 @@ static void a_clock_that_stands_still_does_not_starve_the_watchdog(void)
     }
 }
 
+/* The guide says so below its table of chips. */
+static void a_start_reads_the_medium_about_twice(void)
+{
+    fill_logs(FRAM);
+    begin_measuring();
+    EXPECT(power_on(board), QUORING_OK);
+    CHECK(meter.work_us <= 2 * qrig_chip_size(&board->config.flash) * US_PER_BYTE);
+}
+
 static void a_hook_that_sleeps_for_a_long_tick_adds_half_of_the_time_at_most(void)
 {
     fill_logs(BLOCKING_FLASH);
@@ -254,6 +263,7 @@ int main(void)
         a_restore_and_a_replay_take_many_short_polls(medium);
     }
     a_clock_that_stands_still_does_not_starve_the_watchdog();
+    a_start_reads_the_medium_about_twice();
     a_hook_that_sleeps_for_a_long_tick_adds_half_of_the_time_at_most();
     a_flash_that_hangs_does_not_feed_the_watchdog_for_ever();
     a_witness_is_idle_between_its_two_erases();
