@@ -137,7 +137,9 @@ static int start_blank(uint32_t tag)
 static const struct {
     const char *name;
     int (*run)(uint32_t tag);
-} CALLS[] = {{"start", start}, {"first start", start_blank}, {"format", format}, {"format_log", format_log}, {"rescue", rescue}};
+} CALLS[] = {
+    {"start", start}, {"first start", start_blank}, {"format", format}, {"format_log", format_log}, {"rescue", rescue},
+};
 
 static void each_long_call_is_idle_in_time(medium_t medium)
 {

@@ -229,8 +229,8 @@ def the_state_survives_a_power_cut_of_all_boards(cluster: Cluster) -> None:
 
 def all_boards_start_with_full_logs(cluster: Cluster) -> None:
     first = cluster.boards[0]
-    layouts = [first.example.pages] * 3
-    logs = fill_logs(cluster.monitor.folder, layouts, cluster=first.cluster_id(), frame=first.example.frame, state_bytes=1)
+    layouts, frame = [first.example.pages] * 3, first.example.frame
+    logs = fill_logs(cluster.monitor.folder, layouts, cluster=first.cluster_id(), frame=frame, state_bytes=1)
     for board, log in zip(cluster.boards, logs):
         board.switch_off()
         board.load_log(log)

@@ -50,7 +50,10 @@ static int send(void *context, uint8_t to, const void *bytes, size_t size)
     return QUORING_OK;
 }
 
-static size_t receive(void *board, void *bytes, size_t size) { return qrig_take(&((board_t *)board)->inbox, now, bytes, size); }
+static size_t receive(void *board, void *bytes, size_t size)
+{
+    return qrig_take(&((board_t *)board)->inbox, now, bytes, size);
+}
 
 static size_t apply(void *context, const void *command, size_t size, uint8_t *response)
 {
@@ -78,7 +81,9 @@ static void configure(uint8_t id, char **common, char **own)
         .app = {.context = board, .apply = apply, .state = board->state, .state_size = number(common[3])},
     };
     size_t size = qrig_chip_size(&board->config.flash);
-    board->chip = (qrig_chip_t){.form = &board->config.flash, .bytes = qrig_resize(NULL, size), .is_written = qrig_resize(NULL, size)};
+    board->chip.form = &board->config.flash;
+    board->chip.bytes = qrig_resize(NULL, size);
+    board->chip.is_written = qrig_resize(NULL, size);
     qrig_blank_chip(&board->chip, 0, size);
 }
 
@@ -139,7 +144,8 @@ static void fill(size_t commands)
 static void save(const board_t *board)
 {
     FILE *file = fopen(board->file, "wb");
-    if (!file || fwrite(board->fullest.bytes, board->fullest.size, 1, file) != 1 || fclose(file)) qrig_exit("a file cannot be written.");
+    bool is_written = file && fwrite(board->fullest.bytes, board->fullest.size, 1, file) == 1;
+    if (!is_written || fclose(file)) qrig_exit("a file cannot be written.");
 }
 
 int main(int count, char **words)

@@ -1,6 +1,6 @@
 /* Firmware that measures one start of a node, for starts.py. */
 #define QUORING_NO_KEY
-#include "board.h"
+#include "../../../drivers/c/examples/boards/board.h"
 
 enum { NODES = 3, FRAME = 128, MOST_LOG_PAGES = 30 };
 
