@@ -63,12 +63,14 @@ def one_board_loses_power_and_another_closes_the_contactor(battery: Battery) -> 
 
 
 def the_contactor_opens_after_its_timeout(battery: Battery) -> None:
-    # The time runs from when the leader accepts the press. The first one after a restart of its
-    # board is late, because that must open a session.
-    battery.close()
-    battery.close()
-    assert battery.driver_after(HOLD - 1)
-    assert not battery.driver_after(0.6)
+    # The time runs from when the leader accepts the press. Its state begins with the new deadline.
+    leader = battery.close()
+    deadline = leader.read("battery")
+    battery.boards[1].set_button(is_pressed=True)
+    assert any(battery.driver_after(0.02) and leader.read("battery") != deadline for _ in range(15))
+    battery.boards[1].set_button(is_pressed=False)
+    assert battery.driver_after(HOLD - 0.5)
+    assert not battery.driver_after(0.5)
 
 
 def a_fault_of_a_pack_opens_it_for_good(battery: Battery) -> None:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from full_logs import Pages, build, fill_logs
 from monitor import ROOT, Monitor, address_of, start_renode
-from stm32 import STM32G0B1, STM32H743, Board, Chip, connect_boards
+from stm32 import STM32G0B1, STM32H743, Chip, connect_boards
 
 GUIDE = ROOT / "drivers/guide/c-ports.md"
 CLUSTER, FRAME, STATE_BYTES = 7, 128, 8
@@ -31,10 +31,6 @@ ROWS = [
 ]
 
 
-def read(board: Board, variable: str) -> int:
-    return int(board.ask(f"sysbus ReadDoubleWord {address_of(board.program, variable)}"), 16)
-
-
 def measure(monitor: Monitor, chip: Chip, program: Path, pages: Pages) -> tuple[int, int]:
     """Returns the microseconds of the start, and of its longest part without `idle`."""
     [board] = connect_boards(monitor, [(chip, program)])
@@ -43,8 +39,8 @@ def measure(monitor: Monitor, chip: Chip, program: Path, pages: Pages) -> tuple[
     for at, value in enumerate([CLUSTER, STATE_BYTES, chip.log.start, pages.size, pages.word, pages.log]):
         board.ask(f"sysbus WriteDoubleWord {settings + 4 * at} {value}")
     monitor.run(10)
-    assert read(board, "start_us") > 0, f"the node has not started: {board.last_error()}"
-    return read(board, "start_us"), read(board, "stretch_us")
+    assert board.read("start_us") > 0, f"the node has not started: {board.last_error()}"
+    return board.read("start_us"), board.read("stretch_us")
 
 
 def main() -> None:

@@ -156,11 +156,18 @@ class Board:
         self.ask(f'machine LoadPlatformDescriptionFromString "devices: CAN.{model} @ sysbus"')
         self.ask("connector Connect sysbus.devices link")
 
+    def set_button(self, is_pressed: bool) -> None:
+        self.ask(f"gpioPortA OnGPIO {BUTTON} {not is_pressed}")
+
     def press(self, seconds: float) -> None:
-        self.ask(f"gpioPortA OnGPIO {BUTTON} False")
+        self.set_button(is_pressed=True)
         self.monitor.run(seconds)
-        self.ask(f"gpioPortA OnGPIO {BUTTON} True")
+        self.set_button(is_pressed=False)
         self.monitor.run(0.1)
+
+    def read(self, variable: str) -> int:
+        """Returns the first four bytes of a variable of the program."""
+        return int(self.ask(f"sysbus ReadDoubleWord {address_of(self.program, variable)}"), 16)
 
     def last_error(self) -> int:
         return int.from_bytes(int(self.ask(f"sysbus ReadDoubleWord {self.error}"), 16).to_bytes(4), signed=True)
