@@ -4,10 +4,11 @@ import re
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from monitor import BOOLEANS, HERE, RENODE, Monitor, address_of
+from monitor import BOOLEANS, HERE, RENODE, Monitor, address_of, set_speed
 
 CPUS = RENODE / "share/renode-cli/platforms/cpus"
 
+MEGAHERTZ = 16  # as in board.h
 FLASH = 0x0800_0000
 UNDEFINED_INSTRUCTION = 0xDE00
 
@@ -30,6 +31,8 @@ class Chip:
     second_can: str | None = None
     # Only our model of a controller has a plug, and keeps its frames while that is out.
     has_plug: bool = False
+    # Entries that replace wrong ones of the description.
+    overrides: str = ""
 
 
 # Our timer replaces that of Renode.
@@ -49,6 +52,7 @@ STM32H743 = Chip(
         'sysbus Tag <0x58024804 4> "PWR_CSR1: the supply is ready" 0x2000',
         "sysbus WriteWord 0x1FF1E880 2048",
     ),
+    overrides="\nwatchdog: { frequency: 32000 }\n",
 )
 STM32F407 = Chip(
     description=CPUS / "stm32f4.repl",
@@ -96,13 +100,14 @@ class Board:
         # Renode would download the names of the registers.
         text = chip.description.read_text()
         description = monitor.folder / chip.description.name
-        description.write_text(re.sub(r".*ApplySVD.*\n", "", text))
+        description.write_text(re.sub(r".*ApplySVD.*\n", "", text) + chip.overrides)
         monitor.ask(f'mach create "board{number}"')
         self.ask(f'machine LoadPlatformDescription "{description}"')
+        self.ask(set_speed(MEGAHERTZ))
         for correction in chip.corrections:
             self.ask(correction)
         self.ask(f'sysbus LoadELF "{program}"')
-        self.ask(f'sysbus LoadBinary "{monitor.blank(len(chip.log))}" {chip.log.start}')
+        self.load_log(monitor.blank(len(chip.log)))
         self.ask(f"sysbus WriteDoubleWord {chip.unique_id} {1000 + number}")
         monitor.ask(f'emulation CreateCANHub "nowhere{number}" loopback=false')
         self.controllers = [name for name in (chip.can, chip.second_can) if name]
@@ -117,6 +122,9 @@ class Board:
 
     def ask(self, command: str) -> str:
         return self.monitor.ask(f'mach set "board{self.number}"; {command}')
+
+    def load_log(self, file: Path) -> None:
+        self.ask(f'sysbus LoadBinary "{file}" {self.chip.log.start}')
 
     def switch_on(self) -> None:
         self.ask("cpu IsHalted false")
@@ -153,11 +161,18 @@ class Board:
         self.ask(f'machine LoadPlatformDescriptionFromString "devices: CAN.{model} @ sysbus"')
         self.ask("connector Connect sysbus.devices link")
 
+    def set_button(self, is_pressed: bool) -> None:
+        self.ask(f"gpioPortA OnGPIO {BUTTON} {not is_pressed}")
+
     def press(self, seconds: float) -> None:
-        self.ask(f"gpioPortA OnGPIO {BUTTON} False")
+        self.set_button(is_pressed=True)
         self.monitor.run(seconds)
-        self.ask(f"gpioPortA OnGPIO {BUTTON} True")
+        self.set_button(is_pressed=False)
         self.monitor.run(0.1)
+
+    def read(self, variable: str) -> int:
+        """Returns the first four bytes of a variable of the program."""
+        return int(self.ask(f"sysbus ReadDoubleWord {address_of(self.program, variable)}"), 16)
 
     def last_error(self) -> int:
         return int.from_bytes(int(self.ask(f"sysbus ReadDoubleWord {self.error}"), 16).to_bytes(4), signed=True)
