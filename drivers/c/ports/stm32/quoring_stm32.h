@@ -58,8 +58,9 @@ void quoring_stm32_drive_until(uint64_t end_us);
  * STM32F107xC, as STM32CubeMX does.
  *
  * An erase of the node can go on between two polls, and no other code may write or erase flash
- * meanwhile. So first call `flash->read` with a size of 0, which waits for its end. The port leaves
- * the flash locked or unlocked, as it has found it.
+ * meanwhile. So first call `flash->read` with a size of 0, which waits for its end. A start or a
+ * repair waits for it in the same way, without the hook `idle`. The port leaves the flash locked or
+ * unlocked, as it has found it.
  *
  * A node needs five pages, and a witness two. Returns QUORING_E_LOG_SPACE for fewer than two.
  * Returns QUORING_E_PAGE if the range is not whole pages of this chip, and for the L4+, the H7A3

@@ -48,6 +48,8 @@ pub(crate) struct MarginalBoards {
     failures: u32,
     /// How often a healthy board has taken over after a failure, and when it last did.
     takeovers: (u32, Micros),
+    /// How many failures another board has missed. It does not count them against the preferred one.
+    unseen_failures: u32,
 }
 
 impl OutputChecker {
@@ -117,16 +119,18 @@ impl OutputChecker {
             (marginal.failures, marginal.takeovers) = (0, (count + 1, now));
         }
         let went_to_marginal = std::mem::take(&mut marginal.was_busy) || !is_healthy;
-        let has_earned_it =
-            marginal.preferred.is_some() && went_to_marginal && (count < 2 || now >= last + WAIT_OF_PREFERRED);
+        let has_waited = count < 2 + marginal.unseen_failures || now >= last + WAIT_OF_PREFERRED;
+        let has_earned_it = marginal.preferred.is_some() && went_to_marginal && has_waited;
         let what = format_args!("took the output from the healthy node {}", holder.node);
         require!(!was_healthy || node == holder.node || has_earned_it, "{what}, after {count} takeovers")
     }
 
     /// A marginal board fails while it drives.
-    pub(crate) fn check_failure(&mut self) -> CheckResult {
-        let Some(MarginalBoards { failures, allowed_failures, .. }) = &mut self.marginal else { return Ok(()) };
-        *failures += 1;
+    pub(crate) fn check_failure(&mut self, is_seen_by_all: bool) -> CheckResult {
+        let Some(marginal) = &mut self.marginal else { return Ok(()) };
+        marginal.failures += 1;
+        marginal.unseen_failures += u32::from(!is_seen_by_all);
+        let MarginalBoards { failures, allowed_failures, .. } = *marginal;
         require!(failures <= allowed_failures, "marginal boards have failed {failures} times beside a healthy one")
     }
 }

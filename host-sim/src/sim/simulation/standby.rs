@@ -6,6 +6,7 @@ use quoring::{Instant, Role};
 
 use super::Simulation;
 use crate::sim::faults::{Defect, MILLISECOND};
+use crate::sim::node::id_of;
 use crate::sim::world::{Micros, SimEvent};
 use crate::{Checker, FurtherFault};
 
@@ -64,7 +65,9 @@ impl Simulation {
         world.trace(node, "defect", format_args!("{defect:?}"));
         world.count_further(FurtherFault::Defects);
         if driven.is_some() {
-            world.check(Checker::Liveness, node, |checkers| checkers.output.check_failure());
+            let follows = |other| self.status(other).is_none_or(|status| status.leader == Some(id_of(node)));
+            let is_seen_by_all = (0..self.options.nodes).filter(|&other| world.witness != Some(other)).all(follows);
+            world.check(Checker::Liveness, node, |checkers| checkers.output.check_failure(is_seen_by_all));
         }
         match defect {
             Defect::Flickers { .. } => self.make_unfit(node, FLICKER),
