@@ -234,7 +234,10 @@ impl Simulation {
             Phase::Healing(deadline) => match self.unfinished() {
                 None => return !self.fail_last_holder(),
                 Some(what) if now > deadline => self.stuck(&format!("not everything was done in time; {what}")),
-                Some(_) => self.watch_commands(),
+                Some(_) => {
+                    self.follow_late_change();
+                    self.watch_commands();
+                }
             },
         }
         false

@@ -118,6 +118,13 @@ impl Simulation {
         self.note_lasting_members();
     }
 
+    /// Lets the clients follow a change that has outlasted the operator's last one.
+    pub(super) fn follow_late_change(&self) {
+        if self.operator.is_done && self.operator.targets().next().is_some() {
+            self.clients.use_nodes(self.with_log(self.members().all()));
+        }
+    }
+
     /// Tells the clients who the members are, if these cannot change any more. If the faults have
     /// ended, too, it is time for the minority that dies.
     pub(super) fn note_lasting_members(&mut self) {
