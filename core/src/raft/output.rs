@@ -13,7 +13,7 @@
 //!    from the start of the round: `extend_lease` (`granted`).
 //! 2. A node that confirms a round grants no vote for an election timeout, also after a restart:
 //!    `give_promise` (`waits`). Neither does the leader, until its lease has ended: `end_lease`
-//!    (`waitsItself`). Each election needs one of these nodes.
+//!    (`waitsItself`). Quorums overlap, so each election needs the vote of one of these nodes.
 //! 3. The lease is shorter than the promise, whatever the clocks do: `lease_length` (`short`).
 //! 4. A successor gets votes in spite of the promises, and a witness promises nothing. So a leader
 //!    that was elected in one of these ways first waits for an election timeout: `begin_output`
@@ -22,9 +22,9 @@
 //!    (`releaseWaitsForTimer`). Nor if it is that leader itself: `renew_term` (`renewal`).
 //!
 //! # Who drives next
-//! 1. A holder whose lease is being extended stays, unless the program asks for a handover.
-//! 2. Only the output is evidence. A node gets a *record* when its own lease or fitness runs out:
-//!    `note_lapse`.
+//! 1. A fit holder whose lease is being extended stays, unless the program asks for a handover.
+//! 2. Only a lost output counts against a node. A leader gets a *record* when its lease or fitness
+//!    runs out: `note_lapse`.
 //! 3. A leader that has just lost the output offers it to a *ready* node: one that has just
 //!    responded, is fit, and has applied its log: `offer_output`.
 //! 4. A record only changes the order of successors and candidates. It costs at most a quarter of
