@@ -128,7 +128,7 @@ static bool pass_frame(controller_t controller)
 {
     driver_t *driver = driver_of(controller);
     quoring_can_frame_t frame;
-    uint8_t flags;
+    uint8_t flags = 0;
     /* A handler with a higher priority could take the same frame, or empty the FIFO. */
     uint32_t mask = mask_interrupts();
     bool has_frame = take_frame(controller, &frame, &flags);
