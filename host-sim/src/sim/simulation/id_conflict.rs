@@ -9,7 +9,7 @@
 
 use std::rc::Rc;
 
-use quoring::{Halt, NodeId, NodeSet, Role, Status};
+use quoring::{Halt, NodeId, NodeSet, Role, Status, Term};
 
 use super::{RETRY, Simulation};
 use crate::sim::faults::Injection;
@@ -32,13 +32,15 @@ pub(crate) struct IdConflict {
     since: Micros,
     last_frame: Micros,
     longest_silence: Micros,
+    /// The term of the first board's last frame that has ended a silence.
+    heard_in: Term,
     /// The random instance numbers in the frames of the first and the second board.
     instances: [u8; 2],
 }
 
 impl IdConflict {
-    /// Records that the board in this slot sends a frame.
-    pub(crate) fn on_send(mut self, now: Micros, slot: usize, frame: &[u8], ends_silence: bool) -> Self {
+    /// Records that the board in this slot sends a frame of this term.
+    pub(crate) fn on_send(mut self, now: Micros, slot: usize, frame: &[u8], term: Term, ends_silence: bool) -> Self {
         let is_first = slot == self.node;
         // The other nodes count from 0 again when they hear a new number.
         if std::mem::replace(&mut self.instances[usize::from(!is_first)], frame[5]) != frame[5] {
@@ -47,6 +49,7 @@ impl IdConflict {
         if is_first && ends_silence {
             self.longest_silence = self.longest_silence.max(now - self.last_frame);
             self.last_frame = now;
+            self.heard_in = term;
         }
         self
     }
@@ -71,8 +74,16 @@ impl Simulation {
 
     fn start_second_board(&mut self, node: usize) {
         let (slot, now) = (self.world.nodes(), self.world.now());
-        let conflict =
-            IdConflict { node, began: now, since: now, last_frame: now, longest_silence: 0, instances: [0; 2] };
+        let heard_in = self.status(node).map_or(Term(0), |status| status.term);
+        let conflict = IdConflict {
+            node,
+            began: now,
+            since: now,
+            last_frame: now,
+            longest_silence: 0,
+            heard_in,
+            instances: [0; 2],
+        };
         self.world.conflict.set(Some(conflict));
         self.insert_medium(slot, None);
         self.start(slot);
@@ -96,7 +107,7 @@ impl Simulation {
     /// Watches the second board: it must stop in time, and never vote.
     pub(super) fn watch_second_board(&mut self) {
         let Some(conflict) = self.world.conflict.get() else { return };
-        let IdConflict { node, began, since, last_frame, longest_silence, instances } = conflict;
+        let IdConflict { node, began, since, last_frame, longest_silence, heard_in, instances } = conflict;
         let (world, now) = (Rc::clone(&self.world), self.world.now());
         // Without a leader, nodes send too few frames for a conflict to be noticed. And a blank
         // board that hears no leader may ask only a node that is off.
@@ -108,7 +119,9 @@ impl Simulation {
         let runs = |other: NodeId| self.status(other.get().into()).is_some_and(|status| status.role != Role::Halted);
         let has_observer = members.contains(id_of(node)) && members.without(id_of(node)).iter().any(runs);
         let is_noticeable = has_observer && self.can_notice_second_board(node);
-        let (slot, may_be_gone) = (world.nodes(), longest_silence.max(now - last_frame) > MAX_SILENCE);
+        // On sealed links, a new leader may hear only the second board from the beginning.
+        let is_unheard = world.attacker.is_some() && self.newest_leader().is_some_and(|leader| leader.term > heard_in);
+        let (slot, may_be_gone) = (world.nodes(), is_unheard || longest_silence.max(now - last_frame) > MAX_SILENCE);
         let (is_voter, is_late) = (world.checkers.borrow().logs[slot].is_voter, now > since + STOP_TIMEOUT);
         // With all responses, a recovering node may already vote.
         let has_responses = world.slots[slot].status.get().is_some_and(|status| status.unanswered.is_empty());

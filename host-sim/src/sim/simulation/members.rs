@@ -113,7 +113,7 @@ impl Simulation {
     pub(super) fn inform_operator(&mut self, response: &Response) {
         self.operator.receive(&self.world, response);
         if self.operator.is_done {
-            self.clients.use_nodes(self.with_log(self.members().all()));
+            self.direct_clients_to_members();
         }
         self.note_lasting_members();
     }
@@ -121,8 +121,12 @@ impl Simulation {
     /// Lets the clients follow a change that has outlasted the operator's last one.
     pub(super) fn follow_late_change(&self) {
         if self.operator.is_done && self.operator.targets().next().is_some() {
-            self.clients.use_nodes(self.with_log(self.members().all()));
+            self.direct_clients_to_members();
         }
+    }
+
+    fn direct_clients_to_members(&self) {
+        self.clients.use_nodes(self.with_log(self.members().all()));
     }
 
     /// Tells the clients who the members are, if these cannot change any more. If the faults have

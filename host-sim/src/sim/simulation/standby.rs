@@ -20,7 +20,7 @@ impl Simulation {
     /// Runs one cycle of each board: its defect may strike, and it says until when it is fit.
     pub(super) fn run_control_cycle(&mut self) {
         let (world, now) = (Rc::clone(&self.world), self.world.now());
-        for node in (0..self.options.nodes).filter(|&node| world.witness != Some(node)) {
+        for node in self.boards() {
             if let Some(defect) = self.plan.standby.and_then(|standby| standby.defect(node)) {
                 self.show_defect(node, defect);
             }
@@ -32,6 +32,20 @@ impl Simulation {
             }
         }
         world.schedule_after(CYCLE, SimEvent::ControlCycle);
+    }
+
+    /// Returns the nodes that have a control loop, which are all but the witness.
+    fn boards(&self) -> impl Iterator<Item = usize> + use<> {
+        let witness = self.world.witness;
+        (0..self.options.nodes).filter(move |&node| Some(node) != witness)
+    }
+
+    /// Stands for the known limit "A takeover waits for the application". A marginal board rightly
+    /// keeps the output while no healthy one can take it.
+    fn are_healthy_boards_busy(&self) -> bool {
+        let is_healthy = |&node: &usize| self.plan.standby.is_none_or(|standby| standby.defect(node).is_none());
+        let is_busy = |node| self.status(node).is_some_and(|status| status.applied < status.committed);
+        self.boards().filter(is_healthy).all(is_busy)
     }
 
     /// Returns whether the checks of a node's control loop pass.
@@ -64,9 +78,9 @@ impl Simulation {
         }
         world.trace(node, "defect", format_args!("{defect:?}"));
         world.count_further(FurtherFault::Defects);
-        if driven.is_some() {
+        if driven.is_some() && !self.are_healthy_boards_busy() {
             let follows = |other| self.status(other).is_none_or(|status| status.leader == Some(id_of(node)));
-            let is_seen_by_all = (0..self.options.nodes).filter(|&other| world.witness != Some(other)).all(follows);
+            let is_seen_by_all = self.boards().all(follows);
             world.check(Checker::Liveness, node, |checkers| checkers.output.check_failure(is_seen_by_all));
         }
         match defect {

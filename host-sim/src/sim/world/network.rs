@@ -293,7 +293,10 @@ impl World {
     pub(super) fn transmit(&self, from: usize, to: usize, frame: &[u8]) {
         let shown = if self.attacker.is_some() { unsealed(frame) } else { Some(frame) };
         let traced = shown.and_then(|shown| self.show_frame(from, to, shown));
-        self.attack(to, frame);
+        // Nobody can record what a node sends while it is off the link.
+        if self.now() >= self.network.borrow().unplugged_until[from] {
+            self.attack(to, frame);
+        }
         // Two boards with one id receive the same frames, as on a bus.
         let second = self.conflict.get().filter(|conflict| conflict.node == to).map(|_| self.nodes());
         for to in [Some(to), second].into_iter().flatten() {
@@ -361,7 +364,7 @@ impl World {
             // On sealed links a peer hears only one of the two boards, and the leader decides.
             let leads = |slot: usize| self.slots[slot].status.get().is_some_and(|status| status.role == Role::Leader);
             let ends_silence = self.attacker.is_none() || leads(from) || leads(to);
-            self.conflict.set(Some(conflict.on_send(self.now(), from, bytes, ends_silence)));
+            self.conflict.set(Some(conflict.on_send(self.now(), from, bytes, frame.term, ends_silence)));
         }
         self.trace_frame(from, &frame)
     }
