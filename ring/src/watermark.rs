@@ -33,6 +33,10 @@ pub(crate) struct CoreMarks {
     pub(crate) last: AtomicU32,
     /// The low half of the commit index. It only increases and never exceeds `last`.
     pub(crate) committed: AtomicU32,
+    /// The last unit before the newest vote, reset or replacing entry. From that record on, the
+    /// ring has only successive entries and pads. It is stored after `tail` and before `accepted`.
+    /// A value that has wrapped around only makes a reader slower.
+    pub(crate) gap: AtomicU32,
     /// The term of this node while it leads, otherwise 0. It is cleared before anything of another
     /// leader is written.
     pub(crate) leading: AtomicU32,
@@ -78,6 +82,7 @@ impl Watermarks {
                 accepted: zero(),
                 last: zero(),
                 committed: zero(),
+                gap: zero(),
                 leading: zero(),
                 last_led: zero(),
             }),
@@ -93,10 +98,10 @@ impl Watermarks {
     }
 
     #[cfg(all(test, not(loom)))]
-    pub(crate) fn all(&self) -> [&AtomicU32; 11] {
-        let CoreMarks { tail, accepted, last, committed, leading, last_led } = &*self.core;
+    pub(crate) fn all(&self) -> [&AtomicU32; 12] {
+        let CoreMarks { tail, accepted, last, committed, gap, leading, last_led } = &*self.core;
         let [high, even, odd] = self.lease.words();
-        [tail, accepted, last, committed, leading, last_led, high, even, odd, &self.flushed, &self.applied]
+        [tail, accepted, last, committed, gap, leading, last_led, high, even, odd, &self.flushed, &self.applied]
     }
 
     /// Sets all watermarks to the state in which a ring starts.
@@ -114,6 +119,10 @@ impl Watermarks {
 
     pub(crate) fn tail(&self) -> Position {
         Position::new(self.core.tail.load(Relaxed))
+    }
+
+    pub(crate) fn gap(&self) -> Position {
+        Position::new(self.core.gap.load(Relaxed))
     }
 
     pub(crate) fn accepted(&self) -> Position {

@@ -231,6 +231,61 @@ model! { copy_durable_in_a_small_arena():
 
 model! { copy_one_of_two_durable_entries(): }
 
+// Entries that are copied together have no other record between them.
+
+/// Starts an applier that must not get the entries 1 and 2 in one span.
+fn expect_gap(ring: &Arc<Shared<8, 4>>) -> thread::JoinHandle<()> {
+    ring.read(move |reader| {
+        let count = reader.copy_durable(1, 2, &mut [0; 48]).map_or(0, |span| span.count);
+        assert!(count <= 1, "the span includes a vote");
+    })
+}
+
+/// Puts entry 1 at the beginning of the arena, because each span ends where the arena does.
+fn with_entry_at_the_beginning(ring: &Shared<8, 4>) -> Handles<'_> {
+    let mut ends = ring.ends();
+    ends.writer.append_vote_with(1, 0, 0, &[0; 16]).expect("room");
+    put(&mut ends.writer, 1, 1);
+    ends.flusher.publish(ends.writer.accepted());
+    ends
+}
+
+fn vote_and_append(ends: &mut Handles<'_>) {
+    ends.writer.append_vote(1, 0, 0).expect("room");
+    put(&mut ends.writer, 1, 2);
+    ends.flusher.publish(ends.writer.accepted());
+}
+
+fn vote_between_entries() {
+    let ring = Shared::<8, 4>::new();
+    let mut ends = with_entry_at_the_beginning(&ring);
+    let applier = expect_gap(&ring);
+    vote_and_append(&mut ends);
+    applier.join().unwrap();
+}
+
+model! { vote_between_entries():
+    fails_without_order_of_gap_and_flushed(Some(Step::Flush)) => "includes a vote",
+    fails_without_order_of_flushed_and_gap(Some(Step::SeeFlushed)) => "includes a vote",
+}
+
+/// Further votes move `gap` so far that it no longer shows the first one.
+fn gap_against_reclaim() {
+    let ring = Shared::<8, 4>::new();
+    let mut ends = with_entry_at_the_beginning(&ring);
+    vote_and_append(&mut ends);
+    ends.writer.append_vote(2, 0, 0).expect("room");
+    let applier = expect_gap(&ring);
+    ends.writer.append_vote(3, 0, 0).expect("room");
+    ends.writer.append_vote(4, 0, 0).expect("room");
+    applier.join().unwrap();
+}
+
+model! { gap_against_reclaim():
+    fails_without_order_of_tail_and_gap(Some(Step::Reclaim)) => "includes a vote",
+    fails_without_order_of_gap_and_check(Some(Step::CheckCopy)) => "includes a vote",
+}
+
 // A reused slot never leads to the record of another index.
 
 fn truncate_and_append_again() {

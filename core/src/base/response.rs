@@ -25,15 +25,15 @@ impl Response {
 
     /// Returns a response with these bytes, or `None` if they are more than [`RESPONSE_LIMIT`].
     pub fn new(bytes: &[u8]) -> Option<Self> {
-        let mut response = Self::EMPTY;
-        put_bytes(&mut response.bytes, bytes)?;
-        response.len = bytes.len() as u8;
-        Some(response)
+        (bytes.len() <= RESPONSE_LIMIT).then(|| Self::truncated(bytes))
     }
 
     /// Returns a response with these bytes, or with the first [`RESPONSE_LIMIT`] of them.
     pub fn truncated(bytes: &[u8]) -> Self {
-        Self::new(bytes.get(..RESPONSE_LIMIT).unwrap_or(bytes)).expected().unwrap_or(Self::EMPTY)
+        let bytes = bytes.get(..RESPONSE_LIMIT).unwrap_or(bytes);
+        let mut response = Self { bytes: [0; RESPONSE_LIMIT], len: bytes.len() as u8 };
+        put_bytes(&mut response.bytes, bytes).expected();
+        response
     }
 }
 
@@ -41,7 +41,7 @@ impl Response {
 impl<const N: usize> From<[u8; N]> for Response {
     fn from(bytes: [u8; N]) -> Self {
         const { assert!(N <= RESPONSE_LIMIT, "a response has at most 32 bytes") };
-        Self::new(&bytes).expected().unwrap_or(Self::EMPTY)
+        Self::truncated(&bytes)
     }
 }
 

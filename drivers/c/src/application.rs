@@ -60,7 +60,7 @@ impl StateMachine for &Application {
         });
         let mut response = [0; RESPONSE_LIMIT];
         let len = self.raw.apply(entry.command(), &mut response);
-        Response::new(response.get(..len).unwrap_or(&response)).unwrap_or(Response::EMPTY)
+        Response::truncated(response.get(..len).unwrap_or(&response))
     }
 
     fn save(&self, offset: usize, piece: &mut [u8]) -> usize {
