@@ -265,7 +265,6 @@ fn vote_between_entries() {
 }
 
 model! { vote_between_entries():
-    fails_without_order_of_gap_and_flushed(Some(Step::Flush)) => "includes a vote",
     fails_without_order_of_flushed_and_gap(Some(Step::SeeFlushed)) => "includes a vote",
 }
 

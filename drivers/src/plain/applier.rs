@@ -50,7 +50,6 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     }
 
     /// Does what the engine needs next; pending if that ends the turn.
-    #[inline(never)] // Each round would otherwise prepare for it, also one without work.
     fn step(&mut self, state: &mut impl StateMachine) -> Poll<Result<(), UpdateError>> {
         let Self { front, applier, store, .. } = self;
         match applier.poll(front).map_err(UpdateError::Halted)? {
