@@ -9,14 +9,18 @@ const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../RESULTS.md");
 
 /// Returns the rows of a table, without its head.
 pub fn read(name: &str) -> Result<Vec<Vec<String>>> {
-    let [_, table, _] = split(name)?;
+    rows(&fs::read_to_string(PAGE).context(PAGE)?, name)
+}
+
+/// Returns the same from the text of a page, such as that of a release.
+pub fn rows(page: &str, name: &str) -> Result<Vec<Vec<String>>> {
+    let [_, table, _] = split(page, name)?;
     let cells = |line: &str| line.trim_matches('|').split('|').map(|cell| cell.trim().into()).collect();
     Ok(table.lines().skip(2).map(cells).collect())
 }
 
-/// Returns the text of the page before a table, the table, and the text after it.
-fn split(name: &str) -> Result<[String; 3]> {
-    let page = fs::read_to_string(PAGE).context(PAGE)?;
+/// Returns the text of a page before a table, the table, and the text after it.
+fn split(page: &str, name: &str) -> Result<[String; 3]> {
     let (begin, end) = (format!("<!-- {name} -->\n"), format!("<!-- /{name} -->"));
     let places = page.find(&begin).map(|at| at + begin.len()).zip(page.find(&end));
     let (from, to) = places.with_context(|| format!("{PAGE} has no table `{name}`"))?;
@@ -30,7 +34,7 @@ pub fn publish(name: &str, rows: &[Vec<String>]) -> Result<()> {
     lines.insert(1, format!("|---|{}\n", "--:|".repeat(rows[0].len() - 1)));
     print!("{}", lines.concat());
     if std::env::args().any(|argument| argument == "--write") {
-        let [before, _, after] = split(name)?;
+        let [before, _, after] = split(&fs::read_to_string(PAGE).context(PAGE)?, name)?;
         fs::write(PAGE, before + &lines.concat() + &after).context(PAGE)?;
     }
     Ok(())

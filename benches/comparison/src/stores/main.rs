@@ -4,6 +4,7 @@
 mod client;
 mod grpc;
 mod servers;
+mod syncs;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -53,7 +54,9 @@ fn main() -> Result<()> {
     let titles = stores.iter().map(|(store, program)| store.title(program)).collect::<Result<Vec<_>>>()?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut runs = vec![Vec::new(); stores.len()];
+    let mut syncs = Vec::new();
     for round in 0..rounds {
+        syncs.push(syncs::measure(&folder)?);
         // The stores take turns, and each round begins with another one.
         for at in (0..stores.len()).map(|at| (at + round) % stores.len()) {
             let run = async { timeout(Duration::from_secs(60), run(stores[at].0, &stores[at].1, &folder)).await? };
@@ -70,7 +73,19 @@ fn main() -> Result<()> {
         let ratio = |peer: &Vec<Figures>| quantile(runs[0].iter().zip(peer).map(|(a, b)| a[at] / b[at]), 0.5);
         rows.push(row(name, values.chain(runs[1..].iter().map(ratio)).map(figure)));
     }
-    publish("stores", &rows)
+    publish("stores", &rows)?;
+    println!();
+    publish("syncs", &sync_table(&syncs))
+}
+
+/// Returns the percentiles of the syncs in the median round and in the worst one.
+fn sync_table(rounds: &[Vec<f64>]) -> Vec<Vec<String>> {
+    let percentiles = |name, of_rounds| {
+        let percentile = |share| quantile(rounds.iter().map(|micros| quantile(micros.clone(), share)), of_rounds);
+        row(name, [0.5, 0.99, 0.999, 1.0].map(percentile).map(figure))
+    };
+    let head = row("a sync, µs", ["median", "99th percentile", "99.9th", "longest"]);
+    vec![head, percentiles("median round", 0.5), percentiles("worst round", 1.0)]
 }
 
 /// Starts a new cluster, and returns its [`FIGURES`].

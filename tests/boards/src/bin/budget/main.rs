@@ -3,8 +3,9 @@
 //!
 //! ```text
 //! budget [PART...]           measures, and prints the tables
-//! budget --check [PART...]   fails if a published number is out of date; without QUORING_LONG=1,
-//!                            it leaves out most sizes of optional features
+//! budget --check [PART...]   fails if a published number is out of date, or a count is worse than
+//!                            in the last release; without QUORING_LONG=1, it leaves out most sizes
+//!                            of optional features
 //! budget --write [PART...]   puts the numbers into their pages
 //! budget --functions         prints the instructions per entry and the code by function, and the
 //!                            longest steps
@@ -31,6 +32,8 @@ mod ethernet;
 mod functions;
 #[cfg(unix)]
 mod profile;
+#[cfg(unix)]
+mod release;
 #[cfg(unix)]
 mod room;
 #[cfg(unix)]
@@ -113,6 +116,11 @@ impl Extent {
 fn publish(name: &str, rows: fn(Extent) -> Result<Vec<Row>>, mode: Mode) -> Result<()> {
     let extent = Extent::of(mode);
     let rows = rows(extent)?;
-    quoring_results::publish(name, &table::cells(&rows))?;
-    if mode == Mode::Check { table::check(&rows, &quoring_results::read(name)?, extent) } else { Ok(()) }
+    let released = table::counts(&release::last_table(name)?);
+    quoring_results::publish(name, &table::cells(&rows, &released))?;
+    if mode == Mode::Check {
+        table::check(&rows, &quoring_results::read(name)?, extent)?;
+        table::check_counts(&rows, &released, extent)?;
+    }
+    Ok(())
 }

@@ -5,7 +5,6 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use quoring_boards::c::{self, Features};
@@ -13,6 +12,7 @@ use quoring_boards::figures::{Mode, SizeTable, Unit};
 use quoring_boards::{Firmware, Image, SmallBoard, chips, setup};
 
 use crate::Extent;
+use crate::release::{RELEASE_0_1_1, RELEASE_0_1_2, RELEASE_0_1_3, extract};
 
 const KIB: u64 = 1024;
 
@@ -24,11 +24,6 @@ const BELOW_SMALL_LOG: u64 = 118 * KIB;
 
 /// The flash below the log of the example `pump`, in a chip with 256 KiB.
 const BELOW_LOG_OF_PUMP: u64 = 232 * KIB;
-
-/// The commits of the releases.
-const RELEASE_0_1_1: &str = "9045e4d4fdfdc5b4649ae8526bde4acb6a07bfe0";
-const RELEASE_0_1_2: &str = "00cd33ff61aa593ac5b246fc12b77b7dfb217e4f";
-const RELEASE_0_1_3: &str = "65b29887866b32c3f8ca46cafe229905ac5b959e";
 
 const C_EXAMPLES: &str = "drivers/c/examples";
 
@@ -183,18 +178,6 @@ fn stm32g0b1(example: &Path, name: &str, library: &str) -> Result<u64> {
         format!("-DQUORING_CARGO_DIR={}", setup::built("c").display()),
     ];
     flash(&c::build_project(example, &folder, &options, "stm32g0b1")?)
-}
-
-/// Copies a folder of a release from the history, and returns the path of the copy.
-fn extract(commit: &str, folder: &str) -> Result<PathBuf> {
-    let release = setup::built("released").join(commit);
-    let archive = release.join("files.tar");
-    fs::create_dir_all(&release)?;
-    let mut git = Command::new("git");
-    git.current_dir(setup::source("")).args(["archive", "--output"]).arg(&archive).args([commit, folder]);
-    setup::run(&mut git).context("a shallow clone needs `git fetch --unshallow`")?;
-    setup::run(Command::new("tar").current_dir(&release).arg("-xf").arg(&archive))?;
-    Ok(release.join(folder))
 }
 
 /// Replaces a relative path in a file by that of a folder in this repository.

@@ -1,0 +1,34 @@
+//! The files of releases, from the history of the repository.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::{Context, Result};
+use quoring_boards::setup;
+
+/// The commits of the releases.
+pub(crate) const RELEASE_0_1_1: &str = "9045e4d4fdfdc5b4649ae8526bde4acb6a07bfe0";
+pub(crate) const RELEASE_0_1_2: &str = "00cd33ff61aa593ac5b246fc12b77b7dfb217e4f";
+pub(crate) const RELEASE_0_1_3: &str = "65b29887866b32c3f8ca46cafe229905ac5b959e";
+
+/// The version and the commit of the last release. Today's counts are compared with its own.
+pub(crate) const LAST_VERSION: &str = "0.1.3";
+const LAST_RELEASE: &str = RELEASE_0_1_3;
+
+/// Returns the rows of a table in the results of the last release.
+pub(crate) fn last_table(name: &str) -> Result<Vec<Vec<String>>> {
+    quoring_results::rows(&fs::read_to_string(extract(LAST_RELEASE, "benches/RESULTS.md")?)?, name)
+}
+
+/// Copies a file or a folder of a release, and returns the path of the copy.
+pub(crate) fn extract(commit: &str, path: &str) -> Result<PathBuf> {
+    let release = setup::built("released").join(commit);
+    let archive = release.join("files.tar");
+    fs::create_dir_all(&release)?;
+    let mut git = Command::new("git");
+    git.current_dir(setup::source("")).args(["archive", "--output"]).arg(&archive).args([commit, path]);
+    setup::run(&mut git).context("a shallow clone needs `git fetch --unshallow`")?;
+    setup::run(Command::new("tar").current_dir(&release).arg("-xf").arg(&archive))?;
+    Ok(release.join(path))
+}
