@@ -43,6 +43,7 @@ use self::fitness::Fitness;
 use self::handover::Handover;
 use self::lease::Lease;
 use self::record::Record;
+pub(crate) use self::successor::LOWEST_ID;
 use crate::base::types::{Instant, LogIndex};
 use crate::config::Config;
 use crate::planted::Planted;

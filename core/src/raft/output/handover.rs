@@ -10,6 +10,7 @@
 //!    successor then says that the output is released.
 //! 3. The release holds for the next term only, because the leader of that term may drive again.
 
+use super::LOWEST_ID;
 use crate::base::capabilities::Capabilities;
 use crate::base::node_set::NodeSet;
 use crate::base::types::{Duration, Instant, NodeId};
@@ -121,7 +122,7 @@ impl Raft<'_> {
     /// a driver, so peers that have responded very recently come first.
     fn successor_for_plan(&self, wanted: Option<NodeId>) -> Option<NodeId> {
         let candidates = self.candidates(wanted).intersection(self.peers_with_release());
-        let best = |within| self.best_successor(self.ready_peers(within).intersection(candidates), 0);
+        let best = |within| self.best_successor(self.ready_peers(within).intersection(candidates), LOWEST_ID);
         best(self.config.heartbeat_interval.times(2)).or_else(|| best(Duration(self.config.election_timeout.0 / 2)))
     }
 
@@ -129,7 +130,7 @@ impl Raft<'_> {
     /// node is fit, and each possible successor supports the release of the output.
     fn should_wait_for(&self, wanted: Option<NodeId>) -> bool {
         let never_ready = self.candidates(wanted).difference(self.peers_with_release());
-        self.can_drive() && self.best_successor(never_ready, 0).is_none()
+        self.can_drive() && self.best_successor(never_ready, LOWEST_ID).is_none()
     }
 }
 

@@ -9,6 +9,9 @@ use crate::raft::replication::progress::{Progress, ReplicationMode};
 use crate::raft::replication::transfer::Tick;
 use crate::report::event::Role;
 
+/// The id from which equal successors count, unless the nodes take turns.
+pub(crate) const LOWEST_ID: u8 = 0;
+
 // The offer.
 impl Raft<'_> {
     /// Handles the heartbeat tick of a leader: offers the output if that is due, and advances a
@@ -50,7 +53,7 @@ impl Raft<'_> {
             return None;
         }
         // The nodes take turns, so that two faulty ones do not pass the output back and forth.
-        let from = if self.has_fault(Planted::ForgetLapses) { 0 } else { self.config.id.get() };
+        let from = if self.has_fault(Planted::ForgetLapses) { LOWEST_ID } else { self.config.id.get() };
         let successor = self.best_successor(ready, from)?;
         let is_clean = self.peer(successor)?.is_clean() && !self.has_fault(Planted::PauseForCleanNode);
         let is_better = if cannot_drive {
