@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use quoring::{Instant, Role};
+use quoring::{Instant, Role, Status};
 
 use super::Simulation;
 use crate::sim::faults::{Defect, MILLISECOND};
@@ -40,12 +40,14 @@ impl Simulation {
         (0..self.options.nodes).filter(move |&node| Some(node) != witness)
     }
 
-    /// Stands for the known limit "A takeover waits for the application". A marginal board rightly
-    /// keeps the output while no healthy one can take it.
-    fn are_healthy_boards_busy(&self) -> bool {
+    /// Returns whether a healthy board could get the output from the holder. Otherwise a marginal
+    /// one rightly gets or keeps it. This stands for the known limits "A takeover waits for the
+    /// application" and "With authentication, a board has just started".
+    fn has_healthy_successor(&self, holder: usize) -> bool {
         let is_healthy = |&node: &usize| self.plan.standby.is_none_or(|standby| standby.defect(node).is_none());
-        let is_busy = |node| self.status(node).is_some_and(|status| status.applied < status.committed);
-        self.boards().filter(is_healthy).all(is_busy)
+        let lacks_session = |status: &Status| self.world.attacker.is_some() && status.leader != Some(id_of(holder));
+        let is_prevented = |status: Status| status.applied < status.committed || lacks_session(&status);
+        self.boards().filter(is_healthy).any(|node| !self.status(node).is_some_and(is_prevented))
     }
 
     /// Returns whether the checks of a node's control loop pass.
@@ -78,7 +80,7 @@ impl Simulation {
         }
         world.trace(node, "defect", format_args!("{defect:?}"));
         world.count_further(FurtherFault::Defects);
-        if driven.is_some() && !self.are_healthy_boards_busy() {
+        if driven.is_some() && self.has_healthy_successor(node) {
             let follows = |other| self.status(other).is_none_or(|status| status.leader == Some(id_of(node)));
             let is_seen_by_all = self.boards().all(follows);
             world.check(Checker::Liveness, node, |checkers| checkers.output.check_failure(is_seen_by_all));
