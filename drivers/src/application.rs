@@ -85,7 +85,9 @@ pub trait Application {
     /// Replaces the whole state by that of a snapshot. Bytes that are left over are ignored.
     ///
     /// # Errors
-    /// Those of the reader. The state may then be half replaced: the next update restores again.
+    /// Those of the reader, or [`RestoreError::Refused`] for a state that this firmware does not
+    /// know. The state may then be half replaced. The node stops with
+    /// [`Halt::StateRefused`](crate::Halt::StateRefused), unless a newer snapshot has come.
     async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError>;
 
     /// Writes into `digest` what must be the same on all nodes: the whole state, unless you write

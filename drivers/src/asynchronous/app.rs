@@ -95,6 +95,7 @@ impl<'a, P: Platform> Committed<'a, P> {
     ///                     let _ = save.finish().await; // if it fails, the node asks again
     ///                 }
     ///             }
+    ///             Ok(Step::Restore(restore)) if restore.length() != 8 => restore.refuse(),
     ///             Ok(Step::Restore(mut restore)) => {
     ///                 let mut bytes = [0; 8];
     ///                 if restore.read(&mut bytes).await == Ok(8) && restore.finish().is_ok() {

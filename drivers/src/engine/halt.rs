@@ -65,8 +65,8 @@ pub enum Halt {
     /// An erase cleared more or less than one page. Correct the page size, and start the node with
     /// a blank medium.
     PageSize,
-    /// The application of a [plain](crate::plain) node has refused a snapshot, which other firmware
-    /// has probably saved. Install firmware that can read it. The medium is intact.
+    /// The application cannot read a snapshot, which other firmware has probably saved. Install
+    /// firmware that can read it. The medium is intact.
     StateRefused,
 }
 

@@ -8,10 +8,10 @@ use quoring_ring::Expected;
 
 use super::store::StoreUser;
 use super::{PIECE, PlainEntry, PlainNode, SnapshotContext, StateMachine};
+use crate::engine::FrontEnd;
 #[cfg(feature = "time")]
 use crate::engine::applier::fire_timer;
 use crate::engine::applier::{Applier, ApplierNeed, RestoreError, Restoring, SaveError, Saving, UpdateError};
-use crate::engine::{FrontEnd, Halt};
 
 /// The snapshot that the applier is copying. `offset` counts the bytes of the application's state.
 pub(super) enum Copying {
@@ -121,7 +121,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     fn restore(&mut self, state: &mut impl StateMachine) -> Result<(), UpdateError> {
         self.restore_piece(state).or_else(|error| {
             self.copying = Copying::None;
-            error.or_superseded()
+            error.halt_unless_superseded(&mut self.front)
         })
     }
 
@@ -145,7 +145,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
             space => read(front, restoring, space)?,
         };
         let piece = applier.buffer.get(..len).expected().unwrap_or_default();
-        state.restore(*offset, piece).map_err(|_| RestoreError::Halted(front.halt(Halt::StateRefused)))?;
+        state.restore(*offset, piece).map_err(|_| RestoreError::Refused)?;
         *offset += len;
         if len == 0 {
             applier.jump_to(front, restoring.snapshot().last);

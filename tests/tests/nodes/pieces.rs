@@ -162,11 +162,15 @@ fn damage_is_found_although_the_application_leaves_pieces_over() {
 }
 
 #[test]
-fn a_missing_last_piece_is_an_error() {
+fn a_missing_last_piece_stops_the_node_until_firmware_can_read_it() {
     let (cluster, _) = with_snapshots(&Table::new(1000, 100));
     let view = start(cluster[0], Table::new(1001, 100));
     idle();
-    assert_eq!(view.error.get(), Some(UpdateError::Restore(RestoreError::TooShort)));
+    assert_eq!(view.error.get(), Some(UpdateError::Halted(Halt::StateRefused)));
+    assert_eq!(cluster[0].halted(), Some(Halt::StateRefused));
+    let view = start(cluster[0], Table::new(1000, 100));
+    idle();
+    assert_eq!((view.error.get(), cluster[0].halted()), (None, None));
 }
 
 #[test]

@@ -156,6 +156,18 @@ fn a_restore_that_is_not_completed_begins_again() {
 }
 
 #[test]
+fn a_refused_snapshot_stops_the_node() {
+    let (cluster, [_, node, _]) = Setup::small().elect();
+    cluster.commit(0..60);
+    node.reboot_with(async |_, mut committed| {
+        let Ok(Step::Restore(restore)) = committed.next().await else { panic!("there is no snapshot") };
+        restore.refuse();
+    });
+    idle();
+    assert_eq!(node.halted(), Some(Halt::StateRefused));
+}
+
+#[test]
 fn a_state_may_fill_the_limit_of_a_snapshot_but_not_exceed_it() {
     let outcomes = shared::<RefCell<Vec<_>>>();
     let setup = Setup::small().nodes(1).program(async move |_, mut committed| {

@@ -8,6 +8,7 @@ use quoring_ring::Expected;
 use super::Committed;
 use crate::asynchronous::Platform;
 use crate::asynchronous::shared::Shared;
+use crate::engine::Halt;
 use crate::engine::applier::{RestoreError, Restoring};
 use crate::store::LogStore;
 
@@ -15,7 +16,7 @@ use crate::store::LogStore;
 ///
 /// [`read`](Self::read) it to its end, then call [`finish`](Self::finish). If you drop it before,
 /// the next step is to restore again. Until a restore is finished, do not answer reads from the
-/// application's state.
+/// application's state. If this firmware cannot read the snapshot, [`refuse`](Self::refuse) it.
 pub struct Restore<'s, 'a, P: Platform> {
     committed: &'s mut Committed<'a, P>,
     restoring: Restoring,
@@ -77,6 +78,12 @@ impl<'s, 'a, P: Platform> Restore<'s, 'a, P> {
         self.committed.note_restored_sessions();
         self.committed.applier.jump_to(&mut self.committed.shared, self.restoring.snapshot().last);
         Ok(())
+    }
+
+    /// Stops the node with [`Halt::StateRefused`], because the snapshot holds no state that this
+    /// firmware knows. The log stays intact, for firmware that does.
+    pub fn refuse(self) {
+        self.committed.shared.halt(Halt::StateRefused);
     }
 }
 

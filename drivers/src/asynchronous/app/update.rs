@@ -12,18 +12,20 @@ impl<P: Platform> Committed<'_, P> {
     /// `application` and responds to each, handles its deadline, saves its state, or replaces it.
     ///
     /// ```
-    /// use quoring::{Application, Committed, Platform, UpdateError};
+    /// use quoring::{Application, Committed, Halt, Platform, UpdateError};
     ///
     /// async fn run<P: Platform, A: Application>(
     ///     mut committed: Committed<'static, P>,
     ///     mut application: A,
     ///     drive_outputs: fn(&A),
-    /// ) -> UpdateError {
+    ///     report: fn(UpdateError),
+    /// ) -> Halt {
     ///     loop {
-    ///         if let Err(error) = committed.update(&mut application).await {
-    ///             return error;
+    ///         match committed.update(&mut application).await {
+    ///             Ok(()) => drive_outputs(&application),
+    ///             Err(UpdateError::Halted(halt)) => return halt,
+    ///             Err(error) => report(error), // the node goes on
     ///         }
-    ///         drive_outputs(&application);
     ///     }
     /// }
     /// ```
@@ -61,12 +63,13 @@ impl<P: Platform> Committed<'_, P> {
                 .or_else(SaveError::or_superseded)
             }
             NextStep::Restore(restoring) => {
+                let mut shared = self.shared;
                 let mut restore = Restore::new(self, restoring);
                 match application.restore(&mut restore).await {
                     Ok(()) => restore.skip_and_finish().await,
                     Err(error) => Err(error),
                 }
-                .or_else(RestoreError::or_superseded)
+                .or_else(|error| error.halt_unless_superseded(&mut shared))
             }
             #[cfg(feature = "time")]
             NextStep::Timer(now) => fire_timer(application.next_deadline(), now, || {

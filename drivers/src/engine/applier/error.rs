@@ -4,7 +4,7 @@ use core::fmt;
 
 #[cfg(feature = "time")]
 use super::TimeError;
-use crate::engine::Halt;
+use crate::engine::{FrontEnd, Halt};
 
 /// The reason why an application was not updated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -15,7 +15,8 @@ pub enum UpdateError {
     Halted(Halt),
     /// The state could not be saved. The node goes on, but its log fills up.
     Save(SaveError),
-    /// The state could not be restored. The next update tries again.
+    /// No update returns this. A snapshot that the application cannot read stops the node with
+    /// [`Halt::StateRefused`].
     Restore(RestoreError),
     /// The application has a deadline that cannot come. The next update goes on.
     #[cfg(feature = "time")]
@@ -54,6 +55,8 @@ pub enum RestoreError {
     TooShort,
     /// The node has stopped.
     Halted(Halt),
+    /// The bytes are no state that this firmware knows. Return it from your `restore`.
+    Refused,
 }
 
 impl SaveError {
@@ -68,12 +71,15 @@ impl SaveError {
 }
 
 impl RestoreError {
-    /// Returns an error for the application, unless a newer snapshot takes care of the state.
-    pub(crate) const fn or_superseded(self) -> Result<(), UpdateError> {
+    /// Stops the node, unless a newer snapshot takes care of the state. Another attempt with the
+    /// same snapshot would fail in the same way.
+    pub(crate) fn halt_unless_superseded<'a>(self, front: &mut impl FrontEnd<'a>) -> Result<(), UpdateError> {
         match self {
             Self::Superseded => Ok(()),
             Self::Halted(halt) => Err(UpdateError::Halted(halt)),
-            error => Err(UpdateError::Restore(error)),
+            Self::Incomplete | Self::TooShort | Self::Refused => {
+                Err(UpdateError::Halted(front.halt(Halt::StateRefused)))
+            }
         }
     }
 }
@@ -113,6 +119,7 @@ impl fmt::Display for RestoreError {
             Self::Incomplete => f.write_str("the snapshot was not read to its end"),
             Self::TooShort => f.write_str("the snapshot holds less than the application expected"),
             Self::Halted(halt) => halt.fmt(f),
+            Self::Refused => f.write_str("the snapshot holds no state that the application knows"),
         }
     }
 }
