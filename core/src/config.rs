@@ -84,7 +84,8 @@ pub struct Config {
     pub seed: u64,
     /// The first position of the ring. Any value works; tests use values close to the overflow.
     pub origin: Position,
-    /// The function that computes CRC-32C, in software or in hardware.
+    /// The function that computes CRC-32C, in software or in hardware. The node trusts it, so pass
+    /// one of your own through `quoring::checked_crc32c` first.
     pub crc: Crc32c,
     /// Whether the transport rejects changed frames. The node then does not verify the checksums of
     /// the most frequent ones. A driver sets this.

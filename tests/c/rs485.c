@@ -91,6 +91,29 @@ static void all_nodes_send_at_once_and_rarely_collide(void)
     }
 }
 
+static unsigned whole_messages;
+
+/* A message begins with the checksum of its other bytes. Only the line computes one of all bytes. */
+static uint32_t count_whole_messages(uint32_t crc, const void *bytes, size_t size)
+{
+    uint32_t inner = size > 4 ? quoring_crc32c(0, (const uint8_t *)bytes + 4, size - 4) : 0;
+    whole_messages += size > 4 && memcmp(bytes, &inner, 4) == 0;
+    return quoring_crc32c(crc, bytes, size);
+}
+
+static void the_line_uses_the_function_for_checksums(void)
+{
+    const quoring_crc_t crc = {.option.size = sizeof crc, .crc32c = count_whole_messages};
+    const quoring_rs485_t line = line_of(0);
+    board_t *board = &world.boards[0];
+    new_world(1, 3);
+    if (quoring_add_crc(&board->config, &crc) == QUORING_E_FEATURE) return; /* in the one C file */
+    EXPECT(quoring_add_rs485(&board->config, &line), QUORING_OK);
+    EXPECT(power_on(board), QUORING_OK);
+    run_line(5 * SECOND);
+    CHECK(whole_messages > 0);
+}
+
 static void a_wrong_setting_is_named(void)
 {
     quoring_rs485_t line = line_of(0);
@@ -120,6 +143,7 @@ static void the_macro_declares_enough_memory(void)
 int main(void)
 {
     all_nodes_send_at_once_and_rarely_collide();
+    the_line_uses_the_function_for_checksums();
     a_wrong_setting_is_named();
     the_macro_declares_enough_memory();
     return 0;

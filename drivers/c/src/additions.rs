@@ -5,6 +5,7 @@
 //! without the feature of an addition still has its functions, which return `QUORING_E_FEATURE`.
 
 pub mod can;
+pub mod crc;
 pub mod digests;
 pub mod rs485;
 pub mod time;
@@ -16,7 +17,7 @@ pub mod witness;
 use quoring::Config;
 
 use crate::code::Code;
-use crate::config::RawAdditions;
+use crate::config::RawConfig;
 
 /// The kinds of additions. A configuration has at most one of each.
 #[derive(Clone, Copy)]
@@ -28,13 +29,18 @@ pub enum Kind {
     Witness,
     Hooks,
     SecondLink,
+    Crc,
 }
 
 /// The lowest bit rate of a bus. A smaller number is in kbit/s by mistake.
 const LOWEST_BIT_RATE: u32 = 1200;
 
 /// Lets each addition change the configuration of the Raft core.
-pub fn tune(additions: &RawAdditions, config: &mut Config) -> Result<(), Code> {
+pub fn tune(raw: &RawConfig, config: &mut Config) -> Result<(), Code> {
+    let RawConfig { additions, crc, .. } = raw;
+    if let Some(tune) = crc.code {
+        tune(&crc.function, config)?;
+    }
     #[cfg(feature = "time")]
     {
         time::tune(additions, config);

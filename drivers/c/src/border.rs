@@ -6,6 +6,7 @@
 
 mod callbacks;
 mod config;
+mod crc;
 #[cfg(test)]
 mod tests;
 
@@ -19,6 +20,7 @@ pub use self::callbacks::{
     TimerFunctions, UserData,
 };
 pub use self::config::{Addition, Extensible, StoredLinks};
+pub use self::crc::CrcFunction;
 use crate::code::Code;
 use crate::node::CNode;
 

@@ -8,7 +8,8 @@ use crate::additions::can::RawCan;
 use crate::additions::rs485::RawRs485;
 use crate::application::AfterPoll;
 use crate::border::{
-    AppFunctions, ClockFunction, FlashFunctions, IdleFunction, In, LinkFunctions, StoredLinks, TimerFunctions,
+    AppFunctions, ClockFunction, CrcFunction, FlashFunctions, IdleFunction, In, LinkFunctions, StoredLinks,
+    TimerFunctions,
 };
 use crate::code::Code;
 use crate::link::LinkCode;
@@ -42,6 +43,15 @@ pub struct RawConfig {
     pub link: RawLink,
     pub app: RawApp,
     pub additions: RawAdditions,
+    pub crc: RawCrc,
+}
+
+/// The fields `crc32c` and `crc_code`.
+#[repr(C)]
+pub struct RawCrc {
+    /// It means nothing without `code`: an earlier configuration may have its padding here.
+    pub function: CrcFunction,
+    pub code: Option<Tune<CrcFunction>>,
 }
 
 /// `quoring_additions_t`. Only the function that adds something names its code.

@@ -17,9 +17,16 @@ add_image(count count.c)
 add_image(sizes sizes.c)
 add_image(least least.c)
 
+# The same with the driver of the STM32G0 for its CRC unit.
+set(port "${PROJECT_SOURCE_DIR}/../../../drivers/c/ports/stm32")
+add_image(count_crc count.c "${port}/stm32_crc.c")
+target_include_directories(count_crc PRIVATE . "${port}")
+target_compile_definitions(count_crc PRIVATE CRC_UNIT QUORING_STM32G0 QUORING_STM32_MODEL="unit_in_ram.h")
+set_source_files_properties("${port}/stm32_crc.c" PROPERTIES COMPILE_OPTIONS -mcpu=cortex-m0plus)
+
 # The name of each of these images lists its macros.
-foreach(name CAN SEALED_CAN SECOND_CAN SECOND_SEALED_CAN RS485 TIME VERSIONS DIGESTS WITNESS DIAGNOSIS HEALTH TEXTS
-    CAN-TIME SEALED_CAN-TIME NO_NODE-WITNESS NO_NODE-WITNESS-CAN KEY-NAMES)
+foreach(name CAN SEALED_CAN SECOND_CAN SECOND_SEALED_CAN RS485 TIME VERSIONS DIGESTS WITNESS CRC DIAGNOSIS HEALTH
+    TEXTS CAN-TIME SEALED_CAN-TIME NO_NODE-WITNESS NO_NODE-WITNESS-CAN KEY-NAMES)
   add_image(${name} additions.c)
   string(REPLACE "-" ";" macros "${name}")
   target_compile_definitions(${name} PRIVATE ${macros})

@@ -47,6 +47,9 @@ int main(void)
 #ifdef WITNESS
     quoring_add_witness(&config, NULL);
 #endif
+#ifdef CRC
+    quoring_add_crc(&config, NULL);
+#endif
 #ifdef DIAGNOSIS
     quoring_diagnose(NULL, NULL);
 #endif

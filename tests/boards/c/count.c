@@ -7,6 +7,9 @@
 
 #include "console.h"
 #include "quoring.h"
+#ifdef CRC_UNIT
+#include "quoring_stm32.h"
+#endif
 
 enum { NODES = 3, FRAME = 256, LOG_PAGES = 8, PAGE = 4096, REQUESTS = 4, QUEUE = 16 };
 enum { COMMAND = 64, WARM_UP = 100, COMMANDS = 1000, LINK_US = 100, STACK_WORDS = 4096 };
@@ -16,6 +19,8 @@ enum { COMMAND = 64, WARM_UP = 100, COMMANDS = 1000, LINK_US = 100, STACK_WORDS 
 #define MARK_LEADER() MARK(0x52)  /* a call of the leader begins; 0x53 and 0x54: of a follower */
 #define MARK_IDLE() MARK(0x55)    /* a poll without work begins */
 #define MARK_END() MARK(0x56)     /* the call has ended */
+#define MARK_PAUSE() MARK(0x57)   /* the call is not counted from here */
+#define MARK_RESUME() MARK(0x58)  /* to here */
 
 typedef struct {
     quoring_t *node;
@@ -100,6 +105,29 @@ static size_t apply(void *board, const void *command, size_t size, uint8_t *resp
     copy(response, applied, sizeof *applied);
     return sizeof *applied;
 }
+
+#ifdef CRC_UNIT
+static uint32_t (*driver)(uint32_t crc, const void *bytes, size_t size);
+
+/* The emulator has no CRC unit. So the driver of the STM32 runs on registers in RAM and is counted,
+ * while the result comes from the software, which is not. */
+static uint32_t crc32c(uint32_t crc, const void *bytes, size_t size)
+{
+    MARK_PAUSE();
+    uint32_t result = quoring_crc32c(crc, bytes, size);
+    MARK_RESUME();
+    driver(crc, bytes, size);
+    return result;
+}
+
+static void add_unit(quoring_config_t *config)
+{
+    const quoring_crc_t crc = {.option.size = sizeof crc, .crc32c = crc32c};
+    CHECK(quoring_stm32_crc(config) == QUORING_OK);
+    driver = config->crc32c;
+    CHECK(quoring_add_crc(config, &crc) == QUORING_OK);
+}
+#endif
 
 static quoring_config_t config_of(uint8_t id, const uint8_t *key)
 {
@@ -205,6 +233,9 @@ int main(void)
     const uint8_t *key = (const uint8_t *)0x20100000;
     static quoring_config_t configs[NODES];
     for (uint8_t id = 0; id < NODES; id++) configs[id] = config_of(id, key[0] != 0 ? key : NULL);
+#ifdef CRC_UNIT
+    for (uint8_t id = 0; id < NODES; id++) add_unit(&configs[id]);
+#endif
     print_value("memory", quoring_memory(&configs[0]));
 
     paint_stack();

@@ -33,6 +33,9 @@ FRAME, STATE_BYTES = 128, 8
 HOLD = 3.1
 TAKEOVER = 3
 
+# As in quoring.h.
+E_CRC = -72
+
 # As in pump.c. A gap of two cycles means that a frame for the drive is missing.
 DRIVE_CYCLE_MS = 50
 
@@ -151,6 +154,16 @@ def each_board_starts_with_a_full_log_in_spite_of_its_watchdog(pump: Pump) -> No
     assert pump.read("Running") == 2
 
 
+def a_board_whose_crc_unit_computes_wrong_does_not_start(pump: Pump) -> None:
+    boards = [pump.g0b1, pump.h743]
+    for board in boards:
+        board.switch_off()
+        board.ask('sysbus SetHookAfterPeripheralRead sysbus.crc "if offset == 0: value ^= 1"')
+        board.switch_on()
+    pump.monitor.run(0.5)
+    assert [board.last_error() for board in boards] == [E_CRC, E_CRC]
+
+
 def cut_and_mend(pump: Pump, bus: int, boards: list[Board]) -> None:
     """Unplugs some boards from a bus for a while, during which the cluster must commit a press."""
     holder = pump.read("Leader")
@@ -187,6 +200,7 @@ def main() -> None:
         the_watchdog_restarts_a_board_that_has_crashed,
         the_two_small_chips_go_on_by_themselves,
         each_board_starts_with_a_full_log_in_spite_of_its_watchdog,
+        a_board_whose_crc_unit_computes_wrong_does_not_start,
     ]
     with_two_buses = [
         a_new_machine_waits_for_a_person_and_then_pumps,

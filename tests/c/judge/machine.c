@@ -46,6 +46,7 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
     (void)context, (void)firmware;
     const chip_t *chip = machine.chip;
     use_library(id, machine.is_updated[id] ? TESTED : machine.libraries[id]);
+    config->size = offsetof(quoring_config_t, crc32c); /* where it ends in the releases */
     config->frame = 128;
     config->election_timeout_us = chip->timeout_us;
     config->lease_drift_ppm = 200;

@@ -149,6 +149,23 @@ def guard(chip: Chip) -> Table:
     return {"FIRST_ECCR": unit.address + unit.offset("eccr"), "ECCR_DETECTED & 1u << 31": unit.bits("Eccr", "eccd")}
 
 
+def crc(chip: Chip) -> Table:
+    if chip.family in ("F1", "F4"):
+        return {}
+    unit, clocks = Peripheral(chip, "CRC"), Peripheral(chip, "RCC")
+    enable = {"G0": "Ahbenr", "H7": "Ahb4enr"}.get(chip.family, "Ahb1enr")
+    return {
+        "CRC": unit.address,
+        "RCC_ENR": clocks.address + clocks.offset(enable.lower()),
+        "ENR_CRCEN": clocks.bits(enable, "crcen"),
+        "DR": unit.offset("dr32"),
+        **unit.offsets("CR INIT POL"),
+        "CR_RESET": unit.bits("Cr", "reset"),
+        "3 * CR_REV_IN_BYTES": unit.bits("Cr", "rev_in"),
+        "CR_REV_OUT": unit.bits("Cr", "rev_out"),
+    }
+
+
 def bxcan(chip: Chip) -> Table:
     can = Peripheral(chip, "CAN1" if chip.has("CAN1") else "CAN")
     return {
@@ -257,7 +274,7 @@ def main() -> None:
         chip = Chip(sources, name)
         can = bxcan if chip.family in ("F1", "F4", "L4") else fdcan
         tables = {"stm32_timer.c": timer(chip), "stm32_flash.c": flash(chip), "stm32_guard.c": guard(chip), "stm32_can.c": can(chip)}
-        tables |= board(chip)
+        tables |= {"stm32_crc.c": crc(chip)} | board(chip)
         for file, table in tables.items():
             errors = compile_with(chip, file, table)
             assert not errors, errors

@@ -190,6 +190,7 @@ uint32_t get(uint32_t address)
     if (address - MEMORY < sizeof words) return read_memory(address - MEMORY);
     if (is_can_address(address)) return can_get(address);
     if (is_timer_address(address)) return timer_get(address);
+    if (is_crc_address(address)) return crc_get(address);
     if (is_nvic_address(address)) return nvic_get(address);
     if (address - FLASH < 0x200) {
         if (address % 0x100 == SR && is_stuck) return BUSY;
@@ -212,6 +213,7 @@ void put(uint32_t address, uint32_t value)
     if (address - MEMORY < sizeof words) write_memory(address - MEMORY, value, 4);
     else if (is_timer_address(address)) timer_put(address, value);
     else if (is_can_address(address)) can_put(address, value);
+    else if (is_crc_address(address)) crc_put(address, value, 4);
     else if (address - FLASH < 0x200) write_controller((address - FLASH) / 0x100, address % 0x100, value);
     else if (address == 0x40021060) state.clocks = value;
     else if (address == 0xE000ED04) state.is_nmi_pending = value >> 31;

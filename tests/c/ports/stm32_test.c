@@ -204,6 +204,7 @@ int main(void)
 {
     assert(!quoring_stm32_refusal());
     if (BUSES == 1) test_flash(); /* a second controller changes nothing there */
+    if (BUSES == 1) test_crc();
     test_timer();
     for (handler = ONLY_PORT; handler <= PORT_THEN_HAL; handler++) {
         for (int bus = 0; bus < BUSES; bus++) {

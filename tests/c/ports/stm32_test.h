@@ -69,7 +69,24 @@ void timer_run(uint64_t us);
 void timer_take_interrupt(void);
 void timer_set_pending(bool is_set);
 
-/* The tests of stm32_can_test.c, stm32_timer_test.c and stm32_second_can_test.c. */
+/* The CRC unit. Without its clock it reads as 0. */
+extern bool interrupts_use_crc; /* with other settings, whenever they are not masked */
+extern unsigned crc_bytes;      /* that the port has written to it */
+extern unsigned most_masked_crc_bytes;
+void reset_crc(void);
+bool is_crc_address(uint32_t address);
+bool is_crc_clock_on(void);
+uint32_t crc_get(uint32_t address);
+void crc_put(uint32_t address, uint32_t value, unsigned bytes);
+void crc_take_interrupt(void);
+
+/* The HAL sets the unit up once, for a sum of 16 bits, and relies on that in each calculation. */
+void hal_init_crc(void);
+uint32_t hal_calculate_crc(uint32_t word);
+void hal_deinit_crc(void);
+
+/* The tests of the other files. */
+void test_crc(void);
 void test_can(int bus);
 void test_timer(void);
 void test_withdrawal(int bus);

@@ -44,6 +44,7 @@ uint32_t mask_interrupts(void)
 void restore_interrupts(uint32_t mask)
 {
     are_interrupts_masked = mask;
+    crc_take_interrupt();
     timer_take_interrupt();
 }
 

@@ -52,6 +52,7 @@ static void open_port(void)
     board_check(quoring_stm32_clock(&config, BOARD_HZ));
     board_check(quoring_stm32_flash(&config.flash, BOARD_LOG, BOARD_LOG_SIZE));
     config.flash.log_pages--; /* for the id */
+    board_check(quoring_stm32_crc(&config));
     board_check(quoring_stm32_can(&can, BOARD_HZ, pump_hear));
     board_check(quoring_stm32_withdrawal(&config));
     board_check(quoring_add_can(&config, &can));

@@ -79,6 +79,18 @@ bool quoring_stm32_nmi(void);
  * It is for a `read` of your own. */
 int quoring_stm32_read(uint32_t address, void *bytes, size_t size);
 
+/* ---- Checksums ------------------------------------------------------------------------------- */
+
+/* Enables the clock of the CRC unit, and passes the unit to quoring_add_crc(). On the F1, F4, H7A3
+ * and H7Bx it does nothing and returns QUORING_OK, so the checksums stay in software.
+ *
+ * Tasks and interrupts may use the unit too, with any settings, but DMA may not. The port masks
+ * interrupts for up to 128 bytes at a time, and then puts your settings back. It cannot put back a
+ * sum that you have begun. So finish each sum before any function of the node runs, and mask
+ * interrupts meanwhile if the node's task can preempt yours. While the unit's clock is off, the
+ * port computes in software. */
+int quoring_stm32_crc(quoring_config_t *config);
+
 /* ---- CAN, on FDCAN1 of the G0, G4 and H7, or CAN1 of the F1, F4 and L4 -----------------------
  * With CAN FD, all devices on the bus need the same sample points. The port aims at 87.5 %, and at
  * 75 % for the data. For others, compile it with QUORING_STM32_SAMPLE_POINT and

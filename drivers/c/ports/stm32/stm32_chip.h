@@ -39,6 +39,7 @@ enum { FLASH_KIB = 0x1FFF75E0 };
 static inline uint32_t get(uint32_t address) { return *(volatile uint32_t *)address; }
 static inline void put(uint32_t address, uint32_t value) { *(volatile uint32_t *)address = value; }
 static inline void put_half(uint32_t address, uint16_t value) { *(volatile uint16_t *)address = value; }
+static inline void put_byte(uint32_t address, uint8_t value) { *(volatile uint8_t *)address = value; }
 static inline void barrier(void) { __asm__ volatile("dsb\n isb" ::: "memory"); }
 static inline void wait_for_interrupt(void) { __asm__ volatile("dsb\n wfi" ::: "memory"); }
 static inline void restore_interrupts(uint32_t mask) { __asm__ volatile("msr primask, %0" ::"r"(mask) : "memory"); }

@@ -6,12 +6,17 @@ use super::{In, check};
 use crate::additions::Kind;
 use crate::additions::two_links::OneLink;
 use crate::code::{Code, require};
-use crate::config::{RawAdditions, RawConfig, RawLink};
+use crate::config::{RawAdditions, RawConfig, RawCrc, RawLink};
 
 /// The size of `quoring_config_t` in version 0.1.1, which ends before the additions.
 const FIRST_SIZE: usize = offset_of!(RawConfig, additions);
 
 const _: () = assert!(FIRST_SIZE.is_multiple_of(align_of::<RawConfig>()), "it had no padding at its end");
+
+/// Its size in the versions 0.1.2 and 0.1.3, which end after the additions.
+const SECOND_SIZE: usize = offset_of!(RawConfig, crc).next_multiple_of(align_of::<RawConfig>());
+
+const _: () = assert!(SECOND_SIZE <= offset_of!(RawConfig, crc.code), "its padding is not taken for code");
 
 /// A pointer to a configuration that gets an addition, valid during the call.
 #[repr(transparent)]
@@ -35,6 +40,11 @@ fn stated_size(structure: *const u8) -> Result<usize, Code> {
     check(structure).map(|()| unsafe { read(structure.cast()) })
 }
 
+/// Returns whether a configuration of this size is of a known version with additions.
+const fn has_additions(size: usize) -> bool {
+    size == SECOND_SIZE || size == size_of::<RawConfig>()
+}
+
 /// A pointer to a configuration whose size is that of a known version.
 pub struct KnownConfig<'c> {
     pointer: &'c In<RawConfig>,
@@ -46,18 +56,18 @@ impl In<RawConfig> {
     /// with such a large value would be copied in many pieces.
     pub fn check(&self) -> Result<KnownConfig<'_>, Code> {
         let size = stated_size(self.0.cast())?;
-        require(size == FIRST_SIZE || size == size_of::<RawConfig>(), Code::E_VERSION)?;
+        require(size == FIRST_SIZE || has_additions(size), Code::E_VERSION)?;
         Ok(KnownConfig { pointer: self, size })
     }
 }
 
 impl KnownConfig<'_> {
-    /// Returns a copy. That of a configuration of version 0.1.1 has no additions.
+    /// Returns a copy, with zeros for the fields that an earlier version lacks.
     #[inline(never)]
     pub fn get(&self) -> RawConfig {
         let mut config = MaybeUninit::<RawConfig>::zeroed();
-        // SAFETY: the structure has this size. Its additions are zeros or come from `extend`, and
-        // any bits are valid for its other fields.
+        // SAFETY: the structure has this size. Its additions are zeros or come from `Extensible`,
+        // and any bits are valid for its other fields.
         unsafe {
             copy(self.pointer.0.cast(), config.as_mut_ptr().cast(), self.size);
             config.assume_init()
@@ -97,8 +107,7 @@ impl StoredLinks {
 impl Extensible {
     /// Adds something, and notes whether that has failed: the caller may ignore the result.
     pub fn extend(&self, kind: Kind, add: impl FnOnce(&mut RawAdditions) -> Result<(), Code>) -> Result<(), Code> {
-        require(stated_size(self.0.cast())? == size_of::<RawConfig>(), Code::E_VERSION)?;
-        let place = self.0.wrapping_byte_add(FIRST_SIZE).cast::<RawAdditions>();
+        let place = self.additions()?;
         // SAFETY: the structure has additions. They are zeros, or come from here.
         let mut additions = unsafe { read(place) };
         let result = add(&mut additions);
@@ -107,6 +116,20 @@ impl Extensible {
         // SAFETY: this is the place that was read.
         unsafe { copy((&raw const additions).cast(), place.cast(), size_of::<RawAdditions>()) };
         result
+    }
+
+    #[inline(never)] // Each addition begins with it.
+    fn additions(&self) -> Result<*mut RawAdditions, Code> {
+        require(has_additions(stated_size(self.0.cast())?), Code::E_VERSION)?;
+        Ok(self.0.wrapping_byte_add(FIRST_SIZE).cast())
+    }
+
+    pub fn set_crc(&self, crc: RawCrc) -> Result<(), Code> {
+        require(stated_size(self.0.cast())? == size_of::<RawConfig>(), Code::E_VERSION)?;
+        let place = self.0.wrapping_byte_add(offset_of!(RawConfig, crc));
+        // SAFETY: the structure has these fields.
+        unsafe { copy((&raw const crc).cast(), place.cast(), size_of::<RawCrc>()) };
+        Ok(())
     }
 }
 

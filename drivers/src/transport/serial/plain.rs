@@ -5,7 +5,7 @@ use core::fmt;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use quoring_core::{Config, Duration, Instant, NodeId};
 use quoring_ports::{Link, Received, Sending};
-use quoring_ring::DEFAULT_CRC32C;
+use quoring_ring::{Crc32c, DEFAULT_CRC32C};
 
 use super::{DELIMITER, Frame, LineAccess, encode, encoded_limit};
 use crate::clock::Clock;
@@ -38,6 +38,7 @@ pub struct HalfDuplexLink<'b, P, C> {
     outgoing: &'b mut [u8],
     len: usize,
     output: Output,
+    crc: Crc32c,
 }
 
 /// How far the outgoing frame is.
@@ -66,7 +67,16 @@ impl<'b, P: SerialPort, C: Clock> HalfDuplexLink<'b, P, C> {
             outgoing,
             len: 0,
             output: Output::Empty,
+            crc: DEFAULT_CRC32C,
         }
+    }
+
+    /// Replaces the function that computes CRC-32C checksums, for instance by one that uses
+    /// hardware.
+    #[must_use]
+    pub const fn with_crc(mut self, crc: Crc32c) -> Self {
+        self.crc = crc;
+        self
     }
 
     /// Returns how many frames were dropped since the start.
@@ -104,7 +114,7 @@ impl<P: SerialPort, C: Clock> Link for HalfDuplexLink<'_, P, C> {
             return Sending::Failed;
         }
         let Output::Empty = self.output else { return Sending::Busy };
-        let sum = DEFAULT_CRC32C(0, frame).to_le_bytes();
+        let sum = (self.crc)(0, frame).to_le_bytes();
         self.len = fill(self.outgoing, &mut encode(frame, &sum));
         self.output = Output::Waiting(self.access.draw_turn(self.access.clock.now()));
         Sending::Taken
@@ -117,7 +127,7 @@ impl<P: SerialPort, C: Clock> Link for HalfDuplexLink<'_, P, C> {
             };
             self.access.bytes_received();
             let has_begun = core::mem::replace(&mut self.is_in_frame, byte != DELIMITER);
-            match self.incoming.receive(byte, DEFAULT_CRC32C, has_begun, &self.access) {
+            match self.incoming.receive(byte, self.crc, has_begun, &self.access) {
                 Some(Ok(len)) => {
                     let mut frame = self.incoming.buffer.iter().copied().take(len);
                     return Received::Frame(fill(buffer, &mut frame));

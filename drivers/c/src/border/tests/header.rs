@@ -14,7 +14,7 @@ use crate::additions::time::RawTime;
 use crate::additions::two_links::OneLink;
 use crate::additions::versions::RawVersions;
 use crate::application::RawEntry;
-use crate::border::Addition;
+use crate::border::{Addition, CrcFunction};
 use crate::code::Code;
 use crate::config::{RawAdditions, RawApp, RawConfig, RawFlash, RawHooks, RawLink};
 use crate::counters::RawCounter;
@@ -62,7 +62,7 @@ fn conditions() -> Vec<String> {
     layout!(all, RawConfig, quoring_config_t: size, cluster, first_voters, election_timeout_us, heartbeat_us,
         lease_drift_ppm, frame, sessions, key, nodes, id, requests, parallel, frames_in_flight, snapshot_after, chip_id,
         chip_id_size, random, now_us = clock.now, clock_context = clock.context, flash, link, app,
-        additions);
+        additions, crc32c = crc.function, crc_code = crc.code);
     layout!(all, RawFlash, quoring_flash_t: context, page_size, word_size, log_pages, snapshot_pages, overwrites,
         erases_to_zero, writes_in_order, reads_back, read = functions.read, write = functions.write,
         erase = functions.erase, sync = functions.sync);
@@ -102,6 +102,7 @@ fn conditions_of_additions() -> Vec<String> {
     layout!(all, Addition<RawVersions>, quoring_versions_t: known = fields.known, hold = fields.hold);
     layout!(all, Addition<RawDigests>, quoring_digests_t: interval = fields.interval, halts = fields.halts);
     layout!(all, Addition<RawHooks>, quoring_hooks_t: idle = fields.idle, context = fields.context);
+    layout!(all, Addition<CrcFunction>, quoring_crc_t: crc32c = fields);
     layout!(all, Addition<u8>, quoring_witness_option_t: id = fields);
     layout!(all, RawCanFrame, quoring_can_frame_t: id, size, data);
     layout!(all, [OneLink; 2], quoring_links_t:);

@@ -9,6 +9,10 @@ const LEADER: u8 = 0x52;
 const FOLLOWERS: [u8; 2] = [0x53, 0x54];
 const IDLE: u8 = 0x55;
 
+/// The markers around instructions that do not count.
+const PAUSE: u8 = 0x57;
+const RESUME: u8 = 0x58;
+
 pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
     let image = c::build("count", Features::All)?;
     let mut rows = Vec::new();
@@ -39,18 +43,27 @@ pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
         let least = Image::open(&c::build("least", features)?)?.sizes().flash();
         rows.push(Row::new(format!("five functions and `QUORING_NO_KEY`, library {with} both: all flash"), least));
     }
-    let probe = Probe::new()?;
-    c::measure(&c::build("count", Features::SmallForM0)?, &[c::load(&[0, 0]), vec![probe.option("")]].concat())?;
-    let counts = per_command(&probe.report()?, LEADER)?;
-    rows.push(Row::new("small library for the Cortex-M0: instructions per command, leader: median", median(&counts)));
+    for (with, image) in [("", "count"), (", with a CRC unit", "count_crc")] {
+        let probe = Probe::new()?;
+        c::measure(&c::build(image, Features::SmallForM0)?, &[c::load(&[0, 0]), vec![probe.option("")]].concat())?;
+        let name = format!("small library for the Cortex-M0{with}: instructions per command, leader: median");
+        rows.push(Row::new(name, median(&per_command(&probe.report()?, LEADER)?)));
+    }
     let keyed = Image::open(&c::build("SEALED_CAN-TIME", Features::SmallForM0)?)?.sizes().flash();
     rows.push(Row::new("small library for the Cortex-M0: a node on CAN with a key and time: all flash", keyed));
     Ok(rows)
 }
 
-/// Returns each marker with the instructions from it to the next one.
+/// Returns each marker with the instructions from it to the next one. After a pause, they belong to
+/// the marker before it.
 fn spans(report: &Report) -> impl Iterator<Item = (u8, u64)> {
-    report.markers.windows(2).map(|pair| (pair[0].0, pair[1].1 - pair[0].1))
+    let mut current = 0;
+    report.markers.windows(2).filter(|pair| pair[0].0 != PAUSE).map(move |pair| {
+        if pair[0].0 != RESUME {
+            current = pair[0].0;
+        }
+        (current, pair[1].1 - pair[0].1)
+    })
 }
 
 /// Returns the instructions of a node for each measured command.
