@@ -66,9 +66,9 @@ impl core::error::Error for WrongCrc {}
 /// let store = store.with_crc(config.crc);
 /// ```
 ///
-/// Do this before you create the transport. The unit needs a programmable polynomial, as on the G0,
-/// G4, H7 and L4. It then belongs to the function, which any task or interrupt may call: that masks
-/// interrupts for up to 128 bytes at a time.
+/// Do this before you create the transport. The unit needs a programmable polynomial, as on the
+/// STM32G0, STM32G4, STM32H7 and STM32L4. It then belongs to the function, which masks interrupts
+/// for up to 128 bytes at a time, so that any task or interrupt may call it.
 ///
 /// The program needs the crates `cortex-m`, and `embassy-stm32` with its feature `unstable-pac`.
 #[macro_export]

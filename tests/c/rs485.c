@@ -93,7 +93,7 @@ static void all_nodes_send_at_once_and_rarely_collide(void)
 
 static unsigned whole_messages;
 
-/* A message begins with the checksum of its other bytes. Only the line computes one of all bytes. */
+/* A message begins with the checksum of its other bytes. Only the line sums all of them. */
 static uint32_t count_whole_messages(uint32_t crc, const void *bytes, size_t size)
 {
     uint32_t inner = size > 4 ? quoring_crc32c(0, (const uint8_t *)bytes + 4, size - 4) : 0;

@@ -41,7 +41,7 @@ static uint32_t reverse(uint32_t value, unsigned group)
 
 static unsigned width(void) { return (const unsigned[]){32, 16, 8, 7}[unit.control >> 3 & 3]; }
 
-/* As on the H7, the whole word is reversed, so a single byte survives only the reversal by bytes. */
+/* As on the H7, the whole word is reversed, so one byte survives only the reversal by bytes. */
 static void take(uint32_t value, unsigned bytes)
 {
     value = reverse(value, (const unsigned[]){1, 8, 16, 32}[unit.control >> 5 & 3]);

@@ -2,17 +2,21 @@
 
 use std::mem::MaybeUninit;
 
-use quoring::RESPONSE_LIMIT;
+use quoring::{DEFAULT_CRC32C, RESPONSE_LIMIT};
 
 use super::board::{Devices, config};
-use crate::border::{Addition, Extensible, Given, Handle, In, Out};
+use crate::border::{Addition, CrcFunction, Extensible, Given, Handle, In, Out};
 use crate::code::Code;
 use crate::config::RawHooks;
 use crate::exports::{
-    quoring_add_hooks, quoring_format, quoring_memory, quoring_poll, quoring_result, quoring_start_abi1,
-    quoring_status, quoring_submit,
+    quoring_add_crc, quoring_add_hooks, quoring_format, quoring_memory, quoring_poll, quoring_result,
+    quoring_start_abi1, quoring_status, quoring_submit,
 };
 use crate::reports::RawStatus;
+
+extern "C" fn crc32c(sum: u32, bytes: *const u8, size: usize) -> u32 {
+    DEFAULT_CRC32C(sum, In(bytes).bytes(size).unwrap())
+}
 
 /// Runs a command that adds 3, and returns its response.
 fn add_three(node: Handle, devices: &Devices) -> u8 {
@@ -35,6 +39,8 @@ fn a_node_starts_twice_in_the_same_memory_and_keeps_its_state() {
     let mut config = config(&devices);
     let hooks = Addition { size: size_of::<Addition<RawHooks>>(), fields: RawHooks::NONE };
     assert_eq!(quoring_add_hooks(Extensible(&raw mut config), In(&raw const hooks)), Code::OK);
+    let crc = Addition { size: size_of::<Addition<CrcFunction>>(), fields: CrcFunction(Some(crc32c)) };
+    assert_eq!(quoring_add_crc(Extensible(&raw mut config), In(&raw const crc)), Code::OK);
     let size = quoring_memory(In(&raw const config));
     let mut memory = Box::<[u64]>::new_uninit_slice(size / 8);
     let (memory, mut node) = (memory.as_mut_ptr().cast(), Handle::NONE);
