@@ -120,12 +120,14 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         Ok(Ok(()))
     }
 
-    /// Reads a range into the buffer, and what follows it on its page.
+    /// Reads a range into the buffer, and what follows it on its page. It reads no further ahead
+    /// than to the end of the last write, because only blank bytes follow there.
     fn fill(&mut self, at: u32, length: u32) -> Result<(), M::Error> {
         let page = self.format.page();
         let Range { start, end } = self.around(at, length);
         let (_, into_page) = divide_word(start, page);
-        let ahead = (page - into_page).min(self.around(self.largest_record(), 0).start).max(end - start);
+        let useful = (page - into_page).min(self.writer.end().wrapping_sub(start));
+        let ahead = self.around(useful.min(self.largest_record()), 0).start.max(end - start);
         // Words further on may be unreadable: try the requested ones alone.
         self.fill_exactly(start, ahead).or_else(|_| self.fill_exactly(start, end - start))
     }
@@ -304,7 +306,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
             records.copy_from_slice(body);
             padding.fill(0);
             *sum = batch.sum.to_le_bytes();
-            return self.medium.write(at, whole);
+            return self.writer.push(&mut self.medium, whole);
         }
         self.push(&header)?;
         self.writer.push_copy(&mut self.medium, self.buffer.as_mut(), body)?;

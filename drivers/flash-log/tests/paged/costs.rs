@@ -3,7 +3,7 @@
 
 use quoring_core::LogIndex;
 use quoring_flash_log::mock::{Counters, MockFlash};
-use quoring_flash_log::paged::Layout;
+use quoring_flash_log::paged::{Layout, PagedLog};
 use quoring_ports::{Geometry, LogStore, Medium};
 
 use crate::rig::{Log, RECORD, append, entry, now, owner, read, scan};
@@ -122,6 +122,24 @@ fn appending_reads_the_medium_only_to_check_it() {
     for mut workload in Workload::all() {
         let bytes = workload.cost(|counters| counters.bytes_read, Workload::append_batches);
         workload.assert_at_most(bytes, PASSES * workload.most_bytes());
+    }
+}
+
+/// The buffer has space for the largest record, and most batches are far smaller.
+#[test]
+fn only_the_batch_that_was_written_is_read_back() {
+    for word in [1, 8, 32] {
+        let geometry = Geometry { word, page: PAGE as u32, pages: PAGES as u32, erased: Some(0xFF), ordered: true };
+        let layout = Layout { log_pages: PAGES as u16, snapshot_pages: 0 };
+        let mut log: PagedLog<_, 4, 32, 1024> = PagedLog::new(MockFlash::new(geometry), owner(), layout).unwrap();
+        scan(&mut log).unwrap();
+        now(log.append(&entry(1, 1, b"begins a page"))).unwrap();
+        for (index, payload) in (2..).zip([0, 16, 100, 992]) {
+            let (batch, before) = (entry(1, index, &vec![1; payload]), log.medium().counters().bytes_read);
+            now(log.append(&batch)).unwrap();
+            let written = (batch.len() as u64 + BATCH_OVERHEAD).next_multiple_of(word.into());
+            assert_eq!(log.medium().counters().bytes_read - before, written, "word {word}, payload {payload}");
+        }
     }
 }
 
