@@ -156,6 +156,12 @@ impl Recovery {
     /// records.
     pub fn start(&mut self, before: EntryId, hard: &HardState) {
         self.begin_after(before);
+        self.add_hard_state(hard);
+    }
+
+    /// Adds the hard state of vote records that the store does not pass on.
+    #[doc(hidden)]
+    pub fn add_hard_state(&mut self, hard: &HardState) {
         self.state.hard.apply(hard);
     }
 

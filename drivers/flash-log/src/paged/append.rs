@@ -276,9 +276,9 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     /// Returns an iterator over the live records of a page.
     pub(super) fn live_records(&self, number: usize, checksums: Checksums) -> LiveRecords {
         let page = self.pages.get(number);
-        let mut scan = self.begin_scan(number);
-        scan.trusted = checksums == Checksums::Trust && !page.torn;
-        LiveRecords::new(RecordCursor::new(scan, page.batches), page)
+        let mut live = LiveRecords::new(RecordCursor::new(self.begin_scan(number), page.batches), page);
+        live.cursor.scan.trusted = checksums == Checksums::Trust && !page.torn;
+        live
     }
 }
 

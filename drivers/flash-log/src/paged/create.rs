@@ -89,6 +89,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             is_tail_unproven: false,
             refusals: 0,
             pauses_between_erases: false,
+            replays_at_once: false,
             sequence: 0,
             salt: 0,
             last: EntryId::ZERO,

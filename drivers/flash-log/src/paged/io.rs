@@ -83,13 +83,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     /// Returns a range of the medium that was loaded last.
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn loaded(&self, at: u32, length: u32) -> &[u8] {
-        self.buffer.as_ref().get(self.place(at, length)).unwrap_or_default()
-    }
-
-    /// Returns the position of such a range in the buffer.
-    const fn place(&self, at: u32, length: u32) -> Range<usize> {
-        let from = (at - self.held.start) as usize;
-        from..from + length as usize
+        part(self.buffer.as_ref(), at - self.held.start, length)
     }
 
     /// Extends a range to the medium's read alignment.
@@ -106,9 +100,14 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     /// Does the same. The outer error says that the medium does not answer, and the inner one that
     /// only these words are unreadable.
     fn try_load(&mut self, at: u32, length: u32) -> Result<Result<(), M::Error>, M::Error> {
+        if at >= self.held.start && at + length <= self.held.end { Ok(Ok(())) } else { self.fetch(at, length) }
+    }
+
+    /// Does the same for a range that the buffer does not hold.
+    #[inline(never)] // Most ranges are in the buffer, and must not pay for the preparation of this.
+    fn fetch(&mut self, at: u32, length: u32) -> Result<Result<(), M::Error>, M::Error> {
         let mut attempts = 0;
-        while at < self.held.start || at + length > self.held.end {
-            let Err(error) = self.fill(at, length) else { break };
+        while let Err(error) = self.fill(at, length) {
             attempts += 1;
             if !self.answers() {
                 return Err(error);
@@ -180,33 +179,50 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         Ok(self.array::<4>(at)?.map(|bytes| field(bytes, 0)))
     }
 
+    /// Reads a range, or as much of it as the buffer takes; no bytes if they are unreadable. Of a
+    /// longer range, it first returns what the buffer holds already.
+    fn piece(&mut self, at: u32, end: u32) -> Result<&[u8], M::Error> {
+        let (most, held) = (self.max_read(), self.held.end.saturating_sub(at) & !3);
+        let is_long = end - at > most;
+        self.readable(at, most.min(if is_long && held > 0 { held } else { end - at }))
+    }
+
     /// Continues the checksum `sum` over a range; `None` if the range is unreadable.
     pub(super) fn sum(&mut self, mut sum: u32, mut at: u32, end: u32) -> Result<Option<u32>, M::Error> {
         let crc = self.format.crc;
         while at < end {
-            let length = (end - at).min(self.max_read());
-            let bytes = self.readable(at, length)?;
+            let bytes = self.piece(at, end)?;
             if bytes.is_empty() {
                 return Ok(None);
             }
             sum = crc(sum, bytes);
-            at += length;
+            at += bytes.len() as u32;
         }
         Ok(Some(sum))
     }
 
-    /// Returns whether a range is [blank](Format::blank).
-    pub(super) fn is_blank(&mut self, mut at: u32, end: u32) -> Result<bool, M::Error> {
-        let blank = self.format.blank();
+    /// Returns the offset up to which a range is [blank](Format::blank). It compares four bytes at
+    /// once, so both ends must be multiples of 4.
+    pub(super) fn find_used(&mut self, mut at: u32, end: u32) -> Result<u32, M::Error> {
+        let blank = u32::from(self.format.blank()) * 0x0101_0101;
         while at < end {
-            let length = (end - at).min(self.max_read());
-            let bytes = self.readable(at, length)?;
-            if bytes.is_empty() || !consists_of(bytes, blank) {
-                return Ok(false);
+            let (words, _) = self.piece(at, end)?.as_chunks();
+            if words.is_empty() {
+                break;
             }
-            at += length;
+            for word in words {
+                if u32::from_ne_bytes(*word) != blank {
+                    return Ok(at);
+                }
+                at += 4;
+            }
         }
-        Ok(true)
+        Ok(at)
+    }
+
+    /// Returns whether such a range is blank.
+    pub(super) fn is_blank(&mut self, at: u32, end: u32) -> Result<bool, M::Error> {
+        Ok(self.find_used(at, end)? == end)
     }
 
     /// Returns whether all of page `number` is blank.
@@ -280,8 +296,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     /// read](Self::max_read) can return.
     pub(super) fn copy(&mut self, at: u32, length: u32) -> Result<(), M::Error> {
         self.load(at, length)?;
-        let bytes = self.buffer.as_ref().get(self.place(at, length)).unwrap_or_default();
-        self.writer.push(&mut self.medium, bytes)
+        self.writer.push(&mut self.medium, part(self.buffer.as_ref(), at - self.held.start, length))
     }
 
     /// Adds such bytes to the checksums of a batch.
@@ -363,9 +378,9 @@ pub(super) fn max_read<M: Medium>(medium: &M, size: usize) -> u32 {
     (size as u32).saturating_sub(if read > 4 { 2 * read } else { 0 })
 }
 
-/// Returns whether all bytes have this value. It compares four of them at once.
-fn consists_of(bytes: &[u8], value: u8) -> bool {
-    let (words, rest) = bytes.as_chunks();
-    let word = u32::from(value) * 0x0101_0101;
-    words.iter().all(|bytes| u32::from_ne_bytes(*bytes) == word) && rest.iter().all(|byte| *byte == value)
+/// Returns `length` bytes from offset `from` on.
+fn part(bytes: &[u8], from: u32, length: u32) -> &[u8] {
+    // With `min`, the compiler leaves out the case of a missing range, which small cores pay for.
+    let rest = bytes.get(bytes.len().min(from as usize)..).unwrap_or_default();
+    rest.get(..rest.len().min(length as usize)).unwrap_or_default()
 }

@@ -10,6 +10,7 @@ use quoring_ring::{Checksum, HEADER, Kind, Record, extend};
 use super::buffers::Buffers;
 use super::format::TRAILER;
 use super::io::Io;
+use super::records::RecordCursor;
 use super::scan::{BatchParts, PageScan};
 
 /// The wrong bits that all reads correct, each until its page is erased. There can be several,
@@ -135,18 +136,19 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     fn has_whole_records(&mut self, scan: &PageScan) -> Result<bool, M::Error> {
         let Some(Ok(page)) = self.header(scan.page())? else { return Ok(false) };
         let checksum = Checksum::new(self.format.owner.cluster.0, self.format.crc);
-        let mut at = scan.first_record();
-        let end = at + scan.header.body;
-        while at < end {
-            let limit = (end - at).min(self.max_read());
-            let Some(header) = self.record_header(at, limit)? else { return Ok(false) };
-            let has_index = !matches!(header.kind, Kind::Vote | Kind::Reset);
-            let high = if has_index { extend(page.before.index.0, header.index_low) >> 32 } else { 0 };
-            let record = Record::parse(self.readable(at, header.size() as u32)?).ok();
-            if record.is_none_or(|record| checksum.verify(&record, high as u32).is_err()) {
+        let mut cursor = RecordCursor::new(*scan, 0);
+        cursor.enter_batch();
+        while !cursor.has_left_batch() {
+            if !self.read_record_header(&mut cursor)? || cursor.size() > self.max_read() {
                 return Ok(false);
             }
-            at += header.size() as u32;
+            let header = &cursor.header;
+            let has_index = !matches!(header.kind, Kind::Vote | Kind::Reset);
+            let high = if has_index { extend(page.before.index.0, header.index_low) >> 32 } else { 0 };
+            let record = &Record::parse(self.readable(cursor.found_at, cursor.size())?);
+            if !record.as_ref().is_ok_and(|record| checksum.verify(record, high as u32).is_ok()) {
+                return Ok(false);
+            }
         }
         Ok(true)
     }

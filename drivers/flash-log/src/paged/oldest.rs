@@ -11,10 +11,22 @@ use super::page::PageState;
 /// Where recovery looks for pages that no longer belong to the log.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Search {
+    /// Most logs have none, and the search would read a page once more.
+    Nowhere,
     /// Up to the first intact page. That is enough after a loss of power.
     OldestPages,
     /// Everywhere, because a page that cannot be erased may stay intact.
     AllPages,
+}
+
+impl Search {
+    /// Returns the search for the next reading, if one with this search has failed.
+    pub(super) const fn wider(self) -> Self {
+        match self {
+            Self::Nowhere => Self::OldestPages,
+            Self::OldestPages | Self::AllPages => Self::AllPages,
+        }
+    }
 }
 
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
@@ -27,7 +39,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         search: Search,
     ) -> Result<Option<Failure<M::Error>>, Failure<M::Error>> {
         let mut broken = None;
-        let mut next = self.pages.oldest();
+        let mut next = self.pages.oldest().filter(|_| search != Search::Nowhere);
         while let Some(number) = next {
             next = self.pages.next(number);
             match self.check_older_page(number) {

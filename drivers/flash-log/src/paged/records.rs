@@ -41,6 +41,11 @@ impl RecordCursor {
         self.end = self.at + self.scan.header.body;
     }
 
+    /// Returns whether the batch has no more records.
+    pub(super) const fn has_left_batch(&self) -> bool {
+        self.at >= self.end
+    }
+
     /// Returns the bytes of the record that was found last.
     pub(super) const fn size(&self) -> u32 {
         self.at - self.found_at
@@ -55,7 +60,7 @@ impl RecordCursor {
 impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     /// Reads the next record header into the cursor. Returns `false` after the last one.
     pub(super) fn next_record(&mut self, cursor: &mut RecordCursor) -> Result<bool, Failure<M::Error>> {
-        while cursor.at >= cursor.end {
+        while cursor.has_left_batch() {
             if cursor.scan.number >= cursor.batches {
                 return Ok(false);
             }
@@ -67,18 +72,19 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
                 }
             }
         }
-        cursor.found_at = cursor.at;
-        let Some(header) = self.record_header(cursor.at, cursor.end - cursor.at)? else {
-            return Err(self.corrupt_record(cursor));
-        };
-        cursor.header = header;
-        cursor.at += header.size() as u32;
-        Ok(true)
+        if self.read_record_header(cursor)? { Ok(true) } else { Err(self.corrupt_record(cursor)) }
     }
 
-    /// Reads the header of a record; `None` unless it is valid and has at most `limit` bytes.
-    pub(super) fn record_header(&mut self, at: u32, limit: u32) -> Result<Option<Header>, M::Error> {
-        Ok(Header::decode(self.readable(at, HEADER as u32)?).ok().filter(|header| header.size() as u32 <= limit))
+    /// Moves the cursor past the record at its position. Returns `false` unless the header is valid
+    /// and the record ends within its batch.
+    pub(super) fn read_record_header(&mut self, cursor: &mut RecordCursor) -> Result<bool, M::Error> {
+        cursor.found_at = cursor.at;
+        let Ok(header) = Header::decode(self.readable(cursor.at, HEADER as u32)?) else { return Ok(false) };
+        cursor.header = header;
+        let size = header.size() as u32;
+        let fits = size <= cursor.end - cursor.at;
+        cursor.at += size;
+        Ok(fits)
     }
 
     /// Notes that the record which was found last is damaged.

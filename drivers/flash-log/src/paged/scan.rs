@@ -5,9 +5,12 @@ use core::mem;
 use super::batch::BatchHeader;
 use super::buffers::Buffers;
 use super::failure::Flaw;
-use super::format::{BATCH_HEADER, Format, TRAILER};
+use super::format::{BATCH_HEADER, Format};
 use super::io::Io;
 use quoring_ports::Medium;
+
+/// The CRC-32C of any bytes that end with their own CRC-32C, and of no others.
+const WHOLE: u32 = 0x4867_4BC7;
 
 /// A scan through a page, from its first batch to its end.
 #[derive(Clone, Copy, Debug)]
@@ -123,18 +126,26 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
             if is_used && scan.mends && self.mend_header(scan)? {
                 return Ok(Scanned::Batch);
             }
-            scan.at += self.format.unit();
             if erases && is_used {
+                scan.at += self.format.unit();
                 if mem::replace(&mut scan.before, Before::Stray) == Before::Stray && self.format.geometry.ordered {
                     scan.found_at -= self.format.unit();
                     return Ok(Scanned::Corrupt(Flaw::Header));
                 }
                 return Ok(Scanned::Stray);
             }
-            scan.before = Before::Nothing;
+            self.skip_unit(scan)?;
         }
         scan.found_at = self.format.page();
         Ok(Scanned::End)
+    }
+
+    /// Moves past a unit without a batch, and past all blank ones that follow it.
+    fn skip_unit(&mut self, scan: &mut PageScan) -> Result<(), M::Error> {
+        let used = self.find_used(scan.base + scan.at + self.format.unit(), scan.base + self.format.page())?;
+        scan.at = (used - scan.base) & self.format.unit().wrapping_neg();
+        scan.before = Before::Nothing;
+        Ok(())
     }
 
     /// Returns the first damage in the next batches of a page that should have `expected` batches.
@@ -201,8 +212,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
             if self.read_batch_header(&mut next)? {
                 return Ok(next.at > scan.at && next.header.number != next.number);
             }
-            next.at += self.format.unit();
-            next.before = Before::Nothing;
+            self.skip_unit(&mut next)?;
         }
         Ok(true)
     }
@@ -226,15 +236,11 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     /// Determines whether the batch that ends at the current position is whole, torn or damaged.
     fn check(&mut self, scan: &mut PageScan) -> Result<Scanned, M::Error> {
         let (start, end) = (scan.first_record(), scan.base + scan.at);
-        let tail = (end - self.format.tail()).max(start);
-        let found = self.sum(scan.batch_seed, start, tail)?;
-        let whole = match found {
-            Some(sum) => self.sum(sum, tail, end - TRAILER)?,
-            None => None,
-        };
-        if self.field(end - TRAILER)?.is_some_and(|sum| whole == Some(sum)) {
+        if self.sum(scan.batch_seed, start, end)? == Some(WHOLE) {
             return Ok(Scanned::Batch);
         }
+        let tail = (end - self.format.tail()).max(start);
+        let found = self.sum(scan.batch_seed, start, tail)?;
         if let Some(found) = found
             && scan.mends
             && self.was_last(scan)?

@@ -102,7 +102,7 @@ fn a_chip_that_is_not_ready_is_not_an_empty_log() {
 fn a_brief_failure_of_the_chip_does_not_shorten_the_log() {
     for geometry in MEDIA {
         let ((flash, model), mut outcomes) = (history(geometry), [0; 2]);
-        for (response, wrong) in RESPONSES.iter().flat_map(|&it| [1, 2, 3, 5, 9, 20].map(|wrong| (it, wrong))) {
+        for (response, wrong) in RESPONSES.iter().flat_map(|&it| [1, 2, 3, 5, 9, 20, 1000].map(|wrong| (it, wrong))) {
             for right in 0.. {
                 let (has_started, chip) =
                     start_on(&flash, &model, Unready { right, wrong, response, ..Unready::default() });

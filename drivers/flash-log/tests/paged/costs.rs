@@ -6,7 +6,7 @@ use quoring_flash_log::mock::{Counters, MockFlash};
 use quoring_flash_log::paged::{Layout, PagedLog};
 use quoring_ports::{Geometry, LogStore, Medium};
 
-use crate::rig::{Log, RECORD, append, entry, now, owner, read, scan};
+use crate::rig::{Log, RECORD, append, entry, now, owner, read, scan, vote};
 
 const PAGE: u64 = 8192;
 const PAGES: u64 = 4;
@@ -143,11 +143,44 @@ fn only_the_batch_that_was_written_is_read_back() {
     }
 }
 
+/// Returns a log of `PAGES` pages with a buffer of 128 bytes, like that of a node on CAN.
+fn log_of_small_node(word: u32, page: u64) -> PagedLog<MockFlash, 4, 32, 128> {
+    let geometry = Geometry { word, page: page as u32, pages: PAGES as u32, erased: Some(0xFF), ordered: true };
+    let layout = Layout { log_pages: PAGES as u16, snapshot_pages: 0 };
+    let mut log = PagedLog::new(MockFlash::new(geometry), owner(), layout).unwrap();
+    scan(&mut log).unwrap();
+    log
+}
+
+/// Nobody drives the output during a start.
+#[test]
+fn a_start_reads_small_batches_about_once() {
+    /// The headers of a page are read several times, each time with a whole buffer.
+    const HEADER_READS: u64 = 7 * 128;
+    for (word, page, payload) in [(8, 2048, 8), (8, 2048, 32), (4, 4096, 8), (32, 128 << 10, 24)] {
+        let (mut log, mut last) = (log_of_small_node(word, page), 0);
+        while log.capacity().free >= 256 {
+            last += 1;
+            let term = 1 + last as u32 / 20;
+            if last % 20 == 0 {
+                now(log.append(&vote(term, 0x81))).unwrap();
+            }
+            now(log.append(&entry(term, last, &vec![1; payload]))).unwrap();
+        }
+        let before = log.medium().counters().bytes_read;
+        assert_eq!(scan(&mut log).unwrap().last(), LogIndex(last));
+        let bytes = log.medium().counters().bytes_read - before;
+        // One page is free. A batch that the end of the buffer cuts is read again.
+        let bound = (PAGES - 1) * page * 13 / 10 + PAGES * HEADER_READS;
+        assert!(bytes <= bound, "{bytes} is more than {bound}, with {payload} bytes on {:?}", log.medium().geometry());
+    }
+}
+
 /// The time of a start must not grow with the square of the size of a page.
 #[test]
-fn a_start_reads_the_medium_a_few_times_at_most() {
-    /// A batch is checked before its records are passed on, and reads of small batches overlap.
-    const PASSES: u64 = 6;
+fn a_start_reads_batches_that_are_larger_than_the_buffer_about_twice() {
+    /// A batch is checked before its records are passed on, and some of the reads overlap.
+    const PASSES: u64 = 3;
     for mut workload in Workload::all() {
         let bytes = workload.cost(|counters| counters.bytes_read, |workload| _ = scan(&mut workload.log).unwrap());
         workload.assert_at_most(bytes, PASSES * PAGES * PAGE);

@@ -1,6 +1,7 @@
-//! Tests of boards that restart again and again, because of a weak battery or a watchdog.
+//! Tests of starts, also of boards that restart again and again because of a weak battery or a
+//! watchdog.
 
-use quoring_flash_log::paged::WearEstimate;
+use quoring_flash_log::paged::{Damage, WearEstimate};
 
 use super::*;
 
@@ -78,4 +79,29 @@ fn formatting_continues_after_each_reset() {
     assert_eq!(flash.counters().violations, 0);
     // Once, once more after a reset in the middle, and page 0 for the log.
     assert!(flash.wear().iter().all(|erases| (1..=3).contains(erases)), "{:?}", flash.wear());
+}
+
+/// A start passes entries on before it knows whether later ones replace them.
+#[test]
+fn a_replaced_entry_leaves_no_trace_at_a_start() {
+    // Only the newest terms are remembered, so those of the replaced entries could push others out.
+    let recovered = |replaced: std::ops::Range<u32>| {
+        let mut log = fresh(NOR);
+        append(&mut log, &[entry(1, 1, b""), entry(2, 2, b"")].concat());
+        replaced.for_each(|term| append(&mut log, &entry(term, term.into(), b"")));
+        append(&mut log, &[vote(30, 0x81), entry(30, 3, b"")].concat());
+        format!("{:?}", scan(&mut restarted(log.medium())).unwrap())
+    };
+    assert_eq!(recovered(3..23), recovered(3..3));
+}
+
+#[test]
+fn an_entry_with_a_wrong_checksum_stops_a_start_unless_it_was_replaced() {
+    let (mut log, mut wrong) = (fresh(NOR), entry(1, 2, b"b"));
+    wrong[0] ^= 1;
+    append(&mut log, &[entry(1, 1, b"a"), wrong].concat());
+    let refusal = after_restart(&log).unwrap_err();
+    assert!(matches!(refusal, Refusal::Store(Error::Corrupt { damage: Damage::Record(_), .. })), "{refusal:?}");
+    append(&mut log, &entry(2, 2, b"c"));
+    assert_eq!(after_restart(&log).unwrap().entries[&2], entry(2, 2, b"c"));
 }
