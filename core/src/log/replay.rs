@@ -159,6 +159,24 @@ impl Recovery {
         self.add_hard_state(hard);
     }
 
+    /// Does the same as [`clear`](Self::clear), [`snapshot`](Self::snapshot) and
+    /// [`start`](Self::start) without a hard state, but needs no second `Recovery` on the stack.
+    #[doc(hidden)]
+    #[inline(never)]
+    pub fn start_anew(&mut self, snapshot: Option<&Snapshot>, before: &EntryId) {
+        // `begin_after` resets the other fields.
+        self.state.hard = HardState::BLANK;
+        self.state.bootstrap_id = 0;
+        self.state.membership = Membership::default();
+        self.state.snapshot = None;
+        self.promise = 0;
+        self.committed = LogIndex::ZERO;
+        if let Some(snapshot) = snapshot {
+            self.snapshot(snapshot);
+        }
+        self.begin_after(*before);
+    }
+
     /// Adds the hard state of vote records that the store does not pass on.
     #[doc(hidden)]
     pub fn add_hard_state(&mut self, hard: &HardState) {
@@ -480,6 +498,23 @@ mod tests {
         assert!(take(&mut recovery, &damaged).is_err());
         let recovered = recovery.finish().unwrap();
         assert_eq!((recovered.needs_reset, recovered.start, recovered.hard.incarnation), (true, last, 7));
+    }
+
+    #[test]
+    fn starting_anew_forgets_all_that_was_added() {
+        let before = EntryId { term: Term(1), index: LogIndex(2) };
+        for newest in [None, Some(snapshot(before))] {
+            let (mut used, mut new) = (empty(), empty());
+            used.snapshot(&snapshot(EntryId { term: Term(3), index: LogIndex(1) }));
+            take(&mut used, &record(Kind::Vote, 3, 7, 0xE1, &[1; 12])).unwrap();
+            take(&mut used, &record(Kind::Command, 3, 1, 0, &[])).unwrap();
+            take(&mut used, &record(Kind::Capabilities, 3, 2, 0, &[8, 0, 0, 0])).unwrap();
+            take(&mut used, &record(Kind::Capabilities, 3, 3, 0, &[8, 0, 0, 0, 2, 5])).unwrap();
+            used.start_anew(newest.as_ref(), &before);
+            newest.inspect(|snapshot| new.snapshot(snapshot));
+            new.start(before, &HardState::BLANK);
+            assert_eq!(std::format!("{used:?}"), std::format!("{new:?}"));
+        }
     }
 
     #[test]

@@ -45,7 +45,7 @@ impl Corrections {
 
     /// Corrects the bytes that were read from offset `start` on.
     pub(super) fn apply(&self, start: u32, bytes: &mut [u8]) {
-        for bit in &self.bits {
+        for bit in self.bits.iter().filter(|bit| bit.mask != Correction::NONE.mask) {
             if let Some(byte) = bytes.get_mut(bit.at.wrapping_sub(start) as usize) {
                 *byte = if bit.mask.is_power_of_two() { *byte | bit.mask } else { *byte & bit.mask };
             }
