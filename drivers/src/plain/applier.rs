@@ -8,7 +8,6 @@ use quoring_ring::Expected;
 
 use super::store::StoreUser;
 use super::{PIECE, PlainEntry, PlainNode, SnapshotContext, StateMachine};
-use crate::engine::FrontEnd;
 #[cfg(feature = "time")]
 use crate::engine::applier::fire_timer;
 use crate::engine::applier::{Applier, ApplierNeed, RestoreError, Restoring, SaveError, Saving, UpdateError};
