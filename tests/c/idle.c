@@ -168,12 +168,12 @@ static void a_clock_that_stands_still_does_not_starve_the_watchdog(void)
 }
 
 /* The guide says so below its table of chips. */
-static void a_start_reads_the_medium_about_twice(void)
+static void a_start_reads_the_medium_about_once(void)
 {
     fill_logs(FRAM);
     begin_measuring();
     EXPECT(power_on(board), QUORING_OK);
-    CHECK(meter.work_us <= 2 * qrig_chip_size(&board->config.flash) * US_PER_BYTE);
+    CHECK(meter.work_us <= qrig_chip_size(&board->config.flash) * US_PER_BYTE * 5 / 4);
 }
 
 static void a_hook_that_sleeps_for_a_long_tick_adds_half_of_the_time_at_most(void)
@@ -265,7 +265,7 @@ int main(void)
         a_restore_and_a_replay_take_many_short_polls(medium);
     }
     a_clock_that_stands_still_does_not_starve_the_watchdog();
-    a_start_reads_the_medium_about_twice();
+    a_start_reads_the_medium_about_once();
     a_hook_that_sleeps_for_a_long_tick_adds_half_of_the_time_at_most();
     a_flash_that_hangs_does_not_feed_the_watchdog_for_ever();
     a_witness_is_idle_between_its_two_erases();
