@@ -77,7 +77,8 @@ pub struct Config {
     /// it. The same on all nodes. Once the stamps have begun, every leader continues them.
     #[cfg(feature = "time")]
     pub time_stamps: bool,
-    /// The application's check of each command before it enters the log.
+    /// The application's check of each command before it enters the log. A typed state puts its own
+    /// check in its place.
     pub admit: Admit,
     /// The seed of the random timeouts and of random ids. Nodes may have equal seeds. Use a new
     /// random number at each start if the hardware has one.

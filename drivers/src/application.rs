@@ -59,6 +59,14 @@ pub trait Application {
         self.apply(command)
     }
 
+    /// Returns the function that accepts the commands which this firmware knows; by default, none.
+    /// It takes the place of [`Config::admit`](crate::Config::admit). If the log has another
+    /// command, the node stops with [`Halt::UnknownCommand`](crate::Halt::UnknownCommand).
+    #[cfg(feature = "typed")]
+    fn known_commands(&self) -> Option<crate::Admit> {
+        None
+    }
+
     /// Returns the earliest deadline in the state; by default, none. Snapshots must contain it.
     #[cfg(feature = "time")]
     fn next_deadline(&self) -> Option<Timestamp> {

@@ -25,7 +25,7 @@ mod run;
 mod simulation;
 mod world;
 
-pub use check::{check, check_update, check_with};
+pub use check::{check, check_typed, check_update, check_with};
 pub use checker::{Checker, Violation};
 pub use client::Workload;
 pub use faults::{Action, Counts, Fault, FurtherFault};

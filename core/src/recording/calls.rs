@@ -96,6 +96,11 @@ impl<'a> RecordedRaft<'a> {
         self.part(CLOCK_STOP, &(), Raft::handle_clock_stop);
     }
 
+    /// A recording has the rejections themselves.
+    pub const fn set_admit(&mut self, admit: crate::Admit) {
+        self.raft.set_admit(admit);
+    }
+
     pub fn set_has_job(&mut self, has_job: bool) {
         self.part(HAS_JOB, &has_job, |raft| raft.set_has_job(has_job));
     }

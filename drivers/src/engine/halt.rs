@@ -68,6 +68,10 @@ pub enum Halt {
     /// The application cannot read a snapshot, which other firmware has probably saved. Install
     /// firmware that can read it. The medium is intact.
     StateRefused,
+    /// The application cannot decode the command in this entry, which other firmware has admitted.
+    /// Install firmware that knows it. The medium is intact.
+    #[cfg(feature = "typed")]
+    UnknownCommand(LogIndex),
 }
 
 /// The error of a task whose node has halted. The front end keeps the reason, so the tasks need no
@@ -138,6 +142,10 @@ impl fmt::Display for Halt {
             Self::WriteProtected => f.write_str(Defect::WriteProtected.text()),
             Self::PageSize => f.write_str(Defect::PageSize.text()),
             Self::StateRefused => f.write_str("the application has refused a snapshot: install firmware that reads it"),
+            #[cfg(feature = "typed")]
+            Self::UnknownCommand(index) => {
+                write!(f, "the application cannot decode the command in entry {index}: install firmware that knows it")
+            }
             Self::DuplicateId => f.write_str("another node has the same id: give each node an id of its own"),
             #[cfg(feature = "versions")]
             Self::Firmware { command_version } => {

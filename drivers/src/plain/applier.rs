@@ -8,6 +8,8 @@ use quoring_ring::Expected;
 
 use super::store::StoreUser;
 use super::{PIECE, PlainEntry, PlainNode, SnapshotContext, StateMachine};
+#[cfg(feature = "typed")]
+use crate::engine::applier::admit_only;
 #[cfg(feature = "time")]
 use crate::engine::applier::fire_timer;
 use crate::engine::applier::{Applier, ApplierNeed, RestoreError, Restoring, SaveError, Saving, UpdateError};
@@ -30,6 +32,8 @@ pub(super) enum Copying {
 impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     /// Applies commands, and saves and restores snapshots.
     pub(super) fn apply(&mut self, state: &mut impl StateMachine) -> Result<(), UpdateError> {
+        #[cfg(feature = "typed")]
+        admit_only(&mut self.front, state.known_commands());
         while self.front.due.applier {
             #[cfg(feature = "time")]
             self.applier.follow_deadline(&mut self.front, || state.next_deadline())?;
@@ -58,6 +62,8 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
                 return Poll::Pending;
             }
             Some(ApplierNeed::Apply) => {
+                #[cfg(feature = "typed")]
+                applier.check_command(front, state.known_commands()).map_err(UpdateError::Halted)?;
                 let response = state.apply(&PlainEntry::new(applier));
                 applier.finish(front, &response);
                 #[cfg(feature = "digests")]
@@ -100,6 +106,8 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     fn save_piece(&mut self, state: &impl StateMachine) -> Poll<Result<(), SaveError>> {
         let Self { front, applier, store, .. } = self;
         let Copying::Save { saving, offset, len } = &mut self.copying else { return Poll::Ready(Ok(())) };
+        #[cfg(feature = "typed")]
+        state.check_save().inspect_err(|error| error.note(&front.common))?;
         if store.is_free() {
             *len = saving.copy_table(front, applier)?.len();
             if *len == 0 {

@@ -66,6 +66,21 @@ pub trait StateMachine {
         let _ = snapshot;
     }
 
+    /// Fails if the state that was announced cannot be saved. The node reports that, and goes on.
+    ///
+    /// # Errors
+    /// See [`SaveError`](crate::SaveError).
+    #[cfg(feature = "typed")]
+    fn check_save(&self) -> Result<(), crate::SaveError> {
+        Ok(())
+    }
+
+    /// See [`Application::known_commands`].
+    #[cfg(feature = "typed")]
+    fn known_commands(&self) -> Option<crate::Admit> {
+        None
+    }
+
     /// Announces the pieces that are restored next.
     fn begin_restore(&mut self, snapshot: &SnapshotContext) {
         let _ = snapshot;
@@ -177,7 +192,7 @@ impl<const SIZE: usize> StateMachine for ByteState<SIZE> {
 }
 
 /// Copies as many bytes as there are and fit, and returns their number.
-fn copy(from: &[u8], to: &mut [u8]) -> usize {
+pub(crate) fn copy(from: &[u8], to: &mut [u8]) -> usize {
     to.iter_mut().zip(from).for_each(|(to, from)| *to = *from);
     from.len().min(to.len())
 }

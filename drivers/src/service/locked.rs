@@ -26,6 +26,11 @@ impl<A: Application> Application for Locked<'_, A> {
         self.lock().apply_with_context(command, context)
     }
 
+    #[cfg(feature = "typed")]
+    fn known_commands(&self) -> Option<crate::Admit> {
+        self.lock().known_commands()
+    }
+
     #[cfg(feature = "time")]
     fn next_deadline(&self) -> Option<crate::Timestamp> {
         self.lock().next_deadline()

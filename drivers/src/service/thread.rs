@@ -23,7 +23,7 @@ use crate::mutex::CriticalSectionRawMutex;
 use crate::store::file::FileLog;
 use crate::transport::sealed::{Sealed, SipMac};
 use crate::transport::udp::{UdpTransport, with_any_port};
-use crate::{Application, Committed, NodeId, Platform, Resources, Runner, SaveError, UpdateError};
+use crate::{Application, Committed, NodeId, Platform, Resources, Runner, UpdateError};
 
 /// The largest number of other nodes.
 const PEERS: usize = 6;
@@ -116,7 +116,8 @@ async fn run<A: Application>((running, mut committed, runner): Opened<A>) -> Str
         loop {
             match committed.update(&mut Locked(&running.application)).await {
                 // Only further commands can make the state smaller. `waits_for` asks for them.
-                Ok(()) | Err(UpdateError::Save(SaveError::TooLarge(_))) => {}
+                Err(UpdateError::Save(error)) if error.needs_smaller_state() => {}
+                Ok(()) => {}
                 Err(error) => return error,
             }
         }

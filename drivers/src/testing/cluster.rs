@@ -289,6 +289,17 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
         }
     }
 
+    /// Returns the version of commands in use. If it is below `wanted`, it gets time to rise.
+    #[cfg(feature = "typed")]
+    pub(crate) fn command_version(&self, wanted: u8) -> u8 {
+        let in_use = || self.reachable().map(|node| self.node(node).command_version()).max().unwrap_or(0);
+        if in_use() < wanted {
+            self.leader();
+            self.sleep(Duration::from_millis(10_000));
+        }
+        in_use()
+    }
+
     /// Returns the nodes that run and are not isolated.
     fn reachable(&self) -> impl Iterator<Item = usize> {
         let isolated = self.isolated.get();
@@ -332,6 +343,6 @@ fn id_of(node: usize) -> NodeId {
 /// Returns the bytes that the application saves.
 fn saved(application: &impl Application) -> Vec<u8> {
     let mut bytes = Vec::new();
-    block_on(application.save(&mut bytes)).expect("a vector takes every state");
+    block_on(application.save(&mut bytes)).unwrap_or_else(|error| panic!("{error}"));
     bytes
 }

@@ -7,6 +7,7 @@ use std::{env, fs, io};
 
 use embassy_futures::block_on;
 use quoring::Application;
+use quoring::typed::{Replica, TypedState};
 
 use crate::pictures::RunPicture;
 use crate::sim::client::line_limit;
@@ -66,6 +67,20 @@ where
     A: Application + Clone + Send + Sync + 'static,
 {
     check_update(application, 0, command, seeds);
+}
+
+/// Tests a typed state like [`check`]. `command` returns a command for a random number. The module
+/// [`quoring::typed`] has an example.
+///
+/// # Panics
+/// See [`check`]. It also panics if a command or the state is longer than `BYTES`.
+pub fn check_typed<S: TypedState + Clone + Send + Sync + 'static, const BYTES: usize>(
+    replica: Replica<S, BYTES>,
+    command: impl Fn(u64) -> S::Command,
+    seeds: impl IntoIterator<Item = u64>,
+) {
+    let encode = |random| Replica::<S, BYTES>::encode(&command(random)).unwrap_or_else(|error| panic!("{error}"));
+    check(replica, |random| encode(random).to_vec(), seeds);
 }
 
 /// Tests an application like [`check`], on clusters that begin with the version of commands before

@@ -15,8 +15,8 @@ use embassy_sync::signal::Signal;
 use quoring::clock::OnBoard;
 use quoring::plain::{self, PlainEntry, PlainNode, PlainResources, Request, RequestError};
 use quoring::plain::{SnapshotContext, StateMachine, StateRefused};
+use quoring::{Admit, SaveError, Timestamp, UpdateError};
 use quoring::{Clock, Config, DigestWriter, EntryId, Instant, Lost, ProposeError, Refused, Response};
-use quoring::{Timestamp, UpdateError};
 
 use crate::member::PEERS;
 use crate::{BoardClock, NotStarted, Processor, Store, leak};
@@ -188,6 +188,14 @@ impl StateMachine for Observed<'_> {
 
     fn begin_save(&mut self, snapshot: &SnapshotContext) {
         self.state.begin_save(snapshot);
+    }
+
+    fn check_save(&self) -> Result<(), SaveError> {
+        self.state.check_save()
+    }
+
+    fn known_commands(&self) -> Option<Admit> {
+        self.state.known_commands()
     }
 
     fn begin_restore(&mut self, snapshot: &SnapshotContext) {

@@ -38,6 +38,7 @@ mod streams;
 mod survivor;
 mod time;
 mod transfer;
+mod typed;
 mod valve;
 mod versions;
 mod waits;

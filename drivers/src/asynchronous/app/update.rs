@@ -3,6 +3,8 @@
 use super::{Committed, NextStep, Restore, Save};
 use crate::application::{Application, StateReader, StateWriter};
 use crate::asynchronous::Platform;
+#[cfg(feature = "typed")]
+use crate::engine::applier::admit_only;
 #[cfg(feature = "time")]
 use crate::engine::applier::fire_timer;
 use crate::engine::applier::{RestoreError, SaveError, UpdateError};
@@ -39,10 +41,16 @@ impl<P: Platform> Committed<'_, P> {
     /// # Errors
     /// See [`UpdateError`].
     pub async fn update(&mut self, application: &mut impl Application) -> Result<(), UpdateError> {
+        #[cfg(feature = "typed")]
+        let known = application.known_commands();
+        #[cfg(feature = "typed")]
+        admit_only(&mut self.shared, known);
         #[cfg(feature = "time")]
         self.applier.follow_deadline(&mut self.shared, || application.next_deadline())?;
         match self.find_step().await.map_err(UpdateError::Halted)? {
             NextStep::Apply => loop {
+                #[cfg(feature = "typed")]
+                self.applier.check_command(&mut self.shared, known).map_err(UpdateError::Halted)?;
                 let response = application.apply_with_context(self.applier.command(), self.applier.context());
                 self.finish(&response);
                 #[cfg(feature = "digests")]
@@ -55,10 +63,16 @@ impl<P: Platform> Committed<'_, P> {
                 }
             },
             NextStep::Save(snapshot) => {
+                #[cfg(feature = "typed")]
+                let common = &self.shared.common;
                 let mut save = Save::new(self, snapshot);
                 match application.save(&mut save).await {
                     Ok(()) => save.finish_in_place().await,
-                    Err(error) => Err(error),
+                    Err(error) => {
+                        #[cfg(feature = "typed")]
+                        error.note(common);
+                        Err(error)
+                    }
                 }
                 .or_else(SaveError::or_superseded)
             }

@@ -44,6 +44,11 @@ impl<'a, P: Platform> Session<'a, P> {
         Ok(opened)
     }
 
+    #[cfg(feature = "typed")]
+    pub(crate) const fn node(&self) -> crate::Node<'a, P> {
+        crate::Node::new(self.shared)
+    }
+
     pub(crate) const fn resume(shared: &'a Shared<'a, P>, id: SessionId, next: u32) -> Self {
         Self { shared, client: ResumableSession::resume(id, next) }
     }

@@ -79,6 +79,11 @@ impl<'a, P: Platform> Stream<'a, P> {
         Ok(stream)
     }
 
+    #[cfg(feature = "typed")]
+    pub(crate) const fn node(&self) -> crate::Node<'a, P> {
+        crate::Node::new(self.shared)
+    }
+
     async fn find_route(&mut self) -> Result<(), Refused> {
         let shared = self.shared;
         let now = shared.now();

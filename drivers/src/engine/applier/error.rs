@@ -40,6 +40,14 @@ pub enum SaveError {
     Superseded,
     /// The node has stopped.
     Halted(Halt),
+    /// A typed state is longer than this many bytes, `BYTES` of its replica. Send commands that
+    /// make it shorter before the log is full, or install firmware with a higher number.
+    #[cfg(feature = "typed")]
+    StateTooLong(u64),
+    /// A typed state could not be restored from its own bytes, so the node keeps its log. Use no
+    /// attribute of `serde` that `postcard` lacks, such as `tag`, `untagged` or `flatten`.
+    #[cfg(feature = "typed")]
+    Undecodable,
 }
 
 /// The reason why a snapshot was not restored.
@@ -60,6 +68,25 @@ pub enum RestoreError {
 }
 
 impl SaveError {
+    /// Returns whether the state is too large, for the store or for the application itself.
+    #[cfg(any(feature = "service", feature = "typed"))]
+    pub(crate) const fn needs_smaller_state(self) -> bool {
+        match self {
+            Self::TooLarge(_) => true,
+            #[cfg(feature = "typed")]
+            Self::StateTooLong(_) => true,
+            _ => false,
+        }
+    }
+
+    /// Lets the node tell that it waits for a smaller state, if the application has found that.
+    #[cfg(feature = "typed")]
+    pub(crate) fn note(self, common: &crate::engine::Common<'_>) {
+        if self.needs_smaller_state() {
+            common.snapshot_fault.note_too_large();
+        }
+    }
+
     /// Returns an error for the application, unless a newer snapshot takes care of the state.
     pub(crate) const fn or_superseded(self) -> Result<(), UpdateError> {
         match self {
@@ -106,6 +133,15 @@ impl fmt::Display for SaveError {
             Self::TooLarge(limit) => write!(f, "the snapshot is larger than the {limit} bytes that the store takes"),
             Self::Superseded => f.write_str("a snapshot from the leader has replaced this one; ask for the next step"),
             Self::Halted(halt) => halt.fmt(f),
+            #[cfg(feature = "typed")]
+            Self::StateTooLong(limit) => {
+                write!(f, "the state has more than {limit} bytes; let it shrink, or raise BYTES of the replica")
+            }
+            #[cfg(feature = "typed")]
+            Self::Undecodable => f.write_str(
+                "the state cannot be decoded again; use no attribute of serde that postcard lacks, such as tag, \
+                 untagged, flatten or skip_serializing_if",
+            ),
         }
     }
 }

@@ -43,7 +43,7 @@ impl<A: Application> Replica for A {
 
     fn save(&self) -> Vec<u8> {
         let mut state = Vec::new();
-        block_on(Application::save(self, &mut state)).expect("a vector takes every state");
+        block_on(Application::save(self, &mut state)).unwrap_or_else(|error| panic!("{error}"));
         state
     }
 

@@ -1,0 +1,86 @@
+//! A state and commands as types of your own, which `serde` and `postcard` turn into bytes.
+//!
+//! Implement [`TypedState`] once, and put the state into the replica that suits your program:
+//!
+//! | it runs | in a | which sends commands with |
+//! |---|---|---|
+//! | on an executor, such as Embassy | [`SharedReplica`] | `propose` and `send` |
+//! | in a main loop | [`Replica`] | `submit` |
+//! | in a `Service` or a `testing::Cluster` | [`Replica`] | their `propose_typed` |
+//!
+//! # Testing
+//!
+//! Keep the state in a library crate without your HAL, so that `cargo test` can build it. Add
+//! `quoring` with the feature `testing` to its `[dev-dependencies]`. This test cuts the power:
+//!
+//! ```
+//! use quoring::testing::Cluster;
+//! use quoring::typed::{Replica, TypedState};
+//! use serde::{Deserialize, Serialize};
+//!
+//! #[derive(Clone, Serialize, Deserialize)]
+//! struct Tank { litres: u32 }
+//!
+//! #[derive(Serialize, Deserialize)]
+//! enum Command { Add(u16), Drain }
+//!
+//! impl TypedState for Tank {
+//!     type Command = Command;
+//!     type Reply = u32;
+//!
+//!     fn apply(&mut self, command: Command) -> u32 {
+//!         self.litres = match command {
+//!             Command::Add(litres) => self.litres.saturating_add(litres.into()),
+//!             Command::Drain => 0,
+//!         };
+//!         self.litres
+//!     }
+//! }
+//!
+//! let tank = Replica::<Tank, 16>::new(Tank { litres: 0 });
+//! let cluster = Cluster::<3>::new(tank.clone());
+//! assert_eq!(cluster.propose_typed(&Command::Add(5)), 5);
+//! cluster.kill(cluster.leader());
+//! assert_eq!(cluster.propose_typed(&Command::Add(3)), 8);
+//! (0..3).for_each(|node| cluster.restart(node)); // all lose power, and start from their flash
+//! assert_eq!(cluster.state().litres, 8);
+//!
+//! // The crate `quoring-sim`, in the folder `host-sim`, adds random faults for each seed.
+//! quoring_sim::check_typed(tank, |random| Command::Add(random as u16), 1..=2);
+//! ```
+//!
+//! # Sizes
+//!
+//! The number after the state, `BYTES`, is the most that the encoded state or a command takes. A
+//! `u8` or a `bool` takes one byte, a `u16` up to three, a `u32` up to five, an `f32` four, and a
+//! variant or a length one more. For a list or a text, take `heapless` with its feature `serde`.
+//!
+//! - A longer command is not sent, and a reply of more than 32 bytes is not delivered: see
+//!   [`Error`].
+//! - A longer state is not saved. The node reports that and goes on, until its log is full. Send
+//!   commands that shrink the state, or install firmware with a higher `BYTES`.
+//!
+//! # New firmware
+//!
+//! Add variants only at the end of an enum, and fields only at the end of the outermost struct.
+//! [Snapshots](crate::guide::snapshots#a-typed-state) has the steps for an update node by node.
+//!
+//! Bytes that are no command are refused before they reach the log. That check takes the place of
+//! `Config::admit`. A node that finds a command of newer firmware in its log never skips it, but
+//! halts with [`Halt::UnknownCommand`](crate::Halt::UnknownCommand).
+
+mod command;
+#[cfg(feature = "digests")]
+mod digest;
+mod error;
+#[cfg(any(feature = "service", feature = "testing"))]
+mod host;
+mod replica;
+mod shared;
+mod snapshot;
+mod state;
+
+pub use self::error::Error;
+pub use self::replica::Replica;
+pub use self::shared::SharedReplica;
+pub use self::state::TypedState;

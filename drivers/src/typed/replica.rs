@@ -1,0 +1,224 @@
+//! A typed state that has one owner: a main loop, a service or a test.
+
+use core::fmt;
+use core::ops::Deref;
+use core::task::Poll;
+
+use super::snapshot::StateBytes;
+use super::{Error, TypedState, command};
+#[cfg(feature = "digests")]
+use crate::DigestWriter;
+#[cfg(feature = "time")]
+use crate::Timestamp;
+use crate::plain::{Link, PlainEntry, PlainNode, PolledStore, Request, SnapshotContext, StateMachine, StateRefused};
+use crate::{Admit, Application, Clock, CommandContext, Duration, LogIndex, Response};
+use crate::{RestoreError, SaveError, StateReader, StateWriter};
+
+/// One node's copy of the state `S`, for a main loop, a `Service` or a test. The state and each
+/// command take at most `BYTES` bytes.
+///
+/// It shows the fields of `S`, which may be behind. Only commands change them.
+///
+/// ```
+/// use core::task::Poll;
+/// use quoring::plain::{Link, PlainNode, PolledStore, Uptime};
+/// use quoring::typed::Replica;
+/// # #[derive(serde::Serialize, serde::Deserialize)] struct Tank { litres: u32 }
+/// # #[derive(serde::Serialize, serde::Deserialize)] enum Command { Add(u32) }
+/// # impl quoring::typed::TypedState for Tank {
+/// #     type Command = Command;
+/// #     type Reply = u32;
+/// #     fn apply(&mut self, Command::Add(more): Command) -> u32 { self.litres += more; self.litres }
+/// # }
+///
+/// fn run(mut node: PlainNode<'_, impl PolledStore, impl Link, Uptime>) {
+///     let mut tank = Replica::<Tank, 16>::new(Tank { litres: 0 });
+///     let mut request = tank.submit(&mut node, &Command::Add(5)).ok();
+///     while node.halted().is_none() {
+///         if let Err(error) = node.poll(&mut tank) { board::log(error); }
+///         board::set_valve((tank.litres < 100).into());
+///         if let Some(Poll::Ready(reply)) = request.map(|request| tank.result(&mut node, request)) {
+///             request = None;
+///             match reply {
+///                 Ok(litres) => board::log(litres),
+///                 Err(error) => board::log(error),
+///             }
+///         }
+///     }
+/// }
+/// ```
+///
+/// A type of your own that wraps a replica must pass on all methods of its traits.
+#[derive(Clone)]
+pub struct Replica<S, const BYTES: usize> {
+    state: S,
+    /// The snapshot that a plain node is copying.
+    snapshot: StateBytes<BYTES>,
+    /// The outcome of encoding it.
+    encoded: Result<(), SaveError>,
+}
+
+impl<S: TypedState, const BYTES: usize> Replica<S, BYTES> {
+    /// Creates the copy from the initial state, which is the same on all nodes and at each start.
+    pub const fn new(state: S) -> Self {
+        Self { state, snapshot: StateBytes::new(), encoded: Ok(()) }
+    }
+
+    /// Sends a command, as [`PlainNode::submit`] does. Ask for its [`result`](Self::result), or let
+    /// the node [`forget`](PlainNode::forget) it.
+    ///
+    /// # Errors
+    /// The command has no effect.
+    pub fn submit(
+        &self,
+        node: &mut PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
+        command: &S::Command,
+    ) -> Result<Request, Error> {
+        #[cfg(feature = "versions")]
+        command::check_version::<S>(command, node.command_version())?;
+        Ok(node.submit(&Self::encode(command)?)?)
+    }
+
+    /// Sends a command that expires, as [`PlainNode::submit_within`] does.
+    ///
+    /// # Errors
+    /// The command has no effect.
+    pub fn submit_within(
+        &self,
+        node: &mut PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
+        command: &S::Command,
+        within: Duration,
+    ) -> Result<Request, Error> {
+        #[cfg(feature = "versions")]
+        command::check_version::<S>(command, node.command_version())?;
+        Ok(node.submit_within(&Self::encode(command)?, within)?)
+    }
+
+    /// Returns the reply to a command, which then ends.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub fn result(
+        &self,
+        node: &mut PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
+        request: Request,
+    ) -> Poll<Result<S::Reply, Error>> {
+        node.result(request).map(|result| Self::decode_reply(&result.map_err(Error::of_request)?))
+    }
+
+    /// Returns the bytes of a command, for a method that takes bytes. Its version is not checked.
+    ///
+    /// # Errors
+    /// [`Error::CommandTooLong`] and [`Error::UnknownCommand`].
+    pub fn encode(command: &S::Command) -> Result<heapless::Vec<u8, BYTES>, Error> {
+        command::encode::<S, BYTES>(command)
+    }
+
+    /// Returns the reply in the response of such a method.
+    ///
+    /// # Errors
+    /// [`Error::ReplyTooLong`] and [`Error::UnknownReply`].
+    pub fn decode_reply(response: &Response) -> Result<S::Reply, Error> {
+        command::decode_reply::<S>(response)
+    }
+}
+
+impl<S: TypedState, const BYTES: usize> StateMachine for Replica<S, BYTES> {
+    fn apply(&mut self, entry: &PlainEntry<'_>) -> Response {
+        command::apply(&mut self.state, entry.command(), entry.context())
+    }
+
+    fn known_commands(&self) -> Option<Admit> {
+        Some(command::admit::<S>)
+    }
+
+    fn begin_save(&mut self, _: &SnapshotContext) {
+        self.encoded = self.snapshot.encode(&self.state);
+    }
+
+    fn check_save(&self) -> Result<(), SaveError> {
+        self.encoded
+    }
+
+    fn save(&self, offset: usize, piece: &mut [u8]) -> usize {
+        crate::plain::copy(self.snapshot.as_slice().get(offset..).unwrap_or_default(), piece)
+    }
+
+    fn restore(&mut self, offset: usize, piece: &[u8]) -> Result<(), StateRefused> {
+        if offset == 0 {
+            self.snapshot.clear();
+        }
+        if piece.is_empty() { self.snapshot.restore(&mut self.state) } else { self.snapshot.append(piece) }
+    }
+
+    #[cfg(feature = "time")]
+    fn next_deadline(&self) -> Option<Timestamp> {
+        self.state.next_deadline()
+    }
+
+    #[cfg(feature = "time")]
+    fn handle_deadline(&mut self, now: Timestamp) {
+        self.state.handle_deadline(now);
+    }
+
+    #[cfg(feature = "digests")]
+    fn digest(&self, digest: &mut DigestWriter) {
+        super::digest::add(&self.state, digest);
+    }
+}
+
+impl<S: TypedState, const BYTES: usize> Application for Replica<S, BYTES> {
+    fn apply(&mut self, command: &[u8]) -> Response {
+        self.apply_with_context(command, CommandContext::new(LogIndex(0)))
+    }
+
+    fn apply_with_context(&mut self, command: &[u8], context: CommandContext) -> Response {
+        command::apply(&mut self.state, command, context)
+    }
+
+    fn known_commands(&self) -> Option<Admit> {
+        Some(command::admit::<S>)
+    }
+
+    async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
+        let mut bytes = StateBytes::<BYTES>::new();
+        bytes.encode(&self.state)?;
+        snapshot.write(bytes.as_slice()).await
+    }
+
+    async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError> {
+        self.snapshot.clear();
+        self.snapshot.read(snapshot).await?;
+        self.snapshot.restore(&mut self.state).map_err(|_| RestoreError::Refused)
+    }
+
+    #[cfg(feature = "time")]
+    fn next_deadline(&self) -> Option<Timestamp> {
+        self.state.next_deadline()
+    }
+
+    #[cfg(feature = "time")]
+    fn handle_deadline(&mut self, now: Timestamp) {
+        self.state.handle_deadline(now);
+    }
+
+    #[cfg(feature = "digests")]
+    async fn digest(&self, digest: &mut DigestWriter) -> Result<(), SaveError> {
+        super::digest::add(&self.state, digest);
+        Ok(())
+    }
+}
+
+impl<S, const BYTES: usize> Deref for Replica<S, BYTES> {
+    type Target = S;
+
+    fn deref(&self) -> &S {
+        &self.state
+    }
+}
+
+impl<S: fmt::Debug, const BYTES: usize> fmt::Debug for Replica<S, BYTES> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.state.fmt(f)
+    }
+}

@@ -1,0 +1,171 @@
+//! A typed state that the tasks of an executor share.
+
+use core::cell::RefCell;
+use core::fmt;
+
+use embassy_sync::blocking_mutex::Mutex;
+
+use super::snapshot::StateBytes;
+use super::{Error, TypedState, command};
+#[cfg(feature = "digests")]
+use crate::DigestWriter;
+#[cfg(feature = "time")]
+use crate::Timestamp;
+use crate::mutex::RawMutex;
+use crate::{Admit, Application, CommandContext, Committed, Halt, Instant, LogIndex, Node, Platform, Response};
+use crate::{RestoreError, SaveError, Session, StateReader, StateWriter, Stream, UpdateError};
+
+/// One node's copy of the state `S`, which the tasks of an executor share. The state and each
+/// command take at most `BYTES` bytes. The [front page](crate) has a program with one.
+///
+/// The [mutex](crate::mutex) `M` is never held across an `.await`. With `ThreadModeRawMutex` or
+/// `CriticalSectionRawMutex`, the replica can be a `static`. The latter holds up interrupts while
+/// the state is read, changed or encoded.
+pub struct SharedReplica<M: RawMutex, S, const BYTES: usize>(Mutex<M, RefCell<S>>);
+
+impl<M: RawMutex, S: TypedState, const BYTES: usize> SharedReplica<M, S, BYTES> {
+    /// Creates the copy from the initial state, which is the same on all nodes and at each start.
+    pub const fn new(state: S) -> Self {
+        Self(Mutex::new(RefCell::new(state)))
+    }
+
+    /// Keeps the state up to date until the node halts, and returns the reason. Run it in a task.
+    ///
+    /// `updated` sees the state whenever it may have changed. After a start, it sees old values
+    /// until the node has caught up. `report` gets the errors after which the node goes on.
+    pub async fn follow<P: Platform>(
+        &self,
+        mut committed: Committed<'_, P>,
+        mut updated: impl FnMut(&S),
+        mut report: impl FnMut(UpdateError),
+    ) -> Halt {
+        let mut application = self;
+        loop {
+            match committed.update(&mut application).await {
+                Ok(()) => self.read_local(&mut updated),
+                Err(UpdateError::Halted(halt)) => return halt,
+                Err(error) => report(error),
+            }
+        }
+    }
+
+    /// Sends a command from any node, and returns its reply. It takes effect once, even if the
+    /// leader dies. Without a majority, it waits.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn propose<P: Platform>(
+        &self,
+        session: &mut Session<'_, P>,
+        command: &S::Command,
+    ) -> Result<S::Reply, Error> {
+        let bytes = Self::encode(session.node(), command)?;
+        command::decode_reply::<S>(&session.propose(&bytes).await?)
+    }
+
+    /// Sends a command that a leader accepts before the `deadline` on this node's clock, or never.
+    ///
+    /// # Errors
+    /// See [`Error`] and [`Session::propose_before`].
+    pub async fn propose_before<P: Platform>(
+        &self,
+        session: &mut Session<'_, P>,
+        command: &S::Command,
+        deadline: Instant,
+    ) -> Result<S::Reply, Error> {
+        let bytes = Self::encode(session.node(), command)?;
+        command::decode_reply::<S>(&session.propose_before(&bytes, deadline).await?)
+    }
+
+    /// Sends a command in a stream as soon as there is space. It returns a future for the reply,
+    /// which you may await later or drop. If you keep them all, `send` waits forever.
+    ///
+    /// # Errors
+    /// The command has no effect. Unless the error is [`Error::Closed`], the stream stays open.
+    pub async fn send<'a, P: Platform>(
+        &self,
+        stream: &mut Stream<'a, P>,
+        command: &S::Command,
+    ) -> Result<impl Future<Output = Result<S::Reply, Error>> + use<'a, M, S, P, BYTES>, Error> {
+        let bytes = Self::encode(stream.node(), command)?;
+        let sent = stream.send(&bytes).await.map_err(Error::Closed)?;
+        Ok(async move { command::decode_reply::<S>(&sent.await.map_err(Error::Lost)?) })
+    }
+
+    /// Calls `look` with a state that has every command which was committed before this call.
+    ///
+    /// # Errors
+    /// Those of [`Node::read`]: no leader is known, or the node has halted.
+    pub async fn read<P: Platform, T>(&self, node: Node<'_, P>, look: impl FnOnce(&S) -> T) -> Result<T, Error> {
+        node.read().await?;
+        Ok(self.read_local(look))
+    }
+
+    /// Calls `look` at once with the state of this node, which may be behind.
+    ///
+    /// # Panics
+    /// It is called from `apply`, which has the state already.
+    pub fn read_local<T>(&self, look: impl FnOnce(&S) -> T) -> T {
+        self.0.lock(|state| look(&state.borrow()))
+    }
+
+    fn change<T>(&self, change: impl FnOnce(&mut S) -> T) -> T {
+        self.0.lock(|state| change(&mut state.borrow_mut()))
+    }
+
+    #[cfg_attr(not(feature = "versions"), expect(unused_variables))]
+    fn encode<P: Platform>(node: Node<'_, P>, command: &S::Command) -> Result<heapless::Vec<u8, BYTES>, Error> {
+        #[cfg(feature = "versions")]
+        command::check_version::<S>(command, node.command_version())?;
+        command::encode::<S, BYTES>(command)
+    }
+}
+
+/// For a loop of your own around [`Committed::update`], in place of `follow`.
+impl<M: RawMutex, S: TypedState, const BYTES: usize> Application for &SharedReplica<M, S, BYTES> {
+    fn apply(&mut self, command: &[u8]) -> Response {
+        self.apply_with_context(command, CommandContext::new(LogIndex(0)))
+    }
+
+    fn apply_with_context(&mut self, command: &[u8], context: CommandContext) -> Response {
+        self.change(|state| command::apply(state, command, context))
+    }
+
+    fn known_commands(&self) -> Option<Admit> {
+        Some(command::admit::<S>)
+    }
+
+    async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
+        let mut bytes = StateBytes::<BYTES>::new();
+        self.read_local(|state| bytes.encode(state))?;
+        snapshot.write(bytes.as_slice()).await
+    }
+
+    async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError> {
+        let mut bytes = StateBytes::<BYTES>::new();
+        bytes.read(snapshot).await?;
+        self.change(|state| bytes.restore(state)).map_err(|_| RestoreError::Refused)
+    }
+
+    #[cfg(feature = "time")]
+    fn next_deadline(&self) -> Option<Timestamp> {
+        self.read_local(S::next_deadline)
+    }
+
+    #[cfg(feature = "time")]
+    fn handle_deadline(&mut self, now: Timestamp) {
+        self.change(|state| state.handle_deadline(now));
+    }
+
+    #[cfg(feature = "digests")]
+    async fn digest(&self, digest: &mut DigestWriter) -> Result<(), SaveError> {
+        self.read_local(|state| super::digest::add(state, digest));
+        Ok(())
+    }
+}
+
+impl<M: RawMutex, S: TypedState + fmt::Debug, const BYTES: usize> fmt::Debug for SharedReplica<M, S, BYTES> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.read_local(|state| state.fmt(f))
+    }
+}
