@@ -9,7 +9,7 @@ use std::{array, fmt};
 
 use embassy_futures::block_on;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
-use quoring_core::{ClusterId, Config, Duration, NodeId, NodeSet, Response, Role};
+use quoring_core::{ClusterId, Config, Duration, Instant, NodeId, NodeSet, Response, Role};
 use quoring_flash_log::mock::MockFlash;
 use quoring_flash_log::{Layout, Medium, Owner, PagedLog};
 
@@ -269,6 +269,11 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
     /// Runs a client until it ends, and returns its result.
     pub fn run<T>(&self, client: impl Future<Output = T>) -> T {
         self.executor.run(client)
+    }
+
+    /// Returns the virtual time, which the clocks of all nodes show.
+    pub fn now(&self) -> Instant {
+        self.executor.now()
     }
 
     /// Lets virtual time pass.

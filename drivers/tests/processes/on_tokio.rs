@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use quoring::clock::{OnBoard, system::SystemClock};
 use quoring::service::{Service, ServiceConfig};
 use quoring::store::file::{FileLog, FileSize};
+use quoring::typed::{self, Replica, TypedState};
 use quoring::{Application, ByteState, Lost, Response, RestoreError, SaveError, StateReader, StateWriter, Wait};
 use quoring::{Clock, LogStore};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
@@ -50,6 +51,33 @@ async fn commands_of_many_tasks_take_effect_once_also_after_their_session_has_en
     }
     assert_eq!(service.propose(b"add").await, Ok([101].into()));
     assert_eq!(service.read(|counter| counter.bytes).await.unwrap(), [101]);
+}
+
+#[derive(serde::Serialize, serde::Deserialize)]
+struct Sum(u32);
+
+impl TypedState for Sum {
+    type Command = u32;
+    type Reply = u32;
+
+    fn apply(&mut self, more: u32) -> u32 {
+        self.0 += more;
+        self.0
+    }
+
+    fn version_of(more: &u32) -> u8 {
+        (*more == 0).into()
+    }
+}
+
+#[tokio::test]
+async fn a_typed_state_gets_only_the_commands_that_it_knows() {
+    let [settings] = settings("typed");
+    let service = Service::start(settings, Replica::<_, 8>::new(Sum(1))).await.unwrap();
+    assert_eq!(service.propose_typed(&300).await, Ok(301));
+    assert_eq!(service.propose_typed(&0).await, Err(typed::Error::CommandTooNew { version: 1 }));
+    assert_eq!(service.propose(&[1, 2]).await.map_err(typed::Error::from), Err(typed::Error::UnknownCommand));
+    assert_eq!(service.read(|sum| sum.0).await.unwrap(), 301);
 }
 
 /// Sends `None` when the job that owns it is dropped.

@@ -5,8 +5,9 @@ use std::panic::{UnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
+use quoring::typed::{Replica, TypedState};
 use quoring::{Application, CommandContext, Response, RestoreError, SaveError, StateReader, StateWriter, Timestamp};
-use quoring_sim::{check, check_update, check_with};
+use quoring_sim::{check, check_typed, check_update, check_with};
 
 use super::valve::Valve;
 
@@ -215,4 +216,28 @@ fn shared_state_is_named_as_the_cause_and_a_factory_avoids_it() {
     (0..20).for_each(|_| _ = cluster.propose(b"add"));
     cluster.restart(0);
     assert_eq!(cluster.state().0.load(Relaxed), 20);
+}
+
+/// Its snapshots lack a field on which the replies depend.
+#[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
+struct Forgetful {
+    last: u8,
+    #[serde(skip)]
+    count: u32,
+}
+
+impl TypedState for Forgetful {
+    type Command = u8;
+    type Reply = u32;
+
+    fn apply(&mut self, value: u8) -> u32 {
+        (self.last, self.count) = (value, self.count + 1);
+        self.count
+    }
+}
+
+#[test]
+#[should_panic(expected = "responded to the command")]
+fn a_field_that_a_typed_state_skips_is_found() {
+    check_typed(Replica::<_, 4>::new(Forgetful::default()), |random| random as u8, 1..=20);
 }

@@ -85,10 +85,10 @@ fn update<const CAREFUL: bool>(node: Member, commands: u32) -> Board<Tank<CAREFU
     board
 }
 
-/// Replaces an old board while the others go on, so that it gets the snapshot of the leader.
+/// Replaces an old board while the others fill their logs, so that it gets the leader's snapshot.
 fn replace(old: OldBoard, mut go_on: impl FnMut()) -> OldBoard {
     old.node.erase();
-    (0..10).for_each(|_| go_on());
+    (0..300).for_each(|_| go_on());
     let blank = old.restart();
     sleep(SOON);
     blank
@@ -102,12 +102,12 @@ fn a_new_field_and_a_new_command_arrive_node_by_node() {
         assert_eq!(second.propose(&Command::Drain), Err(Error::CommandTooNew { version: 1 }));
         first.node.hand_over(second.node);
         let third = replace(third, || _ = second.propose(&Command::Add(1)).unwrap());
-        assert_eq!(third.propose(&OldCommand::Add(1)), Ok(211), "an old board has restored a new snapshot");
+        assert_eq!(third.propose(&OldCommand::Add(1)), Ok(501), "an old board has restored a new snapshot");
         let differs = |event: &Event| matches!(event, Event::StateDiffers { .. });
         assert!(!second.node.events().iter().any(differs));
 
         let first = update::<true>(first.node, 0);
-        assert_eq!(first.propose(&Command::Add(1)), Ok(212));
+        assert_eq!(first.propose(&Command::Add(1)), Ok(502));
         let third = update::<true>(third.node, 0);
         assert_eq!(third.propose(&Command::Drain), Ok(0));
         assert_eq!(first.propose(&Command::Add(7)), Ok(7));
@@ -148,7 +148,7 @@ fn an_old_board_halts_at_a_command_that_it_does_not_know_and_applies_it_when_it_
 fn an_old_board_refuses_a_snapshot_whose_new_field_is_in_use() {
     on_both_front_ends(|| {
         // With no litres, the new field lies within the bytes of the old board, and else behind.
-        for litres in [0, 100] {
+        for litres in [0, 1] {
             let (_, [first, second, old]) = start::<_, 2>(&OLD);
             let [first, _] = [first, second].map(|board| update::<false>(board.node, 0));
             let blank = replace(old, || _ = first.propose(&Command::Add(litres)).unwrap());
