@@ -18,6 +18,7 @@ foreach(quoring_family F1 F4 G0 G4 H7 L4)
   target_compile_definitions(quoring::${quoring_port} INTERFACE QUORING_STM32${quoring_family})
 endforeach()
 
+quoring_add_sources(controller controller *.c)
 quoring_add_sources(task common *.c)
 quoring_add_sources(freertos freertos *.c)
 target_link_libraries(quoring::freertos INTERFACE quoring::task)
