@@ -8,9 +8,7 @@ enum {
     DRIVE_ID = 0x202,        /* holder: one bit for each pump that runs */
     KEY_ID = 0x301,          /* panel: see KEY_... */
     STATUS_ID = 0x310,       /* leader, plus its id: see STATUS_... */
-    CLUSTER_ID = 0x320,      /* each board with a log, plus its id: its `cluster`, in four bytes */
-    SERIAL_ID = 0x32F,       /* panel: the serial number of the machine, in four bytes */
-    HEALTH_ID = 0x330        /* each board, plus its id: its health, for `quoring watch` */
+    HEALTH_ID = 0x330        /* for `quoring watch`. The service has those from 0x320 to 0x33F */
 };
 
 /* The keys of the panel. SWAP exchanges the duty pump and the standby pump. */

@@ -34,5 +34,5 @@ uint8_t qctl_held_button(void)
     buttons->follows_release = before == KNOWN;
     buttons->level = sample;
     buttons->level_us = buttons->sample_us;
-    return was_held && sample == KNOWN ? before & ~KNOWN : 0;
+    return was_held && sample == KNOWN ? (uint8_t)(before - KNOWN) : 0;
 }
