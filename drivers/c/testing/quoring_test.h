@@ -1,7 +1,8 @@
 /* A test rig for your computer: it runs your `apply` and your control loop on virtual boards, in
  * virtual time, with faults that follow from a seed. See the page c-testing.md of the manual.
  *
- * Compile the files rig*.c of this folder with your test. Use one rig at a time, from one thread.
+ * In CMake, link quoring::rig. Otherwise, compile rig*.c and controllers.c of this folder and the
+ * sources of the controller with your test. Use one rig at a time, from one thread.
  *
  * The rig avoids the known limits, and each erase blocks its board. Reads and writes take no time,
  * so it cannot show that a start outlasts your watchdog. Three checks can miss a fault:
@@ -26,44 +27,50 @@ typedef struct quoring_rig quoring_rig_t;
 
 enum { QUORING_OLD_FIRMWARE, QUORING_NEW_FIRMWARE }; /* all boards begin with the old one */
 
-/* Set it to zeros first. Only `size`, `nodes` and `boot` are required. No callback may wait. */
+/* Set it to zeros first. Only `size`, `nodes` and `boot` are required. No callback may wait.
+ * A test of controllers leaves out the fields that are marked "own loop". */
 typedef struct {
     size_t size;         /* sizeof(quoring_rig_config_t) */
     uint64_t seed;       /* the same seed gives the same run */
     uint8_t nodes;       /* the number of boards, 1 to 8, with the witness */
     quoring_can_t can;   /* your settings without the callbacks; `bit_rate` 0 for datagrams */
     uint32_t erase_us;   /* for which an erase blocks its board; 0 for 20 ms */
-    uint32_t cycle_us;   /* the longest time between two calls of `step`; 0 for 10 ms */
+    uint32_t cycle_us;   /* own loop: the longest time between two calls of `step`; 0 for 10 ms */
     uint32_t operate_us; /* the mean time between two calls of `operate`; 0 for 200 ms */
     void *context;       /* passed to the callbacks */
 
     /* Runs at each power-on, and fills in `app` and your settings. `config` already has `size`,
-     * `id`, `nodes`, a clock and the sizes of a usual flash. Afterwards, the rig puts in its own
-     * clock, flash and link. After quoring_add_witness(), it starts that board as the witness,
-     * which gets none of the other callbacks. */
+     * `nodes`, a clock, the sizes of a usual flash, and an `id` that must stay. Afterwards, the rig
+     * puts in its own clock, flash, links, `chip_id` and `random`, and a small `snapshot_after` in
+     * the place of 0. After quoring_add_witness(), it starts that board as the witness, which gets
+     * none of the other callbacks. */
     void (*boot)(void *context, uint8_t id, uint8_t firmware, quoring_config_t *config);
     /* Runs after each quoring_start(), before the first poll. */
     void (*started)(void *context, uint8_t id, quoring_t *node);
-    /* Runs one cycle of your control loop, after each poll. Returns until when this board drives
-     * the shared output, by its own clock; 0 for not at all. */
+    /* Own loop: runs one cycle of it, after each poll. Returns until when this board drives the
+     * shared output, by its own clock; 0 for not at all. */
     uint64_t (*step)(void *context, uint8_t id, quoring_t *node, uint64_t now_us);
     /* Acts as the operator of the machine on some board: presses a button, or submits a command. */
     void (*operate)(void *context, uint8_t id, quoring_t *node, uint32_t random);
-    /* Takes a frame on CAN that is not the cluster's, as the listener of a port does. A board that
-     * erases or hangs misses it. */
+    /* Own loop: takes a frame on CAN that is not the cluster's, as the listener of a port does. */
     void (*hear)(void *context, uint8_t id, const quoring_can_frame_t *frame, uint8_t flags);
-    /* For firmware that waits for something before it starts its node. After a power-on, it runs in
-     * each cycle until it returns true, and `boot` follows. Meanwhile, `hear` runs, too. */
+    /* Own loop: for firmware that waits for something before it starts its node. After a power-on,
+     * it runs in each cycle until it returns true, and `boot` follows. Meanwhile, `hear` runs. */
     bool (*is_ready)(void *context, uint8_t id, uint64_t now_us);
 
-    /* For a second link, fill in one of these as you did `can`. Other devices and your own frames
-     * are only on the first link. With a key, CAN has short tags unless RS-485 is beside it. */
+    /* For a second link, fill in one of these as you did `can`. With a key, CAN has short tags
+     * unless RS-485 is beside it. */
     quoring_can_t second_can;
     quoring_rs485_t second_rs485;
     bool is_second_link_new; /* the old firmware has only the first link */
     /* Or the usual delay of a gateway or modem, which keeps the order and can fall behind. With a
      * key, the nodes get it as their first link, so that CAN has short tags. */
     uint64_t second_gateway_us;
+
+    /* A board that halts or does not start fails the run, unless this is set. */
+    bool goes_on_after_halt;
+    /* Own loop: does for `second_can` what `hear` does. */
+    void (*hear_second)(void *context, uint8_t id, const quoring_can_frame_t *frame, uint8_t flags);
 } quoring_rig_config_t;
 
 enum {
@@ -88,15 +95,21 @@ enum {
     QUORING_FAULT_FIELD = 16383    /* all of the above */
 };
 
-/* Returns a rig whose boards are switched on by the first run, which also reports wrong settings.
- * The rig ends the program if memory runs out, or if a callback waits in a loop. */
-quoring_rig_t *quoring_rig_new(const quoring_rig_config_t *config);
+/* Returns a rig whose boards run the controller of quoring_controller.h with this `control`. The
+ * first run switches them on, and also reports wrong settings. The rig ends the program if memory
+ * runs out, or if a callback waits in a loop.
+ *
+ * `boot` only configures your product, and adds its inputs, outputs and service. `cluster` is 0
+ * unless it sets that. A board counts as driving while its pin is on, or while it holds the lease
+ * and an output has a byte that is not 0. */
+quoring_rig_t *quoring_rig_new_controllers(const quoring_rig_config_t *config, void (*control)(uint64_t now_us));
 
 /* Frees the rig and its sentence, and gives the named variables their first values back. */
 void quoring_rig_free(quoring_rig_t *rig);
 
-/* Names a static or global variable of your firmware, before the first run. Each board gets its own
- * copy, which each power-on resets to the present value. All boards share any other variable. */
+/* Names a static or global variable of your firmware, before the first run: the state, and each
+ * input, output and command. Each board gets its own copy, which each power-on resets to the present
+ * value. All boards share any other variable. */
 #define QUORING_RIG_VARIABLE(rig, variable) \
     quoring_rig_variable(rig, (void *)&(variable), sizeof(variable))
 void quoring_rig_variable(quoring_rig_t *rig, void *address, size_t size);
@@ -105,6 +118,10 @@ void quoring_rig_variable(quoring_rig_t *rig, void *address, size_t size);
  * Returns NULL, or a sentence with the seed and the likely cause. A rig stops at its first failure,
  * and returns that from then on. */
 const char *quoring_rig_run(quoring_rig_t *rig, uint64_t us, uint32_t faults);
+
+/* Holds QUORING_BEGIN or QUORING_ERASE on a board for 4 s, and runs for half a second after its
+ * release. The faults of the last run go on. Returns the same as quoring_rig_run(). */
+const char *quoring_rig_hold(quoring_rig_t *rig, uint8_t id, uint8_t button);
 
 /* Ends all faults, also yours, and checks without `operate` that the cluster works again. Then it
  * restarts all boards, and checks that no old command switches the output on again. For that, it
@@ -118,14 +135,10 @@ uint64_t quoring_rig_now_us(void);
  * erase does. */
 void quoring_rig_spend(uint64_t us);
 
-/* Restarts the board that runs now, after the present callback. Before that, the rig stops its node
- * and calls `repair`, unless that is NULL. It may erase or rescue the log, and returns the result. */
-typedef int quoring_rig_repair_t(void *memory, size_t size, const quoring_config_t *config);
-void quoring_rig_restart(quoring_rig_repair_t *repair);
-
 /* ---- Other devices, and your own frames, on CAN ------------------------------------------------
  * Each board and each device has three mailboxes, of which the cluster takes two at most. A frame
- * stays there until another controller acknowledges it, or until its sender restarts.
+ * stays there until another controller acknowledges it, or until its sender restarts. A board
+ * that erases or hangs misses the frames that are not the cluster's.
  *
  * The controllers count errors of sending and of receiving as ISO 11898-1 says. So the fault of one
  * can make the others error passive, or take them off the bus. They return by themselves. */
@@ -144,8 +157,11 @@ typedef struct {
  * boards. The functions for power, plug, hang, transceiver, receiver and faults take it, too. */
 uint8_t quoring_rig_add_device(quoring_rig_t *rig, const quoring_rig_device_t *device);
 
-/* Send a frame from the board or device that runs now, as the functions of the ports do. The second
- * one withdraws all frames of the sender if this one cannot arrive by `end_us`. */
+/* Does the same on bus 0, or on bus 1, which is `second_can`. */
+uint8_t quoring_rig_add_device_on(quoring_rig_t *rig, uint8_t bus, const quoring_rig_device_t *device);
+
+/* Send a frame from the device that runs now, or from a board on bus 0, as the functions of the ports
+ * do. The second one withdraws all frames of the sender if this one cannot arrive by `end_us`. */
 int quoring_rig_send(const quoring_can_frame_t *frame, uint8_t flags);
 int quoring_rig_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
 
@@ -176,12 +192,12 @@ uint64_t quoring_rig_time_us(const quoring_rig_t *rig);
 
 /* Returns the QUORING_FAULT_... bits that act on a board or a device now, also those that you have
  * caused. POWER means that it is off, BLANK that it has not got the log since it was replaced, and
- * FIRMWARE that it has the new one. DEVICE is never set. Let SENSOR fail the checks of your
- * firmware, because the rig does nothing else with it. */
+ * FIRMWARE that it has the new one. DEVICE is never set. SENSOR makes a controller unfit. In a loop
+ * of your own, let it fail your checks, because the rig does nothing else with it. */
 uint32_t quoring_rig_faults(const quoring_rig_t *rig, uint8_t id);
 
-/* Returns the node of a board; NULL if it is off or the witness. The named variables are that
- * board's until the next call of the rig. */
+/* Returns the node of a board; NULL if none has started there. The named variables, and those of
+ * the controller, are that board's until the next call of the rig. */
 quoring_t *quoring_rig_node(quoring_rig_t *rig, uint8_t id);
 
 /* Returns the id of the board that drives the output now, or QUORING_NO_NODE. */
@@ -191,6 +207,9 @@ uint8_t quoring_rig_driver(const quoring_rig_t *rig);
 void quoring_rig_power(quoring_rig_t *rig, uint8_t id, bool is_on, uint8_t firmware);
 
 void quoring_rig_plug(quoring_rig_t *rig, uint8_t id, bool is_in);
+
+/* Keeps these buttons of a controller down: QUORING_BEGIN, QUORING_ERASE, both, or 0 for none. */
+void quoring_rig_buttons(quoring_rig_t *rig, uint8_t id, uint8_t buttons);
 
 /* Stops or resumes the loop. The timers that end the output and withdraw frames run on. A restart
  * ends the hang, too. */
@@ -230,6 +249,18 @@ void quoring_rig_link(quoring_rig_t *rig, uint8_t link, uint8_t id, uint8_t faul
 
 /* Puts a blank board in the place of this one, and switches it on. */
 void quoring_rig_replace(quoring_rig_t *rig, uint8_t id);
+
+/* Takes a board out of the machine, with its flash. Its place then has a blank one that is off. */
+typedef struct quoring_rig_spare quoring_rig_spare_t;
+quoring_rig_spare_t *quoring_rig_take_out(quoring_rig_t *rig, uint8_t id);
+
+/* Puts that board in the place of this one, also in a later rig, and switches it on. This frees
+ * `spare`, and so does free(). */
+void quoring_rig_put_in(quoring_rig_t *rig, uint8_t id, quoring_rig_spare_t *spare);
+
+/* Lets the power of a board fail within its next write or erase, or with a `count` above 1 within a
+ * later one. The power comes back after up to four election timeouts. A `count` of 0 ends that. */
+void quoring_rig_cut_in_flash(quoring_rig_t *rig, uint8_t id, unsigned count);
 
 /* ---- The oracle --------------------------------------------------------------------------------
  * It knows all faults, and judges whether the output lease is held whenever it can be. A gap is a
@@ -272,6 +303,22 @@ typedef struct {
 /* Ends the oracle. A broken rule fails the rig only now, so that the figures cover the whole run.
  * quoring_rig_finish() begins with this call. */
 quoring_rig_verdict_t quoring_rig_verdict(quoring_rig_t *rig);
+
+/* ---- Firmware with a loop of its own -------------------------------------------------------------
+ * To test its update to the controller, pass its `step` to quoring_rig_new_controllers(). Then only
+ * the new firmware has the controller. */
+
+/* Returns a rig that starts and polls the nodes itself, and calls `step`. `cluster` is 1 unless
+ * `boot` sets it. A test that uses only this needs only the files rig*.c. */
+quoring_rig_t *quoring_rig_new(const quoring_rig_config_t *config);
+
+/* Does what quoring_rig_send_until() does, on bus 0 or 1. */
+int quoring_rig_send_on(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
+
+/* Restarts the board that runs now, after the present callback. Before that, the rig stops its node
+ * and calls `repair`, unless that is NULL. It may erase or rescue the log, and returns the result. */
+typedef int quoring_rig_repair_t(void *memory, size_t size, const quoring_config_t *config);
+void quoring_rig_restart(quoring_rig_repair_t *repair);
 
 #ifdef __cplusplus
 }

@@ -99,14 +99,14 @@ static board_t *one_of(quoring_rig_t *rig, uint8_t count, uint8_t id)
     return NULL;
 }
 
-static board_t *board_with(quoring_rig_t *rig, uint8_t id) { return one_of(rig, rig->config.nodes, id); }
+board_t *qrig_board_with(quoring_rig_t *rig, uint8_t id) { return one_of(rig, rig->config.nodes, id); }
 static board_t *station_with(quoring_rig_t *rig, uint8_t id) { return one_of(rig, rig->stations, id); }
 
 uint64_t quoring_rig_time_us(const quoring_rig_t *rig) { return rig->now; }
 
 quoring_t *quoring_rig_node(quoring_rig_t *rig, uint8_t id)
 {
-    board_t *board = board_with(rig, id);
+    board_t *board = qrig_board_with(rig, id);
     if (!board) return NULL;
     qrig_enter(board);
     /* The caller may make a request. */
@@ -170,7 +170,7 @@ void quoring_rig_sensor(quoring_rig_t *rig, uint8_t id, bool works)
 {
     uint64_t end = works ? 0 : NEVER;
     if (id == QUORING_NO_NODE) rig->sensor_end = end;
-    else if (board_with(rig, id)) rig->boards[id].sensor_end = end;
+    else if (qrig_board_with(rig, id)) rig->boards[id].sensor_end = end;
 }
 
 void quoring_rig_lag(quoring_rig_t *rig, uint64_t us)
@@ -193,14 +193,10 @@ void quoring_rig_link(quoring_rig_t *rig, uint8_t link, uint8_t id, uint8_t faul
     rig->wires[link].fault_end = NEVER;
 }
 
-void quoring_rig_replace(quoring_rig_t *rig, uint8_t id)
+void quoring_rig_cut_in_flash(quoring_rig_t *rig, uint8_t id, unsigned count)
 {
-    board_t *board = board_with(rig, id);
-    if (!board) return;
-    board->chip_size = 0;
-    board->is_replaced = true;
-    board->chip_id = qrig_random(rig, UINT32_MAX);
-    qrig_power_on(board);
+    board_t *board = qrig_board_with(rig, id);
+    if (board) board->changes_to_cut = count;
 }
 
 /* ---- Tools for all files --------------------------------------------------------------------- */

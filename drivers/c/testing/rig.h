@@ -73,23 +73,35 @@ struct wire {
     uint64_t contact_change;
 };
 
+/* The controller is reached only through these, so that the files rig*.c link without it. */
+typedef struct {
+    void (*open)(board_t *board);
+    void (*run_cycle)(board_t *board);
+    void (*hear[MAX_LINKS])(const quoring_can_frame_t *frame, uint8_t flags);
+    void (*waits_for)(char *text, size_t size);
+} controller_calls_t;
+
 /* A board, or a device that is no node. A device has no node, no flash and no output. */
 struct board {
     quoring_rig_t *rig;
     uint8_t id;
     bool is_on;
     quoring_rig_device_t device;
+    uint8_t bus; /* of a device; 0 for a board */
     uint8_t firmware;
     uint32_t chip_id;
     quoring_config_t config;
     quoring_app_t app; /* as `boot` has set it; that of `config` has the rig's callbacks */
     void (*on_deadline)(void *context, uint64_t time_us); /* as `boot` has set it, too */
-    void *memory; /* NULL until its node or witness starts */
+    void *memory; /* NULL until the firmware has called `boot` */
     size_t memory_size;
     quoring_t *node;
     quoring_witness_t *witness;
     qrig_chip_t chip; /* it has failed if the power of the board has, within this turn */
     size_t chip_size;
+    quoring_flash_t chip_form; /* as `boot` has set it, with the page of the id */
+    uint8_t buttons;
+    uint32_t used_cluster; /* that it had when it was taken out of a machine; 0 if it never was */
     port_t ports[MAX_LINKS];
     quoring_links_t links;
 
@@ -110,13 +122,17 @@ struct board {
     bool is_hung;
     bool is_replaced; /* and has not got the log yet */
     bool cuts_next_erase;
+    unsigned changes_to_cut; /* its power fails in that write or erase from now; 0 for none */
     uint8_t error_percent, receiver_error_percent;
     uint64_t power_back, plug_back, hang_end, errors_end; /* NEVER if the test decides */
     uint64_t receiver_end, sensor_end;                    /* these two faults act until then */
     uint32_t traced_faults;
 
+    bool has_failed_start; /* its firmware stands, but it still acknowledges frames */
     bool must_restart;
     quoring_rig_repair_t *repair;
+    bool may_be_rescued; /* it has restarted itself, and its node has not started since */
+    quoring_status_t before_restart;
 
     bool is_applying;
     bool has_restored;   /* with the callback `restore`, since its start */
@@ -144,6 +160,8 @@ typedef struct variable {
 
 struct quoring_rig {
     quoring_rig_config_t config;
+    const controller_calls_t *controller; /* or NULL */
+    void (*control)(uint64_t now_us);
     uint64_t now;
     uint64_t random;
     char failure[SENTENCE_BYTES];
@@ -168,6 +186,7 @@ struct quoring_rig {
     FILE *trace;      /* or NULL */
     uint32_t traced_faults;
 
+    uint32_t cluster; /* of the first board that has committed an entry, or 0 */
     entry_t *history; /* by index */
     size_t history_size;
     uint64_t last_command; /* its index */
@@ -178,6 +197,7 @@ static inline uint64_t earlier(uint64_t one, uint64_t other) { return one < othe
 static inline uint64_t later(uint64_t one, uint64_t other) { return one > other ? one : other; }
 static inline bool is_device(const board_t *station) { return station->id >= station->rig->config.nodes; }
 static inline bool holds_lease(const board_t *board) { return board->rig->now < board->lease_end; }
+static inline bool runs_node(const board_t *board) { return (board->node || board->witness) && !board->status.halt; }
 
 #if defined(__GNUC__)
 #define LIKE_PRINTF __attribute__((format(printf, 2, 3)))
@@ -188,6 +208,8 @@ static inline bool holds_lease(const board_t *board) { return board->rig->now < 
 /* rig.c */
 LIKE_PRINTF void qrig_fail(quoring_rig_t *rig, const char *format, ...);
 LIKE_PRINTF void qrig_trace(const quoring_rig_t *rig, const char *format, ...);
+/* Returns NULL, and fails the run, if the rig has no such board. */
+board_t *qrig_board_with(quoring_rig_t *rig, uint8_t id);
 uint32_t qrig_random(quoring_rig_t *rig, uint64_t limit);
 uint64_t qrig_timeout(const quoring_rig_t *rig);
 /* Lets time pass, and returns whether the rig has not failed. */
@@ -195,7 +217,16 @@ bool qrig_advance(quoring_rig_t *rig, uint64_t us);
 
 /* rig_board.c */
 bool qrig_is_witness(const board_t *board);
+bool qrig_has_controller(const board_t *board);
 quoring_status_t qrig_status(board_t *board);
+/* Starts the node in the memory of the board, and returns the result. */
+int qrig_start_node(board_t *board);
+/* Fails the run because a board has this `trouble`, unless the test has asked to go on. */
+void qrig_report_stop(board_t *board, const char *trouble, const char *cause);
+/* Looks at a board after the library or the firmware has run, and returns whether it goes on. */
+bool qrig_inspect(board_t *board);
+/* Takes until when a board drives, and when it wants its next turn. */
+void qrig_end_turn(board_t *board, uint64_t drive_end_clock, uint64_t next_clock);
 /* Lets a board take its next turn at once, as an interrupt does. A device keeps its cycle. */
 void qrig_wake(board_t *station);
 void qrig_power_on(board_t *board);
@@ -203,6 +234,10 @@ void qrig_power_off(board_t *board);
 uint64_t qrig_next_turn(const board_t *board);
 void qrig_take_turn(board_t *board);
 void qrig_operate(board_t *board);
+
+/* rig_spares.c */
+/* Returns whether a board still has the log of another machine. */
+bool qrig_is_foreign(const board_t *board);
 
 /* rig_device.c */
 void qrig_start_device(board_t *device);
@@ -221,6 +256,7 @@ void qrig_enter(board_t *board);
 board_t *qrig_entered(void);
 void qrig_reset_variables(quoring_rig_t *rig);
 void qrig_free_variables(quoring_rig_t *rig);
+bool qrig_is_named(const quoring_rig_t *rig, const void *address);
 void qrig_check_own_state(const board_t *board);
 
 /* rig_flash.c */

@@ -15,6 +15,12 @@ bool qrig_is_witness(const board_t *board)
     return board->config.additions.witness_code && board->config.additions.witness_id == board->id;
 }
 
+bool qrig_has_controller(const board_t *board)
+{
+    const quoring_rig_t *rig = board->rig;
+    return rig->controller && (!rig->config.step || board->firmware == QUORING_NEW_FIRMWARE);
+}
+
 quoring_status_t qrig_status(board_t *board)
 {
     quoring_status_t status = {.leader = QUORING_NO_NODE};
@@ -36,6 +42,7 @@ void qrig_power_off(board_t *board)
     board->is_hung = false;
     board->hang_end = NEVER;
     board->must_restart = false;
+    board->has_failed_start = false;
     board->memory = NULL;
     board->node = NULL;
     board->witness = NULL;
@@ -49,13 +56,31 @@ void qrig_power_off(board_t *board)
     board->power_back = NEVER;
 }
 
+void qrig_report_stop(board_t *board, const char *trouble, const char *cause)
+{
+    if (!board->rig->config.goes_on_after_halt) qrig_fail(board->rig, "board %u %s: %s.", board->id, trouble, cause);
+}
+
+/* The links of the rig find a board by its place, so it cannot play a board with another id. */
+static void check_place(const board_t *board)
+{
+    const quoring_config_t *config = &board->config;
+    if (config->id != board->id) {
+        qrig_fail(board->rig, "`boot` has changed `id` of board %u to %u. It must not change `id`, which the rig sets "
+                  "in the place of the jumpers.", board->id, config->id);
+    } else if (config->nodes <= board->id && !board->rig->config.goes_on_after_halt) {
+        qrig_fail(board->rig, "board %u does not start: `boot` has set `nodes` to %u, but the rig has %u `nodes`.",
+                  board->id, config->nodes, board->rig->config.nodes);
+    }
+}
+
 static int configure(board_t *board)
 {
     quoring_rig_t *rig = board->rig;
     quoring_config_t *config = &board->config;
     *config = (quoring_config_t){
         .size = sizeof *config,
-        .cluster = 1,
+        .cluster = qrig_has_controller(board) ? 0 : 1,
         .nodes = rig->config.nodes,
         .id = board->id,
         .now_us = qrig_read_clock,
@@ -63,7 +88,7 @@ static int configure(board_t *board)
         .flash = {.page_size = 2048, .word_size = 8, .log_pages = 8, .snapshot_pages = 1, .writes_in_order = true},
     };
     rig->config.boot(rig->config.context, board->id, board->firmware, config);
-    if (config->id != board->id) return QUORING_E_NODES;
+    check_place(board);
     config->now_us = qrig_read_clock;
     config->clock_context = board;
     config->chip_id = &board->chip_id;
@@ -75,39 +100,55 @@ static int configure(board_t *board)
     return qrig_connect_links(board);
 }
 
-static int start_witness(board_t *board)
+static void give_memory(board_t *board)
 {
-    board->memory_size = quoring_witness_memory(&board->config);
+    board->memory_size = (qrig_is_witness(board) ? quoring_witness_memory : quoring_memory)(&board->config);
     board->memory = qrig_resize(NULL, board->memory_size);
-    return quoring_witness_start(&board->witness, board->memory, board->memory_size, &board->config);
 }
 
-static int start_node(board_t *board)
+static void notice_rescue(board_t *board)
+{
+    const quoring_status_t *before = &board->before_restart;
+    bool is_rescued = board->may_be_rescued && qrig_status(board).term > before->term + TERMS_OF_A_RESCUE;
+    if (is_rescued) qrig_forget_history(board->rig, before->committed);
+    board->may_be_rescued = false;
+}
+
+int qrig_start_node(board_t *board)
 {
     const quoring_rig_config_t *test = &board->rig->config;
-    qrig_watch_app(board);
-    board->memory_size = quoring_memory(&board->config);
-    board->memory = qrig_resize(NULL, board->memory_size);
     int result = quoring_start(&board->node, board->memory, board->memory_size, &board->config);
     if (result != QUORING_OK) return result;
+    notice_rescue(board);
     qrig_check_own_state(board);
     qrig_check_first_state(board);
     if (test->started) test->started(test->context, board->id, board->node);
     return QUORING_OK;
 }
 
+static int start_firmware(board_t *board)
+{
+    if (qrig_is_witness(board)) return quoring_witness_start(&board->witness, board->memory, board->memory_size, &board->config);
+    qrig_watch_app(board);
+    if (!qrig_has_controller(board)) return qrig_start_node(board);
+    board->rig->controller->open(board);
+    return QUORING_OK;
+}
+
 static void start_if_ready(board_t *board)
 {
     const quoring_rig_config_t *test = &board->rig->config;
-    if (test->is_ready && !test->is_ready(test->context, board->id, qrig_read_clock(board))) {
+    bool asks = test->is_ready && !qrig_has_controller(board);
+    if (asks && !test->is_ready(test->context, board->id, qrig_read_clock(board))) {
         board->next_turn = board->rig->now + test->cycle_us;
         return;
     }
     int result = configure(board);
-    if (result == QUORING_OK) result = qrig_is_witness(board) ? start_witness(board) : start_node(board);
+    give_memory(board);
+    if (result == QUORING_OK) result = start_firmware(board);
     if (result == QUORING_OK) return;
-    qrig_fail(board->rig, "board %u does not start: %s.", board->id, quoring_text(result));
-    qrig_power_off(board);
+    qrig_report_stop(board, "does not start", quoring_text(result));
+    board->has_failed_start = true;
 }
 
 void qrig_power_on(board_t *board)
@@ -128,21 +169,21 @@ void qrig_power_on(board_t *board)
 void quoring_rig_restart(quoring_rig_repair_t *repair)
 {
     board_t *board = qrig_entered();
-    if (!board || !board->node) return;
+    if (!board || !board->memory || board->witness) return;
     board->must_restart = true;
     board->repair = repair;
+    board->may_be_rescued = board->node && !qrig_is_foreign(board);
+    board->before_restart = board->status;
 }
 
 static void restart(board_t *board)
 {
-    quoring_status_t before = qrig_status(board);
     int result = board->repair ? board->repair(board->memory, board->memory_size, &board->config) : QUORING_OK;
     bool has_lost_power = board->chip.has_failed;
     if (result != QUORING_OK && !has_lost_power) {
         qrig_fail(board->rig, "the repair of board %u has failed: %s.", board->id, quoring_text(result));
     }
     qrig_power_on(board);
-    if (qrig_status(board).term > before.term + TERMS_OF_A_RESCUE) qrig_forget_history(board->rig, before.committed);
     if (has_lost_power) qrig_cut_power(board);
 }
 
@@ -185,15 +226,14 @@ static void drive_until(board_t *board, uint64_t end_clock)
 
 uint64_t qrig_next_turn(const board_t *board)
 {
-    if (!board->is_on || board->is_hung) return NEVER;
+    if (!board->is_on || board->is_hung || board->has_failed_start) return NEVER;
     if (board->must_restart) return board->busy_end;
-    return later(earlier(board->next_turn, qrig_next_arrival(board)), board->busy_end);
+    return later(earlier(board->next_turn, runs_node(board) ? qrig_next_arrival(board) : NEVER), board->busy_end);
 }
 
 static uint64_t clock_now(const board_t *board) { return qrig_clock_at(board, qrig_board_time(board)); }
 
-/* Looks at a board after the library or the firmware has run, and returns whether it still runs. */
-static bool inspect(board_t *board)
+bool qrig_inspect(board_t *board)
 {
     if (board->chip.misuse) qrig_fail(board->rig, "the flash of board %u has had %s.", board->id, board->chip.misuse);
     if (board->chip.has_failed) {
@@ -205,29 +245,41 @@ static bool inspect(board_t *board)
     board->clock_reads = 0;
     if (board->witness) board->status.halt = quoring_witness_halt(board->witness);
     int halt = (int)board->status.halt;
-    if (halt) qrig_fail(board->rig, "board %u has halted: %s.", board->id, quoring_text(halt));
+    if (halt) qrig_report_stop(board, "has halted", quoring_text(halt));
     if (!halt && board->node) qrig_check_state(board, &board->status);
-    if (!board->status.is_recovering) board->is_replaced = false;
+    if (runs_node(board) && !board->status.is_recovering) board->is_replaced = false;
     qrig_note_lease(board);
-    return !halt;
+    return !halt || board->rig->config.goes_on_after_halt;
+}
+
+void qrig_end_turn(board_t *board, uint64_t drive_end_clock, uint64_t next_clock)
+{
+    quoring_rig_t *rig = board->rig;
+    drive_until(board, drive_end_clock);
+    if (board->busy_end > rig->now) next_clock = 0;
+    board->next_turn = later(earlier(qrig_time_at(board, next_clock), board->second_turn), rig->now + TURN_US);
 }
 
 static void run_loop(board_t *board)
 {
     quoring_rig_t *rig = board->rig;
     bool is_second_turn = board->next_turn == board->second_turn && qrig_next_arrival(board) > rig->now;
-    if (board->busy_end == rig->now) set_timers(board);
     uint64_t next_clock = board->witness ? quoring_witness_poll(board->witness) : quoring_poll(board->node);
-    if (!inspect(board)) return;
+    if (!qrig_inspect(board)) return;
     uint64_t end_clock = 0;
     if (board->node && rig->config.step) {
         end_clock = rig->config.step(rig->config.context, board->id, board->node, clock_now(board));
-        if (!inspect(board)) return;
+        if (!qrig_inspect(board)) return;
         board->second_turn = is_second_turn ? NEVER : rig->now + SECOND_TURN_US;
     }
-    if (board->node) drive_until(board, end_clock);
-    next_clock = board->busy_end > rig->now ? 0 : earlier(next_clock, clock_now(board) + rig->config.cycle_us);
-    board->next_turn = later(earlier(qrig_time_at(board, next_clock), board->second_turn), rig->now + TURN_US);
+    qrig_end_turn(board, end_clock, earlier(next_clock, clock_now(board) + rig->config.cycle_us));
+}
+
+static void run_firmware(board_t *board)
+{
+    if (board->busy_end == board->rig->now) set_timers(board);
+    if (qrig_has_controller(board) && !board->witness) board->rig->controller->run_cycle(board);
+    else run_loop(board);
 }
 
 void qrig_take_turn(board_t *board)
@@ -236,7 +288,7 @@ void qrig_take_turn(board_t *board)
     if (is_device(board)) qrig_step_device(board);
     else if (!board->memory) start_if_ready(board);
     else if (board->must_restart) restart(board);
-    else run_loop(board);
+    else run_firmware(board);
 }
 
 void qrig_operate(board_t *board)
@@ -246,5 +298,5 @@ void qrig_operate(board_t *board)
     qrig_enter(board);
     rig->config.operate(rig->config.context, board->id, board->node, qrig_random(rig, UINT32_MAX));
     board->next_turn = rig->now;
-    inspect(board);
+    qrig_inspect(board);
 }

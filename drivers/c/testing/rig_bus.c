@@ -82,9 +82,8 @@ static uint32_t token_of(const board_t *board)
     return quoring_drive_token(board->node, qrig_clock_at(board, qrig_board_time(board)));
 }
 
-void qrig_note_lease(board_t *board)
+static void note_lease(const board_t *board, qrig_queue_t *mailboxes)
 {
-    qrig_queue_t *mailboxes = &board->ports[QUORING_FIRST_LINK].mailboxes;
     for (unsigned at = 0; at < mailboxes->count; at++) {
         qrig_frame_t *frame = &mailboxes->frames[at];
         if (frame->token == 0 || frame->token != token_of(board)) continue;
@@ -92,36 +91,54 @@ void qrig_note_lease(board_t *board)
     }
 }
 
-/* `withdrawal` is a time of the rig, or 0 for never. */
-static int send_own_frame(board_t *station, const quoring_can_frame_t *frame, uint8_t flags, uint64_t withdrawal)
+void qrig_note_lease(board_t *board)
 {
-    if (frame->size > (flags & station->rig->config.can.flags & QUORING_CAN_FD ? 64 : 8)) return QUORING_E_TOO_LARGE;
-    port_t *port = &station->ports[QUORING_FIRST_LINK];
+    for (uint8_t link = 0; link < board->rig->links; link++) note_lease(board, &board->ports[link].mailboxes);
+}
+
+/* `withdrawal` is a time of the rig, or 0 for never. */
+static int send_own_frame(port_t *port, const quoring_can_frame_t *frame, uint8_t flags, uint64_t withdrawal)
+{
+    if (frame->size > (flags & port->wire->can->flags & QUORING_CAN_FD ? 64 : 8)) return QUORING_E_TOO_LARGE;
     if (port->mailboxes.count == MAILBOXES) return QUORING_BUSY;
     qrig_frame_t *waiting = fill_mailbox(port, frame, flags);
     waiting->withdrawal = withdrawal;
-    waiting->token = token_of(station);
-    qrig_note_lease(station);
+    waiting->token = token_of(port->station);
+    qrig_note_lease(port->station);
     return QUORING_OK;
 }
 
-static bool is_on_can(const board_t *station) { return station && station->is_on && station->rig->config.can.bit_rate; }
+/* Returns the CAN controller for this bus of the station that runs now, or NULL. */
+static port_t *own_port(uint8_t bus)
+{
+    board_t *station = qrig_entered();
+    if (!station || !station->is_on || bus >= MAX_LINKS || !station->rig->wires[bus].can) return NULL;
+    return bus == station->bus || qrig_has_second_link(station) ? &station->ports[bus] : NULL;
+}
+
+static uint8_t own_bus(void) { return qrig_entered() ? qrig_entered()->bus : QUORING_FIRST_LINK; }
 
 int quoring_rig_send(const quoring_can_frame_t *frame, uint8_t flags)
 {
-    return is_on_can(qrig_entered()) ? send_own_frame(qrig_entered(), frame, flags, 0) : QUORING_E_BUS;
+    port_t *port = own_port(own_bus());
+    return port ? send_own_frame(port, frame, flags, 0) : QUORING_E_BUS;
 }
 
 int quoring_rig_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
 {
-    board_t *station = qrig_entered();
-    if (!is_on_can(station)) return QUORING_E_BUS;
-    uint64_t now_us = qrig_read_clock(station);
-    uint64_t frame_us = duration(&station->rig->config.can, flags, frame->size);
+    return quoring_rig_send_on(own_bus(), frame, flags, end_us);
+}
+
+int quoring_rig_send_on(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
+{
+    port_t *port = own_port(bus);
+    if (!port) return QUORING_E_BUS;
+    uint64_t now_us = qrig_read_clock(port->station);
+    uint64_t frame_us = duration(port->wire->can, flags, frame->size);
     if (end_us <= now_us + frame_us) return QUORING_E_EXPIRED;
     /* A time that is far away would overflow in the conversion. */
-    uint64_t end = qrig_time_at(station, earlier(end_us, now_us + UINT32_MAX));
-    return send_own_frame(station, frame, flags, end - frame_us);
+    uint64_t end = qrig_time_at(port->station, earlier(end_us, now_us + UINT32_MAX));
+    return send_own_frame(port, frame, flags, end - frame_us);
 }
 
 /* Withdraws the frames of a port if that is due, and returns when it is next. */
@@ -142,14 +159,27 @@ quoring_rig_origin_t quoring_rig_origin(void)
     return qrig_entered() ? qrig_entered()->rig->origin : (quoring_rig_origin_t){.sender = QUORING_NO_NODE};
 }
 
-static void pass_to_listener(board_t *station, const quoring_can_frame_t *frame, uint8_t flags)
+static bool has_listener(const port_t *port)
 {
+    const board_t *station = port->station;
+    return port->wire->number == station->bus || qrig_has_controller(station) || station->rig->config.hear_second;
+}
+
+static void pass_to_listener(port_t *port, const quoring_can_frame_t *frame, uint8_t flags)
+{
+    board_t *station = port->station;
     quoring_rig_t *rig = station->rig;
-    if (station->is_hung || station->busy_end > rig->now) return;
+    uint8_t bus = port->wire->number;
+    if (station->is_hung || station->busy_end > rig->now || station->witness) return;
     qrig_enter(station);
     if (is_device(station)) {
         if (station->device.hear) station->device.hear(station->device.context, frame, flags, qrig_read_clock(station));
-    } else if (!station->witness && rig->config.hear) {
+    } else if (qrig_has_controller(station)) {
+        rig->controller->hear[bus](frame, flags);
+        qrig_wake(station);
+    } else if (bus == QUORING_SECOND_LINK) {
+        rig->config.hear_second(rig->config.context, station->id, frame, flags);
+    } else if (rig->config.hear) {
         rig->config.hear(rig->config.context, station->id, frame, flags);
     }
 }
@@ -262,18 +292,18 @@ static void deliver(port_t *sender, const wire_t *bus, const audience_t *audienc
         port_t *receiver = audience->ports[at];
         if (audience->has_missed[at]) continue;
         bool is_for_node = is_of_cluster(receiver, frame.id, flags);
-        if (is_for_node ? !receiver->station->memory : receiver->wire->number != QUORING_FIRST_LINK) continue;
+        if (is_for_node ? !runs_node(receiver->station) : !has_listener(receiver)) continue;
         for (unsigned copies = qrig_copies_for(receiver, bus); copies > 0; copies--) {
             if (is_for_node) qrig_push(&receiver->inbox, rig->now, frame.id, frame.data, frame.size);
-            else pass_to_listener(receiver->station, &frame, flags);
+            else pass_to_listener(receiver, &frame, flags);
         }
     }
 }
 
-/* The bad transceiver or receiver of a station is that of its first link. */
+/* The bad transceiver or receiver of a board is that of its first link. */
 static bool errs(const port_t *port, uint8_t percent)
 {
-    return percent && port->wire->number == QUORING_FIRST_LINK && qrig_random(port->station->rig, 100) < percent;
+    return percent && port->wire->number == port->station->bus && qrig_random(port->station->rig, 100) < percent;
 }
 
 static void gather(audience_t *audience, const port_t *sender, const wire_t *bus)

@@ -8,7 +8,7 @@ void qrig_buffer_message(port_t *receiver, uint64_t sent, const void *bytes, siz
 {
     quoring_rig_t *rig = receiver->station->rig;
     buffer_t *buffer = &receiver->buffer;
-    if (buffer->count == BUFFERED_MESSAGES || !receiver->station->memory) return;
+    if (buffer->count == BUFFERED_MESSAGES || !runs_node(receiver->station)) return;
     uint64_t usual_us = rig->config.second_gateway_us;
     uint64_t lag_us = rig->now < rig->lag_end ? rig->lag_us : 0;
     message_t *message = qrig_resize(NULL, sizeof *message + size);

@@ -72,7 +72,7 @@ static void send_chunk(port_t *sender)
     size_t count = (size_t)earlier(CHUNK, frame->data.size - sender->written);
     EACH_BOARD(board, line->rig) {
         port_t *receiver = &board->ports[line->number];
-        if (receiver == sender || !board->memory || !qrig_wire_of(sender) || !qrig_wire_of(receiver)) continue;
+        if (receiver == sender || !runs_node(board) || !qrig_wire_of(sender) || !qrig_wire_of(receiver)) continue;
         static const uint8_t noise[CHUNK] = {0x55, 0x55};
         const uint8_t *bytes = is_damaged(sender, receiver) ? noise : frame->data.bytes + sender->written;
         qrig_push(&receiver->inbox, line->rig->now, 0, bytes, count);

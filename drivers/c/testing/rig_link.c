@@ -65,7 +65,7 @@ wire_t *qrig_wire_of(const port_t *port)
 {
     const board_t *station = port->station;
     bool has_power = station->is_on && !station->chip.has_failed;
-    bool exists = port->wire->number == QUORING_FIRST_LINK || qrig_has_second_link(station);
+    bool exists = port->wire->number == station->bus || qrig_has_second_link(station);
     bool is_cut = qrig_has_fault(port, QUORING_LINK_CUT) || (qrig_has_fault(port, QUORING_LINK_LOOSE) && port->wire->is_open);
     if (!has_power || !exists || is_cut || station->is_unplugged || station->rig->now < port->bus_off_end) return NULL;
     return qrig_has_fault(port, QUORING_LINK_SWAPPED) ? &station->rig->wires[1 - port->wire->number] : port->wire;

@@ -21,7 +21,7 @@ board_t *qrig_unhealthy_board(quoring_rig_t *rig)
 {
     board_t *leader = qrig_leader(rig);
     EACH_BOARD(board, rig) {
-        if (!leader || !board->memory || board->is_unplugged || board->is_hung || board->error_percent) return board;
+        if (!leader || !runs_node(board) || board->is_unplugged || board->is_hung || board->error_percent) return board;
         if (qrig_has_bad_receiver(board)) return board;
         quoring_status_t status = qrig_status(board);
         if (is_member(board, leader) && (status.is_recovering || status.leader != leader->id)) return board;
@@ -57,7 +57,9 @@ static bool recover(quoring_rig_t *rig)
         if (!lack) return true;
         if (rig->now < end) continue;
         char text[256] = "";
-        quoring_waits_for(board->node, text, sizeof text);
+        qrig_enter(board);
+        if (qrig_has_controller(board) && !board->witness) rig->controller->waits_for(text, sizeof text);
+        else quoring_waits_for(board->node, text, sizeof text);
         qrig_fail(rig, "the cluster does not recover after the faults: board %u %s.%s%s", board->id, lack,
                   text[0] ? " It says: " : "", text);
     }

@@ -56,7 +56,7 @@ static void learn_harm(board_truth_t *own, const board_t *board, uint32_t harmfu
 {
     uint32_t harm = qrig_own_faults(board) & harmful;
     bool has_restarted = own->starts != board->starts;
-    if (!board->memory) harm |= QUORING_FAULT_POWER;
+    if (!runs_node(board)) harm |= QUORING_FAULT_POWER;
     own->new_harm = (harm | (has_restarted ? QUORING_FAULT_POWER : 0)) & ~own->harm;
     own->harm = harm;
     own->starts = board->starts;

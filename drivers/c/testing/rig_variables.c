@@ -54,7 +54,7 @@ void qrig_free_variables(quoring_rig_t *rig)
     if (entered && entered->rig == rig) entered = NULL;
 }
 
-static bool is_named(const quoring_rig_t *rig, const void *address)
+bool qrig_is_named(const quoring_rig_t *rig, const void *address)
 {
     for (const variable_t *variable = rig->variables; variable; variable = variable->next) {
         if ((uintptr_t)address - (uintptr_t)variable->address < variable->first.size) return true;
@@ -64,7 +64,7 @@ static bool is_named(const quoring_rig_t *rig, const void *address)
 
 static bool share_state(const board_t *one, const board_t *other)
 {
-    if (one->app.state) return one->app.state == other->app.state && !is_named(one->rig, one->app.state);
+    if (one->app.state) return one->app.state == other->app.state && !qrig_is_named(one->rig, one->app.state);
     return one->app.context == other->app.context && !one->rig->variables;
 }
 

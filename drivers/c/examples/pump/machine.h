@@ -21,11 +21,8 @@ typedef struct {
     uint64_t drive_timeout_us;
 
     panel_t panel;
-    uint32_t serial;
     unsigned confirmed; /* presses */
 
-    uint8_t buttons[NODES];
-    uint32_t stored_cluster[NODES];
     unsigned power_ons; /* of boards */
 } machine_t;
 
@@ -33,8 +30,5 @@ extern machine_t machine;
 
 /* Returns a new machine with blank boards and an empty tank. */
 quoring_rig_t *machine_new(uint64_t seed);
-
-/* Puts a blank board in the place of this one. */
-void machine_replace(quoring_rig_t *rig, uint8_t id);
 
 #endif

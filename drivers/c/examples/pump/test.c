@@ -29,9 +29,7 @@ static void press(uint8_t key)
 
 static void hold(uint8_t id, uint8_t button)
 {
-    machine.buttons[id] = button;
-    run(HOLD_US + SECOND / 2);
-    machine.buttons[id] = 0;
+    check(quoring_rig_hold(rig, id, button));
     run(8 * SECOND);
 }
 
@@ -63,7 +61,7 @@ static void commission(uint64_t seed)
     rig = machine_new(seed);
     run(8 * SECOND);
     check(status_of(0).leader == QUORING_NO_NODE ? NULL : "a new machine waits for a person");
-    hold(0, BEGIN_BUTTON);
+    hold(0, QUORING_BEGIN);
     press(START);
     check(machine.running == 1 ? NULL : "BEGIN on board 0 and START start the duty pump");
 }
@@ -155,24 +153,32 @@ static void test_the_panel(void)
     expect(!machine.running, "a STOP counts however late it comes");
 }
 
+/* Returns this board of another machine. */
+static quoring_rig_spare_t *used_spare(uint8_t id)
+{
+    commission(99);
+    return quoring_rig_take_out(rig, id);
+}
+
 static void test_the_spares(void)
 {
+    quoring_rig_spare_t *used = used_spare(2);
     commission(3);
-    hold(1, ERASE_BUTTON);
-    hold(1, BEGIN_BUTTON);
+    hold(1, QUORING_ERASE);
+    hold(1, QUORING_BEGIN);
     expect(machine.power_ons == NODES, "the buttons do nothing on a board that works");
 
-    machine.serial++;
-    machine_replace(rig, 2);
-    run(15 * SECOND);
-    expect(is_whole(), "a blank spare learns the id of its machine, also with another panel");
-
-    machine.stored_cluster[2] = 99;
     quoring_rig_replace(rig, 2);
     run(15 * SECOND);
+    expect(is_whole(), "a blank spare learns the id of its machine");
+
+    quoring_rig_put_in(rig, 2, used);
+    run(15 * SECOND);
     check(is_whole() ? "a spare from another machine does not count" : NULL);
+    hold(2, QUORING_ERASE);
+    check(is_whole() ? "ERASE does nothing on a board that hears others" : NULL);
     quoring_rig_plug(rig, 2, false);
-    hold(2, ERASE_BUTTON);
+    hold(2, QUORING_ERASE);
     quoring_rig_plug(rig, 2, true);
     run(15 * SECOND);
     expect(is_whole(), "a spare from another machine joins after ERASE");
@@ -184,24 +190,24 @@ static void test_the_rescue(void)
     press(SWAP);
     quoring_rig_plug(rig, 2, false);
     run(15 * SECOND);
-    hold(2, BEGIN_BUTTON);
+    hold(2, QUORING_BEGIN);
     expect(status_of(2).voters == 7, "BEGIN on an unplugged board makes no second cluster");
     quoring_rig_plug(rig, 2, true);
     run(5 * SECOND);
 
-    machine_replace(rig, 0);
-    machine_replace(rig, 1);
+    quoring_rig_replace(rig, 0);
+    quoring_rig_replace(rig, 1);
     run(15 * SECOND);
-    hold(0, BEGIN_BUTTON);
+    hold(0, QUORING_BEGIN);
     expect(!machine.running && status_of(0).leader == QUORING_NO_NODE, "two spares do not begin anew beside a log");
 
-    machine.buttons[2] = BEGIN_BUTTON;
+    quoring_rig_buttons(rig, 2, QUORING_BEGIN);
     power(2, true);
     run(20 * SECOND);
     expect(!machine.running, "a button that sticks rescues nothing");
-    machine.buttons[2] = 0;
+    quoring_rig_buttons(rig, 2, 0);
     run(SECOND);
-    hold(2, BEGIN_BUTTON);
+    hold(2, QUORING_BEGIN);
     run(20 * SECOND);
     expect(machine.running == 2 && is_whole(), "BEGIN on the last board rescues the machine, and the spares join");
     check(quoring_rig_finish(rig));
@@ -209,14 +215,14 @@ static void test_the_rescue(void)
 
 static void test_two_ids(void)
 {
+    quoring_rig_spare_t *used = used_spare(1);
     commission(7);
-    /* Board 1 announces another id, as a spare does that has the log of another machine. */
-    quoring_rig_node(rig, 1);
-    pump.cluster++;
-    machine_replace(rig, 0);
+    quoring_rig_spare_t *own = quoring_rig_take_out(rig, 1);
+    quoring_rig_put_in(rig, 1, used);
+    quoring_rig_replace(rig, 0);
     run(15 * SECOND);
-    check(machine.stored_cluster[0] == 0 ? NULL : "a blank spare waits while the others disagree");
-    power(1, true);
+    check(quoring_rig_node(rig, 0) ? "a blank spare waits while the others disagree" : NULL);
+    quoring_rig_put_in(rig, 1, own);
     run(15 * SECOND);
     expect(is_whole(), "a blank spare takes no id until the others agree on it");
 }

@@ -44,6 +44,7 @@ int quoring_controller_open_with(int (*start)(quoring_t **, void *, size_t, cons
     qctl.control = control;
     qctl.start = start;
     qctl.error = check_settings();
+    qctl.has_wrong_setting = qctl.error != QUORING_OK;
     /* With wrong settings, a repair could erase the wrong pages. */
     if (qctl.error) qctl.service = NULL;
     return qctl.error;

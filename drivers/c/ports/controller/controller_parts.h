@@ -29,6 +29,7 @@ typedef struct {
 
     quoring_t *node; /* NULL until it has started, and after it was stopped for a repair */
     int error;       /* why the node has not started, or has halted */
+    bool has_wrong_setting;
     bool is_control_fit;
     bool has_request; /* that the node has not been polled for */
     quoring_reason_t reason;

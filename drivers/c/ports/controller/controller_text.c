@@ -22,6 +22,28 @@ static void append_frame(qctl_sentence_t *sentence, quoring_reason_t reason)
     append(sentence, reason.bus ? " on the second bus" : " on the first bus");
 }
 
+/* The sentences of the library for these errors are about the settings of the node. */
+static const char *wrong_setting(int error)
+{
+    switch (error) {
+    case QUORING_E_TOO_LARGE:
+        return "`size` of an input or an output is above QUORING_DATA_BYTES, or above 8 without QUORING_CAN_FD";
+    case QUORING_E_BUS:
+        return "`bus` of an input or an output must be 0 or 1, and the service needs a `health_id` that is a multiple "
+               "of 16 above 0, and no flag but QUORING_CAN_EXTENDED";
+    case QUORING_E_CALLBACK:
+        return "the board needs `send_until` for the bus of each output, and for the service `send_until[0]` and `reset`";
+    case QUORING_E_TIMEOUTS:
+        return "an output needs `period_us`, and an output or a pin needs `lease_drift_ppm`";
+    case QUORING_E_NODES:
+        return "the service needs 1 to 8 `nodes` that are all voters, and an `id` below `nodes`";
+    case QUORING_E_WITNESS:
+        return "beside a witness, the service needs a `cluster` that is not 0";
+    default:
+        return quoring_text(error);
+    }
+}
+
 void quoring_controller_waits_for(char *text, size_t size)
 {
     if (!text || !size) return;
@@ -46,7 +68,7 @@ void quoring_controller_waits_for(char *text, size_t size)
                           "from another machine, and in a new machine hold BEGIN on board 0");
         break;
     case QUORING_REASON_ERROR:
-        append(&sentence, quoring_text(qctl.reason.error));
+        append(&sentence, qctl.has_wrong_setting ? wrong_setting(qctl.error) : quoring_text(qctl.error));
         break;
     default:
         if (qctl.node) quoring_waits_for(qctl.node, text, size);

@@ -1,0 +1,145 @@
+/* The boards that run the controller. No other file of the rig names it, so a test of firmware with
+ * a loop of its own needs only rig*.c. */
+#include "controller_parts.h"
+#include "rig.h"
+
+enum { HOLD_US = 4 * SECOND, RELEASE_US = SECOND / 2 };
+
+/* What main.c has on a chip. The rig gives each board its own copy. */
+static struct {
+    quoring_board_t board;
+    uint64_t pin_end_us;
+} firmware;
+
+/* ---- What the controller gets ---------------------------------------------------------------- */
+
+static int send_on_first(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
+{
+    return quoring_rig_send_on(QUORING_FIRST_LINK, frame, flags, end_us);
+}
+
+static int send_on_second(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
+{
+    return quoring_rig_send_on(QUORING_SECOND_LINK, frame, flags, end_us);
+}
+
+static void drive_until(uint64_t end_us) { firmware.pin_end_us = end_us; }
+static bool is_begin_pressed(void) { return qrig_entered()->buttons & QUORING_BEGIN; }
+static bool is_erase_pressed(void) { return qrig_entered()->buttons & QUORING_ERASE; }
+static void reset(void) { quoring_rig_restart(NULL); }
+
+/* The controller passes the memory and the configuration of the board. */
+static int start(quoring_t **node, void *memory, size_t size, const quoring_config_t *config)
+{
+    (void)memory, (void)size, (void)config;
+    int result = qrig_start_node(qrig_entered());
+    *node = qrig_entered()->node;
+    return result;
+}
+
+static void control(uint64_t now_us)
+{
+    board_t *board = qrig_entered();
+    if (board->chip.has_failed) return;
+    board->rig->control(now_us);
+    if (quoring_rig_faults(board->rig, board->id) & QUORING_FAULT_SENSOR) quoring_controller_unfit();
+}
+
+/* ---- Mistakes -------------------------------------------------------------------------------- */
+
+static void require_name(quoring_rig_t *rig, const void *variable, const char *kind)
+{
+    if (qrig_is_named(rig, variable)) return;
+    qrig_fail(rig, "all boards share %s. Make it a static variable, and name it with QUORING_RIG_VARIABLE.", kind);
+}
+
+static void check_names(quoring_rig_t *rig)
+{
+    for (const quoring_input_t *input = qctl.inputs; input; input = input->own.next) require_name(rig, input, "an input");
+    for (const quoring_output_t *output = qctl.outputs; output; output = output->own.next) require_name(rig, output, "an output");
+}
+
+static void check_cycle(board_t *board)
+{
+    for (const quoring_command_t *command = qctl.commands; command; command = command->own.next) {
+        require_name(board->rig, command, "a command");
+    }
+    if (qctl.pin_end_us && !firmware.board.drive_until) qrig_fail(board->rig, "a pin needs `lease_drift_ppm`.");
+    if (!qctl.error || board->node || board->must_restart) return;
+    char cause[256];
+    quoring_controller_waits_for(cause, sizeof cause);
+    qrig_report_stop(board, "does not start", cause);
+}
+
+/* ---- The firmware ---------------------------------------------------------------------------- */
+
+/* The first cycle reports a wrong setting. */
+static void open_controller(board_t *board)
+{
+    const wire_t *wires = board->rig->wires;
+    firmware.board = (quoring_board_t){
+        .memory = board->memory,
+        .memory_size = board->memory_size,
+        .send_until = {wires[0].can ? send_on_first : NULL, wires[1].can && qrig_has_second_link(board) ? send_on_second : NULL},
+        .drive_until = board->config.lease_drift_ppm ? drive_until : NULL,
+        .is_begin_pressed = is_begin_pressed,
+        .is_erase_pressed = is_erase_pressed,
+        .reset = reset,
+    };
+    check_names(board->rig);
+    if (qctl.board) qrig_fail(board->rig, "`boot` must not call quoring_controller_open(), because the rig does.");
+    quoring_controller_open_with(start, &firmware.board, &board->config, control);
+}
+
+static bool has_active_output(void)
+{
+    for (const quoring_output_t *output = qctl.outputs; output; output = output->own.next) {
+        for (uint8_t at = 0; at < output->size; at++) {
+            if (output->data[at]) return true;
+        }
+    }
+    return false;
+}
+
+static void run_cycle(board_t *board)
+{
+    uint64_t next_clock = quoring_controller_step();
+    board->node = quoring_controller_node();
+    if (!qrig_inspect(board)) return;
+    check_cycle(board);
+    uint64_t output_end = board->node && has_active_output() ? quoring_drive_end(board->node) : 0;
+    qrig_end_turn(board, later(firmware.pin_end_us, output_end), next_clock);
+}
+
+/* ---- What a test calls ----------------------------------------------------------------------- */
+
+quoring_rig_t *quoring_rig_new_controllers(const quoring_rig_config_t *config, void (*control_of_product)(uint64_t now_us))
+{
+    static const controller_calls_t calls = {
+        open_controller, run_cycle, {quoring_controller_hear, quoring_controller_hear_second}, quoring_controller_waits_for};
+    quoring_rig_t *rig = quoring_rig_new(config);
+    if (!control_of_product) qrig_fail(rig, "quoring_rig_new_controllers() needs `control`.");
+    if (!rig->config.step && (rig->config.hear || rig->config.hear_second || rig->config.is_ready)) {
+        qrig_fail(rig, "a controller has inputs and starts by itself, so leave out `hear`, `hear_second` and `is_ready`.");
+    }
+    rig->controller = &calls;
+    rig->control = control_of_product;
+    QUORING_RIG_VARIABLE(rig, qctl);
+    QUORING_RIG_VARIABLE(rig, qctl_service);
+    QUORING_RIG_VARIABLE(rig, firmware);
+    return rig;
+}
+
+void quoring_rig_buttons(quoring_rig_t *rig, uint8_t id, uint8_t buttons)
+{
+    board_t *board = qrig_board_with(rig, id);
+    if (board) board->buttons = buttons;
+}
+
+const char *quoring_rig_hold(quoring_rig_t *rig, uint8_t id, uint8_t button)
+{
+    quoring_rig_buttons(rig, id, button);
+    qrig_advance(rig, HOLD_US);
+    quoring_rig_buttons(rig, id, 0);
+    return qrig_advance(rig, RELEASE_US) ? NULL : rig->failure;
+}

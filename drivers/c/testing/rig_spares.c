@@ -1,0 +1,67 @@
+/* Boards that leave the machine or come into it. */
+#include "rig.h"
+
+/* The bytes of the flash follow, and then whether each of them is written. */
+struct quoring_rig_spare {
+    uint32_t chip_id, cluster;
+    size_t size;
+    uint8_t bytes[];
+};
+
+bool qrig_is_foreign(const board_t *board)
+{
+    uint32_t cluster = board->config.cluster;
+    return board->used_cluster && cluster == board->used_cluster && cluster != board->rig->cluster;
+}
+
+static void make_blank(board_t *board)
+{
+    qrig_power_off(board);
+    board->chip_size = 0;
+    board->is_replaced = true;
+    board->may_be_rescued = false;
+    board->buttons = 0;
+    board->used_cluster = 0;
+    board->chip_id = qrig_random(board->rig, UINT32_MAX);
+}
+
+void quoring_rig_replace(quoring_rig_t *rig, uint8_t id)
+{
+    board_t *board = qrig_board_with(rig, id);
+    if (!board) return;
+    make_blank(board);
+    qrig_power_on(board);
+}
+
+quoring_rig_spare_t *quoring_rig_take_out(quoring_rig_t *rig, uint8_t id)
+{
+    board_t *board = qrig_board_with(rig, id);
+    if (!board) return NULL;
+    size_t size = board->chip_size;
+    quoring_rig_spare_t *spare = qrig_resize(NULL, sizeof *spare + size + size * sizeof(bool));
+    spare->chip_id = board->chip_id;
+    spare->cluster = board->config.cluster;
+    spare->size = size;
+    if (size) memcpy(spare->bytes, board->chip.bytes, size);
+    if (size) memcpy(spare->bytes + size, board->chip.is_written, size * sizeof(bool));
+    make_blank(board);
+    return spare;
+}
+
+void quoring_rig_put_in(quoring_rig_t *rig, uint8_t id, quoring_rig_spare_t *spare)
+{
+    board_t *board = qrig_board_with(rig, id);
+    if (!spare) qrig_fail(rig, "quoring_rig_put_in() needs the result of quoring_rig_take_out().");
+    if (board && spare) {
+        qrig_chip_t *chip = &board->chip;
+        size_t size = spare->size;
+        make_blank(board);
+        chip->bytes = memcpy(qrig_resize(chip->bytes, size), spare->bytes, size);
+        chip->is_written = memcpy(qrig_resize(chip->is_written, size * sizeof(bool)), spare->bytes + size, size * sizeof(bool));
+        board->chip_size = size;
+        board->chip_id = spare->chip_id;
+        board->used_cluster = spare->cluster;
+        qrig_power_on(board);
+    }
+    free(spare);
+}
