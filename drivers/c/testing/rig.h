@@ -81,6 +81,20 @@ typedef struct {
     void (*waits_for)(char *text, size_t size);
 } controller_calls_t;
 
+/* Names the history of a machine, which begins anew with each rescue. */
+typedef struct {
+    uint32_t cluster; /* 0 until an entry is committed */
+    unsigned rescues;
+} lineage_t;
+
+/* What the rig knows of a log. It goes with the board when that is taken out. */
+typedef struct {
+    bool is_foreign; /* it is from another lineage, so it is not compared with the history */
+    lineage_t lineage; /* of a foreign one */
+    bool may_be_rescued; /* its board has restarted itself, and no node has started since */
+    quoring_status_t before_restart;
+} log_notes_t;
+
 /* A board, or a device that is no node. A device has no node, no flash and no output. */
 struct board {
     quoring_rig_t *rig;
@@ -101,7 +115,7 @@ struct board {
     size_t chip_size;
     quoring_flash_t chip_form; /* as `boot` has set it, with the page of the id */
     uint8_t buttons;
-    uint32_t used_cluster; /* that it had when it was taken out of a machine; 0 if it never was */
+    log_notes_t log;
     port_t ports[MAX_LINKS];
     quoring_links_t links;
 
@@ -131,8 +145,6 @@ struct board {
     bool has_failed_start; /* its firmware stands, but it still acknowledges frames */
     bool must_restart;
     quoring_rig_repair_t *repair;
-    bool may_be_rescued; /* it has restarted itself, and its node has not started since */
-    quoring_status_t before_restart;
 
     bool is_applying;
     bool has_restored;   /* with the callback `restore`, since its start */
@@ -186,7 +198,7 @@ struct quoring_rig {
     FILE *trace;      /* or NULL */
     uint32_t traced_faults;
 
-    uint32_t cluster; /* of the first board that has committed an entry, or 0 */
+    lineage_t lineage;
     entry_t *history; /* by index */
     size_t history_size;
     uint64_t last_command; /* its index */
@@ -236,8 +248,8 @@ void qrig_take_turn(board_t *board);
 void qrig_operate(board_t *board);
 
 /* rig_spares.c */
-/* Returns whether a board still has the log of another machine. */
-bool qrig_is_foreign(const board_t *board);
+/* Looks whether the log of a node that has just started was erased or rescued. */
+void qrig_examine_log(board_t *board);
 
 /* rig_device.c */
 void qrig_start_device(board_t *device);
@@ -311,7 +323,7 @@ void qrig_delay_recovery(port_t *port, uint64_t frame_us);
 void qrig_watch_app(board_t *board);
 void qrig_check_first_state(board_t *board);
 void qrig_check_state(board_t *board, const quoring_status_t *status);
-/* Forgets the entries after this one, which a rescue may have lost. */
+/* Begins a new lineage, which has the entries up to this one. */
 void qrig_forget_history(quoring_rig_t *rig, uint64_t last);
 void qrig_free_history(quoring_rig_t *rig);
 

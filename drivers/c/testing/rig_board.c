@@ -7,9 +7,6 @@ enum { TURN_US = 20 };
  * the turn for the next frame of a burst does as well, and a test then runs faster. */
 enum { SECOND_TURN_US = 300 };
 
-/* A rescue raises the term by more than this, and nothing else does. */
-enum { TERMS_OF_A_RESCUE = 1000000 };
-
 bool qrig_is_witness(const board_t *board)
 {
     return board->config.additions.witness_code && board->config.additions.witness_id == board->id;
@@ -106,20 +103,12 @@ static void give_memory(board_t *board)
     board->memory = qrig_resize(NULL, board->memory_size);
 }
 
-static void notice_rescue(board_t *board)
-{
-    const quoring_status_t *before = &board->before_restart;
-    bool is_rescued = board->may_be_rescued && qrig_status(board).term > before->term + TERMS_OF_A_RESCUE;
-    if (is_rescued) qrig_forget_history(board->rig, before->committed);
-    board->may_be_rescued = false;
-}
-
 int qrig_start_node(board_t *board)
 {
     const quoring_rig_config_t *test = &board->rig->config;
     int result = quoring_start(&board->node, board->memory, board->memory_size, &board->config);
     if (result != QUORING_OK) return result;
-    notice_rescue(board);
+    qrig_examine_log(board);
     qrig_check_own_state(board);
     qrig_check_first_state(board);
     if (test->started) test->started(test->context, board->id, board->node);
@@ -172,8 +161,8 @@ void quoring_rig_restart(quoring_rig_repair_t *repair)
     if (!board || !board->memory || board->witness) return;
     board->must_restart = true;
     board->repair = repair;
-    board->may_be_rescued = board->node && !qrig_is_foreign(board);
-    board->before_restart = board->status;
+    board->log.may_be_rescued = board->node != NULL;
+    board->log.before_restart = board->status;
 }
 
 static void restart(board_t *board)

@@ -31,6 +31,7 @@ void qrig_forget_history(quoring_rig_t *rig, uint64_t last)
 {
     for (uint64_t index = last + 1; index < rig->history_size; index++) clear_entry(&rig->history[index]);
     rig->last_command = earlier(rig->last_command, last);
+    rig->lineage = (lineage_t){.rescues = rig->lineage.rescues + 1};
 }
 
 void qrig_free_history(quoring_rig_t *rig)
@@ -152,8 +153,8 @@ static void fail_for_lost_command(const board_t *board, uint64_t index)
 
 void qrig_check_state(board_t *board, const quoring_status_t *status)
 {
-    if (qrig_is_foreign(board)) return;
-    if (!board->rig->cluster && status->committed) board->rig->cluster = board->config.cluster;
+    if (board->log.is_foreign) return;
+    if (!board->rig->lineage.cluster && status->committed) board->rig->lineage.cluster = board->config.cluster;
     /* While an entry waits, a timer may already have changed the state for it. */
     if (status->is_restoring || status->applied != status->committed) return;
     if (status->applied != board->seen_index) {
@@ -186,7 +187,7 @@ static size_t apply(void *context, const void *command, size_t size, uint8_t res
 {
     board_t *board = qrig_entered();
     quoring_rig_t *rig = board->rig;
-    if (qrig_is_foreign(board)) return board->app.apply(context, command, size, response);
+    if (board->log.is_foreign) return board->app.apply(context, command, size, response);
     uint64_t index = quoring_entry(board->node)->index;
     if (!agrees(&entry_at(rig, index)->command, command, size)) fail_for_lost_command(board, index);
     rig->last_command = later(rig->last_command, index);

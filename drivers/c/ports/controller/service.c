@@ -1,10 +1,10 @@
 /* What the buttons do: the first start, the rescue, and the erasing of a used board. */
 #include "controller_parts.h"
 
-enum {
-    NO_LEADER_US = 10 * QCTL_SECOND, /* a repair needs this long without a leader */
-    FOUNDING_US = 15 * QCTL_SECOND   /* the other boards take the id of a new machine within this time */
-};
+enum { NO_LEADER_US = 10 * QCTL_SECOND }; /* a repair needs this long without a leader */
+
+/* The other boards of a new machine take its id within this time, and answer within these timeouts. */
+enum { FOUNDING_US = 10 * QCTL_SECOND, FOUNDING_TIMEOUTS = 5 };
 
 qctl_service_t qctl_service;
 
@@ -12,16 +12,7 @@ static uint32_t all_boards(void) { return (1u << qctl.config->nodes) - 1; }
 
 static bool has_log(const quoring_status_t *status) { return status->last > 0 && !status->is_recovering; }
 
-/* Returns whether all other boards run with the id of this cluster. */
-static bool are_others_heard(void)
-{
-    for (uint8_t id = 0; id < qctl.config->nodes; id++) {
-        quoring_peer_t peer;
-        if (id == qctl.config->id) continue;
-        if (quoring_peer(qctl.node, id, &peer) != QUORING_OK || peer.silence_us / 2 > qctl_election_timeout()) return false;
-    }
-    return true;
-}
+static bool is_only_voter(const quoring_status_t *status) { return status->voters == 1u << qctl.config->id; }
 
 /* ---- A new machine --------------------------------------------------------------------------- */
 
@@ -42,7 +33,7 @@ static void begin_machine(void)
     if (qctl.node && quoring_commission(qctl.node) == QUORING_OK) return;
     if (qctl.config->id != 0 || !qctl_others_have_no_log()) return;
     if (!qctl.config->cluster) qctl.error = qctl_store_cluster(new_cluster());
-    qctl_service.founding_until_us = qctl.now_us + FOUNDING_US;
+    qctl_service.founding_until_us = qctl.now_us + FOUNDING_US + (uint64_t)FOUNDING_TIMEOUTS * qctl_election_timeout();
 }
 
 static void go_on_founding(const quoring_status_t *status)
@@ -75,18 +66,19 @@ static void erase(void)
 /* Spares in all other places show that the old cluster is gone, and not merely unplugged. */
 static void rescue(void)
 {
-    if (!qctl_others_have_no_log() || !are_others_heard()) return;
+    if (!qctl_others_have_no_log()) return;
     uint32_t tag = quoring_log_tag(qctl.node);
     stop_node();
     quoring_continue_log(qctl.board->memory, qctl.board->memory_size, qctl.config, 1u << qctl.config->id, tag);
     restart();
 }
 
-/* After a rescue, this board is the only voter. It adds the spares when all are there. */
+/* After a rescue, this board is the only voter. The request waits for the spares, and is
+ * repeated if it fails. */
 static void add_spares(const quoring_status_t *status)
 {
-    bool is_only_voter = status->role == QUORING_LEADER && status->voters == 1u << qctl.config->id;
-    if (!is_only_voter || status->voters == all_boards() || qctl_service.adding.own.request || !are_others_heard()) return;
+    bool leads_alone = status->role == QUORING_LEADER && is_only_voter(status);
+    if (!leads_alone || status->voters == all_boards() || qctl_service.adding.own.request) return;
     qctl_await(&qctl_service.adding, quoring_set_members(qctl.node, all_boards(), 0));
 }
 
@@ -97,7 +89,9 @@ void quoring_controller_press(uint8_t button) { qctl_service.pressed = button; }
 static void handle_button(uint8_t button, const quoring_status_t *status)
 {
     bool runs = qctl.node && !qctl.error;
-    if (runs && qctl.now_us < qctl_service.leader_until_us) return;
+    /* The only voter always leads, so it could never be erased. */
+    bool may_lead = button == QUORING_ERASE && is_only_voter(status);
+    if (runs && !may_lead && qctl.now_us < qctl_service.leader_until_us) return;
     /* Beside other boards, this one may have the last log. */
     if (button == QUORING_ERASE && (!runs || !qctl_hears_a_board())) erase();
     if (button != QUORING_BEGIN || qctl.error) return;

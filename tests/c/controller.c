@@ -1,0 +1,638 @@
+/* The controller on one board of world.h, whose frames, pin and buttons the test holds in its hands.
+ * controller_machines.c has whole machines. */
+#define _DEFAULT_SOURCE
+#include <signal.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "controller_parts.h"
+#include "quoring_witness.h"
+#include "world.h"
+
+enum { INPUT_ID = 0x181, OUTPUT_ID = 0x202, HEALTH_ID = 0x330, CLUSTER_ID = 0x320, REASON_ID = 0x338 };
+enum { PLACES = 6, RELEASE_US = 30 * MS, ID_OFFSET = 9 * 2048 };
+
+static board_t *const board = world.boards;
+static QUORING_MEMORY(memory, 3, 256, 8, 4);
+static quoring_board_t parts;
+
+typedef struct {
+    quoring_can_frame_t frame;
+    uint8_t flags;
+    uint64_t end_us;
+    unsigned count;
+} sent_t;
+
+/* Each test begins with zeros here. */
+static struct test {
+    quoring_input_t input, other_input;
+    quoring_output_t output;
+    quoring_command_t places[PLACES];
+    void (*control)(void);
+    quoring_input_t seen; /* `input` in the last call of `control` */
+    unsigned calls, endings[PLACES], submissions;
+    uint64_t wanted_pin_us;
+
+    sent_t sent[2][0x800];
+    bool is_bus_full;
+    uint64_t pin_end_us;
+    uint64_t fed_us, longest_hunger_us;
+    unsigned resets;
+} test;
+
+/* ---- The board ------------------------------------------------------------------------------- */
+
+static int send_on(int bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
+{
+    if (test.is_bus_full) return QUORING_BUSY;
+    sent_t *sent = &test.sent[bus][frame->id % 0x800];
+    *sent = (sent_t){*frame, flags, end_us, sent->count + 1};
+    return QUORING_OK;
+}
+
+static int send_first(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us) { return send_on(0, frame, flags, end_us); }
+static int send_second(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us) { return send_on(1, frame, flags, end_us); }
+static void drive_until(uint64_t end_us) { test.pin_end_us = end_us; }
+static void reset(void) { test.resets++; }
+
+static void feed_watchdog(void)
+{
+    if (world.now - test.fed_us > test.longest_hunger_us) test.longest_hunger_us = world.now - test.fed_us;
+    test.fed_us = world.now;
+}
+
+static void control(uint64_t now_us)
+{
+    CHECK(now_us == world.now);
+    test.calls++;
+    test.seen = test.input;
+    for (int place = 0; place < PLACES; place++) test.endings[place] += test.places[place].has_ended;
+    if (test.control) test.control();
+}
+
+static void reset_ram(void)
+{
+    memset(&qctl, 0, sizeof qctl);
+    memset(&qctl_service, 0, sizeof qctl_service);
+    memset(&test, 0, sizeof test);
+    memset(&board->state, 0, sizeof board->state);
+    board->config.flash.log_pages = 8;
+    test.fed_us = world.now;
+}
+
+static void new_board(uint8_t nodes)
+{
+    static quoring_flash_t form;
+    new_world(1, nodes);
+    form = board->config.flash;
+    board->chip.form = &form;
+    board->config.lease_drift_ppm = 200;
+    parts = (quoring_board_t){memory, sizeof memory, {send_first, send_second}, drive_until, RELEASE_US, feed_watchdog, NULL, NULL, reset};
+    reset_ram();
+}
+
+static int open_board(void) { return quoring_controller_open(&parts, &board->config, control); }
+
+static void cycle(void)
+{
+    uint64_t next_us = quoring_controller_step();
+    CHECK(next_us <= world.now + QUORING_CYCLE_US);
+    world.now = next_us > world.now ? next_us : world.now + 1;
+}
+
+static void cycles(uint64_t us)
+{
+    for (uint64_t end = world.now + us; world.now < end;) cycle();
+}
+
+static void start(void)
+{
+    EXPECT(open_board(), QUORING_OK);
+    cycles(5 * SECOND);
+}
+
+static void hear(uint32_t id, uint8_t size, uint8_t value, uint8_t flags)
+{
+    quoring_can_frame_t frame = {.id = id, .size = size};
+    memset(frame.data, value, sizeof frame.data);
+    quoring_controller_hear(&frame, flags);
+}
+
+static const char *reason_text(void)
+{
+    static char text[300];
+    quoring_controller_waits_for(text, sizeof text);
+    CHECK(strlen(text) < 256);
+    return text;
+}
+
+/* Checks that LINKS.md has these bytes under this title. */
+static void check_vector(const char *title, const uint8_t *bytes, size_t size)
+{
+    static char page[64 * 1024];
+    char vector[256];
+    FILE *file = fopen("drivers/LINKS.md", "r");
+    CHECK(file);
+    page[fread(page, 1, sizeof page - 1, file)] = 0;
+    fclose(file);
+    int length = sprintf(vector, "```vector %s\n", title);
+    for (size_t at = 0; at < size; at++) length += sprintf(vector + length, at + 1 < size ? "%02x " : "%02x\n```", bytes[at]);
+    if (!strstr(page, vector)) fail(__FILE__, __LINE__, vector);
+}
+
+static void check_frame(const char *title, uint32_t id)
+{
+    for (int bus = 0; bus < 2; bus++) check_vector(title, test.sent[bus][id].frame.data, test.sent[bus][id].frame.size);
+}
+
+/* ---- Inputs ---------------------------------------------------------------------------------- */
+
+static void start_with_input(quoring_input_t input)
+{
+    new_board(1);
+    test.input = input;
+    quoring_add_input(&test.input);
+    quoring_add_input(&test.input);
+    start();
+}
+
+static void an_input_has_the_last_frame_with_its_count_and_age(void)
+{
+    start_with_input((quoring_input_t){.id = INPUT_ID, .size = 2});
+    CHECK(test.seen.age_us == UINT64_MAX && test.seen.count == 0 && test.seen.data[0] == 0);
+    CHECK(quoring_controller_drives());
+    for (uint8_t value = 1; value <= 3; value++) hear(INPUT_ID, 2, value, 0);
+    CHECK(test.input.data[0] == 0);
+    uint64_t heard_us = world.now;
+    cycle();
+    CHECK(test.seen.count == 3 && test.seen.data[0] == 3 && test.seen.data[1] == 3);
+    cycles(SECOND);
+    uint64_t true_age_us = world.now - heard_us;
+    cycle();
+    CHECK(test.seen.count == 0 && test.seen.data[0] == 3);
+    CHECK(test.seen.age_us >= true_age_us && test.seen.age_us <= true_age_us + QUORING_CYCLE_US);
+
+    hear(INPUT_ID, 2, 4, 0);
+    world.now += 3 * SECOND;
+    cycle();
+    CHECK(test.seen.data[0] == 4 && test.seen.age_us >= 3 * SECOND);
+}
+
+static void an_input_takes_only_its_own_frames(void)
+{
+    start_with_input((quoring_input_t){.id = INPUT_ID, .size = 2, .flags = QUORING_CAN_EXTENDED});
+    hear(INPUT_ID, 1, 1, QUORING_CAN_EXTENDED);
+    hear(INPUT_ID, 2, 1, 0);
+    hear(INPUT_ID, 2, 1, QUORING_CAN_EXTENDED | QUORING_CAN_FD);
+    hear(INPUT_ID + 1, 2, 1, QUORING_CAN_EXTENDED);
+    quoring_controller_hear_second(&(quoring_can_frame_t){INPUT_ID, 2, {1}}, QUORING_CAN_EXTENDED);
+    cycle();
+    CHECK(test.seen.age_us == UINT64_MAX);
+    hear(INPUT_ID, 64, 5, QUORING_CAN_EXTENDED);
+    cycle();
+    CHECK(test.seen.count == 1 && test.seen.data[1] == 5 && test.seen.data[2] == 0);
+
+    start_with_input((quoring_input_t){.id = INPUT_ID, .size = 1, .bus = 1});
+    hear(INPUT_ID, 1, 1, 0);
+    quoring_controller_hear_second(&(quoring_can_frame_t){INPUT_ID, 1, {2}}, 0);
+    cycle();
+    CHECK(test.seen.count == 1 && test.seen.data[0] == 2);
+}
+
+/* An access to this page raises a signal, which plays the other side in the middle of a copy. */
+static struct {
+    uint8_t *page;
+    size_t size;
+    void (*action)(void);
+} trap;
+
+static void spring_trap(int signal)
+{
+    (void)signal;
+    CHECK(trap.action);
+    void (*action)(void) = trap.action;
+    trap.action = NULL;
+    mprotect(trap.page, trap.size, PROT_READ | PROT_WRITE);
+    action();
+}
+
+static void set_trap(void (*action)(void))
+{
+    trap.action = action;
+    CHECK(mprotect(trap.page, trap.size, PROT_NONE) == 0);
+}
+
+static void interrupt_with_frame(void) { hear(INPUT_ID, 8, 2, 0); }
+
+static bool is_filled_with(const uint8_t *data, uint8_t value) { return data[0] == value && memcmp(data, data + 1, 7) == 0; }
+
+/* The test calls the part of the cycle that copies, so that nothing else springs the trap. */
+static void a_frame_in_the_middle_of_a_copy_tears_nothing(void)
+{
+    trap.size = (size_t)sysconf(_SC_PAGESIZE);
+    uint8_t *pages = mmap(NULL, 2 * trap.size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    struct sigaction before;
+    CHECK(pages != MAP_FAILED && sigaction(SIGSEGV, &(struct sigaction){.sa_handler = spring_trap}, &before) == 0);
+    trap.page = pages + trap.size;
+
+    /* The page begins in the middle of the interrupt's copy of the data. */
+    quoring_input_t *input = (void *)(trap.page - offsetof(quoring_input_t, own.data) - 4);
+    new_board(1);
+    *input = (quoring_input_t){.id = INPUT_ID, .size = 8};
+    quoring_add_input(input);
+    hear(INPUT_ID, 8, 1, 0);
+    /* The loop compares `taken` first, which lies on that page, too. */
+    set_trap(interrupt_with_frame);
+    qctl_take_inputs();
+    CHECK(!trap.action && input->count == 0 && is_filled_with(input->data, 0));
+    qctl_take_inputs();
+    CHECK(input->count == 2 && is_filled_with(input->data, 2));
+
+    /* On two cores, the loop can also come while the listener copies. */
+    quoring_can_frame_t *frame = (void *)(trap.page - offsetof(quoring_can_frame_t, data) - 3);
+    new_board(1);
+    test.input = (quoring_input_t){.id = INPUT_ID, .size = 8};
+    quoring_add_input(&test.input);
+    *frame = (quoring_can_frame_t){INPUT_ID, 8, {3, 3, 3, 3, 3, 3, 3, 3}};
+    set_trap(qctl_take_inputs);
+    quoring_controller_hear(frame, 0);
+    CHECK(!trap.action && test.input.count == 0 && is_filled_with(test.input.data, 0));
+    qctl_take_inputs();
+    CHECK(test.input.count == 1 && is_filled_with(test.input.data, 3));
+    sigaction(SIGSEGV, &before, NULL);
+    munmap(pages, 2 * trap.size);
+}
+
+/* ---- Outputs, the pin, and fitness ----------------------------------------------------------- */
+
+static void be_unfit(void) { quoring_controller_unfit(); }
+
+static void an_output_is_repeated_until_the_lease_ends(void)
+{
+    new_board(1);
+    test.output = (quoring_output_t){OUTPUT_ID, 2, QUORING_CAN_EXTENDED, 1, 50 * MS, .data = {7, 8}};
+    quoring_add_output(&test.output);
+    quoring_add_output(&test.output);
+    start();
+    sent_t *sent = &test.sent[1][OUTPUT_ID];
+    sent->count = 0;
+    cycles(SECOND);
+    CHECK(sent->count >= 20 && sent->count <= 21 && test.sent[0][OUTPUT_ID].count == 0);
+    CHECK(sent->frame.size == 2 && sent->frame.data[1] == 8 && sent->flags == QUORING_CAN_EXTENDED);
+    CHECK(sent->end_us > world.now && sent->end_us <= quoring_drive_end(quoring_controller_node()));
+
+    test.is_bus_full = true;
+    cycles(100 * MS);
+    test.is_bus_full = false;
+    sent->count = 0;
+    cycles(2 * MS);
+    CHECK(sent->count == 1);
+
+    test.control = be_unfit;
+    sent->count = 0;
+    cycles(SECOND);
+    CHECK(sent->count == 0);
+}
+
+static void want_pin(void) { quoring_controller_drive_pin(test.wanted_pin_us); }
+
+static void want_pin_but_be_unfit(void)
+{
+    want_pin();
+    be_unfit();
+}
+
+static void the_pin_ends_before_the_lease(void)
+{
+    new_board(1);
+    start();
+    CHECK(quoring_controller_drives() && test.pin_end_us == 0);
+    test.control = want_pin;
+    test.wanted_pin_us = UINT64_MAX;
+    cycle();
+    CHECK(test.pin_end_us > world.now && test.pin_end_us == quoring_drive_end(quoring_controller_node()) - RELEASE_US);
+    test.wanted_pin_us = world.now + MS;
+    cycle();
+    CHECK(test.pin_end_us == test.wanted_pin_us);
+    test.control = NULL;
+    cycle();
+    CHECK(test.pin_end_us == 0);
+    test.control = want_pin_but_be_unfit;
+    test.wanted_pin_us = UINT64_MAX;
+    cycle();
+    CHECK(test.pin_end_us < world.now);
+}
+
+static void hear_input_for(uint64_t us)
+{
+    for (uint64_t end = world.now + us; world.now < end; cycle()) hear(INPUT_ID, 1, 1, 0);
+}
+
+static void start_with_service(void)
+{
+    quoring_add_service(HEALTH_ID, 0);
+    start();
+    quoring_controller_press(QUORING_BEGIN);
+    cycles(5 * SECOND);
+}
+
+static void a_board_is_fit_while_it_has_no_reason(void)
+{
+    new_board(1);
+    test.input = (quoring_input_t){.id = INPUT_ID, .size = 1, .timeout_us = 500 * MS};
+    quoring_add_input(&test.input);
+    start_with_service();
+    quoring_reason_t reason = quoring_controller_reason();
+    CHECK(!quoring_controller_drives() && reason.kind == QUORING_REASON_INPUT && reason.id == INPUT_ID && reason.bus == 0);
+    SAYS(reason_text(), "does not hear the input 0x181 on the first bus");
+    check_frame("reason: the board does not hear the input 0x181 on the first bus", REASON_ID);
+    char short_text[5];
+    quoring_controller_waits_for(short_text, sizeof short_text);
+    CHECK(strcmp(short_text, "this") == 0);
+
+    hear_input_for(5 * SECOND);
+    test.sent[0][REASON_ID].count = test.sent[0][HEALTH_ID].count = 0;
+    hear_input_for(3 * SECOND);
+    CHECK(quoring_controller_drives() && quoring_controller_reason().kind == QUORING_REASON_NONE && !reason_text()[0]);
+    CHECK(test.sent[0][REASON_ID].count == 0 && test.sent[0][HEALTH_ID].count >= 2 && test.sent[0][HEALTH_ID].count <= 3);
+    cycles(400 * MS);
+    CHECK(quoring_controller_drives());
+    cycles(100 * MS + QUORING_CYCLE_US);
+    CHECK(!quoring_controller_drives());
+
+    test.control = be_unfit;
+    hear_input_for(5 * SECOND);
+    CHECK(!quoring_controller_drives() && quoring_controller_reason().kind == QUORING_REASON_CONTROL);
+    SAYS(reason_text(), "a check of the product has failed");
+    test.control = NULL;
+    hear_input_for(5 * SECOND);
+    CHECK(quoring_controller_drives());
+
+    start_with_input((quoring_input_t){.id = 0x18FF0001, .flags = QUORING_CAN_EXTENDED, .bus = 1, .timeout_us = SECOND});
+    SAYS(reason_text(), "0x18FF0001 on the second bus");
+}
+
+/* ---- Commands -------------------------------------------------------------------------------- */
+
+static bool submit_in(int place)
+{
+    const uint32_t command[] = {0, test.submissions + 1};
+    bool is_submitted = quoring_controller_submit(&test.places[place], command, sizeof command);
+    test.submissions += is_submitted;
+    return is_submitted;
+}
+
+static void a_command_ends_once(void)
+{
+    new_board(1);
+    CHECK(!submit_in(0));
+    start();
+    CHECK(submit_in(0) && !submit_in(0) && !quoring_controller_read(&test.places[0]));
+    cycles(SECOND);
+    CHECK(test.endings[0] == 1 && !test.places[0].has_ended && board->state.applied == 1);
+    CHECK(test.places[0].result == QUORING_OK && test.places[0].response_size > 0);
+
+    CHECK(quoring_controller_read(&test.places[0]));
+    cycles(SECOND);
+    CHECK(test.endings[0] == 2 && test.places[0].result == QUORING_OK && test.places[0].response_size == 0);
+
+    static const uint8_t large[1000];
+    CHECK(quoring_controller_submit(&test.places[0], large, sizeof large));
+    cycles(SECOND);
+    CHECK(test.endings[0] == 3 && test.places[0].result == QUORING_E_TOO_LARGE && board->state.applied == 1);
+}
+
+static void submit_until_100(void)
+{
+    bool has_ended = test.places[0].has_ended;
+    if (test.submissions == 100) return;
+    CHECK(submit_in(0) || !has_ended);
+    CHECK(test.places[0].has_ended == has_ended);
+}
+
+/* The product never looks at a result here, and no request stays behind. */
+static void a_place_takes_the_next_command_in_the_cycle_of_the_last_result(void)
+{
+    new_board(1);
+    start();
+    test.control = submit_until_100;
+    cycles(SECOND);
+    CHECK(test.endings[0] == 100 && board->state.applied == 100 && board->state.misordered == 0 && !qctl.commands);
+}
+
+static void more_places_than_requests_are_told_so(void)
+{
+    new_board(1);
+    start();
+    for (int place = 0; place < PLACES; place++) CHECK(submit_in(place));
+    cycles(SECOND);
+    for (int place = 0; place < PLACES; place++) {
+        CHECK(test.endings[place] == 1);
+        EXPECT(test.places[place].result, place < 4 ? QUORING_OK : QUORING_E_FULL);
+    }
+    CHECK(submit_in(PLACES - 1));
+    cycles(SECOND);
+    CHECK(test.places[PLACES - 1].result == QUORING_OK && board->state.applied == 5);
+}
+
+static void a_command_without_a_leader_expires(void)
+{
+    new_board(3);
+    start();
+    test.places[0].within_us = 3 * SECOND;
+    CHECK(submit_in(0));
+    cycles(2 * SECOND);
+    CHECK(test.endings[0] == 0);
+    cycles(2 * SECOND);
+    CHECK(test.endings[0] == 1 && test.places[0].result == QUORING_E_EXPIRED);
+}
+
+/* ---- Wrong settings -------------------------------------------------------------------------- */
+
+static void prepare_settings(void)
+{
+    new_board(3);
+    test.input = (quoring_input_t){.id = INPUT_ID, .size = 1};
+    test.output = (quoring_output_t){.id = OUTPUT_ID, .size = 1, .bus = 1, .period_us = SECOND};
+    quoring_add_input(&test.input);
+    quoring_add_output(&test.output);
+    quoring_add_service(HEALTH_ID, 0);
+}
+
+static void check_refusal(int line, int error, const char *words)
+{
+    expect(__FILE__, line, words, open_board(), error);
+    hear(INPUT_ID, 64, 1, 0);
+    quoring_controller_press(QUORING_ERASE);
+    cycles(SECOND);
+    CHECK(!quoring_controller_node() && test.calls == 0 && test.resets == 0 && test.longest_hunger_us <= QUORING_CYCLE_US);
+    CHECK(quoring_controller_reason().kind == QUORING_REASON_ERROR && quoring_controller_reason().error == error);
+    says(__FILE__, line, reason_text(), words);
+}
+
+#define REFUSES(mistake, error, words) (prepare_settings(), mistake, check_refusal(__LINE__, error, words))
+
+static void wrong_settings_are_named(void)
+{
+    const quoring_witness_option_t witness = {{sizeof witness}, 2};
+    REFUSES(test.input.size = 9, QUORING_E_TOO_LARGE, "`size` of an input");
+    REFUSES(test.output.size = 9, QUORING_E_TOO_LARGE, "or an output");
+    REFUSES(test.input.bus = 2, QUORING_E_BUS, "`bus` of an input");
+    REFUSES(test.output.bus = 2, QUORING_E_BUS, "or an output");
+    REFUSES(parts.send_until[1] = NULL, QUORING_E_CALLBACK, "the bus of each output");
+    REFUSES(test.output.period_us = 0, QUORING_E_TIMEOUTS, "`period_us`");
+    REFUSES((parts.drive_until = NULL, board->config.lease_drift_ppm = 0), QUORING_E_TIMEOUTS, "`lease_drift_ppm`");
+    REFUSES((qctl.outputs = NULL, board->config.lease_drift_ppm = 0), QUORING_E_TIMEOUTS, "a pin needs");
+    REFUSES(quoring_add_service(0x338, 0), QUORING_E_BUS, "`health_id`");
+    REFUSES(quoring_add_service(0, 0), QUORING_E_BUS, "`health_id`");
+    REFUSES(quoring_add_service(0x800, 0), QUORING_E_BUS, "`health_id`");
+    REFUSES(quoring_add_service(HEALTH_ID, QUORING_CAN_FD), QUORING_E_BUS, "no flag but");
+    REFUSES(parts.send_until[0] = NULL, QUORING_E_CALLBACK, "`send_until[0]`");
+    REFUSES(parts.reset = NULL, QUORING_E_CALLBACK, "`reset`");
+    REFUSES(board->config.id = 3, QUORING_E_NODES, "`id` below");
+    REFUSES(board->config.nodes = 9, QUORING_E_NODES, "1 to 8");
+    REFUSES(board->config.first_voters = 3, QUORING_E_NODES, "all voters");
+    REFUSES((board->config.cluster = 0, quoring_add_witness(&board->config, &witness)), QUORING_E_WITNESS, "`cluster`");
+
+    new_board(1);
+    EXPECT(quoring_controller_open(&parts, &board->config, NULL), QUORING_E_ARGUMENT);
+    CHECK(quoring_controller_step() == UINT64_MAX);
+    start();
+    EXPECT(open_board(), QUORING_E_ARGUMENT);
+}
+
+/* ---- The service ----------------------------------------------------------------------------- */
+
+static void start_blank(uint8_t nodes)
+{
+    new_board(nodes);
+    board->config.cluster = 0;
+    quoring_add_service(HEALTH_ID, 0);
+    start();
+}
+
+static void restart(void)
+{
+    reset_ram();
+    board->config.cluster = 0;
+    quoring_add_service(HEALTH_ID, 0);
+    start();
+}
+
+static void announce(uint8_t id, uint32_t cluster)
+{
+    quoring_can_frame_t frame = {CLUSTER_ID + id, 4, {(uint8_t)cluster, (uint8_t)(cluster >> 8), (uint8_t)(cluster >> 16), (uint8_t)(cluster >> 24)}};
+    quoring_controller_hear_second(&frame, 0);
+}
+
+static void the_bytes_of_the_service_are_those_of_the_manual(void)
+{
+    start_blank(3);
+    CHECK(quoring_controller_reason().kind == QUORING_REASON_NO_ID && test.calls == 0);
+    SAYS(reason_text(), "waits for the id");
+    check_frame("announcement: a board without a log", CLUSTER_ID);
+    check_frame("reason: the board is blank, and waits for the id", REASON_ID);
+    announce(1, 0x00C0FFEE);
+    cycles(4 * SECOND);
+    CHECK(quoring_controller_node() && board->config.cluster == 0x00C0FFEE);
+    check_vector("page of the id 0x00c0ffee", board->flash + ID_OFFSET, 32);
+
+    board->config.nodes = 1;
+    qrig_blank_chip(&board->chip, 0, ID_OFFSET);
+    restart();
+    quoring_controller_press(QUORING_BEGIN);
+    cycles(5 * SECOND);
+    check_frame("announcement: a board with a log of the cluster 0x00c0ffee", CLUSTER_ID);
+
+    board->chip_id[1]++;
+    restart();
+    CHECK(test.sent[0][CLUSTER_ID].count == 0);
+    SAYS(reason_text(), quoring_text(QUORING_E_OTHER_BOARD));
+    check_frame("reason: the node has not started, with the error -43", REASON_ID);
+}
+
+static void a_blank_board_takes_only_a_true_announcement(void)
+{
+    start_blank(3);
+    hear(CLUSTER_ID + 1, 4, 1, QUORING_CAN_EXTENDED);
+    hear(CLUSTER_ID + 1, 5, 1, 0);
+    hear(CLUSTER_ID + 3, 4, 1, 0);
+    hear(CLUSTER_ID + 15, 4, 1, 0);
+    hear(CLUSTER_ID - 1, 4, 1, 0);
+    cycles(5 * SECOND);
+    CHECK(!quoring_controller_node());
+}
+
+static void a_torn_id_counts_as_none(void)
+{
+    start_blank(3);
+    announce(1, 0x00C0FFEE);
+    cycles(4 * SECOND);
+    board->flash[ID_OFFSET] |= 1;
+    restart();
+    CHECK(quoring_controller_reason().kind == QUORING_REASON_NO_ID);
+}
+
+static int write_nothing(void *context, uint32_t offset, const void *bytes, size_t size)
+{
+    (void)context, (void)offset, (void)bytes, (void)size;
+    return QUORING_OK;
+}
+
+static void an_id_that_the_flash_drops_starts_no_node(void)
+{
+    start_blank(3);
+    board->config.flash.write = write_nothing;
+    announce(1, 0x00C0FFEE);
+    cycles(4 * SECOND);
+    CHECK(board->config.cluster == 0 && quoring_controller_reason().error == QUORING_E_FLASH);
+}
+
+/* An erase takes 20 ms here, and the test leaves none of the nine pages blank. */
+static void a_single_board_begins_and_is_erased_with_a_fed_watchdog(void)
+{
+    start_blank(1);
+    quoring_controller_press(QUORING_BEGIN);
+    cycles(5 * SECOND);
+    uint32_t first_cluster = board->config.cluster;
+    CHECK(quoring_controller_drives() && submit_in(0));
+    quoring_controller_press(QUORING_BEGIN);
+    cycles(SECOND);
+    CHECK(test.resets == 0);
+    restart();
+    CHECK(board->config.cluster == first_cluster && board->state.applied == 1);
+
+    for (size_t end = 2048; end <= ID_OFFSET; end += 2048) board->flash[end - 1] = 0;
+    uint64_t begin_us = world.now;
+    quoring_controller_press(QUORING_ERASE);
+    quoring_controller_step();
+    CHECK(test.resets == 1 && world.now > begin_us + 100 * MS && test.longest_hunger_us <= 2 * QUORING_CYCLE_US);
+    restart();
+    CHECK(quoring_controller_reason().kind == QUORING_REASON_NO_ID);
+    quoring_controller_press(QUORING_BEGIN);
+    cycles(5 * SECOND);
+    CHECK(quoring_controller_drives() && board->config.cluster != first_cluster && board->state.applied == 0);
+    CHECK(test.longest_hunger_us <= 2 * QUORING_CYCLE_US);
+}
+
+int main(void)
+{
+    an_input_has_the_last_frame_with_its_count_and_age();
+    an_input_takes_only_its_own_frames();
+    a_frame_in_the_middle_of_a_copy_tears_nothing();
+    an_output_is_repeated_until_the_lease_ends();
+    the_pin_ends_before_the_lease();
+    a_board_is_fit_while_it_has_no_reason();
+    a_command_ends_once();
+    a_place_takes_the_next_command_in_the_cycle_of_the_last_result();
+    more_places_than_requests_are_told_so();
+    a_command_without_a_leader_expires();
+    wrong_settings_are_named();
+    the_bytes_of_the_service_are_those_of_the_manual();
+    a_blank_board_takes_only_a_true_announcement();
+    a_torn_id_counts_as_none();
+    an_id_that_the_flash_drops_starts_no_node();
+    a_single_board_begins_and_is_erased_with_a_fed_watchdog();
+    return 0;
+}

@@ -1,0 +1,57 @@
+/* usage: repairs FIRST_SEED COUNT, or repairs SEED trace */
+#include "repairs.h"
+
+/* A third of the shelves begin with the boards of another machine. */
+static void run(uint64_t seed, FILE *trace)
+{
+    uint8_t nodes = seed % 8 == 0 ? 5 : 3;
+    clear_shelf();
+    if (seed % 3 == 0) {
+        new_machine(~seed, nodes);
+        commission();
+        fill_shelf();
+    }
+    new_machine(seed, nodes);
+    rig->trace = trace;
+    work_carelessly(seed);
+    repair_by_the_book();
+}
+
+static void show_boards(void)
+{
+    EACH_PLACE(id) {
+        char text[256];
+        const quoring_status_t *status = &rig->boards[id].status;
+        quoring_rig_node(rig, id);
+        quoring_controller_waits_for(text, sizeof text);
+        printf("board %u: lineage %u, term %lu, last entry %lu, voters %lx. %s\n", id, truth.places[id].flash.lineage,
+               (unsigned long)status->term, (unsigned long)status->last, (unsigned long)status->voters, text);
+    }
+}
+
+int main(int count, char **words)
+{
+    if (count != 3) qrig_exit("usage: repairs FIRST_SEED COUNT, or repairs SEED trace");
+    FILE *trace = strcmp(words[2], "trace") == 0 ? stdout : NULL;
+    uint64_t first = strtoull(words[1], NULL, 10), seeds = trace ? 1 : strtoull(words[2], NULL, 10);
+    unsigned long failed = 0, excused = 0;
+    for (uint64_t seed = first; seed < first + seeds; seed++) {
+        run(seed, trace);
+        if (trace) show_boards();
+        if (!rig->failure[0]) continue;
+        bool is_excused = truth.limit && (strstr(rig->failure, "a second cluster") || strstr(rig->failure, "at once"));
+        if (trace || !is_excused) printf("%s\n", rig->failure);
+        fflush(stdout);
+        excused += is_excused;
+        failed += !is_excused;
+    }
+    printf("%lu runs, %lu failed, %lu ended at the known limit that a majority of used boards goes on as a second cluster\n",
+           (unsigned long)seeds, failed, excused);
+    printf("%lu commands, %lu commissions, %lu erases (%lu cut), %lu rescues (%lu cut, %lu lost what the survivor lacked)\n",
+           counts.commands, counts.commissions, counts.erases, counts.cut_erases, counts.rescues, counts.cut_rescues,
+           counts.lossy_rescues);
+    printf("%lu spares had copied a part of a log before its rescue, and needed ERASE\n", counts.stuck_spares);
+    clear_shelf();
+    quoring_rig_free(rig);
+    return failed > 0;
+}

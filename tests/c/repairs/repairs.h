@@ -1,0 +1,75 @@
+/* Random runs that judge the repairs of the controller. A careless technician works on a machine
+ * whose power fails, and a careful one must then get it to work again.
+ *
+ * The search includes rig.h, because only the rig knows the truth about each board. */
+#ifndef REPAIRS_H
+#define REPAIRS_H
+
+#include "quoring_controller.h"
+#include "rig.h"
+
+#define EACH_PLACE(id) for (uint8_t id = 0; id < rig->config.nodes; id++)
+
+enum { MOST_COMMANDS = 512 };
+
+/* One bit for each command. This is also the replicated state. */
+typedef struct {
+    uint8_t bits[MOST_COMMANDS / 8];
+} commands_t;
+
+/* What is true of the flash of a board, wherever that board is. */
+typedef struct {
+    unsigned lineage; /* of its log; 0 for none. Each commission and each rescue begins one */
+    uint32_t voters;
+    commands_t applied;
+    bool is_rescuing;
+    uint32_t term; /* before that rescue */
+    bool is_used;  /* it has been on the shelf with a log */
+} flash_t;
+
+/* What is true of a place in the machine. */
+typedef struct {
+    flash_t flash;
+    uint64_t sound_since; /* its board is on and connected, and has no error; or NEVER */
+    uint8_t asked;        /* the last button that a person has held there, and when */
+    uint64_t asked_at;
+} place_t;
+
+typedef struct {
+    place_t places[MAX_BOARDS];
+    unsigned lineage; /* the present one */
+    commands_t acknowledged;
+    unsigned commands;
+    const char *limit; /* the known limit that this run has reached, or NULL */
+} truth_t;
+
+/* Of all runs. */
+typedef struct {
+    unsigned long commands, commissions, rescues, lossy_rescues, erases, cut_rescues, cut_erases, stuck_spares;
+} counts_t;
+
+extern quoring_rig_t *rig;
+extern truth_t truth;
+extern counts_t counts;
+
+/* machine.c */
+void new_machine(uint64_t seed, uint8_t nodes);
+void pass_time(uint64_t us, uint32_t faults);
+/* Returns whether all boards vote, one drives, and all have the acknowledged commands. */
+bool is_whole(void);
+
+/* judge.c */
+bool has_all(const commands_t *commands, const commands_t *wanted);
+void note_start(uint8_t id, quoring_t *node);
+void note_cycle(uint8_t id, const commands_t *state);
+void note_faults(void);
+
+/* technicians.c */
+void commission(void);
+/* Takes all boards of the machine to the shelf. */
+void fill_shelf(void);
+void clear_shelf(void);
+void work_carelessly(uint64_t seed);
+void repair_by_the_book(void);
+
+#endif
