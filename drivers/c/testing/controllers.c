@@ -101,9 +101,19 @@ static bool has_active_output(void)
     return false;
 }
 
+static void trace_reason(board_t *board, quoring_reason_t before)
+{
+    if (!board->rig->trace || (qctl.reason.kind == before.kind && qctl.reason.id == before.id)) return;
+    char cause[256] = "it is fit";
+    if (qctl.reason.kind) quoring_controller_waits_for(cause, sizeof cause);
+    qrig_trace(board->rig, "board %u says: %s", board->id, cause);
+}
+
 static void run_cycle(board_t *board)
 {
+    quoring_reason_t before = qctl.reason;
     uint64_t next_clock = quoring_controller_step();
+    trace_reason(board, before);
     board->node = quoring_controller_node();
     if (!qrig_inspect(board)) return;
     check_cycle(board);

@@ -265,7 +265,8 @@ void quoring_rig_cut_in_flash(quoring_rig_t *rig, uint8_t id, unsigned count);
 /* ---- The oracle --------------------------------------------------------------------------------
  * It knows all faults, and judges whether the output lease is held whenever it can be. A gap is a
  * time without a holder. A board is healthy if it runs, is connected, has caught up, has working
- * sensors and devices, and is not marginal. Sparks excuse nothing, nor does one bad link of two.
+ * sensors and devices, and is not marginal. Sparks excuse nothing, nor does one bad link of two,
+ * unless controllers have a device on it.
  *
  *  A. Two boards never hold the lease at once.
  *  B. A holder has no gap if it and a majority have been healthy for two election timeouts. Only a

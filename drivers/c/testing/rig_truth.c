@@ -35,11 +35,22 @@ static bool is_whole(const truth_t *truth, const wire_t *wire)
     return true;
 }
 
+/* A controller drives only while it reaches all its devices, so no other link replaces theirs. */
+static bool is_needed(const quoring_rig_t *rig, uint8_t link)
+{
+    for (uint8_t id = rig->config.nodes; rig->controller && id < rig->stations; id++) {
+        if (rig->boards[id].bus == link) return true;
+    }
+    return false;
+}
+
 static bool has_spare_link(const truth_t *truth)
 {
     const quoring_rig_t *rig = truth->rig;
     if (rig->links == 1 || rig->wires[0].fault == QUORING_LINK_SWAPPED || rig->wires[1].fault == QUORING_LINK_SWAPPED) return false;
-    return is_whole(truth, &rig->wires[0]) || is_whole(truth, &rig->wires[1]);
+    bool is_first_whole = is_whole(truth, &rig->wires[0]), is_second_whole = is_whole(truth, &rig->wires[1]);
+    if ((!is_first_whole && is_needed(rig, 0)) || (!is_second_whole && is_needed(rig, 1))) return false;
+    return is_first_whole || is_second_whole;
 }
 
 static uint32_t faults_of_machine(quoring_rig_t *rig)
