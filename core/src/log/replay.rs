@@ -23,7 +23,7 @@ use crate::base::types::{ClusterId, Duration, EntryId, Fingerprint, LogIndex, Te
 ///
 /// A store calls [`snapshot`](Self::snapshot) if it holds one, then [`start`](Self::start) if the
 /// beginning of its log was purged, then [`record`](Self::record) for each record. The results help
-/// it to build its own index.
+/// it to build its own index. [`Raft::open`](crate::Raft::open) then starts the node.
 #[derive(Debug)]
 pub struct Recovery {
     checksum: Checksum,
@@ -62,6 +62,15 @@ pub struct Recovered {
     /// Whether the log must be reset to start after the snapshot, because it ends before the
     /// snapshot or conflicts with it.
     pub needs_reset: bool,
+}
+
+/// What a log says besides [`Recovered`], whose fields are fixed by its releases.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct Remembered {
+    pub(crate) promise: Duration,
+    pub(crate) committed: LogIndex,
+    pub(crate) generations: LogGenerations,
 }
 
 impl Recovered {
@@ -255,6 +264,13 @@ impl Recovery {
         let mut generations = if self.needs_reset() { LogGenerations::default() } else { self.generations };
         generations.continue_from(self.state.covered().index, in_snapshot);
         generations
+    }
+
+    /// Returns what a start needs besides the result of [`finish`](Self::finish).
+    #[doc(hidden)]
+    #[inline(always)]
+    pub fn remembered(&self, in_snapshot: &Generations) -> Remembered {
+        Remembered { promise: self.promise(), committed: self.committed, generations: self.generations(in_snapshot) }
     }
 
     /// Returns whether the log starts right after the snapshot, without a known term. It continues

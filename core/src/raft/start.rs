@@ -37,7 +37,7 @@ use crate::log::Membership;
 use crate::log::capacity::Capacity;
 use crate::log::generations::LogGenerations;
 use crate::log::log_state::LogState;
-use crate::log::replay::Recovered;
+use crate::log::replay::{Recovered, Remembered};
 use crate::log::term_cache::TermCache;
 use crate::planted::Planted;
 use crate::report::changes::Changes;
@@ -46,6 +46,10 @@ use crate::wire::Envelope;
 
 impl<'a> Raft<'a> {
     /// Creates a node as a follower, from the state that was read from its store.
+    ///
+    /// Prefer [`open`](Self::open). After this call, the node is safe only if you also call
+    /// [`restore_promise`](Self::restore_promise), [`restore_commit`](Self::restore_commit) and
+    /// [`use_generations`](Self::use_generations).
     ///
     /// `frame_limit` is the maximum frame size of the transport in bytes. `peers` has at least one
     /// element for each other voter. The ring is empty and starts at [`Recovered::origin`].
@@ -111,6 +115,16 @@ impl<'a> Raft<'a> {
         raft.assign_peers();
         raft.begin();
         Ok(raft)
+    }
+
+    /// Completes the start with the rest of what the log says.
+    #[doc(hidden)]
+    #[inline(always)]
+    pub fn restore(&mut self, now: Instant, remembered: &Remembered) {
+        let Remembered { promise, committed, generations } = remembered;
+        self.restore_promise(now, *promise);
+        self.restore_commit(*committed);
+        self.use_generations(generations);
     }
 
     /// Turns the configured capabilities into those that the node reports.

@@ -145,6 +145,14 @@ impl<'a> RecordedRaft<'a> {
         self.part(DIGEST, &(digest.index, digest.value), |raft| raft.handle_digest(digest));
     }
 
+    #[doc(hidden)]
+    pub fn restore(&mut self, now: Instant, remembered: &crate::Remembered) {
+        let crate::Remembered { promise, committed, generations } = remembered;
+        self.restore_promise(now, *promise);
+        self.restore_commit(*committed);
+        self.use_generations(generations);
+    }
+
     pub fn restore_promise(&mut self, now: Instant, promise: crate::Duration) {
         write(self.recorder.filter(|_| promise.0 > 0), PROMISE, &promise);
         self.raft.restore_promise(now, promise);

@@ -13,6 +13,14 @@ use super::Clock;
 ///
 /// A driver with a 16-bit timer loses time if an erase keeps interrupts off for long. For a lease,
 /// see [the clocks of chips](crate::guide::board#clocks).
+///
+/// The durations of Embassy and of Quoring convert through microseconds:
+///
+/// ```
+/// let ours = quoring::Duration::from_micros(embassy_time::Duration::from_secs(2).as_micros());
+/// let theirs = embassy_time::Duration::from_micros(ours.0);
+/// assert_eq!(theirs.as_secs(), 2);
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub struct EmbassyClock;

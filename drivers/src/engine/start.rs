@@ -117,11 +117,9 @@ pub(crate) fn start<'a, S: LogStore>(
     complete(&mut config, memory.sessions.len() as u32, link, clock);
     #[cfg(feature = "versions")]
     let needed = log.needed_capabilities();
-    let promise = log.promise();
-    let committed = log.committed();
-    let generations = in_snapshot.map(|in_snapshot| log.generations(&in_snapshot));
+    let remembered = log.remembered(in_snapshot.as_ref().unwrap_or(&Generations::FIRST));
     let recovered = finish_recovery(store, log)?;
-    let halt = generations.is_none().then_some(Halt::Snapshot);
+    let halt = in_snapshot.is_none().then_some(Halt::Snapshot);
     #[cfg(feature = "versions")]
     let halt = halt.or(super::applier::check_firmware(&config, needed).err().filter(|_| !recovered.needs_reset));
 
@@ -132,9 +130,7 @@ pub(crate) fn start<'a, S: LogStore>(
     #[cfg_attr(not(feature = "recording"), allow(unused_mut))]
     let mut raft = Raft::start(memory.raft, &config, link.frame_limit, recovered, ring.writer, memory.peers, now)
         .map_err(StartError::Config)?;
-    raft.restore_promise(now, promise);
-    raft.restore_commit(committed);
-    raft.use_generations(&generations.unwrap_or_default());
+    raft.restore(now, &remembered);
     if let Some(board) = NonZeroU32::new(clock.board()) {
         // A copy of a log would vote and acknowledge in the name of its original.
         store.claim(board).map_err(StartError::Store)?;

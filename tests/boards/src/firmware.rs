@@ -12,6 +12,7 @@ const CORTEX_M3: &str = "thumbv7m-none-eabi";
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Firmware {
     package: &'static str,
+    binary: &'static str,
     target: &'static str,
     features: &'static str,
     /// The folder in which cargo runs, and finds its settings.
@@ -37,9 +38,15 @@ impl Firmware {
     /// The plain node on CAN for a chip with 128 KiB.
     pub const SMALL: Self = Self { directory: "tests/firmware/small", ..Self::new("quoring-small", CORTEX_M0) };
 
+    /// The same node with a link of its own in the place of CAN.
+    pub const OWN_LINK: Self = Self::SMALL.with("own-link");
+
+    /// The core and the ring with the smallest driver, built in the same way.
+    pub const CORE_ALONE: Self = Self { binary: "core-alone", ..Self::SMALL };
+
     /// Returns the image of a package without features.
     pub const fn new(package: &'static str, target: &'static str) -> Self {
-        Self { package, target, features: "", directory: "tests/firmware", is_unmerged: false }
+        Self { package, binary: package, target, features: "", directory: "tests/firmware", is_unmerged: false }
     }
 
     pub const fn cortex_m3(package: &'static str) -> Self {
@@ -71,10 +78,10 @@ impl Firmware {
     /// Builds the image, once in a process, and returns its path.
     pub fn build(self) -> Result<PathBuf> {
         static BUILT: Mutex<Vec<Firmware>> = Mutex::new(Vec::new());
-        let Self { package, target, features, directory, is_unmerged } = self;
+        let Self { package, binary, target, features, directory, is_unmerged } = self;
         let folder = setup::built("firmware");
         let suffix = if is_unmerged { "-unmerged" } else { "" };
-        let image = folder.join(format!("{package}-{target}-{features}{suffix}.elf"));
+        let image = folder.join(format!("{binary}-{target}-{features}{suffix}.elf"));
         if BUILT.lock().unwrap().contains(&self) {
             return Ok(image);
         }
@@ -83,14 +90,14 @@ impl Firmware {
         let lock = File::create(folder.join("images.lock"))?;
         lock.lock()?;
         let mut cargo = setup::cargo("rustc", directory, target, &folder)?;
-        cargo.args(["--package", package, "--bin", package, "--features", features]);
+        cargo.args(["--package", package, "--bin", binary, "--features", features]);
         if is_unmerged {
             cargo.args(["--", "-C", "opt-level=s", "-C", "llvm-args=-enable-tail-merge=0"]);
         }
         setup::run(&mut cargo)?;
         // A running board may still use the old copy, so it is replaced and not changed.
         let fresh = image.with_extension("new");
-        fs::copy(folder.join(target).join("release").join(package), &fresh)?;
+        fs::copy(folder.join(target).join("release").join(binary), &fresh)?;
         fs::rename(fresh, &image)?;
         BUILT.lock().unwrap().push(self);
         Ok(image)

@@ -5,6 +5,7 @@ mod accidents;
 mod capacity_limits;
 mod catch_up;
 mod commission;
+mod core_alone;
 mod elections;
 mod exploration;
 mod fair_admission;

@@ -1,11 +1,16 @@
-//! What stands in for a CAN controller: it exchanges frames with the bus on the host.
+//! The link on CAN. What stands in for its controller exchanges frames with the bus on the host.
 
 use core::sync::atomic::{AtomicU8, Ordering::Relaxed};
 use core::task::{Context, Poll};
 
-use quoring::transport::can::{BusState, CanFrame, CanPort, Id};
+use quoring::Config;
+use quoring::clock::OnBoard;
+use quoring::mutex::NoopRawMutex;
+use quoring::plain::Uptime;
+use quoring::transport::can::{BusState, Can, CanBuffers, CanConfig, CanFrame, CanPort, Id};
+use static_cell::{ConstStaticCell, StaticCell};
 
-use crate::host;
+use crate::{FRAME, PEERS, host};
 
 /// The frames that a board can send in a step. A bus of 250 kbit/s carries those of three boards.
 const MAILBOXES: u8 = 3;
@@ -13,7 +18,18 @@ const MAILBOXES: u8 = 3;
 static FREE_MAILBOXES: AtomicU8 = AtomicU8::new(0);
 static UNREAD_FRAMES: AtomicU8 = AtomicU8::new(0);
 
+pub(crate) type Link = Can<'static, NoopRawMutex, Controller, OnBoard<Uptime>>;
+
 pub(crate) struct Controller;
+
+#[inline(never)]
+pub(crate) fn open(config: &Config, clock: OnBoard<Uptime>) -> Option<&'static mut Link> {
+    static BUFFERS: ConstStaticCell<CanBuffers<FRAME, PEERS>> = ConstStaticCell::new(CanBuffers::new());
+    static LINK: StaticCell<Link> = StaticCell::new();
+    let place = LINK.try_uninit()?;
+    let bus = CanConfig::standard(0x680, 250_000);
+    Some(place.write(Can::new(Controller, clock, config, bus, BUFFERS.try_take()?).ok()?))
+}
 
 /// Notes that the frames of the last step have left, and that this many have arrived.
 pub(crate) fn begin_step(frames: u8) {

@@ -17,7 +17,7 @@
 //! |---|---|---|
 //! | `room` | programs that must leave room on their chip; it fails if one does not | results |
 //! | `rust` | the mps2 image, the instructions of three emulated boards, a witness | results |
-//! | `small` | a node in a chip with 128 KiB | results |
+//! | `small` | a node in a chip with 128 KiB, also without CAN, and the core alone | results |
 //! | `c` | a node in C, and each addition | results, guide |
 //! | `can` | the transports for CAN | guide |
 //! | `chips` | the programs for boards that you can buy | their README |

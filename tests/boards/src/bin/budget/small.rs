@@ -1,4 +1,4 @@
-//! The costs of a plain node on CAN in a chip with 128 KiB.
+//! The costs of a plain node on CAN in a chip with 128 KiB, and of two smaller choices.
 
 use anyhow::Result;
 use quoring_boards::{Firmware, Image, Part, SmallBoard, SmallCluster};
@@ -13,14 +13,14 @@ struct Ram {
     later: u64,
 }
 
-pub(crate) fn rows(_: Extent) -> Result<Vec<Row>> {
+pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
     let image = Image::open(&Firmware::SMALL.build()?)?;
     let flash = image.sizes().flash();
     let statics = image.sizes().ram;
     let own = image.code().into_iter().filter(|((part, _), _)| *part == Part::Application).map(|(_, bytes)| bytes);
     let on_m3 = Image::open(&Firmware::SMALL.for_cortex_m3().build()?)?;
     let ram = Ram::measure()?;
-    Ok(vec![
+    let mut rows = vec![
         Row::new("all flash, on a Cortex-M0", flash),
         Row::new("of which the program's own drivers and application", own.sum()),
         Row::remainder("left of 128 KiB, beside a log of 12 KiB", SmallBoard::FLASH - SmallBoard::STORE - flash),
@@ -29,7 +29,29 @@ pub(crate) fn rows(_: Extent) -> Result<Vec<Row>> {
         Row::new("deepest stack of the start", ram.at_start - statics),
         Row::new("deepest stack of the main loop", ram.later - statics),
         Row::new("all RAM, the deepest stack included", ram.at_start.max(ram.later)),
-    ])
+    ];
+    rows.extend(smaller_choices(extent)?);
+    Ok(rows)
+}
+
+/// Links the same node without CAN, and the core alone.
+fn smaller_choices(extent: Extent) -> Result<Vec<Row>> {
+    let sizes = |firmware: Firmware| anyhow::Ok(Image::open(&firmware.build()?)?.sizes());
+    let core = sizes(Firmware::CORE_ALONE)?;
+    let mut rows = vec![
+        Row::new("the core alone: statics", core.ram),
+        Row::new("the core alone: all flash, on a Cortex-M0", core.flash()),
+    ];
+    if extent == Extent::All {
+        for (name, firmware) in [
+            ("the core alone: all flash, on a Cortex-M3", Firmware::CORE_ALONE.for_cortex_m3()),
+            ("with its own link: all flash, on a Cortex-M0", Firmware::OWN_LINK),
+            ("with its own link: all flash, on a Cortex-M3", Firmware::OWN_LINK.for_cortex_m3()),
+        ] {
+            rows.push(Row::new(name, sizes(firmware)?.flash()));
+        }
+    }
+    Ok(rows)
 }
 
 impl Ram {
