@@ -18,6 +18,7 @@ impl Raft<'_> {
     }
 
     /// Returns the protocol state, which tests can clone, compare and hash.
+    #[doc(hidden)]
     pub const fn state(&self) -> &State {
         &self.state
     }
