@@ -18,14 +18,14 @@ const MAILBOXES: u8 = 3;
 static FREE_MAILBOXES: AtomicU8 = AtomicU8::new(0);
 static UNREAD_FRAMES: AtomicU8 = AtomicU8::new(0);
 
-pub(crate) type Link = Can<'static, NoopRawMutex, Controller, OnBoard<Uptime>>;
+pub(crate) type CanLink = Can<'static, NoopRawMutex, Controller, OnBoard<Uptime>>;
 
 pub(crate) struct Controller;
 
 #[inline(never)]
-pub(crate) fn open(config: &Config, clock: OnBoard<Uptime>) -> Option<&'static mut Link> {
+pub(crate) fn open(config: &Config, clock: OnBoard<Uptime>) -> Option<&'static mut CanLink> {
     static BUFFERS: ConstStaticCell<CanBuffers<FRAME, PEERS>> = ConstStaticCell::new(CanBuffers::new());
-    static LINK: StaticCell<Link> = StaticCell::new();
+    static LINK: StaticCell<CanLink> = StaticCell::new();
     let place = LINK.try_uninit()?;
     let bus = CanConfig::standard(0x680, 250_000);
     Some(place.write(Can::new(Controller, clock, config, bus, BUFFERS.try_take()?).ok()?))

@@ -12,11 +12,11 @@ use crate::uart;
 
 static UNREAD_FRAMES: AtomicU8 = AtomicU8::new(0);
 
-pub(crate) struct Link;
+pub(crate) struct OwnLink;
 
-pub(crate) fn open(_: &Config, _: OnBoard<Uptime>) -> Option<&'static mut Link> {
-    static LINK: StaticCell<Link> = StaticCell::new();
-    LINK.try_init(Link)
+pub(crate) fn open(_: &Config, _: OnBoard<Uptime>) -> Option<&'static mut OwnLink> {
+    static LINK: StaticCell<OwnLink> = StaticCell::new();
+    LINK.try_init(OwnLink)
 }
 
 /// Notes that this many frames have arrived.
@@ -28,7 +28,7 @@ pub(crate) fn has_frames() -> bool {
     UNREAD_FRAMES.load(Relaxed) > 0
 }
 
-impl plain::Link for Link {
+impl plain::Link for OwnLink {
     fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending {
         uart::write(&[peer.get(), frame.len() as u8]);
         uart::write(frame);
