@@ -1,7 +1,9 @@
 //! The asynchronous front end: a future for each task of the engine, and the core under a lock.
 
-pub(crate) mod app;
+// First, because rustdoc shows the methods of `Node` in the order of the modules.
 pub(crate) mod client;
+
+pub(crate) mod app;
 mod platform;
 pub(crate) mod resources;
 mod shared;

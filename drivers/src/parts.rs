@@ -1,5 +1,5 @@
-//! What the C library and the simulator need beyond the interface for users. This module may change
-//! in any version.
+//! What the C library, the simulator and the macros need beyond the interface for users. This
+//! module may change in any version.
 
 pub use quoring_ring::Memory;
 
@@ -7,3 +7,4 @@ pub use crate::engine::diagnosis::Symptoms;
 pub use crate::plain::memory::{Parts, Sizes};
 #[cfg(feature = "std")]
 pub use crate::readable::Readable;
+pub use crate::sizes::{checked_entries, checked_ring, peers_of, usual_entries};

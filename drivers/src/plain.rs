@@ -10,13 +10,15 @@
 //! receiver --> applier --> ticker --> requests --> replicators --> log writer
 //! ```
 
+// First, because rustdoc shows the methods of `PlainNode` in the order of the modules.
+mod node;
+
 mod applier;
 mod clock;
 mod diagnosis;
 mod front_end;
 mod log_writer;
 pub(crate) mod memory;
-mod node;
 mod receiver;
 mod replicator;
 mod requests;

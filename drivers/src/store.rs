@@ -8,7 +8,11 @@
 //! | `file` | `std` | `FileLog`, a log in a folder of a host |
 //! | [`ram`] | | a medium in RAM; its content is lost with power |
 //! | `mock` | `std` | a flash medium for tests, which checks how it is used |
+//!
+//! [`checked_crc32c`] lets the CRC unit of a chip compute the checksums. You need the other items
+//! only for a store of your own.
 
+pub use quoring_core::{Capacity, HardState, Recovered, RecoveredRecord, Recovery, RecoveryError, Snapshot};
 #[cfg(feature = "spi")]
 pub use quoring_flash_log::spi;
 #[cfg(feature = "std")]
@@ -17,6 +21,9 @@ pub use quoring_flash_log::{file, mock};
 pub use quoring_flash_log::{guard_stm32_flash, nor};
 pub use quoring_flash_log::{paged, ram};
 pub use quoring_ports::{LogStore, ReadError, SnapshotError};
+pub use quoring_ring::{Crc32c, DEFAULT_CRC32C, RecordError};
+
+pub use crate::crc::{WrongCrc, checked_crc32c};
 
 /// The storage device under a [`paged`] log.
 pub mod medium {

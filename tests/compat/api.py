@@ -23,7 +23,9 @@ Api = dict[str, set[Fact]]
 
 # The JSON is not stable, so the compiler is fixed.
 TOOLCHAIN = "+1.91"
-JSON_FLAGS = ["-Zunstable-options", "--output-format=json", "--cap-lints=allow"]
+# A release promises what its documentation shows. A promised item may be hidden later.
+SAVE_FLAGS = ["-Zunstable-options", "--output-format=json", "--cap-lints=allow"]
+CHECK_FLAGS = [*SAVE_FLAGS, "--document-hidden-items"]
 LIBRARIES = ["quoring", "quoring-core", "quoring-flash-log", "quoring-ports", "quoring-ring"]
 CRATES = [*LIBRARIES, "quoring-sim"]
 # Traits that a program cannot name with a stable compiler.
@@ -177,13 +179,14 @@ def read(files: list[Path]) -> set[Fact]:
     return {fact for crate in crates.values() for fact in crate.facts(crate.root)}
 
 
-def documented(checkout: Path, target: Path, crates: list[str], *features: str) -> set[Fact]:
+def documented(checkout: Path, flags: list[str], crates: list[str], *features: str) -> set[Fact]:
     """Returns the facts of some crates with the given features."""
+    target = checkout / "target/oldest"
     files = [target / "doc" / f"{crate.replace('-', '_')}.json" for crate in crates]
     for file in files:
         file.unlink(missing_ok=True)  # it may be that of other features
     command = ["cargo", TOOLCHAIN, "doc", "--quiet", "--lib", "--no-deps", "--target-dir", str(target), *features]
-    environment = {**os.environ, "RUSTC_BOOTSTRAP": "1", "RUSTDOCFLAGS": " ".join(JSON_FLAGS), "RUSTFLAGS": ""}
+    environment = {**os.environ, "RUSTC_BOOTSTRAP": "1", "RUSTDOCFLAGS": " ".join(flags), "RUSTFLAGS": ""}
     subprocess.run(command + [f"-p{crate}" for crate in crates], cwd=checkout, env=environment, check=True)
     # The feature `planted-faults` is private.
     return {(path, fact) for path, fact in read(files) if "::Planted" not in path}
@@ -206,13 +209,12 @@ def manifests(checkout: Path) -> Iterator[Fact]:
                 yield f"{package['name']} with {dependency['name']}", f"version {series}"
 
 
-def facts_of(checkout: Path) -> Api:
-    target = checkout / "target/oldest"
+def facts_of(checkout: Path, flags: list[str]) -> Api:
     return {
         "manifests": set(manifests(checkout)),
-        "no features": documented(checkout, target, LIBRARIES),
-        "std": documented(checkout, target, LIBRARIES, "--features=std"),
-        "all features": documented(checkout, target, CRATES, "--all-features"),
+        "no features": documented(checkout, flags, LIBRARIES),
+        "std": documented(checkout, flags, LIBRARIES, "--features=std"),
+        "all features": documented(checkout, flags, CRATES, "--all-features"),
     }
 
 
@@ -245,9 +247,9 @@ def check(file: Path, now: Api) -> bool:
 def main() -> None:
     match sys.argv[1:]:
         case ["save", file, checkout]:
-            save(Path(file), facts_of(Path(checkout).resolve()))
+            save(Path(file), facts_of(Path(checkout).resolve(), SAVE_FLAGS))
         case ["check", *files, checkout] if files:
-            now = facts_of(Path(checkout).resolve())
+            now = facts_of(Path(checkout).resolve(), CHECK_FLAGS)
             results = [check(Path(file), now) for file in files]
             sys.exit(not all(results))
         case _:

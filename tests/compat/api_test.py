@@ -28,8 +28,13 @@ BREAKING = [
     ("pub trait T {}", "pub trait T { fn f(&self); }"),
     ("pub trait T {}", "pub trait T: Send {}"),
     ("pub trait T {}", "pub trait T { const N: u8 = 0; }"),
+    ("pub struct S;", "pub mod m { pub struct S; }"),
+    ("pub fn f(_: u8) {}", "pub mod m { pub fn f(_: u16) {} } #[doc(hidden)] pub use m::*;"),
 ]
 HARMLESS = [
+    ("pub struct S;", "pub mod m { pub struct S; } #[doc(hidden)] pub use m::S;"),
+    ("pub struct S;", "pub mod m { pub struct S; } #[doc(hidden)] pub use m::*;"),
+    ("#[doc(hidden)] pub fn f() {}", ""),
     ("pub fn f() {}", "pub fn f() where u8: Copy {}"),
     ("pub fn f(a: u8) {}", "pub const fn f(b: u8) {} pub fn g() {}"),
     ("#[non_exhaustive] pub enum E { A }", "#[non_exhaustive] pub enum E { A, B }"),
@@ -39,18 +44,18 @@ HARMLESS = [
 ]
 
 
-def facts(sources: Iterable[str]) -> set[api.Fact]:
+def facts(sources: Iterable[str], flags: list[str]) -> set[api.Fact]:
     """Returns the facts of a crate that has each source in a module."""
     with tempfile.TemporaryDirectory() as folder:
         crate = Path(folder, "cases.rs")
         crate.write_text("\n".join(f"pub mod m{number} {{ {source} }}" for number, source in enumerate(sources)))
-        command = ["rustdoc", api.TOOLCHAIN, *api.JSON_FLAGS, "--edition=2024", "-o", folder, str(crate)]
+        command = ["rustdoc", api.TOOLCHAIN, *flags, "--edition=2024", "-o", folder, str(crate)]
         subprocess.run(command, env={**os.environ, "RUSTC_BOOTSTRAP": "1"}, check=True)
         return api.read([crate.with_suffix(".json")])
 
 
 def reported(changes: list[tuple[str, str]]) -> list[tuple[str, str]]:
-    before, now = map(facts, zip(*changes))
+    before, now = map(facts, zip(*changes), [api.SAVE_FLAGS, api.CHECK_FLAGS])
     modules = {path.split("::")[1] for path, _ in before - now}
     return [change for number, change in enumerate(changes) if f"m{number}" in modules]
 

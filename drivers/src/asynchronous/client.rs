@@ -1,10 +1,12 @@
 //! The handles of clients: for commands, sessions, streams, linearizable reads, leadership
 //! transfer, changes of the members, and watching the node.
 
+// First, because rustdoc shows the methods of `Node` in the order of the modules.
+mod node;
+
 #[cfg(feature = "versions")]
 mod firmware;
 mod members;
-mod node;
 mod proposal;
 mod propose;
 mod read;

@@ -13,6 +13,7 @@ use crate::asynchronous::shared::session_guard::SessionUse;
 use crate::asynchronous::shared::waiter_table::WaiterState;
 use crate::asynchronous::shared::wake::{Doorbell, TaskWaker};
 use crate::engine::start::check_sizes;
+use crate::sizes::{checked_entries, checked_ring};
 
 /// The type of a node's [`Resources`], with sizes by name. Only the first two are necessary:
 ///
@@ -33,6 +34,15 @@ use crate::engine::start::check_sizes;
 /// ```
 ///
 /// The ring has space for eight frames, and one entry for each 64 bytes, unless you say otherwise.
+/// `ring` counts units of 8 bytes. It and `entries` are powers of two, so this does not compile:
+///
+/// ```compile_fail,E0080
+/// # use quoring::{Platform, resources};
+/// fn start<Board: Platform>(memory: &mut resources!(Board, nodes: 3, frame: 256, ring: 100)) {}
+/// ```
+///
+/// Use one constant for `frame` and for the largest record in the type of the store. If the store
+/// takes less, the start fails with [`RecordTooSmall`](crate::ConfigError::RecordTooSmall).
 #[macro_export]
 macro_rules! resources {
     ($platform:ty, nodes: $nodes:expr, frame: $frame:expr $(, ring: $ring:expr)? $(, entries: $entries:expr)?
@@ -41,9 +51,14 @@ macro_rules! resources {
         $crate::Resources<
             'static,
             $platform,
-            { $crate::size_or(&[$($ring)?], usize::next_power_of_two($frame)) },
-            { $crate::size_or(&[$($entries)?], $crate::size_or(&[$($ring)?], usize::next_power_of_two($frame)) / 8) },
-            { $nodes - 1 },
+            { $crate::parts::checked_ring($crate::size_or(&[$($ring)?], usize::next_power_of_two($frame))) },
+            {
+                $crate::parts::checked_entries($crate::size_or(
+                    &[$($entries)?],
+                    $crate::parts::usual_entries($crate::size_or(&[$($ring)?], usize::next_power_of_two($frame))),
+                ))
+            },
+            { $crate::parts::peers_of($nodes) },
             { $frame },
             { $crate::size_or(&[$($clients)?], 8) },
             { $crate::size_or(&[$($sessions)?], 8) },
@@ -51,12 +66,6 @@ macro_rules! resources {
             { $crate::size_or(&[$($batch)?], $frame) },
         >
     };
-}
-
-/// Returns the size that was given to [`resources!`](crate::resources), or the usual one.
-#[doc(hidden)]
-pub const fn size_or(given: &[usize], usual: usize) -> usize {
-    if let [size] = given { *size } else { usual }
 }
 
 /// All memory of one node. The node allocates nothing.
@@ -147,7 +156,7 @@ impl<
 > Resources<'_, P, RING, ENTRIES, PEERS, FRAME, CLIENTS, SESSIONS, FORWARD, BATCH>
 {
     const CHECKED: () = {
-        check_sizes(RING, ENTRIES, PEERS, FRAME, SESSIONS);
+        check_sizes(checked_ring(RING), checked_entries(ENTRIES), PEERS, FRAME, SESSIONS);
         assert!(CLIENTS >= 1 && CLIENTS <= 64, "CLIENTS must be 1 to 64: there is one bit of a u64 for each");
         assert!(BATCH >= FRAME, "BATCH must not be smaller than FRAME: the largest entry must fit");
     };

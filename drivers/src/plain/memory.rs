@@ -11,6 +11,7 @@ use super::PIECE;
 use super::replicator::PeerFrame;
 use super::requests::{RequestSlot, Sender};
 use crate::engine::start;
+use crate::sizes::{checked_entries, checked_ring};
 
 /// All memory of a plain node, except for its store and its link. Its initial image is all zero, so
 /// a static takes no flash.
@@ -89,7 +90,7 @@ impl<
 > PlainResources<'a, RING, ENTRIES, PEERS, FRAME, REQUESTS, SESSIONS, PARALLEL>
 {
     const CHECKED: () = {
-        start::check_sizes(RING, ENTRIES, PEERS, FRAME, SESSIONS);
+        start::check_sizes(checked_ring(RING), checked_entries(ENTRIES), PEERS, FRAME, SESSIONS);
         assert!(FRAME >= PIECE, "FRAME must be 64 or more: a piece of the state must fit");
         assert!(REQUESTS <= u8::MAX as usize, "REQUESTS must be below 256: they are counted in 8 bits");
         assert!(PARALLEL >= 1 && PARALLEL <= REQUESTS, "PARALLEL must be 1 to REQUESTS: each command is a request");

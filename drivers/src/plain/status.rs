@@ -2,19 +2,14 @@
 
 use core::fmt;
 
-use quoring_core::{Event, Generations, Instant, LogTag, Members, NodeId, PeerStatus, Refusals, Status, Wait};
+use quoring_core::{Event, Generations, Instant, LogTag, Members, NodeId, PeerStatus, Refusals};
 use quoring_ports::{Clock, Link, PolledStore};
 
 use super::PlainNode;
-use crate::engine::health::{WaitReport, WaitReports, tolerates_failure, waits_for};
-use crate::{Halt, OutputLease, Watermarks};
+use crate::engine::health::{WaitReport, WaitReports, tolerates_failure};
+use crate::{Halt, Watermarks};
 
 impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
-    /// Returns a handle that shows whether this node may drive outputs. Interrupts can use it.
-    pub const fn output_lease(&self) -> OutputLease<'a> {
-        OutputLease::new(&self.front.common)
-    }
-
     /// See [`crate::Node::lease_drops`].
     pub fn lease_drops(&self) -> u32 {
         self.front.raft.lease_drops(self.front.clock.now())
@@ -35,11 +30,6 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
         self.front.halt
     }
 
-    /// Returns the current state of the node: its role, term, leader and indices.
-    pub fn status(&self) -> Status {
-        self.front.raft.status()
-    }
-
     /// Returns what this node knows about a peer; `None` if it has no such peer.
     pub fn peer_status(&self, id: NodeId) -> Option<PeerStatus> {
         self.front.raft.peer_status(self.front.clock.now(), id)
@@ -48,11 +38,6 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
     /// Returns the members of the cluster, according to the log of this node.
     pub fn members(&self) -> Members {
         *self.front.raft.members()
-    }
-
-    /// Returns what this node waits for, or `None` if there is nothing. Its text says what to do.
-    pub fn waits_for(&self) -> Option<Wait> {
-        waits_for(&self.front.common, &self.front.raft, self.front.clock.now())
     }
 
     /// Returns a line for your log if a wait lasts longer than usual, at the same times as

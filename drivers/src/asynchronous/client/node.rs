@@ -6,7 +6,7 @@ use core::sync::atomic::Ordering;
 
 use quoring_core::{
     CommissionError, Duration, EntryId, Event, Generations, Instant, LogTag, Members, NodeId, PeerStatus, Refusals,
-    Refused, Response, Role, Status, Term,
+    Refused, Response, Role, Status, Term, Wait,
 };
 
 use crate::asynchronous::Platform;
@@ -27,12 +27,86 @@ use crate::engine::Watermarks;
 use crate::engine::clients::{
     Awaited, NextPoll, Preference, ProposeError, Routine, SessionId, Transfer, propose_in_term,
 };
+use crate::engine::health::waits_for;
 
 /// The handle for clients of a running node. It is `Copy`: give one to every task that needs it.
+///
+/// [`new`](crate::new) returns it. Here it comes from a [test cluster](crate::guide::testing):
+///
+/// ```
+/// # use quoring::state::ByteState;
+/// # use quoring::testing::Cluster;
+/// # let cluster = Cluster::<3>::new(ByteState::new([0], |_, _| b"done".into()));
+/// # cluster.leader();
+/// let node = cluster.node(0); // the leader or a follower
+/// cluster.run(async {
+///     let mut session = node.session().await?;
+///     let response = session.propose(b"open").await?; // takes effect once, on all nodes
+///     assert_eq!(*response, *b"done");
+///
+///     node.read().await?; // the state of this node now has all commands so far
+///     println!("node {} is a {:?}", node.status().id, node.status().role);
+///     if let Some(wait) = node.waits_for() {
+///         println!("{wait}"); // says what is missing, and what to do
+///     }
+///     Ok::<_, quoring::ProposeError>(())
+/// })?;
+/// # Ok::<_, quoring::ProposeError>(())
+/// ```
 pub struct Node<'a, P: Platform> {
     pub(crate) shared: &'a Shared<'a, P>,
 }
 
+/// # Everyday methods
+impl<'a, P: Platform> Node<'a, P> {
+    /// Opens a session, whose commands take effect exactly once, from any node. Waits while there
+    /// is no leader, and while it would end a protected session.
+    ///
+    /// # Errors
+    /// See [`ProposeError`].
+    pub async fn session(&self) -> Result<Session<'a, P>, ProposeError> {
+        Session::open(self.shared).await
+    }
+
+    /// Starts a linearizable read on any node. Await it before you read the state of the
+    /// application: it waits until everything that was committed before this call is applied here.
+    /// Returns the index of the last entry that it waited for.
+    ///
+    /// # Errors
+    /// [`Refused::NoLeader`]: no leader confirmed the read; try again. [`Refused::Halted`]: this
+    /// node has stopped.
+    pub const fn read(&self) -> ReadBarrier<'a, P> {
+        ReadBarrier::new(self.shared)
+    }
+
+    /// Opens a stream of commands to the current leader, from any node. Waits until the leader has
+    /// accepted it, and after failed streams also for a backoff time of up to an election timeout.
+    ///
+    /// # Errors
+    /// See [`Refused`]. [`Refused::InUse`]: this node has an open stream already.
+    pub async fn stream(&self) -> Result<Stream<'a, P>, Refused> {
+        Stream::open(self.shared).await
+    }
+
+    /// Returns the current state of the node: its role, term, leader and indices.
+    pub fn status(&self) -> Status {
+        self.shared.with(|state| state.raft.status())
+    }
+
+    /// Returns a handle that shows whether this node may drive outputs. Interrupts can use it.
+    pub const fn output_lease(&self) -> OutputLease<'a> {
+        OutputLease::new(&self.shared.common)
+    }
+
+    /// Returns what this node waits for, or `None` if there is nothing. Its text says what to do.
+    /// Only the leader knows of the state of other nodes.
+    pub fn waits_for(&self) -> Option<Wait> {
+        let now = self.shared.now();
+        self.shared.with(|state| waits_for(&self.shared.common, &state.raft, now))
+    }
+}
+
+/// # Other methods
 impl<'a, P: Platform> Node<'a, P> {
     pub(crate) const fn new(shared: &'a Shared<'a, P>) -> Self {
         Self { shared }
@@ -89,35 +163,6 @@ impl<'a, P: Platform> Node<'a, P> {
     /// See [`ProposeError`].
     pub fn propose(&self, command: &[u8]) -> impl Future<Output = Result<Response, ProposeError>> {
         Propose::new(self.shared, command)
-    }
-
-    /// Starts a linearizable read on any node. Await it before you read the state of the
-    /// application: it waits until everything that was committed before this call is applied here.
-    /// Returns the index of the last entry that it waited for.
-    ///
-    /// # Errors
-    /// [`Refused::NoLeader`]: no leader confirmed the read; try again. [`Refused::Halted`]: this
-    /// node has stopped.
-    pub const fn read(&self) -> ReadBarrier<'a, P> {
-        ReadBarrier::new(self.shared)
-    }
-
-    /// Opens a stream of commands to the current leader, from any node. Waits until the leader has
-    /// accepted it, and after failed streams also for a backoff time of up to an election timeout.
-    ///
-    /// # Errors
-    /// See [`Refused`]. [`Refused::InUse`]: this node has an open stream already.
-    pub async fn stream(&self) -> Result<Stream<'a, P>, Refused> {
-        Stream::open(self.shared).await
-    }
-
-    /// Opens a session, whose commands take effect exactly once, from any node. Waits while there
-    /// is no leader, and while it would end a protected session.
-    ///
-    /// # Errors
-    /// See [`ProposeError`].
-    pub async fn session(&self) -> Result<Session<'a, P>, ProposeError> {
-        Session::open(self.shared).await
     }
 
     /// Resumes a session that was opened earlier or on another node. `next` is the number of its
@@ -195,11 +240,6 @@ impl<'a, P: Platform> Node<'a, P> {
     #[cfg(feature = "digests")]
     pub fn different_states(&self) -> crate::NodeSet {
         self.shared.with(|state| state.raft.different_states())
-    }
-
-    /// Returns the current state of the node: its role, term, leader and indices.
-    pub fn status(&self) -> Status {
-        self.shared.with(|state| state.raft.status())
     }
 
     /// Returns the generation of each node id: how often a board has taken the place of another.
@@ -294,11 +334,6 @@ impl<'a, P: Platform> Node<'a, P> {
     pub fn commission(&self) -> Result<(), CommissionError> {
         let now = self.shared.now();
         self.shared.step(|state| state.raft.commission(now))
-    }
-
-    /// Returns a handle that shows whether this node may drive outputs. Interrupts can use it.
-    pub const fn output_lease(&self) -> OutputLease<'a> {
-        OutputLease::new(&self.shared.common)
     }
 
     /// Says that this node can drive the outputs until `deadline`, a time of its clock. Call it on

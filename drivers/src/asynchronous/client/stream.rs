@@ -15,6 +15,25 @@ use crate::{Clock, Platform};
 
 /// An open stream of commands to the leader. A node has at most one; drop it to open another.
 ///
+/// ```
+/// # use quoring::state::ByteState;
+/// # use quoring::testing::Cluster;
+/// # let cluster = Cluster::<3>::new(ByteState::new([0], |_, _| b"done".into()));
+/// # let node = cluster.node((cluster.leader() + 1) % 3);
+/// # cluster.run(async {
+/// let mut stream = node.stream().await?; // on the leader or a follower
+/// let first = stream.send(b"open").await?;
+/// let second = stream.send(b"close").await?; // does not wait for the first response
+/// assert_eq!(*first.await?, *b"done");
+/// assert_eq!(*second.await?, *b"done");
+///
+/// // If you need no responses:
+/// let sent = stream.push(&[b"open", b"close"]).await?;
+/// stream.until_applied(sent).await?;
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// # }).unwrap();
+/// ```
+///
 /// Commands take effect in the order in which they were sent, each at most once. A stream closes
 /// when the leader changes or refuses a command. The commands that took effect are then the first
 /// ones that were sent, without a gap. A closed stream stays closed: open another one.
@@ -57,6 +76,66 @@ pub enum SendError {
     Closed(CloseReason),
 }
 
+/// # Everyday methods
+impl<'a, P: Platform> Stream<'a, P> {
+    /// Sends a command as soon as there is space for it. Await the returned [`Sent`] for the
+    /// application's response.
+    ///
+    /// Each [`Sent`] takes a slot in the table of waiting clients until it is awaited or dropped.
+    /// If you keep them all, `send` waits forever.
+    ///
+    /// Cancel-safe: if the future is dropped before it is ready, nothing was sent.
+    ///
+    /// # Errors
+    /// The stream is closed.
+    pub async fn send(&mut self, command: &[u8]) -> Result<Sent<'a, P>, CloseReason> {
+        self.send_batch([command]).await.map(|[sent]| sent)
+    }
+
+    /// Sends commands as soon as there is space for them; see [`try_push`](Self::try_push).
+    ///
+    /// Cancel-safe: if the future is dropped before it is ready, nothing was sent.
+    ///
+    /// # Errors
+    /// The stream is closed.
+    pub async fn push(&mut self, commands: &[&[u8]]) -> Result<u32, CloseReason> {
+        self.until_ready(|stream| stream.try_push(commands)).await
+    }
+
+    /// Waits until `count` commands of this stream have been applied on this node.
+    ///
+    /// # Errors
+    /// The stream is closed. [`applied`](Self::applied) tells how many commands are known to have
+    /// taken effect; later ones may have taken effect too.
+    pub async fn until_applied(&mut self, count: u32) -> Result<(), CloseReason> {
+        let is_applied = || {
+            let is_applied = self.shared.with(|state| {
+                state.stream.wanted = count.max(1);
+                state.stream.applied.wrapping_sub(count).cast_signed() >= 0
+            });
+            if is_applied { Some(Ok(())) } else { self.closed().map(Err) }
+        };
+        self.shared.wakers.stream.until(is_applied).await
+    }
+
+    /// Returns how many commands of this stream have been applied on this node. They are the first
+    /// ones that were sent.
+    pub fn applied(&self) -> u32 {
+        self.shared.with(|state| state.stream.applied)
+    }
+
+    /// Returns the reason why the stream is closed; `None` while it is open.
+    pub fn closed(&self) -> Option<CloseReason> {
+        self.watch().closed()
+    }
+
+    /// Closes the stream. Commands that were sent may still take effect.
+    pub fn close(&mut self) {
+        self.close_with(CloseReason::ByClient);
+    }
+}
+
+/// # Other methods
 impl<'a, P: Platform> Stream<'a, P> {
     pub(crate) async fn open(shared: &'a Shared<'a, P>) -> Result<Self, Refused> {
         let now = shared.now();
@@ -172,52 +251,6 @@ impl<'a, P: Platform> Stream<'a, P> {
         }
     }
 
-    /// Sends commands as soon as there is space for them; see [`try_push`](Self::try_push).
-    ///
-    /// Cancel-safe: if the future is dropped before it is ready, nothing was sent.
-    ///
-    /// # Errors
-    /// The stream is closed.
-    pub async fn push(&mut self, commands: &[&[u8]]) -> Result<u32, CloseReason> {
-        self.until_ready(|stream| stream.try_push(commands)).await
-    }
-
-    /// Returns how many commands of this stream have been applied on this node. They are the first
-    /// ones that were sent.
-    pub fn applied(&self) -> u32 {
-        self.shared.with(|state| state.stream.applied)
-    }
-
-    /// Waits until `count` commands of this stream have been applied on this node.
-    ///
-    /// # Errors
-    /// The stream is closed. [`applied`](Self::applied) tells how many commands are known to have
-    /// taken effect; later ones may have taken effect too.
-    pub async fn until_applied(&mut self, count: u32) -> Result<(), CloseReason> {
-        let is_applied = || {
-            let is_applied = self.shared.with(|state| {
-                state.stream.wanted = count.max(1);
-                state.stream.applied.wrapping_sub(count).cast_signed() >= 0
-            });
-            if is_applied { Some(Ok(())) } else { self.closed().map(Err) }
-        };
-        self.shared.wakers.stream.until(is_applied).await
-    }
-
-    /// Sends a command as soon as there is space for it. Await the returned [`Sent`] for the
-    /// application's response.
-    ///
-    /// Each [`Sent`] takes a slot in the table of waiting clients until it is awaited or dropped.
-    /// If you keep them all, `send` waits forever.
-    ///
-    /// Cancel-safe: if the future is dropped before it is ready, nothing was sent.
-    ///
-    /// # Errors
-    /// The stream is closed.
-    pub async fn send(&mut self, command: &[u8]) -> Result<Sent<'a, P>, CloseReason> {
-        self.send_batch([command]).await.map(|[sent]| sent)
-    }
-
     /// Sends several commands as soon as there is space for them: all of them, or none. See
     /// [`try_send_batch`](Self::try_send_batch) for the largest batch.
     ///
@@ -236,16 +269,6 @@ impl<'a, P: Platform> Stream<'a, P> {
             Err(SendError::NotReady) => None,
         })
         .await
-    }
-
-    /// Returns the reason why the stream is closed; `None` while it is open.
-    pub fn closed(&self) -> Option<CloseReason> {
-        self.watch().closed()
-    }
-
-    /// Closes the stream. Commands that were sent may still take effect.
-    pub fn close(&mut self) {
-        self.close_with(CloseReason::ByClient);
     }
 
     /// Returns a handle that shows whether the stream is closed.

@@ -2,10 +2,8 @@
 
 use core::fmt;
 
-use quoring_core::Wait;
-
 use crate::engine::diagnosis::Symptoms;
-use crate::engine::health::{WaitReport, WaitReports, tolerates_failure, waits_for};
+use crate::engine::health::{WaitReport, WaitReports, tolerates_failure};
 use crate::{Clock, Diagnosis, Health, Node, Platform, Transport};
 
 /// A handle that reports the waits of a node that last longer than usual. It takes no memory of the
@@ -16,16 +14,9 @@ pub struct WaitWatch<'a, P: Platform> {
 }
 
 impl<'a, P: Platform> Node<'a, P> {
-    /// Returns what this node waits for, or `None` if there is nothing. Its text says what to do.
-    /// Only the leader knows of the state of other nodes.
-    pub fn waits_for(&self) -> Option<Wait> {
-        let now = self.shared.now();
-        self.shared.with(|state| waits_for(&self.shared.common, &state.raft, now))
-    }
-
     /// Returns whether this node leads, and the cluster would continue without any one of its
     /// voters. Ask the leader before you switch a node off. It is false while the state
-    /// [does not fit](Wait::SmallerState) into a snapshot.
+    /// [does not fit](crate::Wait::SmallerState) into a snapshot.
     pub fn tolerates_failure(&self) -> bool {
         let now = self.shared.now();
         self.shared.with(|state| tolerates_failure(&self.shared.common, &state.raft, now))

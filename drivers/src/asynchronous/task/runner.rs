@@ -9,12 +9,15 @@ use crate::engine::Halt;
 /// The handle for the executor: all tasks of a node. Nothing happens before they run.
 ///
 /// Dropping it, or one of its futures, stops the node like a loss of power.
-pub struct Runner<'a, P: Platform, const PEERS: usize> {
+///
+/// `PEERS` is the number of other nodes. So a task takes a `Runner<'static, Board>` in a cluster of
+/// three, and a `Runner<'static, Board, 4>` in one of five.
+pub struct Runner<'a, P: Platform, const PEERS: usize = 2> {
     tasks: Tasks<'a, P, PEERS>,
 }
 
 /// The tasks of a node one by one, for several executors or threads. All of them must run.
-pub struct Tasks<'a, P: Platform, const PEERS: usize> {
+pub struct Tasks<'a, P: Platform, const PEERS: usize = 2> {
     /// Makes accepted entries durable.
     pub log_writer: LogWriter<'a, P>,
     /// Send messages, one task for each peer.

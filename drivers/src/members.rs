@@ -1,0 +1,16 @@
+//! Changes of the cluster: its members, its leader and its firmware.
+//!
+//! [Members](crate::guide::members) shows how to add, remove and exchange nodes, and how to use a
+//! witness.
+
+#[cfg(feature = "witness")]
+pub use quoring_core::WitnessVote;
+pub use quoring_core::{Admit, Capabilities, CommissionError, Generations, Members, MembersError, TransferError};
+
+pub use crate::asynchronous::client::{LeadershipTransfer, MembersChange};
+#[cfg(feature = "witness")]
+pub use crate::asynchronous::witness::Witness;
+#[cfg(feature = "versions")]
+pub use crate::engine::clients::FirmwareError;
+#[cfg(feature = "witness")]
+pub use crate::engine::witness::{WitnessError, WitnessEvent};
