@@ -16,16 +16,21 @@ mod update;
 use core::fmt;
 
 use embassy_futures::yield_now;
-use quoring_core::{Response, Snapshot, Timestamp};
+use quoring_core::{Duration, Response, Snapshot, Timestamp};
 
 pub use self::entry::Entry;
 pub use self::restore::Restore;
 pub use self::save::Save;
 use crate::asynchronous::Platform;
 use crate::asynchronous::shared::Shared;
+use crate::clock::Clock;
 use crate::engine::Halt;
 use crate::engine::applier::{Applier, ApplierNeed, RestoreError, Restoring, committed};
 use crate::store::LogStore;
+
+/// The pause before a step that the application has left undone comes again. Without it, the
+/// processor would never sleep, and tasks of a lower priority would never run.
+const RETRY_PAUSE: Duration = Duration::from_millis(10);
 
 /// The handle for the application. It yields the committed commands, and snapshots to save and to
 /// restore.
@@ -44,6 +49,8 @@ enum Current {
     None,
     Apply,
     Save,
+    /// A step that comes again unless it is done.
+    Repeating,
 }
 
 /// A step that the application must perform.
@@ -80,7 +87,8 @@ impl<'a, P: Platform> Committed<'a, P> {
     /// snapshot. If there is none, it is the first entry of the log.
     ///
     /// ```
-    /// use quoring::{Committed, Halt, Platform, Step};
+    /// use quoring::state::Step;
+    /// use quoring::{Committed, Halt, Platform};
     ///
     /// async fn apply<P: Platform>(mut committed: Committed<'static, P>) -> Halt {
     ///     let mut total = 0_u64;
@@ -134,6 +142,7 @@ impl<'a, P: Platform> Committed<'a, P> {
             Current::None => {}
             Current::Apply => self.finish(&Response::EMPTY),
             Current::Save => self.applier.decline_snapshot(&mut self.shared),
+            Current::Repeating => self.pause_before_retry().await,
         }
         loop {
             let wake = &self.shared.wakers.committed;
@@ -164,6 +173,10 @@ impl<'a, P: Platform> Committed<'a, P> {
                 ApplierNeed::Timer(now) => return Ok(NextStep::Timer(now)),
             }
         }
+    }
+
+    fn pause_before_retry(&self) -> impl Future<Output = ()> {
+        self.shared.clock.sleep_until(self.shared.now() + RETRY_PAUSE)
     }
 
     /// Completes the entry, which the application has applied.

@@ -155,6 +155,21 @@ fn a_restore_that_is_not_completed_begins_again() {
     cluster.agree_with(leader);
 }
 
+/// Virtual time passes only while all tasks sleep.
+#[test]
+fn a_restore_that_is_always_dropped_lets_the_processor_sleep() {
+    let (cluster, [_, node, _]) = Setup::small().elect();
+    cluster.commit(0..60);
+    let attempts = shared::<Cell<u32>>();
+    node.reboot_with(async move |_, mut committed| {
+        while let Ok(Step::Restore(_)) = committed.next().await {
+            attempts.update(|count| count + 1);
+        }
+    });
+    sleep(ms(1000));
+    assert!((50..=101).contains(&attempts.get()), "{} attempts in a second", attempts.get());
+}
+
 #[test]
 fn a_refused_snapshot_stops_the_node() {
     let (cluster, [_, node, _]) = Setup::small().elect();

@@ -171,6 +171,6 @@ fn no_timer_fires_while_a_snapshot_is_half_restored() {
         }
         has_ended.set(true);
     });
-    idle();
+    sleep(ms(20));
     assert!(has_ended.get());
 }

@@ -119,6 +119,55 @@ fn a_deadline_that_stays_is_an_error() {
     cluster.state();
 }
 
+/// Has a deadline that has long passed, and never removes it. It grows by `drift` in each call.
+struct Overdue {
+    deadline: Cell<u64>,
+    drift: u64,
+}
+
+impl Application for Overdue {
+    fn apply(&mut self, _: &[u8]) -> Response {
+        Response::EMPTY
+    }
+
+    fn next_deadline(&self) -> Option<Timestamp> {
+        Some(Timestamp(self.deadline.replace(self.deadline.get() + self.drift)))
+    }
+
+    async fn save(&self, _: &mut impl StateWriter) -> Result<(), SaveError> {
+        Ok(())
+    }
+
+    async fn restore(&mut self, _: &mut impl StateReader) -> Result<(), RestoreError> {
+        Ok(())
+    }
+}
+
+/// Virtual time passes only while all tasks sleep.
+#[test]
+fn a_loop_that_goes_on_after_each_error_lets_the_processor_sleep() {
+    let switched_off = UpdateError::Time(TimeError::SwitchedOff);
+    for (time_stamps, drift, expected) in [(true, 0, UpdateError::DeadlineKept), (false, 1, switched_off)] {
+        let (cluster, [_, node, _]) = Setup::tuned(move |config| config.time_stamps = time_stamps).elect();
+        sleep(ms(5000));
+        cluster.commit(0..1); // this entry brings the time
+        let errors = shared::<Cell<u32>>();
+        node.reboot_with(async move |_, mut committed| {
+            let mut application = Overdue { deadline: Cell::new(1), drift };
+            loop {
+                if let Err(error) = committed.update(&mut application).await {
+                    assert_eq!(error, expected);
+                    errors.update(|count| count + 1);
+                    assert!(errors.get() <= 1000, "`{error}` comes without a pause");
+                }
+            }
+        });
+        sleep(ms(5000));
+        assert!(errors.get() > 1, "`{expected}` comes again");
+        node.kill();
+    }
+}
+
 /// The outputs of three boards with a valve each.
 #[derive(Default)]
 struct Valves {

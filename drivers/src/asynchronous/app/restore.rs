@@ -5,7 +5,7 @@ use core::fmt;
 use quoring_core::{LogIndex, Term};
 use quoring_ring::Expected;
 
-use super::Committed;
+use super::{Committed, Current};
 use crate::asynchronous::Platform;
 use crate::asynchronous::shared::Shared;
 use crate::engine::Halt;
@@ -15,8 +15,9 @@ use crate::store::LogStore;
 /// A snapshot that must replace the application's state.
 ///
 /// [`read`](Self::read) it to its end, then call [`finish`](Self::finish). If you drop it before,
-/// the next step is to restore again. Until a restore is finished, do not answer reads from the
-/// application's state. If this firmware cannot read the snapshot, [`refuse`](Self::refuse) it.
+/// the next step is to restore again, after a pause of 10 ms. Until a restore is finished, do not
+/// answer reads from the application's state. If this firmware cannot read the snapshot,
+/// [`refuse`](Self::refuse) it.
 pub struct Restore<'s, 'a, P: Platform> {
     committed: &'s mut Committed<'a, P>,
     restoring: Restoring,
@@ -27,6 +28,7 @@ pub struct Restore<'s, 'a, P: Platform> {
 impl<'s, 'a, P: Platform> Restore<'s, 'a, P> {
     /// Creates the step after the table of sessions was restored.
     pub(super) const fn new(committed: &'s mut Committed<'a, P>, restoring: Restoring) -> Self {
+        committed.current = Current::Repeating;
         Self { committed, restoring, length: restoring.rest() }
     }
 
@@ -59,10 +61,15 @@ impl<'s, 'a, P: Platform> Restore<'s, 'a, P> {
     pub async fn read(&mut self, buffer: &mut [u8]) -> Result<usize, RestoreError> {
         // Limited, because the log writer must wait for the store meanwhile.
         let len = buffer.len().min(self.committed.applier.buffer.len());
-        match self.restoring.limit(buffer.get_mut(..len).expected().unwrap_or_default()) {
+        let read = match self.restoring.limit(buffer.get_mut(..len).expected().unwrap_or_default()) {
             [] => Ok(0),
             space => read_piece(self.committed.shared, &mut self.restoring, space).await,
+        };
+        if read.is_err() {
+            // A newer snapshot or the halt comes next, which needs no pause.
+            self.committed.current = Current::None;
         }
+        read
     }
 
     /// Declares that the application's state is now that of the snapshot. The entries after the
@@ -74,6 +81,7 @@ impl<'s, 'a, P: Platform> Restore<'s, 'a, P> {
         if self.restoring.rest() > 0 {
             return Err(RestoreError::Incomplete);
         }
+        self.committed.current = Current::None;
         #[cfg(feature = "session-guard")]
         self.committed.note_restored_sessions();
         self.committed.applier.jump_to(&mut self.committed.shared, self.restoring.snapshot().last);
@@ -83,6 +91,7 @@ impl<'s, 'a, P: Platform> Restore<'s, 'a, P> {
     /// Stops the node with [`Halt::StateRefused`], because the snapshot holds no state that this
     /// firmware knows. The log stays intact, for firmware that does.
     pub fn refuse(self) {
+        self.committed.current = Current::None;
         self.committed.shared.halt(Halt::StateRefused);
     }
 }

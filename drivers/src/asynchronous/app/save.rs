@@ -82,9 +82,10 @@ impl<'s, 'a, P: Platform> Save<'s, 'a, P> {
     /// while this call writes the sessions, and whenever a page of the snapshot is erased.
     ///
     /// ```
+    /// use quoring::Platform;
     /// use quoring::dependencies::embassy_sync::channel::Channel;
     /// use quoring::mutex::CriticalSectionRawMutex;
-    /// use quoring::{Platform, Save, SaveError};
+    /// use quoring::state::{Save, SaveError};
     ///
     /// type State = [u8; 4096];
     /// type Copies<P> = Channel<CriticalSectionRawMutex, (Save<'static, 'static, P>, State), 1>;

@@ -12,7 +12,8 @@ impl<P: Platform> Committed<'_, P> {
     /// `application` and responds to each, handles its deadline, saves its state, or replaces it.
     ///
     /// ```
-    /// use quoring::{Application, Committed, Halt, Platform, UpdateError};
+    /// use quoring::state::Application;
+    /// use quoring::{Committed, Halt, Platform, UpdateError};
     ///
     /// async fn run<P: Platform, A: Application>(
     ///     mut committed: Committed<'static, P>,
@@ -30,6 +31,8 @@ impl<P: Platform> Committed<'_, P> {
     /// }
     /// ```
     ///
+    /// This loop never keeps the processor busy: a step that has failed comes again after a pause.
+    ///
     /// After a restart, the state passes through old values until the node has caught up. A reader
     /// that waits for [`Node::read`](crate::Node::read) must look into the state that `apply`
     /// changes, not into a copy that is made after this function.
@@ -40,7 +43,11 @@ impl<P: Platform> Committed<'_, P> {
     /// See [`UpdateError`].
     pub async fn update(&mut self, application: &mut impl Application) -> Result<(), UpdateError> {
         #[cfg(feature = "time")]
-        self.applier.follow_deadline(&mut self.shared, || application.next_deadline())?;
+        if let Err(error) = self.applier.follow_deadline(&mut self.shared, || application.next_deadline()) {
+            // The next update fails here again if the deadline differs in each call.
+            self.pause_before_retry().await;
+            return Err(error);
+        }
         match self.find_step().await.map_err(UpdateError::Halted)? {
             NextStep::Apply => loop {
                 let response = application.apply_with_context(self.applier.command(), self.applier.context());
@@ -75,7 +82,8 @@ impl<P: Platform> Committed<'_, P> {
             NextStep::Timer(now) => fire_timer(application.next_deadline(), now, || {
                 application.handle_deadline(now);
                 application.next_deadline()
-            }),
+            })
+            .inspect_err(|_| self.current = super::Current::Repeating),
         }
     }
 }
