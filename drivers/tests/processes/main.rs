@@ -13,6 +13,7 @@ mod load;
 mod main_loop;
 mod on_tokio;
 mod outage;
+mod pointers;
 mod regulator;
 mod replacement;
 mod threads;
