@@ -11,10 +11,11 @@ use std::task::Poll;
 
 use quoring::mutex::NoopRawMutex;
 use quoring::plain::{PlainNode, PlainResources, Uptime};
+use quoring::state::{ByteState, Response};
 use quoring::store::paged::{Layout, Owner, PagedLog};
 use quoring::store::ram::Ram;
 use quoring::transport::memory::{MemoryNetwork, MemoryTransport};
-use quoring::{ByteState, ClusterId, Config, Instant, NodeId, NodeSet, Response};
+use quoring::{ClusterId, Config, Instant, NodeId, NodeSet};
 
 const NODES: usize = 3;
 const FRAME: usize = 128;

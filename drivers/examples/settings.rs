@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use quoring::NodeId;
 use quoring::service::{Service, ServiceConfig};
-use quoring::{Application, NodeId, Response, RestoreError, SaveError, StateReader, StateWriter};
+use quoring::state::{Application, Response, RestoreError, SaveError, StateReader, StateWriter};
 
 #[derive(Clone, Default)]
 struct Settings(BTreeMap<String, String>);

@@ -21,12 +21,10 @@ use std::thread;
 use futures_lite::future::block_on;
 use quoring::clock::system::SystemClock;
 use quoring::mutex::CriticalSectionRawMutex;
+use quoring::state::{Application, Response, RestoreError, SaveError, StateReader, StateWriter};
 use quoring::store::file::{FileLog, FileSize};
 use quoring::transport::udp::UdpTransport;
-use quoring::{
-    Application, ClusterId, Config, Node, NodeId, NodeSet, Platform, Resources, Response, RestoreError, SaveError,
-    StateReader, StateWriter, resources,
-};
+use quoring::{ClusterId, Config, Node, NodeId, NodeSet, Platform, Resources, UpdateError, resources};
 
 const NODES: usize = 3;
 const FRAME: usize = 1472; // what one UDP datagram carries on Ethernet
@@ -80,10 +78,14 @@ fn run() -> Result<(), Box<dyn Error>> {
     let memory: &mut resources!(Host, nodes: NODES, frame: FRAME) = Box::leak(Box::new(Resources::new()));
     let (node, mut committed, runner) = block_on(quoring::new(config, store, transport, SystemClock::new(), memory))?;
 
-    thread::spawn(move || println!("the node has stopped: {}", block_on(runner.run())));
+    thread::spawn(move || block_on(runner.run()));
     thread::spawn(move || operate(node));
     loop {
-        block_on(committed.update(&mut Room))?;
+        match block_on(committed.update(&mut Room)) {
+            Ok(()) => {}
+            Err(UpdateError::Halted(halt)) => return Err(format!("the node has stopped: {halt}").into()),
+            Err(error) => eprintln!("{error}"), // the node goes on
+        }
     }
 }
 

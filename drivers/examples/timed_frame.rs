@@ -9,10 +9,11 @@
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     use std::{thread, time};
 
+    use quoring::Duration;
+    use quoring::clock::Clock;
     use quoring::clock::system::SystemClock;
     use quoring::mutex::CriticalSectionRawMutex as Mutex;
     use quoring::transport::can::{CanConfig, CanFrame, SharedPort, StandardId, WithdrawingSocketCan};
-    use quoring::{Clock, Duration};
 
     const BUS: CanConfig = CanConfig::standard(0x680, 250_000);
     /// For the period of the thread, for the scheduler, and for the driver to stop.

@@ -79,8 +79,8 @@
 //!         loop {
 //!             match committed.update(&mut counter).await {
 //!                 Ok(()) => {}
-//!                 Err(UpdateError::Save(error)) => eprintln!("{error}"), // the node goes on
-//!                 Err(error) => break error,
+//!                 Err(UpdateError::Halted(halt)) => break halt,
+//!                 Err(error) => eprintln!("{error}"), // the node goes on
 //!             }
 //!         }
 //!     };
@@ -93,8 +93,7 @@
 //!         }
 //!     };
 //!     match event_loop.block_on(select3(runner.run(), apply, accept)) {
-//!         Either3::First(halt) => Err(halt.into()),
-//!         Either3::Second(error) => Err(error.into()),
+//!         Either3::First(halt) | Either3::Second(halt) => Err(halt.into()),
 //!         Either3::Third(()) => Ok(()),
 //!     }
 //! }

@@ -7,9 +7,10 @@ use std::thread;
 use futures_lite::future::block_on;
 use quoring::clock::system::SystemClock;
 use quoring::mutex::CriticalSectionRawMutex;
+use quoring::state::{ByteState, Response};
 use quoring::store::file::{FileLog, FileSize};
 use quoring::transport::udp::UdpTransport;
-use quoring::{ByteState, ClusterId, Config, NodeId, NodeSet, Platform, Resources, Response, resources};
+use quoring::{ClusterId, Config, NodeId, NodeSet, Platform, Resources, UpdateError, resources};
 
 const FRAME: usize = 512;
 
@@ -37,7 +38,13 @@ fn main() -> Result<(), Box<dyn Error>> {
     thread::spawn(move || block_on(runner.run()));
     thread::spawn(move || {
         let mut starts = ByteState::new([0], count);
-        while block_on(committed.update(&mut starts)).is_ok() {}
+        loop {
+            match block_on(committed.update(&mut starts)) {
+                Ok(()) => {}
+                Err(UpdateError::Halted(halt)) => break eprintln!("{halt}"),
+                Err(error) => eprintln!("{error}"), // the node goes on
+            }
+        }
     });
     let response = block_on(async { node.session().await?.propose(b"count").await })?;
     println!("start {}", response[0]);

@@ -20,10 +20,12 @@ use embassy_futures::select::{select_array, select4};
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
 use futures_lite::future::block_on;
 use quoring::clock::system::SystemClock;
+use quoring::state::{ByteState, Response};
 use quoring::store::paged::{Layout, Owner, PagedLog};
 use quoring::store::ram::Ram;
-use quoring::{ByteState, ClusterId, Config, Node, NodeId, NodeSet, Platform, Replicator, Resources, Response};
-use quoring::{Tasks, Transport, resources};
+use quoring::tasks::{Replicator, Tasks};
+use quoring::transport::Transport;
+use quoring::{ClusterId, Config, Node, NodeId, NodeSet, Platform, Resources, UpdateError, resources};
 use replicate::{Multicast, replicate};
 use socket2::{Domain, Protocol, Socket, Type};
 
@@ -114,7 +116,13 @@ fn start(id: NodeId, is_separate: bool) -> Result<Node<'static, Host>, Box<dyn E
     });
     thread::spawn(move || {
         let mut nothing = ByteState::new([0], |_, _| Response::EMPTY);
-        while block_on(committed.update(&mut nothing)).is_ok() {}
+        loop {
+            match block_on(committed.update(&mut nothing)) {
+                Ok(()) => {}
+                Err(UpdateError::Halted(halt)) => break eprintln!("{halt}"),
+                Err(error) => eprintln!("{error}"), // the node goes on
+            }
+        }
     });
     Ok(node)
 }

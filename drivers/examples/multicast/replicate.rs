@@ -15,8 +15,10 @@ use std::task::Poll;
 
 use embassy_futures::select::{Either, select, select_array};
 use embassy_futures::yield_now;
+use quoring::tasks::Replicator;
 use quoring::transport::ENTRIES_OFFSET;
-use quoring::{Halt, NodeId, NodeSet, Platform, Replicator, Transport};
+use quoring::transport::Transport;
+use quoring::{Halt, NodeId, NodeSet, Platform};
 
 /// The size of the largest datagram in bytes: that of UDP on Ethernet.
 const DATAGRAM: usize = 1472;

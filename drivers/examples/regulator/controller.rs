@@ -1,7 +1,10 @@
 //! What runs on each board: a PI controller whose state goes through the log in each cycle.
 
+use quoring::clock::Clock;
 use quoring::plain::{Link, PlainNode, PolledStore};
-use quoring::{ByteState, Clock, Duration, Instant, Response, Term, UpdateError};
+use quoring::state::{ByteState, Response};
+use quoring::status::Term;
+use quoring::{Duration, Instant, UpdateError};
 
 /// The time of a cycle: 100 Hz.
 pub(crate) const CYCLE: Duration = Duration::from_millis(10);

@@ -9,9 +9,11 @@ use std::time::Duration;
 use futures_lite::future::block_on;
 use quoring::clock::system::SystemClock;
 use quoring::mutex::CriticalSectionRawMutex as Mutex;
+use quoring::state::ByteState;
+use quoring::status::Event;
 use quoring::store::file::{FileLog, FileSize};
 use quoring::transport::can::{Can, CanBuffers, CanConfig, CanStatus, SocketCan};
-use quoring::{ByteState, ClusterId, Config, Event, Node, NodeId, NodeSet, Platform, Resources, resources};
+use quoring::{ClusterId, Config, Node, NodeId, NodeSet, Platform, Resources, UpdateError, resources};
 
 const USAGE: &str = "the arguments are INTERFACE ID [fd] [extended] [whole-bus]";
 const FRAME: usize = 256;
@@ -53,7 +55,11 @@ pub(crate) fn run(arguments: &[String]) -> Result<Infallible, Box<dyn Error>> {
         b"counted".into()
     });
     loop {
-        block_on(committed.update(&mut counters))?;
+        match block_on(committed.update(&mut counters)) {
+            Ok(()) => {}
+            Err(UpdateError::Halted(halt)) => return Err(halt.into()),
+            Err(error) => eprintln!("{error}"), // the node goes on
+        }
     }
 }
 

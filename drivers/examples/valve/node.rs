@@ -8,10 +8,12 @@ use std::{io, process, thread, time};
 
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
 use futures_lite::future::block_on;
+use quoring::clock::Clock;
 use quoring::clock::system::SystemClock;
+use quoring::state::LocalTimer;
 use quoring::store::file::{FileLog, FileSize};
 use quoring::transport::udp::UdpTransport;
-use quoring::{Clock, ClusterId, Config, Instant, LocalTimer, Node, NodeId, NodeSet, Platform, Resources, resources};
+use quoring::{ClusterId, Config, Instant, Node, NodeId, NodeSet, Platform, Resources, UpdateError, resources};
 
 use crate::valve::Valve;
 
@@ -43,7 +45,11 @@ pub(crate) fn run(id: u8, ports: [u16; 3]) -> Result<Infallible, Box<dyn Error>>
     thread::spawn(move || operate(node));
     let (mut valve, mut timer) = (Valve::default(), LocalTimer::default());
     loop {
-        block_on(committed.update(&mut valve))?;
+        match block_on(committed.update(&mut valve)) {
+            Ok(()) => {}
+            Err(UpdateError::Halted(halt)) => return Err(halt.into()),
+            Err(error) => eprintln!("{error}"), // the node goes on
+        }
         output.send(timer.update(&committed, valve.open_until))?;
     }
 }

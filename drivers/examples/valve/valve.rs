@@ -1,7 +1,8 @@
 //! The replicated state.
 
-use quoring::{
-    Application, CommandContext, Duration, Response, RestoreError, SaveError, StateReader, StateWriter, Timestamp,
+use quoring::Duration;
+use quoring::state::{
+    Application, CommandContext, Response, RestoreError, SaveError, StateReader, StateWriter, Timestamp,
 };
 
 /// A valve that closes two seconds after the last command `open`.

@@ -18,10 +18,11 @@ use esp_hal::twai::{BaudRate, TwaiConfiguration, TwaiMode, filter::SingleStandar
 use esp_hal::{efuse, rng::Rng, timer::timg::TimerGroup};
 use esp_storage::FlashStorage;
 use quoring::clock::{OnBoard, embassy::EmbassyClock};
+use quoring::state::{ByteState, Response};
 use quoring::store::nor::{NorLog, Partition};
 use quoring::transport::can::{Can, CanBuffers, CanConfig, SealedCan};
 use quoring::transport::sealed::SipMac;
-use quoring::{ByteState, ClusterId, Config, NodeId, NodeSet, Platform, Resources, Response, resources};
+use quoring::{ClusterId, Config, NodeId, NodeSet, Platform, Resources, UpdateError, resources};
 use static_cell::StaticCell;
 
 const NODES: usize = 3;
@@ -89,8 +90,11 @@ async fn main(_spawner: Spawner) {
     let (mut lamp, mut led) = (ByteState::new([0], switch), Output::new(p.GPIO10, Level::Low, Default::default()));
     let apply = async {
         loop {
-            committed.update(&mut lamp).await.unwrap();
-            led.set_level((lamp.bytes == [1]).into());
+            match committed.update(&mut lamp).await {
+                Ok(()) => led.set_level((lamp.bytes == [1]).into()),
+                Err(UpdateError::Halted(halt)) => break log::error!("{halt}"),
+                Err(error) => log::warn!("{error}"), // the node goes on
+            }
         }
     };
     join4(runner.run(), join(node.log_events(), node.log_waits()), press, apply).await;

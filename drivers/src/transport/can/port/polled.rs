@@ -24,11 +24,12 @@ const SKIPPED: usize = 4;
 /// This is the link of one of three nodes, with messages of 256 bytes and a key:
 ///
 /// ```
+/// use quoring::Config;
 /// use quoring::clock::{OnBoard, embassy::EmbassyClock};
 /// use quoring::mutex::CriticalSectionRawMutex as Mutex;
+/// use quoring::transport::Transport;
 /// use quoring::transport::can::{BusState, Can, CanBuffers, CanConfig, PolledPort, SealedCan};
 /// use quoring::transport::sealed::SipMac;
-/// use quoring::{Config, Transport};
 ///
 /// const BUS: CanConfig = CanConfig::standard(0x680, 250_000);
 ///
@@ -47,13 +48,49 @@ const SKIPPED: usize = 4;
 /// ```
 ///
 /// # The bxCAN of `embassy-stm32` 0.6
-/// Implement the trait for a wrapper, whose methods call `try_write` of the driver's `CanTx` and
-/// `try_read` of a `BufferedCanRx`. `receive` may return `WouldBlock` for any error.
+/// This needs its feature `unstable-pac`, and the crates `embedded-can` and `nb`. In a main loop,
+/// call `open` with `plain::block_on`.
 ///
-/// - Call `set_tx_fifo_scheduling(true)` and `enable`, in a main loop with `plain::block_on`.
-/// - Keep the driver after `split`, because dropping it resets the controller.
-/// - Clear `NART` and set `ABOM` in the register `MCR` yourself. In that version,
-///   `set_automatic_retransmit(true)` does the opposite of its name.
+/// ```ignore
+/// use core::convert::Infallible;
+///
+/// use embassy_stm32::can::filter::Mask32;
+/// use embassy_stm32::can::{BufferedCanRx, Can, Fifo, Frame, RxBuf};
+/// use embassy_stm32::pac::CAN1;
+/// use quoring::transport::can::{BusState, PolledPort};
+///
+/// /// Keeps the whole driver, because dropping it resets the controller.
+/// pub struct BxCan(Can<'static>, BufferedCanRx<'static, 32>);
+///
+/// impl embedded_can::nb::Can for BxCan {
+///     type Frame = Frame;
+///     type Error = Infallible;
+///
+///     fn transmit(&mut self, frame: &Frame) -> nb::Result<Option<Frame>, Infallible> {
+///         self.0.try_write(frame).map(|_| None).map_err(|_| nb::Error::WouldBlock)
+///     }
+///
+///     fn receive(&mut self) -> nb::Result<Frame, Infallible> {
+///         self.1.try_read().map(|received| received.frame).map_err(|_| nb::Error::WouldBlock)
+///     }
+/// }
+///
+/// pub async fn open(mut can: Can<'static>, queue: &'static mut RxBuf<32>) -> PolledPort<BxCan> {
+///     can.modify_filters().enable_bank(0, Fifo::Fifo0, Mask32::accept_all());
+///     can.set_bitrate(250_000);
+///     can.set_tx_fifo_scheduling(true);
+///     // In this version, `set_automatic_retransmit(true)` does the opposite of its name.
+///     CAN1.mcr().modify(|control| control.set_nart(false));
+///     CAN1.mcr().modify(|control| control.set_abom(true)); // recovers from bus-off
+///     can.enable().await;
+///     let receiver = can.split().1.buffered(queue);
+///     PolledPort::new(BxCan(can, receiver), |_| match CAN1.esr().read() {
+///         errors if errors.boff() => BusState::Off,
+///         errors if errors.epvf() => BusState::Passive,
+///         _ => BusState::Active,
+///     })
+/// }
+/// ```
 #[derive(Debug)]
 pub struct PolledPort<D> {
     driver: D,
