@@ -1,13 +1,13 @@
 //! The example `pointers`.
 
-use quoring_kit::Ended;
+use quoring_kit::{Ended, assert_contains};
 
 use crate::client::example;
 
 #[test]
 fn each_pointer_passes_the_commands_of_a_stream_in_its_turn() {
-    let expected = ["applied committed flushed accepted", "3 commands have taken effect"];
-    let ended = Ended::run(&mut example("pointers", &[]), b"").assert(0, &expected);
+    let ended = Ended::run(&mut example("pointers", &[]), b"").assert(0, &[]);
+    assert_contains(&ended.output, &["applied committed flushed accepted", "3 commands have taken effect"]);
     let numbers = |line: &str| line.split_whitespace().flat_map(str::parse).collect::<Vec<u64>>().try_into().ok();
     let rows: Vec<[u64; 4]> = ended.output.lines().filter_map(numbers).collect();
     for &[applied, committed, flushed, accepted] in &rows {
