@@ -346,7 +346,7 @@ impl fmt::Display for ConfigError {
             Self::LogTooSmall => {
                 "the largest command does not fit into half of the log: use more pages, or a smaller frame"
             }
-            Self::RecordTooSmall => "the largest command exceeds the store's record limit: raise it to the frame size",
+            Self::RecordTooSmall => "the store takes shorter records than the node: give both the same `FRAME`",
             Self::Peers => "the cluster has more nodes than `PEERS` allows: build the node with a larger `PEERS`",
             Self::FrameTooSmall => {
                 "the frame or the ring is too small: use frames of 96 bytes or more, and a ring for four of them"

@@ -20,7 +20,7 @@ use crate::engine::applier::{CommandContext, RestoreError, SaveError};
 /// use the [time of the cluster](crate::guide::time).
 ///
 /// ```
-/// use quoring::{Application, Response, RestoreError, SaveError, StateReader, StateWriter};
+/// use quoring::state::{Application, Response, RestoreError, SaveError, StateReader, StateWriter};
 ///
 /// /// Sixteen valves. A command is the number of a valve and its new position.
 /// #[derive(Clone, Default)]
@@ -112,7 +112,7 @@ pub trait Application {
 /// An application whose state is a few bytes.
 ///
 /// ```
-/// use quoring::{Application, ByteState, Response};
+/// use quoring::state::{Application, ByteState, Response};
 ///
 /// /// Applies a command to sixteen valves: the number of a valve and its new position.
 /// fn apply(valves: &mut [u8; 16], command: &[u8]) -> Response {

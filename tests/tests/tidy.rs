@@ -82,16 +82,17 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
     let small_ram = kb("statics") + kb("deepest stack of the start");
     let pump = nth("`pump`, STM32G0B1", 2) / 1000.0;
     vec![
-        ("README.md", "main loop takes # kB", small),
-        ("README.md", "and # kB of RAM", small_ram),
-        ("README.md", "in Rust takes # kB", flash),
-        ("README.md", "`pump` in C # kB", pump),
-        ("README.md", "drivers included | # kB", flash),
-        ("README.md", "stack included | # kB", ram),
+        ("README.md", "and network | # kB", kb("the core alone: all flash, on a Cortex-M0")),
+        ("README.md", "and medium | # kB", kb("with its own link: all flash, on a Cortex-M0")),
+        ("README.md", "its RAM | # kB", small),
+        ("README.md", "kB and # kB |", small_ram),
+        ("README.md", "`pump` in C | # kB", pump),
         ("README.md", "leader, follower | # and", leader),
         ("README.md", "and # | | writes", follower),
         ("README.md", "share one | # and", nth("64 clients: writes per second", 4)),
         ("README.md", "and # | | bytes", nth("64 clients: writes per second", 5)),
+        ("core/src/lib.rs", "about # kB of flash", kb("the core alone: all flash, on a Cortex-M3")),
+        ("drivers/guide/packages.md", "about # kB of flash", first("`typed`")),
         ("drivers/c/examples/pump/README.md", "takes # kB of flash", pump),
         ("drivers/flash-log/STORE.md", "programs about # bytes", first("8 | 2,048 | 1")),
         ("drivers/guide/tuning.md", "down to # kB of flash", least("without")),

@@ -29,7 +29,7 @@ const SHARED_STATE: &str = "\nnew applications differ, so the nodes probably sha
 /// [`check_with`].
 ///
 /// ```
-/// use quoring::{Application, Response, RestoreError, SaveError, StateReader, StateWriter};
+/// use quoring::state::{Application, Response, RestoreError, SaveError, StateReader, StateWriter};
 ///
 /// #[derive(Clone, Default)]
 /// struct Counter(u64);
