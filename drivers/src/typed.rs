@@ -18,7 +18,7 @@
 //! use quoring::typed::{Replica, TypedState};
 //! use serde::{Deserialize, Serialize};
 //!
-//! #[derive(Clone, Serialize, Deserialize)]
+//! #[derive(Clone, Debug, Serialize, Deserialize)]
 //! struct Tank { litres: u32 }
 //!
 //! #[derive(Serialize, Deserialize)]

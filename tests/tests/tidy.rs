@@ -160,6 +160,13 @@ fn each_size_and_count_of_instructions_on_a_page_is_compared_with_its_measuremen
     report(wrong, "pages have a figure that the function `figures` lacks");
 }
 
+/// A doc test cannot build it, so `.ci/run chips` links the file.
+#[test]
+fn the_program_for_an_executor_is_the_one_that_is_linked() {
+    let program = read("drivers/examples/chips/stm32g474/examples/valve.rs");
+    assert!(read("drivers/guide/integration.md").contains(&program), "copy the program to the page");
+}
+
 #[test]
 fn comments_and_texts_end_at_column_100() {
     let mut wrong = Vec::new();

@@ -146,8 +146,8 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
     /// nodes that run and are not isolated.
     ///
     /// # Panics
-    /// The states differ: [`Application::apply`] is not deterministic, or a snapshot does not hold
-    /// the whole state.
+    /// The states differ: [`Application::apply`] is not deterministic, or a snapshot lacks a field
+    /// on which the saved ones depend.
     pub fn state(&self) -> A {
         self.run(async {
             for node in self.reachable() {

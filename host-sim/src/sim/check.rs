@@ -3,11 +3,11 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::sync::{Arc, mpsc};
-use std::{env, fs, io};
+use std::{env, fmt, fs, io};
 
 use embassy_futures::block_on;
-use quoring::Application;
 use quoring::typed::{Replica, TypedState};
+use quoring::{Application, CommandContext, LogIndex, Timestamp};
 
 use crate::pictures::RunPicture;
 use crate::sim::client::line_limit;
@@ -73,14 +73,41 @@ where
 /// [`quoring::typed`] has an example.
 ///
 /// # Panics
-/// See [`check`]. It also panics if a command or the state is longer than `BYTES`.
-pub fn check_typed<S: TypedState + Clone + Send + Sync + 'static, const BYTES: usize>(
+/// See [`check`]. It also panics if a command or the state is longer than `BYTES`, or if `Debug`
+/// shows a field that a snapshot lacks.
+pub fn check_typed<S: TypedState + Clone + fmt::Debug + Send + Sync + 'static, const BYTES: usize>(
     replica: Replica<S, BYTES>,
     command: impl Fn(u64) -> S::Command,
     seeds: impl IntoIterator<Item = u64>,
 ) {
     let encode = |random| Replica::<S, BYTES>::encode(&command(random)).unwrap_or_else(|error| panic!("{error}"));
-    check(replica, |random| encode(random).to_vec(), seeds);
+    let bytes = |random| encode(random).to_vec();
+    for seed in seeds {
+        let (commands, _) = draw_run(seed, bytes);
+        check_snapshots(&replica, &commands);
+        check(replica.clone(), bytes, [seed]);
+    }
+}
+
+/// Restores a snapshot after each command. A run compares only saved bytes, so it would miss a
+/// field that nothing but an output reads.
+fn check_snapshots<A: Application + Clone + fmt::Debug>(initial: &A, commands: &[Vec<u8>]) {
+    let mut application = initial.clone();
+    for (index, command) in (1..).zip(commands) {
+        application.apply_with_context(command, CommandContext::new(LogIndex(index)).with_time(Timestamp(index)));
+        let (mut bytes, mut restored) = (Vec::new(), initial.clone());
+        block_on(application.save(&mut bytes)).unwrap_or_else(|error| panic!("{error}"));
+        block_on(restored.restore(&mut bytes.as_slice())).unwrap_or_else(|error| panic!("{error}"));
+        let (saved, restored) = (format!("{application:?}"), format!("{restored:?}"));
+        assert!(saved == restored, "a snapshot of {saved} is restored as {restored}: let serde skip no field");
+    }
+}
+
+/// Returns the commands of a run, and its number of nodes.
+fn draw_run(seed: u64, command: impl Fn(u64) -> Vec<u8>) -> (Vec<Vec<u8>>, usize) {
+    let mut prng = Prng::new(seed, "commands");
+    let commands = (0..COMMANDS).map(|_| command(prng.next())).collect();
+    (commands, [3, 5][prng.below(2) as usize])
 }
 
 /// Tests an application like [`check`], on clusters that begin with the version of commands before
@@ -113,12 +140,10 @@ pub fn check_with<A: Application + 'static>(
     let create = Arc::new(create);
     for seed in seeds {
         let initial_state = saved(&create());
-        let mut prng = Prng::new(seed, "commands");
-        let commands: Vec<_> = (0..COMMANDS).map(|_| command(prng.next())).collect();
+        let (commands, nodes) = draw_run(seed, &command);
         let longest = commands.iter().map(Vec::len).max().unwrap_or(0);
         let create_for_node = Arc::clone(&create);
         let subject = Subject::with_version(move || create_for_node(), &commands, version);
-        let nodes = [3, 5][prng.below(2) as usize];
         let options = Options { subject: Some(subject), ..Options::new(seed, nodes, Workload::Lines(commands.into())) };
         let limit = line_limit(options.node_size().command);
         assert!(longest <= limit, "a command has {longest} bytes; the simulator takes up to {limit}");

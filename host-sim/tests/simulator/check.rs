@@ -218,8 +218,8 @@ fn shared_state_is_named_as_the_cause_and_a_factory_avoids_it() {
     assert_eq!(cluster.state().0.load(Relaxed), 20);
 }
 
-/// Its snapshots lack a field on which the replies depend.
-#[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
+/// Its snapshots lack a field on which nothing else depends.
+#[derive(Clone, Default, Debug, serde::Serialize, serde::Deserialize)]
 struct Forgetful {
     last: u8,
     #[serde(skip)]
@@ -228,16 +228,15 @@ struct Forgetful {
 
 impl TypedState for Forgetful {
     type Command = u8;
-    type Reply = u32;
+    type Reply = ();
 
-    fn apply(&mut self, value: u8) -> u32 {
+    fn apply(&mut self, value: u8) {
         (self.last, self.count) = (value, self.count + 1);
-        self.count
     }
 }
 
 #[test]
-#[should_panic(expected = "responded to the command")]
+#[should_panic(expected = "count: 1 } is restored as")]
 fn a_field_that_a_typed_state_skips_is_found() {
-    check_typed(Replica::<_, 4>::new(Forgetful::default()), |random| random as u8, 1..=20);
+    check_typed(Replica::<_, 4>::new(Forgetful::default()), |random| random as u8, [1]);
 }

@@ -119,7 +119,8 @@ macro_rules! __fdcan_port {
             }
 
             impl Port {
-                /// Configures the controller for a bus, and starts it.
+                /// Configures the controller for a bus, and starts it. Without CAN FD,
+                /// `data_bit_rate` does not count.
                 pub fn start(
                     mut can: CanConfigurator<'static>,
                     queues: &'static mut Queues,
