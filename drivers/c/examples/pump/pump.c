@@ -32,7 +32,7 @@ void pump_configure(quoring_config_t *config)
 {
     config->nodes = NODES;
     config->frame = FRAME;
-    config->lease_drift_ppm = 200; /* for crystals */
+    config->lease_drift_ppm = DRIFT_PPM;
     config->app = (quoring_app_t){.context = &pump.state, .apply = apply, .state = &pump.state, .state_size = sizeof pump.state};
     pump.id = config->id;
     pump.level = (quoring_input_t){.id = LEVEL_ID, .size = 1, .timeout_us = SILENCE_US};

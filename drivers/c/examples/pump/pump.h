@@ -10,6 +10,7 @@
 
 enum { NODES = 3, FRAME = 128, FIRST_ID = 0x680, BIT_RATE = 250000 };
 enum { MS = 1000, SECOND = 1000 * MS };
+enum { DRIFT_PPM = 200 }; /* for crystals */
 enum { LOW_LEVEL = 30, HIGH_LEVEL = 80 };
 
 /* The same on all boards. The level is no part of it: it would wear out the flash. */
