@@ -41,7 +41,7 @@ foreach(sdk zephyr esp-idf)
   file(GLOB sources ../../../drivers/c/ports/${sdk}/*.c)
   add_executable(${sdk} ${sdk}.c scheduler.c bench.c ${sources})
   target_include_directories(${sdk} PRIVATE ../../../drivers/c/ports/${sdk})
-  target_link_libraries(${sdk} quoring::task check_port rig)
+  target_link_libraries(${sdk} quoring::task quoring::controller check_port rig)
 endforeach()
 # A mock needs only some of the arguments.
 set_source_files_properties(zephyr.c esp-idf.c freertos.c bench.c pair.c PROPERTIES COMPILE_OPTIONS -Wno-unused-parameter)

@@ -9,6 +9,7 @@
 
 #include "../few_pages.h"
 #include "quoring_check_port.h"
+#include "quoring_controller.h"
 #include "quoring_task.h"
 #include "rig_parts.h"
 
@@ -142,7 +143,7 @@ bool bench_send(const packet_t *packet)
 {
     if (is_unplugged) return false;
     if (packet->id == DRIVE_ID) frames_for_drive++;
-    else pass_to_peers(boards, packet);
+    else if (packet->id >= FIRST_ID || !port->has_can) pass_to_peers(boards, packet);
     return true;
 }
 
@@ -397,11 +398,86 @@ static void check_port(void)
     assert(result == QUORING_OK);
 }
 
+/* ---- The controller in the node's task ------------------------------------------------------- */
+
+enum { SENSOR_ID = 0x181, HEALTH_ID = 0x330, ANNOUNCEMENT_ID = HEALTH_ID - 16 };
+
+static quoring_input_t sensor = {.id = SENSOR_ID, .size = 1, .timeout_us = SECOND};
+static quoring_output_t drive = {.id = DRIVE_ID, .size = 1, .period_us = SECOND / 10};
+static uint64_t fed_us;
+
+static void control(uint64_t time_us) { drive.data[0] = sensor.data[0]; }
+
+static void feed_watchdog(void)
+{
+    assert(true_us - fed_us < SECOND);
+    fed_us = true_us;
+}
+
+/* Lets the sensor report, and board 1 announce the id of the cluster. */
+static void run_machine(int seconds)
+{
+    for (int round = 0; round < 10 * seconds; round++) {
+        masks++;
+        port->deliver(&(packet_t){.id = SENSOR_ID, .size = 1, .bytes = {42}});
+        port->deliver(&(packet_t){.id = ANNOUNCEMENT_ID + 1, .size = 4, .bytes = {1}});
+        masks--;
+        sleep_ticks(SECOND / 10 / TICK_US);
+    }
+}
+
+static void a_blank_controller_takes_its_id_after_a_short_and_then_drives(void *context)
+{
+    sleep_ticks(2 * SECOND / TICK_US);
+    *port->is_shorted = false;
+    run_machine(8);
+    assert(config.cluster == 1);
+    assert(quoring_task_lock());
+    quoring_controller_press(QUORING_BEGIN);
+    for (int id = 1; id < NODES; id++) quoring_prefer_leader(boards[id].node, 0);
+    quoring_task_unlock();
+    run_machine(20);
+    assert(frames_for_drive > 0 && drive.data[0] == 42);
+    assert(submit(SECOND) == QUORING_OK && locked_sum() == 1);
+    exit(0);
+}
+
+static void run_controller(void)
+{
+    const quoring_board_t board = {.memory = boards->memory, .memory_size = sizeof boards->memory,
+                                   .send_until[0] = port->send_until, .feed_watchdog = feed_watchdog, .reset = abort};
+    quoring_can_t can = {.first_id = FIRST_ID, .bit_rate = BIT_RATE};
+    config = configure(0);
+    config.cluster = 0;
+    *port->is_shorted = true;
+    assert(port->open_pages(&config, PAGES) == QUORING_OK);
+    assert(port->open_can(&can, quoring_controller_hear) == QUORING_OK);
+    assert(quoring_add_can(&config, &can) == QUORING_OK);
+    quoring_add_input(&sensor);
+    quoring_add_output(&drive);
+    quoring_add_service(HEALTH_ID, 0);
+    assert(quoring_controller_open(&board, &config, control) == QUORING_OK);
+    spawn(a_blank_controller_takes_its_id_after_a_short_and_then_drives, NULL, CALLER_PRIORITY);
+    for (;;) {
+        uint64_t next_us = quoring_controller_step();
+        quoring_task_sleep_until(quoring_controller_node(), next_us);
+    }
+}
+
+/* A program has one controller and opens it once, so it gets a process of its own. */
+static void test_the_controller(void)
+{
+    if (fork() == 0) run_controller();
+    int status;
+    assert(wait(&status) > 0 && status == 0);
+}
+
 void bench_run(const port_t *tested)
 {
     port = tested;
     for (uint8_t id = 1; id < NODES; id++) start_peer(id);
     new_flash(boards);
+    if (port->has_can) test_the_controller();
     few_pages_serve_a_witness_and_a_node_is_told_to_take_five(port->open_pages);
     /* Nobody knows what is in the flash of a board before its first format. */
     memset(boards->flash, 0, sizeof boards->flash);

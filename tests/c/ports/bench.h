@@ -26,6 +26,7 @@ typedef struct {
     void (*own_test)(void);                  /* may be NULL */
     int (*open_pages)(quoring_config_t *config, uint32_t pages); /* for a smaller partition */
     bool *is_shorted;                        /* each attempt to send then ends in bus-off */
+    int (*open_can)(quoring_can_t *can, void (*listener)(const quoring_can_frame_t *frame, uint8_t flags));
 } port_t;
 
 extern bool is_output_on;

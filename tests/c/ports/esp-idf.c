@@ -335,6 +335,8 @@ static int open_pages(quoring_config_t *config, uint32_t pages)
     return quoring_esp_open(config, "quoring");
 }
 
+static int open_can(quoring_can_t *can, quoring_esp_listener_t *listener) { return quoring_esp_twai(can, TX_PIN, 5, listener); }
+
 static void open_port(quoring_config_t *config, quoring_can_t *can)
 {
     assert(quoring_esp_open(config, "missing") == QUORING_E_FLASH);
@@ -353,7 +355,7 @@ int main(int count, char **words)
 {
     bool has_can = strcmp(words[1], "twai") == 0;
     port = (port_t){has_can, open_port, quoring_esp_drive_until, quoring_esp_twai_send_until, crashes,
-                    has_can ? deliver_frame : deliver_datagram, fail_bus, NULL, open_pages, &is_shorted};
+                    has_can ? deliver_frame : deliver_datagram, fail_bus, NULL, open_pages, &is_shorted, open_can};
     if (has_can) port.own_test = a_frame_is_withdrawn_although_the_one_before_became_due_during_the_call;
     spawn(run_node, NULL, 1);
     spawn(run_wifi, NULL, 23);

@@ -464,7 +464,7 @@ static void fail_bus(void) { fails_at_next_frame = true; }
 void quoring_main(void)
 {
     bench_run(&(port_t){true, open_port, quoring_zephyr_drive_until, quoring_zephyr_can_send_until, crashes, deliver,
-                        fail_bus, run_own_tests, open_pages, &is_shorted});
+                        fail_bus, run_own_tests, open_pages, &is_shorted, quoring_zephyr_can_with_listener});
 }
 
 static void enter(void *thread) { ((struct k_thread *)thread)->entry(NULL, NULL, NULL); }

@@ -13,6 +13,10 @@
 /* Another definition may replace such a function. One that nobody defines has the address NULL. */
 #define QUORING_WEAK __attribute__((weak))
 
+/* A port defines this if its CAN needs the polls of a node: to reach the listener, or to start
+ * again. The service of the controller calls it while no node runs. */
+void quoring_port_tend_bus(void);
+
 /* Returns the time from `now_us` to `end_us`, but at least 0 and at most `longest_us`. */
 static inline uint32_t quoring_time_left(uint64_t now_us, uint64_t end_us, uint32_t longest_us)
 {

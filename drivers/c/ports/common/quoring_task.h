@@ -4,6 +4,14 @@
  *     quoring_task_open(&config);
  *     quoring_start(&node, memory, sizeof memory, &config);
  *     for (;;) quoring_task_sleep_until(node, quoring_poll(node));
+ *
+ * With quoring_controller.h, the last two lines are these. `feed_watchdog` then needs no sleep.
+ *
+ *     quoring_controller_open(&board, &config, control);
+ *     for (;;) {
+ *         uint64_t next_us = quoring_controller_step();
+ *         quoring_task_sleep_until(quoring_controller_node(), next_us);
+ *     }
  */
 #ifndef QUORING_TASK_H
 #define QUORING_TASK_H

@@ -7,10 +7,16 @@ uint64_t qctl_read_clock(void) { return qctl.config->now_us(qctl.config->clock_c
 
 uint32_t qctl_election_timeout(void) { return qctl.config->election_timeout_us ? qctl.config->election_timeout_us : QCTL_SECOND; }
 
-void qctl_feed_watchdog(void *context)
+static void feed_watchdog(void)
 {
-    (void)context;
     if (qctl.board->feed_watchdog) qctl.board->feed_watchdog();
+}
+
+/* The earlier hook lets the lower tasks of an RTOS run, one of which may do the erasing. */
+void qctl_idle(void *context)
+{
+    feed_watchdog();
+    if (qctl.earlier_idle) qctl.earlier_idle(context);
 }
 
 quoring_status_t qctl_status(void)
@@ -28,8 +34,9 @@ quoring_reason_t quoring_controller_reason(void) { return qctl.reason; }
 
 static int check_settings(void)
 {
-    const quoring_hooks_t hooks = {.option.size = sizeof hooks, .idle = qctl_feed_watchdog};
-    int result = qctl.board->feed_watchdog ? quoring_add_hooks(qctl.config, &hooks) : QUORING_OK;
+    const quoring_hooks_t hooks = {.option.size = sizeof hooks, .idle = qctl_idle, .context = qctl.config->additions.idle_context};
+    qctl.earlier_idle = qctl.config->additions.idle;
+    int result = quoring_add_hooks(qctl.config, &hooks);
     if (result == QUORING_OK) result = qctl_check_frames();
     if (result == QUORING_OK && qctl.service) result = qctl.service->open();
     return result;
@@ -122,7 +129,7 @@ uint64_t quoring_controller_step(void)
     if (qctl.error) qctl.reason = (quoring_reason_t){.kind = QUORING_REASON_ERROR, .error = qctl.error};
     else if (!qctl.node) qctl.reason = (quoring_reason_t){.kind = QUORING_REASON_NO_ID};
     if (qctl.service) qctl.service->step();
-    qctl_feed_watchdog(NULL);
+    feed_watchdog();
 
     if (!qctl.node) next_us = UINT64_MAX;
     else if (qctl.has_request && !qctl.error) next_us = 0;

@@ -21,6 +21,7 @@ typedef struct {
     quoring_config_t *config;
     quoring_control_t *control;
     int (*start)(quoring_t **, void *, size_t, const quoring_config_t *);
+    void (*earlier_idle)(void *context); /* the hook that the configuration had, or NULL */
     const qctl_service_calls_t *volatile service; /* or NULL */
 
     quoring_input_t *volatile inputs;
@@ -81,7 +82,7 @@ static inline uint64_t qctl_earlier(uint64_t one, uint64_t other) { return one <
 /* controller.c */
 uint64_t qctl_read_clock(void);
 uint32_t qctl_election_timeout(void);
-void qctl_feed_watchdog(void *context);
+void qctl_idle(void *context);
 /* Returns the status of the node; without a node, that of one without a log and a leader. */
 quoring_status_t qctl_status(void);
 

@@ -152,8 +152,8 @@ typedef struct {
     void (*drive_until)(uint64_t end_us);
     uint32_t release_us;
 
-    /* It is called in each cycle and during long work on the flash, in the place of the hook `idle`.
-     * Start the watchdog before the first cycle, and feed it nowhere else. */
+    /* It is called in each cycle, and during long work on the flash before the hook `idle`, if the
+     * configuration has one. Start the watchdog before the first cycle, and feed it nowhere else. */
     void (*feed_watchdog)(void);
 
     /* For the service. It resets the board after a repair. */
@@ -162,7 +162,8 @@ typedef struct {
     void (*reset)(void);
 } quoring_board_t;
 
-/* The listeners for the port: of the first bus, and of the second one. */
+/* The listeners for the port: of the first bus, and of the second one. While no node runs, nobody
+ * polls a CAN driver of your own. It must then call these, and end a bus-off, by itself. */
 void quoring_controller_hear(const quoring_can_frame_t *frame, uint8_t flags);
 void quoring_controller_hear_second(const quoring_can_frame_t *frame, uint8_t flags);
 
@@ -170,8 +171,8 @@ void quoring_controller_hear_second(const quoring_can_frame_t *frame, uint8_t fl
 int quoring_controller_open_with(int (*start)(quoring_t **, void *, size_t, const quoring_config_t *),
                                  const quoring_board_t *board, quoring_config_t *config, quoring_control_t *control);
 
-/* Prepares the controller, once after each reset. `board` and `config` must last for as long as it
- * runs. If a setting of the controller is wrong, it returns an error, and no node starts. */
+/* Prepares the controller, once after each reset. Open the port first. `board` and `config` must
+ * last. If a setting of the controller is wrong, it returns an error, and no node starts. */
 static inline int quoring_controller_open(const quoring_board_t *board, quoring_config_t *config, quoring_control_t *control)
 {
     return quoring_controller_open_with(quoring_start, board, config, control);

@@ -1,5 +1,8 @@
 /* What the buttons do: the first start, the rescue, and the erasing of a used board. */
+#include "../common/quoring_port.h"
 #include "controller_parts.h"
+
+QUORING_WEAK void quoring_port_tend_bus(void);
 
 enum {
     NO_LEADER_US = 10 * QCTL_SECOND, /* a repair needs this long without a leader */
@@ -108,6 +111,7 @@ static void handle_button(uint8_t button, const quoring_status_t *status)
 static void step(void)
 {
     quoring_status_t status = qctl_status();
+    if (quoring_port_tend_bus && (!qctl.node || qctl.error)) quoring_port_tend_bus();
     qctl_take_announcements();
     qctl_send_health();
     if (!qctl.error) {

@@ -18,7 +18,7 @@ static uint32_t load_cluster(void)
 /* Returns whether to call a function of the flash again. */
 static bool is_busy(int result, uint64_t begin_us)
 {
-    qctl_feed_watchdog(NULL);
+    qctl_idle(qctl.config->additions.idle_context);
     return result == QUORING_BUSY && qctl_read_clock() - begin_us < LONGEST_WAIT_US;
 }
 

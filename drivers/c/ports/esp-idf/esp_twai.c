@@ -88,6 +88,14 @@ static int bus_state(void *context)
     return is_passive ? QUORING_BUS_PASSIVE : QUORING_BUS_ACTIVE;
 }
 
+void quoring_port_tend_bus(void)
+{
+    quoring_can_frame_t frame;
+    if (!watcher) return;
+    bus_state(NULL);
+    while (receive_frame(NULL, &frame) == QUORING_OK) {}
+}
+
 static const twai_timing_config_t *find_timing(uint32_t bit_rate)
 {
     for (size_t row = 0; row < sizeof timings / sizeof *timings; row++) {

@@ -33,7 +33,8 @@ void quoring_esp_drive_until(uint64_t end_us);
  * manual. It is in RAM, and takes no lock. */
 void quoring_esp_handle_crash(void);
 
-/* Takes a frame of another device, within quoring_poll(). `flags` are those of quoring_can_t. */
+/* Takes a frame of another device, within quoring_poll() or quoring_controller_step(). `flags` are
+ * those of quoring_can_t. */
 typedef void quoring_esp_listener_t(const quoring_can_frame_t *frame, uint8_t flags);
 
 /* Installs the driver `driver/twai.h` for the identifiers and the bit rate in `can`, and fills in

@@ -109,6 +109,8 @@ static int bus_state(void *context)
     return state == CAN_STATE_ERROR_PASSIVE ? QUORING_BUS_PASSIVE : QUORING_BUS_ACTIVE;
 }
 
+void quoring_port_tend_bus(void) { bus_state(NULL); }
+
 static int start_controller(const quoring_can_t *can)
 {
     int error = can_set_bitrate(controller, can->bit_rate);
