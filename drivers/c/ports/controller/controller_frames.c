@@ -1,6 +1,4 @@
 /* Inputs and outputs. */
-#include <string.h>
-
 #include "controller_parts.h"
 
 /* An output that has found no space is offered again after this time. */
@@ -68,7 +66,7 @@ static void take_frame(quoring_input_t *input)
     if (writes == input->own.taken || writes % 2) return;
     for (uint8_t at = 0; at < input->size; at++) data[at] = input->own.data[at];
     if (writes != input->own.writes) return;
-    memcpy(input->data, data, input->size);
+    for (uint8_t at = 0; at < input->size; at++) input->data[at] = data[at];
     input->count += (writes - input->own.taken) / 2;
     input->own.taken = writes;
     input->age_us = 0;
@@ -133,7 +131,7 @@ uint64_t qctl_send_outputs(void)
     if (!quoring_controller_drives()) return next_us;
     for (quoring_output_t *output = qctl.outputs; output; output = output->own.next) {
         quoring_can_frame_t frame = {.id = output->id, .size = output->size};
-        memcpy(frame.data, output->data, output->size);
+        for (uint8_t at = 0; at < output->size; at++) frame.data[at] = output->data[at];
         qctl_repeat(output->bus, &frame, output->flags, quoring_drive_end(qctl.node), output->period_us, &output->own.due_us);
         next_us = qctl_earlier(next_us, output->own.due_us);
     }

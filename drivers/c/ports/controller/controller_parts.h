@@ -16,7 +16,13 @@ typedef struct {
     void (*step)(void);
 } qctl_service_calls_t;
 
+/* Here and in the service, the bytes come first: a Cortex-M0 reaches only those in one instruction. */
 typedef struct {
+    bool has_wrong_setting;
+    bool is_control_fit;
+    bool has_request; /* that the node has not been polled for */
+    quoring_reason_t reason;
+
     const quoring_board_t *board;
     quoring_config_t *config;
     quoring_control_t *control;
@@ -30,10 +36,6 @@ typedef struct {
 
     quoring_t *node; /* NULL until it has started, and after it was stopped for a repair */
     int error;       /* why the node has not started, or has halted */
-    bool has_wrong_setting;
-    bool is_control_fit;
-    bool has_request; /* that the node has not been polled for */
-    quoring_reason_t reason;
 
     uint64_t now_us;
     uint64_t inputs_us; /* when the inputs were last taken */
@@ -49,8 +51,8 @@ typedef struct {
 
 typedef struct {
     uint8_t level, sample; /* the buttons after debouncing, and before */
-    uint64_t level_us, sample_us;
     bool follows_release;
+    uint64_t level_us, sample_us;
 } qctl_buttons_t;
 
 enum { QCTL_ANNOUNCEMENT, QCTL_HEALTH, QCTL_REASON, QCTL_SERVICE_FRAMES };
@@ -60,6 +62,7 @@ typedef struct {
     uint8_t flags;
     uint8_t pressed; /* by quoring_controller_press() */
     bool has_id_page, is_id_loaded;
+    qctl_buttons_t buttons;
 
     uint32_t heard_cluster; /* the last id that was announced, and since when no other was */
     uint64_t heard_cluster_us;
@@ -67,7 +70,6 @@ typedef struct {
     uint64_t leader_until_us; /* a leader was known shortly before this time */
     quoring_command_t adding;
 
-    qctl_buttons_t buttons;
     uint64_t due_us[QCTL_SERVICE_FRAMES][QCTL_BUSES];
     quoring_diagnosis_t diagnosis;
     qctl_peer_t peers[QCTL_BOARDS];

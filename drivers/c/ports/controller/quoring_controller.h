@@ -2,7 +2,7 @@
  * keeps the frames of your sensors, repeats those for your actuators, and serves the technician.
  * You write `apply`, and a function `control` that the controller calls in each cycle.
  *
- * Compile the sources of this folder with your program; in CMake, link quoring::controller. A
+ * In CMake, link quoring::controller. The README of each other package says how to add it. A
  * program has one controller. Only the two listeners may be called from an interrupt.
  *
  * Each input, output and command must be a static variable. Set the first fields of its structure,
@@ -72,7 +72,8 @@ void quoring_add_output(quoring_output_t *output);
  *
  *  - BEGIN on board 0 begins a new cluster, if no board has a log.
  *  - BEGIN on the last board with a log rescues the cluster, if blank spares are in all other
- *    places. That loses the commands which this board had not stored.
+ *    places. That loses the commands which this board had not stored. The small library has no
+ *    rescue: the board then only restarts, with its log as it was.
  *  - ERASE makes a board blank, if it hears no other board or its node does not run.
  *
  * If `cluster` is 0, each new machine gets its own id, and a blank spare takes it from the other

@@ -1,8 +1,8 @@
 /* What the buttons do: the first start, the rescue, and the erasing of a used board. */
-#include "../common/quoring_port.h"
 #include "controller_parts.h"
 
-QUORING_WEAK void quoring_port_tend_bus(void);
+/* Only some ports define it: see common/quoring_port.h. */
+__attribute__((weak)) void quoring_port_tend_bus(void);
 
 enum {
     NO_LEADER_US = 10 * QCTL_SECOND, /* a repair needs this long without a leader */
