@@ -28,7 +28,7 @@ jobs:
           rustup default "$RUST"
           rustup component add rust-src
           rustup target add thumbv{6m,7m,8m.main}-none-eabi thumbv{7em,8m.main}-none-eabihf
-          rustup target add riscv32im{c,ac}-unknown-none-elf wasm32v1-none
+          rustup target add riscv32im{c,ac}-unknown-none-elf wasm32v1-none x86_64-unknown-linux-musl
       - run: .ci/release packages files
       - uses: actions/upload-artifact@v7
         with:

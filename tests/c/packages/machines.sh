@@ -5,7 +5,7 @@ program=$(realpath "$(dirname "${BASH_SOURCE[0]}")/program")
 warnings=(-Wall -Wextra -Wpedantic -Wshadow -Wundef -Wpointer-arith -Wstrict-prototypes -Werror)
 
 # Sets for a machine: `cc` and `flags` to compile, `sources` and `link` for the test program, and
-# `emulator`, the command that runs it.
+# `emulator`, the command that runs it. `main` may name another program than cluster.c.
 machine() {
     local board=semihosting.c boot=0 ram=0
     case $1 in
@@ -35,7 +35,7 @@ machine() {
             ;;
     esac
     flags+=(-std=c99 -Os -ffunction-sections -fdata-sections "${warnings[@]}")
-    sources=("$program/cluster.c")
+    sources=("$program/${main:-cluster.c}")
     link=("-Wl,--gc-sections,--fatal-warnings,-Map=app.map")
     if [ "$1" = host ]; then
         sources+=("$program/host.c")

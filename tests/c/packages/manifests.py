@@ -15,7 +15,8 @@ packages, scratch, version = Path(sys.argv[1]), Path(sys.argv[2]), sys.argv[3]
 folders = list(packages.glob("*/*"))
 assert len(folders) == 7, folders
 for package in folders:
-    extras = ["quoring_stm32.h", "quoring_test.h", "battery.c", "c-ports.md"]
+    extras = ["bin/quoring", "bin/THIRD-PARTY", "quoring_controller.h", "quoring_stm32.h", "quoring_test.h"]
+    extras += ["battery.c", "c-ports.md"]
     for name in [*extras, "quoring.h", "quoring_serial.h", "quoring.c", "LICENSE-MIT", "LICENSE-APACHE", "THIRD-PARTY"]:
         assert list(package.rglob(name)), f"{package} has no {name}"
     assert (package / "README.md").read_text().count("\n## ") == 2, f"the README of {package} lacks a section"
@@ -35,6 +36,7 @@ kconfig = kconfiglib.Kconfig(str(module / build["kconfig"]))
 assert kconfig.syms["QUORING"].assignable == (0, 2) and not kconfig.warnings
 for option in ["QUORING", "QUORING_PORT"]:
     kconfig.syms[option].set_value("y")
+assert kconfig.syms["QUORING_CONTROLLER"].assignable == (0, 2)
 assert kconfig.syms["QUORING_STALL_IS_GIVEN"].str_value == "n"
 kconfig.syms["QUORING_STALL_MS"].set_value("400")
 assert kconfig.syms["QUORING_STALL_IS_GIVEN"].str_value == "y"

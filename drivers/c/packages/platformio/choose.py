@@ -37,7 +37,7 @@ for port in env.GetProjectOption("custom_quoring_ports", "").replace(",", " ").s
         sources.append("+<ports/stm32/*.c>")
     elif port == "freertos":
         sources += ["+<ports/freertos/*.c>", "+<ports/common/*.c>"]
-    elif port in ("fram", "guard", "linux", "check_port"):
+    elif port in ("controller", "fram", "guard", "linux", "check_port"):
         sources.append(f"+<ports/{port}/*.c>")
     else:
         print(f"Quoring has no port `{port}` for PlatformIO. Its README lists those for custom_quoring_ports.")

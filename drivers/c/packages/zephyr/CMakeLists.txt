@@ -49,6 +49,13 @@ else()
   zephyr_library_compile_options(-Os)
 endif()
 
+if(CONFIG_QUORING_CONTROLLER)
+  file(GLOB controller "${root}/ports/controller/*.c")
+  zephyr_include_directories("${root}/ports/controller")
+  zephyr_library_named(quoring_controller)
+  zephyr_library_sources(${controller})
+endif()
+
 if(NOT CONFIG_QUORING_PORT)
   return()
 endif()
