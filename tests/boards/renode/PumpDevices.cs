@@ -65,8 +65,7 @@ namespace Antmicro.Renode.Peripherals.CAN
             {
             case 0: FrameSent(new CANMessageFrame(0x181, new byte[] { 0 })); break;
             case 1: FrameSent(new CANMessageFrame(0x182, new byte[] { 0 })); break;
-            case 2: FrameSent(new CANMessageFrame(0x32F, new byte[] { 1, 2, 3, 4 })); break;
-            default: Press(); break;
+            case 3: Press(); break;
             }
         }
 

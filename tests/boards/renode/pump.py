@@ -16,6 +16,7 @@ from pathlib import Path
 from full_logs import Pages, fill_logs
 from monitor import Monitor, start_renode
 from stm32 import (
+    ERASE_BUTTON,
     STM32F103,
     STM32F105_WITH_TWO_BUSES,
     STM32G0B1,
@@ -30,8 +31,13 @@ from stm32 import (
 # As in frames.h and pump.h.
 START, STOP, SWAP = 1, 2, 3
 FRAME, STATE_BYTES = 128, 8
-HOLD = 3.1
 TAKEOVER = 3
+
+# A button must be held for 3 s. A blank board listens to an id for as long, and then starts its node.
+HOLD, JOINING = 3.1, 6
+
+# The seconds in which the H743 erases all its pages. That is longer than its watchdog waits.
+ERASING = 2
 
 # As in quoring.h.
 E_CRC = -72
@@ -47,9 +53,10 @@ FIRST_BUS, SECOND_BUS = 0, 1
 # A fault is named within two election timeouts, and a health frame leaves each second.
 REPORT = 3
 
-# The logs of the three boards, as main.c divides their flash. The id of the cluster follows them.
+# The logs of the three boards, as the port and the controller divide their flash. The id of the cluster follows them.
 LAYOUTS = [Pages(2 << 10, word=8, log=9), Pages(2 << 10, word=2, log=9), Pages(128 << 10, word=32, log=5)]
 CLUSTER = 4711
+BLANK = 0xFFFF_FFFF
 
 # The seconds for a start with a full log, an election, and the commands since the last snapshot.
 SLOW_START = 15
@@ -85,6 +92,11 @@ class Pump:
                 return
         raise AssertionError(f"board {board} reports {report} instead of {[cause, nodes]}")
 
+    def stored_ids(self) -> list[int]:
+        """Returns the id of the machine in the last page of each board."""
+        pages = [board.chip.log.stop - layout.size for board, layout in zip(self.boards, LAYOUTS)]
+        return [int(board.ask(f"sysbus ReadDoubleWord {page}"), 16) for board, page in zip(self.boards, pages)]
+
     def is_driven(self) -> bool:
         before = self.read("Frames")
         self.monitor.run(0.2)
@@ -95,9 +107,12 @@ def a_new_machine_waits_for_a_person_and_then_pumps(pump: Pump) -> None:
     pump.monitor.run(4)
     assert not pump.is_driven()
     pump.g0b1.press(HOLD)
-    pump.monitor.run(TAKEOVER)
+    assert pump.stored_ids()[1:] == [BLANK, BLANK]
+    pump.monitor.run(JOINING + TAKEOVER)
     pump.press(START)
     assert pump.read("Running") == 1
+    [machine] = set(pump.stored_ids())
+    assert machine not in (0, BLANK)
 
 
 def a_loose_plug_does_not_start_the_stopped_pump(pump: Pump) -> None:
@@ -133,6 +148,27 @@ def the_two_small_chips_go_on_by_themselves(pump: Pump) -> None:
     pump.press(SWAP)
     pump.press(START)
     assert pump.read("Running") == 2
+
+
+def only_a_board_that_is_alone_is_erased_and_it_then_joins_as_a_spare(pump: Pump) -> None:
+    [machine] = set(pump.stored_ids())
+    pump.h743.switch_off()
+    pump.h743.plug(FIRST_BUS, is_in=False)
+    pump.h743.switch_on()
+    pump.monitor.run(0.5)
+    for board in (pump.f1, pump.h743):
+        board.set_button(is_pressed=True, pin=ERASE_BUTTON)
+    pump.monitor.run(HOLD)
+    for board in (pump.f1, pump.h743):
+        board.set_button(is_pressed=False, pin=ERASE_BUTTON)
+    pump.monitor.run(ERASING)
+    assert pump.stored_ids() == [machine, machine, 0]
+    pump.h743.plug(FIRST_BUS, is_in=True)
+    pump.monitor.run(JOINING + TAKEOVER)
+    pump.f1.switch_off()
+    pump.monitor.run(TAKEOVER)
+    pump.press(SWAP)
+    assert pump.read("Running") == 1
 
 
 def each_board_starts_with_a_full_log_in_spite_of_its_watchdog(pump: Pump) -> None:
@@ -199,6 +235,7 @@ def main() -> None:
         a_loose_plug_does_not_start_the_stopped_pump,
         the_watchdog_restarts_a_board_that_has_crashed,
         the_two_small_chips_go_on_by_themselves,
+        only_a_board_that_is_alone_is_erased_and_it_then_joins_as_a_spare,
         each_board_starts_with_a_full_log_in_spite_of_its_watchdog,
         a_board_whose_crc_unit_computes_wrong_does_not_start,
     ]

@@ -161,8 +161,8 @@ class Board:
         self.ask(f'machine LoadPlatformDescriptionFromString "devices: CAN.{model} @ sysbus"')
         self.ask("connector Connect sysbus.devices link")
 
-    def set_button(self, is_pressed: bool) -> None:
-        self.ask(f"gpioPortA OnGPIO {BUTTON} {not is_pressed}")
+    def set_button(self, is_pressed: bool, pin: int = BUTTON) -> None:
+        self.ask(f"gpioPortA OnGPIO {pin} {not is_pressed}")
 
     def press(self, seconds: float) -> None:
         self.set_button(is_pressed=True)
