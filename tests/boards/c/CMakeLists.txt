@@ -17,6 +17,12 @@ add_image(count count.c)
 add_image(sizes sizes.c)
 add_image(least least.c)
 
+foreach(name controller service)
+  add_image(${name} controller.c)
+  target_link_libraries(${name} PRIVATE quoring::controller)
+endforeach()
+target_compile_definitions(service PRIVATE SERVICE)
+
 # The same with the driver of the STM32G0 for its CRC unit.
 set(port "${PROJECT_SOURCE_DIR}/../../../drivers/c/ports/stm32")
 add_image(count_crc count.c "${port}/stm32_crc.c")

@@ -43,6 +43,10 @@ pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
         let least = Image::open(&c::build("least", features)?)?.sizes().flash();
         rows.push(Row::new(format!("five functions and `QUORING_NO_KEY`, library {with} both: all flash"), least));
     }
+    for (with, image) in [("", "controller"), (", with the service", "service")] {
+        let flash = Image::open(&c::build(image, Features::All)?)?.sizes().flash();
+        rows.push(Row::new(format!("the controller in place of the five functions{with}: all flash"), flash));
+    }
     for (with, image) in [("", "count"), (", with a CRC unit", "count_crc")] {
         let probe = Probe::new()?;
         c::measure(&c::build(image, Features::SmallForM0)?, &[c::load(&[0, 0]), vec![probe.option("")]].concat())?;
