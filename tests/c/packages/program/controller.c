@@ -1,16 +1,17 @@
-/* A controller and a plain node in virtual time. The controller drives, loses the other node's log,
- * and is asked for a rescue. The macro SMALL says that the library has none. */
+/* A controller and two plain nodes in virtual time. The controller drives, the others lose their
+ * logs, and it is asked for a rescue. The macro SMALL says that the library has none. */
 #define QUORING_NO_KEY
 #include "board.h"
 #include "quoring_controller.h"
 
-enum { NODES = 2, FRAME = 128, PAGE = 1024, LOG_PAGES = 4, PAGES = LOG_PAGES + 2, QUEUE = 16 };
+enum { NODES = 3, FRAME = 128, PAGE = 1024, LOG_PAGES = 4, PAGES = LOG_PAGES + 2, QUEUE = 16 };
 enum { SENSOR_ID = 0x181, DRIVE_ID = 0x202, HEALTH_ID = 0x330, ANNOUNCEMENT_ID = HEALTH_ID - 16 };
 enum { STEP_US = 10000, SECOND = 1000000 };
 
 #define CHECK(condition) ((condition) ? (void)0 : fail(__LINE__))
 
 typedef struct {
+    quoring_t *node; /* apart from that of the controller */
     quoring_config_t config;
     uint8_t state;
     uint8_t flash[PAGES * PAGE];
@@ -20,7 +21,6 @@ typedef struct {
 } board_t;
 
 static board_t boards[NODES];
-static quoring_t *other_node;
 static uint64_t now;
 static uint8_t driven;
 static unsigned resets;
@@ -134,21 +134,26 @@ static quoring_config_t *new_board(uint8_t id)
 
 /* ---- The test -------------------------------------------------------------------------------- */
 
-static void start_blank_node(void)
+static void start_blank_nodes(void)
 {
-    CHECK(quoring_start(&other_node, boards[1].memory, sizeof boards[1].memory, new_board(1)) == QUORING_OK);
-    CHECK(quoring_require_commission(other_node) == QUORING_OK);
-    CHECK(quoring_fit_until(other_node, 0) == QUORING_OK);
+    for (uint8_t id = 1; id < NODES; id++) {
+        board_t *board = &boards[id];
+        CHECK(quoring_start(&board->node, board->memory, sizeof board->memory, new_board(id)) == QUORING_OK);
+        CHECK(quoring_require_commission(board->node) == QUORING_OK);
+        CHECK(quoring_fit_until(board->node, 0) == QUORING_OK);
+    }
 }
 
-/* Board 1 announces that it has no log. */
+/* The other boards announce that they have no log. */
 static void run(uint32_t us)
 {
     for (uint64_t end = now + us; now < end; now += STEP_US) {
         quoring_controller_hear(&(quoring_can_frame_t){.id = SENSOR_ID, .size = 1, .data = {42}}, 0);
-        quoring_controller_hear(&(quoring_can_frame_t){.id = ANNOUNCEMENT_ID + 1, .size = 4}, 0);
         quoring_controller_step();
-        if (other_node) quoring_poll(other_node);
+        for (uint32_t id = 1; id < NODES; id++) {
+            quoring_controller_hear(&(quoring_can_frame_t){.id = ANNOUNCEMENT_ID + id, .size = 4}, 0);
+            quoring_poll(boards[id].node);
+        }
     }
 }
 
@@ -161,18 +166,15 @@ int main(void)
     quoring_add_output(&drive);
     quoring_add_service(HEALTH_ID, 0);
     CHECK(quoring_controller_open(&board, new_board(0), control) == QUORING_OK);
-    start_blank_node();
+    start_blank_nodes();
     run(5 * SECOND);
     CHECK(driven == 0);
     quoring_controller_press(QUORING_BEGIN);
     run(10 * SECOND);
     CHECK(driven == 42 && boards[1].state == 42);
 
-    other_node = NULL;
-    run(5 * SECOND);
-    boards[1].head = boards[1].tail;
-    start_blank_node();
-    run(15 * SECOND);
+    start_blank_nodes();
+    run(25 * SECOND);
     uint32_t before = checksum_of_flash();
     quoring_controller_press(QUORING_BEGIN);
     run(STEP_US);
