@@ -55,6 +55,19 @@ static size_t apply(void *context, const void *command, size_t size, uint8_t *re
     return 0;
 }
 
+static size_t save(void *context, size_t offset, void *bytes, size_t size)
+{
+    (void)size;
+    if (offset == 0) memcpy(bytes, context, sizeof ram.speed);
+    return offset == 0 ? sizeof ram.speed : 0;
+}
+
+static int refuse(void *context, size_t offset, const void *bytes, size_t size)
+{
+    (void)context, (void)offset, (void)bytes, (void)size;
+    return -1;
+}
+
 static void make_mistake(uint8_t id, quoring_config_t *config)
 {
     if (product.mistake == WRONG_JUMPER && id == 1) config->id = 2;
@@ -65,9 +78,10 @@ static void make_mistake(uint8_t id, quoring_config_t *config)
     if (product.mistake == SMALL_LOG && id == 2) config->flash.log_pages = 3;
 }
 
+/* The new firmware halts when it gets a snapshot. */
 static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *config)
 {
-    (void)context, (void)firmware;
+    (void)context;
     boots++;
     configs[id] = config;
     config->cluster = product.cluster;
@@ -75,6 +89,7 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
     config->frame = 128;
     config->lease_drift_ppm = 200;
     config->app = (quoring_app_t){.context = &ram.speed, .apply = apply, .state = &ram.speed, .state_size = sizeof ram.speed};
+    if (firmware == QUORING_NEW_FIRMWARE) config->app = (quoring_app_t){&ram.speed, apply, NULL, 0, save, refuse};
     if (product.has_fram) config->flash = (quoring_flash_t){.page_size = 1024, .word_size = 1, .log_pages = 8, .snapshot_pages = 1, .overwrites = true};
     if (product.has_witness) quoring_add_witness(config, &(quoring_witness_option_t){{sizeof(quoring_witness_option_t)}, 2});
     for (uint8_t bus = 0; bus < BUSES && !product.has_pin; bus++) {
@@ -219,7 +234,7 @@ static void a_product_survives_the_field(product_t tested, uint64_t seed)
     commission(tested, seed);
     for (int round = 0; round < 20; round++) {
         wanted_speed++;
-        SAYS(quoring_rig_run(rig, 2 * SECOND, QUORING_FAULT_FIELD), NULL);
+        SAYS(quoring_rig_run(rig, 2 * SECOND, QUORING_FAULT_FIELD & ~QUORING_FAULT_FIRMWARE), NULL);
     }
     SAYS(quoring_rig_finish(rig), NULL);
     RUN(2);
@@ -341,6 +356,16 @@ static void a_slow_cluster_begins_with_one_press(void)
     CHECK(is_whole());
 }
 
+static void a_spare_joins_after_a_power_cut_in_the_page_of_the_id(unsigned count)
+{
+    commission((product_t){0}, count);
+    quoring_rig_replace(rig, 1);
+    quoring_rig_cut_in_flash(rig, 1, count);
+    unsigned before = boots;
+    RUN(20);
+    CHECK(boots == before + 1 && is_whole() && clusters[1] == clusters[0]);
+}
+
 /* The announcements show that the other logs are gone, even if the node of a spare is not heard. */
 static void a_rescue_works_beside_a_spare_with_another_id(void)
 {
@@ -411,6 +436,22 @@ static void a_run_goes_on_beside_a_board_that_does_not_start(bool goes_on)
     SAYS(quoring_rig_finish(rig), NULL);
 }
 
+static void a_run_goes_on_beside_a_board_that_halts(bool goes_on)
+{
+    commission((product_t){.goes_on = goes_on, .has_fram = true}, 1);
+    for (int command = 0; command < 300; command++) {
+        wanted_speed = 10 + command % 2;
+        SAYS(quoring_rig_run(rig, 50 * MS, 0), NULL);
+    }
+    quoring_rig_replace(rig, 2);
+    quoring_rig_power(rig, 2, true, QUORING_NEW_FIRMWARE);
+    SAYS(quoring_rig_run(rig, 15 * SECOND, 0), goes_on ? NULL : "board 2 has halted: ");
+    if (!goes_on) return;
+    CHECK(both_run() && actuators[1].reasons[2][3] == -QUORING_E_RESTORE);
+    SAYS(text_on(2), quoring_text(QUORING_E_RESTORE));
+    SAYS(quoring_rig_finish(rig), "does not recover");
+}
+
 int main(void)
 {
     for (uint8_t bus = 0; bus < BUSES; bus++) the_holder_reaches_both_actuators(bus);
@@ -425,12 +466,15 @@ int main(void)
     each_machine_gets_its_own_id();
     only_board_0_begins_and_only_beside_all_others();
     a_first_start_that_was_interrupted_needs_the_button_again();
+    a_slow_cluster_begins_with_one_press();
+    for (unsigned count = 1; count <= 2; count++) a_spare_joins_after_a_power_cut_in_the_page_of_the_id(count);
     a_rescue_works_beside_a_spare_with_another_id();
     a_node_that_leads_beside_a_witness_is_not_erased();
     each_mistake_is_named();
     a_run_goes_on_beside_a_board_that_does_not_start(false);
     a_run_goes_on_beside_a_board_that_does_not_start(true);
-    a_slow_cluster_begins_with_one_press();
+    a_run_goes_on_beside_a_board_that_halts(false);
+    a_run_goes_on_beside_a_board_that_halts(true);
     quoring_rig_free(rig);
     return 0;
 }

@@ -199,8 +199,36 @@ static void a_test_learns_which_faults_are_active(void)
     CHECK(strcmp(quoring_rig_run(rig, 0, 0), "Seed 0, at 18000 ms: a rule is broken. Board 2 hangs. Device 3 is off.") == 0);
 }
 
+static void boot_with_tiny_log(void *context, uint8_t id, uint8_t firmware, quoring_config_t *config)
+{
+    boot(context, id, firmware, config);
+    if (id == 2) config->flash.log_pages = 1;
+}
+
+static void an_own_loop_has_both_buses_and_goes_on_beside_a_board_that_does_not_start(void)
+{
+    const quoring_can_t can = {.first_id = 0x680, .bit_rate = 250000};
+    const quoring_rig_config_t config = {.size = sizeof config, .nodes = NODES, .can = can, .second_can = can, .boot = boot_with_tiny_log,
+                                         .step = step, .hear_second = hear, .goes_on_after_halt = true};
+    quoring_rig_free(rig);
+    memset(&seen, 0, sizeof seen);
+    rig = quoring_rig_new(&config);
+    QUORING_RIG_VARIABLE(rig, state);
+    quoring_rig_add_device_on(rig, 1, &(quoring_rig_device_t){NULL, 100 * MS, NULL, step_device, hear_in_device});
+    run_for(SECOND);
+    CHECK(seen.heard[0] >= 9 && seen.steps[0] > 0 && seen.steps[2] == 0 && !quoring_rig_node(rig, 2));
+    for (uint8_t bus = 0; bus < 2; bus++) {
+        quoring_rig_node(rig, 0);
+        EXPECT(quoring_rig_send_on(bus, &RUN, 0, UINT64_MAX), QUORING_OK);
+        run_for(SECOND);
+        CHECK(seen.frames == bus);
+    }
+    EXPECT(quoring_rig_send_on(2, &RUN, 0, UINT64_MAX), QUORING_E_BUS);
+}
+
 int main(void)
 {
+    an_own_loop_has_both_buses_and_goes_on_beside_a_board_that_does_not_start();
     a_frame_waits_behind_a_loose_plug_and_its_origin_tells_how_late_it_is();
     the_output_and_the_frames_of_a_hung_board_end_in_time();
     a_bad_transceiver_goes_bus_off();

@@ -67,7 +67,8 @@ typedef struct {
      * key, the nodes get it as their first link, so that CAN has short tags. */
     uint64_t second_gateway_us;
 
-    /* A board that halts or does not start fails the run, unless this is set. */
+    /* A board that halts or does not start fails the run, unless this is set. The end of a test
+     * still needs all boards, and the oracle still has rule E. */
     bool goes_on_after_halt;
     /* Own loop: does for `second_can` what `hear` does. */
     void (*hear_second)(void *context, uint8_t id, const quoring_can_frame_t *frame, uint8_t flags);

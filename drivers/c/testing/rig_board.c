@@ -167,6 +167,7 @@ void quoring_rig_restart(quoring_rig_repair_t *repair)
 
 static void restart(board_t *board)
 {
+    if (board->node) board->log.before_restart = qrig_status(board);
     int result = board->repair ? board->repair(board->memory, board->memory_size, &board->config) : QUORING_OK;
     bool has_lost_power = board->chip.has_failed;
     if (result != QUORING_OK && !has_lost_power) {

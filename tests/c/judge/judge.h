@@ -2,23 +2,13 @@
 #ifndef JUDGE_H
 #define JUDGE_H
 
+#include "libraries.h"
 #include "quoring_test.h"
 
 #define NEVER UINT64_MAX
 
 enum { MS = 1000, SECOND = 1000 * MS };
 enum { MAX_BOARDS = 5, WITNESS = 2 };
-
-/* ---- libraries.c ----------------------------------------------------------------------------- */
-
-typedef enum { TESTED, RELEASE_0_1_2, RELEASE_0_1_3, LIBRARIES } library_t;
-
-extern const char *const LIBRARY_NAMES[LIBRARIES];
-
-/* Loads the file NAME.so of each library from this folder. */
-void load_libraries(const char *folder);
-/* Lets a board run this library. Call it before any other function for its start. */
-void use_library(uint8_t id, library_t library);
 
 /* ---- machine.c ------------------------------------------------------------------------------- */
 

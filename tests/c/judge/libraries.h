@@ -1,0 +1,16 @@
+/* Lets each board of a rig run another version of the library. */
+#ifndef LIBRARIES_H
+#define LIBRARIES_H
+
+#include <stdint.h>
+
+typedef enum { TESTED, RELEASE_0_1_2, RELEASE_0_1_3, LIBRARIES } library_t;
+
+extern const char *const LIBRARY_NAMES[LIBRARIES];
+
+/* Loads the file NAME.so of each library from this folder. */
+void load_libraries(const char *folder);
+/* Lets a board run this library. Call it before any other function for its start. */
+void use_library(uint8_t id, library_t library);
+
+#endif
