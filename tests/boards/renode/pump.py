@@ -33,7 +33,7 @@ START, STOP, SWAP = 1, 2, 3
 FRAME, STATE_BYTES = 128, 8
 TAKEOVER = 3
 
-# A button must be held for 3 s. A blank board listens to an id for as long, and then starts its node.
+# A button must be held for 3 s. A blank board listens to an id for as long, and then starts.
 HOLD, JOINING = 3.1, 6
 
 # The seconds in which the H743 erases all its pages. That is longer than its watchdog waits.
@@ -53,7 +53,7 @@ FIRST_BUS, SECOND_BUS = 0, 1
 # A fault is named within two election timeouts, and a health frame leaves each second.
 REPORT = 3
 
-# The logs of the three boards, as the port and the controller divide their flash. The id of the cluster follows them.
+# The logs of the three boards, as their firmware divides the flash. The machine's id follows them.
 LAYOUTS = [Pages(2 << 10, word=8, log=9), Pages(2 << 10, word=2, log=9), Pages(128 << 10, word=32, log=5)]
 CLUSTER = 4711
 BLANK = 0xFFFF_FFFF

@@ -16,7 +16,7 @@ typedef struct {
     void (*step)(void);
 } qctl_service_calls_t;
 
-/* Here and in the service, the bytes come first: a Cortex-M0 reaches only those in one instruction. */
+/* Single bytes come first, where a Cortex-M0 reaches them with one instruction. */
 typedef struct {
     bool has_wrong_setting;
     bool is_control_fit;

@@ -153,8 +153,8 @@ typedef struct {
     void (*drive_until)(uint64_t end_us);
     uint32_t release_us;
 
-    /* It is called in each cycle, and during long work on the flash before the hook `idle`, if the
-     * configuration has one. Start the watchdog before the first cycle, and feed it nowhere else. */
+    /* It is called in each cycle, and during long work on the flash before any hook `idle`.
+     * Start the watchdog before the first cycle, and feed it nowhere else. */
     void (*feed_watchdog)(void);
 
     /* For the service. It resets the board after a repair. */
