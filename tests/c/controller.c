@@ -1,4 +1,4 @@
-/* The controller on one board of world.h, whose frames, pin and buttons the test holds in its hands.
+/* The controller on one board of world.h, whose frames and pin the test plays itself.
  * controller_machines.c has whole machines. */
 #define _DEFAULT_SOURCE
 #include <signal.h>
@@ -471,7 +471,8 @@ static void check_refusal(int line, int error, const char *words)
     says(__FILE__, line, reason_text(), words);
 }
 
-#define REFUSES(mistake, error, words) (prepare_settings(), mistake, check_refusal(__LINE__, error, words))
+#define REFUSES(mistake, error, words) \
+    (prepare_settings(), mistake, check_refusal(__LINE__, error, words))
 
 static void wrong_settings_are_named(void)
 {

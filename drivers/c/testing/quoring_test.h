@@ -109,8 +109,8 @@ quoring_rig_t *quoring_rig_new_controllers(const quoring_rig_config_t *config, v
 void quoring_rig_free(quoring_rig_t *rig);
 
 /* Names a static or global variable of your firmware, before the first run: the state, and each
- * input, output and command. Each board gets its own copy, which each power-on resets to the present
- * value. All boards share any other variable. */
+ * input, output and command. Each board gets its own copy, which each power-on resets to the
+ * present value. All boards share any other variable. */
 #define QUORING_RIG_VARIABLE(rig, variable) \
     quoring_rig_variable(rig, (void *)&(variable), sizeof(variable))
 void quoring_rig_variable(quoring_rig_t *rig, void *address, size_t size);
@@ -161,8 +161,8 @@ uint8_t quoring_rig_add_device(quoring_rig_t *rig, const quoring_rig_device_t *d
 /* Does the same on bus 0, or on bus 1, which is `second_can`. */
 uint8_t quoring_rig_add_device_on(quoring_rig_t *rig, uint8_t bus, const quoring_rig_device_t *device);
 
-/* Send a frame from the device that runs now, or from a board on bus 0, as the functions of the ports
- * do. The second one withdraws all frames of the sender if this one cannot arrive by `end_us`. */
+/* Send a frame from the device that runs now, or from a board on bus 0, as the ports do. The second
+ * function withdraws all frames of the sender if this one cannot arrive by `end_us`. */
 int quoring_rig_send(const quoring_can_frame_t *frame, uint8_t flags);
 int quoring_rig_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
 
@@ -305,7 +305,7 @@ typedef struct {
  * quoring_rig_finish() begins with this call. */
 quoring_rig_verdict_t quoring_rig_verdict(quoring_rig_t *rig);
 
-/* ---- Firmware with a loop of its own -------------------------------------------------------------
+/* ---- Firmware with a loop of its own -----------------------------------------------------------
  * To test its update to the controller, pass its `step` to quoring_rig_new_controllers(). Then only
  * the new firmware has the controller. */
 
@@ -317,7 +317,8 @@ quoring_rig_t *quoring_rig_new(const quoring_rig_config_t *config);
 int quoring_rig_send_on(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
 
 /* Restarts the board that runs now, after the present callback. Before that, the rig stops its node
- * and calls `repair`, unless that is NULL. It may erase or rescue the log, and returns the result. */
+ * and calls `repair`, unless that is NULL. It may erase or rescue the log, and returns the
+ * result. */
 typedef int quoring_rig_repair_t(void *memory, size_t size, const quoring_config_t *config);
 void quoring_rig_restart(quoring_rig_repair_t *repair);
 

@@ -97,7 +97,7 @@ static void put_in_blank(uint8_t id, uint8_t firmware)
     quoring_rig_power(rig, id, true, firmware);
 }
 
-/* Each board is alone at its first start with the new firmware, so it must find the id in its flash. */
+/* Each board is alone at its first start with the new firmware, so the id is that in its flash. */
 static void the_boards_are_updated_in_turn(uint8_t first)
 {
     commission_old_machine(first);

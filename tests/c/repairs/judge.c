@@ -1,6 +1,6 @@
-/* Follows the logs, and judges each repair. The linker puts the three functions `__wrap_...` between
- * the controller and the library. A repair may lose commands only if it passes here, as "Too many
- * logs are lost" of the known limits says. */
+/* Follows the logs, and judges each repair. The linker puts the functions `__wrap_...` between the
+ * controller and the library. A repair may lose commands only if it passes here, as "Too many logs
+ * are lost" of the known limits says. */
 #include "repairs.h"
 
 /* A repair follows its button within the first time, and a commission within the second. */

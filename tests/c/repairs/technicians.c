@@ -277,7 +277,7 @@ static void rescue(uint8_t survivor)
     hold(survivor, QUORING_BEGIN);
 }
 
-/* A spare that had copied a part of the log before a rescue does not join. This is a known limit. */
+/* A spare that has a part of the log from before a rescue does not join: a known limit. */
 static void erase_stuck_spares(void)
 {
     EACH_PLACE(id) {

@@ -68,12 +68,13 @@ void quoring_add_output(quoring_output_t *output);
 
 /* ---- The service -----------------------------------------------------------------------------
  * It sends the health frame, and gives the board two buttons. A button acts when it is released
- * after 3 to 15 seconds, and only on a board that has no leader:
+ * after 3 to 15 seconds, and only on a board that has had no leader for 10 seconds:
  *
  *  - BEGIN on board 0 begins a new cluster, if no board has a log.
  *  - BEGIN on the last board with a log rescues the cluster, if blank spares are in all other
  *    places. That loses the commands which this board had not stored.
- *  - ERASE makes a board blank, if it hears no other board or its node does not run.
+ *  - ERASE makes a board blank, if it hears no other board or its node does not run. It also acts
+ *    on a leader that is the only voter.
  *
  * If `cluster` is 0, each new machine gets its own id, and a blank spare takes it from the other
  * boards. The id has the last page of the flash, so give the node one more page. */

@@ -3,7 +3,7 @@
 
 enum { NO_LEADER_US = 10 * QCTL_SECOND }; /* a repair needs this long without a leader */
 
-/* The other boards of a new machine take its id within this time, and answer within these timeouts. */
+/* The others take the id of a new machine within this time, and answer within these timeouts. */
 enum { FOUNDING_US = 10 * QCTL_SECOND, FOUNDING_TIMEOUTS = 5 };
 
 qctl_service_t qctl_service;
