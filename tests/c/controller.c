@@ -565,6 +565,18 @@ static void a_blank_board_takes_only_a_true_announcement(void)
     CHECK(!quoring_controller_node());
 }
 
+static void a_blank_board_waits_while_the_others_disagree(void)
+{
+    start_blank(3);
+    for (int round = 0; round < 10; round++) {
+        announce((uint8_t)(1 + round % 2), (uint32_t)(7 + round % 2));
+        cycles(SECOND / 2);
+    }
+    CHECK(!quoring_controller_node());
+    cycles(3 * SECOND);
+    CHECK(board->config.cluster == 8);
+}
+
 static void a_torn_id_counts_as_none(void)
 {
     start_blank(3);
@@ -590,12 +602,43 @@ static void an_id_that_the_flash_drops_starts_no_node(void)
     CHECK(board->config.cluster == 0 && quoring_controller_reason().error == QUORING_E_FLASH);
 }
 
-/* An erase takes 20 ms here, and the test leaves none of the nine pages blank. */
-static void a_single_board_begins_and_is_erased_with_a_fed_watchdog(void)
+static void begin_single_board(void)
 {
     start_blank(1);
     quoring_controller_press(QUORING_BEGIN);
     cycles(5 * SECOND);
+}
+
+static void a_node_that_has_halted_is_not_rescued(void)
+{
+    begin_single_board();
+    world.now -= SECOND;
+    cycle();
+    CHECK(quoring_controller_reason().error == QUORING_E_CLOCK);
+    quoring_controller_press(QUORING_BEGIN);
+    cycles(SECOND);
+    CHECK(test.resets == 0);
+}
+
+static int erase_only_the_id(void *context, uint32_t offset)
+{
+    return offset == ID_OFFSET ? qrig_erase_chip(&((board_t *)context)->chip, offset) : QUORING_E_FLASH;
+}
+
+static void a_log_that_cannot_be_erased_keeps_its_id(void)
+{
+    begin_single_board();
+    uint32_t cluster = board->config.cluster;
+    board->config.flash.erase = erase_only_the_id;
+    quoring_controller_press(QUORING_ERASE);
+    cycle();
+    CHECK(test.resets == 1 && memcmp(board->flash + ID_OFFSET, &cluster, sizeof cluster) == 0);
+}
+
+/* An erase takes 20 ms here, and the test leaves none of the nine pages blank. */
+static void a_single_board_begins_and_is_erased_with_a_fed_watchdog(void)
+{
+    begin_single_board();
     uint32_t first_cluster = board->config.cluster;
     CHECK(quoring_controller_drives() && submit_in(0));
     quoring_controller_press(QUORING_BEGIN);
@@ -632,7 +675,10 @@ int main(void)
     wrong_settings_are_named();
     the_bytes_of_the_service_are_those_of_the_manual();
     a_blank_board_takes_only_a_true_announcement();
+    a_blank_board_waits_while_the_others_disagree();
     a_torn_id_counts_as_none();
+    a_node_that_has_halted_is_not_rescued();
+    a_log_that_cannot_be_erased_keeps_its_id();
     an_id_that_the_flash_drops_starts_no_node();
     a_single_board_begins_and_is_erased_with_a_fed_watchdog();
     return 0;

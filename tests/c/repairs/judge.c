@@ -29,6 +29,7 @@ static void begin_lineage(const commands_t *kept)
     static unsigned lineages;
     truth.lineage = ++lineages;
     truth.acknowledged = *kept;
+    truth.is_adding = false;
 }
 
 static bool has_majority(const flash_t *flash)
@@ -62,6 +63,7 @@ void note_start(uint8_t id, quoring_t *node)
         counts.lossy_rescues += !has_all(&flash->applied, &truth.acknowledged);
         begin_lineage(&flash->applied);
         flash->lineage = truth.lineage;
+        truth.is_adding = true;
     }
     flash->is_rescuing = false;
     if (status.last == 0) *flash = (flash_t){0};
@@ -75,6 +77,7 @@ void note_cycle(uint8_t id, const commands_t *state)
     for (size_t at = 0; at < sizeof state->bits; at++) flash->applied.bits[at] |= state->bits[at];
     if (status->last == 0) return;
     flash->voters = status->voters;
+    if (flash->lineage == truth.lineage && status->tolerates_failure) truth.is_adding = false;
     if (!flash->lineage && !status->is_recovering) {
         unsigned of_leader = status->leader == QUORING_NO_NODE ? 0 : truth.places[status->leader].flash.lineage;
         flash->lineage = of_leader ? of_leader : truth.lineage;

@@ -38,6 +38,7 @@ typedef struct {
 typedef struct {
     place_t places[MAX_BOARDS];
     unsigned lineage; /* the present one */
+    bool is_adding;   /* since a rescue, no leader has said that it tolerates a failure */
     commands_t acknowledged;
     unsigned commands;
     const char *limit; /* the known limit that this run has reached, or NULL */
@@ -45,7 +46,7 @@ typedef struct {
 
 /* Of all runs. */
 typedef struct {
-    unsigned long commands, commissions, rescues, lossy_rescues, erases, cut_rescues, cut_erases, stuck_spares;
+    unsigned long commands, commissions, rescues, lossy_rescues, erases, cut_rescues, cut_erases, stuck_spares, stuck_changes;
 } counts_t;
 
 extern quoring_rig_t *rig;

@@ -297,6 +297,10 @@ static void save_machine(uint8_t survivor)
     connect_all();
     if (!await_whole() && !has_majority(survivor)) rescue(survivor);
     if (!await_whole()) erase_stuck_spares();
+    /* The cluster can stop if a board is lost while the voters change: a known limit. */
+    if (await_whole() || !truth.is_adding) return;
+    counts.stuck_changes++;
+    rescue(survivor);
 }
 
 void repair_by_the_book(void)
