@@ -277,7 +277,7 @@ static void rescue(uint8_t survivor)
     hold(survivor, QUORING_BEGIN);
 }
 
-/* A spare that had copied a part of the log before a rescue does not join. This is a known limit. */
+/* A spare that has a part of the log from before a rescue does not join: a known limit. */
 static void erase_stuck_spares(void)
 {
     EACH_PLACE(id) {
@@ -297,6 +297,10 @@ static void save_machine(uint8_t survivor)
     connect_all();
     if (!await_whole() && !has_majority(survivor)) rescue(survivor);
     if (!await_whole()) erase_stuck_spares();
+    /* The cluster can stop if a board is lost while the voters change: a known limit. */
+    if (await_whole() || !truth.is_adding) return;
+    counts.stuck_changes++;
+    rescue(survivor);
 }
 
 void repair_by_the_book(void)

@@ -2,7 +2,7 @@
  * keeps the frames of your sensors, repeats those for your actuators, and serves the technician.
  * You write `apply`, and a function `control` that the controller calls in each cycle.
  *
- * Compile the sources of this folder with your program; in CMake, link quoring::controller. A
+ * In CMake, link quoring::controller. The README of each other package says how to add it. A
  * program has one controller. Only the two listeners may be called from an interrupt.
  *
  * Each input, output and command must be a static variable. Set the first fields of its structure,
@@ -68,12 +68,14 @@ void quoring_add_output(quoring_output_t *output);
 
 /* ---- The service -----------------------------------------------------------------------------
  * It sends the health frame, and gives the board two buttons. A button acts when it is released
- * after 3 to 15 seconds, and only on a board that has no leader:
+ * after 3 to 15 seconds, and only on a board that has had no leader for 10 seconds:
  *
  *  - BEGIN on board 0 begins a new cluster, if no board has a log.
  *  - BEGIN on the last board with a log rescues the cluster, if blank spares are in all other
- *    places. That loses the commands which this board had not stored.
- *  - ERASE makes a board blank, if it hears no other board or its node does not run.
+ *    places. That loses the commands which this board had not stored. The small library has no
+ *    rescue: the board then only restarts, with its log as it was.
+ *  - ERASE makes a board blank, if it hears no other board or its node does not run. It also acts
+ *    on a leader that is the only voter.
  *
  * If `cluster` is 0, each new machine gets its own id, and a blank spare takes it from the other
  * boards. The id has the last page of the flash, so give the node one more page. */
@@ -152,7 +154,7 @@ typedef struct {
     void (*drive_until)(uint64_t end_us);
     uint32_t release_us;
 
-    /* It is called in each cycle and during long work on the flash, in the place of the hook `idle`.
+    /* It is called in each cycle, and during long work on the flash before any hook `idle`.
      * Start the watchdog before the first cycle, and feed it nowhere else. */
     void (*feed_watchdog)(void);
 
@@ -162,7 +164,8 @@ typedef struct {
     void (*reset)(void);
 } quoring_board_t;
 
-/* The listeners for the port: of the first bus, and of the second one. */
+/* The listeners for the port: of the first bus, and of the second one. While no node runs, nobody
+ * polls a CAN driver of your own. It must then call these, and end a bus-off, by itself. */
 void quoring_controller_hear(const quoring_can_frame_t *frame, uint8_t flags);
 void quoring_controller_hear_second(const quoring_can_frame_t *frame, uint8_t flags);
 
@@ -170,8 +173,8 @@ void quoring_controller_hear_second(const quoring_can_frame_t *frame, uint8_t fl
 int quoring_controller_open_with(int (*start)(quoring_t **, void *, size_t, const quoring_config_t *),
                                  const quoring_board_t *board, quoring_config_t *config, quoring_control_t *control);
 
-/* Prepares the controller, once after each reset. `board` and `config` must last for as long as it
- * runs. If a setting of the controller is wrong, it returns an error, and no node starts. */
+/* Prepares the controller, once after each reset. Open the port first. `board` and `config` must
+ * last. If a setting of the controller is wrong, it returns an error, and no node starts. */
 static inline int quoring_controller_open(const quoring_board_t *board, quoring_config_t *config, quoring_control_t *control)
 {
     return quoring_controller_open_with(quoring_start, board, config, control);

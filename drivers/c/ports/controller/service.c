@@ -1,9 +1,12 @@
 /* What the buttons do: the first start, the rescue, and the erasing of a used board. */
 #include "controller_parts.h"
 
+/* Only some ports define it: see common/quoring_port.h. */
+__attribute__((weak)) void quoring_port_tend_bus(void);
+
 enum { NO_LEADER_US = 10 * QCTL_SECOND }; /* a repair needs this long without a leader */
 
-/* The other boards of a new machine take its id within this time, and answer within these timeouts. */
+/* The others take the id of a new machine within this time, and answer within these timeouts. */
 enum { FOUNDING_US = 10 * QCTL_SECOND, FOUNDING_TIMEOUTS = 5 };
 
 qctl_service_t qctl_service;
@@ -102,6 +105,7 @@ static void handle_button(uint8_t button, const quoring_status_t *status)
 static void step(void)
 {
     quoring_status_t status = qctl_status();
+    if (quoring_port_tend_bus && (!qctl.node || qctl.error)) quoring_port_tend_bus();
     qctl_take_announcements();
     qctl_send_health();
     if (!qctl.error) {
