@@ -72,6 +72,8 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
     let (flash, ram) = (kb("image: all flash"), kb("all RAM, the deepest stack included"));
     let (leader, follower) = (first("instructions per entry, leader"), first("instructions per entry, follower"));
     let least = |with: &str| kb(&format!("five functions and `QUORING_NO_KEY`, library {with} both: all flash"));
+    let controller = kb("the controller in place of the five functions: all flash");
+    let service = kb("the controller in place of the five functions, with the service: all flash");
     let members = kb("with changes of members: all flash");
     let witness = kb("the witness itself, on a Cortex-M0: all flash");
     let witness_ram = kb("the witness itself: all RAM, the deepest stack included");
@@ -95,6 +97,8 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
         ("drivers/guide/packages.md", "about # kB of flash", first("`typed`")),
         ("drivers/c/examples/pump/README.md", "takes # kB of flash", pump),
         ("drivers/flash-log/STORE.md", "programs about # bytes", first("8 | 2,048 | 1")),
+        ("drivers/guide/tuning.md", "adds about # kB of flash", controller - least("with")),
+        ("drivers/guide/tuning.md", "its service # kB more", service - controller),
         ("drivers/guide/tuning.md", "down to # kB of flash", least("without")),
         ("drivers/guide/tuning.md", "| a node | # |", least("with")),
         ("drivers/guide/tuning.md", "or # kB with a key", kb("with a key: deepest stack of `quoring_start`")),

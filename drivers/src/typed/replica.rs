@@ -28,7 +28,7 @@ use crate::{RestoreError, SaveError, StateReader, StateWriter};
 /// # impl quoring::typed::TypedState for Tank {
 /// #     type Command = Command;
 /// #     type Reply = u32;
-/// #     fn apply(&mut self, Command::Add(more): Command) -> u32 { self.litres += more; self.litres }
+/// #     fn apply(&mut self, Command::Add(more): Command) -> u32 { self.litres + more }
 /// # }
 ///
 /// fn run(mut node: PlainNode<'_, impl PolledStore, impl Link, Uptime>) {
@@ -37,7 +37,8 @@ use crate::{RestoreError, SaveError, StateReader, StateWriter};
 ///     while node.halted().is_none() {
 ///         if let Err(error) = node.poll(&mut tank) { board::log(error); }
 ///         board::set_valve((tank.litres < 100).into());
-///         if let Some(Poll::Ready(reply)) = request.map(|request| tank.result(&mut node, request)) {
+///         let result = request.map(|request| tank.result(&mut node, request));
+///         if let Some(Poll::Ready(reply)) = result {
 ///             request = None;
 ///             match reply {
 ///                 Ok(litres) => board::log(litres),

@@ -32,7 +32,7 @@ pub trait TypedState: Serialize + DeserializeOwned {
     }
 
     /// Returns the version that has introduced a command; by default, 0. The command is not sent
-    /// until all nodes know that version: see [new firmware](crate::guide::snapshots#a-typed-state).
+    /// until [all nodes know that version](crate::guide::snapshots#a-typed-state).
     #[cfg(feature = "versions")]
     fn version_of(command: &Self::Command) -> u8 {
         let _ = command;
