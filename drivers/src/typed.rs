@@ -53,7 +53,11 @@
 //!
 //! The number after the state, `BYTES`, is the most that the encoded state or a command takes. A
 //! `u8` or a `bool` takes one byte, a `u16` up to three, a `u32` up to five, an `f32` four, and a
-//! variant or a length one more. For a list or a text, take `heapless` with its feature `serde`.
+//! variant or a length one more. For a list or a text, take `heapless` 0.9 with its feature
+//! `serde`: a `Vec<u32, 8>` takes up to 1 + 8 × 5 bytes.
+//!
+//! Only a command must fit into `FRAME`, with 80 bytes more. The state must fit into the flash for
+//! one snapshot, with 600 bytes more.
 //!
 //! - A longer command is not sent, and a reply of more than 32 bytes is not delivered: see
 //!   [`Error`].

@@ -15,7 +15,7 @@ typedef enum {
     POINTS_TO_STATE, POINTS_TO_CONSTANT, COUNTS_OUTSIDE, ANSWERS_FROM_OUTSIDE, RETURNS_ERROR, STARTS_TIMER_IN_APPLY,
     STARTS_TIMER_AT_CHANGE, CHANGES_STATE_IN_STEP, KEEPS_STATE_AT_BOOT, NAMES_NO_VARIABLE, RESTORE_FORGETS,
     SAVE_FORGETS, SAVE_NEVER_ENDS, RESTORE_REFUSES, LEADER_DRIVES, IGNORES_VERSION, CHANGES_PAGES, STAYS_UNFIT,
-    SUBMITS_NOTHING
+    SUBMITS_NOTHING, KEEPS_DEADLINE
 } fault_t;
 
 typedef struct {
@@ -103,7 +103,7 @@ static uint64_t deadline(void *context) { return ((ram_t *)context)->state.open_
 static void on_deadline(void *context, uint64_t time_us)
 {
     valve_t *state = &((ram_t *)context)->state;
-    state->open_until = 0;
+    if (product.fault != KEEPS_DEADLINE) state->open_until = 0;
     state->planted = product.fault == DEADLINE_READS_CLOCK ? quoring_rig_now_us() : time_us;
 }
 
@@ -258,6 +258,7 @@ static void each_fault_is_named(void)
 {
     FINDS("reads the clock", READS_CLOCK);
     FINDS("reads the clock", DEADLINE_READS_CLOCK);
+    FINDS("must remove the deadline", KEEPS_DEADLINE);
     FINDS("uses a clock", STORES_CYCLE_TIME);
     FINDS("a random number", STORES_RANDOM);
     FINDS("padding", COPIES_PADDING);

@@ -204,6 +204,9 @@ quoring_t *quoring_rig_node(quoring_rig_t *rig, uint8_t id);
 /* Returns the id of the board that drives the output now, or QUORING_NO_NODE. */
 uint8_t quoring_rig_driver(const quoring_rig_t *rig);
 
+/* Does the same for the holder of the lease, also while it keeps the output off. */
+uint8_t quoring_rig_holder(const quoring_rig_t *rig);
+
 /* Switches a board off, or starts it anew with this firmware. */
 void quoring_rig_power(quoring_rig_t *rig, uint8_t id, bool is_on, uint8_t firmware);
 

@@ -181,6 +181,14 @@ static void restart(board_t *board)
 
 static bool drives(const board_t *board) { return qrig_clock_at(board, board->rig->now) < board->drive_end_clock; }
 
+uint8_t quoring_rig_holder(const quoring_rig_t *rig)
+{
+    for (uint8_t id = 0; id < rig->config.nodes; id++) {
+        if (holds_lease(&rig->boards[id])) return id;
+    }
+    return QUORING_NO_NODE;
+}
+
 uint8_t quoring_rig_driver(const quoring_rig_t *rig)
 {
     for (uint8_t id = 0; id < rig->config.nodes; id++) {

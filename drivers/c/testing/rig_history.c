@@ -135,9 +135,9 @@ static void compare_state(board_t *board, uint64_t index)
         if (!first->state.bytes || (first != own && !board->app.state)) continue;
         size_t at = first_difference(first->state, state);
         if (at == NO_DIFFERENCE) continue;
-        qrig_fail(board->rig, "the states differ at entry %lu: byte %lu on board %u is not what board %u had. %s%s",
+        qrig_fail(board->rig, "the states differ at entry %lu: byte %lu on board %u is not what board %u had%s. %s%s",
                   (unsigned long)index, (unsigned long)at, board->id, first->board,
-                  likely_cause(board, first, index), first == own ? "" : OTHER_FIRMWARE);
+                  first == own ? "" : " with the other firmware", likely_cause(board, first, index), first == own ? "" : OTHER_FIRMWARE);
     }
     board->seen_index = index;
     qrig_copy(&board->seen_state, state.bytes, state.size);
@@ -218,9 +218,12 @@ static int restore(void *context, size_t offset, const void *bytes, size_t size)
 static void on_deadline(void *context, uint64_t time_us)
 {
     board_t *board = qrig_entered();
+    uint64_t before = board->config.additions.deadline(context);
     board->is_applying = true;
     board->on_deadline(context, time_us);
     board->is_applying = false;
+    uint64_t after = board->config.additions.deadline(context);
+    if (after != 0 && after <= before) qrig_fail(board->rig, "`on_deadline` must remove the deadline, or set a later one.");
 }
 
 /* The context stays that of the firmware, because its other callbacks get it, too. */

@@ -52,8 +52,8 @@ static MEMORY: StaticCell<resources!(Board, nodes: 3, frame: FRAME)> = StaticCel
 static BUFFERS: StaticCell<CanBuffers<FRAME, 2>> = StaticCell::new(); // for two other nodes
 static QUEUES: StaticCell<fdcan::Queues> = StaticCell::new();
 
-quoring::transport::can::fdcan_port!(fdcan);
-quoring::store::guard_stm32_flash!(interrupt); // a word in which power failed raises an ECC fault
+quoring::transport::can::fdcan_port!(fdcan); // defines the module `fdcan`
+quoring::store::guard_stm32_flash!(interrupt); // defines `flash_guard`, which catches ECC faults
 embassy_stm32::bind_interrupts!(struct Irqs {
     FDCAN1_IT0 => can::IT0InterruptHandler<FDCAN1>;
     FDCAN1_IT1 => can::IT1InterruptHandler<FDCAN1>;
@@ -115,12 +115,12 @@ async fn main(spawner: embassy_executor::Spawner) {
     let flash = Guarded::new(Partition::new(Flash::new_blocking(p.FLASH)), flash_guard);
     let store = unwrap!(NorLog::open(flash, cluster, id));
     let controller = can::CanConfigurator::new(p.FDCAN1, p.PA11, p.PA12, Irqs);
-    let port = fdcan::Port::start(controller, QUEUES.init_with(fdcan::queues), BUS, 250_000);
+    let port = fdcan::Port::start(controller, QUEUES.init_with(fdcan::queues), BUS, BUS.bit_rate());
     let link = unwrap!(Can::new(port, clock, &config, BUS, BUFFERS.init_with(CanBuffers::new)));
     let memory = MEMORY.init_with(Resources::new);
     let (node, committed, runner) = unwrap!(quoring::new(config, store, link, clock, memory).await);
     node.require_commission();
-    node.set_fit_until(Instant(0));
+    node.set_fit_until(Instant(0)); // it is unfit until its first check
     spawner.spawn(unwrap!(run_node(runner)));
 
     let valve = SharedReplica::<Mutex, Valve, 8>::new(Valve { is_open: false });
