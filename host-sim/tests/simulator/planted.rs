@@ -182,7 +182,10 @@ fn every_checker_has_a_planted_fault_and_every_fault_of_the_core_is_tested() {
 
 #[test]
 fn an_allocation_is_counted_with_its_size() {
-    let options = Options { planted: Some(PlantedFault::Allocate), ..Options::new(1, 3, Workload::Registers(600)) };
-    let outcome = run(&options, Outputs::default()).unwrap();
+    // The fault is in one entry, which is no command in some runs.
+    let planted = Some(PlantedFault::Allocate);
+    let options = (1..=20).map(|seed| Options { planted, ..Options::new(seed, 3, Workload::Registers(600)) });
+    let mut outcomes = options.map(|options| run(&options, Outputs::default()).unwrap());
+    let outcome = outcomes.find(|outcome| outcome.allocations > 0).expect("a run allocates");
     assert_eq!((outcome.allocations, outcome.allocated_bytes), (1, 24));
 }

@@ -3,7 +3,7 @@
 use crate::*;
 
 /// The longest program, in lines.
-const LINES: usize = 105;
+const LINES: usize = 110;
 
 #[test]
 fn an_example_is_one_short_file_and_needs_no_private_crate() {

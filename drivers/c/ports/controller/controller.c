@@ -35,7 +35,8 @@ quoring_reason_t quoring_controller_reason(void) { return qctl.reason; }
 static int check_settings(void)
 {
     const quoring_hooks_t hooks = {.option.size = sizeof hooks, .idle = qctl_idle, .context = qctl.config->additions.idle_context};
-    qctl.earlier_idle = qctl.config->additions.idle;
+    /* A configuration that has outlasted a reset has this hook already. */
+    if (qctl.config->additions.idle != qctl_idle) qctl.earlier_idle = qctl.config->additions.idle;
     int result = quoring_add_hooks(qctl.config, &hooks);
     if (result == QUORING_OK) result = qctl_check_frames();
     if (result == QUORING_OK && qctl.service) result = qctl.service->open();
