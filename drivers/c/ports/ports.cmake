@@ -29,7 +29,7 @@ target_link_libraries(quoring::pico INTERFACE
 
 quoring_add_sources(fram fram *.c)
 quoring_add_sources(linux linux *.c)
-quoring_add_sources(rig ../testing rig*.c controllers.c)
+quoring_add_sources(rig ../testing rig*.c controller/*.c)
 target_link_libraries(quoring::rig INTERFACE quoring::controller)
 quoring_add_sources(check_port ../testing check_*.c)
 

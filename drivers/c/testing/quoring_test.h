@@ -1,8 +1,8 @@
 /* A test rig for your computer: it runs your `apply` and your control loop on virtual boards, in
  * virtual time, with faults that follow from a seed. See the page c-testing.md of the manual.
  *
- * In CMake, link quoring::rig. Otherwise, compile rig*.c and controllers.c of this folder and the
- * sources of the controller with your test. Use one rig at a time, from one thread.
+ * In CMake, link quoring::rig. Otherwise, compile rig*.c with your test, and for a controller also
+ * the folders `controller` here and in `ports`. Use one rig at a time, from one thread.
  *
  * The rig avoids the known limits, and each erase blocks its board. Reads and writes take no time,
  * so it cannot show that a start outlasts your watchdog. Three checks can miss a fault:

@@ -1,7 +1,7 @@
 /* The boards that run the controller. No other file of the rig names it, so a test of firmware with
- * a loop of its own needs only rig*.c. */
+ * a loop of its own needs nothing of this folder. */
+#include "../rig.h"
 #include "controller_parts.h"
-#include "rig.h"
 
 enum { HOLD_US = 4 * SECOND, RELEASE_US = SECOND / 2 };
 
