@@ -122,9 +122,8 @@ uint64_t quoring_controller_step(void)
     qctl.now_us = qctl_read_clock();
     qctl.pin_end_us = 0;
     uint64_t next_us = 0;
-    if (qctl.error) next_us = UINT64_MAX;
-    else if (qctl.node) next_us = run_node();
-    else start_node();
+    if (qctl_runs()) next_us = run_node();
+    else if (!qctl.error) start_node();
     drive_pin();
 
     if (qctl.error) qctl.reason = (quoring_reason_t){.kind = QUORING_REASON_ERROR, .error = qctl.error};
@@ -132,7 +131,7 @@ uint64_t quoring_controller_step(void)
     if (qctl.service) qctl.service->step();
     feed_watchdog();
 
-    if (!qctl.node) next_us = UINT64_MAX;
-    else if (qctl.has_request && !qctl.error) next_us = 0;
+    if (!qctl_runs()) next_us = UINT64_MAX;
+    else if (qctl.has_request) next_us = 0;
     return qctl_earlier(next_us, qctl.now_us + QUORING_CYCLE_US);
 }

@@ -79,6 +79,7 @@ typedef struct {
 extern qctl_t qctl;
 extern qctl_service_t qctl_service;
 
+static inline bool qctl_runs(void) { return qctl.node && !qctl.error; }
 static inline uint64_t qctl_earlier(uint64_t one, uint64_t other) { return one < other ? one : other; }
 
 /* controller.c */

@@ -91,7 +91,7 @@ void quoring_controller_press(uint8_t button) { qctl_service.pressed = button; }
 
 static void handle_button(uint8_t button, const quoring_status_t *status)
 {
-    bool runs = qctl.node && !qctl.error;
+    bool runs = qctl_runs();
     /* The only voter always leads, so it could never be erased. */
     bool may_lead = button == QUORING_ERASE && is_only_voter(status);
     if (runs && !may_lead && qctl.now_us < qctl_service.leader_until_us) return;
@@ -105,7 +105,7 @@ static void handle_button(uint8_t button, const quoring_status_t *status)
 static void step(void)
 {
     quoring_status_t status = qctl_status();
-    if (quoring_port_tend_bus && (!qctl.node || qctl.error)) quoring_port_tend_bus();
+    if (quoring_port_tend_bus && !qctl_runs()) quoring_port_tend_bus();
     qctl_take_announcements();
     qctl_send_health();
     if (!qctl.error) {
