@@ -37,7 +37,7 @@ impl Fingerprint {
             self.checks.push_back((heard.sender, check));
         }
         let (target, senders) = match heard.gist {
-            Gist::Answer { .. } => (&mut self.leader, &mut self.followers),
+            Gist::Response { .. } => (&mut self.leader, &mut self.followers),
             Gist::Hello { .. } if !heard.receivers.is_empty() => (&mut self.asked, &mut self.askers),
             _ => return,
         };

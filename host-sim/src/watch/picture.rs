@@ -30,7 +30,7 @@ pub(super) struct Sketch {
 
 impl Sketch {
     pub(super) fn hear(&mut self, heard: &Heard, now: Micros) {
-        if let Gist::Call { commit: Some(commit), .. } = heard.gist {
+        if let Gist::Request { commit: Some(commit), .. } = heard.gist {
             let last = self.commit.get_or_insert(commit);
             // A follower that catches up is told an earlier index.
             if let Ok(step) = u64::try_from(commit.wrapping_sub(*last).cast_signed()) {
@@ -107,7 +107,7 @@ fn last_node(event: &RunEvent) -> Option<usize> {
 
 const fn purpose(gist: Gist) -> Purpose {
     match gist {
-        Gist::Call { .. } | Gist::Answer { .. } => Purpose::Replication,
+        Gist::Request { .. } | Gist::Response { .. } => Purpose::Replication,
         Gist::Election | Gist::Handover => Purpose::Election,
         Gist::Other => Purpose::Clients,
         _ => Purpose::Recovery,

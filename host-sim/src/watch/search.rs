@@ -187,7 +187,7 @@ impl Candidate {
                 self.hellos = self.hellos.saturating_add(1);
                 self.greeters.insert(heard.sender);
             }
-            Gist::Call { .. } => self.hear_call(frame.time, heard),
+            Gist::Request { .. } => self.hear_call(frame.time, heard),
             _ if is_exchange && self.beats.len() < PROOF as usize => self.beats.extend(self.beat.take()),
             _ => {}
         }
@@ -197,7 +197,7 @@ impl Candidate {
     }
 
     fn completes_exchange(&mut self, heard: &Heard) -> bool {
-        if !matches!(heard.gist, Gist::Answer { .. }) {
+        if !matches!(heard.gist, Gist::Response { .. }) {
             return self.early_answer.take_if(|answer| answers(answer, heard)).is_some();
         }
         let has_call = self.last_call.is_some_and(|(_, call)| answers(heard, &call));
@@ -234,8 +234,8 @@ impl Candidate {
 /// Returns whether a frame answers this call, with the same round or index.
 fn answers(heard: &Heard, call: &Heard) -> bool {
     let has_same_number = match (call.gist, heard.gist) {
-        (Gist::Call { round: Some(asked), .. }, Gist::Answer { round: Some(round), .. }) => asked == round,
-        (Gist::Call { commit: Some(commit), .. }, Gist::Answer { matched: Some(matched), .. }) => {
+        (Gist::Request { round: Some(asked), .. }, Gist::Response { round: Some(round), .. }) => asked == round,
+        (Gist::Request { commit: Some(commit), .. }, Gist::Response { matched: Some(matched), .. }) => {
             matched.wrapping_sub(commit) & INDEX_MASK < PROOF as u8
         }
         _ => false,

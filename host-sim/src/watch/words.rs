@@ -65,16 +65,17 @@ pub(super) fn frame(heard: &Heard) -> String {
         Gist::Hello { forgotten, .. } if !forgotten.is_empty() => format!("has lost frames of {}", nodes(forgotten)),
         Gist::Hello { .. } if heard.receivers.is_empty() => "says hello".into(),
         Gist::Hello { .. } => format!("asks for {receivers}"),
-        Gist::Call { round, commit } => {
+        Gist::Request { round, commit } => {
             format!("leads {receivers}{}{}", number("round", round), number("commit", commit))
         }
-        Gist::Answer { round, matched } => {
+        Gist::Response { round, matched } => {
             format!("answers {receivers}{}{}", number("round", round), number("has entry", matched))
         }
-        Gist::CallOrAnswer { .. } => format!("leads or answers {receivers}"),
+        Gist::RequestOrResponse { .. } => format!("leads or answers {receivers}"),
         Gist::Election => format!("to {receivers}: election"),
         Gist::Handover => format!("to {receivers}: handover"),
         Gist::Recovery => format!("asks {receivers} for the state of its log"),
+        Gist::Witness { .. } => format!("responds to {receivers} as the witness"),
         Gist::DuplicateId => format!("tells {receivers} that two nodes have its id"),
         Gist::Handshake { key } => format!("to {receivers}: handshake with key {key:08X}"),
         Gist::Other => format!("to {receivers}: a message"),

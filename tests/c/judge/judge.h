@@ -35,6 +35,7 @@ typedef struct {
     bool sends_frames; /* to an actuator on the bus */
     bool is_mixed;
     library_t libraries[MAX_BOARDS]; /* until each board is updated */
+    bool is_watched;                 /* the boards send health frames, and the trace has the bus */
 
     /* What happens in a run. */
     quoring_rig_t *rig;

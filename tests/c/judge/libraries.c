@@ -121,6 +121,7 @@ PASS_BY_NODE(int, quoring_fit_until, (quoring_t *node, uint64_t deadline_us), no
 PASS_BY_NODE(int, quoring_status, (quoring_t *node, quoring_status_t *status), node, status)
 PASS_BY_NODE(int, quoring_waits_for, (quoring_t *node, char *text, size_t size), node, text, size)
 PASS_BY_NODE(int, quoring_event, (quoring_t *node, quoring_event_t *event), node, event)
+PASS_BY_NODE(int, quoring_health, (quoring_t *node, quoring_diagnosis_t *diagnosis, uint8_t *data), node, diagnosis, data)
 
 /* Only the pump needs these. */
 PASS_BY_CONFIG(int, quoring_add_hooks, (quoring_config_t *config, const quoring_hooks_t *hooks), config, hooks)
@@ -136,4 +137,3 @@ PASS_BY_NODE(quoring_request_t, quoring_submit_within, (quoring_t *node, const v
 PASS_BY_NODE(quoring_request_t, quoring_set_members, (quoring_t *node, uint32_t voters, uint32_t learners), node, voters, learners)
 PASS_BY_NODE(int, quoring_peer, (quoring_t *node, uint8_t id, quoring_peer_t *peer), node, id, peer)
 PASS_BY_NODE(int, quoring_link_status, (quoring_t *node, uint8_t link, quoring_link_status_t *status), node, link, status)
-PASS_BY_NODE(int, quoring_health, (quoring_t *node, quoring_diagnosis_t *diagnosis, uint8_t *data), node, diagnosis, data)

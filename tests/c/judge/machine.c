@@ -5,9 +5,9 @@
 
 /* These times are scaled. */
 enum { USUAL_TIMEOUT_US = 500 * MS, CYCLE_US = 20 * MS, FIT_US = 200 * MS, SLOW_APPLY_US = 5 * MS };
-enum { BETWEEN_COMMANDS_US = 200 * MS, BETWEEN_FRAMES_US = 100 * MS };
+enum { BETWEEN_COMMANDS_US = 200 * MS, BETWEEN_FRAMES_US = 100 * MS, BETWEEN_HEALTH_FRAMES_US = SECOND };
 
-enum { ACTUATOR_ID = 0x202, GATEWAY_US = 2 * MS };
+enum { ACTUATOR_ID = 0x202, HEALTH_ID = 0x330, GATEWAY_US = 2 * MS };
 
 /* The timeouts and takeovers are those of `quoring bound --lease --round-trip 20ms --write 2ms`,
  * rounded up. The first chip has those of the guide for 250 kbit/s, which allow a tenth more. */
@@ -22,8 +22,9 @@ enum { CHIP_COUNT = sizeof CHIPS / sizeof *CHIPS };
 
 machine_t machine;
 
-/* Each board has its own copy of these two. The first is the replicated state. */
-static uint64_t commands, next_check_us;
+/* Each board has its own copy of these four. The first is the replicated state. */
+static uint64_t commands, next_check_us, next_health_us;
+static quoring_diagnosis_t diagnosis;
 
 static uint64_t next_command_us, next_frame_us;
 static uint32_t highest_token;
@@ -87,6 +88,15 @@ static void drive(quoring_t *node)
     if (quoring_rig_send_until(&frame, 0, quoring_drive_end(node)) == QUORING_OK) next_frame_us = now + scaled(BETWEEN_FRAMES_US);
 }
 
+static void send_health(uint8_t id, quoring_t *node, uint64_t now_us)
+{
+    quoring_can_frame_t frame = {.id = HEALTH_ID + id, .size = 8};
+    next_health_us = now_us + scaled(BETWEEN_HEALTH_FRAMES_US);
+    quoring_health(node, &diagnosis, frame.data);
+    quoring_rig_send_on(0, &frame, 0, next_health_us);
+    if (machine.links == TWO_BUSES) quoring_rig_send_on(1, &frame, 0, next_health_us);
+}
+
 static void trace_events(uint8_t id, quoring_t *node)
 {
     double seconds = (double)quoring_rig_time_us(machine.rig) / SECOND;
@@ -109,13 +119,15 @@ static uint64_t step(void *context, uint8_t id, quoring_t *node, uint64_t now_us
         quoring_fit_until(node, now_us + scaled(FIT_US));
         next_check_us = now_us + cycle_us() / 4;
     }
+    if (machine.is_watched && now_us >= next_health_us) send_health(id, node, now_us);
     return quoring_drive_end(node);
 }
 
 /* The actuator obeys each frame, so none may come late, or after one of a later holder. */
 static void hear_in_actuator(void *context, const quoring_can_frame_t *frame, uint8_t flags, uint64_t now_us)
 {
-    (void)context, (void)frame, (void)flags;
+    (void)context, (void)flags;
+    if (frame->id != ACTUATOR_ID) return;
     quoring_rig_origin_t origin = quoring_rig_origin();
     if (origin.token != 0 && origin.token >= highest_token && origin.late_us == 0) {
         highest_token = origin.token;
@@ -175,6 +187,9 @@ void build_machine(uint64_t seed, FILE *trace)
     next_command_us = next_frame_us = highest_token = 0;
     QUORING_RIG_VARIABLE(machine.rig, commands);
     QUORING_RIG_VARIABLE(machine.rig, next_check_us);
+    QUORING_RIG_VARIABLE(machine.rig, next_health_us);
+    QUORING_RIG_VARIABLE(machine.rig, diagnosis);
+    if (machine.is_watched) quoring_rig_log_bus(machine.rig, trace);
     quoring_rig_device_t actuator = {.cycle_us = 60 * SECOND, .hear = hear_in_actuator};
     if (machine.sends_frames) quoring_rig_add_device(machine.rig, &actuator);
 }

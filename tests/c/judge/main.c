@@ -5,7 +5,9 @@
  *  H. The rig finds nothing else, such as states that differ.
  *
  * `tests/c/check` builds and runs it, and says how to choose seeds and libraries.
- * usage: judge FOLDER FIRST COUNT, or judge FOLDER SEED trace */
+ * usage: judge FOLDER FIRST COUNT, or judge FOLDER SEED trace|bus
+ *
+ * With `bus`, the trace also has a log of the buses with health frames, for `watch.py`. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -29,11 +31,14 @@ typedef struct {
 
 /* ---- One run --------------------------------------------------------------------------------- */
 
-static void draw_run(uint64_t seed)
+static void draw_run(uint64_t seed, bool is_watched)
 {
     uint64_t stream = seed * 0x2545F4914F6CDD1Du;
     draw_machine(&stream);
     draw_troubles(&stream);
+    /* A node of 0.1.2 has no health frames. */
+    machine.is_watched = is_watched;
+    if (is_watched) return;
     /* A restarted node of 0.1.3 halts at its own late messages, whatever its peers do. */
     if (qrig_draw(&stream, 10) == 0 && !has_trouble(LAGGING_GATEWAY)) mix_libraries(&stream);
 }
@@ -47,6 +52,7 @@ static quoring_rig_verdict_t run(uint64_t seed, FILE *trace)
         return (quoring_rig_verdict_t){.failure = "nobody drives after the first start", .broken = RULE('H')};
     }
     uint64_t takeover_us = machine.has_witness ? machine.chip->takeover_with_witness_us : machine.chip->takeover_us;
+    if (trace) fprintf(trace, "%8.3f  the timeout is %lu us\n", (double)calm_start_us() / SECOND, (unsigned long)machine.chip->timeout_us);
     quoring_rig_judge(rig, takeover_us, machine.preferred, trace);
     stop = suffer_troubles();
     quoring_rig_verdict_t verdict = quoring_rig_verdict(rig);
@@ -113,16 +119,17 @@ static void print_table(const row_t rows[ROWS])
 int main(int count, char **words)
 {
     if (count != 4) {
-        fprintf(stderr, "usage: judge FOLDER FIRST COUNT, or judge FOLDER SEED trace\n");
+        fprintf(stderr, "usage: judge FOLDER FIRST COUNT, or judge FOLDER SEED trace|bus\n");
         return 2;
     }
     load_libraries(words[1]);
-    FILE *trace = strcmp(words[3], "trace") == 0 ? stdout : NULL;
+    bool is_watched = strcmp(words[3], "bus") == 0;
+    FILE *trace = is_watched || strcmp(words[3], "trace") == 0 ? stdout : NULL;
     uint64_t first = strtoull(words[2], NULL, 10), seeds = trace ? 1 : strtoull(words[3], NULL, 10);
     bool is_like_0_1_2 = quoring_version() < 103 || getenv("LIKE_0_1_2");
     row_t rows[ROWS] = {{0}};
     for (uint64_t seed = first; seed - first < seeds; seed++) {
-        draw_run(seed);
+        draw_run(seed, is_watched);
         if (is_like_0_1_2 && needs_more_than_0_1_2()) continue;
         quoring_rig_verdict_t verdict = run(seed, trace);
         if (verdict.broken || trace) print_run(seed, &verdict);

@@ -213,6 +213,10 @@ static void switch_over(trouble_t *trouble)
     trouble->is_on = !trouble->is_on;
     uint64_t mean_us = trouble->is_on ? trouble->lasts_us : trouble->rests_us;
     trouble->next = now() + mean_us * (500 + qrig_draw(&trouble->stream, 1000)) / 1000;
+    if (machine.trace) {
+        fprintf(machine.trace, "%8.3f  the trouble \"%s\" of board %u %s\n", (double)now() / SECOND, name_of(trouble->kind),
+                trouble->victim, trouble->is_on ? "begins" : "ends");
+    }
     set_faults();
 }
 

@@ -61,17 +61,19 @@ pub enum Gist {
     /// Any other hello. It asks its receivers for theirs, and names whose messages were lost.
     Hello { uses_tags: bool, forgotten: NodeSet },
     /// A message of a leader, with the low bits of its round and of its commit index.
-    Call { round: Option<u8>, commit: Option<u8> },
+    Request { round: Option<u8>, commit: Option<u8> },
     /// The response to one, with the low bits of the round and of the last durable entry.
-    Answer { round: Option<u8>, matched: Option<u8> },
-    /// A call or an answer that cannot be rebuilt, and whether it belongs to a round.
-    CallOrAnswer { is_round: bool },
+    Response { round: Option<u8>, matched: Option<u8> },
+    /// One of these two that cannot be rebuilt, and whether it belongs to a round.
+    RequestOrResponse { is_round: bool },
     /// A request for a vote, or the response.
     Election,
     /// A leader asks its successor to take over, or that one asks for votes.
     Handover,
     /// A node without a log asks what the cluster has.
     Recovery,
+    /// The response of a witness to a check, and whether its last vote is for the receiver.
+    Witness { has_voted: bool },
     /// The sender has noticed two nodes with the receiver's id.
     DuplicateId,
     /// A hello of a sealed link, with the id of the sender's key.
@@ -191,9 +193,9 @@ impl Heard {
             _ => None,
         };
         let gist = if single.is_response {
-            Gist::Answer { round, matched: index }
+            Gist::Response { round, matched: index }
         } else {
-            Gist::Call { round, commit: index }
+            Gist::Request { round, commit: index }
         };
         Self::new(sender, single.receivers, gist)
     }
@@ -275,15 +277,15 @@ fn hear_message(id: u32, counted: &[u8], check: u32, sent: &mut [History]) -> Op
         }
         MessageHead::Entries { .. } => {
             let &[receivers, _, commit] = content.first_chunk()?;
-            Some(Heard::new(sender, receivers, Gist::Call { round: None, commit: Some(commit) }))
+            Some(Heard::new(sender, receivers, Gist::Request { round: None, commit: Some(commit) }))
         }
     }
 }
 
 const fn gist_of_changes(group: Group, id: u32) -> Gist {
     match group {
-        Group::Replication => Gist::CallOrAnswer { is_round: false },
-        Group::Confirmation => Gist::CallOrAnswer { is_round: true },
+        Group::Replication => Gist::RequestOrResponse { is_round: false },
+        Group::Confirmation => Gist::RequestOrResponse { is_round: true },
         Group::Other if is_of(Priority::Election, id) => Gist::Election,
         Group::Other => Gist::Other,
     }
@@ -311,24 +313,25 @@ fn read(bytes: &[u8]) -> Option<(Gist, MessageDetails)> {
         is_sealed: false,
         promise,
     };
-    Some((gist_of(&frame.message), details))
+    Some((gist_of(&frame.message, envelope.node), details))
 }
 
-fn gist_of(message: &Message<'_>) -> Gist {
+fn gist_of(message: &Message<'_>, receiver: NodeId) -> Gist {
     match message {
-        Message::Append(_) | Message::InstallSnapshot(_) => Gist::Call { round: None, commit: None },
-        Message::ConfirmLeadership(request) => Gist::Call { round: Some(request.round as u8), commit: None },
+        Message::Append(_) | Message::InstallSnapshot(_) => Gist::Request { round: None, commit: None },
+        Message::ConfirmLeadership(request) => Gist::Request { round: Some(request.round as u8), commit: None },
         Message::AppendResponse(_) | Message::AppendRefusal(_) | Message::SnapshotResponse(_) => {
-            Gist::Answer { round: None, matched: None }
+            Gist::Response { round: None, matched: None }
         }
         Message::ConfirmLeadershipResponse(response) => {
-            Gist::Answer { round: Some(response.round as u8), matched: None }
+            Gist::Response { round: Some(response.round as u8), matched: None }
         }
         Message::PreVote(_) | Message::Vote(_) | Message::PreVoteResponse(_) | Message::VoteResponse(_) => {
             Gist::Election
         }
         Message::TimeoutNow(_) | Message::TransferVote(_) => Gist::Handover,
         Message::Recover(_) => Gist::Recovery,
+        Message::WitnessResponse(response) => Gist::Witness { has_voted: response.vote == Some(receiver) },
         Message::DuplicateId(_) => Gist::DuplicateId,
         _ => Gist::Other,
     }

@@ -102,7 +102,7 @@ impl Absence {
             }
             Gist::Hello { .. } => {}
             _ if !heard.receivers.contains(node) => {}
-            Gist::Call { .. } => self.calls += 1,
+            Gist::Request { .. } => self.calls += 1,
             _ => self.replies += 1,
         }
     }

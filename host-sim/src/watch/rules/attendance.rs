@@ -98,7 +98,7 @@ impl Presence {
     fn speak(&mut self, heard: &Heard, reign: Option<Reign>, journal: &mut Journal) {
         if let Some(last) = self.last_frame {
             // Without a leader, a node has nothing to say.
-            let is_exchange = matches!(heard.gist, Gist::Call { .. } | Gist::Answer { .. });
+            let is_exchange = matches!(heard.gist, Gist::Request { .. } | Gist::Response { .. });
             if self.is_silent || is_exchange && reign.is_some_and(|reign| reign.since <= last) {
                 self.longest_pause.add(last, journal.now);
             }

@@ -43,14 +43,15 @@ impl Leadership {
     pub(crate) fn resolve(&self, heard: Heard) -> Heard {
         let Some(receiver) = heard.receivers.iter().next() else { return heard };
         let is_round = match heard.gist {
-            Gist::CallOrAnswer { is_round } => is_round,
+            Gist::RequestOrResponse { is_round } => is_round,
             Gist::Other if heard.details.is_none() && self.has_chunk[heard.sender] => false,
             _ => return heard,
         };
         let round = is_round.then_some(0);
         let is_answer = self.leader() != Some(heard.sender)
             && self.calls[receiver][heard.sender] > self.calls[heard.sender][receiver];
-        let gist = if is_answer { Gist::Answer { round, matched: None } } else { Gist::Call { round, commit: None } };
+        let gist =
+            if is_answer { Gist::Response { round, matched: None } } else { Gist::Request { round, commit: None } };
         Heard { gist, ..heard }
     }
 
@@ -60,8 +61,8 @@ impl Leadership {
             self.terms[heard.sender] = heard.details.map(|details| details.term);
         }
         match heard.gist {
-            Gist::Call { .. } => self.hear_call(heard, journal),
-            Gist::Answer { .. } => return self.hear_answer(heard, attendance, journal).is_some(),
+            Gist::Request { .. } => self.hear_call(heard, journal),
+            Gist::Response { .. } => return self.hear_answer(heard, attendance, journal).is_some(),
             Gist::Handover => self.handover_at = Some(journal.now),
             Gist::Recovery => self.has_blank_nodes = true,
             _ => {}
@@ -107,7 +108,7 @@ impl Leadership {
 
     fn hear_answer(&mut self, heard: &Heard, attendance: &mut Attendance, journal: &mut Journal) -> Option<()> {
         let leader = heard.receivers.iter().next()?;
-        self.has_chunk[heard.sender] &= !matches!(heard.gist, Gist::Answer { matched: Some(_), .. });
+        self.has_chunk[heard.sender] &= !matches!(heard.gist, Gist::Response { matched: Some(_), .. });
         let called_at = self.calls[leader][heard.sender].filter(|time| !journal.has_passed(1, *time))?;
         match self.reign {
             Some(reign) if reign.leader == leader && !self.is_reelected(&reign, journal) => {}
@@ -126,7 +127,7 @@ impl Leadership {
             journal.tell(format!("Node {} answers the leader.", heard.sender));
         }
         reign.followers.insert(heard.sender);
-        if matches!(heard.gist, Gist::Answer { round: Some(_), .. }) {
+        if matches!(heard.gist, Gist::Response { round: Some(_), .. }) {
             let members = reign.followers.with(leader);
             self.hear_confirmation(heard.sender, leader, members, journal);
         }

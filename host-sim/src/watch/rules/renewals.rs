@@ -27,7 +27,7 @@ pub(crate) struct Renewals {
 
 impl Renewals {
     pub(super) fn hear_call(&mut self, heard: &Heard, journal: &mut Journal) {
-        if matches!(heard.gist, Gist::Call { round: Some(_), .. }) {
+        if matches!(heard.gist, Gist::Request { round: Some(_), .. }) {
             self.is_likely |= self.rounds.add(1, journal) >= ROUNDS_OF_LEASE;
         }
         if let Some(promise @ 1..) = heard.details.and_then(|details| details.promise) {

@@ -44,7 +44,7 @@ impl NodeSettings {
         seen.has_key = Some(details.is_sealed);
         *if details.is_before_bootstrap { &mut seen.cluster } else { &mut seen.bootstrap } = Some(details.cluster);
         let Some(has_promise) = details.promise.map(|promise| promise > 0) else { return };
-        let is_call = matches!(heard.gist, Gist::Call { .. });
+        let is_call = matches!(heard.gist, Gist::Request { .. });
         if is_call {
             self.wants_promises = has_promise;
         }

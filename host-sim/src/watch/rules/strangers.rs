@@ -83,10 +83,12 @@ impl Strangers {
                 forgotten.iter().for_each(|node| _ = self.nodes[node].unheeded[heard.sender].get_or_insert(0));
                 false
             }
-            Gist::Call { .. } | Gist::Answer { .. } if heard.details.is_none() => heard.receivers.iter().any(|node| {
-                unheeded[node] = unheeded[node].map(|count| count.saturating_add(1));
-                unheeded[node] > Some(IN_FLIGHT)
-            }),
+            Gist::Request { .. } | Gist::Response { .. } if heard.details.is_none() => {
+                heard.receivers.iter().any(|node| {
+                    unheeded[node] = unheeded[node].map(|count| count.saturating_add(1));
+                    unheeded[node] > Some(IN_FLIGHT)
+                })
+            }
             _ => {
                 *unheeded = PerNode::default();
                 false
@@ -101,8 +103,8 @@ impl Utterances {
         let is_known = standing.known.contains(heard.sender);
         let has_base = match heard.gist {
             _ if heard.details.is_some() => true,
-            Gist::Call { .. } => standing.leader == Some(heard.sender),
-            Gist::Answer { .. } => is_known && standing.leader.is_some_and(|leader| heard.receivers.contains(leader)),
+            Gist::Request { .. } => standing.leader == Some(heard.sender),
+            Gist::Response { .. } => is_known && standing.leader.is_some_and(|leader| heard.receivers.contains(leader)),
             _ => true,
         };
         // A node has a few such frames in each change of the leader.
