@@ -33,6 +33,8 @@ pub(crate) struct RunPicture {
     /// The result in one sentence.
     pub(crate) result: String,
     pub(crate) is_clean: bool,
+    /// Whether it shows a log of a bus, and no simulated run.
+    pub(crate) is_of_bus: bool,
     pub(crate) nodes: usize,
     pub(crate) events: Vec<RunEvent>,
 }
@@ -57,7 +59,7 @@ impl RunPicture {
         }));
         let (options, is_clean) = (&outcome.options, outcome.is_clean());
         let result = if is_clean { "No check failed".into() } else { outcome.first_violation() };
-        Self { command, result, is_clean, nodes: options.nodes, events }
+        Self { command, result, is_clean, is_of_bus: false, nodes: options.nodes, events }
     }
 
     /// Returns the page of the run: a lane for each node, and the frames between them.
@@ -67,10 +69,9 @@ impl RunPicture {
             include_str!("pictures/timeline.js"),
             include_str!("pictures/output.js")
         );
-        let Self { command, result, is_clean, nodes, events } = self;
+        let Self { command, result, is_clean, is_of_bus, nodes, events } = self;
         let events: Vec<_> = events.iter().filter_map(event_value).collect();
-        let data =
-            json!({ "command": command, "result": result, "isClean": is_clean, "nodes": nodes, "events": events });
+        let data = json!({ "command": command, "result": result, "isClean": is_clean, "isOfBus": is_of_bus, "nodes": nodes, "events": events });
         web_page(include_str!("pictures/timeline.html"), script, &data)
     }
 }

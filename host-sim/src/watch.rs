@@ -1,8 +1,8 @@
 //! The story and the findings in a log of a CAN bus. Memory does not grow with the log.
 //!
 //! ```text
-//! bytes --> log --> interfaces --> search --> link --> observer --> journal --> story, summary,
-//!                                  '- for each one -'  '- for each cluster -'   picture
+//! bytes --> log --> interfaces --> search --> link --> observer --> journal --> story, machine,
+//!                                  '- for each one -'  '- for each cluster -'   summary, picture
 //! ```
 //!
 //! A link and an observer each show their frames to the rules that concern them.
@@ -14,24 +14,30 @@ mod interfaces;
 mod journal;
 mod link;
 mod log;
+mod machine;
 mod observer;
 mod options;
 mod pairing;
 mod picture;
 mod rules;
 mod search;
+mod service;
 mod summary;
 mod words;
 
 use std::io::Write;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, ensure};
 
 use self::interfaces::Interfaces;
 pub(crate) use self::log::{Identifier, InterfaceName};
 use self::log::{LogReader, LoggedFrame};
+use self::observer::Observer;
 pub(crate) use self::options::{BusOptions, WatchOptions};
 use crate::pictures::RunPicture;
+
+/// A log must last so many election timeouts to show that a node is missing.
+const SHORTEST_LOG: u64 = rules::NORMAL + 1;
 
 /// The reader of one log.
 pub(crate) struct Watcher {
@@ -52,34 +58,34 @@ impl Watcher {
         frames.iter().try_for_each(|frame| self.follow(frame, out))
     }
 
-    /// Writes the rest of the story, and the summary. Returns whether there is no finding.
-    pub(crate) fn finish(&mut self, out: &mut impl Write) -> Result<bool> {
+    /// Writes the rest of the story, and the summary. Returns whether there is no finding. Fails if
+    /// there is none, but the log could not have shown one.
+    pub(crate) fn finish(&mut self, has_run_dry: bool, out: &mut impl Write) -> Result<bool> {
         let mut frames = Vec::new();
         self.reader.finish(&mut frames)?;
         frames.iter().try_for_each(|frame| self.follow(frame, out))?;
         self.interfaces.finish()?;
         self.tell(out)?;
-        if !self.has_cluster() {
-            bail!("{}", self.interfaces.failures().collect::<Vec<_>>().join("\n"));
-        }
+        ensure!(self.has_cluster(), "{}", Vec::from_iter(self.interfaces.failures()).join("\n"));
         for remark in self.reader.remarks().chain(self.interfaces.failures()) {
             writeln!(out, "\n{}", words::wrapped("", &words::capitalized(&remark)))?;
         }
-        for observer in self.interfaces.observers() {
-            write!(out, "\n{}", summary::of(observer))?;
+        for observer in &self.interfaces.observers {
+            write!(out, "\n{}{}", summary::of(observer), verdict(observer, has_run_dry)?)?;
         }
-        Ok(self.interfaces.observers().all(|observer| observer.journal.findings.is_empty()))
+        Ok(self.interfaces.observers.iter().all(|observer| observer.journal.findings.confirmed.is_empty()))
     }
 
     /// Returns whether a cluster was found.
-    pub(crate) fn has_cluster(&self) -> bool {
-        self.interfaces.observers().next().is_some()
+    pub(crate) const fn has_cluster(&self) -> bool {
+        !self.interfaces.observers.is_empty()
     }
 
     /// Returns the picture of the first cluster.
     pub(crate) fn picture(&self, command: String) -> Option<RunPicture> {
-        let observer = self.interfaces.observers().next()?;
-        Some(observer.sketch.as_ref()?.picture(command, &observer.journal))
+        let observer = self.interfaces.observers.first()?;
+        let sketch = observer.journal.sketch.as_ref()?;
+        Some(sketch.picture(command, machine::describe(observer).join(" "), &observer.journal))
     }
 
     fn follow(&mut self, frame: &LoggedFrame, out: &mut impl Write) -> Result<()> {
@@ -90,7 +96,7 @@ impl Watcher {
     /// Writes the new lines of the story. Each names its interfaces, unless it is about all.
     fn tell(&mut self, out: &mut impl Write) -> Result<()> {
         let digits = if self.options.shows_frames { 6 } else { 2 };
-        for observer in self.interfaces.observers_mut() {
+        for observer in &mut self.interfaces.observers {
             for (time, link, text) in observer.journal.take_story() {
                 let names = Vec::from_iter(observer.links.iter().map(|link| link.name));
                 let name = match link {
@@ -103,4 +109,24 @@ impl Watcher {
         }
         Ok(())
     }
+}
+
+/// Returns the findings, or that there are none. Fails if that would mean nothing.
+fn verdict(observer: &Observer, has_run_dry: bool) -> Result<String> {
+    let journal = &observer.journal;
+    if !journal.findings.confirmed.is_empty() {
+        return Ok(summary::findings(journal));
+    }
+    ensure!(!has_run_dry, "the frames have stopped: check the power of the machine, and the cable of the adapter");
+    ensure!(
+        journal.has_passed(SHORTEST_LOG, observer.start),
+        "the log lasts only {}, which is too short to show a fault: record at least {}, and better a minute",
+        words::span(journal.now - observer.start),
+        words::span(SHORTEST_LOG * journal.timeout)
+    );
+    let is_blind = journal.heartbeat.has_rounds && !observer.health.has_frames();
+    Ok(format!(
+        "No findings.{}\n",
+        if is_blind { " But without health frames, a board that is not fit does not show." } else { "" }
+    ))
 }

@@ -69,7 +69,7 @@ impl Replay {
         print(&result);
         let files: Vec<_> = self.recording.iter().map(|file| file.display().to_string()).collect();
         let command = format!("quoring replay --recording {}", files.join(" "));
-        self.draw(&RunPicture { command, result, is_clean, nodes, events })?;
+        self.draw(&RunPicture { command, result, is_clean, is_of_bus: false, nodes, events })?;
         Ok(is_clean)
     }
 

@@ -48,7 +48,7 @@ pub(crate) struct Watch {
     /// Print one line for each frame, too.
     #[arg(long)]
     frames: bool,
-    /// Write a web page that shows the roles, the messages and the findings.
+    /// Write a web page that shows which board drives, which are fit or silent, and each restart.
     #[arg(long, value_name = "FILE")]
     timeline: Option<PathBuf>,
     /// Print a DBC file for the identifiers of the cluster, and read no log. An identifier has 29
@@ -100,11 +100,16 @@ impl Watch {
         let mut input = LogInput::open(self.log.as_deref())?;
         let (mut watcher, mut story) = (Watcher::new(self.options()), Vec::new());
         let mut out = BufWriter::new(io::stdout().lock());
+        let mut has_run_dry = false;
         loop {
             match input.next()? {
-                Arrival::Bytes(bytes) => watcher.read(&bytes, &mut story)?,
+                Arrival::Bytes(bytes) => {
+                    has_run_dry = false;
+                    watcher.read(&bytes, &mut story)?;
+                }
                 Arrival::Nothing => {
-                    input.without_progress(|| eprintln!("No frames arrive. Ctrl-C prints the findings."))
+                    has_run_dry = true;
+                    input.without_progress(|| eprintln!("No frames arrive. Ctrl-C prints the findings."));
                 }
                 Arrival::End => break,
             }
@@ -116,7 +121,7 @@ impl Watch {
             }
         }
         drop(input);
-        let is_clean = watcher.finish(&mut out)?;
+        let is_clean = watcher.finish(has_run_dry, &mut out)?;
         out.flush().context("cannot print")?;
         let command = Vec::from_iter(std::env::args().skip(1)).join(" ");
         if let Some(picture) = watcher.picture(format!("quoring {command}")) {

@@ -5,7 +5,12 @@ mod explanation;
 use quoring::{Cause, NodeId, NodeSet, Trouble};
 
 use super::log::{Identifier, InterfaceName};
+use super::service::Reason;
 use super::words::capitalized;
+
+const ERRORS_REMEDY: &str = "Check the bus for a short circuit and for sparks, its termination, and the bit rates \
+                             of all devices and of the adapter. One bad transceiver can cause that, too: a log \
+                             with error frames may tell which.";
 
 /// A symptom, and the node that has it or whose identifiers have it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -19,7 +24,8 @@ pub(super) struct Finding {
 /// Where one symptom can follow from another, it comes later.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Symptom {
-    // The bus is blocked.
+    // The adapter or the bus is blocked.
+    Overflow,
     Repeats,
     Babbler(Identifier),
     FullBus,
@@ -36,38 +42,52 @@ pub(super) enum Symptom {
     OtherFrame { own: u16, usual: u16 },
     LacksDrift,
     OnlyDrift,
-    Halts(Told),
+    Halts(ReportedTrouble),
+    NoNode(Reason),
+
+    // Frames are destroyed, or the whole cluster is gone.
+    BadSender,
+    BadReceiver,
+    BusErrors,
     SharedBusOff,
     BusOff,
-    Restarts,
+    ClusterSilent,
+    BusSilent,
 
-    // A node does not take part, for one of several causes.
-    Destroyed,
-    Rejoins,
+    // A node does not take part.
     Deaf,
     Unanswered,
     MissesLeader,
     Unlisted,
     NoRenewal,
-    BusErrors,
-    Reports(Told),
-    LosesFrames,
+    Restarts,
+    Unplugged,
+    Stalls,
+    Pauses,
     Silent,
     NeverHeard,
-    ClusterSilent,
-    BusSilent,
-    JoinedAgain,
+    SharedLosses,
+    LosesFrames,
+    BusPauses,
+
+    // Only health frames show it.
+    BadLink { is_second: bool },
+    ReportedErrors,
+    NobodyFit(Option<Reason>),
+    Unfit(Option<Reason>),
+    SomeUnfit(Option<Reason>),
+    Reports(ReportedTrouble),
 
     // What follows from most of the others.
     NoLogs,
-    NoWinner,
-    Elections,
-    Waits(Told),
+    Stands,
+    Gap,
+    Waits(ReportedTrouble),
 }
 
 /// A trouble from a health frame.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) struct Told {
+pub(super) struct ReportedTrouble {
     pub(super) cause: Cause,
     /// The nodes that it concerns, one bit each.
     pub(super) nodes: u32,
@@ -86,10 +106,8 @@ impl Symptom {
 impl Finding {
     /// Returns whether the story has told it already, as a plain fact.
     pub(super) const fn is_in_story(self) -> bool {
-        match self.symptom {
-            Symptom::Silent | Symptom::ClusterSilent | Symptom::BusSilent => self.link.is_none(),
-            symptom => matches!(symptom, Symptom::JoinedAgain),
-        }
+        use Symptom::*;
+        self.link.is_none() && matches!(self.symptom, Silent | ClusterSilent | BusSilent | Restarts | Gap)
     }
 
     /// Returns what was seen, and what to do.
@@ -100,15 +118,21 @@ impl Finding {
             remedy = self.symptom.remedy_on_one_link().map_or(remedy, String::from);
         }
         let node = self.node.map(|node| node.to_string()).unwrap_or_default();
-        let [seen, remedy] = [seen, remedy].map(|text| text.replace('#', &node));
+        let place = self.node.map(|node| format!(" at node {node}")).unwrap_or_default();
+        let [seen, remedy] = [seen, remedy].map(|text| text.replace('#', &node).replace('%', &place));
         (seen, remedy)
     }
 }
 
 impl Symptom {
-    /// Returns what was seen, and what to do. `#` stands for the id of the node.
+    /// Returns what was seen, and what to do. `#` stands for the id of the node, and `%` for the
+    /// words `at node #` if there is one.
     fn texts(self) -> (String, String) {
         let (seen, remedy): (&str, &str) = match self {
+            Self::Overflow => (
+                "The adapter has lost so many frames that the log shows pauses which the bus may not have had.",
+                "Record again with a faster adapter, or on a computer with less to do.",
+            ),
             Self::Repeats => (
                 "Node # repeats one frame without a pause.",
                 "Check that its `send` reports busy (in C: 1) only if it has not taken the frame, and that other \
@@ -163,25 +187,41 @@ impl Symptom {
                 "Node # has a drift for the lease, but the others have none.",
                 "Give all nodes the same `lease_drift` (in C: `lease_drift_ppm`). Until then nobody drives the output.",
             ),
-            Self::SharedBusOff => (
-                "Several nodes go bus-off.",
-                "Check the cables, the termination and the bit rates. A device with a bad receiver does that, too: \
-                 look for a node that loses messages.",
-            ),
-            Self::BusOff => (
-                "Node # goes bus-off.",
-                "Check its transceiver, its cable and its bit rate. With CAN FD, check the sample points, too. \
-                 Errors of the whole bus can look the same, because they hit the node that sends most.",
-            ),
-            Self::Restarts => ("Node # restarts again and again.", "Check its power supply and its watchdog."),
-            Self::Destroyed => (
+            Self::BadSender => (
                 "Bus errors come with the frames of node #, or in their place.",
                 "Check its transceiver, its cable and its bit rate. With CAN FD, check the sample points, too.",
             ),
-            Self::Rejoins => (
-                "Node # joins the bus again and again.",
-                "It goes bus-off, or it restarts. Check its transceiver, its cable and its bit rate, and then its \
-                 power supply and its watchdog. A second board with its `id` looks the same.",
+            Self::BadReceiver => (
+                "Bus errors hit the frames of all nodes except node #.",
+                "Likely its receiver destroys them: check its transceiver, its cable and its bit rate.",
+            ),
+            Self::BusErrors => ("The adapter reports errors on the bus.", ERRORS_REMEDY),
+            Self::SharedBusOff => ("The leader or several nodes go bus-off.", ERRORS_REMEDY),
+            Self::ReportedErrors => ("Nodes keep seeing errors on the bus (cause 27).", ERRORS_REMEDY),
+            Self::BusOff => (
+                "Node # goes bus-off.",
+                "Check its transceiver, its cable and its bit rate. With CAN FD, check the sample points, too.",
+            ),
+            Self::Restarts => (
+                "Node # was silent, and has restarted.",
+                "Unless that was intended, check its power supply, and then its watchdog.",
+            ),
+            Self::Unplugged => (
+                "Node # was silent and heard nothing, although it went on running.",
+                "Check its plug and its cable, and then its transceiver.",
+            ),
+            Self::Stalls => (
+                "Node # was silent, and then responded to what it had received meanwhile.",
+                "Its loop stalls: look for a long erase, a slow `apply`, or another call that blocks.",
+            ),
+            Self::Pauses => (
+                "Node # was silent, and came back without a restart.",
+                "Check its plug and its cable. Then check whether its loop stalls, and its transceiver.",
+            ),
+            Self::BusPauses => (
+                "The leader or the whole bus has paused.",
+                "Check the bus for a short circuit, and the plug of the leader, and whether its loop stalls. A log \
+                 with error frames tells more.",
             ),
             Self::Deaf => (
                 "Node # sends, but does not hear the others.",
@@ -194,7 +234,7 @@ impl Symptom {
                  all others. A log that includes its start tells more.",
             ),
             Self::MissesLeader => (
-                "Node # gets replies, but does not answer the leader.",
+                "Node # gets replies, but does not respond to the leader.",
                 "Check that it receives, and that its filter accepts all 32 identifiers of the cluster. Then check \
                  that it has the same `frame` as the others.",
             ),
@@ -207,19 +247,19 @@ impl Symptom {
                 "Node # leads, but does not renew the lease as the leader before it did.",
                 "Check that it has the `lease_drift` of the others (in C: `lease_drift_ppm`).",
             ),
-            Self::BusErrors => (
-                "The adapter reports errors on the bus.",
-                "Check the termination, the cables, and the bit rates of the adapter and of all devices.",
+            Self::SharedLosses => (
+                "Frames get lost between the leader and its followers.",
+                "Check the plug and the cable of the leader. Then check gateways, and that its frames leave in order.",
             ),
             Self::LosesFrames => (
                 "Node # loses frames.",
-                "Check that its receive queue holds 16 frames, also during an erase, and that all nodes have the same \
-                 `frame`. If several nodes lose frames, check gateways, and that the leader's frames leave in order.",
+                "Check its plug and its cable. Then check that its receive queue holds 16 frames, also during an \
+                 erase, and that all nodes have the same `frame`.",
             ),
             Self::Silent => (
                 "Node # was silent.",
-                "Unless it was switched off, check its power, its cable, its transceiver and its `id`, and whether \
-                 its program or its flash hangs, or its node has stopped.",
+                "Unless it was switched off, check its power and its plug. Then check whether its program hangs or \
+                 its node has stopped, and its transceiver.",
             ),
             Self::NeverHeard => (
                 "The others ask for node #, which is never heard.",
@@ -235,26 +275,34 @@ impl Symptom {
                 "Unless the machine was off, check the power, the bus for a short circuit, and the cable of the \
                  adapter. A clock that was set forward looks the same.",
             ),
-            Self::JoinedAgain => (
-                "Node # has restarted, or was bus-off.",
-                "Unless that was intended, check its power supply, its watchdog and its transceiver.",
+            Self::BadLink { is_second } => (
+                &format!("The {} link fails%.", if is_second { "second" } else { "first" }),
+                "Check its plugs and cables, and its gateway if it has one, before the other link fails, too.",
             ),
+            Self::NobodyFit(reason) => {
+                return unfitness("No board is fit, so nobody drives the output", "each", reason);
+            }
+            Self::SomeUnfit(reason) => {
+                return unfitness("One board or several were not fit for a while", "each", reason);
+            }
+            Self::Unfit(reason) => return unfitness("Node # was not fit", "it", reason),
+            Self::NoNode(reason) => return unfitness("Node # does not run", "it", Some(reason)),
             Self::NoLogs => (
-                "Nodes without a log wait, and there is no leader.",
-                "A new cluster begins when all its nodes answer, and may need a commission. If this cluster has run \
+                "Nodes without a log wait, so there is no leader, and no board drives.",
+                "A new cluster begins when all its nodes respond, and may need a commission. If this cluster has run \
                  before, first look for the boards that have its log.",
             ),
-            Self::NoWinner => (
-                "No node wins an election.",
-                "Check that a majority of the nodes runs and can write its log, and that the timeout is long enough \
-                 for the bus and the flash (`quoring bound`).",
+            Self::Stands => (
+                "At the end of the log, no board drives the output or leads with a majority.",
+                "Mend any other finding first. Then check that a majority of the nodes runs and can write its log, \
+                 and that the timeout is long enough for the bus and the flash (`quoring bound`).",
             ),
-            Self::Elections => (
-                "There was an election, although the leader was heard.",
-                "Check its control loop, the load of the bus, and that the timeout is long enough for the bus and \
-                 the flash (`quoring bound`).",
+            Self::Gap => (
+                "The leader has lost the output or its majority for a while.",
+                "Check the inputs that make it fit, whether its loop stalls, the load of the bus, and that the \
+                 timeout is long enough for the bus and the flash (`quoring bound`).",
             ),
-            Self::Halts(told) | Self::Reports(told) | Self::Waits(told) => return told.texts(),
+            Self::Halts(trouble) | Self::Reports(trouble) | Self::Waits(trouble) => return trouble.texts(),
         };
         (seen.into(), remedy.into())
     }
@@ -262,7 +310,7 @@ impl Symptom {
     /// Returns what to do instead, if the other link does not show it.
     const fn remedy_on_one_link(self) -> Option<&'static str> {
         Some(match self {
-            Self::Silent => "Check its cable and its transceiver for this bus.",
+            Self::Silent => "Check its plug, its cable and its transceiver for this bus.",
             Self::NeverHeard => {
                 "Unless it has only one link so far, check its cable and its transceiver for this bus, and the bit \
                  rate and the `first_id` that it uses there."
@@ -270,25 +318,25 @@ impl Symptom {
             Self::ClusterSilent | Self::BusSilent => {
                 "Check this bus for a broken wire and a short circuit, its termination, and the cable of the adapter."
             }
-            Self::Rejoins | Self::JoinedAgain => {
-                "Unless it has only this link and has restarted, check its cable, its transceiver and its bit rate \
-                 for this bus."
-            }
             _ => return None,
         })
     }
 }
 
-impl Told {
-    /// Returns the place of the link that it is about, if it says so.
-    pub(super) const fn link(self) -> Option<usize> {
-        match self.cause {
-            Cause::FIRST_LINK => Some(0),
-            Cause::SECOND_LINK => Some(1),
-            _ => None,
+/// Returns the texts for boards that cannot drive. `subject` is `it` for one board.
+fn unfitness(seen: &str, subject: &str, reason: Option<Reason>) -> (String, String) {
+    let remedy = match (subject, reason) {
+        ("each", None | Some(Reason::OwnCheck)) => {
+            "Check the sensor, input or actuator that they share, and its cable."
         }
-    }
+        ("each", Some(Reason::Input { .. })) => "Check the power and the cable of the device that sends it.",
+        (_, Some(reason)) => reason.texts().1,
+        (_, None) => "Check the sensors and inputs that make it fit, and their plugs. Then check its control loop.",
+    };
+    (format!("{seen}{}.", Reason::clause(reason, subject)), remedy.into())
+}
 
+impl ReportedTrouble {
     fn texts(self) -> (String, String) {
         let sentence = Trouble { cause: self.cause, nodes: NodeSet::from_bits(self.nodes) }.to_string();
         let (seen, remedy) = sentence.split_once(": ").unwrap_or((&sentence, "see the table of causes in the guide"));

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::finding::Finding;
+use super::finding::{Finding, Symptom};
 use crate::sim::Micros;
 
 /// The most findings that are kept. Any real bus has fewer.
@@ -23,13 +23,13 @@ const EPISODE_GAP: u64 = 2 * SLACK;
 pub(super) struct Findings {
     /// The last episode of each finding.
     episodes: BTreeMap<Finding, Episode>,
-    /// The episodes that are over, and that nothing has explained.
-    confirmed: BTreeMap<Finding, Occurrences>,
+    /// The episodes that are over, and that nothing has explained. Causes come before their effects.
+    pub(super) confirmed: BTreeMap<Finding, Occurrences>,
 }
 
 /// A time in which a finding was made again and again.
 struct Episode {
-    time: Range<Micros>,
+    signs: Occurrences,
     noticed_at: Micros,
     stage: EpisodeStage,
 }
@@ -41,32 +41,37 @@ enum EpisodeStage {
     Over,
 }
 
+#[derive(Clone)]
 pub(super) struct Occurrences {
-    /// From the beginning of the first episode to the end of the last.
+    /// From the beginning of the first one to the end of the last.
     pub(super) time: Range<Micros>,
-    pub(super) episodes: u64,
+    pub(super) count: u64,
 }
 
 impl Findings {
     pub(super) fn add(&mut self, finding: Finding, time: Range<Micros>, timeout: Micros) {
-        if let Some(start) = self.start_on_other_link(finding, time.end.saturating_sub(timeout)) {
-            self.add(Finding { link: None, ..finding }, time.start.max(start)..time.end, timeout);
-        }
         let is_open = |episode: &&mut Episode| episode.stage != EpisodeStage::Over;
-        if let Some(episode) = self.episodes.get_mut(&finding).filter(is_open) {
-            if time.end <= episode.time.end + EPISODE_GAP * timeout {
-                return episode.time.end = time.end;
+        if let Some(Episode { signs, .. }) = self.episodes.get_mut(&finding).filter(is_open) {
+            if time.start <= signs.time.end + EPISODE_GAP * timeout {
+                signs.count += u64::from(time.start > signs.time.end);
+                return signs.time.end = time.end;
             }
             self.close(finding, timeout);
         }
         if self.episodes.len() < LIMIT || self.episodes.contains_key(&finding) {
-            self.episodes.insert(finding, Episode { noticed_at: time.end, time, stage: EpisodeStage::Noticed });
+            let (noticed_at, signs) = (time.end, Occurrences { time, count: 1 });
+            self.episodes.insert(finding, Episode { signs, noticed_at, stage: EpisodeStage::Noticed });
         }
+    }
+
+    /// Takes back the last episode of a finding, because more is known now.
+    pub(super) fn withdraw(&mut self, finding: Finding) {
+        self.episodes.remove(&finding);
     }
 
     /// Ends the episodes that are over. Returns the findings that the story should tell now.
     pub(super) fn review(&mut self, now: Micros, timeout: Micros) -> Vec<Finding> {
-        for finding in self.open(|episode| now > episode.time.end + EPISODE_GAP * timeout) {
+        for finding in self.open(|episode| now > episode.signs.time.end + EPISODE_GAP * timeout) {
             self.close(finding, timeout);
         }
         let is_due =
@@ -79,28 +84,25 @@ impl Findings {
         news
     }
 
-    /// Ends all episodes, at the end of the log.
+    /// Ends all episodes, at the end of the log. A fault that has kept coming back then explains
+    /// the vague findings between its episodes, too.
     pub(super) fn finish(&mut self, timeout: Micros) {
         self.open(|_| true).into_iter().for_each(|finding| self.close(finding, timeout));
-    }
-
-    /// Returns the confirmed findings. Those from which others may follow come first.
-    pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = (&Finding, &Occurrences)> {
-        self.confirmed.iter()
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.confirmed.is_empty()
-    }
-
-    /// Returns when the other link began to show the same, if it has done so since a time. The
-    /// fault is then not that of a link.
-    fn start_on_other_link(&self, finding: Finding, since: Micros) -> Option<Micros> {
-        let link = finding.link.filter(|_| finding.symptom.is_found_only_on_links())?;
-        let alike = self.episodes.range(Finding { link: None, ..finding }..);
-        let mut alike = alike.take_while(|(other, _)| other.is_like(finding));
-        let (_, episode) = alike.find(|(other, _)| other.link.is_some_and(|other| other != link))?;
-        (episode.time.end >= since).then_some(episode.time.start)
+        let all = self.confirmed.clone();
+        self.confirmed.retain(|&finding, own| {
+            let outweighs = |(&cause, Occurrences { time, count }): (&Finding, &Occurrences)| {
+                let is_same_node = cause.node.is_some() && cause.node == finding.node;
+                let covers =
+                    time.start <= own.time.start + SLACK * timeout && own.time.end <= time.end + SLACK * timeout;
+                match (cause.symptom, finding.symptom) {
+                    // The first frames after a pause may mislead now and then.
+                    (Symptom::Stalls, Symptom::Unplugged) => is_same_node && *count > own.count,
+                    (Symptom::Unplugged, Symptom::Stalls) => is_same_node && *count >= own.count,
+                    _ => cause.explains(finding) && (covers || is_same_node && *count > 1),
+                }
+            };
+            !finding.symptom.is_vague() || !all.iter().any(outweighs)
+        });
     }
 
     fn open(&self, is_wanted: impl Fn(&Episode) -> bool) -> Vec<Finding> {
@@ -111,19 +113,19 @@ impl Findings {
 
     fn close(&mut self, finding: Finding, timeout: Micros) {
         let is_explained = self.is_explained(finding, timeout);
-        let Some(Episode { time, stage, .. }) = self.episodes.get_mut(&finding) else { return };
+        let Some(Episode { signs, stage, .. }) = self.episodes.get_mut(&finding) else { return };
         *stage = EpisodeStage::Over;
         if !is_explained {
-            let all = self.confirmed.entry(finding).or_insert(Occurrences { time: time.clone(), episodes: 0 });
-            all.time.end = time.end;
-            all.episodes += 1;
+            let all = self.confirmed.entry(finding).or_insert(Occurrences { count: 0, ..signs.clone() });
+            all.time.end = signs.time.end;
+            all.count += signs.count;
         }
     }
 
     fn is_explained(&self, finding: Finding, timeout: Micros) -> bool {
-        let (time, slack) = (&self.episodes[&finding].time, SLACK * timeout);
+        let (time, slack) = (&self.episodes[&finding].signs.time, SLACK * timeout);
         let causes = self.episodes.iter().filter(|(cause, _)| cause.explains(finding));
-        let mut times = Vec::from_iter(causes.map(|(_, episode)| &episode.time));
+        let mut times = Vec::from_iter(causes.map(|(_, episode)| &episode.signs.time));
         times.sort_by_key(|cause| cause.start);
         // One cause may take over from another, as a spare does from a dead board.
         let extend = |end: Option<Micros>, cause: &&Range<Micros>| {

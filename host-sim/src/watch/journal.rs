@@ -2,19 +2,22 @@
 
 use quoring::{ClusterId, Config, NodeId, NodeSet};
 
+use super::WatchOptions;
 use super::finding::Finding;
 use super::findings::Findings;
 use super::log::InterfaceName;
+use super::picture::Sketch;
 use crate::sim::Micros;
-
-/// A timeout has ten heartbeat intervals by default, and an idle leader calls in every second one.
-const CALLS_IN_TIMEOUT: u64 = 5;
 
 pub(super) struct Journal {
     pub(super) now: Micros,
     pub(super) timeout: Micros,
     pub(super) timeout_source: TimeoutSource,
+    pub(super) heartbeat: Heartbeat,
+    /// When the last time ended in which no device was heard for three heartbeats.
+    pub(super) bus_works_since: Micros,
     pub(super) findings: Findings,
+    pub(super) sketch: Option<Sketch>,
     /// The link about which a rule speaks at present, if it is about one of two.
     link: Option<InterfaceName>,
     /// The lines that have not been printed yet.
@@ -24,6 +27,15 @@ pub(super) struct Journal {
 /// A time, the link if the line is about one of two, and a text.
 type StoryLine = (Micros, Option<InterfaceName>, String);
 
+/// How often an idle leader sends.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Heartbeat {
+    /// Whether each one has a round, as with a lease.
+    pub(super) has_rounds: bool,
+    /// As the search has measured it; 0 if it could not.
+    pub(super) interval: Micros,
+}
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum TimeoutSource {
     User,
@@ -32,18 +44,36 @@ pub(super) enum TimeoutSource {
     Heartbeats,
 }
 
+impl Heartbeat {
+    /// Returns how many a timeout has by default. Without a lease, every second one is left out.
+    const fn in_timeout(self) -> u64 {
+        if self.has_rounds { 10 } else { 5 }
+    }
+}
+
 impl Journal {
-    /// `beat` is the usual time between two calls of the leader.
-    pub(super) fn new(now: Micros, stated_timeout: Option<Micros>, beat: Micros) -> Self {
+    pub(super) fn new(now: Micros, heartbeat: Heartbeat, options: &WatchOptions) -> Self {
         let any_node = NodeId::new(0).expect("the first id");
         let default = Config::new(any_node, ClusterId(0), NodeSet::EMPTY).election_timeout.0;
-        let (timeout, timeout_source) = match stated_timeout {
+        let estimate = heartbeat.interval * heartbeat.in_timeout();
+        // Without rounds, commands make the interval look shorter.
+        let is_sure = estimate > 0 && heartbeat.has_rounds || estimate > default + heartbeat.interval;
+        let (timeout, timeout_source) = match options.timeout {
             Some(timeout) => (timeout, TimeoutSource::User),
-            // One call more or less is no other setting.
-            None if beat * (CALLS_IN_TIMEOUT - 1) > default => (beat * CALLS_IN_TIMEOUT, TimeoutSource::Heartbeats),
+            None if is_sure => (estimate, TimeoutSource::Heartbeats),
             None => (default, TimeoutSource::Default),
         };
-        Self { now, timeout, timeout_source, findings: Findings::default(), link: None, story: Vec::new() }
+        Self {
+            now,
+            timeout,
+            timeout_source,
+            heartbeat,
+            bus_works_since: now,
+            findings: Findings::default(),
+            sketch: options.draws.then(Sketch::default),
+            link: None,
+            story: Vec::new(),
+        }
     }
 
     /// Takes the timeout that a leader with a lease has named, unless the user has stated one.
@@ -51,6 +81,11 @@ impl Journal {
         if self.timeout_source != TimeoutSource::User {
             (self.timeout, self.timeout_source) = (timeout, TimeoutSource::Leader);
         }
+    }
+
+    /// Returns the time between two heartbeats.
+    pub(super) fn interval(&self) -> Micros {
+        self.heartbeat.interval.max(self.timeout / self.heartbeat.in_timeout())
     }
 
     /// Returns whether so many election timeouts have passed since a time.
@@ -66,10 +101,6 @@ impl Journal {
         result
     }
 
-    pub(super) const fn link(&self) -> Option<InterfaceName> {
-        self.link
-    }
-
     /// Adds a line about this moment to the story.
     pub(super) fn tell(&mut self, text: String) {
         self.tell_of(self.now, text);
@@ -79,13 +110,19 @@ impl Journal {
     /// the whole cluster, so it leaves out what a rule says about one link.
     pub(super) fn tell_of(&mut self, time: Micros, text: String) {
         if self.link.is_none() {
+            self.mark(time, None, "story", &text);
             self.story.push((time, None, text));
         }
     }
 
-    /// Adds a line about this moment that may be about one link.
+    /// Adds a line about this moment that may be about one link, and that the page leaves out.
     pub(super) fn tell_on(&mut self, link: Option<InterfaceName>, text: String) {
         self.story.push((self.now, link, text));
+    }
+
+    /// Adds a note to the page, if the user wants one.
+    pub(super) fn mark(&mut self, time: Micros, node: Option<NodeId>, name: &str, text: &str) {
+        self.sketch.iter_mut().for_each(|sketch| sketch.note(time, node, name, text));
     }
 
     /// Notes something that is wrong, and has been since a time.
@@ -93,10 +130,15 @@ impl Journal {
         self.findings.add(Finding { link: self.link, ..finding }, since..self.now, self.timeout);
     }
 
+    /// Takes back a finding, because more is known now.
+    pub(super) fn withdraw(&mut self, finding: Finding) {
+        self.findings.withdraw(Finding { link: self.link, ..finding });
+    }
+
     /// Tells the findings that nothing has explained for a while.
     pub(super) fn announce(&mut self) {
         for finding in self.findings.review(self.now, self.timeout) {
-            self.tell(format!("FINDING: {}", finding.sentences().0));
+            self.tell_on(None, format!("FINDING: {}", finding.sentences().0));
         }
     }
 

@@ -1,8 +1,9 @@
-//! A log of `candump`, as people save it: from its bytes to frames with times that never go back.
+//! A log as people save it: from its bytes to frames with times that never go back.
 
 mod frame;
 mod line;
 mod other_formats;
+mod savvycan;
 mod stamps;
 mod text;
 
@@ -42,7 +43,7 @@ struct ParsedLines {
 impl LogReader {
     /// Reads the next bytes, and appends the frames that they complete.
     pub(crate) fn read(&mut self, bytes: &[u8], frames: &mut Vec<LoggedFrame>) -> Result<()> {
-        self.splitter.split(bytes, |line| self.lines.parse(line, frames));
+        self.splitter.split(bytes, |line| self.lines.parse(line, frames))?;
         if self.lines.count >= LINES_WITHOUT_FRAME || self.lines.lacks_stamps { self.lines.check() } else { Ok(()) }
     }
 
@@ -71,20 +72,22 @@ impl LogReader {
 }
 
 impl ParsedLines {
-    fn parse(&mut self, line: &[u8], frames: &mut Vec<LoggedFrame>) {
+    fn parse(&mut self, line: &[u8], frames: &mut Vec<LoggedFrame>) -> Result<()> {
         self.count += 1;
-        let Some(LogLine { stamp, interface, id, payload }) = LogLine::parse(line) else {
+        let parsed = LogLine::parse(line).or_else(|| savvycan::parse(line));
+        let Some(LogLine { stamp, interface, id, payload }) = parsed else {
             // `candump -e` explains an error frame in lines that begin with a tab.
-            if !line.starts_with(b"\t") {
+            if !line.starts_with(b"\t") && !line.starts_with(savvycan::HEADER) {
                 self.skip(line);
             }
-            return;
+            return Ok(());
         };
         self.lacks_stamps |= stamp.is_none();
         match stamp.and_then(|stamp| Some((stamp, self.interface(interface)?))) {
             Some((time, interface)) => self.stamps.add(LoggedFrame { time, interface, id, payload }, frames),
             None => self.skip(line),
         }
+        self.stamps.check()
     }
 
     fn interface(&mut self, name: &[u8]) -> Option<InterfaceName> {
@@ -115,7 +118,8 @@ impl ParsedLines {
             (_, Some(advice)) => bail!("{advice}"),
             (Some((number, text)), _) => bail!(
                 "this is no log of candump. Line {number} is \"{text}\", and `candump -L can0` writes lines such as \
-                 \"(1700000000.000100) can0 688#3E06040AE6A339DA\""
+                 \"(1700000000.000100) can0 688#3E06040AE6A339DA\". Open a log of another tool in SavvyCAN, and \
+                 save it as \"GVRET Logs\""
             ),
             (None, _) => bail!("the log is empty: check the interface, its bit rate, and the cable of the adapter"),
         }

@@ -2,50 +2,58 @@
 //!
 //! The rules for the whole cluster hear the frames of both links, as its nodes do.
 
-use quoring::Health;
+use anyhow::Result;
 use quoring::transport::can::{CanListener, Gist, Heard};
 
-use super::journal::Journal;
+use super::journal::{Heartbeat, Journal};
 use super::link::{Activity, LinkObserver};
 use super::log::{Identifier, InterfaceName, LoggedFrame, Payload};
-use super::picture::Sketch;
-use super::rules::{BusLoad, HealthReports, Leadership, NodeSettings, Standing};
-use super::{BusOptions, WatchOptions, words};
+use super::rules::{BusLoad, Commands, HealthReports, Leadership, NodeSettings, Output, Recording, Returns, Standing};
+use super::service::{Reason, ServiceFrame};
+use super::{BusOptions, WatchOptions, machine, words};
 use crate::sim::Micros;
 
-/// How often in an election timeout the rules look at what has not happened.
-const LOOKS: u64 = 4;
+/// How often in an election timeout the rules check what has not happened.
+const CHECKS: u64 = 4;
 
 pub(super) struct Observer {
-    options: WatchOptions,
+    pub(super) options: WatchOptions,
     /// Its only link, or the first and the second one.
     pub(super) links: Vec<LinkObserver>,
     /// The time of the first frame.
     pub(super) start: Micros,
-    next_look: Micros,
+    next_check: Micros,
     pub(super) journal: Journal,
-    pub(super) sketch: Option<Sketch>,
+    /// Whether a board has announced itself, so that the identifiers of reasons are no others'.
+    has_service: bool,
 
+    pub(super) recording: Recording,
     pub(super) whole: Activity,
     pub(super) leadership: Leadership,
+    pub(super) output: Output,
+    pub(super) returns: Returns,
+    pub(super) commands: Commands,
     settings: NodeSettings,
     pub(super) health: HealthReports,
 }
 
 impl Observer {
-    /// `beat` is the usual time between two calls of the leader.
-    pub(super) fn new(name: InterfaceName, start: Micros, beat: Micros, options: WatchOptions) -> Self {
+    pub(super) fn new(name: InterfaceName, start: Micros, heartbeat: Heartbeat, options: WatchOptions) -> Self {
         Self {
             options,
             links: vec![LinkObserver::new(name)],
             start,
-            next_look: 0,
-            journal: Journal::new(start, options.timeout, beat),
-            sketch: options.draws.then(Sketch::default),
+            next_check: 0,
+            journal: Journal::new(start, heartbeat, &options),
+            has_service: false,
+            recording: Recording::default(),
             whole: Activity::new(BusLoad::new(options.bus(name), start)),
             leadership: Leadership::default(),
+            output: Output::default(),
+            returns: Returns::default(),
+            commands: Commands::default(),
             settings: NodeSettings::default(),
-            health: HealthReports::new(options.health_id),
+            health: HealthReports::default(),
         }
     }
 
@@ -73,37 +81,37 @@ impl Observer {
         self.links.first().filter(|_| self.links.len() == 1)
     }
 
-    /// Returns whether it reads health frames, although the user has not said which link is first.
-    pub(super) const fn has_guessed_order(&self) -> bool {
-        self.options.links.is_none() && self.options.health_id.is_some()
-    }
-
     /// Takes the identifiers that the cluster has on one of its links.
     pub(super) fn begin(&mut self, name: InterfaceName, block: Identifier) {
-        let place = self.place_of(name);
-        self.links[place].begin(block, &mut self.journal);
+        if self.link(name).is_none() {
+            self.add_link(name);
+        }
+        let (place, last) = (self.place_of(name), block.plus(CanListener::IDENTIFIERS - 1));
+        self.links[place].block = Some(block);
+        self.journal.tell_on(self.links[place].label(), format!("The cluster has the identifiers {block} to {last}."));
     }
 
-    pub(super) fn follow(&mut self, frame: &LoggedFrame) {
+    /// Fails if the log cannot be judged.
+    pub(super) fn follow(&mut self, frame: &LoggedFrame) -> Result<()> {
         let place = self.place_of(frame.interface);
         self.journal.now = frame.time;
-        if frame.payload == Payload::Error {
-            self.show(place, frame, || "an error frame".into());
-            self.add_other(place, frame);
-            self.links[place].errors.add(&mut self.journal);
-        } else if Some(frame.id.block()) == self.links[place].block {
-            self.follow_cluster(place, frame);
+        self.recording.hear(frame, &mut self.journal);
+        if frame.is_from_bus() && Some(frame.id.block()) == self.links[place].block {
+            self.follow_cluster(place, frame)?;
         } else {
             self.follow_other(place, frame);
         }
-        if frame.time >= self.next_look {
-            self.look();
+        if frame.time >= self.next_check {
+            self.check_timeouts();
         }
+        Ok(())
     }
 
     pub(super) fn finish(&mut self) {
-        self.look();
-        self.leadership.tell_reign(&mut self.journal);
+        self.check_timeouts();
+        self.leadership.tell_leader(&mut self.journal);
+        self.returns.finish(&mut self.journal);
+        self.output.finish(self.start, &mut self.journal);
         self.journal.findings.finish(self.journal.timeout);
     }
 
@@ -111,68 +119,94 @@ impl Observer {
         self.links.iter().position(|link| link.name == name).expect("a link of this cluster")
     }
 
-    fn follow_cluster(&mut self, place: usize, frame: &LoggedFrame) {
-        let heard = self.links[place].decode(frame);
+    fn follow_cluster(&mut self, place: usize, frame: &LoggedFrame) -> Result<()> {
+        let heard = self.links[place].listener.hear(frame.id.number, frame.data());
         self.show(place, frame, || words::frame(&heard));
-        let standing = Standing { known: self.whole.attendance.known, leader: self.leadership.leader() };
-        if !self.links[place].admits(frame, &heard, standing, &mut self.journal) {
-            return self.add_other(place, frame);
+        let (link, leader) = (&mut self.links[place], self.leadership.leader());
+        let standing = Standing { known: self.whole.attendance.known, leader };
+        if !self.journal.on(link.label(), |journal| link.strangers.admits(frame, &heard, standing, journal)) {
+            self.add_other(place, frame);
+            return Ok(());
         }
-        if self.whole.add_own(frame, &mut self.journal) {
-            self.leadership.excuse();
-        }
-        let heard = self.leadership.resolve(heard);
-        self.links[place].hear(frame, &heard, &self.whole, &mut self.journal);
+        link.copies.hear(&heard, frame)?;
+        self.whole.add_own(frame, &mut self.journal);
+        let heard = self.leadership.resolve(heard, &self.journal);
+        link.hear(frame, &heard, leader, &self.whole, &mut self.journal);
         self.follow_node(&heard);
+        Ok(())
     }
 
     fn follow_node(&mut self, heard: &Heard) {
         let (Activity { attendance, absences, .. }, journal) = (&mut self.whole, &mut self.journal);
-        attendance.hear(heard, self.leadership.reign, journal);
+        let pause = attendance.hear(heard, self.leadership.leader, journal);
+        self.returns.hear(heard, pause, journal);
         self.settings.hear(heard);
         absences.hear(heard, journal);
-        if self.leadership.hear(heard, attendance, journal) {
+        // A node of another cluster may send requests, too.
+        if matches!(heard.gist, Gist::Request { .. }) && self.leadership.leader().is_none_or(|id| id == heard.sender) {
+            self.output.hear_request(heard, journal);
+            self.commands.hear(heard);
+        }
+        if let Some(leader) = self.leadership.hear(heard, attendance, journal) {
             absences.end(heard);
+            self.output.hear_response(heard, leader, &mut self.health.fitness, journal);
         }
-        if let Some(sketch) = self.sketch.as_mut().filter(|_| heard.gist != Gist::Segment) {
-            sketch.hear(heard, journal.now);
-            sketch.update(attendance, &self.leadership, journal.now);
-        }
+        journal.sketch.iter_mut().for_each(|sketch| sketch.hear(heard, journal.now));
     }
 
     fn follow_other(&mut self, place: usize, frame: &LoggedFrame) {
         self.add_other(place, frame);
-        if let Some(health) = self.health.decode(frame) {
-            self.show(place, frame, || words::health(&health));
-            return self.follow_health(&health);
+        let service = ServiceFrame::decode(frame, self.options.health_id);
+        self.show(place, frame, || words::other_frame(frame, service.as_ref()));
+        let (link, journal) = (&mut self.links[place], &mut self.journal);
+        match service {
+            Some(ServiceFrame::Announcement(_)) => self.has_service = true,
+            Some(ServiceFrame::Health(health)) => {
+                self.settings.hear_health(&health);
+                self.health.hear(&health, self.returns.nodes[health.id].joins, journal);
+                self.output.update(&self.health.fitness, journal);
+            }
+            // A board with an error announces nothing.
+            Some(ServiceFrame::Reason(node, reason)) if self.has_service || matches!(reason, Reason::Error(1..)) => {
+                self.health.fitness.hear_reason(node, reason, journal);
+            }
+            _ if frame.payload == Payload::BusError => link.errors.add(journal),
+            _ => {}
         }
-        self.show(place, frame, || "another device".into());
         if let Some(node) = CanListener::sender_of_hello(frame.id.number, frame.data()) {
-            self.whole.attendance.hear_elsewhere(node, frame.id.block(), &mut self.journal);
-            self.links[place].hear_elsewhere(node, frame.id.block(), &mut self.journal);
+            self.whole.attendance.hear_elsewhere(node, frame.id.block(), journal);
+            let Some(own) = &mut link.own else { return };
+            journal.on(Some(link.name), |journal| own.attendance.hear_elsewhere(node, frame.id.block(), journal));
         }
     }
 
-    fn follow_health(&mut self, health: &Health) {
-        let joins = self.links.iter().map(|link| link.joins.nodes[health.id].total).sum();
-        self.settings.hear_health(health);
-        self.health.hear(health, joins, &mut self.journal);
-    }
-
+    /// Counts an error frame, or a frame that no node has sent to another one.
     fn add_other(&mut self, place: usize, frame: &LoggedFrame) {
+        let link = &mut self.links[place];
         self.whole.load.add_other(frame, &mut self.journal);
-        self.links[place].add_other(frame, &mut self.journal);
+        if frame.is_from_bus() {
+            link.errors.hear(None, &self.journal);
+        }
+        if let Some(own) = &mut link.own {
+            self.journal.on(Some(link.name), |journal| own.load.add_other(frame, journal));
+        }
     }
 
-    fn look(&mut self) {
+    fn check_timeouts(&mut self) {
         let (whole, journal) = (&mut self.whole, &mut self.journal);
-        self.next_look = journal.now + journal.timeout / LOOKS;
-        whole.look(journal);
-        self.links.iter_mut().for_each(|link| link.look(whole, journal));
-        self.leadership.look(journal);
-        whole.absences.look(&self.leadership, &self.settings, journal);
-        self.settings.look(&whole.attendance, &self.leadership, journal);
+        self.next_check = journal.now + journal.timeout / CHECKS;
+        whole.check_timeouts(journal);
+        self.links.iter_mut().for_each(|link| link.check_timeouts(whole, journal));
+        self.returns.check_timeouts(&whole.attendance, journal);
+        self.leadership.check_timeouts(journal);
+        self.output.update(&self.health.fitness, journal);
+        whole.absences.check_timeouts(&self.leadership, &self.settings, journal);
+        self.settings.check_timeouts(&whole.attendance, &self.leadership, journal);
         journal.announce();
+        if let Some(mut sketch) = self.journal.sketch.take() {
+            machine::boards(self).for_each(|board| sketch.update(&board, self));
+            self.journal.sketch = Some(sketch);
+        }
     }
 
     /// Adds a line for a frame, if the user wants those.

@@ -19,7 +19,7 @@ const EQUAL_CHECKS: usize = 3;
 pub(super) struct Fingerprint {
     /// The checks of the last messages, each with its sender.
     checks: VecDeque<(NodeId, u32)>,
-    /// The receiver of the last answer, and the nodes that have answered it.
+    /// The receiver of the last response, and the nodes that have responded to it.
     leader: NodeSet,
     followers: NodeSet,
     /// The nodes that have asked for hellos, and those for which they have asked last.

@@ -1,108 +1,94 @@
-//! The events of a bus for the page of a run. A silent node is drawn as one without power, and the
-//! entries are counted from the start of the log.
+//! The events of a bus for the page of a run. The entries are counted from the start of the log.
 
 use quoring::NodeId;
 use quoring::transport::can::{Gist, Heard};
 
 use super::journal::Journal;
-use super::rules::{Attendance, Leadership, PerNode};
+use super::machine::Board;
+use super::observer::Observer;
+use super::rules::PerNode;
 use super::words;
 use crate::pictures::RunPicture;
 use crate::sim::Micros;
 use crate::{Happening, NodeRole, NodeState, Purpose, RunEvent, SentFrame};
 
-/// A page has all messages until it has so many events. A browser draws them without delay.
-const DETAILED_EVENTS: usize = 50_000;
-
-/// After that it gets only changes of roles, until it has so many.
-const EVENTS: usize = 2 * DETAILED_EVENTS;
+/// A page has at most so many messages and changes of the commit index, and so many other events. A
+/// browser draws them without delay.
+const EVENTS: usize = 50_000;
 
 #[derive(Default)]
 pub(super) struct Sketch {
     events: Vec<RunEvent>,
-    states: PerNode<Option<NodeState>>,
-    /// The low bits of the last commit index, and the entries that were committed in the log.
-    commit: Option<u8>,
-    committed: u64,
-    /// When the first message was left out.
-    details_end: Option<Micros>,
+    details: Vec<RunEvent>,
+    /// The last state of each board, and its condition in words.
+    boards: PerNode<Option<(NodeState, String)>>,
 }
 
 impl Sketch {
+    pub(super) fn note(&mut self, micros: Micros, node: Option<NodeId>, name: &str, text: &str) {
+        let what = Happening::Note { node: node.map(place), name: name.into(), text: text.into() };
+        self.add(micros, what);
+    }
+
     pub(super) fn hear(&mut self, heard: &Heard, now: Micros) {
-        if let Gist::Request { commit: Some(commit), .. } = heard.gist {
-            let last = self.commit.get_or_insert(commit);
-            // A follower that catches up is told an earlier index.
-            if let Ok(step) = u64::try_from(commit.wrapping_sub(*last).cast_signed()) {
-                (*last, self.committed) = (commit, self.committed + step);
-            }
-        }
-        if self.events.len() >= DETAILED_EVENTS {
-            self.details_end.get_or_insert(now);
+        if self.details.len() >= EVENTS {
             return;
         }
         let (from, purpose) = (place(heard.sender), purpose(heard.gist));
         let frame = |to| SentFrame { from, to, purpose, text: words::frame(heard), arrival: Some(now), fault: None };
         let frames = heard.receivers.iter().map(|to| Happening::Frame(frame(place(to))));
-        self.events.extend(frames.map(|what| RunEvent { micros: now, what }));
-    }
-
-    pub(super) fn update(&mut self, attendance: &Attendance, leadership: &Leadership, now: Micros) {
-        for node in attendance.known.iter() {
-            let presence = &attendance.nodes[node];
-            let (role, micros) = match leadership.leader() {
-                _ if presence.is_silent => (NodeRole::Off, presence.last_frame.unwrap_or(now)),
-                Some(leader) if leader == node => (NodeRole::Leader, now),
-                _ => (NodeRole::Follower, now),
-            };
-            let term = leadership.reign.and_then(|reign| reign.term).map_or(0, |term| term.0);
-            let index = self.committed;
-            let state = NodeState { role, term, accepted: index, flushed: index, committed: index, applied: 0 };
-            if self.is_news(node, &state) {
-                self.states[node] = Some(state);
-                self.events.push(RunEvent { micros, what: Happening::State { node: place(node), state } });
-            }
+        self.details.extend(frames.map(|what| RunEvent { micros: now, what }));
+        if self.details.len() >= EVENTS {
+            self.note(now, None, "story", "The page has no messages from here on.");
         }
     }
 
-    pub(super) fn picture(&self, command: String, journal: &Journal) -> RunPicture {
-        let note = |micros, name: &str, text| RunEvent {
+    pub(super) fn update(&mut self, board: &Board, observer: &Observer) {
+        let leader = observer.leadership.leader;
+        let role = if observer.leadership.leader() == Some(board.id) { NodeRole::Leader } else { NodeRole::Follower };
+        let term = leader.and_then(|leader| leader.term).map_or(0, |term| term.0);
+        let index = observer.commands.count;
+        let state = NodeState { role, term, accepted: index, flushed: index, committed: index, applied: 0 };
+        let (last, text) = self.boards[board.id].replace((state, board.text.clone())).unzip();
+        if text.as_ref() != Some(&board.text) {
+            self.note(board.since, Some(board.id), "condition", &board.text);
+        }
+        let what = Happening::State { node: place(board.id), state };
+        if last.is_none_or(|last| (last.role, last.term) != (role, term)) {
+            self.add(observer.journal.now, what);
+        } else if last != Some(state) && self.details.len() < EVENTS {
+            self.details.push(RunEvent { micros: observer.journal.now, what });
+        }
+    }
+
+    pub(super) fn picture(&self, command: String, result: String, journal: &Journal) -> RunPicture {
+        let note = |micros: Micros, name: &str, text: String| RunEvent {
             micros,
             what: Happening::Note { node: None, name: name.into(), text },
         };
-        let mut events = self.events.clone();
-        events
-            .extend(journal.findings.iter().map(|(finding, at)| note(at.time.start, "finding", finding.sentences().0)));
-        events
-            .extend(self.details_end.map(|end| note(end, "finding", "The page has no messages from here on.".into())));
-        events.push(note(journal.now, "event", "the log ends".into()));
+        let findings = &journal.findings.confirmed;
+        let mut events = [&self.events[..], &self.details].concat();
+        events.extend(findings.iter().map(|(finding, at)| note(at.time.start, "finding", finding.sentences().0)));
+        events.push(note(journal.now, "story", "The log ends.".into()));
         events.sort_by_key(|event| event.micros);
-        let first = journal.findings.iter().next().map(|(finding, _)| finding.sentences().0);
-        let is_clean = first.is_none();
-        let nodes = events.iter().filter_map(last_node).max().map_or(0, |last| last + 1);
-        RunPicture { command, result: first.unwrap_or("No findings".into()), is_clean, nodes, events }
+        let nodes = self.boards.0.iter().rposition(Option::is_some).map_or(0, |last| last + 1);
+        RunPicture { command, result, is_clean: findings.is_empty(), is_of_bus: true, nodes, events }
     }
 
-    fn is_news(&self, node: NodeId, state: &NodeState) -> bool {
-        match self.states[node] {
-            _ if self.events.len() >= EVENTS => false,
-            Some(last) if last.role == state.role && state.role == NodeRole::Off => false,
-            Some(last) if self.details_end.is_some() => (last.role, last.term) != (state.role, state.term),
-            last => last != Some(*state),
+    fn add(&mut self, micros: Micros, what: Happening) {
+        match self.events.len() {
+            ..EVENTS => self.events.push(RunEvent { micros, what }),
+            EVENTS => {
+                let what = Happening::Note { node: None, name: "finding".into(), text: "The page is full.".into() };
+                self.events.push(RunEvent { micros, what });
+            }
+            _ => {}
         }
     }
 }
 
 fn place(node: NodeId) -> usize {
     node.get().into()
-}
-
-fn last_node(event: &RunEvent) -> Option<usize> {
-    match event.what {
-        Happening::State { node, .. } => Some(node),
-        Happening::Frame(SentFrame { from, to, .. }) => Some(from.max(to)),
-        _ => None,
-    }
 }
 
 const fn purpose(gist: Gist) -> Purpose {

@@ -6,13 +6,16 @@
 
 mod absences;
 mod attendance;
+mod commands;
 mod errors;
+mod fitness;
 mod health;
-mod joins;
 mod leadership;
 mod load;
 mod losses;
-mod renewals;
+mod output;
+mod recording;
+mod returns;
 mod settings;
 mod strangers;
 
@@ -23,27 +26,31 @@ use quoring::{NodeId, NodeSet};
 
 pub(super) use self::absences::Absences;
 pub(super) use self::attendance::Attendance;
+pub(super) use self::commands::Commands;
 pub(super) use self::errors::BusErrors;
+use self::fitness::Fitness;
 pub(super) use self::health::HealthReports;
-pub(super) use self::joins::Joins;
 pub(super) use self::leadership::Leadership;
 pub(super) use self::load::{BusLoad, Meter, Stretch};
 pub(super) use self::losses::Losses;
+pub(super) use self::output::Output;
+pub(super) use self::recording::{Copies, Recording};
+pub(super) use self::returns::Returns;
 pub(super) use self::settings::NodeSettings;
 pub(super) use self::strangers::{Standing, Strangers};
 use super::journal::Journal;
 use crate::sim::Micros;
 
 /// For how many timeouts any trouble is normal, as in the diagnosis of a node.
-const NORMAL: u64 = CanListener::NORMAL as u64;
+pub(super) const NORMAL: u64 = CanListener::NORMAL as u64;
 
 /// A value for each node that a cluster on CAN can have.
 #[derive(Clone, Copy, Default)]
-pub(super) struct PerNode<T>([T; CanListener::NODES]);
+pub(super) struct PerNode<T>(pub(super) [T; CanListener::NODES]);
 
 /// Signs of one kind that follow each other closely.
 #[derive(Clone, Copy, Default)]
-struct Series {
+pub(super) struct Series {
     count: u32,
     first: Micros,
     last: Micros,
@@ -88,6 +95,6 @@ impl Series {
 
 impl LongestPause {
     fn add(&mut self, start: Micros, end: Micros) {
-        *self = Self { length: end - start, start }.max(*self);
+        *self = Self { length: end.saturating_sub(start), start }.max(*self);
     }
 }

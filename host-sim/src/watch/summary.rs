@@ -1,20 +1,26 @@
-//! What a whole log has shown: the load, the reserve of the timeout, and the findings.
+//! What a whole log has shown: the machine, its boards, the load, and the findings.
 
 use std::fmt::Write;
 
 use super::findings::Occurrences;
 use super::journal::{Journal, TimeoutSource};
 use super::link::LinkObserver;
+use super::machine;
 use super::observer::Observer;
 use super::rules::{LongestPause, Meter};
-use super::words::{health, listed, moment, span, wrapped};
+use super::words::{listed, moment, span, wrapped};
 
-/// Returns the summary for one cluster.
+/// So many commands a second wear a small flash log out within a year.
+const WEARING_RATE: f64 = 0.1;
+
+/// Fewer commands tell no rate.
+const COMMANDS_OF_RATE: u64 = 20;
+
+/// Returns the summary for one cluster, up to its findings.
 pub(super) fn of(observer: &Observer) -> String {
+    let machine = machine::describe(observer).iter().map(|sentence| wrapped("", sentence) + "\n").collect();
     let loads = Vec::from_iter(observer.links.iter().map(|link| load(observer, link))).join("\n");
-    let sections = [overview(observer), loads, pauses(observer), healths(observer)];
-    sections.into_iter().filter(|section| !section.is_empty()).map(|section| section + "\n").collect::<String>()
-        + &findings(&observer.journal)
+    [machine, overview(observer), boards(observer), loads, commands(observer)].join("\n") + "\n"
 }
 
 fn overview(observer: &Observer) -> String {
@@ -28,11 +34,16 @@ fn overview(observer: &Observer) -> String {
     let length = moment(now - observer.start);
     let interfaces = listed(observer.links.iter().map(|link| link.name));
     let mut text = format!("{length} on {interfaces}. The election timeout is {}{source}.\n", span(timeout));
-    if let Some([first, _]) = observer.health.links.filter(|_| observer.has_guessed_order()) {
+    if let Some([first, _]) =
+        observer.health.links.filter(|_| observer.options.links.is_none() && observer.options.health_id.is_some())
+    {
         let _ = writeln!(text, "In health frames, the first link is taken to be {first}. Otherwise give --links.");
     }
     for link in observer.links.iter().filter(|link| link.errors.total > 0) {
-        let _ = writeln!(text, "Error frames of the adapter{}: {}.", place(link), link.errors.total);
+        let _ = writeln!(text, "Errors that the adapter has seen{}: {}.", place(link), link.errors.total);
+    }
+    if let count @ 1.. = observer.recording.overflows {
+        let _ = writeln!(text, "Overflows of the adapter: {count}. It has lost frames, so pauses may look longer.");
     }
     text
 }
@@ -59,7 +70,7 @@ fn load(observer: &Observer, link: &LinkObserver) -> String {
     head + &row("the cluster", &load.own) + &row("all devices", &load.all) + hint
 }
 
-fn pauses(observer: &Observer) -> String {
+fn boards(observer: &Observer) -> String {
     let row = |name: &str, LongestPause { length, start }| {
         if length == 0 {
             return format!("{name:16}{:>14}{:>18}{:>10}", "-", "-", "-");
@@ -68,36 +79,38 @@ fn pauses(observer: &Observer) -> String {
         let reserve = if left > 0 { format!("{left} %") } else { "none".into() };
         format!("{name:16}{:>14}{:>18}{reserve:>10}", span(length), moment(start))
     };
-    let mut text = format!("{:16}{:>14}{:>18}{:>10}{:>8}\n", "", "longest pause", "at", "reserve", "joins");
-    for node in observer.whole.attendance.known.iter() {
-        let pause = row(&format!("node {node}"), observer.whole.attendance.nodes[node].longest_pause);
-        let joins = observer.links.iter().map(|link| link.joins.nodes[node].total).max().unwrap_or(0);
-        let _ = writeln!(text, "{pause}{joins:>8}");
+    let mut text =
+        format!("{:16}{:>14}{:>18}{:>10}{:>8}   at the end\n", "", "longest pause", "at", "reserve", "joins");
+    for machine::Board { id, text: condition, .. } in machine::boards(observer) {
+        let pause = row(&format!("node {id}"), observer.whole.attendance.nodes[id].longest_pause);
+        let _ = writeln!(text, "{pause}{:>8}   {condition}", observer.returns.nodes[id].total_joins);
     }
-    if let Some(pause) = observer.leadership.lease.longest_pause() {
-        let _ = writeln!(text, "{}", row("lease renewals", pause));
+    if observer.journal.heartbeat.has_rounds {
+        let _ = writeln!(text, "{}", row("lease renewals", observer.output.renewals));
     }
     text
 }
 
-fn healths(observer: &Observer) -> String {
-    let last = super::rules::all_nodes().filter_map(|node| observer.health.nodes[node]);
-    let text = String::from_iter(last.map(|last| wrapped("", &format!("Last {}.", health(&last))) + "\n"));
-    match observer.health.first_id {
-        Some(first) if text.is_empty() => format!("No health frame has come from {first:#X} on: check --health-id.\n"),
-        _ => text,
+fn commands(observer: &Observer) -> String {
+    let count = observer.commands.count;
+    let rate = count as f64 * 1e6 / (observer.journal.now - observer.start).max(1) as f64;
+    let mut text = format!("Commands and other entries: {count}, which is {rate:.2} a second.");
+    if count >= COMMANDS_OF_RATE && rate >= WEARING_RATE {
+        text += " WARNING: if that rate goes on, it wears a small log in flash out within a year, and ten a second \
+                 do so within days. `quoring wear` calculates the life of yours. FRAM does not wear.";
     }
+    wrapped("", &text) + "\n"
 }
 
-fn findings(journal: &Journal) -> String {
-    let mut text = match journal.findings.iter().len() {
-        0 => return "No findings.\n".into(),
+/// Returns the findings, of which there must be one.
+pub(super) fn findings(journal: &Journal) -> String {
+    let mut text = match journal.findings.confirmed.len() {
         1 => "1 finding:\n".into(),
         count => format!("{count} findings. Later ones may follow from earlier ones:\n"),
     };
-    for (number, (finding, Occurrences { time, episodes })) in (1..).zip(journal.findings.iter()) {
+    for (number, (finding, Occurrences { time, count })) in (1..).zip(&journal.findings.confirmed) {
         let (seen, remedy) = finding.sentences();
-        let repeats = if *episodes > 1 { format!(", in {episodes} episodes") } else { String::new() };
+        let repeats = if *count > 1 { format!(", {count} times") } else { String::new() };
         let time = format!("From {} to {}{repeats}.", moment(time.start), moment(time.end));
         let _ = writeln!(text, "\n{number}. {seen}\n{}", wrapped("   ", &format!("{time} {remedy}")));
     }

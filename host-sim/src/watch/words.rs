@@ -5,6 +5,8 @@ use std::fmt::{Display, Write};
 use quoring::transport::can::{Gist, Heard};
 use quoring::{Health, NodeSet};
 
+use super::log::LoggedFrame;
+use super::service::ServiceFrame;
 use crate::sim::Micros;
 
 /// The width of a paragraph.
@@ -16,7 +18,7 @@ pub(super) fn moment(time: Micros) -> String {
 }
 
 pub(super) fn span(time: Micros) -> String {
-    if time < 10_000_000 { format!("{} ms", (time + 500) / 1000) } else { format!("{:.0} s", time as f64 / 1e6) }
+    if time < 10_000_000 { format!("{} ms", (time + 500) / 1000) } else { moment(time) }
 }
 
 /// Returns a list such as `1, 2 and 3`.
@@ -69,9 +71,9 @@ pub(super) fn frame(heard: &Heard) -> String {
             format!("leads {receivers}{}{}", number("round", round), number("commit", commit))
         }
         Gist::Response { round, matched } => {
-            format!("answers {receivers}{}{}", number("round", round), number("has entry", matched))
+            format!("responds to {receivers}{}{}", number("round", round), number("has entry", matched))
         }
-        Gist::RequestOrResponse { .. } => format!("leads or answers {receivers}"),
+        Gist::RequestOrResponse { .. } => format!("leads or responds to {receivers}"),
         Gist::Election => format!("to {receivers}: election"),
         Gist::Handover => format!("to {receivers}: handover"),
         Gist::Recovery => format!("asks {receivers} for the state of its log"),
@@ -84,8 +86,17 @@ pub(super) fn frame(heard: &Heard) -> String {
     format!("node {} {action}{term}", heard.sender)
 }
 
-/// Describes a health frame.
-pub(super) fn health(health: &Health) -> String {
+/// Describes a frame that is not the cluster's.
+pub(super) fn other_frame(frame: &LoggedFrame, service: Option<&ServiceFrame>) -> String {
+    match service {
+        Some(ServiceFrame::Announcement(node)) => format!("node {node} announces its machine"),
+        Some(ServiceFrame::Health(report)) => health(report),
+        Some(ServiceFrame::Reason(node, reason)) => format!("node {node} {}", reason.texts().0),
+        None => if frame.is_from_bus() { "another device" } else { "an error frame" }.into(),
+    }
+}
+
+fn health(health: &Health) -> String {
     let Health { id, role, is_fit, holds_lease, missing, present, last, count, .. } = *health;
     let mut text = format!("health of node {id}: {role:?}, {}", if is_fit { "fit" } else { "not fit" }).to_lowercase();
     text.extend(holds_lease.then_some(", holds the lease"));

@@ -1,6 +1,6 @@
 //! Which finding explains which other one.
 
-use quoring::{Cause, NodeSet};
+use quoring::Cause;
 
 use super::{Finding, Symptom};
 
@@ -9,89 +9,82 @@ impl Finding {
     pub(crate) fn explains(self, other: Self) -> bool {
         use Symptom::*;
         match (self.link, other.link) {
-            (None, None) => self.causes(other),
             // The frames show better where the fault is, even if the links are in another order.
-            (Some(_), _) if other.symptom.is_told_of_link() => !self.symptom.is_told_of_link() && other.concerns(self),
+            _ if matches!(other.symptom, BadLink { .. }) => self.causes(other),
             (Some(link), Some(other_link)) => link == other_link && self.causes(other),
-            // The other link keeps the cluster going.
-            (Some(_), None) => matches!(other.symptom, Reports(_) | Elections | Waits(_)) && self.causes(other),
-            (None, Some(_)) if self.symptom.is_told_of_link() => false,
-            (None, Some(_)) if other.symptom.is_told_of_link() && self.symptom.is_silence() => other.concerns(self),
-            // The other devices may all be on one bus.
-            (None, Some(_)) if (self.symptom, other.symptom) == (ClusterSilent, BusSilent) => true,
-            (None, Some(_)) => self.is_like(other) || self.causes(other),
+            // The other link keeps each node in the cluster.
+            (Some(_), None) => (other.symptom.is_hearsay() || other.symptom == BusPauses) && self.causes(other),
+            (None, Some(_)) if (self.symptom, self.node) == (other.symptom, other.node) => true,
+            (None, _) => self.causes(other),
         }
-    }
-
-    /// Returns whether they differ only in their link.
-    pub(crate) fn is_like(self, other: Self) -> bool {
-        (self.symptom, self.node) == (other.symptom, other.node)
-    }
-
-    /// Returns whether a cause is about the whole bus, or about a node that this finding names.
-    fn concerns(self, cause: Self) -> bool {
-        let named = if let Symptom::Reports(told) = self.symptom { told.nodes } else { 0 };
-        let is_named = |node| self.node == Some(node) || NodeSet::from_bits(named).contains(node);
-        cause.node.is_none_or(is_named) || cause.symptom.blocks_bus() || matches!(cause.symptom, Symptom::Stranger(_))
     }
 
     /// The same as `explains`, for two findings about one bus.
     fn causes(self, other: Self) -> bool {
         use Symptom::*;
+        let cause = self.symptom;
         let is_same_node = self.node.is_some() && self.node == other.node;
+        let is_own = is_same_node && cause.disturbs_node();
+        let stops_all = cause.blocks_bus() || matches!(cause, ClusterSilent | BusSilent);
+        let has_errors = matches!(cause, BadSender | BadReceiver | BusErrors | SharedBusOff);
         let follows = match other.symptom {
-            // A majority may be left.
-            NoWinner => !matches!(self.symptom, Silent | NeverHeard),
-            Elections | Waits(_) => true,
-            BusOff | BusErrors | Destroyed | Rejoins | JoinedAgain if self.symptom == SharedBusOff => true,
-            // It may name the node with the bad receiver.
-            Reports(told) if self.symptom == SharedBusOff => told.cause != Cause::LOST_MESSAGES,
-            JoinedAgain if matches!(self.symptom, ClusterSilent | BusSilent) => true,
-            NoRenewal => matches!(self.symptom, LacksDrift | OnlyDrift),
+            Halts(_) | NoNode(_) | NoLogs => false,
+            Babbler(_) | FullBus => cause.blocks_bus(),
+            Stranger(_) | OtherFrame { .. } | LacksDrift | OnlyDrift => {
+                is_same_node && matches!(cause, Repeats | Twins | LikelyTwins)
+            }
+            BusErrors | SharedBusOff => has_errors || matches!(cause, Twins | LikelyTwins | Stranger(_)),
+            NoRenewal => has_errors || matches!(cause, LacksDrift | OnlyDrift),
             // A node with a wrong id asks for others, and its own place is empty.
-            NeverHeard if self.symptom == Unlisted => true,
-            NoLogs | Halts(_) | BusSilent => false,
-            ClusterSilent | Babbler(_) | FullBus => self.symptom.blocks_bus(),
-            BusErrors => matches!(self.symptom, Twins | LikelyTwins | Stranger(_) | BusOff | Destroyed | Rejoins),
-            Stranger(_) | OtherFrame { .. } | LacksDrift | OnlyDrift => is_same_node && self.symptom <= LikelyTwins,
+            NeverHeard if cause == Unlisted => true,
+            BusOff | ClusterSilent | Deaf | Unanswered | MissesLeader | Unlisted | Unplugged | Stalls | Pauses => {
+                is_own || stops_all || has_errors
+            }
+            SharedLosses | LosesFrames | BusPauses | ReportedErrors => cause.disturbs_node(),
+            BadLink { .. } => {
+                is_own || has_errors || cause.disturbs_node() && (self.node.is_none() || other.node.is_none())
+            }
+            NobodyFit(_) => stops_all && self.link.is_none(),
+            Unfit(_) => is_own && cause != Restarts || stops_all,
+            SomeUnfit(_) => {
+                cause.disturbs_node() && !matches!(cause, Restarts | Silent | NeverHeard)
+                    || matches!(cause, NobodyFit(_) | Unfit(_))
+            }
             // Those are about the application or the flash, which the bus does not show.
-            Reports(told) if (Cause::STUCK_TIMER..Cause::LAPSES).contains(&told.cause) => false,
-            Reports(told) if told.cause == Cause::NO_PROMISE => matches!(self.symptom, LacksDrift | OnlyDrift),
-            Reports(_) | LosesFrames => self.symptom.takes_node_out() || is_same_node && self.is_about_losses(),
-            _ => is_same_node && self.symptom.takes_node_out() || self.symptom.blocks_bus(),
+            Reports(trouble) if (Cause::STUCK_TIMER..Cause::LAPSES).contains(&trouble.cause) => false,
+            Reports(trouble) if trouble.cause == Cause::NO_PROMISE => matches!(cause, LacksDrift | OnlyDrift),
+            Reports(_) => cause.disturbs_node() || matches!(cause, NobodyFit(_) | SomeUnfit(_) | Unfit(_)),
+            Stands => matches!(cause, NobodyFit(_) | NoLogs),
+            Gap | Waits(_) => true,
+            _ => is_own || stops_all,
         };
-        follows && self.symptom < other.symptom
-    }
-
-    fn is_about_losses(self) -> bool {
-        matches!(self.symptom, Symptom::Reports(told) if told.cause == Cause::LOST_MESSAGES)
+        follows && (cause, self.node) < (other.symptom, other.node)
     }
 }
 
 impl Symptom {
-    /// Returns whether no rule looks for it in the frames of both links together.
-    pub(crate) const fn is_found_only_on_links(self) -> bool {
-        !self.is_silence() && !matches!(self, Self::Deaf | Self::OtherBlock(_) | Self::Reports(_))
+    /// Returns whether it says little by itself, so that a fault which keeps coming back is the
+    /// likelier cause, also between its episodes.
+    pub(crate) const fn is_vague(self) -> bool {
+        use Symptom::*;
+        let is_about_bus = matches!(self, BusErrors | SharedBusOff | BusPauses | SharedLosses | LosesFrames);
+        is_about_bus || matches!(self, Unplugged | Stalls | Pauses) || self.is_hearsay()
     }
 
-    const fn is_silence(self) -> bool {
-        matches!(self, Self::Silent | Self::NeverHeard | Self::ClusterSilent | Self::BusSilent)
+    /// Returns whether it is known from health frames, or is only a consequence.
+    const fn is_hearsay(self) -> bool {
+        use Symptom::*;
+        let is_about_links = matches!(self, SharedBusOff | BusOff | BadLink { .. } | ReportedErrors);
+        is_about_links || matches!(self, SomeUnfit(_) | Unfit(_) | Reports(_) | Gap | Waits(_))
     }
 
-    /// Returns whether a node has told it about one of its links.
-    fn is_told_of_link(self) -> bool {
-        let is_of_link =
-            |cause| (Cause::OWN_IDENTIFIERS..Cause::OTHER_KEY).contains(&cause) || cause == Cause::BUS_ERRORS;
-        matches!(self, Self::BusOff | Self::SharedBusOff)
-            || matches!(self, Self::Reports(told) if is_of_link(told.cause))
+    const fn blocks_bus(self) -> bool {
+        matches!(self, Self::Overflow | Self::Repeats | Self::Babbler(_) | Self::FullBus)
     }
 
-    fn blocks_bus(self) -> bool {
-        self <= Self::FullBus
-    }
-
-    /// Returns whether it can keep its node from taking part.
-    const fn takes_node_out(self) -> bool {
-        !matches!(self, Self::LacksDrift | Self::OnlyDrift | Self::NoRenewal | Self::Reports(_) | Self::LosesFrames)
+    /// Returns whether it can keep frames from or to a node from arriving.
+    const fn disturbs_node(self) -> bool {
+        use Symptom::*;
+        !matches!(self, LacksDrift | OnlyDrift | NoRenewal | NobodyFit(_) | SomeUnfit(_) | Unfit(_) | Reports(_))
     }
 }

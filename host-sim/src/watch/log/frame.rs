@@ -30,8 +30,12 @@ pub(crate) enum Payload {
     /// Data, which a remote frame lacks.
     Classic(CanFrame),
     Fd(CanFrame),
-    /// The adapter reports an error. The identifier tells of which classes.
-    Error,
+    /// The adapter has seen an error on the bus.
+    BusError,
+    /// The adapter has lost frames.
+    Overflow,
+    /// Any other error frame, such as that for a lost arbitration. It says nothing about the bus.
+    Notice,
 }
 
 impl Identifier {
@@ -57,10 +61,15 @@ impl fmt::Display for Identifier {
 }
 
 impl LoggedFrame {
+    /// Returns whether a device has sent it, and not the adapter.
+    pub(crate) const fn is_from_bus(&self) -> bool {
+        matches!(self.payload, Payload::Classic(_) | Payload::Fd(_))
+    }
+
     pub(crate) fn data(&self) -> &[u8] {
         match &self.payload {
             Payload::Classic(frame) | Payload::Fd(frame) => frame.data(),
-            Payload::Error => &[],
+            _ => &[],
         }
     }
 
@@ -73,7 +82,7 @@ impl LoggedFrame {
         match self.payload {
             Payload::Classic(_) => (stuffed(identifier + 23 + data) + 13, 0),
             Payload::Fd(_) => (stuffed(identifier + 6) + 13, stuffed(5 + data) + 30),
-            Payload::Error => (0, 0),
+            _ => (0, 0),
         }
     }
 }

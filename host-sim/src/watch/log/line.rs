@@ -14,6 +14,14 @@ use crate::sim::Micros;
 /// The bit with which Linux marks the identifier of an error frame.
 const ERROR_FLAG: u32 = 1 << 29;
 
+/// The classes of error frames that tell of the bus: a violation of the protocol, a fault of the
+/// transceiver, a missing acknowledgement, and any error on the bus.
+const BUS_CLASSES: u32 = 0x08 | 0x10 | 0x20 | 0x80;
+
+/// The class for problems of the adapter's controller, and the bit in byte 1 for lost frames.
+const CONTROLLER_CLASS: u32 = 0x04;
+const RECEIVE_OVERFLOW: u8 = 0x01;
+
 /// The most bytes in a classic frame, and in one of CAN FD.
 const CLASSIC_BYTES: usize = 8;
 const FD_BYTES: usize = 64;
@@ -50,12 +58,13 @@ impl<'l> LogLine<'l> {
 
 /// Parses what follows the `#`.
 fn compact_frame(id: Identifier, text: &[u8]) -> Option<(Identifier, Payload)> {
-    match text {
-        [b'R' | b'r', ..] => frame(id, Payload::Classic, [].into_iter()),
-        [b'#', _flags, digits @ ..] => frame(id, Payload::Fd, digits.chunks(2)),
+    let (kind, digits): (PayloadKind, &[u8]) = match text {
+        [b'R' | b'r', ..] => (Payload::Classic, &[]),
+        [b'#', _flags, digits @ ..] => (Payload::Fd, digits),
         // A length code above 8 follows an underscore.
-        [digits @ .., b'_', _] | digits => frame(id, Payload::Classic, digits.chunks(2)),
-    }
+        [digits @ .., b'_', _] | digits => (Payload::Classic, digits),
+    };
+    frame(id, kind, digits.len().div_ceil(2), digits.chunks(2))
 }
 
 /// Parses a length in brackets, which has two digits for CAN FD, and the bytes.
@@ -64,23 +73,26 @@ fn spaced_frame<'l>(id: Identifier, words: impl Iterator<Item = &'l [u8]>) -> Op
     let digits = words.next()?.strip_prefix(b"[")?.strip_suffix(b"]")?;
     let kind: PayloadKind = if digits.len() == 1 { Payload::Classic } else { Payload::Fd };
     let len = if words.peek() == Some(&&b"remote"[..]) { 0 } else { number(digits, 10)? as usize };
-    frame(id, kind, words.chain([&b"cut"[..]]).take(len))
+    frame(id, kind, len, words)
 }
 
-fn frame<'l>(
+/// Parses so many bytes, each of which is a pair of digits.
+pub(super) fn frame<'l>(
     id: Identifier,
     kind: PayloadKind,
-    pairs: impl Iterator<Item = &'l [u8]>,
+    len: usize,
+    mut pairs: impl Iterator<Item = &'l [u8]>,
 ) -> Option<(Identifier, Payload)> {
-    if id.number & ERROR_FLAG != 0 {
-        return Some((Identifier { number: id.number & !ERROR_FLAG, ..id }, Payload::Error));
+    let mut bytes = [0; FD_BYTES];
+    for byte in bytes.get_mut(..len)? {
+        *byte = number(pairs.next().filter(|pair| pair.len() == 2)?, 16)? as u8;
     }
-    let (mut bytes, mut len) = ([0; FD_BYTES], 0);
-    for pair in pairs {
-        *bytes.get_mut(len)? = number(pair, 16).filter(|_| pair.len() == 2)? as u8;
-        len += 1;
-    }
-    let payload = kind(CanFrame::new(id.to_id()?, &bytes[..len]));
+    let payload = match id.number {
+        number if number & ERROR_FLAG == 0 => kind(CanFrame::new(id.to_id()?, &bytes[..len])),
+        classes if classes & BUS_CLASSES != 0 => Payload::BusError,
+        classes if classes & CONTROLLER_CLASS != 0 && bytes[1] & RECEIVE_OVERFLOW != 0 => Payload::Overflow,
+        _ => Payload::Notice,
+    };
     (len <= CLASSIC_BYTES || matches!(payload, Payload::Fd(_))).then_some((id, payload))
 }
 
@@ -109,7 +121,7 @@ fn seconds_of_date(text: &[u8]) -> Option<u64> {
     Some(((days * 24 + hour?) * 60 + minute?) * 60 + second?)
 }
 
-fn number(digits: &[u8], radix: u32) -> Option<u64> {
+pub(super) fn number(digits: &[u8], radix: u32) -> Option<u64> {
     /// As microseconds, so many digits of seconds still leave room for sums.
     const MOST_DIGITS: usize = 11;
     let add =

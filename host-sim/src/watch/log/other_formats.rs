@@ -7,7 +7,7 @@ const CONVERTIBLE: [(&[u8], &str); 8] = [
     (b";$FILEVERSION", "trc"),
     (b";#####", "trc"),
     (b"LOGG", "blf"),
-    (b"timestamp,", "csv"),
+    (b"timestamp,arbitration_id,", "csv"),
     (b"MDF ", "mf4"),
     (b"UnFinMF ", "mf4"),
 ];

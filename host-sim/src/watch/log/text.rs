@@ -1,5 +1,7 @@
 //! The lines of a text that arrives in pieces: ASCII, UTF-8 or UTF-16, with any line ends.
 
+use anyhow::Result;
+
 /// Longer lines are no frames, so only their beginning is kept.
 const LONGEST_LINE: usize = 1024;
 
@@ -19,13 +21,13 @@ pub(super) struct LineSplitter {
 
 impl LineSplitter {
     /// Passes on each line that these bytes complete, without its end.
-    pub(super) fn split(&mut self, bytes: &[u8], mut take: impl FnMut(&[u8])) {
+    pub(super) fn split(&mut self, bytes: &[u8], mut take: impl FnMut(&[u8]) -> Result<()>) -> Result<()> {
         // Without its zeros, the UTF-16 of a log is ASCII.
         for &byte in bytes.iter().filter(|byte| **byte != 0) {
             match byte {
                 b'\n' if self.is_after_return => {}
                 b'\n' | b'\r' => {
-                    take(self.rest());
+                    take(self.rest())?;
                     self.line.clear();
                     self.is_in_colour = false;
                 }
@@ -36,6 +38,7 @@ impl LineSplitter {
             }
             self.is_after_return = byte == b'\r';
         }
+        Ok(())
     }
 
     /// Returns the line that has not ended yet.

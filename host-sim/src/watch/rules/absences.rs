@@ -1,5 +1,5 @@
-//! Nodes that send, but neither lead nor answer the leader. What they exchange with the others
-//! tells why.
+//! Nodes that send, but neither lead nor respond to the leader. What they exchange with the
+//! others tells why.
 
 use quoring::transport::can::{Gist, Heard};
 use quoring::{NodeId, NodeSet};
@@ -34,31 +34,34 @@ struct Absence {
     /// Its messages, and those of them that want a reply.
     messages: u64,
     requests: u64,
-    /// The calls that it has got, and the other messages.
-    calls: u64,
+    /// The requests of a leader that it has got, and the other messages.
+    from_leader: u64,
     replies: u64,
 }
 
 impl Absences {
     pub(crate) fn hear(&mut self, heard: &Heard, journal: &Journal) {
         let fresh = Absence { start: journal.now, since: journal.now, ..Absence::default() };
+        if matches!(heard.gist, Gist::Join { .. }) {
+            self.nodes[heard.sender] = None;
+        }
         self.nodes[heard.sender].get_or_insert(fresh).send(heard, journal.now);
         for node in all_nodes().filter(|node| *node != heard.sender) {
             self.nodes[node].iter_mut().for_each(|absence| absence.receive(node, heard));
         }
     }
 
-    /// Notes that a follower has answered the leader, so that both take part.
-    pub(crate) fn end(&mut self, answer: &Heard) {
-        answer.receivers.with(answer.sender).iter().for_each(|node| self.nodes[node] = None);
+    /// Notes that a follower has responded to the leader, so that both take part.
+    pub(crate) fn end(&mut self, response: &Heard) {
+        response.receivers.with(response.sender).iter().for_each(|node| self.nodes[node] = None);
     }
 
-    pub(crate) fn look(&mut self, leadership: &Leadership, settings: &NodeSettings, journal: &mut Journal) {
+    pub(crate) fn check_timeouts(&mut self, leadership: &Leadership, settings: &NodeSettings, journal: &mut Journal) {
         self.judge(journal, |node, absence, journal| absence.verdict(node, leadership, settings, journal));
     }
 
     /// On one link of two, a node may well lack the leader. Only its deafness is its own fault.
-    pub(crate) fn look_for_deaf_nodes(&mut self, journal: &mut Journal) {
+    pub(crate) fn find_deaf_nodes(&mut self, journal: &mut Journal) {
         self.judge(journal, |_, absence, _| absence.deafness());
     }
 
@@ -102,7 +105,7 @@ impl Absence {
             }
             Gist::Hello { .. } => {}
             _ if !heard.receivers.contains(node) => {}
-            Gist::Request { .. } => self.calls += 1,
+            Gist::Request { .. } => self.from_leader += 1,
             _ => self.replies += 1,
         }
     }
@@ -114,9 +117,9 @@ impl Absence {
         settings: &NodeSettings,
         journal: &Journal,
     ) -> Option<Symptom> {
-        // Without a leader that others answer all the time, no node can be expected to.
-        let is_led = leadership.reign.is_some_and(|reign| {
-            reign.since < self.since + journal.timeout && !journal.has_passed(1, reign.last_answer)
+        // Without a leader to which others respond all the time, no node can be expected to.
+        let is_led = leadership.leader.is_some_and(|leader| {
+            leader.since < self.since + journal.timeout && !journal.has_passed(1, leader.last_response)
         });
         settings.barrier(node, leadership.leader()).or(self.deafness()).or(self.isolation().filter(|_| is_led))
     }
@@ -129,11 +132,11 @@ impl Absence {
     /// Returns why a node stays apart from a cluster that works.
     const fn isolation(&self) -> Option<Symptom> {
         match *self {
-            Self { calls: 0, questions: SIGNS.., .. } | Self { calls: 0, requests: SIGNS.., .. } => {
+            Self { from_leader: 0, questions: SIGNS.., .. } | Self { from_leader: 0, requests: SIGNS.., .. } => {
                 Some(Symptom::Unlisted)
             }
-            Self { calls: 1.., messages: 2.., replies: 0, .. } => Some(Symptom::Unanswered),
-            Self { calls: 1.., messages: 2.., replies: 2.., .. } => Some(Symptom::MissesLeader),
+            Self { from_leader: 1.., messages: 2.., replies: 0, .. } => Some(Symptom::Unanswered),
+            Self { from_leader: 1.., messages: 2.., replies: 2.., .. } => Some(Symptom::MissesLeader),
             _ => None,
         }
     }

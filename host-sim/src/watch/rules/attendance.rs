@@ -1,10 +1,10 @@
-//! Which nodes are heard. Silence counts only while others call in vain: a witness, or a follower
+//! Which nodes are heard. Silence counts only while others wait in vain: a witness, or a follower
 //! without a leader, has nothing to say.
 
 use quoring::transport::can::{Gist, Heard};
 use quoring::{NodeId, NodeSet};
 
-use super::leadership::Reign;
+use super::leadership::Leader;
 use super::{LongestPause, NORMAL, PerNode, Series, all_nodes};
 use crate::sim::Micros;
 use crate::watch::finding::Symptom;
@@ -12,8 +12,12 @@ use crate::watch::journal::Journal;
 use crate::watch::log::Identifier;
 use crate::watch::words::span;
 
-/// So many frames for a node must be without effect. The log may lack the response to one or two.
-const CALLS_IN_VAIN: u32 = 3;
+/// So many frames for a node must be without effect. The log may lack the responses to fewer.
+const REQUESTS_IN_VAIN: u32 = 3;
+
+/// A pause is a fault if it is longer than so many half heartbeat intervals. That is about half a
+/// timeout with a lease, and more than the erases that `quoring bound` allows.
+const HALF_INTERVALS_OF_FAULT: u64 = 11;
 
 /// So many hellos in another block show a node, and not another device.
 const HELLOS_ELSEWHERE: u32 = 3;
@@ -31,25 +35,38 @@ pub(crate) struct Presence {
     pub(crate) longest_pause: LongestPause,
     pub(crate) is_silent: bool,
     /// The frames for it since its last one.
-    calls: Series,
+    requests: Series,
     elsewhere: Series,
 }
 
+/// The time since the last frame of a node.
+#[derive(Clone, Copy)]
+pub(crate) struct Pause {
+    pub(super) start: Micros,
+    /// Whether the others have waited for too long.
+    pub(super) is_fault: bool,
+    /// Whether the bus has worked meanwhile, so that it is the pause of this node alone.
+    pub(super) is_own: bool,
+}
+
 impl Attendance {
-    pub(crate) fn hear(&mut self, heard: &Heard, reign: Option<Reign>, journal: &mut Journal) {
+    /// Returns the pause that the frame ends.
+    pub(crate) fn hear(&mut self, heard: &Heard, leader: Option<Leader>, journal: &mut Journal) -> Option<Pause> {
         let is_hello = matches!(heard.gist, Gist::Join { .. } | Gist::Hello { .. });
         if is_hello || heard.details.is_some() {
             self.known.insert(heard.sender);
         }
         if !self.known.contains(heard.sender) {
-            return;
+            return None;
         }
-        self.nodes[heard.sender].speak(heard, reign, journal);
         // Only a hello proves that a node is expected. Other frames may be those of a stranger.
         // A node without peers asks for all ids, its own included, so it expects none of them.
         let names_peers = is_hello && !heard.receivers.contains(heard.sender);
-        let called = if names_peers { heard.receivers } else { heard.receivers.intersection(self.known) };
-        called.iter().for_each(|node| _ = self.nodes[node].calls.add(2 * NORMAL, journal));
+        let asked = if names_peers { heard.receivers } else { heard.receivers.intersection(self.known) };
+        if !matches!(heard.gist, Gist::Response { .. }) {
+            asked.without(heard.sender).iter().for_each(|node| _ = self.nodes[node].requests.add(2 * NORMAL, journal));
+        }
+        self.nodes[heard.sender].speak(heard, leader, journal)
     }
 
     /// Notes a hello in another block of identifiers.
@@ -60,29 +77,30 @@ impl Attendance {
         }
     }
 
-    /// Notes that a leader has fallen silent, which its successor shows before any call in vain.
-    pub(super) fn miss_leader(&mut self, leader: NodeId, journal: &mut Journal) {
-        self.nodes[leader].miss(leader, journal);
+    /// Returns the nodes that were heard or missed.
+    pub(crate) fn members(&self) -> NodeSet {
+        self.known.union(all_nodes().filter(|node| self.nodes[*node].is_silent).collect())
     }
 
     /// Returns whether the others ask for a node that has never been heard.
     pub(super) fn has_empty_place(&self, journal: &Journal) -> bool {
         let is_empty = |node: &Presence| node.is_silent && node.last_frame.is_none();
-        self.nodes.0.iter().any(|node| is_empty(node) && !journal.has_passed(NORMAL, node.calls.last))
+        self.nodes.0.iter().any(|node| is_empty(node) && !journal.has_passed(NORMAL, node.requests.last))
     }
 
-    /// Forgets the calls that no node could answer.
-    pub(crate) fn excuse_all(&mut self) {
-        all_nodes().for_each(|node| self.nodes[node].calls = Series::default());
+    /// Forgets the requests to which no node could respond.
+    pub(crate) fn forget_requests(&mut self) {
+        all_nodes().for_each(|node| self.nodes[node].requests = Series::default());
     }
 
-    pub(crate) fn look(&mut self, journal: &mut Journal) {
+    pub(crate) fn check_timeouts(&mut self, journal: &mut Journal) {
         for node in all_nodes() {
-            let Presence { calls, last_frame, is_silent, .. } = self.nodes[node];
+            let Presence { requests, last_frame, is_silent, .. } = self.nodes[node];
             // Boards get their power at different times.
             let patience = if last_frame.is_some() { 1 } else { NORMAL };
-            let is_missed = calls.count >= CALLS_IN_VAIN && calls.last >= calls.first + patience * journal.timeout;
-            if (is_missed || is_silent) && !journal.has_passed(NORMAL, calls.last) {
+            let since = requests.first + patience * journal.timeout;
+            let is_missed = requests.count >= REQUESTS_IN_VAIN && requests.last >= since;
+            if (is_missed || is_silent) && !journal.has_passed(NORMAL, requests.last) {
                 self.nodes[node].miss(node, journal);
             }
         }
@@ -91,33 +109,45 @@ impl Attendance {
 
 impl Presence {
     /// Returns since when it has not been heard.
-    pub(super) fn silent_since(&self) -> Micros {
-        self.last_frame.unwrap_or(self.calls.first)
+    pub(crate) fn silent_since(&self) -> Micros {
+        self.last_frame.unwrap_or(self.requests.first)
     }
 
-    fn speak(&mut self, heard: &Heard, reign: Option<Reign>, journal: &mut Journal) {
-        if let Some(last) = self.last_frame {
-            // Without a leader, a node has nothing to say.
-            let is_exchange = matches!(heard.gist, Gist::Request { .. } | Gist::Response { .. });
-            if self.is_silent || is_exchange && reign.is_some_and(|reign| reign.since <= last) {
-                self.longest_pause.add(last, journal.now);
-            }
-            if self.is_silent && !matches!(heard.gist, Gist::Join { .. }) {
-                journal.tell(format!("Node {} is heard again, after {}.", heard.sender, span(journal.now - last)));
-            }
-        }
-        self.last_frame = Some(journal.now);
-        self.is_silent = false;
-        self.calls = Series::default();
-    }
-
-    fn miss(&mut self, node: NodeId, journal: &mut Journal) {
+    pub(super) fn miss(&mut self, node: NodeId, journal: &mut Journal) {
         let is_new = !std::mem::replace(&mut self.is_silent, true);
-        let Some(last) = self.last_frame else { return journal.find(Symptom::NeverHeard.of(node), self.calls.first) };
+        let Some(last) = self.last_frame else {
+            return journal.find(Symptom::NeverHeard.of(node), self.requests.first);
+        };
         if is_new {
             journal.tell_of(last, format!("Node {node} falls silent."));
         }
         self.longest_pause.add(last, journal.now);
         journal.find(Symptom::Silent.of(node), last);
+    }
+
+    fn speak(&mut self, heard: &Heard, leader: Option<Leader>, journal: &mut Journal) -> Option<Pause> {
+        let (now, interval) = (journal.now, journal.interval());
+        let was_silent = std::mem::take(&mut self.is_silent);
+        let requests = std::mem::take(&mut self.requests);
+        let last = self.last_frame.replace(now)?;
+        // A leader must send all the time, and any other node only while it gets requests.
+        let has_led = leader.is_some_and(|leader| leader.id == heard.sender && leader.was_followed_at(last, journal));
+        let awaited = match requests.count {
+            _ if was_silent || has_led => last..now,
+            0 => now..now,
+            _ if leader.is_none_or(|leader| leader.since > requests.first) => now..now,
+            _ => last.max(requests.first.saturating_sub(interval))..now.min(requests.last + interval),
+        };
+        self.longest_pause.add(awaited.start, awaited.end);
+        if was_silent && !matches!(heard.gist, Gist::Join { .. }) {
+            journal.tell(format!("Node {} is heard again, after {}.", heard.sender, span(now - last)));
+        }
+        let is_long = |start: Micros| 2 * awaited.end.saturating_sub(start) > HALF_INTERVALS_OF_FAULT * interval;
+        let is_sure = has_led || requests.count > REQUESTS_IN_VAIN;
+        Some(Pause {
+            start: last,
+            is_fault: was_silent || is_sure && is_long(awaited.start),
+            is_own: journal.has_passed(2 * NORMAL, last) || is_long(awaited.start.max(journal.bus_works_since)),
+        })
     }
 }

@@ -1,79 +1,128 @@
-//! The error frames of the adapter. They name no sender, but a controller repeats a destroyed frame
-//! at once, so the next frame is likely that of the culprit.
+//! The errors that the adapter sees on the bus. They name no sender, but a controller repeats a
+//! destroyed frame at once, so the next frame is likely that one. After one error, another node may
+//! come first, but hardly after two.
+//!
+//! A bad transmitter destroys its own frames, and a bad receiver those of all other nodes.
 
 use quoring::NodeId;
-use quoring::transport::can::Heard;
 
 use super::{Attendance, NORMAL, PerNode, Series, all_nodes};
-use crate::sim::Micros;
-use crate::watch::finding::Symptom;
+use crate::watch::finding::{Finding, Symptom};
 use crate::watch::journal::Journal;
 
 /// So many errors are more than an accident. As many make a controller error passive.
 const ERRORS: u32 = 16;
 
 /// After how many timeouts without an error they are forgotten.
-const MEMORY: u64 = 10;
+const MEMORY: u64 = 60;
 
-/// A node is blamed if errors precede so many times more of its frames than of the others'.
-const CONTRAST: u64 = 8;
+/// The frames that a node must have sent before it is compared with others.
+const SAMPLE: f64 = 24.0;
+
+/// Shares differ clearly by the first factor, and are alike within the second.
+const CONTRAST: f64 = 2.5;
+const CLOSE: f64 = 1.7;
+
+/// Sparks hit the node that sends most, but less than this share of its frames.
+const SHARE_OF_SPARKS: f64 = 0.08;
+
+/// A bad receiver becomes error passive, so it cannot destroy more than this share of the frames.
+const SHARE_OF_RECEIVER: f64 = 0.4;
 
 #[derive(Default)]
 pub(crate) struct BusErrors {
     pub(crate) total: u64,
     errors: Series,
-    /// Whether there was an error since the last frame of the cluster.
-    is_pending: bool,
-    /// The frames of each node since these errors began.
+    /// The errors since the last frame.
+    in_a_row: u32,
+    /// The frames of each node that have come within a timeout of these errors.
     nodes: PerNode<Attempts>,
+    verdict: Option<Finding>,
 }
 
 #[derive(Clone, Copy, Default)]
 struct Attempts {
-    frames: u64,
-    after_error: u64,
+    frames: f64,
+    after_error: f64,
+    after_two_errors: f64,
 }
 
 impl BusErrors {
-    pub(crate) fn add(&mut self, journal: &mut Journal) {
+    pub(crate) fn add(&mut self, journal: &Journal) {
         self.total += 1;
-        self.is_pending = true;
+        self.in_a_row = self.in_a_row.saturating_add(1);
         if self.errors.add(MEMORY, journal) == 1 {
             self.nodes = PerNode::default();
+            self.verdict = None;
         }
     }
 
-    pub(crate) fn hear(&mut self, heard: &Heard) {
-        let attempts = &mut self.nodes[heard.sender];
-        attempts.frames += 1;
-        attempts.after_error += u64::from(std::mem::take(&mut self.is_pending));
+    /// Takes the frame of a node, or of another device.
+    pub(crate) fn hear(&mut self, sender: Option<NodeId>, journal: &Journal) {
+        let errors = std::mem::take(&mut self.in_a_row);
+        if let Some(node) = sender.filter(|_| !journal.has_passed(1, self.errors.last)) {
+            let attempts = &mut self.nodes[node];
+            attempts.frames += 1.0;
+            attempts.after_error += f64::from(errors > 0);
+            attempts.after_two_errors += f64::from(errors > 1);
+        }
     }
 
-    pub(crate) fn look(&self, attendance: &Attendance, journal: &mut Journal) {
+    pub(crate) fn check_timeouts(&mut self, attendance: &Attendance, journal: &mut Journal) {
         let Series { count, first, last } = self.errors;
         if count < ERRORS || journal.has_passed(1, last) {
             return;
         }
+        // A node that gets no frame through any more has fallen silent when the errors began.
         let has_vanished = |node: &NodeId| {
             let presence = &attendance.nodes[*node];
-            presence.is_silent && is_near(presence.silent_since(), first, journal)
+            presence.is_silent && presence.silent_since().abs_diff(first) < journal.timeout
         };
-        // A node that no longer gets a frame through is missed only after a while.
-        let stands_out = |node: &NodeId| journal.has_passed(NORMAL, first) && self.stands_out(*node);
-        let culprit = all_nodes().find(has_vanished).or_else(|| all_nodes().find(stands_out));
-        journal.find(culprit.map_or(Symptom::BusErrors.of_bus(), |node| Symptom::Destroyed.of(node)), first);
+        let vanished = all_nodes().find(has_vanished).filter(|_| journal.has_passed(NORMAL, first) && self.is_dense());
+        let verdict = vanished.map(|node| Symptom::BadSender.of(node)).or_else(|| self.culprit());
+        if let Some(earlier) = std::mem::replace(&mut self.verdict, verdict).filter(|earlier| Some(*earlier) != verdict)
+        {
+            journal.withdraw(earlier);
+        }
+        match verdict {
+            Some(finding) => journal.find(finding, first),
+            None => journal.find(Symptom::BusErrors.of_bus(), last.saturating_sub(2 * journal.timeout).max(first)),
+        }
     }
 
-    fn stands_out(&self, node: NodeId) -> bool {
-        let own = self.nodes[node];
-        let of_others = |count: fn(&Attempts) -> u64| self.nodes.0.iter().map(count).sum::<u64>() - count(&own);
-        let (frames, after_error) = (of_others(|it| it.frames), of_others(|it| it.after_error));
-        let share = |part: u64, whole: u64| part as f64 / whole.max(1) as f64;
-        own.after_error.min(frames) >= u64::from(ERRORS / 2)
-            && share(own.after_error, own.frames) > CONTRAST as f64 * share(after_error + 1, frames)
+    /// Returns whether there are more errors than frames.
+    fn is_dense(&self) -> bool {
+        f64::from(self.errors.count) > self.nodes.0.iter().map(|node| node.frames).sum()
+    }
+
+    fn culprit(&self) -> Option<Finding> {
+        let mut nodes = Vec::from_iter(all_nodes().map(|id| (id, self.nodes[id])).filter(|(_, it)| it.frames > 0.0));
+        nodes.sort_by(|(_, one), (_, other)| one.share().total_cmp(&other.share()));
+        let (&(most_hit, most), others @ [(least_hit, least), ..]) = nodes.split_last()? else { return None };
+        let has_samples =
+            nodes.iter().all(|(_, it)| it.frames >= SAMPLE) && most.after_two_errors >= f64::from(ERRORS / 2);
+        if !has_samples || most.share() < SHARE_OF_SPARKS {
+            return None;
+        }
+        let is_close = most.share() < CLOSE * others.last()?.1.share();
+        // Any errors hit the first frame after a pause most, which is the leader's.
+        let may_lead = others.iter().all(|(_, other)| other.frames < most.frames);
+        let stands_out = others.iter().all(|(_, other)| most.sure_share() > CONTRAST * other.sure_share());
+        let spares_one = |node: &Attempts| node.share() > CONTRAST * least.share();
+        if stands_out && !(may_lead && is_close) || most.share() > CLOSE * SHARE_OF_RECEIVER && spares_one(&most) {
+            return Some(Symptom::BadSender.of(most_hit));
+        }
+        let is_receiver = is_close && most.share() < SHARE_OF_RECEIVER && spares_one(&others.get(1)?.1);
+        is_receiver.then(|| Symptom::BadReceiver.of(*least_hit))
     }
 }
 
-const fn is_near(one: Micros, other: Micros, journal: &Journal) -> bool {
-    one.abs_diff(other) < NORMAL * journal.timeout
+impl Attempts {
+    fn share(&self) -> f64 {
+        self.after_error / self.frames
+    }
+
+    fn sure_share(&self) -> f64 {
+        self.after_two_errors / self.frames
+    }
 }

@@ -1,99 +1,111 @@
-//! What the nodes say about themselves in their health frames.
+//! The troubles that the nodes name in their health frames. Most of them follow from a fault of
+//! another node or of the bus, so each is given to the one that can have caused it.
 
-use quoring::{Cause, Health, NodeId, Trouble};
+use quoring::{Cause, Health, NodeId, NodeSet, Role, Trouble};
 
-use super::{NORMAL, PerNode, Series, all_nodes};
-use crate::watch::finding::{Symptom, Told};
+use super::{Fitness, NORMAL, PerNode, Series, all_nodes};
+use crate::sim::Micros;
+use crate::watch::finding::{Finding, ReportedTrouble, Symptom};
 use crate::watch::journal::Journal;
-use crate::watch::log::{InterfaceName, LoggedFrame};
+use crate::watch::log::InterfaceName;
 
 /// So many counts that go back cannot be restarts whose hellos the log lacks.
 const SETBACKS: u32 = 3;
 
 /// Nodes that go bus-off within so many timeouts have one cause.
-const TOGETHER: u64 = 10;
+const TOGETHER: u64 = 30;
 
 #[derive(Default)]
 pub(crate) struct HealthReports {
-    /// The identifier of node 0.
-    pub(crate) first_id: Option<u32>,
     /// The first and the second link, if the log has both.
     pub(crate) links: Option<[InterfaceName; 2]>,
-    /// The last frame of each node.
-    pub(crate) nodes: PerNode<Option<Health>>,
-    /// How often each node had joined the bus at that frame.
-    joins: PerNode<u64>,
+    pub(crate) fitness: Fitness,
+    /// How often a node has said that it has lost the output.
+    pub(crate) lapses: u64,
     setbacks: PerNode<Series>,
     bus_offs: PerNode<Series>,
 }
 
 impl HealthReports {
-    pub(crate) fn new(first_id: Option<u32>) -> Self {
-        Self { first_id, ..Self::default() }
-    }
-
-    /// Returns the content of a frame, if it is a health frame.
-    pub(crate) fn decode(&self, frame: &LoggedFrame) -> Option<Health> {
-        let node = frame.id.number.checked_sub(self.first_id?)?;
-        Health::decode(frame.data()).filter(|health| u32::from(health.id.get()) == node)
-    }
-
-    /// Takes the frame of a node that has joined the bus so often.
-    pub(crate) fn hear(&mut self, health: &Health, joins: u64, journal: &mut Journal) {
-        self.look_for_twin(health, joins, journal);
-        let before = self.nodes[health.id].replace(*health);
-        // On a busy cluster, each look may find some follower an entry behind.
-        if health.lasts && health.present.cause != Cause::CATCHING_UP {
-            self.report(health.id, health.present, journal);
+    /// Takes the frame of a node, and its joins.
+    pub(crate) fn hear(&mut self, health: &Health, joins: Series, journal: &mut Journal) {
+        let Health { id, present, last, count, .. } = *health;
+        let before = self.fitness.nodes[id].health;
+        self.fitness.hear_health(health, joins, journal);
+        let Some((before, since)) = before else { return tell_memory(health, journal) };
+        // The count of a trouble goes back only at a restart, or if two boards take turns.
+        let is_setback = before.last.cause == last.cause && before.count > count && joins.last < since;
+        if is_setback && self.setbacks[id].add(2 * NORMAL, journal) >= SETBACKS {
+            journal.find(Symptom::Twins.of(id), self.setbacks[id].first);
         }
-        let Health { id, last, count, .. } = *health;
-        match before {
-            // It may be months old, so it is no finding.
-            None if !last.is_none() && last.cause != health.present.cause => {
-                journal.tell(format!("Node {id} remembers cause {} (count {count}): it {last}.", last.cause.0));
+        // The cause 27 stays long after the last error.
+        if health.lasts && (present.cause != Cause::BUS_ERRORS || before.present != present) {
+            self.report(health, present, since, journal);
+        }
+        let is_news = (before.last.cause, before.count) != (last.cause, count);
+        if is_news && last.cause == Cause::LOST_LEASE {
+            self.lapses += 1;
+            journal.tell(format!("Node {id} says that it has lost the output."));
+            journal.find(Symptom::Gap.of_bus(), since);
+        } else if is_news && last.cause < Cause::NO_LEADER {
+            self.report(health, last, since, journal);
+        }
+    }
+
+    pub(crate) fn has_frames(&self) -> bool {
+        all_nodes().any(|node| self.fitness.nodes[node].health.is_some())
+    }
+
+    fn report(&mut self, health: &Health, Trouble { cause, nodes }: Trouble, since: Micros, journal: &mut Journal) {
+        let trouble = ReportedTrouble { cause, nodes: nodes.bits() & u32::from(u8::MAX) };
+        let finding = match cause {
+            // Other frames show these better. On a busy cluster, some follower is always behind.
+            Cause::NONE | Cause::LOST_MESSAGES | Cause::UNFIT | Cause::CATCHING_UP => return,
+            Cause::DUPLICATE_ID => Symptom::Twins.of(health.id),
+            Cause::BUS_OFF | Cause::WAS_BUS_OFF if self.is_own_bus_off(health, journal) => {
+                Symptom::BusOff.of(health.id)
             }
-            Some(before) if (before.last.cause, before.count) != (last.cause, count) => self.report(id, last, journal),
-            _ => {}
-        }
-    }
-
-    /// The count of a trouble goes back only at a restart, or if two boards take turns.
-    fn look_for_twin(&mut self, health: &Health, joins: u64, journal: &mut Journal) {
-        let has_joined = std::mem::replace(&mut self.joins[health.id], joins) != joins;
-        let is_ahead = |before: Health| before.last.cause == health.last.cause && before.count > health.count;
-        let setbacks = &mut self.setbacks[health.id];
-        if !has_joined && self.nodes[health.id].is_some_and(is_ahead) && setbacks.add(2 * NORMAL, journal) >= SETBACKS {
-            journal.find(Symptom::Twins.of(health.id), setbacks.first);
-        }
-    }
-
-    fn report(&mut self, node: NodeId, Trouble { cause, nodes }: Trouble, journal: &mut Journal) {
-        let told = Told { cause, nodes: nodes.bits() & u32::from(u8::MAX) };
-        let symptom = match cause {
-            // The story has them, and knows whether they were planned.
-            Cause::NONE | Cause::LOST_LEASE | Cause::ELECTIONS => return,
-            Cause::DUPLICATE_ID => Symptom::Twins,
-            Cause::BUS_OFF | Cause::WAS_BUS_OFF => {
-                self.look_for_shared_bus_off(node, journal);
-                Symptom::BusOff
-            }
+            Cause::BUS_OFF | Cause::WAS_BUS_OFF => Symptom::SharedBusOff.of_bus(),
+            Cause::BUS_ERRORS => Symptom::ReportedErrors.of_bus(),
+            Cause::FIRST_LINK | Cause::SECOND_LINK => return self.report_link(cause, since, journal),
             // The bus shows better whether the missing node has another key, or is silent.
-            Cause::OTHER_KEY => Symptom::Waits(told),
-            _ if cause <= Cause::STOPPED => Symptom::Halts(told),
-            _ if cause < Cause::NO_LEADER => Symptom::Reports(told),
-            _ => Symptom::Waits(told),
+            Cause::OTHER_KEY => Symptom::Waits(trouble).of(health.id),
+            _ if cause <= Cause::STOPPED => Symptom::Halts(trouble).of(health.id),
+            _ if cause < Cause::NO_LEADER => Symptom::Reports(trouble).of(health.id),
+            _ => Symptom::Waits(trouble).of(health.id),
         };
-        let link = told.link().zip(self.links).map(|(place, links)| links[place]);
-        journal.on(link, |journal| journal.find(symptom.of(node), journal.now));
+        journal.find(finding, since);
     }
 
-    /// A bad transmitter takes only its own node off the bus.
-    fn look_for_shared_bus_off(&mut self, node: NodeId, journal: &mut Journal) {
-        self.bus_offs[node].add(TOGETHER, journal);
-        let others = all_nodes().filter(|other| *other != node).map(|other| self.bus_offs[other]);
-        let recent = others.filter(|series| series.count > 0 && !journal.has_passed(TOGETHER, series.last));
-        if let Some(first) = recent.map(|series| series.first).min() {
-            journal.find(Symptom::SharedBusOff.of_bus(), first);
-        }
+    /// A bad transmitter takes only its own node off the bus. But any errors hit the leader first.
+    fn is_own_bus_off(&mut self, health: &Health, journal: &Journal) -> bool {
+        self.bus_offs[health.id].add(TOGETHER, journal);
+        let is_recent =
+            |node: &NodeId| self.bus_offs[*node].count > 0 && !journal.has_passed(TOGETHER, self.bus_offs[*node].last);
+        health.role != Role::Leader && all_nodes().filter(is_recent).count() == 1
+    }
+
+    /// Both ends report the trouble of a link. If only one of several followers has it, it is there.
+    fn report_link(&self, cause: Cause, since: Micros, journal: &mut Journal) {
+        let reports = Vec::from_iter(self.fitness.nodes.0.iter().filter_map(|board| board.health(journal)));
+        let ends = |health: &Health| {
+            if health.role == Role::Leader { health.present.nodes } else { NodeSet::EMPTY.with(health.id) }
+        };
+        let troubled = reports.iter().filter(|(health, _)| health.present.cause == cause);
+        let followers = troubled.fold(NodeSet::EMPTY, |all, (health, _)| all.union(ends(health)));
+        let is_second = cause == Cause::SECOND_LINK;
+        let node = followers.iter().next().filter(|_| followers.len() == 1 && reports.len() > 2);
+        let finding = Finding { node, ..Symptom::BadLink { is_second }.of_bus() };
+        journal.on(self.links.map(|links| links[usize::from(is_second)]), |journal| journal.find(finding, since));
+    }
+}
+
+/// Tells the fault that a node remembers from before the log. It may be months old, so it is no
+/// finding. What a node has waited for after its start is no fault.
+fn tell_memory(&Health { id, present, last, count, .. }: &Health, journal: &mut Journal) {
+    let is_fault = matches!(last.cause, Cause::MISSING_MEMBERS | Cause::LOST_LEASE)
+        || !last.is_none() && last.cause < Cause::NO_LEADER && last.cause != Cause::UNFIT;
+    if is_fault && last.cause != present.cause {
+        journal.tell(format!("Before the log, node {id} had cause {} (count {count}): it {last}.", last.cause.0));
     }
 }

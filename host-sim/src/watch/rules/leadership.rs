@@ -1,184 +1,227 @@
-//! Who leads. A node leads once another one answers its call.
+//! Who leads. A node leads once another one responds to its request.
+//!
+//! A leader that relies on a witness sends no requests, but checks the witness. Such a check counts
+//! as a request.
 
 use quoring::transport::can::{Gist, Heard};
 use quoring::{NodeId, NodeSet, Term};
 
-use super::renewals::Renewals;
 use super::{Attendance, NORMAL, PerNode, Series};
 use crate::sim::Micros;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
-use crate::watch::words::{capitalized, nodes, span};
+use crate::watch::words::{capitalized, nodes};
 
 #[derive(Default)]
 pub(crate) struct Leadership {
-    pub(crate) reign: Option<Reign>,
+    pub(crate) leader: Option<Leader>,
     /// Whether each message comes on two links, of which one may be behind.
     pub(crate) hears_copies: bool,
-    /// When each node has last called each other one.
-    calls: PerNode<PerNode<Option<Micros>>>,
-    /// The nodes whose last call was a chunk of a snapshot.
+    /// When each node has last sent a request to each other one, and any other message.
+    requests: PerNode<PerNode<Option<Micros>>>,
+    other_messages: PerNode<PerNode<Option<Micros>>>,
+    /// The nodes whose last request was a chunk of a snapshot.
     has_chunk: PerNode<bool>,
+    /// The nodes that have sent what no witness sends.
+    pub(crate) with_log: NodeSet,
+    witness: Option<NodeId>,
     /// The term of each node's last message, unless an election may have changed it.
     terms: PerNode<Option<Term>>,
-    /// The attempts to get a leader since the last answer.
-    attempts: Series,
-    has_blank_nodes: bool,
+    /// When each node has last taken part in an election, and has last responded to the leader.
+    elections: PerNode<Micros>,
+    pub(super) responses: PerNode<Option<Micros>>,
     handover_at: Option<Micros>,
-    pub(crate) lease: Renewals,
+    /// The requests of nodes without a log, since the last response to a leader.
+    recoveries: Series,
 }
 
 #[derive(Clone, Copy)]
-pub(crate) struct Reign {
-    pub(crate) leader: NodeId,
+pub(crate) struct Leader {
+    pub(crate) id: NodeId,
     pub(crate) term: Option<Term>,
     pub(super) since: Micros,
-    pub(super) last_answer: Micros,
-    followers: NodeSet,
+    pub(super) last_response: Micros,
+    pub(super) followers: NodeSet,
+    /// Whether the leader before it has handed over.
+    pub(super) is_successor: bool,
+    /// From when on it may drive, if a witness has elected it.
+    pub(super) drives_from: Option<Micros>,
     is_told: bool,
 }
 
+impl Leader {
+    /// Returns whether it had followers with a log at that time, which needed its heartbeats.
+    pub(super) fn was_followed_at(&self, time: Micros, journal: &Journal) -> bool {
+        self.since <= time && time < self.last_response + journal.interval() * 2
+    }
+}
+
 impl Leadership {
-    /// Decides whether a message that could not be rebuilt is a call or an answer.
-    pub(crate) fn resolve(&self, heard: Heard) -> Heard {
+    /// Decides what a message is that could not be rebuilt.
+    pub(crate) fn resolve(&self, heard: Heard, journal: &Journal) -> Heard {
         let Some(receiver) = heard.receivers.iter().next() else { return heard };
         let is_round = match heard.gist {
             Gist::RequestOrResponse { is_round } => is_round,
-            Gist::Other if heard.details.is_none() && self.has_chunk[heard.sender] => false,
+            Gist::Other if heard.details.is_some() => return heard,
+            Gist::Other if self.has_chunk[heard.sender] => false,
+            Gist::Other if self.is_witness_of(heard.sender, receiver, journal) => {
+                return Heard { gist: Gist::Witness { has_voted: true }, ..heard };
+            }
             _ => return heard,
         };
         let round = is_round.then_some(0);
-        let is_answer = self.leader() != Some(heard.sender)
-            && self.calls[receiver][heard.sender] > self.calls[heard.sender][receiver];
+        let is_response = self.leader() != Some(heard.sender)
+            && self.requests[receiver][heard.sender] > self.requests[heard.sender][receiver];
         let gist =
-            if is_answer { Gist::Response { round, matched: None } } else { Gist::Request { round, commit: None } };
+            if is_response { Gist::Response { round, matched: None } } else { Gist::Request { round, commit: None } };
         Heard { gist, ..heard }
     }
 
-    /// Returns whether the frame answers the leader.
-    pub(crate) fn hear(&mut self, heard: &Heard, attendance: &mut Attendance, journal: &mut Journal) -> bool {
+    /// Returns the leader, if the frame is a response to it.
+    pub(crate) fn hear(&mut self, heard: &Heard, attendance: &mut Attendance, journal: &mut Journal) -> Option<Leader> {
+        let (sender, now) = (heard.sender, journal.now);
         if heard.details.is_some() || matches!(heard.gist, Gist::Election | Gist::Handover) {
-            self.terms[heard.sender] = heard.details.map(|details| details.term);
+            self.terms[sender] = heard.details.map(|details| details.term);
         }
+        if matches!(heard.gist, Gist::Request { .. } | Gist::Response { .. } | Gist::Recovery) {
+            self.with_log.insert(sender);
+        }
+        let receiver = heard.receivers.iter().next()?;
         match heard.gist {
-            Gist::Request { .. } => self.hear_call(heard, journal),
-            Gist::Response { .. } => return self.hear_answer(heard, attendance, journal).is_some(),
-            Gist::Handover => self.handover_at = Some(journal.now),
-            Gist::Recovery => self.has_blank_nodes = true,
+            Gist::Request { .. } => {
+                for node in heard.receivers.iter() {
+                    self.requests[sender][node] = Some(now);
+                    self.has_chunk[node] = heard.details.map_or(self.has_chunk[node], |details| details.is_chunk);
+                }
+            }
+            Gist::Response { matched, .. } => {
+                self.has_chunk[sender] &= matched.is_none();
+                return self.hear_response(heard, receiver, self.requests[receiver][sender]?, attendance, journal);
+            }
+            Gist::Witness { has_voted } if has_voted || self.leader() == Some(receiver) => {
+                self.witness = Some(sender);
+                return self.hear_response(
+                    heard,
+                    receiver,
+                    self.other_messages[receiver][sender]?,
+                    attendance,
+                    journal,
+                );
+            }
+            Gist::Other => self.other_messages[sender][receiver] = Some(now),
+            Gist::Election => self.elections[sender] = now,
+            Gist::Recovery
+                if self.recoveries.add(2 * NORMAL, journal) > 1
+                    && journal.has_passed(2 * NORMAL, self.recoveries.first) =>
+            {
+                journal.find(Symptom::NoLogs.of_bus(), self.recoveries.first);
+            }
+            Gist::Handover => self.handover_at = Some(now),
             _ => {}
         }
-        // A node asks only for the hello of a peer that has not responded.
-        let goes_on = self.attempts.count > 0 && matches!(heard.gist, Gist::Hello { .. });
-        if goes_on || matches!(heard.gist, Gist::Election | Gist::Handover | Gist::Recovery) {
-            self.attempts.add(2 * NORMAL, journal);
-        }
-        false
+        None
     }
 
-    /// Forgets the attempts before a pause of the whole cluster.
-    pub(crate) fn excuse(&mut self) {
-        self.attempts = Series::default();
-    }
-
-    pub(crate) fn look(&mut self, journal: &mut Journal) {
-        if self.reign.is_some_and(|reign| journal.now >= reign.since + journal.timeout / 4) {
-            self.tell_reign(journal);
-        }
-        self.lease.look(self.reign.filter(|reign| !journal.has_passed(1, reign.last_answer)), journal);
-        let Series { count, first, last } = self.attempts;
-        if count > 0 && last >= first + 2 * NORMAL * journal.timeout && !journal.has_passed(1, last) {
-            journal.find(if self.has_blank_nodes { Symptom::NoLogs } else { Symptom::NoWinner }.of_bus(), first);
+    pub(crate) fn check_timeouts(&mut self, journal: &mut Journal) {
+        if self.leader.is_some_and(|leader| journal.now >= leader.since + journal.timeout / 4) {
+            self.tell_leader(journal);
         }
     }
 
     pub(crate) fn leader(&self) -> Option<NodeId> {
-        self.reign.map(|reign| reign.leader)
+        self.leader.map(|leader| leader.id)
     }
 
-    fn hear_call(&mut self, heard: &Heard, journal: &mut Journal) {
-        for node in heard.receivers.iter() {
-            self.calls[heard.sender][node] = Some(journal.now);
-            self.has_chunk[node] = heard.details.map_or(self.has_chunk[node], |details| details.is_chunk);
-        }
-        // A node of another cluster may have other settings.
-        if self.leader().is_none_or(|leader| leader == heard.sender) {
-            self.lease.hear_call(heard, journal);
-        }
+    /// Returns the followers that have responded to the leader lately.
+    pub(crate) fn followers(&self, journal: &Journal) -> NodeSet {
+        let has_responded = |node: &NodeId| self.responses[*node].is_some_and(|time| !journal.has_passed(2, time));
+        self.leader.iter().flat_map(|leader| leader.followers.iter()).filter(has_responded).collect()
     }
 
-    fn hear_answer(&mut self, heard: &Heard, attendance: &mut Attendance, journal: &mut Journal) -> Option<()> {
-        let leader = heard.receivers.iter().next()?;
-        self.has_chunk[heard.sender] &= !matches!(heard.gist, Gist::Response { matched: Some(_), .. });
-        let called_at = self.calls[leader][heard.sender].filter(|time| !journal.has_passed(1, *time))?;
-        match self.reign {
-            Some(reign) if reign.leader == leader && !self.is_reelected(&reign, journal) => {}
-            // A late answer to the last leader does not bring it back.
-            Some(reign) if called_at < reign.since => return None,
-            // Neither does a late copy of its call.
-            Some(reign) if self.hears_copies && called_at < reign.since + journal.timeout / 2 => return None,
-            _ => self.begin_reign(leader, attendance, journal),
+    /// Tells of a new leader, when its followers have had time to respond.
+    pub(crate) fn tell_leader(&mut self, journal: &mut Journal) {
+        let Some(leader) = self.leader.as_mut().filter(|leader| !leader.is_told) else { return };
+        leader.is_told = true;
+        let term = leader.term.map(|term| format!(" term {}", term.0)).unwrap_or_default();
+        let verb = if leader.followers.len() == 1 { "responds" } else { "respond" };
+        let followers = capitalized(&nodes(leader.followers));
+        journal.tell_of(leader.since, format!("Node {} leads{term}. {followers} {verb}.", leader.id));
+    }
+
+    /// Returns whether a node without a log has just got a message from this peer.
+    fn is_witness_of(&self, node: NodeId, peer: NodeId, journal: &Journal) -> bool {
+        let is_prompt = |time: Micros| journal.now < time + journal.interval();
+        !self.with_log.contains(node) && self.other_messages[peer][node].is_some_and(is_prompt)
+    }
+
+    fn hear_response(
+        &mut self,
+        heard: &Heard,
+        id: NodeId,
+        asked_at: Micros,
+        attendance: &mut Attendance,
+        journal: &mut Journal,
+    ) -> Option<Leader> {
+        match self.leader {
+            _ if journal.has_passed(1, asked_at) => return None,
+            Some(leader) if leader.id == id && !self.is_reelected(&leader, journal) => {}
+            // A late response to the last leader does not bring it back.
+            Some(leader) if asked_at < leader.since => return None,
+            // Neither does a late copy of its request.
+            Some(leader) if self.hears_copies && asked_at < leader.since + journal.timeout / 2 => return None,
+            _ => self.begin_term(id, heard, attendance, journal),
         }
-        attendance.known = attendance.known.with(leader).with(heard.sender);
-        (self.attempts, self.has_blank_nodes) = (Series::default(), false);
-        let reign = self.reign.as_mut()?;
-        reign.last_answer = journal.now;
-        reign.term = heard.details.map(|details| details.term).or(reign.term);
-        if reign.is_told && !reign.followers.contains(heard.sender) {
-            journal.tell(format!("Node {} answers the leader.", heard.sender));
+        attendance.known = attendance.known.with(id).with(heard.sender);
+        self.responses[heard.sender] = Some(journal.now);
+        self.recoveries = Series::default();
+        let leader = self.leader.as_mut()?;
+        if matches!(heard.gist, Gist::Response { .. }) {
+            leader.last_response = journal.now;
+            leader.term = heard.details.map(|details| details.term).or(leader.term);
         }
-        reign.followers.insert(heard.sender);
-        if matches!(heard.gist, Gist::Response { round: Some(_), .. }) {
-            let members = reign.followers.with(leader);
-            self.hear_confirmation(heard.sender, leader, members, journal);
+        if leader.is_told && !leader.followers.contains(heard.sender) {
+            journal.tell(format!("Node {} responds to the leader.", heard.sender));
         }
-        Some(())
+        leader.followers.insert(heard.sender);
+        Some(*leader)
+    }
+
+    /// Returns when the leader has last got any response, also one of a witness.
+    fn last_contact(&self) -> Micros {
+        self.responses.0.iter().flatten().copied().max().unwrap_or(0)
     }
 
     /// Returns whether the leader has lost its followers, and has won them again.
-    const fn is_reelected(&self, reign: &Reign, journal: &Journal) -> bool {
-        self.attempts.count > 0 && journal.has_passed(1, reign.last_answer)
+    fn is_reelected(&self, leader: &Leader, journal: &Journal) -> bool {
+        self.elections[leader.id] > self.last_contact() && journal.has_passed(1, self.last_contact())
     }
 
-    fn begin_reign(&mut self, leader: NodeId, attendance: &mut Attendance, journal: &mut Journal) {
-        self.tell_reign(journal);
-        if let Some(last) = self.reign {
-            self.end_reign(&last, leader, attendance, journal);
-        }
-        let (since, term) = (journal.now, self.terms[leader]);
-        self.reign = Some(Reign { leader, term, since, last_answer: since, followers: NodeSet::EMPTY, is_told: false });
-        self.lease.change_leader();
-    }
-
-    /// Tells why a leader has a successor.
-    fn end_reign(&mut self, last: &Reign, successor: NodeId, attendance: &mut Attendance, journal: &mut Journal) {
+    fn begin_term(&mut self, id: NodeId, response: &Heard, attendance: &mut Attendance, journal: &mut Journal) {
+        self.tell_leader(journal);
+        let (now, last_contact) = (journal.now, self.last_contact());
         let is_announced = self.handover_at.take().is_some_and(|time| !journal.has_passed(1, time));
-        let silent_since = attendance.nodes[last.leader].silent_since();
-        let was_gone = silent_since < self.attempts.first.min(last.last_answer + journal.timeout / 8);
         // With tags, the log does not show a handover. But an election follows only on a pause.
-        let is_prompt = journal.now < last.last_answer + journal.timeout / 2;
-        if is_announced || is_prompt && !was_gone {
-            journal.tell(format!("Node {} hands over to node {successor}.", last.leader));
-        } else if was_gone {
-            attendance.miss_leader(last.leader, journal);
-        } else {
-            journal.find(Symptom::Elections.of_bus(), last.last_answer);
+        let is_successor = self.leader.is_some() && (is_announced || now < last_contact + journal.timeout / 2);
+        match self.leader().filter(|last| *last != id) {
+            Some(last) if is_successor => journal.tell(format!("Node {last} hands over to node {id}.")),
+            Some(last) if attendance.nodes[last].silent_since() < last_contact + journal.timeout / 8 => {
+                attendance.nodes[last].miss(last, journal);
+            }
+            _ => {}
         }
-    }
-
-    fn hear_confirmation(&mut self, follower: NodeId, leader: NodeId, members: NodeSet, journal: &mut Journal) {
-        if let Some(gap) = self.lease.confirm(follower, leader, members, journal) {
-            self.tell_reign(journal);
-            journal.tell(format!("The lease was not renewed for {}.", span(gap)));
-        }
-    }
-
-    /// Tells of a new leader, when its followers have had time to answer.
-    pub(crate) fn tell_reign(&mut self, journal: &mut Journal) {
-        let Some(reign) = self.reign.as_mut().filter(|reign| !reign.is_told) else { return };
-        reign.is_told = true;
-        let term = reign.term.map(|term| format!(" term {}", term.0)).unwrap_or_default();
-        let verb = if reign.followers.len() == 1 { "answers" } else { "answer" };
-        let followers = capitalized(&nodes(reign.followers));
-        journal.tell_of(reign.since, format!("Node {} leads{term}. {followers} {verb}.", reign.leader));
+        let has_follower = matches!(response.gist, Gist::Response { .. });
+        let witness_vote = self.witness.map(|witness| self.elections[witness]).filter(|time| *time > last_contact);
+        // A leader that a witness has elected waits for the lease of the one before it.
+        let wait = if is_successor { 0 } else { journal.timeout };
+        self.leader = Some(Leader {
+            id,
+            term: self.terms[id],
+            since: now,
+            last_response: if has_follower { now } else { 0 },
+            followers: NodeSet::EMPTY,
+            is_successor,
+            drives_from: witness_vote.map(|time| time + wait),
+            is_told: false,
+        });
     }
 }

@@ -90,9 +90,13 @@ impl BusLoad {
         }
     }
 
-    pub(crate) fn look(&mut self, journal: &mut Journal) {
-        self.look_for_silence(journal);
+    pub(crate) fn check_timeouts(&mut self, journal: &mut Journal) {
+        self.find_silence(journal);
         self.judge_pause(journal);
+    }
+
+    pub(crate) const fn last_own_frame(&self) -> Micros {
+        self.pause.start
     }
 
     pub(crate) const fn bit_rate(&self) -> Option<u64> {
@@ -104,7 +108,7 @@ impl BusLoad {
         if journal.has_passed(1, self.window.start) {
             self.end_window(journal);
         }
-        self.look_for_silence(journal);
+        self.find_silence(journal);
         self.last_frame = journal.now;
         let (nominal, data) = frame.bits();
         let speedup = self.data_bit_rate.zip(self.bit_rate).map_or(1.0, |(data, nominal)| data as f64 / nominal as f64);
@@ -113,7 +117,7 @@ impl BusLoad {
         bits
     }
 
-    fn look_for_silence(&mut self, journal: &mut Journal) {
+    fn find_silence(&mut self, journal: &mut Journal) {
         if journal.has_passed(NORMAL, self.last_frame) {
             journal.find(Symptom::BusSilent.of_bus(), self.last_frame);
             self.tell_silence(journal);
@@ -184,8 +188,8 @@ impl Stretch {
     }
 
     pub(crate) fn add(&mut self, frame: &LoggedFrame) {
-        if frame.payload == Payload::Error {
-            return self.errors += 1;
+        if !frame.is_from_bus() {
+            return self.errors += u64::from(frame.payload == Payload::BusError);
         }
         self.frames += 1;
         self.favourite = match self.favourite {

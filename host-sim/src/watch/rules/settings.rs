@@ -44,12 +44,12 @@ impl NodeSettings {
         seen.has_key = Some(details.is_sealed);
         *if details.is_before_bootstrap { &mut seen.cluster } else { &mut seen.bootstrap } = Some(details.cluster);
         let Some(has_promise) = details.promise.map(|promise| promise > 0) else { return };
-        let is_call = matches!(heard.gist, Gist::Request { .. });
-        if is_call {
+        let is_request = matches!(heard.gist, Gist::Request { .. });
+        if is_request {
             self.wants_promises = has_promise;
         }
         // A leader with a lease need not name its timeout.
-        if has_promise || !is_call && self.wants_promises {
+        if has_promise || !is_request && self.wants_promises {
             seen.has_drift = Some(has_promise);
         }
     }
@@ -60,7 +60,7 @@ impl NodeSettings {
     }
 
     /// Looks for the differences with which a node still takes part.
-    pub(crate) fn look(&mut self, attendance: &Attendance, leadership: &Leadership, journal: &mut Journal) {
+    pub(crate) fn check_timeouts(&mut self, attendance: &Attendance, leadership: &Leadership, journal: &mut Journal) {
         for node in all_nodes() {
             let leader = leadership.leader();
             let frame = self.difference(node, leader, |seen| seen.frame);

@@ -20,7 +20,7 @@ const REPEATS: u32 = 50;
 /// So many single frames may be on their way when their receiver says that it cannot read them.
 const IN_FLIGHT: u8 = 16;
 
-/// So many calls and answers are more than those with which a log begins.
+/// So many requests and responses are more than those with which a log begins.
 const BASELESS: u32 = 8;
 
 #[derive(Default)]
@@ -42,10 +42,11 @@ struct Utterances {
     /// The frames in a row that equal the last one, in this timeout.
     equal: Series,
     repeats: bool,
-    /// The calls and answers that do not concern the leader.
+    /// The requests and responses that do not concern the leader.
     baseless: Series,
-    /// For each receiver that has asked for whole messages, the single frames since.
-    unheeded: PerNode<Option<u8>>,
+    /// For each receiver that has asked for whole messages, the equal single frames since, and their
+    /// check.
+    unheeded: PerNode<Option<(u8, Option<u32>)>>,
 }
 
 impl Strangers {
@@ -74,19 +75,21 @@ impl Strangers {
         false
     }
 
-    /// Returns whether a sender goes on with single frames that their receiver cannot rebuild. A
-    /// node would send a whole message, so these frames only happen to look like a node's.
+    /// Returns whether a sender repeats a single frame that its receiver cannot rebuild. A node
+    /// would send a whole message, so that frame only happens to look like a node's.
     fn ignores_hello(&mut self, heard: &Heard) -> bool {
         let unheeded = &mut self.nodes[heard.sender].unheeded;
         match heard.gist {
             Gist::Hello { forgotten, .. } => {
-                forgotten.iter().for_each(|node| _ = self.nodes[node].unheeded[heard.sender].get_or_insert(0));
+                forgotten.iter().for_each(|node| _ = self.nodes[node].unheeded[heard.sender].get_or_insert((0, None)));
                 false
             }
             Gist::Request { .. } | Gist::Response { .. } if heard.details.is_none() => {
                 heard.receivers.iter().any(|node| {
-                    unheeded[node] = unheeded[node].map(|count| count.saturating_add(1));
-                    unheeded[node] > Some(IN_FLIGHT)
+                    let Some((count, check)) = &mut unheeded[node] else { return false };
+                    *count =
+                        if std::mem::replace(check, heard.check) == heard.check { count.saturating_add(1) } else { 0 };
+                    *count > IN_FLIGHT
                 })
             }
             _ => {
@@ -98,7 +101,7 @@ impl Strangers {
 }
 
 impl Utterances {
-    /// Returns whether calls or answers go on, although they do not concern the leader.
+    /// Returns whether requests or responses go on, although they do not concern the leader.
     fn is_baseless(&mut self, heard: &Heard, standing: Standing, journal: &Journal) -> bool {
         let is_known = standing.known.contains(heard.sender);
         let has_base = match heard.gist {
@@ -120,7 +123,7 @@ impl Utterances {
             (self.equal, self.repeats) = (Series::default(), self.equal.count >= REPEATS);
         }
         self.repeats |= self.equal.add(1, journal) >= REPEATS;
-        // That is the first frame of a node. Others answer each one, so their repeats mean nothing.
+        // That is the first frame of a node. Others respond to each one, so their repeats mean nothing.
         self.repeats && matches!(heard.gist, Gist::Join { .. })
     }
 }

@@ -1,0 +1,121 @@
+//! What a technician wants to know first: whether a board drives, for how long none did, and
+//! whether the machine survives another failure.
+
+use quoring::{Cause, NodeId, NodeSet, Role};
+
+use super::observer::Observer;
+use super::rules::{LongestPause, NORMAL};
+use super::service::Reason;
+use super::words::{listed, moment, nodes, span};
+use crate::sim::Micros;
+
+pub(super) struct Board {
+    pub(super) id: NodeId,
+    pub(super) condition: Condition,
+    /// The condition in words that follow "is", and since when it has been so.
+    pub(super) text: String,
+    pub(super) since: Micros,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Condition {
+    Silent,
+    Unfit,
+    Fit,
+    /// It sends no health frames.
+    Heard,
+}
+
+/// Returns each board as it is now.
+pub(super) fn boards(observer: &Observer) -> impl Iterator<Item = Board> {
+    let (attendance, journal) = (&observer.whole.attendance, &observer.journal);
+    attendance.members().iter().map(move |id| {
+        let (presence, fitness) = (&attendance.nodes[id], &observer.health.fitness.nodes[id]);
+        let reason = Reason::clause(fitness.reason(journal), "it");
+        let last_heard = presence.silent_since();
+        let is_silent = presence.is_silent || journal.has_passed(NORMAL, observer.whole.load.last_own_frame());
+        let (condition, words, since) = match fitness.health(journal) {
+            Some((health, time)) if health.role == Role::Halted => (Condition::Unfit, "stopped", time),
+            _ if is_silent => (Condition::Silent, "silent", last_heard),
+            Some((health, time)) if health.is_fit => {
+                (Condition::Fit, "fit", time.max(last_heard.min(journal.bus_works_since)))
+            }
+            Some((_, time)) => (Condition::Unfit, "not fit", time),
+            None => (Condition::Heard, "heard", last_heard),
+        };
+        Board { id, condition, text: format!("{words}{reason}"), since }
+    })
+}
+
+/// Returns the sentences about the machine.
+pub(super) fn describe(observer: &Observer) -> Vec<String> {
+    let has_health = observer.health.has_frames();
+    let mut sentences = vec![driver(observer, has_health)];
+    sentences.extend(gaps(observer));
+    sentences.extend(observer.output.driver.map(|driver| reserve(observer, driver)));
+    if !has_health && observer.journal.heartbeat.has_rounds {
+        let remedy = match observer.options.health_id {
+            Some(first) => format!("None has come from {first:#X} on: check --health-id"),
+            None => "Give --health-id if the boards send them".into(),
+        };
+        sentences.push(format!("Only health frames tell whether a board is fit, and really drives. {remedy}."));
+    }
+    sentences
+}
+
+fn driver(observer: &Observer, has_health: bool) -> String {
+    let has_lease = observer.journal.heartbeat.has_rounds;
+    match (observer.output.driver, observer.output.since) {
+        (Some(node), _) if !has_lease => format!("Node {node} leads. It has no lease, so it drives no output."),
+        (Some(node), _) if has_health => format!("Node {node} drives the output."),
+        (Some(node), _) => format!("Node {node} has the lease for the output."),
+        (None, Some(since)) if has_lease => format!("No board has driven the output since {}.", moment(since)),
+        (None, Some(since)) => format!("No node has led since {}.", moment(since)),
+        (None, None) => "No board has driven the output in this log.".into(),
+    }
+}
+
+fn gaps(observer: &Observer) -> Option<String> {
+    let (output, LongestPause { length, start }) = (&observer.output, observer.output.longest_gap);
+    let subject = if observer.journal.heartbeat.has_rounds { "The output was off" } else { "There was no leader" };
+    let lapses = observer.health.lapses;
+    output.since.map(|_| match output.gaps {
+        0 if lapses > 0 => format!("{subject} for moments that only the health frames have shown."),
+        0 => "The log shows no gap.".into(),
+        1 => format!("{subject} once, for {} from {} on.", span(length), moment(start)),
+        count => format!(
+            "{subject} {count} times, for {} in all. The longest gap lasted {}, from {} on.",
+            span(output.time_in_gaps),
+            span(length),
+            moment(start)
+        ),
+    })
+}
+
+/// Says whether a majority and a fit board would remain after the failure of any board.
+fn reserve(observer: &Observer, driver: NodeId) -> String {
+    let followers = observer.leadership.followers(&observer.journal);
+    let with = |condition: Condition| {
+        NodeSet::from_iter(boards(observer).filter(|it| it.condition == condition).map(|it| it.id))
+    };
+    let members = observer.whole.attendance.members();
+    let followers = followers.difference(with(Condition::Silent));
+    let (missing, fit) = (members.without(driver).difference(followers), followers.intersection(with(Condition::Fit)));
+    let standbys = followers.intersection(observer.leadership.with_log).difference(with(Condition::Unfit));
+    let health = observer.health.fitness.nodes[driver].health.map(|(health, _)| health);
+    let wait = health.filter(|it| it.lasts && (Cause::LOST_LOGS..Cause::CATCHING_UP).contains(&it.present.cause));
+    let obstacle = match wait {
+        _ if !followers.is_quorum_of(members) && missing.is_empty() => "it has only two nodes".into(),
+        _ if !followers.is_quorum_of(members) => format!("it already lacks {}", nodes(missing)),
+        _ if standbys.is_empty() => "no other board is fit".into(),
+        Some(health) if missing.is_empty() => format!("the leader {}", health.present),
+        _ if fit.is_empty() => return "A majority of the nodes would remain after another failure.".into(),
+        _ => {
+            return format!(
+                "The machine would survive another failure. Fit to take over: {}.",
+                listed(fit.iter().map(|id| format!("node {id}")))
+            );
+        }
+    };
+    format!("The machine would not survive another failure, because {obstacle}.")
+}

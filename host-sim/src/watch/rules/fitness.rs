@@ -1,0 +1,118 @@
+//! Which boards are fit. Only their own frames tell that, about once a second. A sensor or an
+//! actuator that all share may show on only one board at a time, so a board is blamed only if
+//! another one drives meanwhile.
+
+use quoring::{Health, NodeId, Role};
+
+use super::{NORMAL, PerNode, Series, all_nodes};
+use crate::sim::Micros;
+use crate::watch::finding::Symptom;
+use crate::watch::journal::Journal;
+use crate::watch::service::Reason;
+
+/// For how many timeouts after its start a board may still wait for its inputs.
+const WARM_UP: u64 = 2 * NORMAL;
+
+/// So many frames show the fault of a board, if each follows the last within [`MEMORY`] timeouts.
+const SIGNS: u32 = 2;
+const MEMORY: u64 = 120;
+
+/// The boards repeat a reason once a second, and a blank one listens for three before it starts.
+const REASON_LASTS: Micros = 1_500_000;
+const LONGEST_START: Micros = 6_000_000;
+
+/// A board that sends health frames does so at least once in this time, or in [`NORMAL`] timeouts.
+const HEALTH_LASTS: Micros = 6_000_000;
+
+#[derive(Default)]
+pub(crate) struct Fitness {
+    pub(crate) nodes: PerNode<BoardFitness>,
+}
+
+#[derive(Clone, Copy, Default)]
+pub(crate) struct BoardFitness {
+    /// Its last health frame, and when it has come.
+    pub(crate) health: Option<(Health, Micros)>,
+    /// Its reason, when it was first given, and when last.
+    reason: Option<(Reason, Micros, Micros)>,
+    unfit_since: Option<Micros>,
+    /// Since when it leads without the output.
+    waits_since: Option<Micros>,
+    /// Whether its last frame has said that it cannot drive.
+    pub(super) denies_output: bool,
+    /// The times in which it was unfit while another board drove.
+    signs: Series,
+}
+
+impl Fitness {
+    /// Takes the frame of a node, and its joins.
+    pub(crate) fn hear_health(&mut self, health: &Health, joins: Series, journal: &mut Journal) {
+        let board = &mut self.nodes[health.id];
+        let before = board.health.replace((*health, journal.now));
+        let is_unfit = health.uses_lease && !health.is_fit;
+        let waits = health.uses_lease && health.role == Role::Leader && !health.holds_lease;
+        board.waits_since = board.waits_since.or(Some(journal.now)).filter(|_| waits);
+        // A new leader waits for a moment, but not from one frame to the next.
+        board.denies_output = is_unfit || board.waits_since.is_some_and(|time| journal.now > time + journal.interval());
+        if !is_unfit && board.unfit_since.take().is_some() {
+            journal.tell(format!("Node {} is fit again.", health.id));
+        }
+        if is_unfit && (joins.count == 0 || journal.has_passed(WARM_UP, joins.last)) {
+            self.hear_unfit(health.id, before.map_or(journal.now, |(_, time)| time), journal);
+        }
+        // A lapse of the holder would have changed its frame.
+        if let Some((_, time)) = before.filter(|(before, _)| health.holds_lease && before == health) {
+            self.blame_unfit_boards(time, journal);
+        }
+    }
+
+    pub(crate) fn hear_reason(&mut self, node: NodeId, reason: Reason, journal: &mut Journal) {
+        let board = &mut self.nodes[node];
+        let is_same = board.reason(journal) == Some(reason);
+        let since = board.reason.filter(|_| is_same).map_or(journal.now, |(_, since, _)| since);
+        board.reason = Some((reason, since, journal.now));
+        if matches!(reason, Reason::Error(_)) || reason == Reason::NoId && journal.now >= since + LONGEST_START {
+            journal.find(Symptom::NoNode(reason).of(node), since);
+        }
+    }
+
+    fn hear_unfit(&mut self, node: NodeId, last_frame: Micros, journal: &mut Journal) {
+        let reason = self.nodes[node].reason(journal);
+        if self.nodes[node].unfit_since.is_none() {
+            journal.tell(format!("Node {node} is not fit{}.", Reason::clause(reason, "it")));
+        }
+        let since = *self.nodes[node].unfit_since.get_or_insert(last_frame);
+        let boards = Vec::from_iter(self.nodes.0.iter().filter(|board| board.health(journal).is_some()));
+        let (unfit, fit): (Vec<&BoardFitness>, Vec<_>) = boards.iter().partition(|board| board.unfit_since.is_some());
+        let reason = reason.filter(|_| unfit.iter().all(|board| board.reason(journal) == reason));
+        let is_all = fit.is_empty() && unfit.len() > 1;
+        if is_all {
+            journal.find(Symptom::NobodyFit(reason).of_bus(), last_frame);
+        }
+        journal.find(Symptom::SomeUnfit(reason).of_bus(), since);
+    }
+
+    /// Blames the boards that have been unfit since a time, in which another one has driven.
+    fn blame_unfit_boards(&mut self, start: Micros, journal: &mut Journal) {
+        for node in all_nodes() {
+            let board = &mut self.nodes[node];
+            let Some(since) = board.unfit_since.filter(|_| board.health.is_some_and(|(_, time)| time > start)) else {
+                continue;
+            };
+            if board.signs.add(MEMORY, journal) >= SIGNS {
+                journal.find(Symptom::Unfit(board.reason(journal)).of(node), since);
+            }
+        }
+    }
+}
+
+impl BoardFitness {
+    /// Returns its last health frame and the time of that, unless it is old.
+    pub(crate) fn health(&self, journal: &Journal) -> Option<(Health, Micros)> {
+        self.health.filter(|(_, time)| journal.now < time + HEALTH_LASTS || !journal.has_passed(NORMAL, *time))
+    }
+
+    pub(crate) fn reason(&self, journal: &Journal) -> Option<Reason> {
+        self.reason.filter(|(_, _, last)| journal.now < last + REASON_LASTS).map(|(reason, ..)| reason)
+    }
+}

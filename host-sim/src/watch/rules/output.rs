@@ -1,0 +1,168 @@
+//! Who drives the output, and its gaps.
+//!
+//! A leader drives while a majority responds to it, unless its health frames deny that. A gap counts
+//! from its last request, because a board that is cut off reaches no device either. In a cluster
+//! without a lease, the gaps are the times without a leader.
+
+use quoring::transport::can::{Gist, Heard};
+use quoring::{NodeId, NodeSet};
+
+use super::leadership::Leader;
+use super::{Fitness, LongestPause, NORMAL, Series};
+use crate::sim::Micros;
+use crate::watch::finding::Symptom;
+use crate::watch::journal::Journal;
+use crate::watch::words::span;
+
+/// So many rounds, each within a timeout of the last, are more likely a lease than reads.
+const ROUNDS_OF_LEASE: u32 = 12;
+
+#[derive(Default)]
+pub(crate) struct Output {
+    /// Since when the present leader leads, and its rounds.
+    term_start: Option<Micros>,
+    rounds: Series,
+    /// Whether a leader has asked for a promise.
+    is_lease_certain: bool,
+    /// The followers that have responded since the last renewal.
+    responders: NodeSet,
+    lease: Option<Lease>,
+    pub(crate) renewals: LongestPause,
+
+    pub(crate) driver: Option<NodeId>,
+    /// Since when that node drives, or nobody; `None` before the first one does.
+    pub(crate) since: Option<Micros>,
+    pub(crate) gaps: u64,
+    pub(crate) time_in_gaps: Micros,
+    pub(crate) longest_gap: LongestPause,
+}
+
+#[derive(Clone, Copy)]
+struct Lease {
+    holder: Leader,
+    renewed_at: Micros,
+    end: Micros,
+    last_request: Micros,
+}
+
+impl Output {
+    pub(crate) fn hear_request(&mut self, heard: &Heard, journal: &mut Journal) {
+        if matches!(heard.gist, Gist::Request { round: Some(_), .. }) {
+            journal.heartbeat.has_rounds |= self.rounds.add(1, journal) >= ROUNDS_OF_LEASE;
+        }
+        if let Some(promise @ 1..) = heard.details.and_then(|details| details.promise) {
+            (self.is_lease_certain, journal.heartbeat.has_rounds) = (true, true);
+            journal.learn_timeout(promise.into());
+        }
+        if let Some(lease) = self.lease.as_mut().filter(|lease| journal.now < lease.end) {
+            lease.last_request = journal.now;
+        }
+    }
+
+    /// Takes a response to the leader.
+    pub(crate) fn hear_response(
+        &mut self,
+        heard: &Heard,
+        leader: Leader,
+        fitness: &mut Fitness,
+        journal: &mut Journal,
+    ) {
+        let (now, is_witness) = (journal.now, matches!(heard.gist, Gist::Witness { .. }));
+        if self.term_start.replace(leader.since) != Some(leader.since) {
+            (self.rounds, self.responders) = (Series::default(), NodeSet::EMPTY);
+            self.end_drive(journal);
+            self.lease.iter_mut().for_each(|lease| lease.end = 0);
+            // Only a fit node becomes the successor.
+            fitness.nodes[leader.id].denies_output &= !leader.is_successor;
+        }
+        let is_round = matches!(heard.gist, Gist::Response { round: Some(_), .. });
+        if !is_witness && !is_round && self.needs_rounds(leader, journal) {
+            return;
+        }
+        self.responders.insert(heard.sender);
+        if !self.responders.with(leader.id).is_quorum_of(leader.followers.with(leader.id)) {
+            return;
+        }
+        self.update(fitness, journal);
+        self.responders = NodeSet::EMPTY;
+        let before = self.lease.map_or(now, |lease| lease.renewed_at);
+        if !is_witness {
+            self.renewals.add(before, now);
+        }
+        // The leader checks a witness only in every second timeout, and the log may lack a check.
+        let has_short_lease = journal.heartbeat.has_rounds && !is_witness;
+        let length = if has_short_lease { journal.timeout - journal.timeout / 10 } else { journal.timeout * 3 / 2 };
+        let end = self.lease.map_or(0, |lease| lease.end).max(now + length);
+        self.lease = Some(Lease { holder: leader, renewed_at: now, end, last_request: now });
+        self.update(fitness, journal);
+    }
+
+    /// Lets the time pass, or takes the news of a health frame.
+    pub(crate) fn update(&mut self, fitness: &Fitness, journal: &mut Journal) {
+        let Some(Lease { holder, end, .. }) = self.lease else { return };
+        let start = holder.drives_from.unwrap_or(0);
+        if !(start..end).contains(&journal.now) || fitness.nodes[holder.id].denies_output {
+            self.end_drive(journal);
+        } else if self.driver.is_none() {
+            let has_just_waited = !journal.has_passed(1, start) && self.since < Some(start);
+            self.begin_drive(holder, if has_just_waited { start } else { journal.now }, journal);
+        }
+        if let Some(since) = self.since.filter(|since| self.driver.is_none() && journal.has_passed(1, *since)) {
+            journal.find(Symptom::Gap.of_bus(), since);
+        }
+    }
+
+    /// `start` is that of the log.
+    pub(crate) fn finish(&mut self, start: Micros, journal: &mut Journal) {
+        match (self.driver, self.since) {
+            (Some(node), Some(since)) => {
+                journal.mark(since, Some(node), "output lease", &(journal.now - since).to_string())
+            }
+            (_, Some(since)) => self.count_gap(since, journal.now),
+            _ => {}
+        }
+        let since = self.since.unwrap_or(start);
+        if self.driver.is_none() && journal.has_passed(if self.since.is_some() { 1 } else { NORMAL }, since) {
+            journal.find(Symptom::Stands.of_bus(), since);
+        }
+    }
+
+    /// Takes a response without a round. Returns whether the cluster has a lease, which needs them.
+    fn needs_rounds(&mut self, leader: Leader, journal: &mut Journal) -> bool {
+        let has_stopped = self.rounds.count > 0 && journal.has_passed(1, self.rounds.last);
+        if has_stopped && !self.is_lease_certain {
+            // They were those of reads.
+            (self.rounds, journal.heartbeat.has_rounds) = (Series::default(), false);
+        }
+        if journal.heartbeat.has_rounds && self.rounds.count == 0 && journal.has_passed(2 * NORMAL, leader.since) {
+            journal.find(Symptom::NoRenewal.of(leader.id), leader.since);
+        }
+        journal.heartbeat.has_rounds
+    }
+
+    fn begin_drive(&mut self, holder: Leader, time: Micros, journal: &mut Journal) {
+        self.driver = Some(holder.id);
+        let Some(since) = self.since.replace(time) else { return };
+        self.count_gap(since, time);
+        if journal.heartbeat.has_rounds {
+            journal.tell_of(time, format!("Node {} drives, after a gap of {}.", holder.id, span(time - since)));
+        }
+        let is_handover = holder.is_successor && time < since + journal.timeout / 2;
+        if !is_handover {
+            journal.find(Symptom::Gap.of_bus(), since);
+        }
+    }
+
+    fn end_drive(&mut self, journal: &mut Journal) {
+        let (Some(node), Some(since), Some(lease)) = (self.driver.take(), self.since, self.lease) else { return };
+        let end = lease.last_request.max(since);
+        self.since = Some(end);
+        journal.mark(since, Some(node), "output lease", &(end - since).to_string());
+    }
+
+    fn count_gap(&mut self, start: Micros, end: Micros) {
+        self.gaps += 1;
+        self.time_in_gaps += end - start;
+        self.longest_gap.add(start, end);
+    }
+}

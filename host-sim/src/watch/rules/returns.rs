@@ -1,0 +1,142 @@
+//! Nodes that come back after a pause. What a node does first tells what has happened to it.
+//!
+//! | first frames | cause |
+//! |---|---|
+//! | it joins the bus, and has drawn another instance number | a restart |
+//! | it responds to requests that have waited in its queue | a stall of its loop |
+//! | it is in the middle of an election | its plug: it has run, but has heard nothing |
+//!
+//! A node also joins after a long bus-off, with its old number. Only a second node with the same id
+//! brings an earlier number back.
+
+use quoring::NodeId;
+use quoring::transport::can::{Gist, Heard};
+
+use super::attendance::Pause;
+use super::{Attendance, NORMAL, PerNode, Series, all_nodes};
+use crate::sim::Micros;
+use crate::watch::finding::Symptom;
+use crate::watch::journal::Journal;
+
+/// So many joins are no maintenance, if each follows the last within [`MEMORY`].
+const JOINS: u32 = 3;
+
+/// An instance number may come back once by chance, but not so often.
+const COMEBACKS: u32 = 2;
+
+/// For how many timeouts a join is remembered.
+const MEMORY: u64 = 30;
+
+#[derive(Default)]
+pub(crate) struct Returns {
+    pub(crate) nodes: PerNode<Incarnations>,
+}
+
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Incarnations {
+    pub(crate) total_joins: u64,
+    pub(crate) joins: Series,
+    /// Its last instance number, and the one before that.
+    instance: Option<u8>,
+    earlier_instance: Option<u8>,
+    comebacks: Series,
+    /// Its return, until the cause is known.
+    pending: Option<Return>,
+}
+
+#[derive(Clone, Copy)]
+struct Return {
+    pause: Pause,
+    time: Micros,
+    has_joined: bool,
+    /// Whether a message for it has come since, and how often it has responded before that.
+    was_asked: bool,
+    responses: u8,
+}
+
+impl Returns {
+    /// Takes a frame, and the pause that it ends.
+    pub(crate) fn hear(&mut self, heard: &Heard, pause: Option<Pause>, journal: &mut Journal) {
+        match heard.gist {
+            Gist::DuplicateId => heard.receivers.iter().for_each(|id| journal.find(Symptom::Twins.of(id), journal.now)),
+            Gist::Hello { .. } => {}
+            _ => {
+                for node in heard.receivers.iter() {
+                    self.nodes[node].pending.iter_mut().for_each(|pending| pending.was_asked = true);
+                }
+            }
+        }
+        self.nodes[heard.sender].hear(heard, pause, journal);
+    }
+
+    pub(crate) fn check_timeouts(&mut self, attendance: &Attendance, journal: &mut Journal) {
+        for id in all_nodes() {
+            let node = &mut self.nodes[id];
+            if node.pending.is_some_and(|pending| journal.has_passed(1, pending.time)) {
+                node.conclude(id, None, journal);
+            }
+            // Each of two boards with one id gives way to the other and joins again.
+            let Series { count, first, last } = node.joins;
+            if count >= JOINS && !journal.has_passed(2 * NORMAL, last) && attendance.has_empty_place(journal) {
+                journal.find(Symptom::LikelyTwins.of(id), first);
+            }
+        }
+    }
+
+    pub(crate) fn finish(&mut self, journal: &mut Journal) {
+        all_nodes().for_each(|id| self.nodes[id].conclude(id, None, journal));
+    }
+}
+
+impl Incarnations {
+    fn hear(&mut self, heard: &Heard, pause: Option<Pause>, journal: &mut Journal) {
+        // A node with two links joins both at once.
+        let is_copy = self.joins.count > 0 && journal.now < self.joins.last + journal.interval();
+        let has_joined = matches!(heard.gist, Gist::Join { .. }) && !is_copy;
+        if has_joined {
+            self.total_joins += 1;
+            self.joins.add(MEMORY, journal);
+            journal.tell(format!("Node {} joins the bus.", heard.sender));
+            journal.mark(journal.now, Some(heard.sender), "join", "joins the bus");
+        }
+        if let Some(pause) = pause.filter(|pause| pause.is_fault || has_joined) {
+            self.conclude(heard.sender, None, journal);
+            self.pending = Some(Return { pause, time: journal.now, has_joined, was_asked: false, responses: 0 });
+        }
+        let has_same_instance = heard.details.and_then(|details| self.compare(details.instance, heard.sender, journal));
+        let Some(pending) = &mut self.pending else { return };
+        pending.responses += u8::from(matches!(heard.gist, Gist::Response { .. }) && !pending.was_asked);
+        let is_under_way = matches!(heard.gist, Gist::Election | Gist::Request { .. }) && !pending.was_asked;
+        // After a restart, the first message is whole.
+        let has_history = matches!(heard.gist, Gist::Response { .. }) && heard.details.is_none();
+        let cause = match has_same_instance {
+            Some(false) if pending.has_joined => Symptom::Restarts,
+            _ if pending.has_joined && (is_under_way || has_history || has_same_instance.is_some()) => Symptom::Pauses,
+            None if pending.has_joined && heard.details.is_some() => Symptom::Restarts,
+            _ if is_under_way && heard.gist == Gist::Election => Symptom::Unplugged,
+            _ if pending.responses > 1 => Symptom::Stalls,
+            _ => return,
+        };
+        self.conclude(heard.sender, Some(cause), journal);
+    }
+
+    /// Makes the finding for a return, with the cause that its first frames have shown.
+    fn conclude(&mut self, node: NodeId, cause: Option<Symptom>, journal: &mut Journal) {
+        let Some(Return { pause, has_joined, .. }) = self.pending.take() else { return };
+        let is_own = pause.is_own || cause == Some(Symptom::Restarts);
+        let cause = cause.unwrap_or(if has_joined { Symptom::Restarts } else { Symptom::Pauses });
+        journal.withdraw(Symptom::Silent.of(node));
+        journal.find(if is_own { cause.of(node) } else { Symptom::BusPauses.of_bus() }, pause.start);
+    }
+
+    /// Returns whether an instance number is the last one; `None` if it is the first.
+    fn compare(&mut self, instance: u8, node: NodeId, journal: &mut Journal) -> Option<bool> {
+        let before = self.instance.replace(instance)?;
+        let is_back = before != instance && self.earlier_instance.replace(before) == Some(instance);
+        let has_joined = self.pending.is_some_and(|pending| pending.has_joined);
+        if is_back && !has_joined && self.comebacks.add(MEMORY, journal) >= COMEBACKS {
+            journal.find(Symptom::Twins.of(node), self.comebacks.first);
+        }
+        Some(before == instance)
+    }
+}

@@ -1,0 +1,163 @@
+//! The evidence that a block of identifiers is that of a cluster: a whole message whose checksum
+//! holds, or requests to which all their receivers respond.
+
+use quoring::NodeSet;
+use quoring::transport::can::{CanListener, Gist, Heard};
+
+use crate::sim::Micros;
+use crate::watch::journal::Heartbeat;
+use crate::watch::log::{Identifier, LoggedFrame};
+use crate::watch::pairing::Fingerprint;
+use crate::watch::rules::PerNode;
+
+/// So many exchanges prove a cluster, and so many intervals tell its heartbeat.
+const PROOF: usize = 8;
+
+/// So many hellos, less the frames that no node sends, may be those of a lone node.
+const HELLOS: u32 = 3;
+
+/// For how long a second cluster may show itself after the first one, and how long it may take to
+/// measure the heartbeat.
+const PATIENCE: Micros = 1_000_000;
+const LONGEST_SEARCH: Micros = 5 * PATIENCE;
+
+/// The bits of a round and of an index that both a request and its response have.
+const ROUND_MASK: u8 = 0x0F;
+const INDEX_MASK: u8 = 0x3F;
+
+pub(crate) struct Candidate {
+    pub(crate) block: Identifier,
+    pub(crate) fingerprint: Fingerprint,
+    pub(super) hellos: u32,
+    greeters: NodeSet,
+    listener: Box<CanListener>,
+    followers: PerNode<Follower>,
+    responders: NodeSet,
+    /// The exchanges, less the responses that fit no request.
+    exchanges: usize,
+    proved_at: Option<Micros>,
+    /// The first times between two heartbeats without a round, and between two with one.
+    intervals: [Vec<Micros>; 2],
+}
+
+/// The requests for one node.
+#[derive(Clone, Copy, Default)]
+struct Follower {
+    request: Option<Heard>,
+    awaits_response: bool,
+    /// When it has got the last request without a round, and the last one with a round.
+    times: [Option<Micros>; 2],
+    interval: Option<Micros>,
+}
+
+impl Candidate {
+    pub(super) fn new(block: Identifier) -> Self {
+        Self {
+            block,
+            fingerprint: Fingerprint::default(),
+            hellos: 0,
+            greeters: NodeSet::EMPTY,
+            listener: Box::new(CanListener::new()),
+            followers: PerNode::default(),
+            responders: NodeSet::EMPTY,
+            exchanges: 0,
+            proved_at: None,
+            intervals: Default::default(),
+        }
+    }
+
+    /// Returns whether this is a cluster, and enough is known of it.
+    pub(super) fn hear(&mut self, frame: &LoggedFrame) -> bool {
+        let heard = self.listener.hear(frame.id.number, frame.data());
+        self.fingerprint.hear(&heard);
+        match heard.gist {
+            Gist::Foreign => self.hellos = self.hellos.saturating_sub(1),
+            Gist::Join { .. } | Gist::Hello { .. } => {
+                self.hellos = self.hellos.saturating_add(1);
+                self.greeters.insert(heard.sender);
+            }
+            Gist::Request { round, commit } => self.hear_request(heard, round.is_some(), commit.is_some(), frame.time),
+            Gist::Response { .. } => self.hear_response(&heard),
+            _ => {}
+        }
+        let is_whole = heard.details.is_some() || matches!(heard.gist, Gist::Handshake { .. });
+        if is_whole || self.exchanges >= PROOF {
+            self.proved_at.get_or_insert(frame.time);
+        }
+        let knows_heartbeat = self.intervals.iter().any(|intervals| intervals.len() == PROOF);
+        self.proved_at.is_some_and(|time| frame.time >= time + if knows_heartbeat { PATIENCE } else { LONGEST_SEARCH })
+    }
+
+    pub(super) const fn is_cluster(&self) -> bool {
+        self.proved_at.is_some()
+    }
+
+    pub(super) const fn has_sign(&self) -> bool {
+        self.is_cluster() || self.exchanges > 0 || self.hellos > 0
+    }
+
+    /// Returns the nodes that seem to say hello.
+    pub(super) const fn greeters(&self) -> NodeSet {
+        if self.hellos >= HELLOS { self.greeters } else { NodeSet::EMPTY }
+    }
+
+    pub(crate) fn heartbeat(&self) -> Heartbeat {
+        let has_rounds = self.intervals[1].len() > 2;
+        let mut intervals = self.intervals[usize::from(has_rounds)].clone();
+        intervals.sort_unstable();
+        Heartbeat { interval: intervals.get(intervals.len() / 2).copied().unwrap_or(0), has_rounds }
+    }
+
+    fn hear_request(&mut self, request: Heard, has_round: bool, has_append: bool, now: Micros) {
+        for node in request.receivers.iter() {
+            let follower = &mut self.followers[node];
+            let before = follower.request.replace(request);
+            // Each round has another number.
+            follower.awaits_response = !has_round || before.is_none_or(|before| before.gist != request.gist);
+            // A round alone may be that of a read.
+            follower.interval =
+                follower.times[usize::from(has_round)].replace(now).filter(|_| has_append).map(|time| now - time);
+        }
+    }
+
+    fn hear_response(&mut self, response: &Heard) {
+        let follower = &mut self.followers[response.sender];
+        let Some(request) = follower.request.filter(|request| fits(request, response)) else {
+            return self.exchanges = self.exchanges.saturating_sub(1);
+        };
+        self.responders.insert(response.sender);
+        if std::mem::take(&mut follower.awaits_response) && request.receivers.difference(self.responders).is_empty() {
+            self.exchanges += 1;
+            let intervals =
+                &mut self.intervals[usize::from(matches!(request.gist, Gist::Request { round: Some(_), .. }))];
+            intervals.extend(follower.interval.filter(|_| intervals.len() < PROOF));
+        }
+    }
+}
+
+/// Returns whether a response is that to this request, or to one that a faster link has brought.
+fn fits(request: &Heard, response: &Heard) -> bool {
+    let has_number = match (request.gist, response.gist) {
+        (Gist::Request { round: Some(asked), .. }, Gist::Response { round: Some(round), .. }) => {
+            round.wrapping_sub(asked) & ROUND_MASK <= 1
+        }
+        (Gist::Request { commit: Some(commit), .. }, Gist::Response { matched: Some(matched), .. }) => {
+            matched.wrapping_sub(commit) & INDEX_MASK < PROOF as u8
+        }
+        _ => false,
+    };
+    has_number
+        && response.receivers.contains(request.sender)
+        && ends_with_checksum(request)
+        && ends_with_checksum(response)
+}
+
+/// Devices fill unused bytes with one value, but a checksum hardly ever repeats a byte.
+fn ends_with_checksum(heard: &Heard) -> bool {
+    let [first, second, third, fourth] = heard.check.unwrap_or(0).to_le_bytes();
+    [first == second, second == third, third == fourth, first == third, second == fourth]
+        .iter()
+        .filter(|is_equal| **is_equal)
+        .count()
+        < 2
+}

@@ -1,0 +1,244 @@
+#!/usr/bin/env python3
+"""Compares what `quoring watch` says of the judge's runs with what has happened in them.
+
+usage: watch.py FOLDER QUORING FIRST COUNT
+
+Each run is read in three views. It fails if `watch` breaks one of these rules in any of them:
+
+ blame   No finding is about a board that has had no trouble.
+ clean   The log up to the last power cut does not get "No findings" if a trouble has cost the output.
+ gaps    `watch` tells each gap after a loss of power to within a heartbeat interval, and invents none.
+
+The table also tells for how many runs the findings name the board and the cause of each trouble.
+"""
+
+import re
+import subprocess
+import sys
+from bisect import bisect
+from collections import Counter
+from concurrent.futures import ProcessPoolExecutor
+from dataclasses import dataclass, field
+from itertools import filterfalse
+
+ALL_BOARDS = 255
+HEALTH = "--health-id 0x330 --timeout {}us"
+
+# The words for each cause. They must be in the finding, or in the first sentence of its remedy.
+WORDS = {
+    "dies": "power",
+    "resets": "power supply",
+    "browns out": "power supply",
+    "updates": "restarted",
+    "stalls": "loop stalls",
+    "own sensor": "sensors",
+    "loose plug": "plug",
+    "bad sender": "transceiver",
+    "bad receiver": "receiver destroys",
+    "sparks": "sparks",
+    "shorted bus": "short circuit",
+    "shared sensor": "that they share",
+    "broken actuator": "that they share",
+    "lagging gateway": "gateway",
+}
+OF_POWER = {"dies", "resets", "browns out", "updates"}
+OF_BUS = {"loose plug", "bad sender", "bad receiver", "shorted bus"}
+OF_FITNESS = {"own sensor", "shared sensor", "broken actuator", "stalls"}
+
+
+@dataclass(frozen=True)
+class View:
+    name: str
+    options: str
+    left_out: str  # a pattern for the frames that the log lacks
+
+
+VIEWS = [
+    View("health and error frames", HEALTH, "^$"),
+    View("health frames", HEALTH, " 2000"),
+    View("neither", "", " 2000| 33[0-7]#"),
+]
+
+
+@dataclass
+class Span:
+    start: float
+    end: float = float("inf")
+
+    def meets(self, start: float, end: float) -> bool:
+        return self.start <= end and start <= self.end
+
+
+@dataclass
+class Trouble:
+    kind: str
+    board: int
+    time: Span
+
+
+@dataclass
+class Run:
+    seed: int
+    title: str = ""
+    timeout: float = 0
+    calm_end: float = 0  # from when on the gaps are known
+    frames: list[str] = field(default_factory=list)
+    troubles: list[Trouble] = field(default_factory=list)
+    gaps: list[Span] = field(default_factory=list)
+
+
+@dataclass
+class Finding:
+    board: int
+    start: float
+    words: str
+
+
+@dataclass
+class Report:
+    text: str
+    findings: list[Finding]
+    gaps: list[Span]
+
+
+def time_of(frame: str) -> float:
+    return float(frame[1 : frame.index(")")])
+
+
+def read_run(folder: str, seed: int) -> Run:
+    """Runs a seed. The log of an odd one begins late, when the cluster sends no whole messages any more."""
+    run = Run(seed)
+    trace = subprocess.run([f"{folder}/judge", folder, str(seed), "bus"], capture_output=True, text=True).stdout
+    for line in trace.splitlines():
+        if line.startswith("("):
+            if seed % 2 == 0 or run.timeout:
+                run.frames.append(line)
+        elif line.startswith("seed"):
+            run.title = line.rsplit(";", 1)[0]
+        elif event := re.match(r' *([\d.]+)  (?:the trouble "(.*)" of board (\d+) )?(.*)', line):
+            note_event(run, float(event[1]), event[2], int(event[3] or 0), event[4])
+    assert run.title and run.frames, f"the judge has not run seed {seed}"
+    return run
+
+
+def note_event(run: Run, time: float, kind: str | None, board: int, text: str) -> None:
+    if kind and text == "begins":
+        run.troubles.append(Trouble(kind, board, Span(time)))
+    elif kind:
+        next(it for it in run.troubles if (it.kind, it.board) == (kind, board) and it.time.end > time).time.end = time
+    elif text.startswith("the timeout is"):
+        run.calm_end = time
+        run.timeout = int(text.split()[3]) / 1e6
+    elif text == "NOBODY DRIVES":
+        run.gaps.append(Span(time))
+    elif "DRIVES after" in text and run.gaps and run.gaps[-1].end > time:
+        run.gaps[-1].end = time
+
+
+def watch(quoring: str, run: Run, view: View, frames: list[str]) -> Report:
+    """Returns what `watch` says of these frames, with the times of the run."""
+    options = view.options.format(round(run.timeout * 1e6)).split()
+    ended = subprocess.run([quoring, "watch", *options], input="\n".join(frames) + "\n", capture_output=True, text=True)
+    assert ended.returncode < 2, f"{run.title}: {ended.stderr}"
+    text, offset = ended.stdout, time_of(frames[0])
+    findings = []
+    for seen, start, remedy in re.findall(r"^\d+\. (.*)\n +From ([\d.]+) s.*?[^\d]\. ((?:.|\n )*?)\.", text, re.M):
+        board = re.search(r"[Nn]ode (\d)", seen)
+        words = " ".join(f"{seen} {remedy}".split())
+        findings.append(Finding(int(board[1]) if board else ALL_BOARDS, offset + float(start), words))
+    gaps = []
+    for time, length, unit in re.findall(r"([\d.]+) s  .*after a gap of ([\d.]+) (m?)s", text):
+        gaps.append(Span(offset + float(time) - float(length) / (1000 if unit else 1), offset + float(time)))
+    return Report(text, findings, gaps)
+
+
+def kinds_during(run: Run, gap: Span) -> set[str]:
+    return {it.kind for it in run.troubles if it.time.meets(gap.start - 3 * run.timeout, gap.end)}
+
+
+def check_blame(run: Run, report: Report) -> list[str]:
+    suspects = {trouble.board for trouble in run.troubles} | {ALL_BOARDS}
+    return [f"blame: {finding.words}" for finding in report.findings if finding.board not in suspects]
+
+
+def check_clean(run: Run, view: View, report: Report, end: float) -> list[str]:
+    costly = [gap for gap in run.gaps if gap.end < end - 4 * run.timeout and kinds_during(run, gap)]
+    # A known limit: only health frames show that a board is not fit, and `watch` says so.
+    if "without health frames" in report.text and view.options == "":
+        costly = [gap for gap in costly if not kinds_during(run, gap) & OF_FITNESS]
+    return [f"clean: despite the gap at {costly[0].start}"] if costly and not report.findings else []
+
+
+def check_gaps(run: Run, report: Report, counts: Counter[str]) -> list[str]:
+    heartbeat, broken = run.timeout / 10, []
+    for told in (told for told in report.gaps if told.start > run.calm_end):
+        # A holder that relies on a witness keeps its lease while it is cut off, but reaches no device.
+        is_cut_off = "witness" in run.title and kinds_during(run, told) & OF_BUS
+        if not is_cut_off and not any(gap.meets(told.start - heartbeat, told.end + heartbeat) for gap in run.gaps):
+            broken.append(f"gaps: none was from {told.start:.3f} to {told.end:.3f}")
+    for gap in (gap for gap in run.gaps if gap.end < time_of(run.frames[-1]) - run.timeout):
+        near = [told for told in report.gaps if told.meets(gap.start - heartbeat, gap.end + heartbeat)]
+        error = min((abs(told.end - told.start - (gap.end - gap.start)) for told in near), default=gap.end - gap.start)
+        is_of_power = kinds_during(run, gap) <= OF_POWER
+        group = "power" if is_of_power else "other"
+        counts[f"{group} gaps"] += 1
+        counts[f"{group} gaps right"] += error <= heartbeat
+        if is_of_power and error > heartbeat:
+            broken.append(f"gaps: that from {gap.start} to {gap.end} is wrong by {error / heartbeat:.1f} intervals")
+    return broken
+
+
+def unnamed_troubles(run: Run, report: Report) -> set[tuple[str, int]]:
+    def is_named(kind: str, board: int) -> bool:
+        return any(finding.board == board and WORDS[kind] in finding.words for finding in report.findings)
+
+    return {(it.kind, it.board) for it in run.troubles if not is_named(it.kind, it.board)}
+
+
+def judge(folder: str, quoring: str, seed: int) -> tuple[list[str], list[Counter[str]]]:
+    """Returns the broken rules, and the counts for each view."""
+    run = read_run(folder, seed)
+    last_cut = max(trouble.time.start for trouble in run.troubles if trouble.kind == "dies")
+    row = "two or three" if " + " in run.title else run.title.split("; ")[1]
+    broken, tables = [], []
+    for view in VIEWS:
+        counts: Counter[str] = Counter()
+        frames = list(filterfalse(re.compile(view.left_out).search, run.frames))
+        report = watch(quoring, run, view, frames)
+        faults = check_blame(run, report) + check_gaps(run, report, counts)
+        faults += check_clean(run, view, watch(quoring, run, view, frames[: bisect(frames, last_cut, key=time_of)]), last_cut)
+        unnamed = unnamed_troubles(run, report)
+        if unnamed:
+            faults.append(f"unnamed: {unnamed}")
+        broken += [f"{run.title}; with {view.name}; {fault}" for fault in faults]
+        for name in row, "all":
+            counts[name] += 1
+            counts[f"{name} right"] += not unnamed and not check_blame(run, report)
+        harmful = {(it.kind, it.board) for it in run.troubles if any(it.time.meets(gap.start, gap.start) for gap in run.gaps)}
+        counts["all that cost the output"] += 1
+        counts["all that cost the output right"] += not unnamed & harmful and not check_blame(run, report)
+        tables.append(counts)
+    return broken, tables
+
+
+def main(folder: str, quoring: str, first: int, count: int) -> bool:
+    totals: list[Counter[str]] = [Counter() for _ in VIEWS]
+    has_failed = False
+    with ProcessPoolExecutor() as pool:
+        for broken, tables in pool.map(judge, [folder] * count, [quoring] * count, range(first, first + count)):
+            has_failed |= bool(broken)
+            sys.stdout.writelines(f"{line}\n" for line in broken)
+            for total, table in zip(totals, tables, strict=True):
+                total.update(table)
+    print("| right, in % | number |", " | ".join(view.name for view in VIEWS), "|\n|---|--:|--:|--:|--:|")
+    for row in ["none", *WORDS, "two or three", "all", "all that cost the output", "power gaps", "other gaps"]:
+        if totals[0][row]:
+            shares = [f"{100 * total[f'{row} right'] / total[row]:.0f}" for total in totals]
+            print(f"| {row} | {totals[0][row]} |", " | ".join(shares), "|")
+    return not has_failed
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 5:
+        sys.exit(__doc__)
+    sys.exit(not main(sys.argv[1], sys.argv[2], int(sys.argv[3]), int(sys.argv[4])))
