@@ -66,6 +66,7 @@ impl RunPicture {
     pub(crate) fn html(&self) -> String {
         let script = concat!(
             include_str!("pictures/run.js"),
+            include_str!("pictures/boards.js"),
             include_str!("pictures/timeline.js"),
             include_str!("pictures/output.js")
         );

@@ -10,7 +10,7 @@ const colors = {};
 function readColors() {
   // The browser resolves light-dark() only in properties with colours.
   const probe = document.body.appendChild(document.createElement("i"));
-  for (const name of ["page", "card", "line", "text", "quiet", "fault", "match"]) {
+  for (const name of ["page", "card", "line", "text", "quiet", "fault", "good", "match"]) {
     probe.style.color = `var(--${name})`;
     colors[name] = getComputedStyle(probe).color;
   }

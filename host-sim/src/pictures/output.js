@@ -10,7 +10,7 @@ function drawOutput(c) {
   };
   for (const drive of drives) {
     const { name } = lanes[drive.node];
-    draw(drive, [`${name} drives the output`, name, `${drive.node}`], termColor(drive.term), "#fff");
+    draw(drive, [`${name} drives the output`, name, `${drive.node}`], ...colorsOfDrive(drive));
   }
   for (const gap of gaps) {
     const length = duration(gap.to - gap.from);
@@ -21,7 +21,7 @@ function drawOutput(c) {
 
 /// Names the lane, and who drives at this time.
 function nameOutput(c, time) {
-  if (!drives.length) return;
+  if (!hasOutput) return;
   const drivers = drives.filter(({ from, to }) => from <= time && time <= to).map(({ node }) => lanes[node].name);
   const middle = OUTPUT_TOP + OUTPUT_HEIGHT / 2;
   c.fillStyle = colors.text;

@@ -21,6 +21,8 @@ const laneOf = node => lanes[node] ??= {
   name: node < data.nodes ? `node ${node}` : "second board",
   spans: [{ from: 0, to: end, role: "off", term: 0, first: 0 }],
   points: [],
+  conditions: [], // in a log of a bus: fit, not fit, silent, or just heard
+  pauses: [],
 };
 for (let node = 0; node < data.nodes; node++) laneOf(node);
 
@@ -65,10 +67,16 @@ const readers = {
   },
   note(time, node, name, text) {
     if (name === "output lease") return driveUntil(time, node, Math.min(end, time + Number.parseInt(text)));
+    if (name === "pause") return laneOf(node).pauses.push({ from: time, to: time + Number.parseInt(text), text: "silent" });
+    if (name === "condition") {
+      const { conditions } = laneOf(node);
+      if (conditions.length) conditions.at(-1).to = time;
+      return conditions.push({ from: time, to: end, text });
+    }
     if (name === "invoke") [requests, waitingSince] = [requests + 1, waitingSince ?? time];
     if (name === "complete" && --requests === 0 && !isPending) waitingSince = null;
     const isFault = /^(fault|finding|halt|violation|flash error|store error|store hangs|bit rot)$/.test(name);
-    text = name === "event" ? text : `${name}: ${text}`;
+    text = /^(event|story|join)$/.test(name) ? text : `${name}: ${text}`;
     events.push({ time, node, name, isFault, text: node === null ? text : `${laneOf(node).name} ${text}` });
   },
 };
@@ -97,8 +105,12 @@ const vacancies = coverage(reigns).gaps;
 
 // The times in which nobody drives, and those in which two do.
 const { gaps, overlaps } = coverage(drives);
+if (data.isOfBus && !drives.length) gaps.push({ from: 0, to: end });
+const hasOutput = data.isOfBus || drives.length > 0;
 
-const pauses = waits.filter(({ from, to }) => to - from > Math.max(2e5, end / 50));
+const joins = events.filter(({ name }) => name === "join");
+
+const pauses = data.isOfBus ? [] : waits.filter(({ from, to }) => to - from > Math.max(2e5, end / 50));
 const longest = spans => spans.reduce((most, { from, to }) => Math.max(most, to - from), 0);
 
 // The losses of power. If several nodes lose it at once, this is one event.
@@ -111,8 +123,12 @@ for (const { name, spans } of lanes) {
   }
 }
 
+/// The story of a bus, as `quoring watch` has told it.
+const storyOfBus = () => events.filter(({ name }) => name === "story" || name === "finding")
+  .map(({ time, isFault, text }) => ({ time, text, bad: isFault, main: !/ leads|responds to|two links/.test(text) || isFault }));
+
 /// What a reader should know first, in the order of time. Items that are not `main` are details.
-const story = [
+const story = data.isOfBus ? storyOfBus() : [
   ...reigns.map(({ from, node, term }) => ({ time: from, main: true, term, text: `Node ${node} leads${termWords(term)}` })),
   ...pauses.map(({ from, to }) => ({ time: from, to, main: true, bad: true, text: `No commits for ${duration(to - from)}` })),
   ...gaps.map(({ from, to }) => ({ time: from, to, main: true, bad: true, text: `Nobody drives for ${duration(to - from)}` })),

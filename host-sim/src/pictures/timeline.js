@@ -3,7 +3,7 @@
 // ---- The canvases
 
 const OUTPUT_TOP = 44, OUTPUT_HEIGHT = 20;
-const LEFT = 136, TOP = drives.length ? OUTPUT_TOP + OUTPUT_HEIGHT + 12 : OUTPUT_TOP;
+const LEFT = 136, TOP = hasOutput ? OUTPUT_TOP + OUTPUT_HEIGHT + (data.isOfBus ? 28 : 12) : OUTPUT_TOP;
 const canvas = $("lanes"), overview = $("overview"), cache = document.createElement("canvas");
 let view = { from: 0, to: end }, selected = null, hover = null, matches = [], targets = [], frameRequest = 0;
 let laneHeight = 80, width = 0, hidden = 0;
@@ -14,9 +14,11 @@ const laneTop = node => TOP + node * laneHeight;
 const ribbon = () => Math.min(18, laneHeight * 0.4);
 const ribbonMiddle = node => laneTop(node) + ribbon() / 2;
 
+const colorsOfDrive = ({ term }) => data.isOfBus ? [colors.good, colors.card] : [termColor(term), "#fff"];
+
 function drawLanes() {
   const box = canvas.parentElement;
-  laneHeight = Math.max(34, Math.min(240, (box.clientHeight - TOP) / lanes.length));
+  laneHeight = Math.max(34, Math.min(data.isOfBus ? 110 : 240, (box.clientHeight - TOP) / lanes.length));
   width = box.clientWidth;
   const height = Math.max(box.clientHeight, TOP + lanes.length * laneHeight);
   canvas.style.height = `${height}px`;
@@ -32,7 +34,7 @@ function drawLanes() {
   drawLinks(c);
   drawOutput(c);
   const scale = indexScale();
-  lanes.forEach((lane, node) => drawLane(c, lane, node, scale));
+  lanes.forEach((lane, node) => (data.isOfBus ? drawBoard : drawLane)(c, lane, node, scale));
   drawFrames(c);
   drawMarks(c);
   c.restore();
@@ -162,7 +164,7 @@ function hatch(c, { from, to }, top, height) {
 function drawFrames(c) {
   const isShown = time => time >= view.from && time <= view.to;
   const frames = events.filter(({ purpose, time, arrival }) => purpose && (isShown(time) || isShown(arrival)));
-  const most = (width - LEFT) / 2;
+  const most = (width - LEFT) / (data.isOfBus ? 10 : 2);
   const votes = frames.filter(({ purpose, text, isLost }) => purpose === "election" && !isLost && text.includes(": vote granted"));
   const shown = frames.length <= most ? frames : votes.length <= most ? votes : [];
   for (const frame of shown) {
@@ -200,8 +202,8 @@ function arrowHead(c, from, to, isLost) {
 }
 
 function drawMarks(c) {
-  const notes = events.filter(({ purpose, node, isFault, time }) =>
-    !purpose && time <= view.to && time >= view.from && (node !== null || isFault));
+  const notes = events.filter(({ purpose, name, node, isFault, time }) =>
+    !purpose && name !== "join" && time <= view.to && time >= view.from && (node !== null || isFault));
   const shown = notes.length <= width ? notes : notes.filter(({ isFault }) => isFault);
   for (const event of shown) {
     const at = x(event.time), isCluster = event.node === null;
@@ -262,6 +264,7 @@ function drawCursor() {
     c.fillText(name, 12, top + 9);
     c.font = "12px system-ui, sans-serif";
     c.fillStyle = colors.quiet;
+    if (data.isOfBus) return c.fillText(conditionAt(node, time), 12, top + 26);
     if (laneHeight > 45) c.fillText(role === "off" ? "no power" : term ? `${role}, term ${term}` : role, 12, top + 26);
     if (role === "off" || role === "witness" || laneHeight < 62) return;
     const rows = laneHeight > 96 ? ["accepted", "flushed", "committed", "applied"] : ["committed"];
@@ -301,12 +304,13 @@ function drawOverview() {
     c.fillStyle = withAlpha(colors.quiet, 0.6);
     c.fillRect(column * 3, height - size, 2, size);
   });
-  for (const { from, to, node, term } of reigns) {
-    c.fillStyle = termColor(term);
+  for (const { from, to, node, term } of data.isOfBus ? drives : reigns) {
+    const [color, textColor] = colorsOfDrive({ term });
+    c.fillStyle = color;
     c.fillRect(x(from), 0, Math.max(1, x(to) - x(from)), 16);
-    const texts = [`node ${node} leads${termWords(term)}`, `node ${node}`, `${node}`];
+    const texts = [`node ${node} ${data.isOfBus ? "drives" : `leads${termWords(term)}`}`, `node ${node}`, `${node}`];
     const text = texts.find(text => c.measureText(text).width + 8 < x(to) - x(from));
-    c.fillStyle = "#fff";
+    c.fillStyle = textColor;
     if (text) c.fillText(text, x(from) + 4, 9);
   }
   c.fillStyle = colors.fault;
@@ -450,13 +454,14 @@ $("search").addEventListener("input", search);
 // ---- The page around the canvases
 
 $("result").textContent = data.result;
-$("result").className = data.isClean ? "good" : "fault";
+$("result").className = data.isClean ? "good" : data.isOfBus && gaps.at(-1)?.to !== end ? "" : "fault";
 $("command").textContent = data.command;
 document.title = data.command;
-for (const [name, value] of [["entries", commits.at(-1)[1]],
+const runFacts = () => [["entries", commits.at(-1)[1]],
   ["leaders", reigns.length], ["events", events.length],
   ["no leader, at most", duration(longest(vacancies))], ["no commit, at most", duration(longest(waits))],
-  ...drives.length ? [["no driver, at most", duration(longest(gaps))]] : []]) {
+  ...drives.length ? [["no driver, at most", duration(longest(gaps))]] : []];
+for (const [name, value] of data.isOfBus ? boardFacts() : runFacts()) {
   const fact = $("facts").appendChild(document.createElement("div"));
   fact.appendChild(document.createElement("dt")).textContent = name;
   fact.appendChild(document.createElement("dd")).textContent = value;
@@ -481,7 +486,7 @@ function tellStory() {
 $("details").onchange = tellStory;
 
 const sample = (style, text) => `<span><i style="${style}"></i>${text}</span>`;
-$("legend").innerHTML = ["applied", "committed", "flushed", "accepted"].map((name, layer) =>
+$("legend").innerHTML = data.isOfBus ? boardLegend(sample) : ["applied", "committed", "flushed", "accepted"].map((name, layer) =>
   sample(`background: oklch(0.6 0.14 255 / ${0.75 - layer * 0.2})`, name)).join("")
   + sample("background: var(--fault); width: 9px; rotate: 45deg", "fault")
   + sample("border-top: 1.5px solid var(--fault); height: 3px", "lost message");

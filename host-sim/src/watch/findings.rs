@@ -46,6 +46,8 @@ pub(super) struct Occurrences {
     /// From the beginning of the first one to the end of the last.
     pub(super) time: Range<Micros>,
     pub(super) count: u64,
+    /// How often a rule has made the finding.
+    weight: u64,
 }
 
 impl Findings {
@@ -54,19 +56,24 @@ impl Findings {
         if let Some(Episode { signs, .. }) = self.episodes.get_mut(&finding).filter(is_open) {
             if time.start <= signs.time.end + EPISODE_GAP * timeout {
                 signs.count += u64::from(time.start > signs.time.end);
+                signs.weight += 1;
                 return signs.time.end = time.end;
             }
             self.close(finding, timeout);
         }
         if self.episodes.len() < LIMIT || self.episodes.contains_key(&finding) {
-            let (noticed_at, signs) = (time.end, Occurrences { time, count: 1 });
+            let (noticed_at, signs) = (time.end, Occurrences { time, count: 1, weight: 1 });
             self.episodes.insert(finding, Episode { signs, noticed_at, stage: EpisodeStage::Noticed });
         }
     }
 
-    /// Takes back the last episode of a finding, because more is known now.
-    pub(super) fn withdraw(&mut self, finding: Finding) {
-        self.episodes.remove(&finding);
+    /// Takes back a finding on any link, if it has begun since a time.
+    pub(super) fn withdraw(&mut self, finding: Finding, since: Micros) {
+        let is_kept = |other: &Finding, signs: &Occurrences| {
+            Finding { link: None, ..*other } != finding || signs.time.start < since
+        };
+        self.episodes.retain(|other, episode| is_kept(other, &episode.signs));
+        self.confirmed.retain(|other, signs| is_kept(other, signs));
     }
 
     /// Ends the episodes that are over. Returns the findings that the story should tell now.
@@ -90,16 +97,15 @@ impl Findings {
         self.open(|_| true).into_iter().for_each(|finding| self.close(finding, timeout));
         let all = self.confirmed.clone();
         self.confirmed.retain(|&finding, own| {
-            let outweighs = |(&cause, Occurrences { time, count }): (&Finding, &Occurrences)| {
-                let is_same_node = cause.node.is_some() && cause.node == finding.node;
+            let outweighs = |(&cause, Occurrences { time, count, weight }): (&Finding, &Occurrences)| {
+                let recurs =
+                    cause.node == finding.node && (*count > 1 || matches!(cause.symptom, Symptom::NobodyFit(_)));
                 let covers =
                     time.start <= own.time.start + SLACK * timeout && own.time.end <= time.end + SLACK * timeout;
-                match (cause.symptom, finding.symptom) {
-                    // The first frames after a pause may mislead now and then.
-                    (Symptom::Stalls, Symptom::Unplugged) => is_same_node && *count > own.count,
-                    (Symptom::Unplugged, Symptom::Stalls) => is_same_node && *count >= own.count,
-                    _ => cause.explains(finding) && (covers || is_same_node && *count > 1),
+                if cause.is_rival_of(finding) {
+                    return (*weight, finding) > (own.weight, cause);
                 }
+                cause.explains(finding) && (covers || recurs)
             };
             !finding.symptom.is_vague() || !all.iter().any(outweighs)
         });
@@ -116,9 +122,10 @@ impl Findings {
         let Some(Episode { signs, stage, .. }) = self.episodes.get_mut(&finding) else { return };
         *stage = EpisodeStage::Over;
         if !is_explained {
-            let all = self.confirmed.entry(finding).or_insert(Occurrences { count: 0, ..signs.clone() });
+            let all = self.confirmed.entry(finding).or_insert(Occurrences { count: 0, weight: 0, ..signs.clone() });
             all.time.end = signs.time.end;
             all.count += signs.count;
+            all.weight += signs.weight;
         }
     }
 

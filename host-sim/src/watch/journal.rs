@@ -130,11 +130,6 @@ impl Journal {
         self.findings.add(Finding { link: self.link, ..finding }, since..self.now, self.timeout);
     }
 
-    /// Takes back a finding, because more is known now.
-    pub(super) fn withdraw(&mut self, finding: Finding) {
-        self.findings.withdraw(Finding { link: self.link, ..finding });
-    }
-
     /// Tells the findings that nothing has explained for a while.
     pub(super) fn announce(&mut self) {
         for finding in self.findings.review(self.now, self.timeout) {

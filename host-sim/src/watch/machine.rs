@@ -7,14 +7,12 @@ use super::observer::Observer;
 use super::rules::{LongestPause, NORMAL};
 use super::service::Reason;
 use super::words::{listed, moment, nodes, span};
-use crate::sim::Micros;
 
 pub(super) struct Board {
     pub(super) id: NodeId,
     pub(super) condition: Condition,
-    /// The condition in words that follow "is", and since when it has been so.
+    /// The condition in words that follow "is".
     pub(super) text: String,
-    pub(super) since: Micros,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -32,18 +30,15 @@ pub(super) fn boards(observer: &Observer) -> impl Iterator<Item = Board> {
     attendance.members().iter().map(move |id| {
         let (presence, fitness) = (&attendance.nodes[id], &observer.health.fitness.nodes[id]);
         let reason = Reason::clause(fitness.reason(journal), "it");
-        let last_heard = presence.silent_since();
         let is_silent = presence.is_silent || journal.has_passed(NORMAL, observer.whole.load.last_own_frame());
-        let (condition, words, since) = match fitness.health(journal) {
-            Some((health, time)) if health.role == Role::Halted => (Condition::Unfit, "stopped", time),
-            _ if is_silent => (Condition::Silent, "silent", last_heard),
-            Some((health, time)) if health.is_fit => {
-                (Condition::Fit, "fit", time.max(last_heard.min(journal.bus_works_since)))
-            }
-            Some((_, time)) => (Condition::Unfit, "not fit", time),
-            None => (Condition::Heard, "heard", last_heard),
+        let (condition, words) = match fitness.health(journal) {
+            Some((health, _)) if health.role == Role::Halted => (Condition::Unfit, "stopped"),
+            _ if is_silent => (Condition::Silent, "silent"),
+            Some((health, _)) if health.is_fit => (Condition::Fit, "fit"),
+            Some(_) => (Condition::Unfit, "not fit"),
+            None => (Condition::Heard, "heard"),
         };
-        Board { id, condition, text: format!("{words}{reason}"), since }
+        Board { id, condition, text: format!("{words}{reason}") }
     })
 }
 
@@ -52,7 +47,13 @@ pub(super) fn describe(observer: &Observer) -> Vec<String> {
     let has_health = observer.health.has_frames();
     let mut sentences = vec![driver(observer, has_health)];
     sentences.extend(gaps(observer));
+    if observer.health.has_lapses && observer.output.since.is_some() {
+        sentences.push("Boards were not fit at times. That shows only in their health frames, so a gap may be longer or shorter by the time between two.".into());
+    }
     sentences.extend(observer.output.driver.map(|driver| reserve(observer, driver)));
+    if observer.health.has_two_links && observer.only_link().is_some() {
+        sentences.push("The nodes have another link, so a board may have driven where this bus shows a gap.".into());
+    }
     if !has_health && observer.journal.heartbeat.has_rounds {
         let remedy = match observer.options.health_id {
             Some(first) => format!("None has come from {first:#X} on: check --health-id"),
@@ -78,10 +79,8 @@ fn driver(observer: &Observer, has_health: bool) -> String {
 fn gaps(observer: &Observer) -> Option<String> {
     let (output, LongestPause { length, start }) = (&observer.output, observer.output.longest_gap);
     let subject = if observer.journal.heartbeat.has_rounds { "The output was off" } else { "There was no leader" };
-    let lapses = observer.health.lapses;
     output.since.map(|_| match output.gaps {
-        0 if lapses > 0 => format!("{subject} for moments that only the health frames have shown."),
-        0 => "The log shows no gap.".into(),
+        0 => "The frames of the cluster show no gap.".into(),
         1 => format!("{subject} once, for {} from {} on.", span(length), moment(start)),
         count => format!(
             "{subject} {count} times, for {} in all. The longest gap lasted {}, from {} on.",

@@ -3,7 +3,7 @@
 //! The rules for the whole cluster hear the frames of both links, as its nodes do.
 
 use anyhow::Result;
-use quoring::transport::can::{CanListener, Gist, Heard};
+use quoring::transport::can::{CanListener, Heard};
 
 use super::journal::{Heartbeat, Journal};
 use super::link::{Activity, LinkObserver};
@@ -109,7 +109,6 @@ impl Observer {
 
     pub(super) fn finish(&mut self) {
         self.check_timeouts();
-        self.leadership.tell_leader(&mut self.journal);
         self.returns.finish(&mut self.journal);
         self.output.finish(self.start, &mut self.journal);
         self.journal.findings.finish(self.journal.timeout);
@@ -143,9 +142,8 @@ impl Observer {
         self.settings.hear(heard);
         absences.hear(heard, journal);
         // A node of another cluster may send requests, too.
-        if matches!(heard.gist, Gist::Request { .. }) && self.leadership.leader().is_none_or(|id| id == heard.sender) {
-            self.output.hear_request(heard, journal);
-            self.commands.hear(heard);
+        if self.leadership.leader().is_none_or(|id| id == heard.sender) {
+            self.output.hear_leader(heard, self.commands.hear(heard), &self.health.fitness, journal);
         }
         if let Some(leader) = self.leadership.hear(heard, attendance, journal) {
             absences.end(heard);
@@ -198,7 +196,6 @@ impl Observer {
         whole.check_timeouts(journal);
         self.links.iter_mut().for_each(|link| link.check_timeouts(whole, journal));
         self.returns.check_timeouts(&whole.attendance, journal);
-        self.leadership.check_timeouts(journal);
         self.output.update(&self.health.fitness, journal);
         whole.absences.check_timeouts(&self.leadership, &self.settings, journal);
         self.settings.check_timeouts(&whole.attendance, &self.leadership, journal);

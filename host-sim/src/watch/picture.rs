@@ -4,7 +4,7 @@ use quoring::NodeId;
 use quoring::transport::can::{Gist, Heard};
 
 use super::journal::Journal;
-use super::machine::Board;
+use super::machine::{Board, Condition};
 use super::observer::Observer;
 use super::rules::PerNode;
 use super::words;
@@ -47,15 +47,17 @@ impl Sketch {
         let leader = observer.leadership.leader;
         let role = if observer.leadership.leader() == Some(board.id) { NodeRole::Leader } else { NodeRole::Follower };
         let term = leader.and_then(|leader| leader.term).map_or(0, |term| term.0);
-        let index = observer.commands.count;
+        let index = observer.commands.count();
         let state = NodeState { role, term, accepted: index, flushed: index, committed: index, applied: 0 };
         let (last, text) = self.boards[board.id].replace((state, board.text.clone())).unzip();
         if text.as_ref() != Some(&board.text) {
-            self.note(board.since, Some(board.id), "condition", &board.text);
+            let silent_since = observer.whole.attendance.nodes[board.id].silent_since();
+            let time = if board.condition == Condition::Silent { silent_since } else { observer.journal.now };
+            self.note(time, Some(board.id), "condition", &board.text);
         }
         let what = Happening::State { node: place(board.id), state };
         if last.is_none_or(|last| (last.role, last.term) != (role, term)) {
-            self.add(observer.journal.now, what);
+            self.add(leader.map_or(observer.journal.now, |leader| leader.since), what);
         } else if last != Some(state) && self.details.len() < EVENTS {
             self.details.push(RunEvent { micros: observer.journal.now, what });
         }

@@ -92,7 +92,7 @@ fn boards(observer: &Observer) -> String {
 }
 
 fn commands(observer: &Observer) -> String {
-    let count = observer.commands.count;
+    let count = observer.commands.count();
     let rate = count as f64 * 1e6 / (observer.journal.now - observer.start).max(1) as f64;
     let mut text = format!("Commands and other entries: {count}, which is {rate:.2} a second.");
     if count >= COMMANDS_OF_RATE && rate >= WEARING_RATE {
@@ -108,7 +108,7 @@ pub(super) fn findings(journal: &Journal) -> String {
         1 => "1 finding:\n".into(),
         count => format!("{count} findings. Later ones may follow from earlier ones:\n"),
     };
-    for (number, (finding, Occurrences { time, count })) in (1..).zip(&journal.findings.confirmed) {
+    for (number, (finding, Occurrences { time, count, .. })) in (1..).zip(&journal.findings.confirmed) {
         let (seen, remedy) = finding.sentences();
         let repeats = if *count > 1 { format!(", {count} times") } else { String::new() };
         let time = format!("From {} to {}{repeats}.", moment(time.start), moment(time.end));

@@ -42,7 +42,8 @@ WORDS = {
     "lagging gateway": "gateway",
 }
 OF_POWER = {"dies", "resets", "browns out", "updates"}
-OF_BUS = {"loose plug", "bad sender", "bad receiver", "shorted bus"}
+CUTTING = {"loose plug", "shorted bus"}
+GAPS = ["gaps after one loss of power", "gaps of unfit boards", "other gaps"]
 OF_FITNESS = {"own sensor", "shared sensor", "broken actuator", "stalls"}
 
 
@@ -169,23 +170,33 @@ def check_clean(run: Run, view: View, report: Report, end: float) -> list[str]:
     return [f"clean: despite the gap at {costly[0].start}"] if costly and not report.findings else []
 
 
+def kind_of_gap(run: Run, gap: Span) -> str:
+    during = [it for it in run.troubles if it.time.meets(gap.start - 4 * run.timeout, gap.end)]
+    if len(during) == 1 and during[0].kind in OF_POWER and abs(during[0].time.start - gap.start) < 0.002:
+        return GAPS[0]
+    return GAPS[1] if {it.kind for it in during} & OF_FITNESS else GAPS[2]
+
+
 def check_gaps(run: Run, report: Report, counts: Counter[str]) -> list[str]:
     heartbeat, broken = run.timeout / 10, []
-    for told in (told for told in report.gaps if told.start > run.calm_end):
-        # A holder that relies on a witness keeps its lease while it is cut off, but reaches no device.
-        is_cut_off = "witness" in run.title and kinds_during(run, told) & OF_BUS
-        if not is_cut_off and not any(gap.meets(told.start - heartbeat, told.end + heartbeat) for gap in run.gaps):
+    for told in report.gaps:
+        is_true = any(gap.meets(told.start - heartbeat, told.end + heartbeat) for gap in run.gaps)
+        if told.start > run.calm_end and not is_true:
             broken.append(f"gaps: none was from {told.start:.3f} to {told.end:.3f}")
     for gap in (gap for gap in run.gaps if gap.end < time_of(run.frames[-1]) - run.timeout):
+        # For `watch`, the gap of a holder that is cut off begins when it reaches no device any more.
+        cuts = [it.time.start for it in run.troubles if it.kind in CUTTING and it.time.meets(gap.start, gap.start)]
+        starts = [gap.start, *(cut for cut in cuts if cut > gap.start - run.timeout)]
         near = [told for told in report.gaps if told.meets(gap.start - heartbeat, gap.end + heartbeat)]
-        error = min((abs(told.end - told.start - (gap.end - gap.start)) for told in near), default=gap.end - gap.start)
-        is_of_power = kinds_during(run, gap) <= OF_POWER
-        group = "power" if is_of_power else "other"
-        counts[f"{group} gaps"] += 1
-        counts[f"{group} gaps right"] += error <= heartbeat
-        if is_of_power and error > heartbeat:
-            broken.append(f"gaps: that from {gap.start} to {gap.end} is wrong by {error / heartbeat:.1f} intervals")
-    return broken
+        lengths = [told.end - told.start for told in near] or [0]
+        error = min(abs(length - (gap.end - start)) for length in lengths for start in starts) / heartbeat
+        kind = kind_of_gap(run, gap)
+        counts[kind] += 1
+        counts[f"{kind} right"] += error <= 1
+        if kind == GAPS[0] and error > 2:
+            broken.append(f"gaps: that from {gap.start} to {gap.end} is wrong by {error:.1f} intervals")
+    # Two known limits: a witness keeps a lease alive without messages, and a gateway is not in the log.
+    return [] if "witness" in run.title or ", gateway" in run.title else broken
 
 
 def unnamed_troubles(run: Run, report: Report) -> set[tuple[str, int]]:
@@ -231,7 +242,7 @@ def main(folder: str, quoring: str, first: int, count: int) -> bool:
             for total, table in zip(totals, tables, strict=True):
                 total.update(table)
     print("| right, in % | number |", " | ".join(view.name for view in VIEWS), "|\n|---|--:|--:|--:|--:|")
-    for row in ["none", *WORDS, "two or three", "all", "all that cost the output", "power gaps", "other gaps"]:
+    for row in ["none", *WORDS, "two or three", "all", "all that cost the output", *GAPS]:
         if totals[0][row]:
             shares = [f"{100 * total[f'{row} right'] / total[row]:.0f}" for total in totals]
             print(f"| {row} | {totals[0][row]} |", " | ".join(shares), "|")

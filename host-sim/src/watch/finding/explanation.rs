@@ -19,6 +19,16 @@ impl Finding {
         }
     }
 
+    /// Returns whether both are readings of the same signs, of which the more frequent one is right.
+    pub(crate) fn is_rival_of(self, other: Self) -> bool {
+        use Symptom::*;
+        match (self.symptom.min(other.symptom), self.symptom.max(other.symptom)) {
+            (Unplugged, Stalls) => self.node == other.node,
+            (SharedBusOff, BusOff) | (SharedLosses, LosesFrames) => self.link == other.link,
+            _ => false,
+        }
+    }
+
     /// The same as `explains`, for two findings about one bus.
     fn causes(self, other: Self) -> bool {
         use Symptom::*;
@@ -34,16 +44,16 @@ impl Finding {
                 is_same_node && matches!(cause, Repeats | Twins | LikelyTwins)
             }
             BusErrors | SharedBusOff => has_errors || matches!(cause, Twins | LikelyTwins | Stranger(_)),
+            Restarts => is_own && !has_errors && cause != BusOff || stops_all,
             NoRenewal => has_errors || matches!(cause, LacksDrift | OnlyDrift),
             // A node with a wrong id asks for others, and its own place is empty.
             NeverHeard if cause == Unlisted => true,
-            BusOff | ClusterSilent | Deaf | Unanswered | MissesLeader | Unlisted | Unplugged | Stalls | Pauses => {
-                is_own || stops_all || has_errors
-            }
+            BusOff | ClusterSilent | BusSilent | Deaf | Unanswered | MissesLeader | Unlisted | Unplugged | Stalls
+            | Pauses => is_own || stops_all || has_errors,
             SharedLosses | LosesFrames | BusPauses | ReportedErrors => cause.disturbs_node(),
-            BadLink { .. } => {
-                is_own || has_errors || cause.disturbs_node() && (self.node.is_none() || other.node.is_none())
-            }
+            // If the log has only one bus, that is taken to be the first link.
+            BadLink { is_second } if has_errors => other.node.is_some() || self.link.is_some() || !is_second,
+            BadLink { .. } => is_own || cause.disturbs_node() && (self.node.is_none() || other.node.is_none()),
             NobodyFit(_) => stops_all && self.link.is_none(),
             Unfit(_) => is_own && cause != Restarts || stops_all,
             SomeUnfit(_) => {

@@ -82,7 +82,7 @@ impl BusErrors {
         let verdict = vanished.map(|node| Symptom::BadSender.of(node)).or_else(|| self.culprit());
         if let Some(earlier) = std::mem::replace(&mut self.verdict, verdict).filter(|earlier| Some(*earlier) != verdict)
         {
-            journal.withdraw(earlier);
+            journal.findings.withdraw(earlier, first);
         }
         match verdict {
             Some(finding) => journal.find(finding, first),
@@ -105,11 +105,12 @@ impl BusErrors {
             return None;
         }
         let is_close = most.share() < CLOSE * others.last()?.1.share();
-        // Any errors hit the first frame after a pause most, which is the leader's.
-        let may_lead = others.iter().all(|(_, other)| other.frames < most.frames);
+        // Any errors hit the leader, which sends most. So a follower must stand out from it, too.
+        let (busiest, leader) = nodes.iter().max_by(|(_, one), (_, other)| one.frames.total_cmp(&other.frames))?;
+        let is_clear = if *busiest == most_hit { !is_close } else { most.share() > CONTRAST * leader.share() };
         let stands_out = others.iter().all(|(_, other)| most.sure_share() > CONTRAST * other.sure_share());
         let spares_one = |node: &Attempts| node.share() > CONTRAST * least.share();
-        if stands_out && !(may_lead && is_close) || most.share() > CLOSE * SHARE_OF_RECEIVER && spares_one(&most) {
+        if stands_out && is_clear || most.share() > CLOSE * SHARE_OF_RECEIVER && spares_one(&most) {
             return Some(Symptom::BadSender.of(most_hit));
         }
         let is_receiver = is_close && most.share() < SHARE_OF_RECEIVER && spares_one(&others.get(1)?.1);

@@ -36,6 +36,8 @@ pub(crate) struct BoardFitness {
     /// Its reason, when it was first given, and when last.
     reason: Option<(Reason, Micros, Micros)>,
     unfit_since: Option<Micros>,
+    /// Its last time of unfitness, up to the last frame that has shown it, and the reason.
+    last_unfit: Option<(Micros, Micros, Option<Reason>)>,
     /// Since when it leads without the output.
     waits_since: Option<Micros>,
     /// Whether its last frame has said that it cannot drive.
@@ -82,6 +84,7 @@ impl Fitness {
             journal.tell(format!("Node {node} is not fit{}.", Reason::clause(reason, "it")));
         }
         let since = *self.nodes[node].unfit_since.get_or_insert(last_frame);
+        self.nodes[node].last_unfit = Some((since, journal.now, reason));
         let boards = Vec::from_iter(self.nodes.0.iter().filter(|board| board.health(journal).is_some()));
         let (unfit, fit): (Vec<&BoardFitness>, Vec<_>) = boards.iter().partition(|board| board.unfit_since.is_some());
         let reason = reason.filter(|_| unfit.iter().all(|board| board.reason(journal) == reason));
@@ -96,11 +99,9 @@ impl Fitness {
     fn blame_unfit_boards(&mut self, start: Micros, journal: &mut Journal) {
         for node in all_nodes() {
             let board = &mut self.nodes[node];
-            let Some(since) = board.unfit_since.filter(|_| board.health.is_some_and(|(_, time)| time > start)) else {
-                continue;
-            };
+            let Some((since, _, reason)) = board.last_unfit.filter(|(_, end, _)| *end > start) else { continue };
             if board.signs.add(MEMORY, journal) >= SIGNS {
-                journal.find(Symptom::Unfit(board.reason(journal)).of(node), since);
+                journal.find(Symptom::Unfit(reason).of(node), since);
             }
         }
     }

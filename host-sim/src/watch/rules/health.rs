@@ -12,6 +12,9 @@ use crate::watch::log::InterfaceName;
 /// So many counts that go back cannot be restarts whose hellos the log lacks.
 const SETBACKS: u32 = 3;
 
+/// So many frames must tell of a bus-off before a node is blamed.
+const BUS_OFFS: u32 = 4;
+
 /// Nodes that go bus-off within so many timeouts have one cause.
 const TOGETHER: u64 = 30;
 
@@ -20,8 +23,10 @@ pub(crate) struct HealthReports {
     /// The first and the second link, if the log has both.
     pub(crate) links: Option<[InterfaceName; 2]>,
     pub(crate) fitness: Fitness,
-    /// How often a node has said that it has lost the output.
-    pub(crate) lapses: u64,
+    /// Whether a node has lost the output, or has been unfit while it led.
+    pub(crate) has_lapses: bool,
+    /// Whether a node has told of a trouble that only a node with two links has.
+    pub(crate) has_two_links: bool,
     setbacks: PerNode<Series>,
     bus_offs: PerNode<Series>,
 }
@@ -32,6 +37,7 @@ impl HealthReports {
         let Health { id, present, last, count, .. } = *health;
         let before = self.fitness.nodes[id].health;
         self.fitness.hear_health(health, joins, journal);
+        self.has_lapses |= health.role == Role::Leader && self.fitness.nodes[id].denies_output;
         let Some((before, since)) = before else { return tell_memory(health, journal) };
         // The count of a trouble goes back only at a restart, or if two boards take turns.
         let is_setback = before.last.cause == last.cause && before.count > count && joins.last < since;
@@ -44,7 +50,7 @@ impl HealthReports {
         }
         let is_news = (before.last.cause, before.count) != (last.cause, count);
         if is_news && last.cause == Cause::LOST_LEASE {
-            self.lapses += 1;
+            self.has_lapses = true;
             journal.tell(format!("Node {id} says that it has lost the output."));
             journal.find(Symptom::Gap.of_bus(), since);
         } else if is_news && last.cause < Cause::NO_LEADER {
@@ -82,11 +88,14 @@ impl HealthReports {
         self.bus_offs[health.id].add(TOGETHER, journal);
         let is_recent =
             |node: &NodeId| self.bus_offs[*node].count > 0 && !journal.has_passed(TOGETHER, self.bus_offs[*node].last);
-        health.role != Role::Leader && all_nodes().filter(is_recent).count() == 1
+        health.role != Role::Leader
+            && self.bus_offs[health.id].count >= BUS_OFFS
+            && all_nodes().filter(is_recent).count() == 1
     }
 
     /// Both ends report the trouble of a link. If only one of several followers has it, it is there.
-    fn report_link(&self, cause: Cause, since: Micros, journal: &mut Journal) {
+    fn report_link(&mut self, cause: Cause, since: Micros, journal: &mut Journal) {
+        self.has_two_links = true;
         let reports = Vec::from_iter(self.fitness.nodes.0.iter().filter_map(|board| board.health(journal)));
         let ends = |health: &Health| {
             if health.role == Role::Leader { health.present.nodes } else { NodeSet::EMPTY.with(health.id) }

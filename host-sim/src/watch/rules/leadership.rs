@@ -10,7 +10,6 @@ use super::{Attendance, NORMAL, PerNode, Series};
 use crate::sim::Micros;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
-use crate::watch::words::{capitalized, nodes};
 
 #[derive(Default)]
 pub(crate) struct Leadership {
@@ -39,14 +38,13 @@ pub(crate) struct Leadership {
 pub(crate) struct Leader {
     pub(crate) id: NodeId,
     pub(crate) term: Option<Term>,
-    pub(super) since: Micros,
+    pub(crate) since: Micros,
     pub(super) last_response: Micros,
     pub(super) followers: NodeSet,
     /// Whether the leader before it has handed over.
     pub(super) is_successor: bool,
     /// From when on it may drive, if a witness has elected it.
     pub(super) drives_from: Option<Micros>,
-    is_told: bool,
 }
 
 impl Leader {
@@ -122,12 +120,6 @@ impl Leadership {
         None
     }
 
-    pub(crate) fn check_timeouts(&mut self, journal: &mut Journal) {
-        if self.leader.is_some_and(|leader| journal.now >= leader.since + journal.timeout / 4) {
-            self.tell_leader(journal);
-        }
-    }
-
     pub(crate) fn leader(&self) -> Option<NodeId> {
         self.leader.map(|leader| leader.id)
     }
@@ -136,16 +128,6 @@ impl Leadership {
     pub(crate) fn followers(&self, journal: &Journal) -> NodeSet {
         let has_responded = |node: &NodeId| self.responses[*node].is_some_and(|time| !journal.has_passed(2, time));
         self.leader.iter().flat_map(|leader| leader.followers.iter()).filter(has_responded).collect()
-    }
-
-    /// Tells of a new leader, when its followers have had time to respond.
-    pub(crate) fn tell_leader(&mut self, journal: &mut Journal) {
-        let Some(leader) = self.leader.as_mut().filter(|leader| !leader.is_told) else { return };
-        leader.is_told = true;
-        let term = leader.term.map(|term| format!(" term {}", term.0)).unwrap_or_default();
-        let verb = if leader.followers.len() == 1 { "responds" } else { "respond" };
-        let followers = capitalized(&nodes(leader.followers));
-        journal.tell_of(leader.since, format!("Node {} leads{term}. {followers} {verb}.", leader.id));
     }
 
     /// Returns whether a node without a log has just got a message from this peer.
@@ -179,7 +161,7 @@ impl Leadership {
             leader.last_response = journal.now;
             leader.term = heard.details.map(|details| details.term).or(leader.term);
         }
-        if leader.is_told && !leader.followers.contains(heard.sender) {
+        if journal.has_passed(1, leader.since) && !leader.followers.contains(heard.sender) {
             journal.tell(format!("Node {} responds to the leader.", heard.sender));
         }
         leader.followers.insert(heard.sender);
@@ -197,9 +179,11 @@ impl Leadership {
     }
 
     fn begin_term(&mut self, id: NodeId, response: &Heard, attendance: &mut Attendance, journal: &mut Journal) {
-        self.tell_leader(journal);
         let (now, last_contact) = (journal.now, self.last_contact());
-        let is_announced = self.handover_at.take().is_some_and(|time| !journal.has_passed(1, time));
+        let is_announced = self
+            .handover_at
+            .take()
+            .is_some_and(|time| time + journal.interval() > last_contact && !journal.has_passed(2, time));
         // With tags, the log does not show a handover. But an election follows only on a pause.
         let is_successor = self.leader.is_some() && (is_announced || now < last_contact + journal.timeout / 2);
         match self.leader().filter(|last| *last != id) {
@@ -209,6 +193,8 @@ impl Leadership {
             }
             _ => {}
         }
+        let term = self.terms[id].map(|term| format!(" term {}", term.0)).unwrap_or_default();
+        journal.tell(format!("Node {id} leads{term}."));
         let has_follower = matches!(response.gist, Gist::Response { .. });
         let witness_vote = self.witness.map(|witness| self.elections[witness]).filter(|time| *time > last_contact);
         // A leader that a witness has elected waits for the lease of the one before it.
@@ -221,7 +207,6 @@ impl Leadership {
             followers: NodeSet::EMPTY,
             is_successor,
             drives_from: witness_vote.map(|time| time + wait),
-            is_told: false,
         });
     }
 }

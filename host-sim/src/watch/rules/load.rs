@@ -109,7 +109,9 @@ impl BusLoad {
             self.end_window(journal);
         }
         self.find_silence(journal);
-        self.last_frame = journal.now;
+        if frame.is_from_bus() {
+            self.last_frame = journal.now;
+        }
         let (nominal, data) = frame.bits();
         let speedup = self.data_bit_rate.zip(self.bit_rate).map_or(1.0, |(data, nominal)| data as f64 / nominal as f64);
         let bits = nominal as f64 + data as f64 / speedup;

@@ -22,6 +22,8 @@ pub(crate) struct Output {
     /// Since when the present leader leads, and its rounds.
     term_start: Option<Micros>,
     rounds: Series,
+    /// Whether it has yet to commit its first entry.
+    awaits_commit: bool,
     /// Whether a leader has asked for a promise.
     is_lease_certain: bool,
     /// The followers that have responded since the last renewal.
@@ -42,20 +44,32 @@ struct Lease {
     holder: Leader,
     renewed_at: Micros,
     end: Micros,
-    last_request: Micros,
+    /// Until when the holder has likely reached the bus.
+    last_sign: Micros,
 }
 
 impl Output {
-    pub(crate) fn hear_request(&mut self, heard: &Heard, journal: &mut Journal) {
-        if matches!(heard.gist, Gist::Request { round: Some(_), .. }) {
+    /// Takes a frame of the leader, and whether it has told of a commit.
+    pub(crate) fn hear_leader(&mut self, heard: &Heard, has_committed: bool, fitness: &Fitness, journal: &mut Journal) {
+        let is_round = matches!(heard.gist, Gist::Request { round: Some(_), .. });
+        if is_round {
             journal.heartbeat.has_rounds |= self.rounds.add(1, journal) >= ROUNDS_OF_LEASE;
         }
-        if let Some(promise @ 1..) = heard.details.and_then(|details| details.promise) {
+        if let Some(promise @ 1..) = heard.details.and_then(|details| details.promise).filter(|_| is_round) {
             (self.is_lease_certain, journal.heartbeat.has_rounds) = (true, true);
             journal.learn_timeout(promise.into());
         }
         if let Some(lease) = self.lease.as_mut().filter(|lease| journal.now < lease.end) {
-            lease.last_request = journal.now;
+            match heard.gist {
+                Gist::Request { .. } => lease.last_sign = journal.now + journal.interval() / 2,
+                Gist::Handover | Gist::Election if journal.now < lease.last_sign + journal.interval() => {
+                    lease.last_sign = journal.now
+                }
+                _ => {}
+            }
+        }
+        if has_committed && std::mem::take(&mut self.awaits_commit) {
+            self.update(fitness, journal);
         }
     }
 
@@ -71,12 +85,18 @@ impl Output {
         if self.term_start.replace(leader.since) != Some(leader.since) {
             (self.rounds, self.responders) = (Series::default(), NodeSet::EMPTY);
             self.end_drive(journal);
+            self.awaits_commit = self.lease.is_some() && !is_witness;
             self.lease.iter_mut().for_each(|lease| lease.end = 0);
             // Only a fit node becomes the successor.
             fitness.nodes[leader.id].denies_output &= !leader.is_successor;
         }
         let is_round = matches!(heard.gist, Gist::Response { round: Some(_), .. });
-        if !is_witness && !is_round && self.needs_rounds(leader, journal) {
+        let is_needless = if is_witness {
+            leader.was_followed_at(now, journal)
+        } else {
+            !is_round && self.needs_rounds(leader, journal)
+        };
+        if is_needless {
             return;
         }
         self.responders.insert(heard.sender);
@@ -93,7 +113,7 @@ impl Output {
         let has_short_lease = journal.heartbeat.has_rounds && !is_witness;
         let length = if has_short_lease { journal.timeout - journal.timeout / 10 } else { journal.timeout * 3 / 2 };
         let end = self.lease.map_or(0, |lease| lease.end).max(now + length);
-        self.lease = Some(Lease { holder: leader, renewed_at: now, end, last_request: now });
+        self.lease = Some(Lease { holder: leader, renewed_at: now, end, last_sign: now + journal.interval() / 2 });
         self.update(fitness, journal);
     }
 
@@ -101,7 +121,9 @@ impl Output {
     pub(crate) fn update(&mut self, fitness: &Fitness, journal: &mut Journal) {
         let Some(Lease { holder, end, .. }) = self.lease else { return };
         let start = holder.drives_from.unwrap_or(0);
-        if !(start..end).contains(&journal.now) || fitness.nodes[holder.id].denies_output {
+        // The log may lack the commit, or a witness may have made it possible.
+        let is_ready = !self.awaits_commit || journal.has_passed(2, holder.since);
+        if !is_ready || !(start..end).contains(&journal.now) || fitness.nodes[holder.id].denies_output {
             self.end_drive(journal);
         } else if self.driver.is_none() {
             let has_just_waited = !journal.has_passed(1, start) && self.since < Some(start);
@@ -155,7 +177,7 @@ impl Output {
 
     fn end_drive(&mut self, journal: &mut Journal) {
         let (Some(node), Some(since), Some(lease)) = (self.driver.take(), self.since, self.lease) else { return };
-        let end = lease.last_request.max(since);
+        let end = lease.last_sign.clamp(since, journal.now);
         self.since = Some(end);
         journal.mark(since, Some(node), "output lease", &(end - since).to_string());
     }

@@ -90,9 +90,9 @@ impl Returns {
 
 impl Incarnations {
     fn hear(&mut self, heard: &Heard, pause: Option<Pause>, journal: &mut Journal) {
-        // A node with two links joins both at once.
-        let is_copy = self.joins.count > 0 && journal.now < self.joins.last + journal.interval();
-        let has_joined = matches!(heard.gist, Gist::Join { .. }) && !is_copy;
+        let is_join = matches!(heard.gist, Gist::Join { .. });
+        // After a start, a node listens first. A prompt join follows a bus-off, or is for a second link.
+        let has_joined = is_join && pause.is_none_or(|pause| journal.now > pause.start + 2 * journal.interval());
         if has_joined {
             self.total_joins += 1;
             self.joins.add(MEMORY, journal);
@@ -100,6 +100,7 @@ impl Incarnations {
             journal.mark(journal.now, Some(heard.sender), "join", "joins the bus");
         }
         if let Some(pause) = pause.filter(|pause| pause.is_fault || has_joined) {
+            journal.mark(pause.start, Some(heard.sender), "pause", &(journal.now - pause.start).to_string());
             self.conclude(heard.sender, None, journal);
             self.pending = Some(Return { pause, time: journal.now, has_joined, was_asked: false, responses: 0 });
         }
@@ -109,10 +110,14 @@ impl Incarnations {
         let is_under_way = matches!(heard.gist, Gist::Election | Gist::Request { .. }) && !pending.was_asked;
         // After a restart, the first message is whole.
         let has_history = matches!(heard.gist, Gist::Response { .. }) && heard.details.is_none();
+        // One restart in 64 draws the same number again.
+        let is_short = !journal.has_passed(NORMAL, pending.pause.start);
         let cause = match has_same_instance {
             Some(false) if pending.has_joined => Symptom::Restarts,
-            _ if pending.has_joined && (is_under_way || has_history || has_same_instance.is_some()) => Symptom::Pauses,
-            None if pending.has_joined && heard.details.is_some() => Symptom::Restarts,
+            _ if pending.has_joined && (is_under_way || has_history || has_same_instance.is_some() && is_short) => {
+                Symptom::Pauses
+            }
+            _ if pending.has_joined && heard.details.is_some() => Symptom::Restarts,
             _ if is_under_way && heard.gist == Gist::Election => Symptom::Unplugged,
             _ if pending.responses > 1 => Symptom::Stalls,
             _ => return,
@@ -125,7 +130,7 @@ impl Incarnations {
         let Some(Return { pause, has_joined, .. }) = self.pending.take() else { return };
         let is_own = pause.is_own || cause == Some(Symptom::Restarts);
         let cause = cause.unwrap_or(if has_joined { Symptom::Restarts } else { Symptom::Pauses });
-        journal.withdraw(Symptom::Silent.of(node));
+        journal.findings.withdraw(Symptom::Silent.of(node), pause.start.saturating_sub(journal.timeout));
         journal.find(if is_own { cause.of(node) } else { Symptom::BusPauses.of_bus() }, pause.start);
     }
 
