@@ -119,9 +119,9 @@ fn verdict(observer: &Observer, has_run_dry: bool) -> Result<String> {
     }
     ensure!(!has_run_dry, "the frames have stopped: check the power of the machine, and the cable of the adapter");
     ensure!(
-        journal.has_passed(SHORTEST_LOG, observer.start),
+        journal.has_passed(SHORTEST_LOG, journal.start),
         "the log lasts only {}, which is too short to show a fault: record at least {}, and better a minute",
-        words::span(journal.now - observer.start),
+        words::span(journal.now - journal.start),
         words::span(SHORTEST_LOG * journal.timeout)
     );
     let is_blind = journal.heartbeat.has_rounds && !observer.health.has_frames();

@@ -53,6 +53,7 @@ pub(super) enum Symptom {
     BusOff,
     ClusterSilent,
     BusSilent,
+    SharedJoin,
 
     // A node does not take part.
     Deaf,
@@ -63,11 +64,11 @@ pub(super) enum Symptom {
     Restarts,
     Unplugged,
     Stalls,
+    SharedLosses,
+    LosesFrames,
     Pauses,
     Silent,
     NeverHeard,
-    SharedLosses,
-    LosesFrames,
     BusPauses,
 
     // Only health frames show it.
@@ -196,11 +197,15 @@ impl Symptom {
                 "Likely its receiver destroys them: check its transceiver, its cable and its bit rate.",
             ),
             Self::BusErrors => ("The adapter reports errors on the bus.", ERRORS_REMEDY),
-            Self::SharedBusOff => ("The leader or several nodes go bus-off.", ERRORS_REMEDY),
+            Self::SharedBusOff => ("Nodes go bus-off.", ERRORS_REMEDY),
             Self::ReportedErrors => ("Nodes keep seeing errors on the bus (cause 27).", ERRORS_REMEDY),
             Self::BusOff => (
                 "Node # goes bus-off.",
                 "Check its transceiver, its cable and its bit rate. With CAN FD, check the sample points, too.",
+            ),
+            Self::SharedJoin => (
+                "Several nodes were silent, and have come back together.",
+                "Check the power supply that they share, and the bus for a short circuit.",
             ),
             Self::Restarts => (
                 "Node # was silent, and has restarted.",

@@ -19,6 +19,9 @@ const SLACK: u64 = 6;
 /// After how many timeouts without a new sign an episode is over.
 const EPISODE_GAP: u64 = 2 * SLACK;
 
+/// A fault that has come so often keeps coming back.
+const CHRONIC: u64 = 3;
+
 #[derive(Default)]
 pub(super) struct Findings {
     /// The last episode of each finding.
@@ -91,24 +94,12 @@ impl Findings {
         news
     }
 
-    /// Ends all episodes, at the end of the log. A fault that has kept coming back then explains
-    /// the vague findings between its episodes, too.
+    /// Ends all episodes, at the end of the log.
     pub(super) fn finish(&mut self, timeout: Micros) {
         self.open(|_| true).into_iter().for_each(|finding| self.close(finding, timeout));
         let all = self.confirmed.clone();
-        self.confirmed.retain(|&finding, own| {
-            let outweighs = |(&cause, Occurrences { time, count, weight }): (&Finding, &Occurrences)| {
-                let recurs =
-                    cause.node == finding.node && (*count > 1 || matches!(cause.symptom, Symptom::NobodyFit(_)));
-                let covers =
-                    time.start <= own.time.start + SLACK * timeout && own.time.end <= time.end + SLACK * timeout;
-                if cause.is_rival_of(finding) {
-                    return (*weight, finding) > (own.weight, cause);
-                }
-                cause.explains(finding) && (covers || recurs)
-            };
-            !finding.symptom.is_vague() || !all.iter().any(outweighs)
-        });
+        self.confirmed
+            .retain(|&finding, own| !all.iter().any(|(&cause, signs)| outweighs((cause, signs), (finding, own))));
     }
 
     fn open(&self, is_wanted: impl Fn(&Episode) -> bool) -> Vec<Finding> {
@@ -145,4 +136,21 @@ impl Findings {
         };
         times.iter().fold(None, extend).is_some_and(|end| time.end <= end + slack)
     }
+}
+
+/// Returns whether a vague finding is likely just another sign of a fault that keeps coming back.
+fn outweighs((cause, signs): (Finding, &Occurrences), (finding, own): (Finding, &Occurrences)) -> bool {
+    if cause.is_rival_of(finding) {
+        return (signs.weight, finding) > (own.weight, cause);
+    }
+    let overlap = signs.time.end.min(own.time.end).checked_sub(signs.time.start.max(own.time.start));
+    let covers = overlap.is_some_and(|overlap| 2 * overlap >= own.time.end - own.time.start);
+    let is_chronic = signs.count >= CHRONIC && CHRONIC * signs.count >= own.count;
+    let is_near = match (cause.node == finding.node, finding.node) {
+        (true, Some(_)) => is_chronic && (overlap.is_some() || finding.symptom == Symptom::Pauses),
+        (true, None) => overlap.is_some(),
+        (false, Some(_)) => covers && is_chronic,
+        (false, None) => covers,
+    };
+    finding.symptom.is_vague() && cause.explains(finding) && is_near
 }

@@ -10,12 +10,16 @@ use super::picture::Sketch;
 use crate::sim::Micros;
 
 pub(super) struct Journal {
+    /// The time of the first frame, and that of the present one.
+    pub(super) start: Micros,
     pub(super) now: Micros,
     pub(super) timeout: Micros,
     pub(super) timeout_source: TimeoutSource,
     pub(super) heartbeat: Heartbeat,
     /// When the last time ended in which no device was heard for three heartbeats.
     pub(super) bus_works_since: Micros,
+    /// Whether the log has each message on two links, of which one may be behind.
+    pub(super) has_two_links: bool,
     pub(super) findings: Findings,
     pub(super) sketch: Option<Sketch>,
     /// The link about which a rule speaks at present, if it is about one of two.
@@ -64,11 +68,13 @@ impl Journal {
             None => (default, TimeoutSource::Default),
         };
         Self {
+            start: now,
             now,
             timeout,
             timeout_source,
             heartbeat,
             bus_works_since: now,
+            has_two_links: false,
             findings: Findings::default(),
             sketch: options.draws.then(Sketch::default),
             link: None,

@@ -51,7 +51,7 @@ pub(super) fn describe(observer: &Observer) -> Vec<String> {
         sentences.push("Boards were not fit at times. That shows only in their health frames, so a gap may be longer or shorter by the time between two.".into());
     }
     sentences.extend(observer.output.driver.map(|driver| reserve(observer, driver)));
-    if observer.health.has_two_links && observer.only_link().is_some() {
+    if observer.health.has_link_trouble && !observer.journal.has_two_links {
         sentences.push("The nodes have another link, so a board may have driven where this bus shows a gap.".into());
     }
     if !has_health && observer.journal.heartbeat.has_rounds {
@@ -67,7 +67,7 @@ pub(super) fn describe(observer: &Observer) -> Vec<String> {
 fn driver(observer: &Observer, has_health: bool) -> String {
     let has_lease = observer.journal.heartbeat.has_rounds;
     match (observer.output.driver, observer.output.since) {
-        (Some(node), _) if !has_lease => format!("Node {node} leads. It has no lease, so it drives no output."),
+        (Some(node), _) if !has_lease => format!("Node {node} leads. The log shows no lease for an output."),
         (Some(node), _) if has_health => format!("Node {node} drives the output."),
         (Some(node), _) => format!("Node {node} has the lease for the output."),
         (None, Some(since)) if has_lease => format!("No board has driven the output since {}.", moment(since)),
@@ -97,7 +97,9 @@ fn reserve(observer: &Observer, driver: NodeId) -> String {
     let with = |condition: Condition| {
         NodeSet::from_iter(boards(observer).filter(|it| it.condition == condition).map(|it| it.id))
     };
-    let members = observer.whole.attendance.members();
+    let attendance = &observer.whole.attendance;
+    let is_heard = |node: &NodeId| !observer.journal.has_passed(NORMAL, attendance.nodes[*node].silent_since());
+    let members = attendance.missed(&observer.journal).union(attendance.known.iter().filter(is_heard).collect());
     let followers = followers.difference(with(Condition::Silent));
     let (missing, fit) = (members.without(driver).difference(followers), followers.intersection(with(Condition::Fit)));
     let standbys = followers.intersection(observer.leadership.with_log).difference(with(Condition::Unfit));

@@ -16,12 +16,12 @@ use crate::sim::Micros;
 /// How often in an election timeout the rules check what has not happened.
 const CHECKS: u64 = 4;
 
+const HELLO_BYTES: usize = 4;
+
 pub(super) struct Observer {
     pub(super) options: WatchOptions,
     /// Its only link, or the first and the second one.
     pub(super) links: Vec<LinkObserver>,
-    /// The time of the first frame.
-    pub(super) start: Micros,
     next_check: Micros,
     pub(super) journal: Journal,
     /// Whether a board has announced itself, so that the identifiers of reasons are no others'.
@@ -42,7 +42,6 @@ impl Observer {
         Self {
             options,
             links: vec![LinkObserver::new(name)],
-            start,
             next_check: 0,
             journal: Journal::new(start, heartbeat, &options),
             has_service: false,
@@ -69,7 +68,7 @@ impl Observer {
         self.links.sort_by_key(|link| (self.options.place_of(link.name), link.name.len(), link.name));
         let [first, second] = [0, 1].map(|place| self.links[place].name);
         self.health.links = Some([first, second]);
-        self.leadership.hears_copies = true;
+        self.journal.has_two_links = true;
         self.journal.tell(format!("The cluster has two links, {first} and {second}."));
     }
 
@@ -110,7 +109,7 @@ impl Observer {
     pub(super) fn finish(&mut self) {
         self.check_timeouts();
         self.returns.finish(&mut self.journal);
-        self.output.finish(self.start, &mut self.journal);
+        self.output.finish(&mut self.journal);
         self.journal.findings.finish(self.journal.timeout);
     }
 
@@ -160,6 +159,7 @@ impl Observer {
         match service {
             Some(ServiceFrame::Announcement(_)) => self.has_service = true,
             Some(ServiceFrame::Health(health)) => {
+                journal.heartbeat.has_rounds |= health.holds_lease;
                 self.settings.hear_health(&health);
                 self.health.hear(&health, self.returns.nodes[health.id].joins, journal);
                 self.output.update(&self.health.fitness, journal);
@@ -171,7 +171,10 @@ impl Observer {
             _ if frame.payload == Payload::BusError => link.errors.add(journal),
             _ => {}
         }
-        if let Some(node) = CanListener::sender_of_hello(frame.id.number, frame.data()) {
+        // Longer frames of other devices often begin like a hello.
+        if let Some(node) =
+            CanListener::sender_of_hello(frame.id.number, frame.data()).filter(|_| frame.data().len() == HELLO_BYTES)
+        {
             self.whole.attendance.hear_elsewhere(node, frame.id.block(), journal);
             let Some(own) = &mut link.own else { return };
             journal.on(Some(link.name), |journal| own.attendance.hear_elsewhere(node, frame.id.block(), journal));

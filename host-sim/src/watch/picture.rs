@@ -47,7 +47,7 @@ impl Sketch {
         let leader = observer.leadership.leader;
         let role = if observer.leadership.leader() == Some(board.id) { NodeRole::Leader } else { NodeRole::Follower };
         let term = leader.and_then(|leader| leader.term).map_or(0, |term| term.0);
-        let index = observer.commands.count();
+        let index = observer.commands.count().unwrap_or(0);
         let state = NodeState { role, term, accepted: index, flushed: index, committed: index, applied: 0 };
         let (last, text) = self.boards[board.id].replace((state, board.text.clone())).unzip();
         if text.as_ref() != Some(&board.text) {

@@ -31,7 +31,7 @@ fn overview(observer: &Observer) -> String {
         TimeoutSource::Default => " by default. If yours differs, give --timeout",
         TimeoutSource::Heartbeats => ", judging by the heartbeats. If yours differs, give --timeout",
     };
-    let length = moment(now - observer.start);
+    let length = moment(now - observer.journal.start);
     let interfaces = listed(observer.links.iter().map(|link| link.name));
     let mut text = format!("{length} on {interfaces}. The election timeout is {}{source}.\n", span(timeout));
     if let Some([first, _]) =
@@ -92,8 +92,8 @@ fn boards(observer: &Observer) -> String {
 }
 
 fn commands(observer: &Observer) -> String {
-    let count = observer.commands.count();
-    let rate = count as f64 * 1e6 / (observer.journal.now - observer.start).max(1) as f64;
+    let Some(count) = observer.commands.count() else { return "The log does not show the rate of commands.\n".into() };
+    let rate = count as f64 * 1e6 / (observer.journal.now - observer.journal.start).max(1) as f64;
     let mut text = format!("Commands and other entries: {count}, which is {rate:.2} a second.");
     if count >= COMMANDS_OF_RATE && rate >= WEARING_RATE {
         text += " WARNING: if that rate goes on, it wears a small log in flash out within a year, and ten a second \

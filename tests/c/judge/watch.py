@@ -43,6 +43,7 @@ WORDS = {
 }
 OF_POWER = {"dies", "resets", "browns out", "updates"}
 CUTTING = {"loose plug", "shorted bus"}
+NEVER_TRUE = "Two nodes have|nother device|A device fills|devices fill|another cluster|key|drift|adapter has lost"
 GAPS = ["gaps after one loss of power", "gaps of unfit boards", "other gaps"]
 OF_FITNESS = {"own sensor", "shared sensor", "broken actuator", "stalls"}
 
@@ -144,7 +145,7 @@ def watch(quoring: str, run: Run, view: View, frames: list[str]) -> Report:
     text, offset = ended.stdout, time_of(frames[0])
     findings = []
     for seen, start, remedy in re.findall(r"^\d+\. (.*)\n +From ([\d.]+) s.*?[^\d]\. ((?:.|\n )*?)\.", text, re.M):
-        board = re.search(r"[Nn]ode (\d)", seen)
+        board = re.search(r"(?:[Nn]ode|the id) (\d)", seen)
         words = " ".join(f"{seen} {remedy}".split())
         findings.append(Finding(int(board[1]) if board else ALL_BOARDS, offset + float(start), words))
     gaps = []
@@ -159,7 +160,8 @@ def kinds_during(run: Run, gap: Span) -> set[str]:
 
 def check_blame(run: Run, report: Report) -> list[str]:
     suspects = {trouble.board for trouble in run.troubles} | {ALL_BOARDS}
-    return [f"blame: {finding.words}" for finding in report.findings if finding.board not in suspects]
+    wrong = [it for it in report.findings if it.board not in suspects or re.search(NEVER_TRUE, it.words)]
+    return [f"blame: {finding.words}" for finding in wrong]
 
 
 def check_clean(run: Run, view: View, report: Report, end: float) -> list[str]:

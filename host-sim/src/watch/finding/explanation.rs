@@ -35,7 +35,7 @@ impl Finding {
         let cause = self.symptom;
         let is_same_node = self.node.is_some() && self.node == other.node;
         let is_own = is_same_node && cause.disturbs_node();
-        let stops_all = cause.blocks_bus() || matches!(cause, ClusterSilent | BusSilent);
+        let stops_all = cause.blocks_bus() || matches!(cause, ClusterSilent | BusSilent | SharedJoin);
         let has_errors = matches!(cause, BadSender | BadReceiver | BusErrors | SharedBusOff);
         let follows = match other.symptom {
             Halts(_) | NoNode(_) | NoLogs => false,
@@ -48,12 +48,15 @@ impl Finding {
             NoRenewal => has_errors || matches!(cause, LacksDrift | OnlyDrift),
             // A node with a wrong id asks for others, and its own place is empty.
             NeverHeard if cause == Unlisted => true,
-            BusOff | ClusterSilent | BusSilent | Deaf | Unanswered | MissesLeader | Unlisted | Unplugged | Stalls
-            | Pauses => is_own || stops_all || has_errors,
+            BusOff | ClusterSilent | BusSilent | SharedJoin | Deaf | Unanswered | MissesLeader | Unlisted
+            | Unplugged | Stalls | Pauses => is_own || stops_all || has_errors,
+            Unplugged | Stalls | LosesFrames if cause == Restarts => false,
             SharedLosses | LosesFrames | BusPauses | ReportedErrors => cause.disturbs_node(),
             // If the log has only one bus, that is taken to be the first link.
             BadLink { is_second } if has_errors => other.node.is_some() || self.link.is_some() || !is_second,
-            BadLink { .. } => is_own || cause.disturbs_node() && (self.node.is_none() || other.node.is_none()),
+            BadLink { .. } => {
+                is_own || cause.disturbs_node() && (self.node.is_none() || other.node.is_none() || self.link.is_some())
+            }
             NobodyFit(_) => stops_all && self.link.is_none(),
             Unfit(_) => is_own && cause != Restarts || stops_all,
             SomeUnfit(_) => {
@@ -68,7 +71,7 @@ impl Finding {
             Gap | Waits(_) => true,
             _ => is_own || stops_all,
         };
-        follows && (cause, self.node) < (other.symptom, other.node)
+        follows && !self.is_rival_of(other) && (cause, self.node) < (other.symptom, other.node)
     }
 }
 
@@ -77,8 +80,9 @@ impl Symptom {
     /// likelier cause, also between its episodes.
     pub(crate) const fn is_vague(self) -> bool {
         use Symptom::*;
-        let is_about_bus = matches!(self, BusErrors | SharedBusOff | BusPauses | SharedLosses | LosesFrames);
-        is_about_bus || matches!(self, Unplugged | Stalls | Pauses) || self.is_hearsay()
+        let is_about_bus =
+            matches!(self, BusErrors | SharedBusOff | SharedJoin | BusPauses | SharedLosses | LosesFrames);
+        is_about_bus || matches!(self, Unplugged | Pauses) || self.is_hearsay()
     }
 
     /// Returns whether it is known from health frames, or is only a consequence.

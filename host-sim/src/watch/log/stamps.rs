@@ -14,10 +14,10 @@ const SAMPLE: usize = 24;
 /// An adapter may report its own frames and those of others out of order, by up to this time.
 const JITTER: Micros = 100_000;
 
-/// A clock must count in steps of at most this. That of Windows has steps of 16 ms.
-const COARSEST_STEP: Micros = 20_000;
+/// A clock that counts only in multiples of this is too coarse.
+const COARSE_STEP: Micros = 100_000;
 
-/// No bus has so many frames within one step.
+/// So many frames with equal stamps show such a clock, or one that stands still.
 const EQUAL_STAMPS: u32 = 256;
 
 /// So many frames that are late by more than [`JITTER`] are no accident. Each one is forgotten
@@ -33,7 +33,7 @@ pub(super) struct Stamps {
     /// The latest stamp, and its interface.
     last: Option<(Micros, InterfaceName)>,
     now: Micros,
-    /// The frames with the stamp of the one before them, since the last fine step.
+    /// The frames with the stamp of the one before them, since the last finer step.
     equal: u32,
     /// It rises by [`LATE_FRAMES`] with each late frame, and falls by 1 with each other one.
     disorder: u32,
@@ -90,11 +90,7 @@ impl Stamps {
             StampMeaning::Distances => frame.time,
             StampMeaning::Instants => self.advance(&frame),
         };
-        match passed {
-            0 => self.equal += 1,
-            ..=COARSEST_STEP => self.equal = 0,
-            _ => {}
-        }
+        self.equal = if passed % COARSE_STEP == 0 { self.equal + u32::from(passed == 0) } else { 0 };
         self.now = END.min(self.now + passed);
         LoggedFrame { time: self.now, ..frame }
     }

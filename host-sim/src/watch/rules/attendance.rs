@@ -82,10 +82,15 @@ impl Attendance {
         self.known.union(all_nodes().filter(|node| self.nodes[*node].is_silent).collect())
     }
 
+    /// Returns the nodes that are being asked for in vain.
+    pub(crate) fn missed(&self, journal: &Journal) -> NodeSet {
+        let is_missed = |node: &Presence| node.is_silent && !journal.has_passed(NORMAL, node.requests.last);
+        all_nodes().filter(|node| is_missed(&self.nodes[*node])).collect()
+    }
+
     /// Returns whether the others ask for a node that has never been heard.
     pub(super) fn has_empty_place(&self, journal: &Journal) -> bool {
-        let is_empty = |node: &Presence| node.is_silent && node.last_frame.is_none();
-        self.nodes.0.iter().any(|node| is_empty(node) && !journal.has_passed(NORMAL, node.requests.last))
+        self.missed(journal).iter().any(|node| self.nodes[node].last_frame.is_none())
     }
 
     /// Forgets the requests to which no node could respond.

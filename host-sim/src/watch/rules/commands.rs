@@ -4,26 +4,29 @@ use quoring::transport::can::{Gist, Heard};
 
 use super::PerNode;
 
-/// For each follower, the low bits of the last commit index that it was told, and the entries since
-/// the first one. A follower that catches up is told an earlier index than the others.
 #[derive(Default)]
-pub(crate) struct Commands(PerNode<Option<(u8, u64)>>);
+pub(crate) struct Commands {
+    /// The low bits of the last commit index.
+    last: Option<u8>,
+    /// The same for each follower, with the entries up to it. One that catches up is told less.
+    followers: PerNode<Option<(u8, u64)>>,
+}
 
 impl Commands {
-    /// Takes a frame of the leader. Returns whether it tells of a commit.
+    /// Takes a frame of the leader. Returns whether it tells of a commit, or whether none ever does.
     pub(crate) fn hear(&mut self, heard: &Heard) -> bool {
-        let Gist::Request { commit: Some(commit), .. } = heard.gist else { return false };
-        let (total, mut has_changed) = (self.count(), false);
+        let Gist::Request { commit: Some(commit), .. } = heard.gist else { return self.last.is_none() };
+        let total = self.count().unwrap_or(0);
         for node in heard.receivers.iter() {
-            let (last, count) = self.0[node].get_or_insert((commit, total));
+            let (last, count) = self.followers[node].get_or_insert((commit, total));
             let step = commit.wrapping_sub(std::mem::replace(last, commit)).cast_signed();
             *count = count.saturating_add_signed(step.into());
-            has_changed |= step != 0;
         }
-        has_changed
+        self.last.replace(commit) != Some(commit)
     }
 
-    pub(crate) fn count(&self) -> u64 {
-        self.0.0.iter().flatten().map(|(_, count)| *count).max().unwrap_or(0)
+    /// Returns `None` if the cluster sends only whole messages.
+    pub(crate) fn count(&self) -> Option<u64> {
+        self.followers.0.iter().flatten().map(|(_, count)| *count).max()
     }
 }

@@ -10,10 +10,12 @@ use super::{Attendance, NORMAL, PerNode, Series, all_nodes};
 use crate::watch::finding::{Finding, Symptom};
 use crate::watch::journal::Journal;
 
-/// So many errors are more than an accident. As many make a controller error passive.
+/// So many errors are more than an accident, if each follows the last within [`RECENT`] timeouts.
+/// As many make a controller error passive.
 const ERRORS: u32 = 16;
+const RECENT: u64 = 10;
 
-/// After how many timeouts without an error they are forgotten.
+/// After how many timeouts without an error the frames of the nodes are counted anew.
 const MEMORY: u64 = 60;
 
 /// The frames that a node must have sent before it is compared with others.
@@ -33,6 +35,7 @@ const SHARE_OF_RECEIVER: f64 = 0.4;
 pub(crate) struct BusErrors {
     pub(crate) total: u64,
     errors: Series,
+    recent: Series,
     /// The errors since the last frame.
     in_a_row: u32,
     /// The frames of each node that have come within a timeout of these errors.
@@ -50,6 +53,7 @@ struct Attempts {
 impl BusErrors {
     pub(crate) fn add(&mut self, journal: &Journal) {
         self.total += 1;
+        self.recent.add(RECENT, journal);
         self.in_a_row = self.in_a_row.saturating_add(1);
         if self.errors.add(MEMORY, journal) == 1 {
             self.nodes = PerNode::default();
@@ -69,7 +73,7 @@ impl BusErrors {
     }
 
     pub(crate) fn check_timeouts(&mut self, attendance: &Attendance, journal: &mut Journal) {
-        let Series { count, first, last } = self.errors;
+        let (Series { count, first, last }, start) = (self.recent, self.errors.first);
         if count < ERRORS || journal.has_passed(1, last) {
             return;
         }
@@ -78,16 +82,16 @@ impl BusErrors {
             let presence = &attendance.nodes[*node];
             presence.is_silent && presence.silent_since().abs_diff(first) < journal.timeout
         };
-        let vanished = all_nodes().find(has_vanished).filter(|_| journal.has_passed(NORMAL, first) && self.is_dense());
-        let verdict = vanished.map(|node| Symptom::BadSender.of(node)).or_else(|| self.culprit());
-        if let Some(earlier) = std::mem::replace(&mut self.verdict, verdict).filter(|earlier| Some(*earlier) != verdict)
+        if let Some(node) =
+            all_nodes().find(has_vanished).filter(|_| journal.has_passed(NORMAL, first) && self.is_dense())
         {
-            journal.findings.withdraw(earlier, first);
+            return journal.find(Symptom::BadSender.of(node), first);
         }
-        match verdict {
-            Some(finding) => journal.find(finding, first),
-            None => journal.find(Symptom::BusErrors.of_bus(), last.saturating_sub(2 * journal.timeout).max(first)),
-        }
+        let verdict = self.culprit();
+        let withdrawn = std::mem::replace(&mut self.verdict, verdict).filter(|earlier| Some(*earlier) != verdict);
+        withdrawn.into_iter().for_each(|finding| journal.findings.withdraw(finding, start));
+        let since = if verdict.or(withdrawn).is_some() { start } else { first };
+        journal.find(verdict.unwrap_or(Symptom::BusErrors.of_bus()), since);
     }
 
     /// Returns whether there are more errors than frames.

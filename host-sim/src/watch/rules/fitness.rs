@@ -63,7 +63,8 @@ impl Fitness {
             self.hear_unfit(health.id, before.map_or(journal.now, |(_, time)| time), journal);
         }
         // A lapse of the holder would have changed its frame.
-        if let Some((_, time)) = before.filter(|(before, _)| health.holds_lease && before == health) {
+        let output = |health: &Health| (health.holds_lease, health.last, health.count);
+        if let Some((_, time)) = before.filter(|(before, _)| health.holds_lease && output(before) == output(health)) {
             self.blame_unfit_boards(time, journal);
         }
     }

@@ -13,7 +13,7 @@ use crate::watch::log::InterfaceName;
 const SETBACKS: u32 = 3;
 
 /// So many frames must tell of a bus-off before a node is blamed.
-const BUS_OFFS: u32 = 4;
+const BUS_OFFS: u32 = 2;
 
 /// Nodes that go bus-off within so many timeouts have one cause.
 const TOGETHER: u64 = 30;
@@ -26,7 +26,7 @@ pub(crate) struct HealthReports {
     /// Whether a node has lost the output, or has been unfit while it led.
     pub(crate) has_lapses: bool,
     /// Whether a node has told of a trouble that only a node with two links has.
-    pub(crate) has_two_links: bool,
+    pub(crate) has_link_trouble: bool,
     setbacks: PerNode<Series>,
     bus_offs: PerNode<Series>,
 }
@@ -44,8 +44,12 @@ impl HealthReports {
         if is_setback && self.setbacks[id].add(2 * NORMAL, journal) >= SETBACKS {
             journal.find(Symptom::Twins.of(id), self.setbacks[id].first);
         }
+        // After its start, a node waits for the others.
+        let is_starting =
+            present.cause >= Cause::NO_LEADER && joins.count > 0 && !journal.has_passed(4 * NORMAL, joins.last);
         // The cause 27 stays long after the last error.
-        if health.lasts && (present.cause != Cause::BUS_ERRORS || before.present != present) {
+        let is_stale = present.cause == Cause::BUS_ERRORS && before.present == present && before.lasts;
+        if health.lasts && !is_starting && !is_stale {
             self.report(health, present, since, journal);
         }
         let is_news = (before.last.cause, before.count) != (last.cause, count);
@@ -83,19 +87,17 @@ impl HealthReports {
         journal.find(finding, since);
     }
 
-    /// A bad transmitter takes only its own node off the bus. But any errors hit the leader first.
+    /// A bad transmitter takes only its own node off the bus.
     fn is_own_bus_off(&mut self, health: &Health, journal: &Journal) -> bool {
         self.bus_offs[health.id].add(TOGETHER, journal);
         let is_recent =
             |node: &NodeId| self.bus_offs[*node].count > 0 && !journal.has_passed(TOGETHER, self.bus_offs[*node].last);
-        health.role != Role::Leader
-            && self.bus_offs[health.id].count >= BUS_OFFS
-            && all_nodes().filter(is_recent).count() == 1
+        self.bus_offs[health.id].count >= BUS_OFFS && all_nodes().filter(is_recent).count() == 1
     }
 
     /// Both ends report the trouble of a link. If only one of several followers has it, it is there.
     fn report_link(&mut self, cause: Cause, since: Micros, journal: &mut Journal) {
-        self.has_two_links = true;
+        self.has_link_trouble = true;
         let reports = Vec::from_iter(self.fitness.nodes.0.iter().filter_map(|board| board.health(journal)));
         let ends = |health: &Health| {
             if health.role == Role::Leader { health.present.nodes } else { NodeSet::EMPTY.with(health.id) }

@@ -6,7 +6,7 @@
 use quoring::transport::can::{Gist, Heard};
 use quoring::{NodeId, NodeSet, Term};
 
-use super::{Attendance, NORMAL, PerNode, Series};
+use super::{Attendance, NORMAL, PerNode};
 use crate::sim::Micros;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
@@ -14,8 +14,6 @@ use crate::watch::journal::Journal;
 #[derive(Default)]
 pub(crate) struct Leadership {
     pub(crate) leader: Option<Leader>,
-    /// Whether each message comes on two links, of which one may be behind.
-    pub(crate) hears_copies: bool,
     /// When each node has last sent a request to each other one, and any other message.
     requests: PerNode<PerNode<Option<Micros>>>,
     other_messages: PerNode<PerNode<Option<Micros>>>,
@@ -30,8 +28,8 @@ pub(crate) struct Leadership {
     elections: PerNode<Micros>,
     pub(super) responses: PerNode<Option<Micros>>,
     handover_at: Option<Micros>,
-    /// The requests of nodes without a log, since the last response to a leader.
-    recoveries: Series,
+    /// Since when a node has had no log, while no node responds to a leader.
+    blank_since: Option<Micros>,
 }
 
 #[derive(Clone, Copy)]
@@ -59,7 +57,7 @@ impl Leadership {
     pub(crate) fn resolve(&self, heard: Heard, journal: &Journal) -> Heard {
         let Some(receiver) = heard.receivers.iter().next() else { return heard };
         let is_round = match heard.gist {
-            Gist::RequestOrResponse { is_round } => is_round,
+            Gist::RequestOrResponse { is_round } if self.leader.is_some() => is_round,
             Gist::Other if heard.details.is_some() => return heard,
             Gist::Other if self.has_chunk[heard.sender] => false,
             Gist::Other if self.is_witness_of(heard.sender, receiver, journal) => {
@@ -83,6 +81,10 @@ impl Leadership {
         }
         if matches!(heard.gist, Gist::Request { .. } | Gist::Response { .. } | Gist::Recovery) {
             self.with_log.insert(sender);
+        }
+        self.blank_since = self.blank_since.or((heard.gist == Gist::Recovery).then_some(now));
+        if let Some(since) = self.blank_since.filter(|since| journal.has_passed(2 * NORMAL, *since)) {
+            journal.find(Symptom::NoLogs.of_bus(), since);
         }
         let receiver = heard.receivers.iter().next()?;
         match heard.gist {
@@ -108,13 +110,7 @@ impl Leadership {
             }
             Gist::Other => self.other_messages[sender][receiver] = Some(now),
             Gist::Election => self.elections[sender] = now,
-            Gist::Recovery
-                if self.recoveries.add(2 * NORMAL, journal) > 1
-                    && journal.has_passed(2 * NORMAL, self.recoveries.first) =>
-            {
-                journal.find(Symptom::NoLogs.of_bus(), self.recoveries.first);
-            }
-            Gist::Handover => self.handover_at = Some(now),
+            Gist::Handover => (self.elections[sender], self.handover_at) = (now, Some(now)),
             _ => {}
         }
         None
@@ -133,7 +129,8 @@ impl Leadership {
     /// Returns whether a node without a log has just got a message from this peer.
     fn is_witness_of(&self, node: NodeId, peer: NodeId, journal: &Journal) -> bool {
         let is_prompt = |time: Micros| journal.now < time + journal.interval();
-        !self.with_log.contains(node) && self.other_messages[peer][node].is_some_and(is_prompt)
+        let lacks_log = !self.with_log.contains(node) && journal.has_passed(1, journal.start);
+        lacks_log && self.other_messages[peer][node].is_some_and(is_prompt)
     }
 
     fn hear_response(
@@ -149,13 +146,17 @@ impl Leadership {
             Some(leader) if leader.id == id && !self.is_reelected(&leader, journal) => {}
             // A late response to the last leader does not bring it back.
             Some(leader) if asked_at < leader.since => return None,
+            // While the leader gets responses, no other node leads without an election.
+            Some(leader) if self.elections[id] < leader.since && !journal.has_passed(1, self.last_contact()) => {
+                return None;
+            }
             // Neither does a late copy of its request.
-            Some(leader) if self.hears_copies && asked_at < leader.since + journal.timeout / 2 => return None,
+            Some(leader) if journal.has_two_links && asked_at < leader.since + journal.timeout / 2 => return None,
             _ => self.begin_term(id, heard, attendance, journal),
         }
         attendance.known = attendance.known.with(id).with(heard.sender);
         self.responses[heard.sender] = Some(journal.now);
-        self.recoveries = Series::default();
+        self.blank_since = None;
         let leader = self.leader.as_mut()?;
         if matches!(heard.gist, Gist::Response { .. }) {
             leader.last_response = journal.now;

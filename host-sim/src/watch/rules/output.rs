@@ -134,8 +134,7 @@ impl Output {
         }
     }
 
-    /// `start` is that of the log.
-    pub(crate) fn finish(&mut self, start: Micros, journal: &mut Journal) {
+    pub(crate) fn finish(&mut self, journal: &mut Journal) {
         match (self.driver, self.since) {
             (Some(node), Some(since)) => {
                 journal.mark(since, Some(node), "output lease", &(journal.now - since).to_string())
@@ -143,7 +142,7 @@ impl Output {
             (_, Some(since)) => self.count_gap(since, journal.now),
             _ => {}
         }
-        let since = self.since.unwrap_or(start);
+        let since = self.since.unwrap_or(journal.start);
         if self.driver.is_none() && journal.has_passed(if self.since.is_some() { 1 } else { NORMAL }, since) {
             journal.find(Symptom::Stands.of_bus(), since);
         }

@@ -67,6 +67,14 @@ impl Returns {
             }
         }
         self.nodes[heard.sender].hear(heard, pause, journal);
+        // Nodes that join together after a pause of the whole bus have one cause.
+        let is_with = |node: &Incarnations| node.joins.count > 0 && journal.now < node.joins.last + journal.timeout / 2;
+        let shared = pause.filter(|pause| {
+            matches!(heard.gist, Gist::Join { .. }) && !pause.is_own && journal.now > pause.start + journal.interval()
+        });
+        if let Some(pause) = shared.filter(|_| self.nodes.0.iter().filter(|node| is_with(node)).count() > 1) {
+            journal.find(Symptom::SharedJoin.of_bus(), pause.start);
+        }
     }
 
     pub(crate) fn check_timeouts(&mut self, attendance: &Attendance, journal: &mut Journal) {
@@ -75,10 +83,17 @@ impl Returns {
             if node.pending.is_some_and(|pending| journal.has_passed(1, pending.time)) {
                 node.conclude(id, None, journal);
             }
-            // Each of two boards with one id gives way to the other and joins again.
-            let Series { count, first, last } = node.joins;
-            if count >= JOINS && !journal.has_passed(2 * NORMAL, last) && attendance.has_empty_place(journal) {
-                journal.find(Symptom::LikelyTwins.of(id), first);
+            // Two boards with one id leave another id unused. Each gives way, and joins again.
+            let has_empty_place = attendance.has_empty_place(journal);
+            let is_recent = |signs: Series| !journal.has_passed(2 * NORMAL, signs.last);
+            let Incarnations { joins, comebacks, .. } = *node;
+            if comebacks.count >= COMEBACKS
+                && is_recent(comebacks)
+                && (has_empty_place || comebacks.last > comebacks.first + journal.timeout)
+            {
+                journal.find(Symptom::Twins.of(id), comebacks.first);
+            } else if joins.count >= JOINS && is_recent(joins) && has_empty_place {
+                journal.find(Symptom::LikelyTwins.of(id), joins.first);
             }
         }
     }
@@ -90,10 +105,13 @@ impl Returns {
 
 impl Incarnations {
     fn hear(&mut self, heard: &Heard, pause: Option<Pause>, journal: &mut Journal) {
-        let is_join = matches!(heard.gist, Gist::Join { .. });
-        // After a start, a node listens first. A prompt join follows a bus-off, or is for a second link.
-        let has_joined = is_join && pause.is_none_or(|pause| journal.now > pause.start + 2 * journal.interval());
-        if has_joined {
+        // A node with two links joins both at once.
+        let is_copy =
+            journal.has_two_links && self.joins.count > 0 && journal.now < self.joins.last + journal.interval();
+        let is_join = matches!(heard.gist, Gist::Join { .. }) && !is_copy;
+        // After a start, a node listens first. A prompt join follows a bus-off.
+        let has_joined = is_join && pause.is_some_and(|pause| journal.now > pause.start + 2 * journal.interval());
+        if is_join {
             self.total_joins += 1;
             self.joins.add(MEMORY, journal);
             journal.tell(format!("Node {} joins the bus.", heard.sender));
@@ -104,10 +122,12 @@ impl Incarnations {
             self.conclude(heard.sender, None, journal);
             self.pending = Some(Return { pause, time: journal.now, has_joined, was_asked: false, responses: 0 });
         }
-        let has_same_instance = heard.details.and_then(|details| self.compare(details.instance, heard.sender, journal));
+        let has_same_instance = heard.details.and_then(|details| self.compare(details.instance, journal));
         let Some(pending) = &mut self.pending else { return };
         pending.responses += u8::from(matches!(heard.gist, Gist::Response { .. }) && !pending.was_asked);
-        let is_under_way = matches!(heard.gist, Gist::Election | Gist::Request { .. }) && !pending.was_asked;
+        let is_under_way = matches!(heard.gist, Gist::Election | Gist::Request { .. })
+            && !pending.was_asked
+            && journal.now < pending.time + journal.timeout / 2;
         // After a restart, the first message is whole.
         let has_history = matches!(heard.gist, Gist::Response { .. }) && heard.details.is_none();
         // One restart in 64 draws the same number again.
@@ -135,12 +155,12 @@ impl Incarnations {
     }
 
     /// Returns whether an instance number is the last one; `None` if it is the first.
-    fn compare(&mut self, instance: u8, node: NodeId, journal: &mut Journal) -> Option<bool> {
+    fn compare(&mut self, instance: u8, journal: &Journal) -> Option<bool> {
         let before = self.instance.replace(instance)?;
         let is_back = before != instance && self.earlier_instance.replace(before) == Some(instance);
         let has_joined = self.pending.is_some_and(|pending| pending.has_joined);
-        if is_back && !has_joined && self.comebacks.add(MEMORY, journal) >= COMEBACKS {
-            journal.find(Symptom::Twins.of(node), self.comebacks.first);
+        if is_back && !has_joined {
+            self.comebacks.add(MEMORY, journal);
         }
         Some(before == instance)
     }

@@ -113,7 +113,7 @@ impl Candidate {
             let follower = &mut self.followers[node];
             let before = follower.request.replace(request);
             // Each round has another number.
-            follower.awaits_response = !has_round || before.is_none_or(|before| before.gist != request.gist);
+            follower.awaits_response |= !has_round || before.is_none_or(|before| before.gist != request.gist);
             // A round alone may be that of a read.
             follower.interval =
                 follower.times[usize::from(has_round)].replace(now).filter(|_| has_append).map(|time| now - time);

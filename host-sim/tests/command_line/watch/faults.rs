@@ -56,6 +56,8 @@ struct Case {
     expected: Vec<String>,
     /// The nodes that findings may be about.
     suspects: Vec<usize>,
+    /// Whether a node leads at the end of the log, with the lease if the product has one.
+    works: bool,
 }
 
 impl Workshop {
@@ -90,13 +92,19 @@ impl Workshop {
         let (expected, suspects) = self.plant(fault, place);
         self.machine.run(FAULTY);
         let log = self.machine.take_log();
+        let has_lease = self.machine.product.has_lease;
+        let works = self
+            .machine
+            .nodes
+            .iter()
+            .any(|node| node.runs() && if has_lease { node.output_lease().holds(now()) } else { node.leads() });
         if matches!(fault, Fault::DoubledId | Fault::UsedSpare | Fault::OtherCluster | Fault::UnlistedId) {
             self.machine.switch_off(place);
             self.machine.nodes[place].store.set_image(&flash);
         }
         self.machine.restart(place);
         self.machine.run(RECOVERY);
-        Case { fault, log, aftermath: self.machine.take_log(), expected, suspects }
+        Case { fault, log, aftermath: self.machine.take_log(), expected, suspects, works }
     }
 
     /// Returns what may be said about the fault, and about which nodes.
@@ -114,7 +122,7 @@ impl Workshop {
             }
             Fault::BadTransceiver | Fault::BrokenTransmitter => {
                 machine.bus.controller(place).bad_frames = if fault == Fault::BadTransceiver { 2 } else { 1 };
-                let sentences = of_node(&["goes bus-off", "joins the bus again"]);
+                let sentences = of_node(&["goes bus-off"]);
                 return ([sentences, vec![format!("errors come with the frames of node {place}")]].concat(), suspects);
             }
             Fault::StrangerWithChangingData | Fault::StrangerWithConstantData => {
@@ -135,11 +143,14 @@ impl Workshop {
                     machine.restart(place);
                     machine.run(3);
                 }
-                return (of_node(&["restarts again", "joins the bus again"]), suspects);
+                return (of_node(&["was silent, and has restarted"]), suspects);
             }
             Fault::LostFrames => {
                 self.overrun(place);
-                return (of_node(&["loses frames", "has lost parts of messages"]), suspects);
+                return (
+                    of_node(&["loses frames", "was silent, and then responded to what it had received"]),
+                    suspects,
+                );
             }
             Fault::DoubledId => {
                 board.id = (place + 1) % NODES;
@@ -177,7 +188,7 @@ impl Workshop {
             }
             Fault::NarrowFilter => {
                 board.accepted = [8, 16][self.random.below(2)];
-                of_node(&["gets replies, but does not answer"])
+                of_node(&["gets replies, but does not respond"])
             }
             Fault::AlwaysBusy => {
                 board.is_always_busy = true;
@@ -241,14 +252,15 @@ impl Case {
     /// Returns what is wrong with the findings in a log of this fault.
     fn complaint(&self, log: &str, options: &str) -> Option<String> {
         let output = watch(log, options).output;
-        let found = findings(&output);
+        let mut found = findings(&output);
+        let says_it_stands = found.pop_if(|last| last.starts_with("At the end of the log, no board")).is_some();
         let names_cause = found.first().is_some_and(|first| self.expected.iter().any(|it| first.contains(it)));
         let is_suspect = |finding: &&str| self.suspects.iter().any(|node| finding.contains(&format!("ode {node}")));
-        let is_right = names_cause && found[1..].iter().all(is_suspect);
+        let is_right = names_cause && found[1..].iter().all(is_suspect) && says_it_stands != self.works;
         let name = format!("{:?}-{}.log", self.fault, log.len());
         (!is_right).then(|| {
             write(&name, log);
-            format!("watch {name} {options}: {found:?} instead of {:?}", self.expected)
+            format!("watch {name} {options}: {found:?} instead of {:?}; works: {}", self.expected, self.works)
         })
     }
 }
@@ -300,7 +312,7 @@ fn no_node_is_blamed_if_several_go_bus_off() {
     machine.bus.wires().noise.destroyed = 2;
     machine.run(FAULTY);
     let output = watch(machine.take_log(), &CLASSIC.options()).output;
-    assert_eq!(findings(&output), ["Several nodes go bus-off."], "{output}");
+    assert_eq!(findings(&output), ["The adapter reports errors on the bus."], "{output}");
 }
 
 #[test]

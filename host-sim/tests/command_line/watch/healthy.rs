@@ -83,7 +83,7 @@ fn a_node_that_catches_up_with_a_snapshot_is_only_found_silent() {
         machine.run(10);
         write("bus.log", machine.take_log());
         let output = quoring(format!("watch bus.log {}", product.options())).text(1);
-        assert_eq!(findings(&output), [format!("Node {} was silent.", follower.number)]);
+        assert_eq!(findings(&output), [format!("Node {} was silent, and has restarted.", follower.number)]);
     }
 }
 
@@ -99,7 +99,7 @@ fn gap_after_power_cut(machine: &Machine) -> Duration {
 }
 
 #[test]
-fn each_gap_of_the_output_lies_within_two_heartbeat_intervals_of_the_reported_one() {
+fn each_gap_of_the_output_lies_within_a_heartbeat_interval_of_the_reported_one() {
     for product in [CLASSIC, TAGS] {
         let (machine, mut random) = (product.start(15), Random::new(16));
         for _ in 0..8 {
@@ -108,9 +108,9 @@ fn each_gap_of_the_output_lies_within_two_heartbeat_intervals_of_the_reported_on
             sleep(ms(1000 + random.below(100) as u64));
             let gap = gap_after_power_cut(&machine);
             let output = watch(machine.take_log(), &product.options()).text(1);
-            let (_, rest) = output.split_once("The lease was not renewed for ").expect(&output);
+            let (_, rest) = output.split_once("after a gap of ").expect(&output);
             let reported: u64 = rest.split_once(" ms").unwrap().0.parse().unwrap();
-            assert!((1000 * reported).abs_diff(gap.0) <= product.timeout.0 / 5, "{gap:?}: {output}");
+            assert!((1000 * reported).abs_diff(gap.0) <= product.timeout.0 / 10, "{gap:?}: {output}");
         }
     }
 }

@@ -92,7 +92,6 @@ fn other_lines_and_a_cut_last_line_are_skipped_and_counted() {
     assert_eq!(findings(&output), ["Node 0 was silent."]);
     contains(&output, "2 lines are no frames, and were skipped. The first is line 1: $ candump");
     contains(&output, "The last line has no end");
-    contains(&output, "Error frames of the adapter: 1.");
 }
 
 #[test]

@@ -9,7 +9,7 @@ use quoring_kit::{Random, executor, short_or_full};
 use super::healthy::work;
 use super::machine::{CLASSIC, EXTENDED, FD, NODES, Product, TAGS};
 use super::two_buses::{NAMES, TwoBuses};
-use super::{findings, merged, watch};
+use super::{findings, merged, rewritten, watch};
 use crate::common::{Expected, contains, write};
 
 const ALIKE: [Product; 2] = [CLASSIC, Product { foreign: 0, ..CLASSIC }];
@@ -180,13 +180,9 @@ fn a_healthy_pair_of_buses_gives_no_finding_even_in_a_log_that_begins_late_and_l
 
 /// Returns the log of an adapter that reports the second bus so many microseconds later.
 fn with_second_bus_behind(log: &str, lag: u64) -> String {
-    let delayed = |line: &str| {
-        let (stamp, rest) = line.split_once(' ').unwrap();
-        let micros = stamp.replace(['(', '.', ')'], "").parse::<u64>().unwrap() + lag;
-        format!("({}.{:06}) {rest}", micros / 1_000_000, micros % 1_000_000)
-    };
     let lines_of = |name| log.split_inclusive('\n').filter(move |line| line.contains(name));
-    merged(&String::from_iter(lines_of(NAMES[0])), &String::from_iter(lines_of(NAMES[1]).map(delayed)))
+    let second = String::from_iter(lines_of(NAMES[1]));
+    merged(&String::from_iter(lines_of(NAMES[0])), &rewritten(&second, |line| line.time += lag))
 }
 
 #[test]
@@ -208,8 +204,10 @@ fn each_handover_is_told_once_although_one_bus_is_behind() {
 #[test]
 fn a_fault_of_a_whole_board_or_machine_names_no_link() {
     for products in [ALIKE, UNLIKE] {
-        let cases =
-            [(1, "Node 0 was silent."), (NODES, "The whole cluster was silent, while other devices were heard.")];
+        let cases = [
+            (1, "Node 0 was silent, and has restarted."),
+            (NODES, "The whole cluster was silent, while other devices were heard."),
+        ];
         for (boards, expected) in cases {
             let machine = running(products, 54);
             machine.nodes.led_by_first();
@@ -286,7 +284,7 @@ fn a_bus_that_is_dead_from_the_start_is_named_if_the_user_names_it_and_is_follow
         ["On can1, the log has no frame at all for a while."]
     );
     let output = watch(&dead, "--health-id 0x6C0").text(1);
-    assert!(findings(&output).iter().all(|finding| finding.ends_with("on its second link (cause 18).")), "{output}");
+    assert!(findings(&output).iter().all(|finding| finding.starts_with("The second link fails")), "{output}");
 
     (0..NODES).for_each(|place| machine.mend(1, place));
     machine.run(20);
@@ -294,23 +292,21 @@ fn a_bus_that_is_dead_from_the_start_is_named_if_the_user_names_it_and_is_follow
     machine.run(10);
     let log = dead + &machine.take_log();
     assert_eq!(findings(&watch(&log, "--timeout 400ms").text(1)), ["On can0, node 1 was silent."]);
-    contains(&watch(&log, &machine.options()).text(1), "1. On can0, node 1 was silent.");
+    contains(&watch(&log, &machine.options()).text(1), "2. On can0, node 1 was silent.");
 }
 
 #[test]
 fn health_frames_name_the_link_if_the_other_frames_show_nothing() {
     for side in 0..2 {
         let machine = running(ALIKE, 60);
-        let [leader, follower, _] = machine.nodes.roles().map(|node| node.number);
+        let follower = machine.nodes.roles()[1].number;
         // It hears only hellos on this bus, and answers what it hears on the other.
         machine.buses[side].controller(follower).filter =
             Some(Box::new(|id| (standard(0x680)..standard(0x688)).contains(&id)));
         machine.run(FAULTY);
         let log = machine.take_log();
-        let (order, cause) = (["first", "second"][side], 17 + side);
-        let told = |name| {
-            format!("On {name}, node {follower} has trouble with node {leader} on its {order} link (cause {cause}).")
-        };
+        let order = ["first", "second"][side];
+        let told = |name| format!("On {name}, the {order} link fails at node {follower}.");
         assert_eq!(findings(&watch(&log, "--health-id 0x6C0").text(1)), [told(NAMES[side])]);
         assert_eq!(findings(&watch(&log, "--health-id 0x6C0 --links can1,can0").text(1)), [told(NAMES[1 - side])]);
     }

@@ -17,7 +17,7 @@ fn cell(output: &str, row: &str, place: usize) -> f64 {
 fn the_story_tells_a_failover_in_the_order_of_its_events() {
     let output = watch(power_cut(CLASSIC), "").text(1);
     let mut rest = &*output;
-    for words in ["joins the bus", "Node 0 leads term", "Node 0 falls silent", "leads term", "was not renewed for"] {
+    for words in ["joins the bus", "Node 0 leads term", "Node 0 falls silent", "leads term", "drives, after a gap of"] {
         rest = rest.split_once(words).unwrap_or_else(|| panic!("{words}: {output}")).1;
     }
     contains(&output, "The election timeout is 400 ms, as the leader has said.");
@@ -44,8 +44,10 @@ fn a_new_cluster_that_waits_for_a_node_names_it() {
     machine.switch_off(1);
     machine.run(20);
     let output = watch(machine.take_log(), &CLASSIC.options()).text(1);
-    let expected =
-        ["The others ask for node 1, which is never heard.", "Nodes without a log wait, and there is no leader."];
+    let expected = [
+        "The others ask for node 1, which is never heard.",
+        "Nodes without a log wait, so there is no leader, and no board drives.",
+    ];
     assert_eq!(findings(&output), expected);
 }
 
@@ -59,7 +61,10 @@ fn elections_without_a_winner_are_found() {
     machine.switch_off(0);
     machine.run(20);
     let output = watch(machine.take_log(), &machine.product.options()).text(1);
-    assert_eq!(findings(&output).last(), Some(&"No node wins an election."));
+    assert_eq!(
+        findings(&output).last(),
+        Some(&"At the end of the log, no board drives the output or leads with a majority.")
+    );
 }
 
 #[test]
@@ -81,7 +86,7 @@ fn each_frame_gets_a_line_on_request() {
     assert_eq!(output.lines().filter(|line| line.contains(" s  0x")).count(), log.lines().count());
     assert_contains(
         &output,
-        &["node 0 leads nodes 1 and 2, round ..", "node 1 answers node 0", "health of node 0: leader"],
+        &["node 0 leads nodes 1 and 2, round ..", "node 1 responds to node 0", "health of node 0: leader"],
     );
 }
 
@@ -89,7 +94,7 @@ fn each_frame_gets_a_line_on_request() {
 fn the_page_has_the_roles_and_the_findings() {
     watch(power_cut(CLASSIC), "--timeline page.html").assert(1, &["written"]);
     let page = String::from_utf8(read("page.html")).unwrap();
-    assert_contains(&page, &[r#",0,"leader","#, r#",0,"off","#, r#""finding","Node 0 was silent.""#]);
+    assert_contains(&page, &[r#",0,"leader","#, r#",0,"condition","silent"]"#, r#""finding","Node 0 was silent.""#]);
 }
 
 /// The step `dbc` of the gate loads the file with `cantools`.

@@ -1,0 +1,119 @@
+//! A log that cannot show a fault is refused, and the adapter's troubles are not the machine's.
+
+use super::inputs::power_cut;
+use super::machine::{CLASSIC, TAGS};
+use super::two_buses::TwoBuses;
+use super::{findings, rewritten, watch};
+use crate::common::{Expected, contains};
+
+const OVERFLOW: &str = "20000004#0001000000000000";
+
+fn healthy_log() -> String {
+    let machine = CLASSIC.start(81);
+    machine.run(30);
+    machine.take_log()
+}
+
+#[test]
+fn stamps_that_stand_still_or_are_coarse_are_refused() {
+    let log = power_cut(CLASSIC);
+    let start: u64 = 1_800_000_000_000_000;
+    let clocks: [&dyn Fn(u64) -> u64; 3] =
+        [&|_| 0, &|time| time - time % 1_000_000, &|time| time.min(start + 1_000_000)];
+    for clock in clocks {
+        watch(rewritten(&log, |line| line.time = clock(line.time)), "").refused("the time stamps stand still");
+    }
+    // The clock of Windows is fine enough.
+    let output = watch(rewritten(&log, |line| line.time -= line.time % 15_625), "").text(1);
+    assert_eq!(findings(&output), ["Node 0 was silent."]);
+}
+
+#[test]
+fn stamps_of_two_clocks_are_refused() {
+    let machine = TwoBuses::start([CLASSIC; 2], 82);
+    machine.run(30);
+    let log = machine.take_log();
+    let ahead = |by: u64| rewritten(&log, |line| line.time += if line.interface == "can1" { by } else { 0 });
+    let of = |name: &str| String::from_iter(log.split_inclusive('\n').filter(|line| line.contains(name)));
+    for log in [ahead(150_000), ahead(86_400_000_000), ahead(150_000).replace("can1", "can0"), of("can0") + &of("can1")]
+    {
+        watch(log, "").refused("as those of two clocks do");
+    }
+    contains(&watch(ahead(50_000), &machine.options()).text(0), "No findings.");
+}
+
+#[test]
+fn two_buses_under_one_name_are_refused() {
+    for (product, is_cut) in [(CLASSIC, false), (CLASSIC, true), (TAGS, false)] {
+        let machine = TwoBuses::start([product; 2], 83);
+        machine.nodes.led_by_first();
+        if is_cut {
+            machine.cut(1, 2);
+        }
+        machine.run(10);
+        machine.take_log();
+        machine.run(20);
+        watch(machine.take_log().replace("can1", "can0"), "").refused("two buses under the name can0");
+    }
+}
+
+#[test]
+fn a_short_log_gets_no_verdict() {
+    let machine = CLASSIC.start(84);
+    machine.run(10);
+    machine.take_log();
+    machine.run(3);
+    watch(machine.take_log(), &CLASSIC.options()).refused("too short to show a fault: record at least 1600 ms");
+}
+
+#[test]
+fn only_errors_of_the_bus_count_as_such() {
+    let log = healthy_log();
+    let with = |error: &'static str| {
+        let mut number = 0;
+        let log = rewritten(&log, |line| {
+            number += 1;
+            line.frame = if number % 60 == 0 { error } else { line.frame };
+        });
+        watch(log, &CLASSIC.options())
+    };
+    contains(&with(OVERFLOW).text(0), "Overflows of the adapter");
+    // A lost arbitration, and a change of the controller's state.
+    for notice in ["20000002#0300000000000000", "20000204#0040000000000000"] {
+        contains(&with(notice).text(0), "No findings.");
+    }
+    for error in ["20000088#0000040000000000", "20000020#0000000000000000", "20000080#"] {
+        assert_eq!(findings(&with(error).text(1)), ["The adapter reports errors on the bus."]);
+    }
+}
+
+#[test]
+fn a_pause_that_ends_with_an_overflow_is_the_adapters() {
+    let log = healthy_log();
+    let lines = Vec::from_iter(log.split_inclusive('\n'));
+    let (before, after) = (&lines[..lines.len() / 2], &lines[lines.len() * 6 / 10..]);
+    let log = before.concat() + &rewritten(after[0], |line| line.frame = OVERFLOW) + &after.concat();
+    let output = watch(log, &CLASSIC.options()).text(1);
+    assert!(matches!(findings(&output)[..], [one] if one.starts_with("The adapter has lost")), "{output}");
+}
+
+#[test]
+fn the_csv_of_savvycan_gives_the_same_as_candump_and_keeps_the_buses_apart() {
+    let machine = TwoBuses::start([CLASSIC; 2], 85);
+    machine.run(10);
+    machine.cut(1, 2);
+    machine.run(10);
+    let log = machine.take_log();
+    let expected = watch(&log, "").text(1);
+    assert_eq!(findings(&expected), ["On can1, node 2 was silent."]);
+    for (column, direction) in [("Dir,", "Rx,"), ("", "")] {
+        let mut csv = format!("Time Stamp,ID,Extended,{column}Bus,LEN,D1,D2,D3,D4,D5,D6,D7,D8\r\n");
+        rewritten(&log, |line| {
+            let (id, data) = line.frame.split_once('#').unwrap();
+            let bytes = (0..8).map(|at| data.get(2 * at..2 * at + 2).unwrap_or("00").to_owned() + ",");
+            let (time, bus, len) = (line.time, &line.interface[3..], data.len() / 2);
+            csv += &format!("{time},{id:0>8},{},{direction}{bus},{len},{}\r\n", id.len() > 3, String::from_iter(bytes));
+        });
+        assert_eq!(watch(csv, "").text(1), expected);
+    }
+}
