@@ -23,7 +23,9 @@ function drawBoard(c, { conditions, pauses, spans }, node) {
     bar(c, span, top, height, colors.card);
     bar(c, span, top, height, conditionColor(span.text));
     if (isSilent(span.text)) hatch(c, span, top, height);
-    label(c, [span.text, span.text.split(":")[0]], span.from, span.to, middle, colors.text);
+    // A drive may cover the beginning of the span.
+    const from = drives.find(drive => drive.node === node && drive.from <= span.from && span.from < drive.to)?.to ?? span.from;
+    label(c, [span.text, span.text.split(":")[0]], from, span.to, middle, colors.text);
   };
   conditions.filter(isVisible).forEach(drawCondition);
   for (const drive of drives.filter(drive => drive.node === node && isVisible(drive))) {

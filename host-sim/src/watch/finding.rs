@@ -9,8 +9,8 @@ use super::service::Reason;
 use super::words::capitalized;
 
 const ERRORS_REMEDY: &str = "Check the bus for a short circuit and for sparks, its termination, and the bit rates \
-                             of all devices and of the adapter. One bad transceiver can cause that, too: a log \
-                             with error frames may tell which.";
+                             of all devices and of the adapter. Then unplug one device at a time, because one \
+                             bad transceiver can cause that, too.";
 
 /// A symptom, and the node that has it or whose identifiers have it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -212,8 +212,8 @@ impl Symptom {
                 "Unless that was intended, check its power supply, and then its watchdog.",
             ),
             Self::Unplugged => (
-                "Node # was silent and heard nothing, although it went on running.",
-                "Check its plug and its cable, and then its transceiver.",
+                "Node # was silent, and has heard nothing meanwhile.",
+                "Check its plug and its cable. Then check its transceiver, and whether its loop stalls.",
             ),
             Self::Stalls => (
                 "Node # was silent, and then responded to what it had received meanwhile.",
@@ -272,8 +272,9 @@ impl Symptom {
                  rate, and that its board has this `id` and the same `first_id`.",
             ),
             Self::ClusterSilent => (
-                "The whole cluster was silent, while other devices were heard.",
-                "Unless it was switched off, check its power and its cable, and that no device fills the bus.",
+                "The whole cluster was silent.",
+                "Unless it was switched off, check the power supply that the boards share, and their cable. If they \
+                 join the bus afterwards, they have restarted.",
             ),
             Self::BusSilent => (
                 "The log has no frame at all for a while.",
@@ -285,13 +286,13 @@ impl Symptom {
                 "Check its plugs and cables, and its gateway if it has one, before the other link fails, too.",
             ),
             Self::NobodyFit(reason) => {
-                return unfitness("No board is fit, so nobody drives the output", "each", reason);
+                return unfitness("No board was fit to drive the output", "each", reason);
             }
             Self::SomeUnfit(reason) => {
                 return unfitness("One board or several were not fit for a while", "each", reason);
             }
             Self::Unfit(reason) => return unfitness("Node # was not fit", "it", reason),
-            Self::NoNode(reason) => return unfitness("Node # does not run", "it", Some(reason)),
+            Self::NoNode(reason) => return unfitness("Node # did not start", "it", Some(reason)),
             Self::NoLogs => (
                 "Nodes without a log wait, so there is no leader, and no board drives.",
                 "A new cluster begins when all its nodes respond, and may need a commission. If this cluster has run \

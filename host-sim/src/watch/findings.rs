@@ -125,6 +125,9 @@ impl Findings {
         let causes = self.episodes.iter().filter(|(cause, _)| cause.explains(finding));
         let mut times = Vec::from_iter(causes.map(|(_, episode)| &episode.signs.time));
         times.sort_by_key(|cause| cause.start);
+        // A node does not fall silent for a cause that is over.
+        let is_absence = matches!(finding.symptom, Symptom::Silent | Symptom::Restarts);
+        times.retain(|cause| !is_absence || cause.end + timeout >= time.start);
         // One cause may take over from another, as a spare does from a dead board.
         let extend = |end: Option<Micros>, cause: &&Range<Micros>| {
             let reached = end.unwrap_or(time.start);

@@ -60,7 +60,7 @@ impl LinkObserver {
         journal: &mut Journal,
     ) {
         self.fingerprint.hear(heard);
-        self.errors.hear(Some(heard.sender), journal);
+        self.errors.hear(Some(heard), journal);
         journal.on(self.label(), |journal| {
             self.losses.hear(heard, leader, &self.own.as_ref().unwrap_or(whole).attendance, journal);
             let Some(own) = &mut self.own else { return };

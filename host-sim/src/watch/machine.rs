@@ -48,7 +48,11 @@ pub(super) fn describe(observer: &Observer) -> Vec<String> {
     let mut sentences = vec![driver(observer, has_health)];
     sentences.extend(gaps(observer));
     if observer.health.has_lapses && observer.output.since.is_some() {
-        sentences.push("Boards were not fit at times. That shows only in their health frames, so a gap may be longer or shorter by the time between two.".into());
+        sentences.push(
+            "Boards have said that they were not fit, or had lost the output. They send that only about once a \
+ second, so gaps may be missing, or wrong by that time."
+                .into(),
+        );
     }
     sentences.extend(observer.output.driver.map(|driver| reserve(observer, driver)));
     if observer.health.has_link_trouble && !observer.journal.has_two_links {

@@ -154,7 +154,7 @@ impl Observer {
     fn follow_other(&mut self, place: usize, frame: &LoggedFrame) {
         self.add_other(place, frame);
         let service = ServiceFrame::decode(frame, self.options.health_id);
-        self.show(place, frame, || words::other_frame(frame, service.as_ref()));
+        self.show(place, frame, || words::other_frame(frame, service));
         let (link, journal) = (&mut self.links[place], &mut self.journal);
         match service {
             Some(ServiceFrame::Announcement(_)) => self.has_service = true,
@@ -172,8 +172,8 @@ impl Observer {
             _ => {}
         }
         // Longer frames of other devices often begin like a hello.
-        if let Some(node) =
-            CanListener::sender_of_hello(frame.id.number, frame.data()).filter(|_| frame.data().len() == HELLO_BYTES)
+        if let Some(node) = CanListener::sender_of_hello(frame.id.number, frame.data())
+            .filter(|_| frame.data().len() == HELLO_BYTES && service.is_none())
         {
             self.whole.attendance.hear_elsewhere(node, frame.id.block(), journal);
             let Some(own) = &mut link.own else { return };

@@ -8,6 +8,7 @@ use super::log::LoggedFrame;
 
 const REASON_VERSION: u8 = 1;
 
+#[derive(Clone, Copy)]
 pub(super) enum ServiceFrame {
     Announcement(NodeId),
     Health(Health),

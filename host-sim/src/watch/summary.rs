@@ -66,7 +66,7 @@ fn load(observer: &Observer, link: &LinkObserver) -> String {
         format!("{name:16}{:>14}{:>18}\n", amount(average), amount(meter.peak.max(average)))
     };
     let head = format!("{:16}{:>14}{:>18}\n", format!("load{}", place(link)), "on average", "busiest timeout");
-    let hint = if bit_rate.is_some() { "" } else { "With --bit-rate, these are shares of the bus.\n" };
+    let hint = if bit_rate.is_some() { "" } else { "Give --bit-rate to see these as shares of the bus.\n" };
     head + &row("the cluster", &load.own) + &row("all devices", &load.all) + hint
 }
 

@@ -87,10 +87,10 @@ pub(super) fn frame(heard: &Heard) -> String {
 }
 
 /// Describes a frame that is not the cluster's.
-pub(super) fn other_frame(frame: &LoggedFrame, service: Option<&ServiceFrame>) -> String {
+pub(super) fn other_frame(frame: &LoggedFrame, service: Option<ServiceFrame>) -> String {
     match service {
         Some(ServiceFrame::Announcement(node)) => format!("node {node} announces its machine"),
-        Some(ServiceFrame::Health(report)) => health(report),
+        Some(ServiceFrame::Health(report)) => health(&report),
         Some(ServiceFrame::Reason(node, reason)) => format!("node {node} {}", reason.texts().0),
         None => if frame.is_from_bus() { "another device" } else { "an error frame" }.into(),
     }

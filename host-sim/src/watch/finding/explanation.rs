@@ -23,7 +23,7 @@ impl Finding {
     pub(crate) fn is_rival_of(self, other: Self) -> bool {
         use Symptom::*;
         match (self.symptom.min(other.symptom), self.symptom.max(other.symptom)) {
-            (Unplugged, Stalls) => self.node == other.node,
+            (Unplugged, Stalls | LosesFrames) => (self.node, self.link) == (other.node, other.link),
             (SharedBusOff, BusOff) | (SharedLosses, LosesFrames) => self.link == other.link,
             _ => false,
         }
@@ -38,7 +38,9 @@ impl Finding {
         let stops_all = cause.blocks_bus() || matches!(cause, ClusterSilent | BusSilent | SharedJoin);
         let has_errors = matches!(cause, BadSender | BadReceiver | BusErrors | SharedBusOff);
         let follows = match other.symptom {
-            Halts(_) | NoNode(_) | NoLogs => false,
+            Halts(_) | NoNode(_) => false,
+            NoLogs => matches!(cause, Reports(trouble) if trouble.cause == Cause::LOST_LOGS),
+            Unplugged | Stalls | LosesFrames if cause == Restarts => false,
             Babbler(_) | FullBus => cause.blocks_bus(),
             Stranger(_) | OtherFrame { .. } | LacksDrift | OnlyDrift => {
                 is_same_node && matches!(cause, Repeats | Twins | LikelyTwins)
@@ -50,7 +52,6 @@ impl Finding {
             NeverHeard if cause == Unlisted => true,
             BusOff | ClusterSilent | BusSilent | SharedJoin | Deaf | Unanswered | MissesLeader | Unlisted
             | Unplugged | Stalls | Pauses => is_own || stops_all || has_errors,
-            Unplugged | Stalls | LosesFrames if cause == Restarts => false,
             SharedLosses | LosesFrames | BusPauses | ReportedErrors => cause.disturbs_node(),
             // If the log has only one bus, that is taken to be the first link.
             BadLink { is_second } if has_errors => other.node.is_some() || self.link.is_some() || !is_second,
@@ -63,8 +64,8 @@ impl Finding {
                 cause.disturbs_node() && !matches!(cause, Restarts | Silent | NeverHeard)
                     || matches!(cause, NobodyFit(_) | Unfit(_))
             }
-            // Those are about the application or the flash, which the bus does not show.
-            Reports(trouble) if (Cause::STUCK_TIMER..Cause::LAPSES).contains(&trouble.cause) => false,
+            // Those are about the application, the flash or the log, which the bus does not show.
+            Reports(trouble) if trouble.cause >= Cause::STUCK_TIMER && trouble.cause != Cause::LAPSES => false,
             Reports(trouble) if trouble.cause == Cause::NO_PROMISE => matches!(cause, LacksDrift | OnlyDrift),
             Reports(_) => cause.disturbs_node() || matches!(cause, NobodyFit(_) | SomeUnfit(_) | Unfit(_)),
             Stands => matches!(cause, NobodyFit(_) | NoLogs),

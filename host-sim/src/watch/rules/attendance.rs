@@ -34,6 +34,8 @@ pub(crate) struct Presence {
     pub(crate) last_frame: Option<Micros>,
     pub(crate) longest_pause: LongestPause,
     pub(crate) is_silent: bool,
+    /// Whether it has led at its last frame.
+    was_leader: bool,
     /// The frames for it since its last one.
     requests: Series,
     elsewhere: Series,
@@ -43,6 +45,7 @@ pub(crate) struct Presence {
 #[derive(Clone, Copy)]
 pub(crate) struct Pause {
     pub(super) start: Micros,
+    pub(super) was_leader: bool,
     /// Whether the others have waited for too long.
     pub(super) is_fault: bool,
     /// Whether the bus has worked meanwhile, so that it is the pause of this node alone.
@@ -72,7 +75,9 @@ impl Attendance {
     /// Notes a hello in another block of identifiers.
     pub(crate) fn hear_elsewhere(&mut self, node: NodeId, block: Identifier, journal: &mut Journal) {
         let presence = &mut self.nodes[node];
-        if presence.elsewhere.add(NORMAL, journal) >= HELLOS_ELSEWHERE && presence.is_silent {
+        let is_proved = presence.elsewhere.add(NORMAL, journal) >= HELLOS_ELSEWHERE;
+        // Frames that have come while the node was heard are another device's.
+        if is_proved && presence.is_silent && presence.last_frame.is_none_or(|last| last < presence.elsewhere.first) {
             journal.find(Symptom::OtherBlock(block).of(node), presence.elsewhere.first);
         }
     }
@@ -133,8 +138,15 @@ impl Presence {
     fn speak(&mut self, heard: &Heard, leader: Option<Leader>, journal: &mut Journal) -> Option<Pause> {
         let (now, interval) = (journal.now, journal.interval());
         let was_silent = std::mem::take(&mut self.is_silent);
+        let was_leader = std::mem::replace(&mut self.was_leader, leader.is_some_and(|it| it.id == heard.sender));
         let requests = std::mem::take(&mut self.requests);
-        let last = self.last_frame.replace(now)?;
+        let Some(last) = self.last_frame.replace(now) else {
+            if was_silent {
+                journal.findings.withdraw(Symptom::NeverHeard.of(heard.sender), 0);
+                journal.find(Symptom::Silent.of(heard.sender), requests.first);
+            }
+            return None;
+        };
         // A leader must send all the time, and any other node only while it gets requests.
         let has_led = leader.is_some_and(|leader| leader.id == heard.sender && leader.was_followed_at(last, journal));
         let awaited = match requests.count {
@@ -151,6 +163,7 @@ impl Presence {
         let is_sure = has_led || requests.count > REQUESTS_IN_VAIN;
         Some(Pause {
             start: last,
+            was_leader,
             is_fault: was_silent || is_sure && is_long(awaited.start),
             is_own: journal.has_passed(2 * NORMAL, last) || is_long(awaited.start.max(journal.bus_works_since)),
         })

@@ -5,6 +5,7 @@
 //! A bad transmitter destroys its own frames, and a bad receiver those of all other nodes.
 
 use quoring::NodeId;
+use quoring::transport::can::{Gist, Heard};
 
 use super::{Attendance, NORMAL, PerNode, Series, all_nodes};
 use crate::watch::finding::{Finding, Symptom};
@@ -46,6 +47,7 @@ pub(crate) struct BusErrors {
 #[derive(Clone, Copy, Default)]
 struct Attempts {
     frames: f64,
+    requests: u64,
     after_error: f64,
     after_two_errors: f64,
 }
@@ -62,10 +64,11 @@ impl BusErrors {
     }
 
     /// Takes the frame of a node, or of another device.
-    pub(crate) fn hear(&mut self, sender: Option<NodeId>, journal: &Journal) {
+    pub(crate) fn hear(&mut self, heard: Option<&Heard>, journal: &Journal) {
         let errors = std::mem::take(&mut self.in_a_row);
-        if let Some(node) = sender.filter(|_| !journal.has_passed(1, self.errors.last)) {
-            let attempts = &mut self.nodes[node];
+        if let Some(heard) = heard.filter(|_| !journal.has_passed(1, self.errors.last)) {
+            let attempts = &mut self.nodes[heard.sender];
+            attempts.requests += u64::from(matches!(heard.gist, Gist::Request { .. }));
             attempts.frames += 1.0;
             attempts.after_error += f64::from(errors > 0);
             attempts.after_two_errors += f64::from(errors > 1);
@@ -101,24 +104,28 @@ impl BusErrors {
 
     fn culprit(&self) -> Option<Finding> {
         let mut nodes = Vec::from_iter(all_nodes().map(|id| (id, self.nodes[id])).filter(|(_, it)| it.frames > 0.0));
-        nodes.sort_by(|(_, one), (_, other)| one.share().total_cmp(&other.share()));
-        let (&(most_hit, most), others @ [(least_hit, least), ..]) = nodes.split_last()? else { return None };
+        nodes.sort_by(|(_, one), (_, other)| one.sure_share().total_cmp(&other.sure_share()));
+        let [(least_hit, least), .., (_, next), (most_hit, most)] = nodes[..] else { return None };
         let has_samples =
             nodes.iter().all(|(_, it)| it.frames >= SAMPLE) && most.after_two_errors >= f64::from(ERRORS / 2);
         if !has_samples || most.share() < SHARE_OF_SPARKS {
             return None;
         }
-        let is_close = most.share() < CLOSE * others.last()?.1.share();
-        // Any errors hit the leader, which sends most. So a follower must stand out from it, too.
-        let (busiest, leader) = nodes.iter().max_by(|(_, one), (_, other)| one.frames.total_cmp(&other.frames))?;
-        let is_clear = if *busiest == most_hit { !is_close } else { most.share() > CONTRAST * leader.share() };
-        let stands_out = others.iter().all(|(_, other)| most.sure_share() > CONTRAST * other.sure_share());
-        let spares_one = |node: &Attempts| node.share() > CONTRAST * least.share();
-        if stands_out && is_clear || most.share() > CLOSE * SHARE_OF_RECEIVER && spares_one(&most) {
+        let stands_out = most.sure_share() > CONTRAST * next.sure_share();
+        // Any errors hit the first frame after a pause most. That is the leader's, or follows it.
+        let &(leader, first) = nodes.iter().max_by_key(|(_, it)| it.requests)?;
+        let is_clear = if leader == most_hit {
+            most.share() > CLOSE * next.share()
+        } else {
+            most.share() > CONTRAST * first.share()
+        };
+        let exceeds_least = |node: Attempts| node.share() > CONTRAST * least.share();
+        if stands_out && is_clear || most.share() > CLOSE * SHARE_OF_RECEIVER && exceeds_least(most) {
             return Some(Symptom::BadSender.of(most_hit));
         }
-        let is_receiver = is_close && most.share() < SHARE_OF_RECEIVER && spares_one(&others.get(1)?.1);
-        is_receiver.then(|| Symptom::BadReceiver.of(*least_hit))
+        let are_alike =
+            !stands_out && nodes[1..].iter().all(|(_, it)| exceeds_least(*it) && it.share() < SHARE_OF_RECEIVER);
+        are_alike.then(|| Symptom::BadReceiver.of(least_hit))
     }
 }
 

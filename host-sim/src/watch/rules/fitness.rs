@@ -27,6 +27,7 @@ const HEALTH_LASTS: Micros = 6_000_000;
 #[derive(Default)]
 pub(crate) struct Fitness {
     pub(crate) nodes: PerNode<BoardFitness>,
+    were_all_unfit: bool,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -56,11 +57,14 @@ impl Fitness {
         board.waits_since = board.waits_since.or(Some(journal.now)).filter(|_| waits);
         // A new leader waits for a moment, but not from one frame to the next.
         board.denies_output = is_unfit || board.waits_since.is_some_and(|time| journal.now > time + journal.interval());
+        if before.is_none() {
+            journal.findings.withdraw(Symptom::NoNode(Reason::NoId).of(health.id), 0);
+        }
         if !is_unfit && board.unfit_since.take().is_some() {
             journal.tell(format!("Node {} is fit again.", health.id));
         }
         if is_unfit && (joins.count == 0 || journal.has_passed(WARM_UP, joins.last)) {
-            self.hear_unfit(health.id, before.map_or(journal.now, |(_, time)| time), journal);
+            self.hear_unfit(health.id, journal);
         }
         // A lapse of the holder would have changed its frame.
         let output = |health: &Health| (health.holds_lease, health.last, health.count);
@@ -79,19 +83,23 @@ impl Fitness {
         }
     }
 
-    fn hear_unfit(&mut self, node: NodeId, last_frame: Micros, journal: &mut Journal) {
+    fn hear_unfit(&mut self, node: NodeId, journal: &mut Journal) {
         let reason = self.nodes[node].reason(journal);
         if self.nodes[node].unfit_since.is_none() {
             journal.tell(format!("Node {node} is not fit{}.", Reason::clause(reason, "it")));
         }
-        let since = *self.nodes[node].unfit_since.get_or_insert(last_frame);
+        let since = *self.nodes[node].unfit_since.get_or_insert(journal.now);
         self.nodes[node].last_unfit = Some((since, journal.now, reason));
         let boards = Vec::from_iter(self.nodes.0.iter().filter(|board| board.health(journal).is_some()));
         let (unfit, fit): (Vec<&BoardFitness>, Vec<_>) = boards.iter().partition(|board| board.unfit_since.is_some());
         let reason = reason.filter(|_| unfit.iter().all(|board| board.reason(journal) == reason));
-        let is_all = fit.is_empty() && unfit.len() > 1;
-        if is_all {
-            journal.find(Symptom::NobodyFit(reason).of_bus(), last_frame);
+        // A short fault of all boards may lie between two frames of one.
+        self.were_all_unfit |= fit.is_empty() && unfit.len() > 1;
+        if self.were_all_unfit && unfit.len() > 1 && unfit.len() > fit.len() {
+            journal.find(
+                Symptom::NobodyFit(reason).of_bus(),
+                unfit.iter().filter_map(|board| board.unfit_since).max().unwrap_or(since),
+            );
         }
         journal.find(Symptom::SomeUnfit(reason).of_bus(), since);
     }

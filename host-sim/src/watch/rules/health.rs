@@ -57,7 +57,7 @@ impl HealthReports {
             self.has_lapses = true;
             journal.tell(format!("Node {id} says that it has lost the output."));
             journal.find(Symptom::Gap.of_bus(), since);
-        } else if is_news && last.cause < Cause::NO_LEADER {
+        } else if is_news && last.cause < Cause::NO_LEADER && last.cause != present.cause {
             self.report(health, last, since, journal);
         }
     }
@@ -71,6 +71,8 @@ impl HealthReports {
         let finding = match cause {
             // Other frames show these better. On a busy cluster, some follower is always behind.
             Cause::NONE | Cause::LOST_MESSAGES | Cause::UNFIT | Cause::CATCHING_UP => return,
+            // All of these nodes say the same.
+            Cause::LOST_LOGS => Symptom::Reports(trouble).of(nodes.iter().next().unwrap_or(health.id)),
             Cause::DUPLICATE_ID => Symptom::Twins.of(health.id),
             Cause::BUS_OFF | Cause::WAS_BUS_OFF if self.is_own_bus_off(health, journal) => {
                 Symptom::BusOff.of(health.id)

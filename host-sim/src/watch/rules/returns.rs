@@ -117,7 +117,13 @@ impl Incarnations {
             journal.tell(format!("Node {} joins the bus.", heard.sender));
             journal.mark(journal.now, Some(heard.sender), "join", "joins the bus");
         }
-        if let Some(pause) = pause.filter(|pause| pause.is_fault || has_joined) {
+        // A node without a log waits for a timeout after its start.
+        let is_starting = |pause: &Pause| {
+            self.joins.count > 0
+                && pause.start < self.joins.last + journal.interval()
+                && !journal.has_passed(2, pause.start)
+        };
+        if let Some(pause) = pause.filter(|pause| has_joined || pause.is_fault && !is_starting(pause)) {
             journal.mark(pause.start, Some(heard.sender), "pause", &(journal.now - pause.start).to_string());
             self.conclude(heard.sender, None, journal);
             self.pending = Some(Return { pause, time: journal.now, has_joined, was_asked: false, responses: 0 });
@@ -138,7 +144,8 @@ impl Incarnations {
                 Symptom::Pauses
             }
             _ if pending.has_joined && heard.details.is_some() => Symptom::Restarts,
-            _ if is_under_way && heard.gist == Gist::Election => Symptom::Unplugged,
+            // A leader has few frames in its queue, so it begins an election after a stall, too.
+            _ if is_under_way && heard.gist == Gist::Election && !pending.pause.was_leader => Symptom::Unplugged,
             _ if pending.responses > 1 => Symptom::Stalls,
             _ => return,
         };

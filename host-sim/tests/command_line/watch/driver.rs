@@ -97,7 +97,7 @@ fn an_input_that_all_boards_miss_is_one_finding() {
     machine.take_log();
     machine.run(15);
     let output = watch(machine.take_log(), &CLASSIC.options()).text(1);
-    let expected = "No board is fit, so nobody drives the output: each misses the input 0x181 on the first bus.";
+    let expected = "No board was fit to drive the output: each misses the input 0x181 on the first bus.";
     assert_eq!(findings(&output), [expected]);
 }
 

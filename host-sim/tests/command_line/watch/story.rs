@@ -76,7 +76,7 @@ fn no_node_is_blamed_if_all_lose_their_power() {
     (0..3).for_each(|place| machine.restart(place));
     machine.run(10);
     let output = watch(machine.take_log(), &CLASSIC.options()).text(1);
-    assert_eq!(findings(&output), ["The whole cluster was silent, while other devices were heard."]);
+    assert_eq!(findings(&output), ["The whole cluster was silent."]);
 }
 
 #[test]

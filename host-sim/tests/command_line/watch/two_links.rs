@@ -204,10 +204,7 @@ fn each_handover_is_told_once_although_one_bus_is_behind() {
 #[test]
 fn a_fault_of_a_whole_board_or_machine_names_no_link() {
     for products in [ALIKE, UNLIKE] {
-        let cases = [
-            (1, "Node 0 was silent, and has restarted."),
-            (NODES, "The whole cluster was silent, while other devices were heard."),
-        ];
+        let cases = [(1, "Node 0 was silent, and has restarted."), (NODES, "The whole cluster was silent.")];
         for (boards, expected) in cases {
             let machine = running(products, 54);
             machine.nodes.led_by_first();
