@@ -26,7 +26,7 @@ const CHRONIC: u64 = 3;
 pub(super) struct Findings {
     /// The last episode of each finding.
     episodes: BTreeMap<Finding, Episode>,
-    /// The episodes that are over, and that nothing has explained. Causes come before their effects.
+    /// The episodes that are over, and that nothing has explained. Causes come first.
     pub(super) confirmed: BTreeMap<Finding, Occurrences>,
 }
 

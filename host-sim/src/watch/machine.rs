@@ -6,7 +6,7 @@ use quoring::{Cause, NodeId, NodeSet, Role};
 use super::observer::Observer;
 use super::rules::{LongestPause, NORMAL};
 use super::service::Reason;
-use super::words::{listed, moment, nodes, span};
+use super::words::{moment, nodes, span};
 
 pub(super) struct Board {
     pub(super) id: NodeId,
@@ -50,11 +50,11 @@ pub(super) fn describe(observer: &Observer) -> Vec<String> {
     if observer.health.has_lapses && observer.output.since.is_some() {
         sentences.push(
             "Boards have said that they were not fit, or had lost the output. They send that only about once a \
- second, so gaps may be missing, or wrong by that time."
+             second, so gaps may be missing, or wrong by that time."
                 .into(),
         );
     }
-    sentences.extend(observer.output.driver.map(|driver| reserve(observer, driver)));
+    sentences.extend(observer.output.driver.map(|driver| survival(observer, driver)));
     if observer.health.has_link_trouble && !observer.journal.has_two_links {
         sentences.push("The nodes have another link, so a board may have driven where this bus shows a gap.".into());
     }
@@ -96,7 +96,7 @@ fn gaps(observer: &Observer) -> Option<String> {
 }
 
 /// Says whether a majority and a fit board would remain after the failure of any board.
-fn reserve(observer: &Observer, driver: NodeId) -> String {
+fn survival(observer: &Observer, driver: NodeId) -> String {
     let followers = observer.leadership.followers(&observer.journal);
     let with = |condition: Condition| {
         NodeSet::from_iter(boards(observer).filter(|it| it.condition == condition).map(|it| it.id))
@@ -115,12 +115,7 @@ fn reserve(observer: &Observer, driver: NodeId) -> String {
         _ if standbys.is_empty() => "no other board is fit".into(),
         Some(health) if missing.is_empty() => format!("the leader {}", health.present),
         _ if fit.is_empty() => return "A majority of the nodes would remain after another failure.".into(),
-        _ => {
-            return format!(
-                "The machine would survive another failure. Fit to take over: {}.",
-                listed(fit.iter().map(|id| format!("node {id}")))
-            );
-        }
+        _ => return format!("The machine would survive another failure: {} could take over.", nodes(fit)),
     };
     format!("The machine would not survive another failure, because {obstacle}.")
 }

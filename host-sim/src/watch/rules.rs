@@ -91,6 +91,11 @@ impl Series {
         self.last = journal.now;
         self.count
     }
+
+    /// Returns whether there was a sign within this time.
+    const fn is_within(self, time: Micros, journal: &Journal) -> bool {
+        self.count > 0 && journal.now < self.last + time
+    }
 }
 
 impl LongestPause {

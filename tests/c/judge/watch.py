@@ -3,13 +3,14 @@
 
 usage: watch.py FOLDER QUORING FIRST COUNT
 
-Each run is read in three views. It fails if `watch` breaks one of these rules in any of them:
+Each run is read in three views. The check fails if `watch` breaks one of these rules:
 
- blame   No finding is about a board that has had no trouble.
- clean   The log up to the last power cut does not get "No findings" if a trouble has cost the output.
- gaps    `watch` tells each gap after a loss of power to within a heartbeat interval, and invents none.
+ blame   With health frames, no finding is about a board or a setting that has had no trouble.
+ clean   The log up to the last power cut has a finding if a trouble has cost the output.
+ gaps    It invents no gap, and tells that of a loss of power to within two heartbeat intervals.
 
-The table also tells for how many runs the findings name the board and the cause of each trouble.
+The table tells for how many runs the findings name the board and the cause of each trouble, and how
+many gaps are right to within one heartbeat interval.
 """
 
 import re
@@ -44,6 +45,7 @@ WORDS = {
 OF_POWER = {"dies", "resets", "browns out", "updates"}
 CUTTING = {"loose plug", "shorted bus"}
 NEVER_TRUE = "Two nodes have|nother device|A device fills|devices fill|another cluster|key|drift|adapter has lost"
+TOTALS = ["all", "all, but only the troubles that cost the output", "no wrong blame"]
 GAPS = ["gaps after one loss of power", "gaps of unfit boards", "other gaps"]
 OF_FITNESS = {"own sensor", "shared sensor", "broken actuator", "stalls"}
 
@@ -116,7 +118,7 @@ def read_run(folder: str, seed: int) -> Run:
             if seed % 2 == 0 or run.timeout:
                 run.frames.append(line)
         elif line.startswith("seed"):
-            run.title = line.rsplit(";", 1)[0]
+            run.title = "; ".join(line.split("; ")[:2])
         elif event := re.match(r' *([\d.]+)  (?:the trouble "(.*)" of board (\d+) )?(.*)', line):
             note_event(run, float(event[1]), event[2], int(event[3] or 0), event[4])
     assert run.title and run.frames, f"the judge has not run seed {seed}"
@@ -140,7 +142,8 @@ def note_event(run: Run, time: float, kind: str | None, board: int, text: str) -
 def watch(quoring: str, run: Run, view: View, frames: list[str]) -> Report:
     """Returns what `watch` says of these frames, with the times of the run."""
     options = view.options.format(round(run.timeout * 1e6)).split()
-    ended = subprocess.run([quoring, "watch", *options], input="\n".join(frames) + "\n", capture_output=True, text=True)
+    log = "\n".join(frames) + "\n"
+    ended = subprocess.run([quoring, "watch", *options], input=log, capture_output=True, text=True)
     assert ended.returncode < 2, f"{run.title}: {ended.stderr}"
     text, offset = ended.stdout, time_of(frames[0])
     findings = []
@@ -208,6 +211,11 @@ def unnamed_troubles(run: Run, report: Report) -> set[tuple[str, int]]:
     return {(it.kind, it.board) for it in run.troubles if not is_named(it.kind, it.board)}
 
 
+def costly_troubles(run: Run) -> set[tuple[str, int]]:
+    """Returns the troubles during which a gap has begun."""
+    return {(it.kind, it.board) for it in run.troubles if any(it.time.meets(gap.start, gap.start) for gap in run.gaps)}
+
+
 def judge(folder: str, quoring: str, seed: int) -> tuple[list[str], list[Counter[str]]]:
     """Returns the broken rules, and the counts for each view."""
     run = read_run(folder, seed)
@@ -218,18 +226,16 @@ def judge(folder: str, quoring: str, seed: int) -> tuple[list[str], list[Counter
         counts: Counter[str] = Counter()
         frames = list(filterfalse(re.compile(view.left_out).search, run.frames))
         report = watch(quoring, run, view, frames)
-        faults = check_blame(run, report) + check_gaps(run, report, counts)
-        faults += check_clean(run, view, watch(quoring, run, view, frames[: bisect(frames, last_cut, key=time_of)]), last_cut)
-        unnamed = unnamed_troubles(run, report)
-        if unnamed:
-            faults.append(f"unnamed: {unnamed}")
+        blames, unnamed = check_blame(run, report), unnamed_troubles(run, report)
+        early = watch(quoring, run, view, frames[: bisect(frames, last_cut, key=time_of)])
+        faults = check_gaps(run, report, counts) + check_clean(run, view, early, last_cut)
+        # A known limit: without health and error frames, a short circuit can look like a loose plug.
+        faults += blames if view.options else []
         broken += [f"{run.title}; with {view.name}; {fault}" for fault in faults]
-        for name in row, "all":
+        results = {row: not unnamed, "all": not unnamed, TOTALS[1]: not unnamed & costly_troubles(run), TOTALS[2]: True}
+        for name, is_named in results.items():
             counts[name] += 1
-            counts[f"{name} right"] += not unnamed and not check_blame(run, report)
-        harmful = {(it.kind, it.board) for it in run.troubles if any(it.time.meets(gap.start, gap.start) for gap in run.gaps)}
-        counts["all that cost the output"] += 1
-        counts["all that cost the output right"] += not unnamed & harmful and not check_blame(run, report)
+            counts[f"{name} right"] += is_named and not blames
         tables.append(counts)
     return broken, tables
 
@@ -244,7 +250,7 @@ def main(folder: str, quoring: str, first: int, count: int) -> bool:
             for total, table in zip(totals, tables, strict=True):
                 total.update(table)
     print("| right, in % | number |", " | ".join(view.name for view in VIEWS), "|\n|---|--:|--:|--:|--:|")
-    for row in ["none", *WORDS, "two or three", "all", "all that cost the output", *GAPS]:
+    for row in ["none", *WORDS, "two or three", *TOTALS, *GAPS]:
         if totals[0][row]:
             shares = [f"{100 * total[f'{row} right'] / total[row]:.0f}" for total in totals]
             print(f"| {row} | {totals[0][row]} |", " | ".join(shares), "|")

@@ -13,13 +13,13 @@ impl Finding {
             _ if matches!(other.symptom, BadLink { .. }) => self.causes(other),
             (Some(link), Some(other_link)) => link == other_link && self.causes(other),
             // The other link keeps each node in the cluster.
-            (Some(_), None) => (other.symptom.is_hearsay() || other.symptom == BusPauses) && self.causes(other),
+            (Some(_), None) => (other.symptom.is_indirect() || other.symptom == BusPauses) && self.causes(other),
             (None, Some(_)) if (self.symptom, self.node) == (other.symptom, other.node) => true,
             (None, _) => self.causes(other),
         }
     }
 
-    /// Returns whether both are readings of the same signs, of which the more frequent one is right.
+    /// Returns whether both are readings of the same signs. The more frequent one is right.
     pub(crate) fn is_rival_of(self, other: Self) -> bool {
         use Symptom::*;
         match (self.symptom.min(other.symptom), self.symptom.max(other.symptom)) {
@@ -83,11 +83,11 @@ impl Symptom {
         use Symptom::*;
         let is_about_bus =
             matches!(self, BusErrors | SharedBusOff | SharedJoin | BusPauses | SharedLosses | LosesFrames);
-        is_about_bus || matches!(self, Unplugged | Pauses) || self.is_hearsay()
+        is_about_bus || matches!(self, Unplugged | Pauses) || self.is_indirect()
     }
 
     /// Returns whether it is known from health frames, or is only a consequence.
-    const fn is_hearsay(self) -> bool {
+    const fn is_indirect(self) -> bool {
         use Symptom::*;
         let is_about_links = matches!(self, SharedBusOff | BusOff | BadLink { .. } | ReportedErrors);
         is_about_links || matches!(self, SomeUnfit(_) | Unfit(_) | Reports(_) | Gap | Waits(_))

@@ -34,17 +34,25 @@ pub(crate) struct Fitness {
 pub(crate) struct BoardFitness {
     /// Its last health frame, and when it has come.
     pub(crate) health: Option<(Health, Micros)>,
-    /// Its reason, when it was first given, and when last.
-    reason: Option<(Reason, Micros, Micros)>,
+    /// The reason that it has given last.
+    reason: Option<Sighting<Reason>>,
     unfit_since: Option<Micros>,
-    /// Its last time of unfitness, up to the last frame that has shown it, and the reason.
-    last_unfit: Option<(Micros, Micros, Option<Reason>)>,
+    /// Its last time of unfitness.
+    last_unfit: Option<Sighting<Option<Reason>>>,
     /// Since when it leads without the output.
     waits_since: Option<Micros>,
     /// Whether its last frame has said that it cannot drive.
     pub(super) denies_output: bool,
     /// The times in which it was unfit while another board drove.
     signs: Series,
+}
+
+/// A reason, with the times of the first and the last frame that have shown it.
+#[derive(Clone, Copy)]
+struct Sighting<T> {
+    reason: T,
+    since: Micros,
+    last: Micros,
 }
 
 impl Fitness {
@@ -63,7 +71,7 @@ impl Fitness {
         if !is_unfit && board.unfit_since.take().is_some() {
             journal.tell(format!("Node {} is fit again.", health.id));
         }
-        if is_unfit && (joins.count == 0 || journal.has_passed(WARM_UP, joins.last)) {
+        if is_unfit && !joins.is_within(WARM_UP * journal.timeout, journal) {
             self.hear_unfit(health.id, journal);
         }
         // A lapse of the holder would have changed its frame.
@@ -76,8 +84,8 @@ impl Fitness {
     pub(crate) fn hear_reason(&mut self, node: NodeId, reason: Reason, journal: &mut Journal) {
         let board = &mut self.nodes[node];
         let is_same = board.reason(journal) == Some(reason);
-        let since = board.reason.filter(|_| is_same).map_or(journal.now, |(_, since, _)| since);
-        board.reason = Some((reason, since, journal.now));
+        let since = board.reason.filter(|_| is_same).map_or(journal.now, |it| it.since);
+        board.reason = Some(Sighting { reason, since, last: journal.now });
         if matches!(reason, Reason::Error(_)) || reason == Reason::NoId && journal.now >= since + LONGEST_START {
             journal.find(Symptom::NoNode(reason).of(node), since);
         }
@@ -89,17 +97,15 @@ impl Fitness {
             journal.tell(format!("Node {node} is not fit{}.", Reason::clause(reason, "it")));
         }
         let since = *self.nodes[node].unfit_since.get_or_insert(journal.now);
-        self.nodes[node].last_unfit = Some((since, journal.now, reason));
+        self.nodes[node].last_unfit = Some(Sighting { reason, since, last: journal.now });
         let boards = Vec::from_iter(self.nodes.0.iter().filter(|board| board.health(journal).is_some()));
         let (unfit, fit): (Vec<&BoardFitness>, Vec<_>) = boards.iter().partition(|board| board.unfit_since.is_some());
         let reason = reason.filter(|_| unfit.iter().all(|board| board.reason(journal) == reason));
         // A short fault of all boards may lie between two frames of one.
         self.were_all_unfit |= fit.is_empty() && unfit.len() > 1;
         if self.were_all_unfit && unfit.len() > 1 && unfit.len() > fit.len() {
-            journal.find(
-                Symptom::NobodyFit(reason).of_bus(),
-                unfit.iter().filter_map(|board| board.unfit_since).max().unwrap_or(since),
-            );
+            let latest = unfit.iter().filter_map(|board| board.unfit_since).fold(since, Micros::max);
+            journal.find(Symptom::NobodyFit(reason).of_bus(), latest);
         }
         journal.find(Symptom::SomeUnfit(reason).of_bus(), since);
     }
@@ -108,7 +114,7 @@ impl Fitness {
     fn blame_unfit_boards(&mut self, start: Micros, journal: &mut Journal) {
         for node in all_nodes() {
             let board = &mut self.nodes[node];
-            let Some((since, _, reason)) = board.last_unfit.filter(|(_, end, _)| *end > start) else { continue };
+            let Some(Sighting { reason, since, .. }) = board.last_unfit.filter(|it| it.last > start) else { continue };
             if board.signs.add(MEMORY, journal) >= SIGNS {
                 journal.find(Symptom::Unfit(reason).of(node), since);
             }
@@ -123,6 +129,6 @@ impl BoardFitness {
     }
 
     pub(crate) fn reason(&self, journal: &Journal) -> Option<Reason> {
-        self.reason.filter(|(_, _, last)| journal.now < last + REASON_LASTS).map(|(reason, ..)| reason)
+        self.reason.filter(|it| journal.now < it.last + REASON_LASTS).map(|it| it.reason)
     }
 }

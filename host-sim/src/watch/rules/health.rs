@@ -45,8 +45,7 @@ impl HealthReports {
             journal.find(Symptom::Twins.of(id), self.setbacks[id].first);
         }
         // After its start, a node waits for the others.
-        let is_starting =
-            present.cause >= Cause::NO_LEADER && joins.count > 0 && !journal.has_passed(4 * NORMAL, joins.last);
+        let is_starting = present.cause >= Cause::NO_LEADER && joins.is_within(4 * NORMAL * journal.timeout, journal);
         // The cause 27 stays long after the last error.
         let is_stale = present.cause == Cause::BUS_ERRORS && before.present == present && before.lasts;
         if health.lasts && !is_starting && !is_stale {
@@ -92,12 +91,12 @@ impl HealthReports {
     /// A bad transmitter takes only its own node off the bus.
     fn is_own_bus_off(&mut self, health: &Health, journal: &Journal) -> bool {
         self.bus_offs[health.id].add(TOGETHER, journal);
-        let is_recent =
-            |node: &NodeId| self.bus_offs[*node].count > 0 && !journal.has_passed(TOGETHER, self.bus_offs[*node].last);
+        let is_recent = |node: &NodeId| self.bus_offs[*node].is_within(TOGETHER * journal.timeout, journal);
         self.bus_offs[health.id].count >= BUS_OFFS && all_nodes().filter(is_recent).count() == 1
     }
 
-    /// Both ends report the trouble of a link. If only one of several followers has it, it is there.
+    /// Both ends report the trouble of a link. If only one of several followers has it, it is
+    /// at that one.
     fn report_link(&mut self, cause: Cause, since: Micros, journal: &mut Journal) {
         self.has_link_trouble = true;
         let reports = Vec::from_iter(self.fitness.nodes.0.iter().filter_map(|board| board.health(journal)));

@@ -26,7 +26,7 @@ pub(crate) struct Leadership {
     terms: PerNode<Option<Term>>,
     /// When each node has last taken part in an election, and has last responded to the leader.
     elections: PerNode<Micros>,
-    pub(super) responses: PerNode<Option<Micros>>,
+    responses: PerNode<Option<Micros>>,
     handover_at: Option<Micros>,
     /// Since when a node has had no log, while no node responds to a leader.
     blank_since: Option<Micros>,
@@ -100,13 +100,8 @@ impl Leadership {
             }
             Gist::Witness { has_voted } if has_voted || self.leader() == Some(receiver) => {
                 self.witness = Some(sender);
-                return self.hear_response(
-                    heard,
-                    receiver,
-                    self.other_messages[receiver][sender]?,
-                    attendance,
-                    journal,
-                );
+                let asked_at = self.other_messages[receiver][sender]?;
+                return self.hear_response(heard, receiver, asked_at, attendance, journal);
             }
             Gist::Other => self.other_messages[sender][receiver] = Some(now),
             Gist::Election => self.elections[sender] = now,
@@ -146,12 +141,12 @@ impl Leadership {
             Some(leader) if leader.id == id && !self.is_reelected(&leader, journal) => {}
             // A late response to the last leader does not bring it back.
             Some(leader) if asked_at < leader.since => return None,
+            // Neither does a late copy of its request.
+            Some(leader) if journal.has_two_links && asked_at < leader.since + journal.timeout / 2 => return None,
             // While the leader gets responses, no other node leads without an election.
             Some(leader) if self.elections[id] < leader.since && !journal.has_passed(1, self.last_contact()) => {
                 return None;
             }
-            // Neither does a late copy of its request.
-            Some(leader) if journal.has_two_links && asked_at < leader.since + journal.timeout / 2 => return None,
             _ => self.begin_term(id, heard, attendance, journal),
         }
         attendance.known = attendance.known.with(id).with(heard.sender);

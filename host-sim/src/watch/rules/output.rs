@@ -1,8 +1,8 @@
 //! Who drives the output, and its gaps.
 //!
-//! A leader drives while a majority responds to it, unless its health frames deny that. A gap counts
-//! from its last request, because a board that is cut off reaches no device either. In a cluster
-//! without a lease, the gaps are the times without a leader.
+//! A leader drives while a majority responds to it, unless its health frames deny that. A gap
+//! counts from its last request, because a board that is cut off reaches no device either. In a
+//! cluster without a lease, the gaps are the times without a leader.
 
 use quoring::transport::can::{Gist, Heard};
 use quoring::{NodeId, NodeSet};
@@ -83,10 +83,7 @@ impl Output {
     ) {
         let (now, is_witness) = (journal.now, matches!(heard.gist, Gist::Witness { .. }));
         if self.term_start.replace(leader.since) != Some(leader.since) {
-            (self.rounds, self.responders) = (Series::default(), NodeSet::EMPTY);
-            self.end_drive(journal);
-            self.awaits_commit = self.lease.is_some() && !is_witness;
-            self.lease.iter_mut().for_each(|lease| lease.end = 0);
+            self.change_holder(is_witness, journal);
             // Only a fit node becomes the successor.
             fitness.nodes[leader.id].denies_output &= !leader.is_successor;
         }
@@ -109,7 +106,7 @@ impl Output {
         if !is_witness {
             self.renewals.add(before, now);
         }
-        // The leader checks a witness only in every second timeout, and the log may lack a check.
+        // The leader checks a witness only about twice in a timeout, and the log may lack a check.
         let has_short_lease = journal.heartbeat.has_rounds && !is_witness;
         let length = if has_short_lease { journal.timeout - journal.timeout / 10 } else { journal.timeout * 3 / 2 };
         let end = self.lease.map_or(0, |lease| lease.end).max(now + length);
@@ -150,7 +147,9 @@ impl Output {
 
     /// Takes a response without a round. Returns whether the cluster has a lease, which needs them.
     fn needs_rounds(&mut self, leader: Leader, journal: &mut Journal) -> bool {
-        let has_stopped = self.rounds.count > 0 && journal.has_passed(1, self.rounds.last);
+        let leader_goes_on = self.lease.is_some_and(|lease| journal.now < lease.last_sign + journal.interval());
+        let has_stopped =
+            leader_goes_on && self.rounds.count > 0 && !self.rounds.is_within(journal.timeout / 2, journal);
         if has_stopped && !self.is_lease_certain {
             // They were those of reads.
             (self.rounds, journal.heartbeat.has_rounds) = (Series::default(), false);
@@ -159,6 +158,14 @@ impl Output {
             journal.find(Symptom::NoRenewal.of(leader.id), leader.since);
         }
         journal.heartbeat.has_rounds
+    }
+
+    fn change_holder(&mut self, relies_on_witness: bool, journal: &mut Journal) {
+        self.end_drive(journal);
+        self.rounds = Series::default();
+        self.responders = NodeSet::EMPTY;
+        self.awaits_commit = self.lease.is_some() && !relies_on_witness;
+        self.lease.iter_mut().for_each(|lease| lease.end = 0);
     }
 
     fn begin_drive(&mut self, holder: Leader, time: Micros, journal: &mut Journal) {

@@ -57,22 +57,18 @@ struct Return {
 impl Returns {
     /// Takes a frame, and the pause that it ends.
     pub(crate) fn hear(&mut self, heard: &Heard, pause: Option<Pause>, journal: &mut Journal) {
-        match heard.gist {
-            Gist::DuplicateId => heard.receivers.iter().for_each(|id| journal.find(Symptom::Twins.of(id), journal.now)),
-            Gist::Hello { .. } => {}
-            _ => {
-                for node in heard.receivers.iter() {
-                    self.nodes[node].pending.iter_mut().for_each(|pending| pending.was_asked = true);
-                }
+        for node in heard.receivers.iter().filter(|_| !matches!(heard.gist, Gist::Hello { .. })) {
+            self.nodes[node].pending.iter_mut().for_each(|pending| pending.was_asked = true);
+            if heard.gist == Gist::DuplicateId {
+                journal.find(Symptom::Twins.of(node), journal.now);
             }
         }
-        self.nodes[heard.sender].hear(heard, pause, journal);
+        let is_join = self.nodes[heard.sender].count_join(heard, journal);
+        self.nodes[heard.sender].hear(heard, is_join, pause, journal);
         // Nodes that join together after a pause of the whole bus have one cause.
-        let is_with = |node: &Incarnations| node.joins.count > 0 && journal.now < node.joins.last + journal.timeout / 2;
-        let shared = pause.filter(|pause| {
-            matches!(heard.gist, Gist::Join { .. }) && !pause.is_own && journal.now > pause.start + journal.interval()
-        });
-        if let Some(pause) = shared.filter(|_| self.nodes.0.iter().filter(|node| is_with(node)).count() > 1) {
+        let Some(pause) = pause.filter(|pause| is_join && !pause.is_own) else { return };
+        let together = self.nodes.0.iter().filter(|node| node.joins.is_within(journal.timeout / 2, journal));
+        if together.count() > 1 && journal.now > pause.start + journal.interval() {
             journal.find(Symptom::SharedJoin.of_bus(), pause.start);
         }
     }
@@ -85,12 +81,10 @@ impl Returns {
             }
             // Two boards with one id leave another id unused. Each gives way, and joins again.
             let has_empty_place = attendance.has_empty_place(journal);
-            let is_recent = |signs: Series| !journal.has_passed(2 * NORMAL, signs.last);
+            let is_recent = |signs: Series| signs.is_within(2 * NORMAL * journal.timeout, journal);
             let Incarnations { joins, comebacks, .. } = *node;
-            if comebacks.count >= COMEBACKS
-                && is_recent(comebacks)
-                && (has_empty_place || comebacks.last > comebacks.first + journal.timeout)
-            {
+            let is_no_chance = has_empty_place || comebacks.last > comebacks.first + journal.timeout;
+            if comebacks.count >= COMEBACKS && is_recent(comebacks) && is_no_chance {
                 journal.find(Symptom::Twins.of(id), comebacks.first);
             } else if joins.count >= JOINS && is_recent(joins) && has_empty_place {
                 journal.find(Symptom::LikelyTwins.of(id), joins.first);
@@ -104,52 +98,36 @@ impl Returns {
 }
 
 impl Incarnations {
-    fn hear(&mut self, heard: &Heard, pause: Option<Pause>, journal: &mut Journal) {
-        // A node with two links joins both at once.
-        let is_copy =
-            journal.has_two_links && self.joins.count > 0 && journal.now < self.joins.last + journal.interval();
+    /// Returns whether the frame is a join. A node with two links joins both at once.
+    fn count_join(&mut self, heard: &Heard, journal: &mut Journal) -> bool {
+        let is_copy = journal.has_two_links && self.joins.is_within(journal.interval(), journal);
         let is_join = matches!(heard.gist, Gist::Join { .. }) && !is_copy;
-        // After a start, a node listens first. A prompt join follows a bus-off.
-        let has_joined = is_join && pause.is_some_and(|pause| journal.now > pause.start + 2 * journal.interval());
         if is_join {
             self.total_joins += 1;
             self.joins.add(MEMORY, journal);
             journal.tell(format!("Node {} joins the bus.", heard.sender));
             journal.mark(journal.now, Some(heard.sender), "join", "joins the bus");
         }
-        // A node without a log waits for a timeout after its start.
-        let is_starting = |pause: &Pause| {
-            self.joins.count > 0
-                && pause.start < self.joins.last + journal.interval()
-                && !journal.has_passed(2, pause.start)
-        };
-        if let Some(pause) = pause.filter(|pause| has_joined || pause.is_fault && !is_starting(pause)) {
-            journal.mark(pause.start, Some(heard.sender), "pause", &(journal.now - pause.start).to_string());
-            self.conclude(heard.sender, None, journal);
-            self.pending = Some(Return { pause, time: journal.now, has_joined, was_asked: false, responses: 0 });
+        is_join
+    }
+
+    fn hear(&mut self, heard: &Heard, is_join: bool, pause: Option<Pause>, journal: &mut Journal) {
+        if let Some(pause) = pause {
+            // After a start, a node listens first. A prompt join follows a bus-off.
+            let has_joined = is_join && journal.now > pause.start + 2 * journal.interval();
+            // A node without a log then waits for a timeout.
+            let has_just_started = self.joins.is_within(2 * journal.timeout, journal);
+            let is_start = has_just_started && pause.start < self.joins.last + journal.interval();
+            if has_joined || pause.is_fault && !is_start {
+                journal.mark(pause.start, Some(heard.sender), "pause", &(journal.now - pause.start).to_string());
+                self.conclude(heard.sender, None, journal);
+                self.pending = Some(Return { pause, time: journal.now, has_joined, was_asked: false, responses: 0 });
+            }
         }
         let has_same_instance = heard.details.and_then(|details| self.compare(details.instance, journal));
-        let Some(pending) = &mut self.pending else { return };
-        pending.responses += u8::from(matches!(heard.gist, Gist::Response { .. }) && !pending.was_asked);
-        let is_under_way = matches!(heard.gist, Gist::Election | Gist::Request { .. })
-            && !pending.was_asked
-            && journal.now < pending.time + journal.timeout / 2;
-        // After a restart, the first message is whole.
-        let has_history = matches!(heard.gist, Gist::Response { .. }) && heard.details.is_none();
-        // One restart in 64 draws the same number again.
-        let is_short = !journal.has_passed(NORMAL, pending.pause.start);
-        let cause = match has_same_instance {
-            Some(false) if pending.has_joined => Symptom::Restarts,
-            _ if pending.has_joined && (is_under_way || has_history || has_same_instance.is_some() && is_short) => {
-                Symptom::Pauses
-            }
-            _ if pending.has_joined && heard.details.is_some() => Symptom::Restarts,
-            // A leader has few frames in its queue, so it begins an election after a stall, too.
-            _ if is_under_way && heard.gist == Gist::Election && !pending.pause.was_leader => Symptom::Unplugged,
-            _ if pending.responses > 1 => Symptom::Stalls,
-            _ => return,
-        };
-        self.conclude(heard.sender, Some(cause), journal);
+        if let Some(cause) = self.pending.as_mut().and_then(|it| it.cause(heard, has_same_instance, journal)) {
+            self.conclude(heard.sender, Some(cause), journal);
+        }
     }
 
     /// Makes the finding for a return, with the cause that its first frames have shown.
@@ -170,5 +148,28 @@ impl Incarnations {
             self.comebacks.add(MEMORY, journal);
         }
         Some(before == instance)
+    }
+}
+
+impl Return {
+    /// Takes the next frame of the node. Returns the cause, if that is clear now.
+    fn cause(&mut self, heard: &Heard, has_same_instance: Option<bool>, journal: &Journal) -> Option<Symptom> {
+        let is_response = matches!(heard.gist, Gist::Response { .. });
+        let is_unprompted = !self.was_asked && journal.now < self.time + journal.timeout / 2;
+        let is_under_way = is_unprompted && matches!(heard.gist, Gist::Election | Gist::Request { .. });
+        self.responses += u8::from(is_response && !self.was_asked);
+        if !self.has_joined {
+            // A leader has few frames in its queue, so it begins an election after a stall, too.
+            let was_unplugged = is_under_way && heard.gist == Gist::Election && !self.pause.was_leader;
+            return was_unplugged.then_some(Symptom::Unplugged).or((self.responses > 1).then_some(Symptom::Stalls));
+        }
+        match has_same_instance {
+            Some(false) => Some(Symptom::Restarts),
+            // One restart in 64 draws the same number again, so that tells only after a short pause.
+            Some(true) if !journal.has_passed(NORMAL, self.pause.start) => Some(Symptom::Pauses),
+            // After a restart, a node waits, and its first message is whole.
+            _ if is_under_way || is_response && heard.details.is_none() => Some(Symptom::Pauses),
+            _ => heard.details.map(|_| Symptom::Restarts),
+        }
     }
 }

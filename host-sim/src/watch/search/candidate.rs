@@ -21,6 +21,9 @@ const HELLOS: u32 = 3;
 const PATIENCE: Micros = 1_000_000;
 const LONGEST_SEARCH: Micros = 5 * PATIENCE;
 
+/// A longer time between two requests is no heartbeat interval.
+const LONGEST_INTERVAL: Micros = 60_000_000;
+
 /// The bits of a round and of an index that both a request and its response have.
 const ROUND_MASK: u8 = 0x0F;
 const INDEX_MASK: u8 = 0x3F;
@@ -130,7 +133,7 @@ impl Candidate {
             self.exchanges += 1;
             let intervals =
                 &mut self.intervals[usize::from(matches!(request.gist, Gist::Request { round: Some(_), .. }))];
-            intervals.extend(follower.interval.filter(|_| intervals.len() < PROOF));
+            intervals.extend(follower.interval.filter(|time| *time < LONGEST_INTERVAL && intervals.len() < PROOF));
         }
     }
 }

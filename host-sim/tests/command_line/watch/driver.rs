@@ -40,7 +40,7 @@ fn lose_input(machine: &Machine, place: usize) {
 #[test]
 fn a_healthy_machine_has_a_driver_and_survives_a_failure() {
     let output = summary(&running(CLASSIC), 0);
-    assert_contains(&output, &["Node 0 drives the output.", "show no gap", "Fit to take over: node 1 and node 2."]);
+    assert_contains(&output, &["Node 0 drives the output.", "show no gap", "nodes 1 and 2 could take over."]);
     let output = summary(&running(Product { sends_health: false, ..CLASSIC }), 0);
     assert_contains(&output, &["Node 0 has the lease", "Only health frames tell", "But without health frames"]);
 }

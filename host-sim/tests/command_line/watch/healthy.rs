@@ -2,7 +2,7 @@
 
 use embassy_futures::join::join_array;
 use quoring::Duration;
-use quoring_kit::{Nodes, Random, executor, ms, now, sleep, until_every};
+use quoring_kit::{Drive, Nodes, Random, executor, ms, now, sleep, until_every};
 
 use super::machine::{CLASSIC, EXTENDED, FD, Machine, NODES, Product, TAGS};
 use super::{findings, watch};
@@ -68,6 +68,22 @@ fn no_kind_of_cluster_gives_a_finding_even_in_a_log_that_begins_late_and_lacks_f
             assert_no_finding(log, options);
         }
     }
+}
+
+#[test]
+fn reads_that_come_and_go_are_no_lease() {
+    let machine = Product { has_lease: false, ..CLASSIC }.start(17);
+    let leader = machine.nodes.leader();
+    for pause in [20, 100, 300] {
+        for _ in 0..30 {
+            leader.request_read().wait().expect("no fault");
+            sleep(ms(pause));
+        }
+        machine.run(10);
+    }
+    let log = machine.take_log();
+    assert_no_finding(&log, &machine.product.options());
+    assert_no_finding(&log[log.len() / 10..], "");
 }
 
 #[test]
