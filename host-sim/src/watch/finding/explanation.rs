@@ -3,6 +3,7 @@
 use quoring::Cause;
 
 use super::{Finding, Symptom};
+use crate::watch::service::Reason;
 
 impl Finding {
     /// Returns whether the other finding may follow from this one, if both have the same time.
@@ -60,9 +61,11 @@ impl Finding {
             }
             NobodyFit(_) => stops_all && self.link.is_none(),
             Unfit(_) => is_own && cause != Restarts || stops_all,
+            SomeUnfit(_) if matches!(cause, NobodyFit(_) | Unfit(_)) => true,
+            SomeUnfit(Some(Reason::Output { .. })) => cause.disturbs_node(),
+            // The other boards keep their inputs beside such a node.
             SomeUnfit(_) => {
-                cause.disturbs_node() && !matches!(cause, Restarts | Silent | NeverHeard)
-                    || matches!(cause, NobodyFit(_) | Unfit(_))
+                cause.disturbs_node() && !matches!(cause, BadSender | BadReceiver | Restarts | Silent | NeverHeard)
             }
             // Those are about the application, the flash or the log, which the bus does not show.
             Reports(trouble) if trouble.cause >= Cause::STUCK_TIMER && trouble.cause != Cause::LAPSES => false,

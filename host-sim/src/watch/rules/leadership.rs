@@ -139,6 +139,9 @@ impl Leadership {
         match self.leader {
             _ if journal.has_passed(1, asked_at) => return None,
             Some(leader) if leader.id == id && !self.is_reelected(&leader, journal) => {}
+            Some(Leader { term: Some(term), .. }) if self.terms[id] > Some(term) => {
+                self.begin_term(id, heard, attendance, journal);
+            }
             // A late response to the last leader does not bring it back.
             Some(leader) if asked_at < leader.since => return None,
             // Neither does a late copy of its request.
