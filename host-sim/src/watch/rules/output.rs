@@ -118,8 +118,8 @@ impl Output {
     pub(crate) fn update(&mut self, fitness: &Fitness, journal: &mut Journal) {
         let Some(Lease { holder, end, .. }) = self.lease else { return };
         let start = holder.drives_from.unwrap_or(0);
-        // The log may lack the commit, or a witness may have made it possible.
-        let is_ready = !self.awaits_commit || journal.has_passed(2, holder.since);
+        // The commit takes at most an erase. The log may lack it, or a witness may have done it.
+        let is_ready = !self.awaits_commit || journal.now > holder.since + journal.timeout / 3;
         if !is_ready || !(start..end).contains(&journal.now) || fitness.nodes[holder.id].denies_output {
             self.end_drive(journal);
         } else if self.driver.is_none() {
