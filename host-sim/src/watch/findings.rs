@@ -58,7 +58,7 @@ impl Findings {
         let is_open = |episode: &&mut Episode| episode.stage != EpisodeStage::Over;
         if let Some(Episode { signs, .. }) = self.episodes.get_mut(&finding).filter(is_open) {
             if time.start <= signs.time.end + EPISODE_GAP * timeout {
-                signs.count += u64::from(time.start > signs.time.end);
+                signs.count += u64::from(time.start > signs.time.end + timeout / 4);
                 signs.weight += 1;
                 return signs.time.end = time.end;
             }

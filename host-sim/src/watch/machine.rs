@@ -8,7 +8,7 @@ use super::rules::{LongestPause, NORMAL};
 use super::service::Reason;
 use super::words::{moment, nodes, span};
 
-pub(super) struct Board {
+pub(super) struct BoardState {
     pub(super) id: NodeId,
     pub(super) condition: Condition,
     /// The condition in words that follow "is".
@@ -25,7 +25,7 @@ pub(super) enum Condition {
 }
 
 /// Returns each board as it is now.
-pub(super) fn boards(observer: &Observer) -> impl Iterator<Item = Board> {
+pub(super) fn boards(observer: &Observer) -> impl Iterator<Item = BoardState> {
     let (attendance, journal) = (&observer.whole.attendance, &observer.journal);
     attendance.members().iter().map(move |id| {
         let (presence, fitness) = (&attendance.nodes[id], &observer.health.fitness.nodes[id]);
@@ -34,11 +34,11 @@ pub(super) fn boards(observer: &Observer) -> impl Iterator<Item = Board> {
         let (condition, words) = match fitness.health(journal) {
             Some((health, _)) if health.role == Role::Halted => (Condition::Unfit, "stopped"),
             _ if is_silent => (Condition::Silent, "silent"),
-            Some((health, _)) if health.is_fit => (Condition::Fit, "fit"),
+            Some((health, _)) if health.is_fit && reason.is_empty() => (Condition::Fit, "fit"),
             Some(_) => (Condition::Unfit, "not fit"),
             None => (Condition::Heard, "heard"),
         };
-        Board { id, condition, text: format!("{words}{reason}") }
+        BoardState { id, condition, text: format!("{words}{reason}") }
     })
 }
 

@@ -167,6 +167,7 @@ impl Observer {
             // A board with an error announces nothing.
             Some(ServiceFrame::Reason(node, reason)) if self.has_service || matches!(reason, Reason::Error(1..)) => {
                 self.health.fitness.hear_reason(node, reason, journal);
+                self.output.update(&self.health.fitness, journal);
             }
             _ if frame.payload == Payload::BusError => link.errors.add(journal),
             _ => {}
@@ -199,6 +200,7 @@ impl Observer {
         whole.check_timeouts(journal);
         self.links.iter_mut().for_each(|link| link.check_timeouts(whole, journal));
         self.returns.check_timeouts(&whole.attendance, journal);
+        self.health.fitness.check_timeouts(&self.returns, journal);
         self.output.update(&self.health.fitness, journal);
         whole.absences.check_timeouts(&self.leadership, &self.settings, journal);
         self.settings.check_timeouts(&whole.attendance, &self.leadership, journal);

@@ -4,7 +4,7 @@ use quoring::NodeId;
 use quoring::transport::can::{Gist, Heard};
 
 use super::journal::Journal;
-use super::machine::{Board, Condition};
+use super::machine::{BoardState, Condition};
 use super::observer::Observer;
 use super::rules::PerNode;
 use super::words;
@@ -43,7 +43,7 @@ impl Sketch {
         }
     }
 
-    pub(super) fn update(&mut self, board: &Board, observer: &Observer) {
+    pub(super) fn update(&mut self, board: &BoardState, observer: &Observer) {
         let leader = observer.leadership.leader;
         let role = if observer.leadership.leader() == Some(board.id) { NodeRole::Leader } else { NodeRole::Follower };
         let term = leader.and_then(|leader| leader.term).map_or(0, |term| term.0);

@@ -33,7 +33,8 @@ fn overview(observer: &Observer) -> String {
     };
     let length = moment(now - observer.journal.start);
     let interfaces = listed(observer.links.iter().map(|link| link.name));
-    let mut text = format!("{length} on {interfaces}. The election timeout is {}{source}.\n", span(timeout));
+    let mut text =
+        wrapped("", &format!("{length} on {interfaces}. The election timeout is {}{source}.", span(timeout))) + "\n";
     if let Some([first, _]) =
         observer.health.links.filter(|_| observer.options.links.is_none() && observer.options.health_id.is_some())
     {
@@ -81,7 +82,7 @@ fn boards(observer: &Observer) -> String {
     };
     let mut text =
         format!("{:16}{:>14}{:>18}{:>10}{:>8}   at the end\n", "", "longest pause", "at", "reserve", "joins");
-    for machine::Board { id, text: condition, .. } in machine::boards(observer) {
+    for machine::BoardState { id, text: condition, .. } in machine::boards(observer) {
         let pause = row(&format!("node {id}"), observer.whole.attendance.nodes[id].longest_pause);
         let _ = writeln!(text, "{pause}{:>8}   {condition}", observer.returns.nodes[id].total_joins);
     }

@@ -43,11 +43,18 @@ WORDS = {
     "lagging gateway": "gateway",
 }
 OF_POWER = {"dies", "resets", "browns out", "updates"}
+OF_FITNESS = {"own sensor", "shared sensor", "broken actuator", "stalls"}
 CUTTING = {"loose plug", "shorted bus"}
+
+# The words for faults that no run has.
 NEVER_TRUE = "Two nodes have|nother device|A device fills|devices fill|another cluster|key|drift|adapter has lost"
+
+# A finding, its first time, and the first sentence of its remedy.
+FINDING = re.compile(r"^\d+\. (.*)\n +From ([\d.]+) s.*?[^\d]\. ((?:.|\n )*?)\.", re.MULTILINE)
+
+# The last rows of the table.
 TOTALS = ["all", "all, but only the troubles that cost the output", "no wrong blame"]
 GAPS = ["gaps after one loss of power", "gaps of unfit boards", "other gaps"]
-OF_FITNESS = {"own sensor", "shared sensor", "broken actuator", "stalls"}
 
 
 @dataclass(frozen=True)
@@ -105,6 +112,12 @@ class Report:
     gaps: list[Span]
 
 
+def output_of(command: list[str], log: str) -> str:
+    ended = subprocess.run(command, input=log, capture_output=True, text=True, check=False)
+    assert ended.returncode in (0, 1), f"{command}: {ended.stderr}"
+    return ended.stdout
+
+
 def time_of(frame: str) -> float:
     return float(frame[1 : frame.index(")")])
 
@@ -112,7 +125,8 @@ def time_of(frame: str) -> float:
 def read_run(folder: str, seed: int) -> Run:
     """Runs a seed. The log of an odd one begins late, when the cluster sends no whole messages any more."""
     run = Run(seed)
-    trace = subprocess.run([f"{folder}/judge", folder, str(seed), "bus"], capture_output=True, text=True).stdout
+    # The judge's own verdict on the run does not matter here.
+    trace = output_of([f"{folder}/judge", folder, str(seed), "bus"], "")
     for line in trace.splitlines():
         if line.startswith("("):
             if seed % 2 == 0 or run.timeout:
@@ -142,12 +156,10 @@ def note_event(run: Run, time: float, kind: str | None, board: int, text: str) -
 def watch(quoring: str, run: Run, view: View, frames: list[str]) -> Report:
     """Returns what `watch` says of these frames, with the times of the run."""
     options = view.options.format(round(run.timeout * 1e6)).split()
-    log = "\n".join(frames) + "\n"
-    ended = subprocess.run([quoring, "watch", *options], input=log, capture_output=True, text=True)
-    assert ended.returncode < 2, f"{run.title}: {ended.stderr}"
-    text, offset = ended.stdout, time_of(frames[0])
+    text = output_of([quoring, "watch", *options], "\n".join(frames) + "\n")
+    offset = time_of(frames[0])
     findings = []
-    for seen, start, remedy in re.findall(r"^\d+\. (.*)\n +From ([\d.]+) s.*?[^\d]\. ((?:.|\n )*?)\.", text, re.M):
+    for seen, start, remedy in FINDING.findall(text):
         board = re.search(r"(?:[Nn]ode|the id) (\d)", seen)
         words = " ".join(f"{seen} {remedy}".split())
         findings.append(Finding(int(board[1]) if board else ALL_BOARDS, offset + float(start), words))

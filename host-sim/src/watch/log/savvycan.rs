@@ -1,7 +1,7 @@
 //! One line of the CSV file that SavvyCAN saves by default. Older ones lack the column `Dir`.
 //!
 //! ```text
-//! Time Stamp,ID,Extended,Dir,Bus,LEN,D1,D2,D3,D4,D5,D6,D7,D8
+//! Time Stamp,ID,Extended,Dir,Bus,LEN, and a column for each of eight bytes
 //! 4335546,00000680,false,Rx,0,4,02,01,FF,FF,00,00,00,00,
 //! ```
 

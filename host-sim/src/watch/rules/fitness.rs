@@ -4,7 +4,7 @@
 
 use quoring::{Health, NodeId, Role};
 
-use super::{NORMAL, PerNode, Series, all_nodes};
+use super::{NORMAL, PerNode, Returns, Series, all_nodes};
 use crate::sim::Micros;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
@@ -65,14 +65,15 @@ impl Fitness {
         board.waits_since = board.waits_since.or(Some(journal.now)).filter(|_| waits);
         // A new leader waits for a moment, but not from one frame to the next.
         board.denies_output = is_unfit || board.waits_since.is_some_and(|time| journal.now > time + journal.interval());
+        board.reason = board.reason.filter(|_| !health.is_fit);
         if before.is_none() {
             journal.findings.withdraw(Symptom::NoNode(Reason::NoId).of(health.id), 0);
         }
         if !is_unfit && board.unfit_since.take().is_some() {
             journal.tell(format!("Node {} is fit again.", health.id));
         }
-        if is_unfit && !joins.is_within(WARM_UP * journal.timeout, journal) {
-            self.hear_unfit(health.id, journal);
+        if is_unfit {
+            self.hear_unfit(health.id, joins, journal);
         }
         // A lapse of the holder would have changed its frame.
         let output = |health: &Health| (health.holds_lease, health.last, health.count);
@@ -89,9 +90,27 @@ impl Fitness {
         if matches!(reason, Reason::Error(_)) || reason == Reason::NoId && journal.now >= since + LONGEST_START {
             journal.find(Symptom::NoNode(reason).of(node), since);
         }
+        board.denies_output = true;
     }
 
-    fn hear_unfit(&mut self, node: NodeId, journal: &mut Journal) {
+    /// Takes a new reason as a sign, without waiting for a health frame. But a board that starts
+    /// gives one, too, shortly before it joins the bus.
+    pub(crate) fn check_timeouts(&mut self, returns: &Returns, journal: &mut Journal) {
+        for node in all_nodes() {
+            let board = &self.nodes[node];
+            let is_due = board.reason.is_some_and(|it| journal.now >= it.since + journal.timeout / 2);
+            let has_node =
+                matches!(board.reason(journal), Some(Reason::Input { .. } | Reason::Output { .. } | Reason::OwnCheck));
+            if is_due && has_node && board.unfit_since.is_none() && board.health(journal).is_some() {
+                self.hear_unfit(node, returns.nodes[node].joins, journal);
+            }
+        }
+    }
+
+    fn hear_unfit(&mut self, node: NodeId, joins: Series, journal: &mut Journal) {
+        if joins.is_within(WARM_UP * journal.timeout, journal) {
+            return;
+        }
         let reason = self.nodes[node].reason(journal);
         if self.nodes[node].unfit_since.is_none() {
             journal.tell(format!("Node {node} is not fit{}.", Reason::clause(reason, "it")));

@@ -165,7 +165,7 @@ impl Return {
         }
         match has_same_instance {
             Some(false) => Some(Symptom::Restarts),
-            // One restart in 64 draws the same number again, so that tells only after a short pause.
+            // One restart in 64 draws the same number again, so a long pause needs more signs.
             Some(true) if !journal.has_passed(NORMAL, self.pause.start) => Some(Symptom::Pauses),
             // After a restart, a node waits, and its first message is whole.
             _ if is_under_way || is_response && heard.details.is_none() => Some(Symptom::Pauses),

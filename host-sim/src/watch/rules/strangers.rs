@@ -44,8 +44,8 @@ struct Utterances {
     repeats: bool,
     /// The requests and responses that do not concern the leader.
     baseless: Series,
-    /// For each receiver that has asked for whole messages, the equal single frames since, and their
-    /// check.
+    /// For each receiver that has asked for whole messages, the equal single frames since, and
+    /// their check.
     unheeded: PerNode<Option<(u8, Option<u32>)>>,
 }
 
@@ -123,7 +123,7 @@ impl Utterances {
             (self.equal, self.repeats) = (Series::default(), self.equal.count >= REPEATS);
         }
         self.repeats |= self.equal.add(1, journal) >= REPEATS;
-        // That is the first frame of a node. Others respond to each one, so their repeats mean nothing.
+        // That is the first frame of a node. The repeats of others are only their responses.
         self.repeats && matches!(heard.gist, Gist::Join { .. })
     }
 }

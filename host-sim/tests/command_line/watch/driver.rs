@@ -2,7 +2,7 @@
 
 use quoring::Instant;
 use quoring::transport::can::CanFrame;
-use quoring_kit::can_bus::standard;
+use quoring_kit::can_bus::{Bus, standard};
 use quoring_kit::{assert_contains, executor, ms, sleep};
 
 use super::machine::{CLASSIC, Machine, NODES, Product};
@@ -24,13 +24,17 @@ fn summary(machine: &Machine, code: i32) -> String {
     watch(machine.take_log(), &machine.product.options()).text(code).replace('\n', " ")
 }
 
-/// Lets a board be unfit, and send the frames of the controller for a missing input 0x181.
+/// Sends the frames of a controller that misses the input 0x181.
+fn send_reason(bus: &Bus, place: usize) {
+    bus.inject(CanFrame::new(standard(0x6B0 + place as u16), &[0xEE, 0xFF, 0xC0, 0]));
+    bus.inject(CanFrame::new(standard(0x6C8 + place as u16), &[1, 1, 0, 0, 0x81, 1, 0, 0]));
+}
+
 fn lose_input(machine: &Machine, place: usize) {
-    let (bus, id) = (machine.bus, place as u16);
+    let bus = machine.bus;
     executor().spawn(async move {
         loop {
-            bus.inject(CanFrame::new(standard(0x6B0 + id), &[0xEE, 0xFF, 0xC0, 0]));
-            bus.inject(CanFrame::new(standard(0x6C8 + id), &[1, 1, 0, 0, 0x81, 1, 0, 0]));
+            send_reason(bus, place);
             executor().sleep(ms(1000)).await;
         }
     });
@@ -99,6 +103,19 @@ fn an_input_that_all_boards_miss_is_one_finding() {
     let output = watch(machine.take_log(), &CLASSIC.options()).text(1);
     let expected = "No board was fit to drive the output: each misses the input 0x181 on the first bus.";
     assert_eq!(findings(&output), [expected]);
+    assert_eq!(output.matches("   not fit: it misses the input 0x181").count(), NODES, "{output}");
+}
+
+#[test]
+fn a_board_that_misses_its_inputs_just_after_its_start_has_only_restarted() {
+    let machine = running(CLASSIC);
+    for _ in 0..3 {
+        machine.restart(2);
+        send_reason(machine.bus, 2);
+        machine.run(10);
+    }
+    let output = watch(machine.take_log(), &CLASSIC.options()).text(1);
+    assert_eq!(findings(&output), ["Node 2 was silent, and has restarted."]);
 }
 
 #[test]
