@@ -226,7 +226,7 @@ impl Symptom {
             Self::BusPauses => (
                 "The leader or the whole bus has paused.",
                 "Check the bus for a short circuit, and the plug of the leader, and whether its loop stalls. A log \
-                 with error frames tells more.",
+                 with error frames tells more. An adapter that loses frames looks the same.",
             ),
             Self::Deaf => (
                 "Node # sends, but does not hear the others.",

@@ -149,11 +149,13 @@ fn outweighs((cause, signs): (Finding, &Occurrences), (finding, own): (Finding, 
     let overlap = signs.time.end.min(own.time.end).checked_sub(signs.time.start.max(own.time.start));
     let covers = overlap.is_some_and(|overlap| 2 * overlap >= own.time.end - own.time.start);
     let is_chronic = signs.count >= CHRONIC && CHRONIC * signs.count >= own.count;
+    let is_about_fitness = matches!(finding.symptom, Symptom::SomeUnfit(_));
     let is_near = match (cause.node == finding.node, finding.node) {
-        (true, Some(_)) => is_chronic && (overlap.is_some() || finding.symptom == Symptom::Pauses),
+        (true, Some(_)) if finding.symptom == Symptom::Pauses => is_chronic || cause.symptom != Symptom::Restarts,
+        (true, Some(_)) => is_chronic && overlap.is_some(),
         (true, None) => overlap.is_some(),
         (false, Some(_)) => covers && is_chronic,
-        (false, None) => covers,
+        (false, None) => covers || overlap.is_some() && own.count < CHRONIC && is_about_fitness,
     };
     finding.symptom.is_vague() && cause.explains(finding) && is_near
 }

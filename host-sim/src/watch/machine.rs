@@ -82,7 +82,11 @@ fn driver(observer: &Observer, has_health: bool) -> String {
 
 fn gaps(observer: &Observer) -> Option<String> {
     let (output, LongestPause { length, start }) = (&observer.output, observer.output.longest_gap);
-    let subject = if observer.journal.heartbeat.has_rounds { "The output was off" } else { "There was no leader" };
+    let subject = match (observer.journal.heartbeat.has_rounds, observer.health.has_frames()) {
+        (true, true) => "The output was off",
+        (true, false) => "No board had the lease",
+        (false, _) => "There was no leader",
+    };
     output.since.map(|_| match output.gaps {
         0 => "The frames of the cluster show no gap.".into(),
         1 => format!("{subject} once, for {} from {} on.", span(length), moment(start)),

@@ -109,7 +109,8 @@ impl Observer {
     pub(super) fn finish(&mut self) {
         self.check_timeouts();
         self.returns.finish(&mut self.journal);
-        self.output.finish(&mut self.journal);
+        self.whole.attendance.finish(self.leadership.leader, &mut self.journal);
+        self.output.finish(&self.whole.attendance, &mut self.journal);
         self.journal.findings.finish(self.journal.timeout);
     }
 

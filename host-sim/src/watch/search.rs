@@ -73,14 +73,14 @@ impl BlockSearch {
             let blocks = listed(clusters.iter().map(|candidate| candidate.block));
             bail!("clusters send from {blocks} on: choose one with --first-id");
         }
-        let lone = || self.candidates.values().filter(|it| !it.greeters().is_empty()).max_by_key(|it| it.hellos);
+        let lone = || self.candidates.values().filter(|it| !it.speakers().is_empty()).max_by_key(|it| it.signs);
         Ok(clusters.first().copied().or_else(lone))
     }
 
-    /// Returns the cluster. Hellos alone will do if the user or a health frame confirms them.
+    /// Returns the cluster. Mere signs will do if the user or a health frame confirms them.
     pub(super) fn result(&self) -> Result<Option<&Candidate>> {
         let is_confirmed =
-            |it: &Candidate| self.wanted.is_some() || !it.greeters().intersection(self.reporters).is_empty();
+            |it: &Candidate| self.wanted.is_some() || !it.speakers().intersection(self.reporters).is_empty();
         Ok(self.best()?.filter(|candidate| candidate.is_cluster() || is_confirmed(candidate)))
     }
 
@@ -93,9 +93,9 @@ impl BlockSearch {
                 "Most are error frames: check the bit rate of the adapter, and the termination.".into()
             }
             (Some(lone), _) => format!(
-                "Some frames may be hellos of {} without a response: check the power of the other boards, and give \
-                 --first-id {} if that is yours.",
-                nodes(lone.greeters()),
+                "Some frames may be those of {}, but other nodes are missing: check their power and the filters of \
+                 the log, and give --first-id {} if that is yours.",
+                nodes(lone.speakers()),
                 lone.block
             ),
             (_, Some(id)) if frames > 1 => format!(

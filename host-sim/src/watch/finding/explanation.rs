@@ -12,6 +12,9 @@ impl Finding {
         match (self.link, other.link) {
             // The frames show better where the fault is, even if the links are in another order.
             _ if matches!(other.symptom, BadLink { .. }) => self.causes(other),
+            // A node that has lost one link misses a leader that has lost the other.
+            (Some(_), None) if (self.symptom, other.symptom) == (Silent, Unlisted) => self.node == other.node,
+            (None, Some(_)) if (self.symptom, other.symptom) == (Unlisted, Silent) => false,
             (Some(link), Some(other_link)) => link == other_link && self.causes(other),
             // The other link keeps each node in the cluster.
             (Some(_), None) => (other.symptom.is_indirect() || other.symptom == BusPauses) && self.causes(other),

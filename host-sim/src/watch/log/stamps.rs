@@ -60,9 +60,10 @@ impl Stamps {
     /// Decides what the stamps mean, and appends the frames that have waited for it.
     pub(super) fn release(&mut self, frames: &mut Vec<LoggedFrame>) {
         let held = std::mem::take(&mut self.held);
-        let steps_back = held.windows(2).filter(|pair| pair[1].time < pair[0].time).count();
-        let is_absolute = held.iter().any(|frame| frame.time > LONGEST_DISTANCE);
-        let are_distances = steps_back > held.len() / 8 && !is_absolute;
+        // The stamps of two clocks go back, too, but not on one interface, and none is tiny.
+        let of_first = Vec::from_iter(held.iter().filter(|frame| frame.interface == held[0].interface));
+        let steps_back = of_first.windows(2).filter(|pair| pair[1].time < pair[0].time).count();
+        let are_distances = steps_back > of_first.len() / 8 && held.iter().skip(1).any(|frame| frame.time < JITTER);
         let meaning = if are_distances { StampMeaning::Distances } else { StampMeaning::Instants };
         let meaning = *self.meaning.get_or_insert(meaning);
         frames.extend(held.into_iter().map(|frame| self.timed(frame, meaning)));

@@ -62,10 +62,11 @@ impl Attendance {
         if !self.known.contains(heard.sender) {
             return None;
         }
-        // Only a hello proves that a node is expected. Other frames may be those of a stranger.
+        // Only a hello or the leader proves that a node is expected. Others may be strangers.
         // A node without peers asks for all ids, its own included, so it expects none of them.
         let names_peers = is_hello && !heard.receivers.contains(heard.sender);
-        let asked = if names_peers { heard.receivers } else { heard.receivers.intersection(self.known) };
+        let leads = leader.is_some_and(|it| it.id == heard.sender) && matches!(heard.gist, Gist::Request { .. });
+        let asked = if names_peers || leads { heard.receivers } else { heard.receivers.intersection(self.known) };
         if !matches!(heard.gist, Gist::Response { .. }) {
             asked.without(heard.sender).iter().for_each(|node| _ = self.nodes[node].requests.add(2 * NORMAL, journal));
         }
@@ -115,6 +116,20 @@ impl Attendance {
             }
         }
     }
+
+    /// Judges the pauses that last until the end of the log.
+    pub(crate) fn finish(&mut self, leader: Option<Leader>, journal: &mut Journal) {
+        for node in self.known.iter() {
+            let presence = &mut self.nodes[node];
+            let pause = presence.measure_pause(node, leader, journal);
+            let is_gone = journal.has_passed(NORMAL, presence.silent_since());
+            if is_gone {
+                presence.longest_pause.add(presence.silent_since(), journal.now);
+            } else if pause.is_some_and(|pause| pause.is_fault) {
+                presence.miss(node, journal);
+            }
+        }
+    }
 }
 
 impl Presence {
@@ -136,35 +151,42 @@ impl Presence {
     }
 
     fn speak(&mut self, heard: &Heard, leader: Option<Leader>, journal: &mut Journal) -> Option<Pause> {
-        let (now, interval) = (journal.now, journal.interval());
-        let was_silent = std::mem::take(&mut self.is_silent);
-        let was_leader = std::mem::replace(&mut self.was_leader, leader.is_some_and(|it| it.id == heard.sender));
-        let requests = std::mem::take(&mut self.requests);
-        let Some(last) = self.last_frame.replace(now) else {
-            if was_silent {
-                journal.findings.withdraw(Symptom::NeverHeard.of(heard.sender), 0);
-                journal.find(Symptom::Silent.of(heard.sender), requests.first);
+        let pause = self.measure_pause(heard.sender, leader, journal);
+        match pause {
+            Some(Pause { start, .. }) if self.is_silent && !matches!(heard.gist, Gist::Join { .. }) => {
+                journal.tell(format!("Node {} is heard again, after {}.", heard.sender, span(journal.now - start)));
             }
-            return None;
-        };
+            None if self.is_silent => {
+                journal.findings.withdraw(Symptom::NeverHeard.of(heard.sender), 0);
+                journal.find(Symptom::Silent.of(heard.sender), self.requests.first);
+            }
+            _ => {}
+        }
+        self.last_frame = Some(journal.now);
+        self.is_silent = false;
+        self.was_leader = leader.is_some_and(|leader| leader.id == heard.sender);
+        self.requests = Series::default();
+        pause
+    }
+
+    /// Returns the time since its last frame, and notes for how much of it the others have waited.
+    fn measure_pause(&mut self, node: NodeId, leader: Option<Leader>, journal: &Journal) -> Option<Pause> {
+        let (last, now, interval, requests) = (self.last_frame?, journal.now, journal.interval(), self.requests);
         // A leader must send all the time, and any other node only while it gets requests.
-        let has_led = leader.is_some_and(|leader| leader.id == heard.sender && leader.was_followed_at(last, journal));
+        let has_led = leader.is_some_and(|leader| leader.id == node && leader.was_followed_at(last, journal));
         let awaited = match requests.count {
-            _ if was_silent || has_led => last..now,
+            _ if self.is_silent || has_led => last..now,
             0 => now..now,
             _ if leader.is_none_or(|leader| leader.since > requests.first) => now..now,
             _ => last.max(requests.first.saturating_sub(interval))..now.min(requests.last + interval),
         };
         self.longest_pause.add(awaited.start, awaited.end);
-        if was_silent && !matches!(heard.gist, Gist::Join { .. }) {
-            journal.tell(format!("Node {} is heard again, after {}.", heard.sender, span(now - last)));
-        }
         let is_long = |start: Micros| 2 * awaited.end.saturating_sub(start) > HALF_INTERVALS_OF_FAULT * interval;
         let is_sure = has_led || requests.count > REQUESTS_IN_VAIN;
         Some(Pause {
             start: last,
-            was_leader,
-            is_fault: was_silent || is_sure && is_long(awaited.start),
+            was_leader: self.was_leader,
+            is_fault: self.is_silent || is_sure && is_long(awaited.start),
             is_own: journal.has_passed(2 * NORMAL, last) || is_long(awaited.start.max(journal.bus_works_since)),
         })
     }

@@ -8,7 +8,7 @@ use quoring::transport::can::{Gist, Heard};
 use quoring::{NodeId, NodeSet};
 
 use super::leadership::Leader;
-use super::{Fitness, LongestPause, NORMAL, Series};
+use super::{Attendance, Fitness, LongestPause, NORMAL, Series};
 use crate::sim::Micros;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
@@ -16,6 +16,9 @@ use crate::watch::words::span;
 
 /// So many rounds, each within a timeout of the last, are more likely a lease than reads.
 const ROUNDS_OF_LEASE: u32 = 12;
+
+/// After more heartbeat intervals, a renewal is later than an erase can make it.
+const LATE_RENEWAL: u64 = 3;
 
 #[derive(Default)]
 pub(crate) struct Output {
@@ -30,6 +33,7 @@ pub(crate) struct Output {
     responders: NodeSet,
     lease: Option<Lease>,
     pub(crate) renewals: LongestPause,
+    late_renewals: Series,
 
     pub(crate) driver: Option<NodeId>,
     /// Since when that node drives, or nobody; `None` before the first one does.
@@ -105,6 +109,10 @@ impl Output {
         let before = self.lease.map_or(now, |lease| lease.renewed_at);
         if !is_witness {
             self.renewals.add(before, now);
+            let is_same_holder = self.lease.is_some_and(|lease| lease.holder.id == leader.id);
+            if is_same_holder && journal.heartbeat.has_rounds && now > before + LATE_RENEWAL * journal.interval() {
+                self.late_renewals.add(1, journal);
+            }
         }
         // The leader checks a witness only about twice in a timeout, and the log may lack a check.
         let has_short_lease = journal.heartbeat.has_rounds && !is_witness;
@@ -131,7 +139,13 @@ impl Output {
         }
     }
 
-    pub(crate) fn finish(&mut self, journal: &mut Journal) {
+    pub(crate) fn finish(&mut self, attendance: &Attendance, journal: &mut Journal) {
+        if self.driver.is_some_and(|node| attendance.nodes[node].is_silent) {
+            self.end_drive(journal);
+        }
+        if let Some(lease) = self.lease.filter(|_| self.driver.is_none()) {
+            self.renewals.add(lease.renewed_at, journal.now);
+        }
         match (self.driver, self.since) {
             (Some(node), Some(since)) => {
                 journal.mark(since, Some(node), "output lease", &(journal.now - since).to_string())
@@ -140,7 +154,8 @@ impl Output {
             _ => {}
         }
         let since = self.since.unwrap_or(journal.start);
-        if self.driver.is_none() && journal.has_passed(if self.since.is_some() { 1 } else { NORMAL }, since) {
+        let patience = if self.since.is_some() { journal.timeout / 2 } else { NORMAL * journal.timeout };
+        if self.driver.is_none() && journal.now >= since + patience {
             journal.find(Symptom::Stands.of_bus(), since);
         }
     }
@@ -176,7 +191,8 @@ impl Output {
             journal.tell_of(time, format!("Node {} drives, after a gap of {}.", holder.id, span(time - since)));
         }
         let is_handover = holder.is_successor && time < since + journal.timeout / 2;
-        if !is_handover {
+        // A holder that has paused for longer than its fitness lasts hands over, too.
+        if !is_handover || self.late_renewals.is_within(journal.timeout, journal) {
             journal.find(Symptom::Gap.of_bus(), since);
         }
     }

@@ -1,8 +1,8 @@
 //! The evidence that a block of identifiers is that of a cluster: a whole message whose checksum
 //! holds, or requests to which all their receivers respond.
 
-use quoring::NodeSet;
 use quoring::transport::can::{CanListener, Gist, Heard};
+use quoring::{NodeId, NodeSet};
 
 use crate::sim::Micros;
 use crate::watch::journal::Heartbeat;
@@ -13,8 +13,8 @@ use crate::watch::rules::PerNode;
 /// So many exchanges prove a cluster, and so many intervals tell its heartbeat.
 const PROOF: usize = 8;
 
-/// So many hellos, less the frames that no node sends, may be those of a lone node.
-const HELLOS: u32 = 3;
+/// So many hellos and responses, less the frames that no node sends, may be those of a node.
+const SIGNS: u32 = 3;
 
 /// For how long a second cluster may show itself after the first one, and how long it may take to
 /// measure the heartbeat.
@@ -31,8 +31,8 @@ const INDEX_MASK: u8 = 0x3F;
 pub(crate) struct Candidate {
     pub(crate) block: Identifier,
     pub(crate) fingerprint: Fingerprint,
-    pub(super) hellos: u32,
-    greeters: NodeSet,
+    pub(super) signs: u32,
+    speakers: NodeSet,
     listener: Box<CanListener>,
     followers: PerNode<Follower>,
     responders: NodeSet,
@@ -58,8 +58,8 @@ impl Candidate {
         Self {
             block,
             fingerprint: Fingerprint::default(),
-            hellos: 0,
-            greeters: NodeSet::EMPTY,
+            signs: 0,
+            speakers: NodeSet::EMPTY,
             listener: Box::new(CanListener::new()),
             followers: PerNode::default(),
             responders: NodeSet::EMPTY,
@@ -74,11 +74,8 @@ impl Candidate {
         let heard = self.listener.hear(frame.id.number, frame.data());
         self.fingerprint.hear(&heard);
         match heard.gist {
-            Gist::Foreign => self.hellos = self.hellos.saturating_sub(1),
-            Gist::Join { .. } | Gist::Hello { .. } => {
-                self.hellos = self.hellos.saturating_add(1);
-                self.greeters.insert(heard.sender);
-            }
+            Gist::Foreign => self.signs = self.signs.saturating_sub(1),
+            Gist::Join { .. } | Gist::Hello { .. } => self.add_sign(heard.sender),
             Gist::Request { round, commit } => self.hear_request(heard, round.is_some(), commit.is_some(), frame.time),
             Gist::Response { .. } => self.hear_response(&heard),
             _ => {}
@@ -96,12 +93,12 @@ impl Candidate {
     }
 
     pub(super) const fn has_sign(&self) -> bool {
-        self.is_cluster() || self.exchanges > 0 || self.hellos > 0
+        self.is_cluster() || self.exchanges > 0 || self.signs > 0
     }
 
-    /// Returns the nodes that seem to say hello.
-    pub(super) const fn greeters(&self) -> NodeSet {
-        if self.hellos >= HELLOS { self.greeters } else { NodeSet::EMPTY }
+    /// Returns the nodes that seem to say hello or to respond.
+    pub(super) const fn speakers(&self) -> NodeSet {
+        if self.signs >= SIGNS { self.speakers } else { NodeSet::EMPTY }
     }
 
     pub(crate) fn heartbeat(&self) -> Heartbeat {
@@ -109,6 +106,11 @@ impl Candidate {
         let mut intervals = self.intervals[usize::from(has_rounds)].clone();
         intervals.sort_unstable();
         Heartbeat { interval: intervals.get(intervals.len() / 2).copied().unwrap_or(0), has_rounds }
+    }
+
+    fn add_sign(&mut self, node: NodeId) {
+        self.signs = self.signs.saturating_add(1);
+        self.speakers.insert(node);
     }
 
     fn hear_request(&mut self, request: Heard, has_round: bool, has_append: bool, now: Micros) {
@@ -124,11 +126,12 @@ impl Candidate {
     }
 
     fn hear_response(&mut self, response: &Heard) {
-        let follower = &mut self.followers[response.sender];
-        let Some(request) = follower.request.filter(|request| fits(request, response)) else {
+        let Some(request) = self.followers[response.sender].request.filter(|request| fits(request, response)) else {
             return self.exchanges = self.exchanges.saturating_sub(1);
         };
         self.responders.insert(response.sender);
+        self.add_sign(response.sender);
+        let follower = &mut self.followers[response.sender];
         if std::mem::take(&mut follower.awaits_response) && request.receivers.difference(self.responders).is_empty() {
             self.exchanges += 1;
             let intervals =

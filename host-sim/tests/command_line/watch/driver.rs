@@ -65,6 +65,27 @@ fn each_loss_of_a_board_is_told_until_the_machine_stands() {
 }
 
 #[test]
+fn a_holder_that_dies_shortly_before_the_end_of_the_log_is_missed() {
+    let machine = running(Product { foreign: 20, ..CLASSIC });
+    machine.switch_off(0);
+    sleep(ms(300));
+    assert_contains(&summary(&machine, 1), &["No board has driven the output since", "1. Node 0 was silent."]);
+}
+
+#[test]
+fn a_handover_after_a_stall_is_no_planned_one() {
+    let machine = TwoBuses::start([Product { sends_health: false, ..CLASSIC }; 2], 93);
+    machine.nodes.led_by_first();
+    machine.run(15);
+    machine.nodes[0].processor.stall(ms(160));
+    sleep(ms(200));
+    machine.nodes[0].hand_over(machine.nodes[1]);
+    machine.run(5);
+    let output = watch(machine.take_log(), &machine.options()).text(1);
+    assert_eq!(findings(&output), ["The leader has lost the output or its majority for a while."]);
+}
+
+#[test]
 fn a_holder_that_relies_on_a_witness_drives_also_in_a_log_that_begins_then() {
     let machine = running(Product { has_witness: true, sends_health: false, ..CLASSIC });
     machine.switch_off(0);

@@ -146,7 +146,7 @@ fn a_lone_node_needs_its_identifiers_or_its_health_frames() {
     machine.take_log();
     machine.run(20);
     let log = machine.take_log();
-    watch(&log, "").refused("may be hellos of node 2 without a response");
+    watch(&log, "").refused("may be those of node 2, but other nodes are missing");
     for options in ["--first-id 0x680", "--health-id 0x6C0"] {
         contains(&watch(&log, options).text(1), "No board has driven the output in this log.");
     }

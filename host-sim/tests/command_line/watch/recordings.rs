@@ -39,7 +39,20 @@ fn stamps_of_two_clocks_are_refused() {
     {
         watch(log, "").refused("as those of two clocks do");
     }
-    contains(&watch(ahead(50_000), &machine.options()).text(0), "No findings.");
+    // Small stamps that go back and forth are no distances between frames.
+    for log in [ahead(50_000), rewritten(&ahead(5_000), |line| line.time %= 100_000_000)] {
+        contains(&watch(log, &machine.options()).text(0), "No findings.");
+    }
+}
+
+#[test]
+fn a_filter_that_hides_a_node_gives_no_clean_result() {
+    let log = healthy_log();
+    let is_shown = |line: &&str| !["682#", "68A#", "692#"].iter().any(|id| line.contains(id));
+    let log = String::from_iter(log[log.len() / 2..].split_inclusive('\n').filter(is_shown));
+    watch(&log, "").refused("check their power and the filters");
+    let output = watch(&log, &CLASSIC.options()).text(1);
+    assert_eq!(findings(&output), ["The others ask for node 2, which is never heard."]);
 }
 
 #[test]

@@ -244,6 +244,19 @@ fn faults_of_both_links_are_told_apart() {
 }
 
 #[test]
+fn a_follower_that_shares_no_link_with_the_leader_is_not_taken_for_a_stranger() {
+    let machine = running(ALIKE, 64);
+    machine.nodes.led_by_first();
+    machine.run(5);
+    machine.cut(0, 1);
+    machine.run(10);
+    machine.cut(1, 0);
+    machine.run(20);
+    let output = watch(machine.take_log(), "--timeout 400ms").text(1);
+    assert_eq!(findings(&output), ["On can1, node 0 was silent.", "On can0, node 1 was silent."], "{output}");
+}
+
+#[test]
 fn a_stub_that_was_cut_before_the_log_began_is_named() {
     for role in 0..2 {
         let machine = running(UNLIKE, 57);
