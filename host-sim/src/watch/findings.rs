@@ -122,12 +122,15 @@ impl Findings {
 
     fn is_explained(&self, finding: Finding, timeout: Micros) -> bool {
         let (time, slack) = (&self.episodes[&finding].signs.time, SLACK * timeout);
-        let causes = self.episodes.iter().filter(|(cause, _)| cause.explains(finding));
-        let mut times = Vec::from_iter(causes.map(|(_, episode)| &episode.signs.time));
-        times.sort_by_key(|cause| cause.start);
-        // A node does not fall silent for a cause that is over.
+        // A node does not fall silent for a cause that is over, or for a later fault of the bus.
         let is_absence = matches!(finding.symptom, Symptom::Silent | Symptom::Restarts);
-        times.retain(|cause| !is_absence || cause.end + timeout >= time.start);
+        let is_in_time = |cause: &Finding, own: &Range<Micros>| {
+            own.end + timeout >= time.start && (cause.node.is_some() || own.start <= time.start + timeout)
+        };
+        let causes = self.episodes.iter().map(|(cause, episode)| (cause, &episode.signs.time));
+        let causes = causes.filter(|(cause, own)| cause.explains(finding) && (!is_absence || is_in_time(cause, own)));
+        let mut times = Vec::from_iter(causes.map(|(_, own)| own));
+        times.sort_by_key(|cause| cause.start);
         // One cause may take over from another, as a spare does from a dead board.
         let extend = |end: Option<Micros>, cause: &&Range<Micros>| {
             let reached = end.unwrap_or(time.start);
