@@ -8,6 +8,9 @@ use super::log::{Identifier, InterfaceName};
 use super::service::Reason;
 use super::words::capitalized;
 
+const SENDER_REMEDY: &str =
+    "Check its transceiver, its cable and its bit rate. With CAN FD, check the sample points, too.";
+
 const ERRORS_REMEDY: &str = "Check the bus for a short circuit and for sparks, its termination, and the bit rates \
                              of all devices and of the adapter. Then unplug one device at a time, because one \
                              bad transceiver can cause that, too.";
@@ -188,10 +191,7 @@ impl Symptom {
                 "Node # has a drift for the lease, but the others have none.",
                 "Give all nodes the same `lease_drift` (in C: `lease_drift_ppm`). Until then nobody drives the output.",
             ),
-            Self::BadSender => (
-                "Bus errors come with the frames of node #, or in their place.",
-                "Check its transceiver, its cable and its bit rate. With CAN FD, check the sample points, too.",
-            ),
+            Self::BadSender => ("Bus errors come with the frames of node #, or in their place.", SENDER_REMEDY),
             Self::BadReceiver => (
                 "Bus errors hit the frames of all nodes except node #.",
                 "Likely its receiver destroys them: check its transceiver, its cable and its bit rate.",
@@ -199,10 +199,7 @@ impl Symptom {
             Self::BusErrors => ("The adapter reports errors on the bus.", ERRORS_REMEDY),
             Self::SharedBusOff => ("Nodes go bus-off.", ERRORS_REMEDY),
             Self::ReportedErrors => ("Nodes keep seeing errors on the bus (cause 27).", ERRORS_REMEDY),
-            Self::BusOff => (
-                "Node # goes bus-off.",
-                "Check its transceiver, its cable and its bit rate. With CAN FD, check the sample points, too.",
-            ),
+            Self::BusOff => ("Node # goes bus-off.", SENDER_REMEDY),
             Self::SharedJoin => (
                 "Several nodes were silent, and have come back together.",
                 "Check the power supply that they share, and the bus for a short circuit.",

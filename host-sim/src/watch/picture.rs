@@ -26,8 +26,7 @@ pub(super) struct Sketch {
 
 impl Sketch {
     pub(super) fn note(&mut self, micros: Micros, node: Option<NodeId>, name: &str, text: &str) {
-        let what = Happening::Note { node: node.map(place), name: name.into(), text: text.into() };
-        self.add(micros, what);
+        self.add(micros, note(node, name, text));
     }
 
     pub(super) fn hear(&mut self, heard: &Heard, now: Micros) {
@@ -64,14 +63,11 @@ impl Sketch {
     }
 
     pub(super) fn picture(&self, command: String, result: String, journal: &Journal) -> RunPicture {
-        let note = |micros: Micros, name: &str, text: String| RunEvent {
-            micros,
-            what: Happening::Note { node: None, name: name.into(), text },
-        };
+        let event = |micros: Micros, name: &str, text: &str| RunEvent { micros, what: note(None, name, text) };
         let findings = &journal.findings.confirmed;
         let mut events = [&self.events[..], &self.details].concat();
-        events.extend(findings.iter().map(|(finding, at)| note(at.time.start, "finding", finding.sentences().0)));
-        events.push(note(journal.now, "story", "The log ends.".into()));
+        events.extend(findings.iter().map(|(finding, at)| event(at.time.start, "finding", &finding.sentences().0)));
+        events.push(event(journal.now, "story", "The log ends."));
         events.sort_by_key(|event| event.micros);
         let nodes = self.boards.0.iter().rposition(Option::is_some).map_or(0, |last| last + 1);
         RunPicture { command, result, is_clean: findings.is_empty(), is_of_bus: true, nodes, events }
@@ -80,13 +76,14 @@ impl Sketch {
     fn add(&mut self, micros: Micros, what: Happening) {
         match self.events.len() {
             ..EVENTS => self.events.push(RunEvent { micros, what }),
-            EVENTS => {
-                let what = Happening::Note { node: None, name: "finding".into(), text: "The page is full.".into() };
-                self.events.push(RunEvent { micros, what });
-            }
+            EVENTS => self.events.push(RunEvent { micros, what: note(None, "finding", "The page is full.") }),
             _ => {}
         }
     }
+}
+
+fn note(node: Option<NodeId>, name: &str, text: &str) -> Happening {
+    Happening::Note { node: node.map(place), name: name.into(), text: text.into() }
 }
 
 fn place(node: NodeId) -> usize {

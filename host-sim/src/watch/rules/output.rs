@@ -60,7 +60,8 @@ impl Output {
             journal.heartbeat.has_rounds |= self.rounds.add(1, journal) >= ROUNDS_OF_LEASE;
         }
         if let Some(promise @ 1..) = heard.details.and_then(|details| details.promise).filter(|_| is_round) {
-            (self.is_lease_certain, journal.heartbeat.has_rounds) = (true, true);
+            self.is_lease_certain = true;
+            journal.heartbeat.has_rounds = true;
             journal.learn_timeout(promise.into());
         }
         if let Some(lease) = self.lease.as_mut().filter(|lease| journal.now < lease.end) {
@@ -167,7 +168,8 @@ impl Output {
             leader_goes_on && self.rounds.count > 0 && !self.rounds.is_within(journal.timeout / 2, journal);
         if has_stopped && !self.is_lease_certain {
             // They were those of reads.
-            (self.rounds, journal.heartbeat.has_rounds) = (Series::default(), false);
+            self.rounds = Series::default();
+            journal.heartbeat.has_rounds = false;
         }
         if journal.heartbeat.has_rounds && self.rounds.count == 0 && journal.has_passed(2 * NORMAL, leader.since) {
             journal.find(Symptom::NoRenewal.of(leader.id), leader.since);

@@ -74,13 +74,13 @@ impl Returns {
     }
 
     pub(crate) fn check_timeouts(&mut self, attendance: &Attendance, journal: &mut Journal) {
+        let has_empty_place = attendance.has_empty_place(journal);
         for id in all_nodes() {
             let node = &mut self.nodes[id];
             if node.pending.is_some_and(|pending| journal.has_passed(1, pending.time)) {
                 node.conclude(id, None, journal);
             }
             // Two boards with one id leave another id unused. Each gives way, and joins again.
-            let has_empty_place = attendance.has_empty_place(journal);
             let is_recent = |signs: Series| signs.is_within(2 * NORMAL * journal.timeout, journal);
             let Incarnations { joins, comebacks, .. } = *node;
             let is_no_chance = has_empty_place || comebacks.last > comebacks.first + journal.timeout;
