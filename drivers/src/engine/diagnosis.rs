@@ -87,27 +87,6 @@ impl Diagnosis {
         self.count
     }
 
-    fn update(&mut self, symptoms: &Symptoms<'_, '_>) {
-        let Symptoms { raft, now, .. } = *symptoms;
-        let timeout = raft.config().election_timeout;
-        if self.first_term == 0 && raft.leader().is_some() {
-            self.first_term = raft.term().0;
-        }
-        for (position, (cause, count)) in COUNTED.into_iter().zip(symptoms.counts(self.first_term)).enumerate() {
-            if self.counts.get_mut(position).is_some_and(|seen| core::mem::replace(seen, count as u16) != *seen) {
-                self.remember(Trouble::own(cause), count, now, timeout);
-            }
-        }
-        let mut present = symptoms.present();
-        // Errors that stop the cluster show as that, and are over with it.
-        let rides_through = raft.leader().is_some() && symptoms.link.fault.is_none();
-        self.bus_errors.look(symptoms.link.bus_errors, rides_through.then_some(now), timeout);
-        if matches!(present.cause, Cause::NONE | Cause::CATCHING_UP) && self.bus_errors.recur(now) {
-            present = Trouble::own(Cause::BUS_ERRORS);
-        }
-        self.follow(present, now, timeout);
-    }
-
     /// Follows the present trouble, and remembers it when it begins to last.
     fn follow(&mut self, present: Trouble, now: Instant, timeout: Duration) {
         if present.cause != self.present.cause {
@@ -141,7 +120,24 @@ impl Symptoms<'_, '_> {
     /// Brings a diagnosis up to date.
     #[inline(never)]
     pub fn update(&self, diagnosis: &mut Diagnosis) {
-        diagnosis.update(self);
+        let Self { raft, now, .. } = *self;
+        let timeout = raft.config().election_timeout;
+        if diagnosis.first_term == 0 && raft.leader().is_some() {
+            diagnosis.first_term = raft.term().0;
+        }
+        for (position, (cause, count)) in COUNTED.into_iter().zip(self.counts(diagnosis.first_term)).enumerate() {
+            if diagnosis.counts.get_mut(position).is_some_and(|seen| core::mem::replace(seen, count as u16) != *seen) {
+                diagnosis.remember(Trouble::own(cause), count, now, timeout);
+            }
+        }
+        let mut present = self.present();
+        // Errors that stop the cluster show as that, and are over with it.
+        let rides_through = raft.leader().is_some() && self.link.fault.is_none();
+        diagnosis.bus_errors.look(self.link.bus_errors, rides_through.then_some(now), timeout);
+        if matches!(present.cause, Cause::NONE | Cause::CATCHING_UP) && diagnosis.bus_errors.recur(now) {
+            present = Trouble::own(Cause::BUS_ERRORS);
+        }
+        diagnosis.follow(present, now, timeout);
     }
 
     /// Returns what keeps the node or its cluster from working fully. Of several troubles, it is
