@@ -17,6 +17,7 @@ use super::socket::SocketCan;
 use crate::transport::can::{BusState, CanConfig, CanFrame, CanPort};
 
 /// The drivers that confirm a frame when their USB adapter has taken it, before it has left.
+/// The port for C has the same list in `linux_withdrawal.c`.
 const CONFIRM_EARLY: [&str; 5] = ["ems_usb", "gs_usb", "mcba_usb", "peak_usb", "usb_8dev"];
 
 /// A [`SocketCan`] that can [`Withdraw`] frames, by taking its interface down and up again.
