@@ -4,7 +4,7 @@
 //! It runs the same engine as an asynchronous node, so a cluster may have both kinds.
 //! [In a main loop](crate::guide::main_loop) has a whole program.
 //!
-//! One round of a poll takes a frame to its result, and a command to the link:
+//! One round of a poll takes a message to its result, and a command to the link:
 //!
 //! ```text
 //! receiver --> applier --> ticker --> requests --> replicators --> log writer

@@ -24,7 +24,7 @@ pub use quoring_core::recording::Recorder;
 /// `SIZE` bytes.
 ///
 /// While nothing was overwritten, the whole run can be repeated. Later, only the recorded states
-/// and the received frames can be shown.
+/// and the received messages can be shown.
 ///
 /// ```text
 ///  0       8      12     16       20       24     28

@@ -43,17 +43,17 @@ pub mod udp;
 
 pub use quoring_ports::{LinkReport, Transport};
 
-/// The offset of the log entries in a frame that has some. They end before the transport's
-/// [`TRAILER`](Transport::TRAILER). Frames for several peers may have the same entries.
+/// The offset of the log entries in a message that has some. They end before the transport's
+/// [`TRAILER`](Transport::TRAILER). Messages for several peers may have the same entries.
 pub const ENTRIES_OFFSET: usize = quoring_core::wire::APPEND_HEADER;
 
-/// The numbers of received frames that a transport dropped. The counters wrap.
+/// The numbers of received messages that a transport dropped. The counters wrap.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub struct DroppedFrames {
-    /// Truncated or damaged frames.
+    /// Truncated or damaged messages.
     pub damaged: u32,
-    /// Frames that were longer than the receiver's buffer.
+    /// Messages that were longer than the receiver's buffer.
     pub too_long: u32,
 }
 

@@ -42,13 +42,13 @@ pub(crate) struct RunPicture {
 impl RunPicture {
     /// Returns the picture of a simulated run with these events. `command` repeats it.
     pub(crate) fn of(command: String, outcome: &Outcome, mut events: Vec<RunEvent>) -> Self {
-        // From the end, so that a frame that its receiver did not take is known when it is sent.
+        // From the end, so that a message that its receiver did not take is known when it is sent.
         let mut lost = HashSet::new();
         for RunEvent { micros, what } in events.iter_mut().rev() {
             match what {
                 Happening::NotReceived { from, to } => _ = lost.insert((*from, *to, Some(*micros))),
-                Happening::Frame(frame) if lost.remove(&(frame.from, frame.to, frame.arrival)) => {
-                    frame.fault = Some("not received");
+                Happening::Frame(message) if lost.remove(&(message.from, message.to, message.arrival)) => {
+                    message.fault = Some("not received");
                 }
                 _ => {}
             }
@@ -62,7 +62,7 @@ impl RunPicture {
         Self { command, result, is_clean, is_of_bus: false, nodes: options.nodes, events }
     }
 
-    /// Returns the page of the run: a lane for each node, and the frames between them.
+    /// Returns the page of the run: a lane for each node, and the messages between them.
     pub(crate) fn html(&self) -> String {
         let script = concat!(
             include_str!("pictures/run.js"),

@@ -11,9 +11,9 @@ use anyhow::{Context, Result};
 use quoring::ClusterId;
 
 use self::parts::{Parts, find_parts};
-use self::repeat::{Board, Frames, READ_AGAIN, RecordedItem, repeat_board};
+use self::repeat::{Board, Messages, READ_AGAIN, RecordedItem, repeat_board};
 use crate::dump::{FILE_LIMIT, SIZE_ADVICE, read_file};
-use crate::sim::decode_frame;
+use crate::sim::decode_message;
 use crate::{Happening, RunEvent, SentFrame};
 
 /// What boards have recorded, repeated on this computer.
@@ -48,19 +48,19 @@ pub fn repeat(files: &[PathBuf]) -> Result<Repetition> {
     })
 }
 
-/// A frame that one end has recorded, or both.
+/// A message that one end has recorded, or both.
 struct Passage {
-    frame: SentFrame,
+    message: SentFrame,
     /// The board that sent it and its time, and the same for the receiver.
     sent: Option<(usize, u64)>,
     received: Option<(usize, u64)>,
 }
 
 /// Returns the events of all boards in the order of time, from time 0 on. Their clocks
-/// began at different times. The frames that both ends have recorded tell the difference.
+/// began at different times. The messages that both ends have recorded tell the difference.
 fn join_boards(boards: &[Board]) -> Vec<RunEvent> {
-    // Frames can be equal, such as heartbeats. Once the clocks are known, a frame that arrives is
-    // the newest one of them, and those before it were lost.
+    // Messages can be equal, such as heartbeats. Once the clocks are known, a message that arrives
+    // is the newest one of them, and those before it were lost.
     let unset = vec![i128::MIN; boards.len()];
     let clocks = clocks(boards.len(), &passages(boards, &unset));
     let passages = passages(boards, &clocks);
@@ -71,34 +71,34 @@ fn join_boards(boards: &[Board]) -> Vec<RunEvent> {
     }
     let first = events.iter().map(|(time, _)| *time).min().unwrap_or(0);
     let since_first = |time: i128| u64::try_from(time - first).unwrap_or(0);
-    for Passage { mut frame, sent, received } in passages {
+    for Passage { mut message, sent, received } in passages {
         let Some(sending) = sent.or(received).map(time) else { continue };
-        let has_receiver = boards.iter().any(|board| usize::from(board.id.get()) == frame.to);
-        frame.arrival = match received {
+        let has_receiver = boards.iter().any(|board| usize::from(board.id.get()) == message.to);
+        message.arrival = match received {
             Some(received) => Some(since_first(time(received).max(sending))),
             None if has_receiver => None,
             // It is unknown when it arrived.
             None => Some(since_first(sending)),
         };
-        frame.fault = (frame.arrival.is_none()).then_some("not received");
-        events.push((sending, Happening::Frame(frame)));
+        message.fault = (message.arrival.is_none()).then_some("not received");
+        events.push((sending, Happening::Frame(message)));
     }
     events.sort_by_key(|(time, _)| *time);
     events.into_iter().map(|(time, what)| RunEvent { micros: since_first(time), what }).collect()
 }
 
-/// Finds the frames, and both ends of those that arrived. `clocks` is [`i128::MIN`] for unknown
+/// Finds the messages, and both ends of those that arrived. `clocks` is [`i128::MIN`] for unknown
 /// clocks.
 fn passages(boards: &[Board], clocks: &[i128]) -> Vec<Passage> {
     let mut passages: Vec<Passage> = Vec::new();
     let mut on_their_way: HashMap<&[u8], VecDeque<usize>> = HashMap::new();
-    let all = |frames: fn(&Board) -> &Frames| {
-        boards.iter().enumerate().flat_map(move |(at, board)| frames(board).iter().map(move |frame| (at, frame)))
+    let all = |messages: fn(&Board) -> &Messages| {
+        boards.iter().enumerate().flat_map(move |(at, board)| messages(board).iter().map(move |message| (at, message)))
     };
     for (number, (local, bytes)) in all(|board| &board.sent) {
-        let Ok(frame) = decode_frame(ClusterId(boards[number].cluster), bytes) else { continue };
+        let Ok(decoded) = decode_message(ClusterId(boards[number].cluster), bytes) else { continue };
         on_their_way.entry(bytes).or_default().push_back(passages.len());
-        passages.push(Passage { frame: SentFrame::of(&frame), sent: Some((number, *local)), received: None });
+        passages.push(Passage { message: SentFrame::of(&decoded), sent: Some((number, *local)), received: None });
     }
     for (number, (local, bytes)) in all(|board| &board.received) {
         let (received, time) = (Some((number, *local)), i128::from(*local).saturating_sub(clocks[number]));
@@ -111,14 +111,14 @@ fn passages(boards: &[Board], clocks: &[i128]) -> Vec<Passage> {
         }
         if let Some(sent) = equal.pop_front() {
             passages[sent].received = received;
-        } else if let Ok(frame) = decode_frame(ClusterId(boards[number].cluster), bytes) {
-            passages.push(Passage { frame: SentFrame::of(&frame), sent: None, received });
+        } else if let Ok(decoded) = decode_message(ClusterId(boards[number].cluster), bytes) {
+            passages.push(Passage { message: SentFrame::of(&decoded), sent: None, received });
         }
     }
     passages
 }
 
-/// Returns what each clock shows when the clock of the first board shows 0. The fastest frames in
+/// Returns what each clock shows when the clock of the first board shows 0. The fastest messages in
 /// both directions are assumed to take the same time.
 fn clocks(boards: usize, passages: &[Passage]) -> Vec<i128> {
     let mut fastest: HashMap<(usize, usize), i128> = HashMap::new();
@@ -135,7 +135,7 @@ fn clocks(boards: usize, passages: &[Passage]) -> Vec<i128> {
         (None, None) => None,
     };
     let mut clocks = vec![None; boards];
-    // A board without a frame to or from the others keeps its own time.
+    // A board without a message to or from the others keeps its own time.
     while let Some(alone) = clocks.iter().position(Option::is_none) {
         clocks[alone] = Some(0);
         let mut reached = vec![alone];

@@ -37,4 +37,4 @@ pub(crate) use client::line_limit;
 pub(crate) use faults::Scene;
 pub(crate) use node::ELECTION_TIMEOUT;
 pub(crate) use run::{catch_panic, run_script};
-pub(crate) use world::{Micros, decode_frame};
+pub(crate) use world::{Micros, decode_message};

@@ -30,7 +30,7 @@ use replicate::{Multicast, replicate};
 use socket2::{Domain, Protocol, Socket, Type};
 
 const NODES: usize = 3;
-/// The size of the largest frame. A datagram has space for the headers of two frames.
+/// The size of the largest message. A datagram has space for the headers of two messages.
 const FRAME: usize = 1392;
 const COMMANDS: u32 = 300;
 const GROUP: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(239, 255, 74, 0), 7410);

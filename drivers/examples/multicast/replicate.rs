@@ -1,11 +1,11 @@
 //! A replication loop that sends log entries once, however many followers need them, and the
 //! transport that receives them. The link must carry each datagram to all nodes.
 //!
-//! A datagram contains log entries, then each frame that has these entries, without them:
+//! A datagram contains log entries, then each message that has these entries, without them:
 //!
 //! ```text
 //! +-----------+------------+-----------+------------+-----------+------------+--
-//! | length(2) | entries .. | length(2) | frame 1 .. | length(2) | frame 2 .. |
+//! | length(2) | entries .. | length(2) | message 1 .. | length(2) | message 2 .. |
 //! +-----------+------------+-----------+------------+-----------+------------+--
 //! ```
 
@@ -30,7 +30,7 @@ pub(crate) async fn replicate<P: Platform, T: Transport, const PEERS: usize>(
 ) -> Halt {
     let outbox = Outbox::default();
     let fill = select_array(replicators.map(|replicator| outbox.fill(replicator)));
-    // In this order: the outbox has the frames for all peers before it is emptied.
+    // In this order: the outbox has the messages for all peers before it is emptied.
     match select(fill, outbox.empty(link)).await {
         Either::First((halt, _)) | Either::Second(halt) => halt,
     }
@@ -52,16 +52,16 @@ struct Datagram {
 }
 
 impl Outbox {
-    /// Adds the frames for one peer.
+    /// Adds the messages for one peer.
     async fn fill<P: Platform>(&self, mut replicator: Replicator<'_, P>) -> Halt {
         loop {
             // The replicators go on together, so that they send the same entries.
             poll_fn(|_| if self.is_sending.get() { Poll::Pending } else { Poll::Ready(()) }).await;
-            let (peer, frame) = match replicator.next().await {
+            let (peer, message) = match replicator.next().await {
                 Ok(next) => next,
                 Err(halt) => return halt,
             };
-            self.add(peer, frame, P::Transport::TRAILER);
+            self.add(peer, message, P::Transport::TRAILER);
             if self.failed.get().contains(peer) {
                 self.failed.set(self.failed.get().without(peer));
                 replicator.count_send_failure();
@@ -69,22 +69,22 @@ impl Outbox {
         }
     }
 
-    /// Adds a frame to a datagram with the same entries, or to a new one.
-    fn add(&self, peer: NodeId, frame: &[u8], trailer: usize) {
-        let (header, rest) = frame.split_at(frame.len().min(ENTRIES_OFFSET));
+    /// Adds a message to a datagram with the same entries, or to a new one.
+    fn add(&self, peer: NodeId, message: &[u8], trailer: usize) {
+        let (header, rest) = message.split_at(message.len().min(ENTRIES_OFFSET));
         let (entries, trailer) = rest.split_at(rest.len().saturating_sub(trailer));
-        let frame = [header, trailer].concat();
+        let message = [header, trailer].concat();
         let mut datagrams = self.datagrams.borrow_mut();
         let shared = datagrams.iter_mut().find(|datagram| {
             !datagram.receivers.contains(peer)
-                && datagram.bytes.len() + 2 + frame.len() <= DATAGRAM
+                && datagram.bytes.len() + 2 + message.len() <= DATAGRAM
                 && split(&datagram.bytes).is_some_and(|(others, _)| others == entries)
         });
         if let Some(datagram) = shared {
             datagram.receivers = datagram.receivers.with(peer);
-            append(&mut datagram.bytes, &frame);
+            append(&mut datagram.bytes, &message);
         } else {
-            datagrams.push(Datagram { receivers: NodeSet::EMPTY.with(peer), bytes: join(entries, &frame) });
+            datagrams.push(Datagram { receivers: NodeSet::EMPTY.with(peer), bytes: join(entries, &message) });
         }
     }
 
@@ -117,42 +117,42 @@ pub(crate) struct Multicast<T> {
 impl<T: Transport> Transport for Multicast<T> {
     type Error = T::Error;
 
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), T::Error> {
-        self.link.send(peer, &join(&[], frame)).await
+    async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), T::Error> {
+        self.link.send(peer, &join(&[], message)).await
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, T::Error> {
         let mut datagram = [0; DATAGRAM];
         loop {
             let len = self.link.receive(&mut datagram).await?;
-            if let Some(frame) = frame_for(self.node, &datagram[..len])
-                && let Some(buffer) = buffer.get_mut(..frame.len())
+            if let Some(message) = message_for(self.node, &datagram[..len])
+                && let Some(buffer) = buffer.get_mut(..message.len())
             {
-                buffer.copy_from_slice(&frame);
-                return Ok(frame.len());
+                buffer.copy_from_slice(&message);
+                return Ok(message.len());
             }
         }
     }
 }
 
-/// Returns the frame for `node`, with its entries; `None` if there is none.
-fn frame_for(node: NodeId, datagram: &[u8]) -> Option<Vec<u8>> {
-    let (entries, mut frames) = split(datagram)?;
+/// Returns the message for `node`, with its entries; `None` if there is none.
+fn message_for(node: NodeId, datagram: &[u8]) -> Option<Vec<u8>> {
+    let (entries, mut messages) = split(datagram)?;
     loop {
-        let (frame, rest) = split(frames)?;
-        // Byte 7 of a frame is the id of its receiver.
-        if frame.get(7) == Some(&node.get()) {
-            let (header, trailer) = frame.split_at(frame.len().min(ENTRIES_OFFSET));
+        let (message, rest) = split(messages)?;
+        // Byte 7 of a message is the id of its receiver.
+        if message.get(7) == Some(&node.get()) {
+            let (header, trailer) = message.split_at(message.len().min(ENTRIES_OFFSET));
             return Some([header, entries, trailer].concat());
         }
-        frames = rest;
+        messages = rest;
     }
 }
 
-fn join(entries: &[u8], frame: &[u8]) -> Vec<u8> {
+fn join(entries: &[u8], message: &[u8]) -> Vec<u8> {
     let mut datagram = Vec::with_capacity(DATAGRAM);
     append(&mut datagram, entries);
-    append(&mut datagram, frame);
+    append(&mut datagram, message);
     datagram
 }
 

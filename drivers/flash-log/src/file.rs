@@ -68,7 +68,7 @@ pub const LARGEST: usize = quoring_ring::record_size(u16::MAX as usize);
 /// If the log is lost or damaged, start the node with an empty folder. It recovers from the other
 /// nodes before it votes.
 ///
-/// `MAX_RECORD` is the size of the largest record. The frame size of the node is enough.
+/// `MAX_RECORD` is the size of the largest record. That of the node's largest message is enough.
 #[derive(Debug)]
 pub struct FileLog<const MAX_RECORD: usize = LARGEST> {
     log: Pages<FileMedium, MAX_RECORD>,

@@ -22,7 +22,7 @@ use crate::paged::{LayoutError, Owner, PagedLog};
 /// |---|---|
 /// | `LOG_PAGES` | the number of pages for the log; the others are for the two snapshots |
 /// | `WORD` | the bytes that the flash programs at a time: `WRITE_SIZE` of the driver, or more |
-/// | `FRAME` | the size of the node's largest frame |
+/// | `FRAME` | the size of the node's largest message |
 pub type NorLog<F, const LOG_PAGES: usize, const WORD: usize, const FRAME: usize> =
     PagedLog<Nor<F>, LOG_PAGES, WORD, FRAME>;
 
@@ -52,9 +52,9 @@ impl<F: NorFlash, const LOG_PAGES: usize, const WORD: usize, const FRAME: usize>
 }
 
 /// Stops the build if the sizes of a log do not fit the flash.
-const fn assert_fits<F: NorFlash>(word: usize, frame: usize) {
+const fn assert_fits<F: NorFlash>(word: usize, message_size: usize) {
     assert!(F::WRITE_SIZE <= word, "WORD is too small: set it to WRITE_SIZE of the flash driver");
-    assert!(frame < F::ERASE_SIZE, "FRAME is too large: a frame must fit into one page of the flash");
+    assert!(message_size < F::ERASE_SIZE, "FRAME is too large: a frame must fit into one page of the flash");
 }
 
 impl<F: NorFlash, const OFFSET: u32, const SIZE: u32, const LOG_PAGES: usize, const WORD: usize, const FRAME: usize>

@@ -8,16 +8,17 @@ use crate::Transport;
 
 /// The network between nodes, as a main loop uses it: no call waits.
 ///
-/// Frames may be lost, repeated, damaged, reordered and delayed, but two frames are never joined.
-/// A simple link needs only [`try_send`](Self::try_send) and [`try_receive`](Self::try_receive).
+/// Messages may be lost, repeated, damaged, reordered and delayed, but two messages are never
+/// joined. A simple link needs only [`try_send`](Self::try_send) and
+/// [`try_receive`](Self::try_receive).
 pub trait Link {
-    /// Takes a copy of `frame` for `peer`. The link must not stay busy forever for a dead peer.
-    fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending;
+    /// Takes a copy of `message` for `peer`. The link must not stay busy forever for a dead peer.
+    fn try_send(&mut self, peer: NodeId, message: &[u8]) -> Sending;
 
-    /// Copies the next frame into `buffer`. A frame that is longer is dropped or cut.
+    /// Copies the next message into `buffer`. A message that is longer is dropped or cut.
     ///
-    /// The node calls this again after it has sent frames, so the link can do its own work here. It
-    /// does not while the last frame waits for the store, at most for a few writes or erases.
+    /// The node calls this again after it has sent messages, so the link can do its own work here.
+    /// It does not while the last message waits for the store, at most for a few writes or erases.
     fn try_receive(&mut self, buffer: &mut [u8]) -> Received;
 
     /// See [`Transport::TRAILER`]. The value never changes.
@@ -80,8 +81,8 @@ pub trait Link {
         true
     }
 
-    /// Returns whether it is normal that each frame arrives twice. A seal above this link then does
-    /// not count the second copy as replayed. The value never changes.
+    /// Returns whether it is normal that each message arrives twice. A seal above this link then
+    /// does not count the second copy as replayed. The value never changes.
     fn delivers_twice(&self) -> bool
     where
         Self: Sized,
@@ -95,11 +96,11 @@ pub trait Link {
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[must_use]
 pub enum Sending {
-    /// The link has taken the frame.
+    /// The link has taken the message.
     Taken,
-    /// There is no space now. The node offers the same frame again later.
+    /// There is no space now. The node offers the same message again later.
     Busy,
-    /// The frame is lost. The node counts that, and goes on.
+    /// The message is lost. The node counts that, and goes on.
     Failed,
 }
 
@@ -108,10 +109,11 @@ pub enum Sending {
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[must_use]
 pub enum Received {
-    /// The buffer begins with a frame of this length.
+    /// The buffer begins with a message of this length.
     Frame(usize),
-    /// No frame has arrived.
+    /// No message has arrived.
     Nothing,
-    /// There is no frame yet, and the link has work of its own at this time, which may have passed.
+    /// There is no message yet, and the link has work of its own at this time, which may have
+    /// passed.
     NothingUntil(Instant),
 }

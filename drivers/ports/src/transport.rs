@@ -6,39 +6,39 @@ use quoring_core::NodeId;
 
 use crate::LinkReport;
 
-/// The network between nodes. It transports datagrams, here called frames.
+/// The network between nodes. It transports each message as one datagram.
 ///
 /// # Contract
-/// 1. **Frames stay separate**: a frame may arrive damaged, because its checksum detects that. But
-///    two frames are never joined.
-/// 2. **Unreliable**: frames may be lost, duplicated, reordered and delayed without limit.
+/// 1. **Messages stay separate**: a message may arrive damaged, because its checksum detects that.
+///    But two messages are never joined.
+/// 2. **Unreliable**: messages may be lost, duplicated, reordered and delayed without limit.
 /// 3. **Shared**: one task for each peer sends while another task receives, all through `&self`.
-/// 4. **Does not block forever**: `send` to a dead peer drops the frame after a while.
-/// 5. **Cancel-safe**: dropping a future loses at most the frame that it was for.
+/// 4. **Does not block forever**: `send` to a dead peer drops the message after a while.
+/// 5. **Cancel-safe**: dropping a future loses at most the message that it was for.
 #[allow(async_fn_in_trait)] // As for `LogStore`.
 pub trait Transport {
     /// The error of the link.
     type Error: Debug;
 
-    /// The number of bytes that [`seal`](Self::seal) appends to a frame. The node's frames are
+    /// The number of bytes that [`seal`](Self::seal) appends to a message. The node's messages are
     /// shorter by as much.
     const TRAILER: usize = 0;
 
-    /// Whether the transport returns only frames that their sender has authenticated. The node then
-    /// verifies fewer checksums.
+    /// Whether the transport returns only messages that their sender has authenticated. The node
+    /// then verifies fewer checksums.
     const AUTHENTICATES: bool = false;
 
-    /// Whether a node may also receive frames for other nodes, as with a radio. The node ignores
-    /// them. A transport on top that splits frames must add the receiver's id to each part, and
+    /// Whether a node may also receive messages for other nodes, as with a radio. The node ignores
+    /// them. A transport on top that splits messages must add the receiver's id to each part, and
     /// drop parts for other nodes.
     const BROADCASTS: bool = false;
 
-    /// Prepares the frame in the first `len` bytes of `buffer` for [`send`](Self::send), and
-    /// returns its new length. Returns `None` if nothing can be sent to this peer yet: the frame is
-    /// lost.
+    /// Prepares the message in the first `len` bytes of `buffer` for [`send`](Self::send), and
+    /// returns its new length. Returns `None` if nothing can be sent to this peer yet: the message
+    /// is lost.
     ///
-    /// The node calls it for every frame. A transport that authenticates frames appends a tag here,
-    /// so that no copy is needed.
+    /// The node calls it for every message. A transport that authenticates messages appends a tag
+    /// here, so that no copy is needed.
     fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
         let _ = (peer, buffer);
         Some(len)
@@ -56,22 +56,22 @@ pub trait Transport {
         let _ = incarnation;
     }
 
-    /// Sends `frame` to `peer`.
+    /// Sends `message` to `peer`.
     ///
     /// # Errors
-    /// The link refused the frame. It is lost, and the node goes on.
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Self::Error>;
+    /// The link refused the message. It is lost, and the node goes on.
+    async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), Self::Error>;
 
-    /// Returns whether several frames can be in flight to one peer. If not, a client stream sends
+    /// Returns whether several messages can be in flight to one peer. If not, a client stream sends
     /// one command at a time, and a leader one append, whatever
     /// [`Config::max_in_flight`](quoring_core::Config::max_in_flight) allows.
     fn pipelines(&self) -> bool {
         true
     }
 
-    /// Returns a node whose frames for this one were dropped since the last call, because the
+    /// Returns a node whose messages for this one were dropped since the last call, because the
     /// configuration does not list it. A blank node then begins no second cluster. A transport that
-    /// passes such frames on needs no such method.
+    /// passes such messages on needs no such method.
     fn take_unlisted_node(&self) -> Option<NodeId> {
         None
     }
@@ -87,8 +87,8 @@ pub trait Transport {
         LinkReport::NONE
     }
 
-    /// Waits for the next frame, copies it into `buffer`, and returns its length. A frame that is
-    /// longer than `buffer` is dropped or cut.
+    /// Waits for the next message, copies it into `buffer`, and returns its length. A message that
+    /// is longer than `buffer` is dropped or cut.
     ///
     /// # Errors
     /// The link failed. The node goes on and tries again.
@@ -117,8 +117,8 @@ impl<T: Transport> Transport for &T {
         T::set_incarnation(self, incarnation);
     }
 
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Self::Error> {
-        T::send(self, peer, frame).await
+    async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), Self::Error> {
+        T::send(self, peer, message).await
     }
 
     fn take_unlisted_node(&self) -> Option<NodeId> {

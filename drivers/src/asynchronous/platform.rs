@@ -21,7 +21,7 @@ use crate::{Clock, LogStore, Transport};
 ///
 /// impl Platform for Board {
 ///     type Mutex = NoopRawMutex; // all tasks on one executor
-///     // 8 pages of 4 KiB, records of up to 256 bytes, the size of a frame
+///     // 8 pages of 4 KiB, records of up to 256 bytes, the size of a message
 ///     type Store = PagedLog<Ram<4096, 8>, 8, 4, 256>;
 ///     type Transport = MemoryTransport<'static, NoopRawMutex, 256, 8>;
 ///     type Clock = ManualClock;

@@ -21,7 +21,7 @@ use crate::sizes::{checked_entries, checked_ring};
 /// use quoring::{Platform, resources};
 /// use static_cell::StaticCell;
 ///
-/// // A node of three, with frames of up to 256 bytes.
+/// // A node of three, with messages of up to 256 bytes.
 /// type Memory<Board> = resources!(Board, nodes: 3, frame: 256);
 ///
 /// // The same with all sizes.
@@ -33,8 +33,9 @@ use crate::sizes::{checked_entries, checked_ring};
 /// }
 /// ```
 ///
-/// The ring has space for eight frames, and one entry for each 64 bytes, unless you say otherwise.
-/// `ring` counts units of 8 bytes. It and `entries` are powers of two, so this does not compile:
+/// The ring has space for eight messages, and one entry for each 64 bytes, unless you say
+/// otherwise. `ring` counts units of 8 bytes. It and `entries` are powers of two, so this does not
+/// compile:
 ///
 /// ```compile_fail,E0080
 /// # use quoring::{Platform, resources};
@@ -75,11 +76,11 @@ macro_rules! resources {
 /// | `RING` | the size of the log buffer in RAM, in units of 8 bytes: a power of two |
 /// | `ENTRIES` | the largest number of entries in that buffer: a power of two |
 /// | `PEERS` | the number of other nodes |
-/// | `FRAME` | the size of the largest frame in bytes |
+/// | `FRAME` | the size of the largest message in bytes |
 /// | `CLIENTS` | the largest number of clients that wait for a response on this node, 1 to 64 |
 /// | `SESSIONS` | the largest number of sessions in the cluster; 0 if you use none |
-/// | `FORWARD` | the buffer for commands on their way to the leader, in bytes; usually one frame |
-/// | `BATCH` | how many bytes of entries one write to the store takes; at least one frame |
+/// | `FORWARD` | the buffer for commands on their way to the leader, in bytes; usually `FRAME` |
+/// | `BATCH` | how many bytes of entries one write to the store takes; at least `FRAME` |
 ///
 /// [Tuning](crate::guide::tuning) says how to choose them. Use the same `SESSIONS` on all nodes: a
 /// node [halts](crate::Halt::Sessions) if the cluster keeps more sessions than it has space for.
@@ -113,7 +114,7 @@ pub struct Resources<
     pub(crate) storage: Storage<RING, ENTRIES>,
     pub(crate) raft: Late<Raft<'a>>,
     pub(crate) peers: [Progress; PEERS],
-    pub(crate) buffers: FrameBuffers<PEERS, FRAME, FORWARD, BATCH>,
+    pub(crate) buffers: MessageBuffers<PEERS, FRAME, FORWARD, BATCH>,
     pub(crate) waiters: [WaiterState; CLIENTS],
     pub(crate) sessions: [Session; SESSIONS],
     #[cfg(feature = "session-guard")]
@@ -123,9 +124,9 @@ pub struct Resources<
     pub(crate) shared: Late<Shared<'a, P>>,
 }
 
-/// A frame for each task that needs one. They are aligned, so that they are copied word by word.
+/// A buffer for each task that needs one. They are aligned, so that they are copied word by word.
 #[repr(align(8))]
-pub(crate) struct FrameBuffers<const PEERS: usize, const FRAME: usize, const FORWARD: usize, const BATCH: usize> {
+pub(crate) struct MessageBuffers<const PEERS: usize, const FRAME: usize, const FORWARD: usize, const BATCH: usize> {
     pub(crate) replicators: [[u8; FRAME]; PEERS],
     pub(crate) receiver: [u8; FRAME],
     pub(crate) log_writer: [u8; BATCH],
@@ -169,7 +170,7 @@ impl<
             storage: Storage::new(),
             raft: Late::Empty,
             peers: [Progress::EMPTY; PEERS],
-            buffers: FrameBuffers {
+            buffers: MessageBuffers {
                 replicators: [[0; FRAME]; PEERS],
                 receiver: [0; FRAME],
                 log_writer: [0; BATCH],

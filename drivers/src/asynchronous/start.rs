@@ -9,7 +9,7 @@ use crate::asynchronous::resources::{InitGuard, Resources};
 use crate::asynchronous::shared::session_guard::SessionGuard;
 use crate::asynchronous::shared::waiter_table::WaiterTable;
 use crate::asynchronous::shared::{Shared, snapshots};
-use crate::engine::start::{EngineMemory, LinkTraits, StartError, check_frame, start};
+use crate::engine::start::{EngineMemory, LinkTraits, StartError, check_message_limit, start};
 use crate::{Committed, LogStore, LogWriter, Node, Platform, Receiver, Replicator, Runner, Tasks, Ticker, Transport};
 
 /// The three handles of a node: for clients, for the application, and for the executor.
@@ -63,8 +63,8 @@ where
     async move {
         let Devices { store, transport, clock } = devices.get();
         let store = store.get_mut();
-        let frame_limit = frame_limit::<P>(FRAME);
-        check_frame(store, frame_limit)?;
+        let message_limit = message_limit::<P>(FRAME);
+        check_message_limit(store, message_limit)?;
         store.pause_between_erases();
         store.defer_repairs();
         let mut log = Recovery::new(config.cluster, config.crc);
@@ -72,7 +72,7 @@ where
         let in_snapshot = snapshots::read_generations(store, log.newest_snapshot()).await;
 
         let link =
-            LinkTraits { frame_limit, authenticates: P::Transport::AUTHENTICATES, pipelines: transport.pipelines() };
+            LinkTraits { message_limit, authenticates: P::Transport::AUTHENTICATES, pipelines: transport.pipelines() };
         let memory = EngineMemory {
             ring: storage.borrowed(),
             raft,
@@ -104,7 +104,7 @@ where
         let mut peers = shared.peers.iter();
         let tasks = Tasks {
             log_writer: LogWriter::new(shared, engine.log_writer),
-            replicators: buffers.replicators.each_mut().map(|frame| Replicator::new(shared, peers.next(), frame)),
+            replicators: buffers.replicators.each_mut().map(|buffer| Replicator::new(shared, peers.next(), buffer)),
             receiver: Receiver::new(shared, engine.receiver),
             ticker: Ticker::new(shared),
         };
@@ -112,8 +112,8 @@ where
     }
 }
 
-/// Returns the size of the largest frame of the core, which leaves space for what the transport
+/// Returns the size of the largest message of the core, which leaves space for what the transport
 /// appends.
-pub(crate) const fn frame_limit<P: Platform>(buffer: usize) -> usize {
+pub(crate) const fn message_limit<P: Platform>(buffer: usize) -> usize {
     buffer.saturating_sub(P::Transport::TRAILER)
 }

@@ -5,7 +5,7 @@
 //! |---|---|---|
 //! | log writer | accepted entries | appends them to the store, then moves `flushed` |
 //! | replicator of a peer | a flag that the core raises | sends the peer entries or a snapshot |
-//! | receiver | frames | passes them to the core, writes snapshots to the store |
+//! | receiver | messages | passes them to the core, writes snapshots to the store |
 //! | ticker | the next deadline | tells the core that time has passed |
 
 mod log_writer;

@@ -45,15 +45,15 @@ impl<T: Transport, M: Medium> Witness<T, M> {
         Ok(Self { voter, transport })
     }
 
-    /// Waits for the next frame and handles it. Not cancel-safe while it stores a vote, for which
+    /// Waits for the next message and handles it. Not cancel-safe while it stores a vote, for which
     /// it erases both pages.
     ///
     /// # Errors
     /// The medium failed, or [`WitnessError::DuplicateId`]. Do not call it again.
     pub async fn step(&mut self) -> Result<WitnessEvent, WitnessError<M::Error>> {
-        let (mut frame, mut response) = ([0; BUFFER], [0; BUFFER]);
-        let Ok(len) = self.transport.receive(&mut frame).await else { return Ok(WitnessEvent::Ignored(None)) };
-        let (event, reply) = self.voter.handle_frame(frame.get(..len).unwrap_or_default(), &mut response).await?;
+        let (mut buffer, mut response) = ([0; BUFFER], [0; BUFFER]);
+        let Ok(len) = self.transport.receive(&mut buffer).await else { return Ok(WitnessEvent::Ignored(None)) };
+        let (event, reply) = self.voter.handle_message(buffer.get(..len).unwrap_or_default(), &mut response).await?;
         // If the response is lost, the node asks again.
         if let Some(Reply { to, len }) = reply
             && let Some(len) = self.transport.seal(to, &mut response, len)

@@ -42,9 +42,9 @@ pub(crate) struct EngineMemory<'a> {
     pub(crate) raft: &'a mut Late<quoring_core::Raft<'a>>,
     pub(crate) peers: &'a mut [Progress],
     pub(crate) sessions: &'a mut [Session],
-    /// One frame.
+    /// Space for one message.
     pub(crate) receiver: &'a mut [u8],
-    /// One frame.
+    /// Space for one message.
     pub(crate) applier: &'a mut [u8],
     /// The records of one write.
     pub(crate) log_writer: &'a mut [u8],
@@ -55,8 +55,8 @@ pub(crate) struct EngineMemory<'a> {
 /// What the core must know of the link.
 #[derive(Clone, Copy)]
 pub(crate) struct LinkTraits {
-    /// The size in bytes of the largest frame, without what the link appends.
-    pub(crate) frame_limit: usize,
+    /// The size in bytes of the largest message, without what the link appends.
+    pub(crate) message_limit: usize,
     pub(crate) authenticates: bool,
     pub(crate) pipelines: bool,
 }
@@ -74,17 +74,17 @@ pub(crate) struct Engine<'a> {
 }
 
 /// Checks the parameters that all resources have, when the program is compiled.
-pub(crate) const fn check_sizes(ring: usize, entries: usize, peers: usize, frame: usize, sessions: usize) {
+pub(crate) const fn check_sizes(ring: usize, entries: usize, peers: usize, message_size: usize, sessions: usize) {
     assert!(ring >= 8, "RING must be 8 or more: a vote and a no-op must fit into half of the ring");
     assert!(entries >= 4, "ENTRIES must be 4 or more: clients may use three quarters of them");
     assert!(sessions <= u16::MAX as usize, "SESSIONS must be below 65,536: a snapshot counts them in 16 bits");
     assert!(peers < quoring_core::NodeId::COUNT, "PEERS must be 31 or less");
-    assert!(frame <= u16::MAX as usize, "FRAME must be below 65,536: lengths on the wire have 16 bits");
+    assert!(message_size <= u16::MAX as usize, "FRAME must be below 65,536: lengths on the wire have 16 bits");
 }
 
-/// Checks that a frame has space for a chunk of a snapshot. Call it before the log is read.
-pub(crate) fn check_frame<S: LogStore>(store: &S, frame_limit: usize) -> Result<(), StartError<S::Error>> {
-    if store.snapshot_limit() > 0 && frame_limit < CHUNK_HEADER + ALIGN {
+/// Checks that a message has space for a chunk of a snapshot. Call it before the log is read.
+pub(crate) fn check_message_limit<S: LogStore>(store: &S, message_limit: usize) -> Result<(), StartError<S::Error>> {
+    if store.snapshot_limit() > 0 && message_limit < CHUNK_HEADER + ALIGN {
         return Err(StartError::Config(ConfigError::FrameTooSmall));
     }
     Ok(())
@@ -128,7 +128,7 @@ pub(crate) fn start<'a, S: LogStore>(
     let ring = memory.ring.split(recovered.origin(config.origin), checksum);
     let now = clock.now();
     #[cfg_attr(not(feature = "recording"), allow(unused_mut))]
-    let mut raft = Raft::start(memory.raft, &config, link.frame_limit, recovered, ring.writer, memory.peers, now)
+    let mut raft = Raft::start(memory.raft, &config, link.message_limit, recovered, ring.writer, memory.peers, now)
         .map_err(StartError::Config)?;
     raft.restore(now, &remembered);
     if let Some(board) = NonZeroU32::new(clock.board()) {

@@ -8,7 +8,7 @@ use quoring_ring::Crc32c;
 
 use crate::store::medium::{Defect, Geometry, Medium};
 
-/// Size in bytes of a buffer for a frame, with the trailer of a sealed one.
+/// Size in bytes of a buffer for a message, with the trailer of a sealed one.
 #[cfg(feature = "sealed")]
 pub(crate) const BUFFER: usize = quoring_core::Witness::FRAME + crate::transport::sealed::SEAL;
 #[cfg(not(feature = "sealed"))]
@@ -45,7 +45,7 @@ pub enum WitnessEvent {
     Responded(NodeId),
     /// It stored this vote, and sent it.
     Voted(WitnessVote),
-    /// It ignored a frame, for this reason if it is known.
+    /// It ignored a message, for this reason if it is known.
     Ignored(Option<FrameError>),
 }
 
@@ -108,13 +108,13 @@ impl<M: Medium> Voter<M> {
         Ok(voter)
     }
 
-    /// Handles a frame, and writes the response.
-    pub(crate) async fn handle_frame(
+    /// Handles a message, and writes the response.
+    pub(crate) async fn handle_message(
         &mut self,
-        frame: &[u8],
+        message: &[u8],
         response: &mut [u8; BUFFER],
     ) -> Result<(WitnessEvent, Option<Reply>), WitnessError<M::Error>> {
-        let (to, len, new_vote) = match self.witness.handle_message(frame, response) {
+        let (to, len, new_vote) = match self.witness.handle_message(message, response) {
             Ok(WitnessAction::Respond { to, len, vote }) => (to, len, vote),
             Ok(WitnessAction::Ignore) => return Ok((WitnessEvent::Ignored(None), None)),
             Ok(WitnessAction::Halt) => return Err(WitnessError::DuplicateId),

@@ -13,7 +13,7 @@ use super::inbox::Datagrams;
 use super::source::{Source, Sources};
 use super::{EventLoop, lock};
 use crate::transport::Transport;
-use crate::transport::udp::{Error, Routes, is_about_a_sent_frame, with_any_port};
+use crate::transport::udp::{Error, Routes, is_about_a_sent_message, with_any_port};
 
 /// A transport over UDP sockets of an [`EventLoop`].
 ///
@@ -49,7 +49,7 @@ impl LoopUdp {
         Ok(transport)
     }
 
-    /// Sets the address of `peer`. A running node sends its next frame there.
+    /// Sets the address of `peer`. A running node sends its next message there.
     pub fn set_peer(&self, peer: NodeId, address: SocketAddr) {
         self.peers.set(peer, address, || open(&self.sources, with_any_port(self.local_address()?)));
     }
@@ -70,10 +70,10 @@ fn open(sources: &Arc<Sources>, address: SocketAddr) -> io::Result<Socket> {
 impl Transport for LoopUdp {
     type Error = Error;
 
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Error> {
+    async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), Error> {
         let (socket, address) = self.peers.route(peer)?;
         let sent = poll_fn(|cx| {
-            let send = |socket: &UdpSocket| socket.send_to(frame, address);
+            let send = |socket: &UdpSocket| socket.send_to(message, address);
             match socket {
                 Some(socket) => lock(socket).poll_write(cx, send),
                 // Several tasks may send with this socket, and only one could wait for it.
@@ -92,7 +92,7 @@ impl Transport for LoopUdp {
                 }
                 let fill = |socket: &UdpSocket| inbox.fill(socket, buffer.len());
                 match ready!(lock(&self.socket).poll_read(cx, fill, |&is_all| is_all)) {
-                    Err(error) if !is_about_a_sent_frame(&error) => return Poll::Ready(Err(Error::Io(error))),
+                    Err(error) if !is_about_a_sent_message(&error) => return Poll::Ready(Err(Error::Io(error))),
                     _ => {}
                 }
             }

@@ -8,7 +8,7 @@ use quoring_core::{Late, LogState, Progress, RESPONSE_LIMIT, Raft, RequestId};
 use quoring_ring::{ALIGN, BorrowedStorage, HEADER, Memory, Storage};
 
 use super::PIECE;
-use super::replicator::PeerFrame;
+use super::replicator::PeerBuffer;
 use super::requests::{RequestSlot, Sender};
 use crate::engine::start;
 use crate::sizes::{checked_entries, checked_ring};
@@ -21,8 +21,8 @@ use crate::sizes::{checked_entries, checked_ring};
 /// | `RING` | the size of the log buffer in RAM, in units of 8 bytes: a power of two |
 /// | `ENTRIES` | the largest number of entries in that buffer: a power of two |
 /// | `PEERS` | the number of other nodes |
-/// | `FRAME` | the size of the largest frame in bytes |
-/// | `REQUESTS` | how many requests may wait for their results; each takes a frame |
+/// | `FRAME` | the size of the largest message in bytes |
+/// | `REQUESTS` | how many requests may wait for their results; each takes `FRAME` bytes |
 /// | `SESSIONS` | the sum of `PARALLEL` of all nodes, or more; the same on all nodes |
 /// | `PARALLEL` | commands on their way at a time. If more than 1, they take effect in any order |
 ///
@@ -42,10 +42,10 @@ pub struct PlainResources<
     peers: [Progress; PEERS],
     sessions: [Session; SESSIONS],
     /// For the receiver, the applier, the log writer and the forwarder.
-    task_frames: [AlignedFrame<FRAME>; 4],
-    peer_frames: [AlignedFrame<FRAME>; PEERS],
-    commands: [AlignedFrame<FRAME>; REQUESTS],
-    replicators: Late<[PeerFrame<'a>; PEERS]>,
+    task_buffers: [AlignedBuffer<FRAME>; 4],
+    peer_buffers: [AlignedBuffer<FRAME>; PEERS],
+    commands: [AlignedBuffer<FRAME>; REQUESTS],
+    replicators: Late<[PeerBuffer<'a>; PEERS]>,
     slots: Late<[RequestSlot<'a>; REQUESTS]>,
     senders: Late<[Sender; PARALLEL]>,
 }
@@ -53,12 +53,12 @@ pub struct PlainResources<
 /// A buffer that is aligned, so that it is copied word by word.
 #[derive(Clone, Copy)]
 #[repr(align(8))]
-struct AlignedFrame<const SIZE: usize>([u8; SIZE]);
+struct AlignedBuffer<const SIZE: usize>([u8; SIZE]);
 
 /// The same memory without its sizes in the type.
 pub struct Parts<'a> {
     pub(super) engine: start::EngineMemory<'a>,
-    pub(super) replicators: &'a mut [PeerFrame<'a>],
+    pub(super) replicators: &'a mut [PeerBuffer<'a>],
     pub(super) slots: &'a mut [RequestSlot<'a>],
     pub(super) senders: &'a mut [Sender],
 }
@@ -70,8 +70,9 @@ pub struct Sizes {
     pub ring: usize,
     pub entries: usize,
     pub peers: usize,
+    /// The size of the largest message.
     pub frame: usize,
-    /// The bytes of a frame that the link needs.
+    /// The bytes of a message that the link needs.
     pub trailer: usize,
     pub requests: usize,
     pub sessions: usize,
@@ -101,15 +102,15 @@ impl<
     #[must_use]
     pub const fn new() -> Self {
         const { Self::CHECKED };
-        let frame = AlignedFrame([0; FRAME]);
+        let buffer = AlignedBuffer([0; FRAME]);
         Self {
             ring: Storage::new(),
             raft: Late::Empty,
             peers: [Progress::EMPTY; PEERS],
             sessions: [Session::FREE; SESSIONS],
-            task_frames: [frame; 4],
-            peer_frames: [frame; PEERS],
-            commands: [frame; REQUESTS],
+            task_buffers: [buffer; 4],
+            peer_buffers: [buffer; PEERS],
+            commands: [buffer; REQUESTS],
             replicators: Late::Empty,
             slots: Late::Empty,
             senders: Late::Empty,
@@ -118,8 +119,8 @@ impl<
 
     #[inline(always)]
     pub(super) fn parts(&'a mut self) -> Parts<'a> {
-        let [AlignedFrame(receiver), AlignedFrame(applier), AlignedFrame(log_writer), AlignedFrame(forwarder)] =
-            &mut self.task_frames;
+        let [AlignedBuffer(receiver), AlignedBuffer(applier), AlignedBuffer(log_writer), AlignedBuffer(forwarder)] =
+            &mut self.task_buffers;
         Parts {
             engine: start::EngineMemory {
                 ring: self.ring.borrowed(),
@@ -133,8 +134,8 @@ impl<
             },
             replicators: self
                 .replicators
-                .fill(self.peer_frames.each_mut().map(|AlignedFrame(frame)| PeerFrame::new(frame))),
-            slots: self.slots.fill(self.commands.each_mut().map(|AlignedFrame(command)| RequestSlot::new(command))),
+                .fill(self.peer_buffers.each_mut().map(|AlignedBuffer(buffer)| PeerBuffer::new(buffer))),
+            slots: self.slots.fill(self.commands.each_mut().map(|AlignedBuffer(command)| RequestSlot::new(command))),
             senders: self.senders.fill([Sender::NEW; PARALLEL]),
         }
     }
@@ -153,7 +154,7 @@ impl<'a> Parts<'a> {
         let raft = memory.take_one(|| Late::Empty);
         let peers = memory.take(sizes.peers, || Progress::EMPTY);
         let sessions = memory.take(sizes.sessions, || Session::FREE);
-        let replicators = memory.take(sizes.peers, || PeerFrame::new(take(sizes.frame)));
+        let replicators = memory.take(sizes.peers, || PeerBuffer::new(take(sizes.frame)));
         let slots = memory.take(sizes.requests, || RequestSlot::new(take(command)));
         let senders = memory.take(sizes.parallel, || Sender::NEW);
         let engine = start::EngineMemory {
@@ -171,7 +172,7 @@ impl<'a> Parts<'a> {
 }
 
 impl Sizes {
-    /// Returns the size of the largest command, if the ring holds two frames or more.
+    /// Returns the size of the largest command, if the ring holds two messages or more.
     pub const fn command_limit(&self) -> usize {
         let record = self.frame.saturating_sub(self.trailer + APPEND_HEADER) / ALIGN * ALIGN;
         record.saturating_sub(HEADER + RequestId::SIZE)

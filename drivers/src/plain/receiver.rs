@@ -11,16 +11,16 @@ use super::store::{StoreUser, read_generations};
 use crate::engine::receiver::{self, MAX_BURST, ReceiverNeed};
 use crate::engine::{FrontEnd, Halted};
 
-/// The frame in the receiver's buffer.
+/// The message in the receiver's buffer.
 #[derive(Default)]
 pub(super) struct Incoming {
     len: usize,
-    /// What the frame waits for.
+    /// What the message waits for.
     need: Option<ReceiverNeed>,
 }
 
 impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
-    /// Handles the frames that have arrived. Returns when the link has work of its own.
+    /// Handles the messages that have arrived. Returns when the link has work of its own.
     pub(super) fn receive(&mut self) -> Result<Option<Instant>, Halted> {
         for _ in 0..MAX_BURST {
             self.front.check_halted()?;
@@ -44,7 +44,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
                     break;
                 }
             }
-            self.receiver.handle_frame(&mut self.front, self.incoming.len, &mut self.incoming.need)?;
+            self.receiver.handle_message(&mut self.front, self.incoming.len, &mut self.incoming.need)?;
         }
         self.front.due.round = true;
         Ok(None)

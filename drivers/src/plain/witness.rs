@@ -38,8 +38,9 @@ impl<'a, M: Medium, L: Link + ?Sized, C: Clock> PlainWitness<'a, M, L, C> {
         Ok(Self { voter, link, polled_at: clock.now(), clock, unsent: None, response: [0; BUFFER] })
     }
 
-    /// Answers the frames that have arrived, and returns the time of the next call. Call it earlier
-    /// when a frame has arrived. It blocks while it stores a vote, for which it erases two pages.
+    /// Answers the messages that have arrived, and returns the time of the next call. Call it
+    /// earlier when a message has arrived. It blocks while it stores a vote, for which it erases
+    /// two pages.
     ///
     /// # Errors
     /// The witness has stopped. Do not call it again.
@@ -50,16 +51,16 @@ impl<'a, M: Medium, L: Link + ?Sized, C: Clock> PlainWitness<'a, M, L, C> {
             return Err(WitnessError::Clock);
         }
         self.polled_at = now;
-        let mut frame = [0; BUFFER];
+        let mut buffer = [0; BUFFER];
         for _ in 0..MAX_ROUNDS {
             self.send();
             let next = now + if self.unsent.is_some() { BUSY_INTERVAL } else { LONGEST_PAUSE };
-            let len = match self.link.try_receive(&mut frame) {
+            let len = match self.link.try_receive(&mut buffer) {
                 Received::Frame(len) => len,
                 Received::Nothing => return Ok(next),
                 Received::NothingUntil(end) => return Ok(next.min(end)),
             };
-            if let WitnessEvent::Voted(_) = self.answer(frame.get(..len).unwrap_or_default())? {
+            if let WitnessEvent::Voted(_) = self.answer(buffer.get(..len).unwrap_or_default())? {
                 break;
             }
         }
@@ -84,9 +85,9 @@ impl<'a, M: Medium, L: Link + ?Sized, C: Clock> PlainWitness<'a, M, L, C> {
         self.link
     }
 
-    /// Handles a frame. Its response replaces one that still waits: that node asks again.
-    fn answer(&mut self, frame: &[u8]) -> Result<WitnessEvent, WitnessError<M::Error>> {
-        let (event, reply) = block_on(self.voter.handle_frame(frame, &mut self.response))?;
+    /// Handles a message. Its response replaces one that still waits: that node asks again.
+    fn answer(&mut self, message: &[u8]) -> Result<WitnessEvent, WitnessError<M::Error>> {
+        let (event, reply) = block_on(self.voter.handle_message(message, &mut self.response))?;
         if let Some(Reply { to, len }) = reply {
             self.unsent = self.link.seal(to, &mut self.response, len).map(|len| Reply { to, len });
         }

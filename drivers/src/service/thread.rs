@@ -28,7 +28,7 @@ use crate::{Application, Committed, NodeId, Platform, Resources, Runner, UpdateE
 /// The largest number of other nodes.
 const PEERS: usize = 6;
 
-/// Size in bytes of a frame. It fits into an Ethernet packet, also with IPv6.
+/// Size in bytes of the largest message. It fits into an Ethernet packet, also with IPv6.
 const FRAME: usize = 1440;
 
 /// Size in bytes of the stack, on which a debug build has several copies of the node's memory.

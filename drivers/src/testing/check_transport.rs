@@ -10,16 +10,16 @@ use quoring_core::{Duration, NodeId};
 
 use crate::{Clock, Transport};
 
-/// How long a frame may be on its way, and how long `send` may wait for a dead peer.
+/// How long a message may be on its way, and how long `send` may wait for a dead peer.
 const TIMEOUT: Duration = Duration(5_000_000);
-/// The number of frames in each direction.
-const FRAMES: usize = 200;
+/// The number of messages in each direction.
+const MESSAGES: usize = 200;
 
-/// Tests a [`Transport`]: frames of all sizes up to `frame` bytes in both directions at a time,
+/// Tests a [`Transport`]: messages of all sizes up to `limit` bytes in both directions at a time,
 /// futures that are dropped, and a peer that does not receive.
 ///
-/// `ends` are two connected transports with the ids of their nodes. The link may lose one frame of
-/// ten, but must not be slower than 200 frames in 5 seconds.
+/// `ends` are two connected transports with the ids of their nodes. The link may lose one message
+/// of ten, but must not be slower than 200 messages in 5 seconds.
 ///
 /// ```
 /// use embassy_sync::blocking_mutex::raw::NoopRawMutex;
@@ -35,30 +35,30 @@ const FRAMES: usize = 200;
 /// ```
 ///
 /// # Panics
-/// The transport breaks a rule. The message says which one.
-pub async fn check_transport<T: Transport>(ends: [(NodeId, T); 2], frame: usize, clock: &impl Clock) {
+/// The transport breaks a rule. The panic says which one.
+pub async fn check_transport<T: Transport>(ends: [(NodeId, T); 2], limit: usize, clock: &impl Clock) {
     let [(first, a), (second, b)] = &ends;
     // Rules 1 to 3: both ends send and receive at the same time.
-    let at_a = join(send_all(a, *second, 0, frame, clock), receive_all(a, 1, frame, clock));
-    let at_b = join(send_all(b, *first, 1, frame, clock), receive_all(b, 0, frame, clock));
+    let at_a = join(send_all(a, *second, 0, limit, clock), receive_all(a, 1, limit, clock));
+    let at_b = join(send_all(b, *first, 1, limit, clock), receive_all(b, 0, limit, clock));
     join(at_a, at_b).await;
 
-    // Rule 5: a future that is dropped half-way costs one frame at most.
+    // Rule 5: a future that is dropped half-way costs one message at most.
     for number in 0..20 {
-        let (mut buffer, sent) = (vec![0; frame], content(1, number, frame));
+        let (mut buffer, sent) = (vec![0; limit], content(1, number, limit));
         select(b.send(*first, &sent), ready(())).await;
         select(a.receive(&mut buffer), ready(())).await;
     }
-    join(send_all(b, *first, 1, frame, clock), receive_all(a, 1, frame, clock)).await;
+    join(send_all(b, *first, 1, limit, clock), receive_all(a, 1, limit, clock)).await;
 
     // Rule 4: the other end does not receive.
-    for number in 0..FRAMES {
-        let sent = within(a.send(*second, &content(0, number, frame)), TIMEOUT, clock).await;
+    for number in 0..MESSAGES {
+        let sent = within(a.send(*second, &content(0, number, limit)), TIMEOUT, clock).await;
         assert!(sent.is_some(), "rule 4: `send` waits for ever for a peer that does not receive");
     }
 }
 
-/// Returns the bytes of a frame, which tell its sender, its number and its length.
+/// Returns the bytes of a message, which tell its sender, its number and its length.
 fn content(sender: u8, number: usize, limit: usize) -> Vec<u8> {
     let len = 4 + number * 37 % (limit - 3);
     let head = [sender, number as u8, len as u8, (len >> 8) as u8];
@@ -66,7 +66,7 @@ fn content(sender: u8, number: usize, limit: usize) -> Vec<u8> {
 }
 
 async fn send_all<T: Transport>(link: &T, to: NodeId, sender: u8, limit: usize, clock: &impl Clock) {
-    for number in 0..FRAMES {
+    for number in 0..MESSAGES {
         let sent = within(link.send(to, &content(sender, number, limit)), TIMEOUT, clock).await;
         let sent = sent.expect("rule 4: `send` takes longer than 5 seconds");
         sent.unwrap_or_else(|error| panic!("a frame of up to {limit} bytes was refused: {error:?}"));
@@ -78,16 +78,16 @@ async fn send_all<T: Transport>(link: &T, to: NodeId, sender: u8, limit: usize, 
 async fn receive_all<T: Transport>(link: &T, sender: u8, limit: usize, clock: &impl Clock) {
     let (mut buffer, mut whole) = (vec![0; limit], 0);
     let end = clock.now() + TIMEOUT;
-    while whole < FRAMES && clock.now() < end {
+    while whole < MESSAGES && clock.now() < end {
         let Some(received) = within(link.receive(&mut buffer), Duration::from_millis(500), clock).await else { break };
         let Ok(len) = received else { continue };
-        let frame = &buffer[..len];
-        let is_joined = |sent: &[u8]| len > sent.len() && frame.starts_with(sent);
-        let joined = (0..FRAMES).find(|&number| is_joined(&content(sender, number, limit)));
+        let message = &buffer[..len];
+        let is_joined = |sent: &[u8]| len > sent.len() && message.starts_with(sent);
+        let joined = (0..MESSAGES).find(|&number| is_joined(&content(sender, number, limit)));
         assert_eq!(joined, None, "rule 1: more bytes follow on the frame with this number");
-        whole += usize::from((0..FRAMES).any(|number| content(sender, number, limit) == frame));
+        whole += usize::from((0..MESSAGES).any(|number| content(sender, number, limit) == message));
     }
-    assert!(whole >= FRAMES * 9 / 10, "{whole} of {FRAMES} frames arrived whole and in time");
+    assert!(whole >= MESSAGES * 9 / 10, "{whole} of {MESSAGES} frames arrived whole and in time");
 }
 
 /// Waits for a future for a limited time.

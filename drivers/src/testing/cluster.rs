@@ -21,7 +21,7 @@ use crate::{Application, Node, Platform, Resources, SessionId, Transport};
 
 /// The largest number of nodes in a test cluster.
 const MAX_NODES: usize = 7;
-/// Size in bytes of the largest frame.
+/// Size in bytes of the largest message.
 const FRAME: usize = 1024;
 const LOG_PAGES: usize = 8;
 /// Pages for each snapshot: 64 KiB.
@@ -323,10 +323,10 @@ pub struct TestLink {
 impl Transport for TestLink {
     type Error = Error;
 
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Error> {
+    async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), Error> {
         let ends = NodeSet::EMPTY.with(self.id).with(peer);
         let is_cut = !self.isolated.get().intersection(ends).is_empty();
-        if is_cut { Ok(()) } else { self.endpoint.send(peer, frame).await }
+        if is_cut { Ok(()) } else { self.endpoint.send(peer, message).await }
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Error> {

@@ -14,8 +14,8 @@ use smoltcp::config::IFACE_NEIGHBOR_CACHE_COUNT;
 use self::peers::Peers;
 use super::Transport;
 
-/// The memory of a transport to `PEERS` peers: `1 + PEERS` queues of up to `DEPTH` frames of up to
-/// `FRAME` bytes.
+/// The memory of a transport to `PEERS` peers: `1 + PEERS` queues of up to `DEPTH` messages of up
+/// to `FRAME` bytes.
 ///
 /// Its initial image is not all zero. Use a `StaticCell` and initialize it at the start, so that it
 /// goes into `.bss`.
@@ -34,14 +34,14 @@ struct PacketQueue<const FRAME: usize, const DEPTH: usize> {
 /// A transport over UDP to `PEERS` peers. It must run on the executor that runs the stack. It works
 /// together with nodes that use `transport::udp`.
 ///
-/// Each frame is one datagram, so frames must be smaller than the MTU of the path: on Ethernet up
-/// to 1472 bytes with IPv4, and 1452 with IPv6. The stack drops longer ones. So with IPv6, give all
-/// nodes frames of 1440 bytes at most, also those on hosts.
+/// Each message is one datagram, so messages must be smaller than the MTU of the path: on Ethernet
+/// up to 1472 bytes with IPv4, and 1452 with IPv6. The stack drops longer ones. So with IPv6, give
+/// all nodes messages of 1440 bytes at most, also those on hosts.
 ///
-/// Frames from unknown addresses are received too. The node checks the cluster, sender and checksum
-/// in the frame itself.
+/// Messages from unknown addresses are received too. The node checks the cluster, sender and
+/// checksum in the message itself.
 ///
-/// A frame that finds the queue to its peer full waits for 20 ms at most; then it is dropped.
+/// A message that finds the queue to its peer full waits for 20 ms at most; then it is dropped.
 ///
 /// It is not `Send`, because the stack is not. Put the node's memory into a `StaticCell`, not into
 /// a `ConstStaticCell`.
@@ -58,16 +58,16 @@ pub struct EmbassyUdp<'d, const PEERS: usize> {
     dropped: Cell<u32>,
 }
 
-/// The reason why a frame was not sent. Receiving does not fail.
+/// The reason why a message was not sent. Receiving does not fail.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum Error {
     /// This node is not one of the peers.
     UnknownPeer(NodeId),
-    /// The frame has this many bytes and does not fit into a queue. Increase `FRAME` of the
+    /// The message has this many bytes and does not fit into a queue. Increase `FRAME` of the
     /// [`Buffers`]. Or it is for an IPv6 address and has more than 1452 bytes, which only a link
-    /// with larger packets than Ethernet carries: reduce the frame size of the node.
+    /// with larger packets than Ethernet carries: reduce the message size of the node.
     TooLarge(usize),
     /// The address or the port of the peer is zero. Set it with [`EmbassyUdp::set_peer`].
     NoRoute,
@@ -126,7 +126,7 @@ impl<'d, const PEERS: usize> EmbassyUdp<'d, PEERS> {
         Ok(Self { incoming, peers: Peers::new(peers, outgoing), dropped: Cell::new(0) })
     }
 
-    /// Sets the address of `peer`. A running node sends its next frame there.
+    /// Sets the address of `peer`. A running node sends its next message there.
     ///
     /// # Errors
     /// [`Error::UnknownPeer`].
@@ -134,7 +134,7 @@ impl<'d, const PEERS: usize> EmbassyUdp<'d, PEERS> {
         self.peers.set_address(peer, address)
     }
 
-    /// Returns how many frames were dropped because they were longer than the receiver's buffer.
+    /// Returns how many messages were dropped because they were longer than the receiver's buffer.
     /// The counter wraps.
     pub fn dropped(&self) -> u32 {
         self.dropped.get()
@@ -144,20 +144,20 @@ impl<'d, const PEERS: usize> EmbassyUdp<'d, PEERS> {
 impl<const PEERS: usize> Transport for EmbassyUdp<'_, PEERS> {
     type Error = Error;
 
-    // Cancel-safe: the frame is in the queue, or lost.
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Error> {
-        self.peers.send(peer, frame).await
+    // Cancel-safe: the message is in the queue, or lost.
+    async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), Error> {
+        self.peers.send(peer, message).await
     }
 
-    // Cancel-safe: the frame stays in the queue.
+    // Cancel-safe: the message stays in the queue.
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Error> {
         loop {
             if let Ok((len, from)) = self.incoming.recv_from(buffer).await {
-                self.peers.frame_received(from.endpoint.addr);
+                self.peers.note_received(from.endpoint.addr);
                 return Ok(len);
             }
             self.dropped.set(self.dropped.get().wrapping_add(1));
-            // A link that always has another frame must not starve the other tasks.
+            // A link that always has another message must not starve the other tasks.
             yield_now().await;
         }
     }

@@ -27,28 +27,28 @@ pub const BROADCAST: Address = [0xFF; 6];
 /// The default ethertype: IEEE 802 local experimental ethertype 1.
 pub const ETHERTYPE: u16 = 0x88B5;
 
-/// A transport that sends each frame in one Ethernet packet, without IP. The nodes must be on one
+/// A transport that sends each message in one Ethernet packet, without IP. The nodes must be on one
 /// segment; switches are allowed.
 ///
-/// A frame can be 16 bytes smaller than the largest packet of the driver: 1498 bytes with most
+/// A message can be 16 bytes smaller than the largest packet of the driver: 1498 bytes with most
 /// drivers.
 ///
 /// `M` guards the driver. Use `NoopRawMutex` on one executor, `CriticalSectionRawMutex` between
 /// threads or interrupts. The latter disables interrupts while a packet is copied.
 ///
-/// If the driver has no space for a packet, the sender waits. The frame is dropped if the link is
+/// If the driver has no space for a packet, the sender waits. The message is dropped if the link is
 /// down, if eight others wait already, or if there is no space for too long.
 pub struct Ethernet<M: RawMutex, D> {
     port: Mutex<M, RefCell<Port<D>>>,
     address_of: fn(NodeId) -> Address,
 }
 
-/// The reason why a frame was not sent. Receiving does not fail.
+/// The reason why a message was not sent. Receiving does not fail.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum Error {
-    /// The frame has this many bytes and does not fit into a packet. Use smaller frames.
+    /// The message has this many bytes and does not fit into a packet. Use smaller messages.
     TooLarge(usize),
     /// The link is down. Check cable and switch.
     Down,
@@ -102,15 +102,15 @@ impl<M: RawMutex, D> Ethernet<M, D> {
 impl<M: RawMutex, D: Driver> Transport for Ethernet<M, D> {
     type Error = Error;
 
-    // A peer may have the broadcast address, and then other nodes receive its frames.
+    // A peer may have the broadcast address, and then other nodes receive its messages.
     const BROADCASTS: bool = true;
 
-    // Cancel-safe: the driver has the frame, or the frame is lost.
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Error> {
+    // Cancel-safe: the driver has the message, or the message is lost.
+    async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), Error> {
         let to = (self.address_of)(peer);
         let mut guard = SenderGuard { ethernet: self, wait: SendWait::default() };
         poll_fn(|cx| {
-            let sent = self.with(|port, deferred| port.send(cx, to, frame, &mut guard.wait, deferred));
+            let sent = self.with(|port, deferred| port.send(cx, to, message, &mut guard.wait, deferred));
             sent.unwrap_or(Poll::Ready(Err(Error::Busy)))
         })
         .await
@@ -152,7 +152,7 @@ struct ReceiverGuard<'e, M: RawMutex, D> {
 }
 
 impl<M: RawMutex, D: Driver> ReceiverGuard<'_, M, D> {
-    /// Receives a frame into `buffer`, and returns its length.
+    /// Receives a message into `buffer`, and returns its length.
     fn poll(&mut self, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<usize> {
         let received = self.ethernet.with(|port, deferred| port.receive(cx, buffer, deferred));
         self.is_waiting = received == Some(Poll::Pending);

@@ -38,8 +38,8 @@ pub fn pad_for_can_fd(fragment: &[u8]) -> heapless::Vec<u8, 64> {
     fragment.iter().copied().chain(core::iter::repeat(0)).take(len).collect()
 }
 
-/// The memory in which a node assembles frames: one frame of up to `FRAME` bytes for each of the
-/// nodes 0 to `NODES - 1`.
+/// The memory in which a node assembles messages: one message of up to `FRAME` bytes for each of
+/// the nodes 0 to `NODES - 1`.
 ///
 /// It takes up to `FRAME + 64` bytes for each node. Its initial image is all zero.
 #[derive(Debug)]
@@ -66,12 +66,13 @@ impl<const FRAME: usize, const NODES: usize> Default for Assemblies<FRAME, NODES
     }
 }
 
-/// A transport that sends each frame in fragments over the link `T`. It connects the nodes 0 to
+/// A transport that sends each message in fragments over the link `T`. It connects the nodes 0 to
 /// `NODES - 1`.
 ///
-/// `T` transports datagrams of up to `FRAGMENT` bytes; use the same `FRAGMENT` on all nodes. Frames
-/// have up to `FRAME` bytes. Fragments may arrive in any order. If one is lost, the frame is lost.
-/// A checksum over the frame makes sure that it has no fragments of another frame.
+/// `T` transports datagrams of up to `FRAGMENT` bytes; use the same `FRAGMENT` on all nodes.
+/// Messages have up to `FRAME` bytes. Fragments may arrive in any order. If one is lost, the
+/// message is lost. A checksum over the message makes sure that it has no fragments of another
+/// message.
 ///
 /// # The link
 /// - `T` must deliver only datagrams for this node, or declare that it [broadcasts][broadcasts]. On
@@ -93,26 +94,26 @@ pub struct Fragments<'b, M: RawMutex, T, const FRAGMENT: usize, const FRAME: usi
     crc: Crc32c,
 }
 
-/// The numbers of received frames and fragments that were dropped. The counters wrap.
+/// The numbers of received messages and fragments that were dropped. The counters wrap.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub struct DropCounts {
-    /// Frames that were incomplete when the next one began, that failed their checksum, or that
+    /// Messages that were incomplete when the next one began, that failed their checksum, or that
     /// were larger than the buffer.
     pub frames: u32,
-    /// Fragments that were too short, late, duplicated, from unknown nodes, or of frames that are
+    /// Fragments that were too short, late, duplicated, from unknown nodes, or of messages that are
     /// too large.
     pub fragments: u32,
 }
 
-/// The reason why a frame was not sent or received.
+/// The reason why a message was not sent or received.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum Error<E> {
     /// This node is not one of the `NODES`. Increase `NODES`.
     UnknownPeer(NodeId),
-    /// The frame has this many bytes, more than `FRAME`. Use the same frame size for the node.
+    /// The message has this many bytes, more than `FRAME`. Use the same message size for the node.
     TooLarge(usize),
     /// The link failed.
     Link(E),
@@ -175,8 +176,8 @@ impl<'b, M: RawMutex, T: Transport, const FRAGMENT: usize, const FRAME: usize, c
         self.take(&mut assemblies, fragment, buffer)
     }
 
-    /// Adds a fragment to its message. If the message is complete, copies its frame into `buffer`
-    /// and returns the length.
+    /// Adds a fragment to its message. If that is complete, copies it into `buffer` and returns the
+    /// length.
     fn take(&self, assemblies: &mut Assemblies<FRAME, NODES>, fragment: &[u8], buffer: &mut [u8]) -> Option<usize> {
         if T::BROADCASTS && fragment.get(HEADER).is_some_and(|receiver| *receiver != self.own.get()) {
             return None;
@@ -190,11 +191,11 @@ impl<'b, M: RawMutex, T: Transport, const FRAGMENT: usize, const FRAME: usize, c
             added = assembly.add(first % MESSAGES, number, payload, Self::PART);
             len = if added.is_complete { assembly.copy(buffer, self.crc) } else { None };
         }
-        let frames = u32::from(added.is_superseded) + u32::from(added.is_complete && len.is_none());
+        let messages = u32::from(added.is_superseded) + u32::from(added.is_complete && len.is_none());
         self.dropped.lock(|dropped| {
             let counts = dropped.get();
             dropped.set(DropCounts {
-                frames: counts.frames.wrapping_add(frames),
+                frames: counts.frames.wrapping_add(messages),
                 fragments: counts.fragments.wrapping_add(u32::from(added.is_refused)),
             });
         });
@@ -207,16 +208,16 @@ impl<M: RawMutex, T: Transport, const FRAGMENT: usize, const FRAME: usize, const
 {
     type Error = Error<T::Error>;
 
-    // Cancel-safe: the next frame has another number, so fragments that were sent do no harm.
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Self::Error> {
-        let length = u16::try_from(frame.len()).ok().filter(|_| frame.len() <= FRAME);
-        let length = length.ok_or(Error::TooLarge(frame.len()))?.to_le_bytes();
-        let message = self.next_message(peer).ok_or(Error::UnknownPeer(peer))?;
-        let sum = (self.crc)((self.crc)(0, &length), frame).to_le_bytes();
-        let mut bytes = length.iter().chain(&sum).chain(frame).copied();
+    // Cancel-safe: the next message has another number, so fragments that were sent do no harm.
+    async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), Self::Error> {
+        let length = u16::try_from(message.len()).ok().filter(|_| message.len() <= FRAME);
+        let length = length.ok_or(Error::TooLarge(message.len()))?.to_le_bytes();
+        let message_number = self.next_message(peer).ok_or(Error::UnknownPeer(peer))?;
+        let sum = (self.crc)((self.crc)(0, &length), message).to_le_bytes();
+        let mut bytes = length.iter().chain(&sum).chain(message).copied();
         for number in 0..=u8::MAX {
             let mut fragment = [0; FRAGMENT];
-            let header = [self.own.get() * MESSAGES + message, number, peer.get()];
+            let header = [self.own.get() * MESSAGES + message_number, number, peer.get()];
             let len = fill(&mut fragment, &mut header.into_iter().take(Self::HEADER).chain(&mut bytes));
             if len == Self::HEADER {
                 break;

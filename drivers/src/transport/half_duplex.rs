@@ -16,7 +16,7 @@ use super::serial::LineAccess;
 pub use super::serial::plain::{HalfDuplexLink, SerialPort};
 use crate::clock::Clock;
 
-/// The offset of the receiver's id in a frame (`WIRE.md` of the core).
+/// The offset of the receiver's id in a message (`WIRE.md` of the core).
 const RECEIVER: usize = 7;
 
 /// Characters in a slot. UARTs of common chips report received bytes after four characters at the

@@ -12,10 +12,10 @@ use quoring_ports::{Link, Received, Sending};
 
 use super::Transport;
 
-/// A network of `NODES` nodes, each with a mailbox of `DEPTH` frames of at most `FRAME` bytes.
+/// A network of `NODES` nodes, each with a mailbox of `DEPTH` messages of at most `FRAME` bytes.
 ///
-/// A frame to a full mailbox is lost. The initial image is all zero. `M` guards the mailboxes. Use
-/// `NoopRawMutex` on one executor, `CriticalSectionRawMutex` between threads or interrupts.
+/// A message to a full mailbox is lost. The initial image is all zero. `M` guards the mailboxes.
+/// Use `NoopRawMutex` on one executor, `CriticalSectionRawMutex` between threads or interrupts.
 #[derive(Debug)]
 pub struct MemoryNetwork<M: RawMutex, const NODES: usize, const FRAME: usize, const DEPTH: usize> {
     mailboxes: [Mailbox<M, FRAME, DEPTH>; NODES],
@@ -59,22 +59,22 @@ impl<M: RawMutex, const FRAME: usize, const DEPTH: usize> Clone for MemoryTransp
 
 impl<M: RawMutex, const FRAME: usize, const DEPTH: usize> Copy for MemoryTransport<'_, M, FRAME, DEPTH> {}
 
-/// The reason why a frame was not sent. Receiving does not fail.
+/// The reason why a message was not sent. Receiving does not fail.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum Error {
     /// The network has no such node. Increase `NODES`.
     UnknownPeer(NodeId),
-    /// The frame has this many bytes, more than `FRAME`. Use the same frame size for the node.
+    /// The message has this many bytes, more than `FRAME`. Use the same message size for the node.
     TooLarge(usize),
 }
 
 impl<M: RawMutex, const FRAME: usize, const DEPTH: usize> Transport for MemoryTransport<'_, M, FRAME, DEPTH> {
     type Error = Error;
 
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Error> {
-        self.post(peer, frame)
+    async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), Error> {
+        self.post(peer, message)
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Error> {
@@ -89,8 +89,8 @@ impl<M: RawMutex, const FRAME: usize, const DEPTH: usize> Transport for MemoryTr
 }
 
 impl<M: RawMutex, const FRAME: usize, const DEPTH: usize> Link for MemoryTransport<'_, M, FRAME, DEPTH> {
-    fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending {
-        self.post(peer, frame).map_or(Sending::Failed, |()| Sending::Taken)
+    fn try_send(&mut self, peer: NodeId, message: &[u8]) -> Sending {
+        self.post(peer, message).map_or(Sending::Failed, |()| Sending::Taken)
     }
 
     fn try_receive(&mut self, buffer: &mut [u8]) -> Received {
@@ -99,18 +99,18 @@ impl<M: RawMutex, const FRAME: usize, const DEPTH: usize> Link for MemoryTranspo
 }
 
 impl<M: RawMutex, const FRAME: usize, const DEPTH: usize> MemoryTransport<'_, M, FRAME, DEPTH> {
-    /// Puts a frame into the mailbox of a peer, and wakes its receiver.
-    fn post(&self, peer: NodeId, frame: &[u8]) -> Result<(), Error> {
-        if frame.len() > FRAME {
-            return Err(Error::TooLarge(frame.len()));
+    /// Puts a message into the mailbox of a peer, and wakes its receiver.
+    fn post(&self, peer: NodeId, message: &[u8]) -> Result<(), Error> {
+        if message.len() > FRAME {
+            return Err(Error::TooLarge(message.len()));
         }
         let mailbox = self.mailboxes.get(usize::from(peer.get())).ok_or(Error::UnknownPeer(peer))?;
-        mailbox.with(|queue| (queue.push(frame), queue.receiver.take()));
+        mailbox.with(|queue| (queue.push(message), queue.receiver.take()));
         Ok(())
     }
 }
 
-/// The frames on their way to one node.
+/// The messages on their way to one node.
 #[derive(Debug)]
 struct Mailbox<M: RawMutex, const FRAME: usize, const DEPTH: usize> {
     queue: Mutex<M, RefCell<Queue<FRAME, DEPTH>>>,
@@ -118,7 +118,7 @@ struct Mailbox<M: RawMutex, const FRAME: usize, const DEPTH: usize> {
 
 impl<M: RawMutex, const FRAME: usize, const DEPTH: usize> Mailbox<M, FRAME, DEPTH> {
     const fn new() -> Self {
-        let queue = Queue { frames: [[0; FRAME]; DEPTH], sizes: [0; DEPTH], first: 0, count: 0, receiver: None };
+        let queue = Queue { messages: [[0; FRAME]; DEPTH], sizes: [0; DEPTH], first: 0, count: 0, receiver: None };
         Self { queue: Mutex::new(RefCell::new(queue)) }
     }
 
@@ -131,10 +131,10 @@ impl<M: RawMutex, const FRAME: usize, const DEPTH: usize> Mailbox<M, FRAME, DEPT
     }
 }
 
-/// A queue of frames in a ring buffer.
+/// A queue of messages in a ring buffer.
 #[derive(Debug)]
 struct Queue<const FRAME: usize, const DEPTH: usize> {
-    frames: [[u8; FRAME]; DEPTH],
+    messages: [[u8; FRAME]; DEPTH],
     sizes: [usize; DEPTH],
     first: usize,
     count: usize,
@@ -142,17 +142,18 @@ struct Queue<const FRAME: usize, const DEPTH: usize> {
 }
 
 impl<const FRAME: usize, const DEPTH: usize> Queue<FRAME, DEPTH> {
-    /// Appends a frame of at most `FRAME` bytes. Drops it and returns `None` if the queue is full.
-    fn push(&mut self, frame: &[u8]) -> Option<()> {
+    /// Appends a message of at most `FRAME` bytes. Drops it and returns `None` if the queue is
+    /// full.
+    fn push(&mut self, message: &[u8]) -> Option<()> {
         let slot = (self.count < DEPTH).then_some((self.first + self.count) % DEPTH)?;
-        self.frames.get_mut(slot)?.get_mut(..frame.len())?.copy_from_slice(frame);
-        *self.sizes.get_mut(slot)? = frame.len();
+        self.messages.get_mut(slot)?.get_mut(..message.len())?.copy_from_slice(message);
+        *self.sizes.get_mut(slot)? = message.len();
         self.count += 1;
         Some(())
     }
 
-    /// Copies the oldest frame that fits into `buffer`, and returns its length. Drops larger frames
-    /// before it.
+    /// Copies the oldest message that fits into `buffer`, and returns its length. Drops larger
+    /// messages before it.
     fn pop(&mut self, buffer: &mut [u8]) -> Option<usize> {
         while self.count > 0 {
             let slot = self.first;
@@ -160,7 +161,7 @@ impl<const FRAME: usize, const DEPTH: usize> Queue<FRAME, DEPTH> {
             self.count -= 1;
             let size = self.sizes.get(slot).copied()?;
             if let Some(place) = buffer.get_mut(..size) {
-                place.copy_from_slice(self.frames.get(slot)?.get(..size)?);
+                place.copy_from_slice(self.messages.get(slot)?.get(..size)?);
                 return Some(size);
             }
         }
@@ -203,13 +204,13 @@ mod tests {
     }
 
     #[test]
-    fn frames_arrive_in_order_at_their_receiver_if_they_fit() {
+    fn messages_arrive_in_order_at_their_receiver_if_they_fit() {
         let (network, mut buffer) = (Network::new(), [0; 4]);
         let [a, b, c] = [0, 1, 2].map(|node| network.endpoint(id(node)).unwrap());
         assert!(network.endpoint(id(3)).is_none());
         assert_eq!(block_on(a.send(id(3), b"?")), Err(Error::UnknownPeer(id(3))));
         assert_eq!(block_on(a.send(id(1), &[0; 9])), Err(Error::TooLarge(9)));
-        // The mailbox holds two frames, and the buffer four bytes.
+        // The mailbox holds two messages, and the buffer four bytes.
         let cases: [(&[&str], &[&str]); 4] = [
             (&["one", ""], &["one", ""]),
             (&["x"], &["x"]),
@@ -217,19 +218,19 @@ mod tests {
             (&["too long", "fits"], &["fits"]),
         ];
         for (sent, received) in cases.repeat(3) {
-            for (frame, sender) in sent.iter().zip([a, c, a]) {
-                assert_eq!(block_on(sender.send(id(1), frame.as_bytes())), Ok(()));
+            for (message, sender) in sent.iter().zip([a, c, a]) {
+                assert_eq!(block_on(sender.send(id(1), message.as_bytes())), Ok(()));
             }
             assert!(poll_once(a.receive(&mut buffer)).is_pending());
-            for frame in received {
-                assert_eq!(block_on(b.receive(&mut buffer)).map(|len| &buffer[..len]), Ok(frame.as_bytes()));
+            for message in received {
+                assert_eq!(block_on(b.receive(&mut buffer)).map(|len| &buffer[..len]), Ok(message.as_bytes()));
             }
             assert!(poll_once(b.receive(&mut buffer)).is_pending());
         }
     }
 
     #[test]
-    fn a_receiver_on_another_thread_is_woken_for_every_frame() {
+    fn a_receiver_on_another_thread_is_woken_for_every_message() {
         static NETWORK: Network = Network::new();
         let exchange = |own, peer| {
             let (link, mut buffer) = (NETWORK.endpoint(id(own)).unwrap(), [0; 4]);

@@ -36,8 +36,8 @@ pub trait PacketRadio {
 /// A transport over a [`PacketRadio`] to up to `PEERS` other nodes. It listens whenever it does not
 /// send.
 ///
-/// Packets go to all nodes; each ignores those for others. If packets are shorter than a frame, put
-/// [`Fragments`](super::fragment::Fragments) on top.
+/// Packets go to all nodes; each ignores those for others. If packets are shorter than a message,
+/// put [`Fragments`](super::fragment::Fragments) on top.
 pub struct Radio<M: RawMutex, D, const PEERS: usize> {
     device: Mutex<M, D>,
     /// The packets to send take turns. So at most one task at a time waits for the device: several
@@ -70,7 +70,7 @@ impl<M: RawMutex, D: PacketRadio, const PEERS: usize> Transport for Radio<M, D, 
 
     const BROADCASTS: bool = true;
 
-    async fn send(&self, _: NodeId, frame: &[u8]) -> Result<(), D::Error> {
+    async fn send(&self, _: NodeId, message: &[u8]) -> Result<(), D::Error> {
         // If more tasks send than there are peers, their packets are lost.
         let Ok(_turn) = self.turns.acquire(1).await else { return Ok(()) };
         self.is_claimed.store(true, SeqCst);
@@ -78,7 +78,7 @@ impl<M: RawMutex, D: PacketRadio, const PEERS: usize> Transport for Radio<M, D, 
         self.interrupt.signal(());
         let mut device = self.device.lock().await;
         drop(claim);
-        device.send(frame).await
+        device.send(message).await
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, D::Error> {

@@ -40,7 +40,7 @@ pub struct Redundant<A, B, C, const PEERS: usize> {
     first: A,
     second: B,
     clock: C,
-    /// The link that is asked first for a frame.
+    /// The link that is asked first for a message.
     turn: Side,
     /// Whether each link has lost its last copy, because it was busy.
     has_lost_copy: [bool; 2],
@@ -128,9 +128,9 @@ impl<A: Link, B: Link, C: Clock, const PEERS: usize> Redundant<A, B, C, PEERS> {
         (&mut self.first, &mut self.second)
     }
 
-    /// Returns the next frame from `receive`, which reads one of the links.
+    /// Returns the next message from `receive`, which reads one of the links.
     ///
-    /// The links take turns, so that one that babbles does not starve the other. Without a frame,
+    /// The links take turns, so that one that babbles does not starve the other. Without a message,
     /// both were asked, because a link also sends in this call.
     pub(super) fn try_receive_with(
         &mut self,
@@ -166,19 +166,19 @@ fn check(link: &impl Link, side: Side, config: &Config) -> Result<(), RedundantE
 }
 
 impl<A: Link, B: Link, C: Clock, const PEERS: usize> Link for Redundant<A, B, C, PEERS> {
-    fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending {
+    fn try_send(&mut self, peer: NodeId, message: &[u8]) -> Sending {
         let now = self.clock.now();
         let Some(kept) = self.watch.place(peer).and_then(|place| self.copies.get_mut(place)) else {
             return Sending::Failed;
         };
         // A hello that comes between does not wait, so it needs no state.
         let mut passing = Copies::NONE;
-        let is_kept = kept.admit(now, frame);
+        let is_kept = kept.admit(now, message);
         let copies = if is_kept { kept } else { &mut passing };
         copies.offer(now + self.longest_wait, |side| {
             let sending = match side {
-                Side::First => self.first.try_send(peer, frame),
-                Side::Second => self.second.try_send(peer, frame),
+                Side::First => self.first.try_send(peer, message),
+                Side::Second => self.second.try_send(peer, message),
             };
             self.has_lost_copy[side as usize] &= sending != Sending::Taken;
             sending

@@ -164,10 +164,10 @@ impl<M: RawMutex, R: Read, W: Write, A: LineAccess> Transport for Serial<M, R, W
     const BROADCASTS: bool = true;
 
     // Cancel-safe: if a part of the frame was sent, the delimiter before the next frame ends it.
-    async fn send(&self, _: NodeId, frame: &[u8]) -> Result<(), Self::Error> {
-        let sum = (self.crc)(0, frame).to_le_bytes();
-        let mut bytes = encode(frame, &sum);
-        let guard = self.access.begin(encoded_limit(frame.len())).await;
+    async fn send(&self, _: NodeId, message: &[u8]) -> Result<(), Self::Error> {
+        let sum = (self.crc)(0, message).to_le_bytes();
+        let mut bytes = encode(message, &sum);
+        let guard = self.access.begin(encoded_limit(message.len())).await;
         let mut writer = self.output.lock().await;
         loop {
             // USB holds a full packet back until a shorter one follows. So if the frame has ended
@@ -217,9 +217,9 @@ impl<M: RawMutex, R: Read, W: Write, A: LineAccess> Transport for Serial<M, R, W
     }
 }
 
-/// Returns the bytes on the line for a frame and its checksum.
-fn encode<'f>(frame: &'f [u8], sum: &'f [u8; SUM]) -> impl Iterator<Item = u8> {
-    let stuffed = Encoder::new(frame.iter().chain(sum).copied());
+/// Returns the bytes on the line for a message and its checksum.
+fn encode<'f>(message: &'f [u8], sum: &'f [u8; SUM]) -> impl Iterator<Item = u8> {
+    let stuffed = Encoder::new(message.iter().chain(sum).copied());
     once(DELIMITER).chain(stuffed).chain(once(DELIMITER))
 }
 

@@ -10,17 +10,17 @@ use quoring_core::NodeId;
 
 use super::Transport;
 
-/// A transport over UDP. Each frame is one datagram, so frames must be smaller than the MTU of the
-/// path: on Ethernet up to 1472 bytes with IPv4, and 1452 with IPv6. The system splits a longer one
-/// into fragments, which many networks drop, and which `embassy-net` cannot join with IPv6.
+/// A transport over UDP. Each message is one datagram, so messages must be smaller than the MTU of
+/// the path: on Ethernet up to 1472 bytes with IPv4, and 1452 with IPv6. The system splits a longer
+/// one into fragments, which many networks drop, and which `embassy-net` cannot join with IPv6.
 ///
 /// The peers must have the IP version of this node's address.
 ///
 /// One socket receives, and one socket for each peer sends. The operating system chooses the ports
-/// that frames come from. A firewall must allow all of them to the receiving port.
+/// that messages come from. A firewall must allow all of them to the receiving port.
 ///
-/// Frames from unknown addresses are received too. The node checks the cluster, sender and checksum
-/// in the frame itself.
+/// Messages from unknown addresses are received too. The node checks the cluster, sender and
+/// checksum in the message itself.
 #[derive(Debug)]
 pub struct UdpTransport {
     socket: Async<UdpSocket>,
@@ -28,8 +28,8 @@ pub struct UdpTransport {
 }
 
 /// The address of each peer, and the socket that sends to it.
-// A socket for each peer, because the system keeps frames to a dead host for some seconds. With one
-// socket for all peers, these frames would fill its buffer.
+// A socket for each peer, because the system keeps messages to a dead host for some seconds. With
+// one socket for all peers, these messages would fill its buffer.
 #[derive(Debug)]
 pub(crate) struct Routes<S>([Peer<S>; NodeId::COUNT]);
 
@@ -39,7 +39,7 @@ struct Peer<S> {
     socket: OnceLock<Option<S>>,
 }
 
-/// The reason why a frame was not sent or received.
+/// The reason why a message was not sent or received.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Error {
@@ -63,7 +63,7 @@ impl UdpTransport {
         Ok(transport)
     }
 
-    /// Sets the address of `peer`. A running node sends its next frame there.
+    /// Sets the address of `peer`. A running node sends its next message there.
     pub fn set_peer(&self, peer: NodeId, address: SocketAddr) {
         self.peers.set(peer, address, || Async::<UdpSocket>::bind(with_any_port(self.local_address()?)));
     }
@@ -80,16 +80,16 @@ impl UdpTransport {
 impl Transport for UdpTransport {
     type Error = Error;
 
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Error> {
+    async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), Error> {
         let (socket, address) = self.peers.route(peer)?;
-        socket.unwrap_or(&self.socket).send_to(frame, address).await.map(drop).map_err(Error::Io)
+        socket.unwrap_or(&self.socket).send_to(message, address).await.map(drop).map_err(Error::Io)
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Error> {
         loop {
             match self.socket.recv_from(buffer).await {
                 Ok((size, _)) => return Ok(size),
-                Err(error) if is_about_a_sent_frame(&error) => {}
+                Err(error) if is_about_a_sent_message(&error) => {}
                 Err(error) => return Err(Error::Io(error)),
             }
         }
@@ -125,9 +125,9 @@ pub(crate) const fn with_any_port(mut address: SocketAddr) -> SocketAddr {
     address
 }
 
-/// Returns whether the error is about a frame that was sent earlier: the host of a dead peer
+/// Returns whether the error is about a message that was sent earlier: the host of a dead peer
 /// answers with ICMP. The socket still works.
-pub(crate) fn is_about_a_sent_frame(error: &io::Error) -> bool {
+pub(crate) fn is_about_a_sent_message(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionRefused, ConnectionReset, HostUnreachable, NetworkUnreachable};
     matches!(error.kind(), ConnectionRefused | ConnectionReset | HostUnreachable | NetworkUnreachable)
 }
@@ -164,7 +164,7 @@ mod tests {
 
     /// The receiver does not know the address of the sender.
     #[test]
-    fn a_frame_arrives_unchanged_and_is_cut_to_the_buffer() {
+    fn a_message_arrives_unchanged_and_is_cut_to_the_buffer() {
         let (receiver, mut buffer) = (UdpTransport::bind(ANY, &[]).unwrap(), [0; 1472]);
         let sender = UdpTransport::bind(ANY, &[(PEER, receiver.local_address().unwrap())]).unwrap();
         for (len, space) in [(1472, 1472), (0, 1472), (100, 10)] {
@@ -174,9 +174,9 @@ mod tests {
         assert!(matches!(block_on(sender.send(OTHER, b"x")), Err(Error::UnknownPeer(OTHER))));
     }
 
-    /// Each peer has its own socket: frames to a host that does not answer must fill only that.
+    /// Each peer has its own socket: messages to a host that does not answer must fill only that.
     #[test]
-    fn frames_follow_a_peer_to_its_new_address() {
+    fn messages_follow_a_peer_to_its_new_address() {
         let transport = UdpTransport::bind(ANY, &[]).unwrap();
         let [_, moved, other] = [PEER, PEER, OTHER].map(|peer| {
             let socket = UdpSocket::bind(ANY).unwrap();

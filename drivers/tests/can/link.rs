@@ -26,9 +26,9 @@ impl Link {
 
     /// Returns the transport with a check that it never fails, and delivers only what was sent.
     pub fn checked(self, sent: Sent) -> Boxed {
-        let noting = self.transport.sending(async move |link, peer, frame| {
-            sent.borrow_mut().insert(frame[..frame.len() - link.trailer].to_vec());
-            link.send(peer, frame).await.map_err(|error| panic!("the bus is no reason to fail: {error}"))
+        let noting = self.transport.sending(async move |link, peer, message| {
+            sent.borrow_mut().insert(message[..message.len() - link.trailer].to_vec());
+            link.send(peer, message).await.map_err(|error| panic!("the bus is no reason to fail: {error}"))
         });
         noting.receiving(async move |link, buffer| {
             let len = link.receive(buffer).await.expect("the bus is no reason to fail");

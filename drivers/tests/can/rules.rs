@@ -111,7 +111,7 @@ fn any_bytes_arrive_unchanged() {
         let (ends, mut random) = (Ends::running(setup), Random::new(3));
         for len in (24..=256).chain(24..=64) {
             // Of each kind, with a header that may be right.
-            ends.check(0, &[[message(random.below(25) as u8, [0, 1], &[]), random.frame(len - 16)].concat()]);
+            ends.check(0, &[[message(random.below(25) as u8, [0, 1], &[]), random.message(len - 16)].concat()]);
         }
         // Numbers that jump, and that wrap in their low bits.
         let (mut matched, mut credit) = (9, 4096);
@@ -145,7 +145,7 @@ fn random_frames_give_no_message_and_the_link_recovers() {
         for _ in 0..100 {
             let frame = |_| {
                 let len = [8, 8, 4, random.below(65)][random.below(4)];
-                CanFrame::new(standard(0x680 + 8 * random.below(4) as u16), &random.frame(len))
+                CanFrame::new(standard(0x680 + 8 * random.below(4) as u16), &random.message(len))
             };
             assert!(ends.ends[1].receive(&(0..30).map(frame).collect::<Vec<_>>()).is_empty());
             ends.settle();

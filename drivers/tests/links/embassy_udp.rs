@@ -98,13 +98,13 @@ async fn next(transport: &impl Transport) -> Vec<u8> {
 }
 
 #[test]
-fn frames_of_every_size_arrive() {
+fn messages_of_every_size_arrive() {
     for board in [ethernet, ip] {
         on_pair(board, async |a, b| {
-            for frame in (0..100).chain([FRAME - 1, FRAME]).map(|len| vec![7; len]) {
-                a.send(node_id(1), &frame).await.unwrap();
+            for message in (0..100).chain([FRAME - 1, FRAME]).map(|len| vec![7; len]) {
+                a.send(node_id(1), &message).await.unwrap();
                 b.send(node_id(0), &next(b).await).await.unwrap();
-                assert_eq!(next(a).await, frame);
+                assert_eq!(next(a).await, message);
             }
             a.send(node_id(1), &[1; 11]).await.unwrap();
             a.send(node_id(1), &[2; 10]).await.unwrap();
@@ -118,7 +118,7 @@ fn frames_of_every_size_arrive() {
 
 /// The stack drops it without an error. The node must be able to count it as a failure.
 #[test]
-fn a_frame_that_is_too_long_for_ipv6_is_an_error() {
+fn a_message_that_is_too_long_for_ipv6_is_an_error() {
     let (boards, ips) = ([0, 1].map(ethernet), [1, 2].map(|host| Ipv6Address::new(0xFD00, 0, 0, 0, 0, 0, 0, host)));
     let [a, b] = [0, 1].map(|id| {
         let (address, dns_servers) = (Ipv6Cidr::new(ips[id], 64), Default::default());
@@ -134,7 +134,7 @@ fn a_frame_that_is_too_long_for_ipv6_is_an_error() {
 
 /// At the end, node 2 moves to the board at the address of node 1.
 #[test]
-fn a_dead_peer_does_not_block_frames_to_others_or_to_its_new_address() {
+fn a_dead_peer_does_not_block_messages_to_others_or_to_its_new_address() {
     on_pair(ethernet, async |a, b| {
         for round in 0..10 {
             assert_eq!(a.send(node_id(2), &[9; 1000]).await, if round < DEPTH { Ok(()) } else { Err(Error::Busy) });
@@ -149,7 +149,7 @@ fn a_dead_peer_does_not_block_frames_to_others_or_to_its_new_address() {
 }
 
 #[test]
-fn frames_wait_while_the_queue_is_full() {
+fn messages_wait_while_the_queue_is_full() {
     let boards = [0, 1].map(ip);
     let [a, b] = boards.each_ref().map(Board::udp::<2>);
     let [from, to] = boards.each_ref().map(|board| board.chip);
@@ -184,7 +184,7 @@ fn sends_fail_without_an_address_or_a_running_stack() {
 }
 
 #[test]
-fn a_frame_from_an_unknown_address_is_received() {
+fn a_message_from_an_unknown_address_is_received() {
     let boards = [0, 7].map(ip);
     let [udp, stranger] = boards.each_ref().map(Board::udp::<2>);
     assert_eq!(wired(boards, join(stranger.send(node_id(0), b"hello"), next(&udp))), (Ok(()), b"hello".into()));

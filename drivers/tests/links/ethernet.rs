@@ -7,7 +7,7 @@ use quoring::transport::ethernet::{Address, BROADCAST, ETHERTYPE, Error, Etherne
 use crate::chip::{Chip, MTU, Packet, agree_on_segment};
 use crate::*;
 
-/// Bytes before a frame.
+/// Bytes before a message.
 const HEADER: usize = 16;
 
 const NONE: DroppedFrames = DroppedFrames { damaged: 0, too_long: 0 };
@@ -23,7 +23,7 @@ struct Board {
     transport: Ethernet<NoopRawMutex, &'static Chip>,
     /// The results of all sends.
     outcomes: RefCell<Vec<Result<(), Error>>>,
-    /// The number of received frames.
+    /// The number of received messages.
     received: Cell<usize>,
 }
 
@@ -43,16 +43,16 @@ impl Board {
         })
     }
 
-    async fn send(&self, byte: u8, frames: usize) {
-        for _ in 0..frames {
+    async fn send(&self, byte: u8, messages: usize) {
+        for _ in 0..messages {
             let sent = self.transport.send(node_id(1), &[byte; 10]).await;
             self.outcomes.borrow_mut().push(sent);
         }
     }
 
-    /// Starts a task for each byte that sends frames of it, and waits until all wait.
-    fn senders<const N: usize>(&'static self, bytes: [u8; N], frames: usize) -> [usize; N] {
-        let tasks = bytes.map(|byte| executor().spawn(self.send(byte, frames)));
+    /// Starts a task for each byte that sends messages of it, and waits until all wait.
+    fn senders<const N: usize>(&'static self, bytes: [u8; N], messages: usize) -> [usize; N] {
+        let tasks = bytes.map(|byte| executor().spawn(self.send(byte, messages)));
         idle();
         tasks
     }
@@ -67,7 +67,7 @@ impl Board {
         left
     }
 
-    /// Delivers frames one by one, and returns how many were received in all.
+    /// Delivers messages one by one, and returns how many were received in all.
     fn deliver(&self, count: usize) -> usize {
         for _ in 0..count {
             self.chip.deliver(&[&BROADCAST, &packet(b"hello")[6..]].concat());
@@ -77,21 +77,21 @@ impl Board {
     }
 }
 
-/// Returns the packet for a frame from node 0 to node 1.
-fn packet(frame: &[u8]) -> Packet {
+/// Returns the packet for a message from node 0 to node 1.
+fn packet(message: &[u8]) -> Packet {
     let board = board(0, true, 1);
-    send(&board.transport, 1, frame);
+    send(&board.transport, 1, message);
     board.chip.take_sent().unwrap()
 }
 
-/// Delivers packets to node 1. Returns the last frame and what was dropped.
+/// Delivers packets to node 1. Returns the last message and what was dropped.
 fn received(packets: impl IntoIterator<Item: AsRef<[u8]>>, size: usize) -> (Option<Vec<u8>>, DroppedFrames) {
-    let (Board { chip, transport, .. }, mut frame) = (board(1, true, 1), None);
+    let (Board { chip, transport, .. }, mut message) = (board(1, true, 1), None);
     packets.into_iter().for_each(|packet| chip.deliver(packet.as_ref()));
     while !chip.incoming.borrow().is_empty() {
-        frame = receive(transport, size).or(frame);
+        message = receive(transport, size).or(message);
     }
-    (frame, transport.dropped())
+    (message, transport.dropped())
 }
 
 #[test]
@@ -103,10 +103,10 @@ fn a_packet_has_the_documented_bytes() {
 }
 
 #[test]
-fn frames_of_every_size_arrive() {
+fn messages_of_every_size_arrive() {
     let (mut random, size) = (Random::new(5), MTU - HEADER + 1);
-    for frame in (0..size).map(|len| random.frame(len)) {
-        assert_eq!(received([packet(&frame)], frame.len()), (Some(frame), NONE));
+    for message in (0..size).map(|len| random.message(len)) {
+        assert_eq!(received([packet(&message)], message.len()), (Some(message), NONE));
     }
     assert_eq!(board(0, true, 1).transport.send(node_id(1), &vec![0; size]).wait(), Err(Error::TooLarge(size)));
 }
@@ -150,7 +150,7 @@ fn random_packets_do_no_harm() {
     let (head, mut random) = (packet(&[0; 20]), Random::new(6));
     let packets = (0..20_000).map(|_| {
         let len = random.below(40);
-        let (garbage, kept) = (random.frame(len), (13 + random.below(4)).min(len));
+        let (garbage, kept) = (random.message(len), (13 + random.below(4)).min(len));
         [&head[..kept], &garbage[kept..]].concat()
     });
     let (_, dropped) = received(packets, 10);
@@ -206,7 +206,7 @@ fn a_dropped_task_does_not_block_the_others() {
     }
 }
 
-/// The receiver gets one frame, and does not ask for the next one.
+/// The receiver gets one message, and does not ask for the next one.
 #[test]
 fn a_busy_receiver_does_not_block_the_senders() {
     with_each_driver(1, |board| {

@@ -1,4 +1,4 @@
-//! The transport that splits frames into small datagrams.
+//! The transport that splits messages into small datagrams.
 
 use std::collections::HashSet;
 use std::future::poll_fn;
@@ -7,7 +7,7 @@ use quoring::transport::fragment::{DropCounts, Error, Fragments};
 
 use crate::*;
 
-/// The largest frame for fragments of 8 bytes: it takes 256 of them.
+/// The largest message for fragments of 8 bytes: it takes 256 of them.
 const FRAME: usize = 1530;
 
 type Datagrams = Vec<Vec<u8>>;
@@ -46,22 +46,22 @@ impl<const SIZE: usize, const LARGEST: usize, const NODES: usize, const ALL: boo
         Self { link, transport: Fragments::new(node_id(own), link, Box::leak(Box::default())) }
     }
 
-    /// Returns the datagrams of a frame for node 1.
-    fn split(&self, frame: &[u8]) -> Datagrams {
-        send(&self.transport, 1, frame);
+    /// Returns the datagrams of a message for node 1.
+    fn split(&self, message: &[u8]) -> Datagrams {
+        send(&self.transport, 1, message);
         self.link.0.take().into()
     }
 
-    /// Returns the next frame that is assembled after these datagrams have arrived.
+    /// Returns the next message that is assembled after these datagrams have arrived.
     fn join(&self, datagrams: &[Vec<u8>]) -> Option<Vec<u8>> {
         self.link.0.borrow_mut().extend(datagrams.iter().cloned());
         receive(&self.transport, FRAME)
     }
 
-    /// Returns the numbers of frames and of fragments that were dropped.
+    /// Returns the numbers of messages and of fragments that were dropped.
     fn dropped(&self) -> [u32; 2] {
-        let DropCounts { frames, fragments } = self.transport.dropped();
-        [frames, fragments]
+        let DropCounts { frames: messages, fragments } = self.transport.dropped();
+        [messages, fragments]
     }
 }
 
@@ -72,22 +72,22 @@ fn pair<const SIZE: usize>() -> [End<SIZE>; 2] {
 
 #[test]
 fn fragments_have_the_documented_bytes() {
-    let (small, frame) = (End::<8>::new(3), [0x11, 0x22, 0, 0x33, 0x44, 0x55, 0x66]);
+    let (small, message) = (End::<8>::new(3), [0x11, 0x22, 0, 0x33, 0x44, 0x55, 0x66]);
     small.split(&[]);
-    assert_eq!(small.split(&frame), vector("fragments of 8 bytes: message 1 of node 3, 11 22 00 33 44 55 66"));
-    let large = End::<64>::new(31).split(&frame);
+    assert_eq!(small.split(&message), vector("fragments of 8 bytes: message 1 of node 3, 11 22 00 33 44 55 66"));
+    let large = End::<64>::new(31).split(&message);
     assert_eq!(large, vector("a fragment of 64 bytes: message 0 of node 31, 11 22 00 33 44 55 66"));
 }
 
 #[test]
-fn frames_of_every_size_arrive_in_small_and_large_fragments() {
+fn messages_of_every_size_arrive_in_small_and_large_fragments() {
     fn check<const SIZE: usize>() {
         let ([sender, receiver], mut random) = (pair::<SIZE>(), Random::new(SIZE as u64));
         for len in (0..300).chain([767, 768, 1471, 1472, FRAME]) {
-            let frame = random.frame(len);
-            let fragments = sender.split(&frame);
+            let message = random.message(len);
+            let fragments = sender.split(&message);
             assert!(fragments.iter().all(|fragment| (3..=SIZE).contains(&fragment.len())));
-            assert_eq!((fragments.len(), receiver.join(&fragments)), ((len + 6).div_ceil(SIZE - 2), Some(frame)));
+            assert_eq!((fragments.len(), receiver.join(&fragments)), ((len + 6).div_ceil(SIZE - 2), Some(message)));
         }
         assert_eq!(receiver.dropped(), [0, 0]);
         assert_eq!(sender.transport.send(node_id(1), &[0; FRAME + 1]).wait(), Err(Error::TooLarge(FRAME + 1)));
@@ -101,12 +101,12 @@ fn fragments_arrive_in_any_order_and_more_than_once() {
     let ([sender, receiver], mut random) = (pair::<8>(), Random::new(5));
     for _ in 0..500 {
         let len = random.below(60);
-        let frame = random.frame(len);
-        let mut fragments = sender.split(&frame);
+        let message = random.message(len);
+        let mut fragments = sender.split(&message);
         fragments.extend_from_within(..);
         (1..fragments.len()).rev().for_each(|at| fragments.swap(at, random.below(at + 1)));
-        assert_eq!(receiver.join(&fragments), Some(frame));
-        // The duplicates that are left give nothing, or the same frame again.
+        assert_eq!(receiver.join(&fragments), Some(message));
+        // The duplicates that are left give nothing, or the same message again.
         receive_all(&receiver.transport, FRAME);
     }
 }
@@ -114,26 +114,26 @@ fn fragments_arrive_in_any_order_and_more_than_once() {
 #[test]
 fn fragments_of_different_senders_are_not_mixed() {
     let (receiver, mut random) = (End::<8>::new(1), Random::new(9));
-    let frames = [(); 32].map(|()| random.frame(100));
-    let split: Vec<_> = (0..32).map(|from| End::<8>::new(from).split(&frames[from])).collect();
+    let messages = [(); 32].map(|()| random.message(100));
+    let split: Vec<_> = (0..32).map(|from| End::<8>::new(from).split(&messages[from])).collect();
     receiver.link.0.replace((0..split[0].len()).flat_map(|at| split.iter().map(move |of| of[at].clone())).collect());
-    assert_eq!(receive_all(&receiver.transport, FRAME), frames);
+    assert_eq!(receive_all(&receiver.transport, FRAME), messages);
 }
 
 #[test]
-fn a_lost_or_late_fragment_costs_only_its_own_frame() {
+fn a_lost_or_late_fragment_costs_only_its_own_message() {
     let [sender, receiver] = pair::<8>();
     for lost in 0..5 {
-        let [mut old, mut new] = [[7; 20], [8; 20]].map(|frame| sender.split(&frame));
+        let [mut old, mut new] = [[7; 20], [8; 20]].map(|message| sender.split(&message));
         new.insert(1, old.remove(lost));
         assert_eq!(receiver.join(&[old, new].concat()), Some(vec![8; 20]));
         assert_eq!(receiver.dropped(), [lost as u32 + 1; 2]);
     }
 }
 
-/// Message numbers repeat after eight messages. The checksum over the frame finds such a mix.
+/// Message numbers repeat after eight messages. The checksum over the message finds such a mix.
 #[test]
-fn fragments_of_two_messages_with_the_same_number_give_no_frame() {
+fn fragments_of_two_messages_with_the_same_number_are_not_joined() {
     let [sender, receiver] = pair::<8>();
     let [first, .., second] = [1, 2, 3, 4, 5, 6, 7, 8, 9].map(|byte| sender.split(&[byte; 20]));
     assert_eq!(first[1][..2], second[1][..2]);
@@ -143,9 +143,9 @@ fn fragments_of_two_messages_with_the_same_number_give_no_frame() {
 
 #[test]
 fn every_flipped_bit_is_detected() {
-    let (sender, frame) = (End::<8>::new(0), Random::new(3).frame(30));
+    let (sender, message) = (End::<8>::new(0), Random::new(3).message(30));
     for bit in 0..6 * 64 {
-        let mut fragments = sender.split(&frame);
+        let mut fragments = sender.split(&message);
         fragments[bit / 64][bit / 8 % 8] ^= 1 << (bit % 8);
         assert_eq!(End::<8>::new(1).join(&fragments), None, "bit {bit}");
     }
@@ -155,14 +155,14 @@ fn every_flipped_bit_is_detected() {
 #[test]
 fn a_link_may_pad_its_datagrams_and_a_dropped_receive_keeps_them() {
     let [sender, receiver] = pair::<64>();
-    for frame in (0..200).map(|len| vec![0xA5; len]) {
-        let padded = sender.split(&frame).into_iter().rev().map(|it| [it, vec![0xCC; 70]].concat()[..70].to_vec());
-        assert_eq!(Vec::from_iter(padded.filter_map(|fragment| receiver.join(&[fragment]))), [frame]);
+    for message in (0..200).map(|len| vec![0xA5; len]) {
+        let padded = sender.split(&message).into_iter().rev().map(|it| [it, vec![0xCC; 70]].concat()[..70].to_vec());
+        assert_eq!(Vec::from_iter(padded.filter_map(|fragment| receiver.join(&[fragment]))), [message]);
     }
 }
 
 #[test]
-fn a_restarted_sender_loses_three_frames_at_most() {
+fn a_restarted_sender_loses_three_messages_at_most() {
     for (sent, unfinished) in (0..8).flat_map(|sent| [(sent, 0), (sent, 2)]) {
         let ([sender, receiver], restarted) = (pair::<8>(), End::<8>::new(0));
         assert!((0..sent).all(|_| receiver.join(&sender.split(&[1; 9])).is_some()));
@@ -184,7 +184,7 @@ fn random_datagrams_do_no_harm() {
 }
 
 #[test]
-fn duplicate_fragments_and_frames_that_are_too_large_are_counted() {
+fn duplicate_fragments_and_messages_that_are_too_large_are_counted() {
     let [sender, receiver] = pair::<8>();
     let fragments = sender.split(&[1; 9]);
     assert_eq!(receiver.join(&[&fragments[..2], &fragments[..]].concat()), Some(vec![1; 9]));
@@ -228,16 +228,16 @@ fn lossy(link: impl Transport + 'static, seed: u64, one_of: usize, lost: &'stati
 }
 
 #[test]
-fn a_lossy_link_loses_frames_but_never_invents_one() {
+fn a_lossy_link_loses_messages_but_never_invents_one() {
     for (seed, one_of) in [(1, 2), (2, 4), (3, 16), (4, 100), (5, 1000)] {
         let ([sender, receiver], mut random) = (pair::<8>(), Random::new(seed + 100));
         let link = lossy(receiver.link, seed, one_of, shared());
         let (mut sent, mut received) = (HashSet::new(), HashSet::new());
         for number in 0..5000_u32 {
             let len = random.below(40);
-            let frame = [&number.to_le_bytes(), &random.frame(len)[..]].concat();
-            sender.split(&frame).iter().for_each(|datagram| send(&link, 1, datagram));
-            sent.insert(frame);
+            let message = [&number.to_le_bytes(), &random.message(len)[..]].concat();
+            sender.split(&message).iter().for_each(|datagram| send(&link, 1, datagram));
+            sent.insert(message);
             received.extend(receive_all(&receiver.transport, FRAME));
         }
         assert!(received.is_subset(&sent) && (501..5000).contains(&received.len()), "one fault in {one_of}");

@@ -44,20 +44,20 @@ fn links_with_lease() -> Links {
     links(Some(200))
 }
 
-/// Returns whether the node gets a frame that arrives on a link.
-fn passes(links: &mut Links, side: Side, frame: Vec<u8>) -> bool {
-    wire(links, side).arriving.push_back(frame);
+/// Returns whether the node gets a message that arrives on a link.
+fn passes(links: &mut Links, side: Side, bytes: Vec<u8>) -> bool {
+    wire(links, side).arriving.push_back(bytes);
     matches!(links.try_receive(&mut [0; 64]), Received::Frame(_))
 }
 
-/// Lets one frame or none arrive on each link in each of these heartbeat intervals. Returns how
+/// Lets one message or none arrive on each link in each of these heartbeat intervals. Returns how
 /// many of each link the node gets.
-fn run(links: &mut Links, intervals: std::ops::Range<u32>, frames: impl Fn(u32) -> [Option<Vec<u8>>; 2]) -> [u32; 2] {
+fn run(links: &mut Links, intervals: std::ops::Range<u32>, messages: impl Fn(u32) -> [Option<Vec<u8>>; 2]) -> [u32; 2] {
     let mut counts = [0; 2];
     for interval in intervals {
         sleep(ms(HEARTBEAT));
-        for (side, frame) in [Side::First, Side::Second].into_iter().zip(frames(interval)) {
-            counts[side as usize] += u32::from(frame.is_some_and(|frame| passes(links, side, frame)));
+        for (side, bytes) in [Side::First, Side::Second].into_iter().zip(messages(interval)) {
+            counts[side as usize] += u32::from(bytes.is_some_and(|bytes| passes(links, side, bytes)));
         }
     }
     counts
@@ -75,10 +75,10 @@ fn a_late_link_is_soon_ignored_and_reported() {
         {
             let mut links = links(lease_drift);
             // The numbers wrap meanwhile.
-            let frames = |interval: u32| lags.map(|lag| Some(kind(interval.wrapping_sub(100 + lag))));
-            run(&mut links, 0..INTERVALS, frames);
+            let messages = |interval: u32| lags.map(|lag| Some(kind(interval.wrapping_sub(100 + lag))));
+            run(&mut links, 0..INTERVALS, messages);
             assert_eq!(
-                run(&mut links, INTERVALS..300, frames),
+                run(&mut links, INTERVALS..300, messages),
                 lags.map(|lag| if lag == 0 { 300 - INTERVALS } else { 0 })
             );
             assert_eq!(links.report().fault.cause, cause);
@@ -92,8 +92,8 @@ fn a_late_link_does_not_keep_a_dead_peer_alive() {
     for death in 1..100 {
         let mut links = links_with_lease();
         let sent = |interval| (interval < death).then(|| round(interval));
-        let frames = |interval: u32| [sent(interval), interval.checked_sub(LAG).and_then(sent)];
-        assert_eq!(run(&mut links, 0..death + LAG, frames), [death, 0]);
+        let messages = |interval: u32| [sent(interval), interval.checked_sub(LAG).and_then(sent)];
+        assert_eq!(run(&mut links, 0..death + LAG, messages), [death, 0]);
     }
 }
 
@@ -105,9 +105,9 @@ fn a_late_link_is_ignored_while_a_peer_keeps_restarting() {
     let of_leader = |time: u32| message(10, (time / LIFE * 4 + 2) as u8, time / LIFE, &[time % LIFE, 1, 0]);
     for sent in [of_follower, of_leader] {
         let mut links = links_with_lease();
-        let frames = |time| [Some(sent(time)), Some(sent(time - LIFE))];
-        run(&mut links, LIFE..2 * LIFE, frames);
-        assert_eq!(run(&mut links, 2 * LIFE..10 * LIFE, frames), [8 * LIFE, 0]);
+        let messages = |time| [Some(sent(time)), Some(sent(time - LIFE))];
+        run(&mut links, LIFE..2 * LIFE, messages);
+        assert_eq!(run(&mut links, 2 * LIFE..10 * LIFE, messages), [8 * LIFE, 0]);
     }
 }
 
@@ -117,9 +117,9 @@ fn pre_votes_of_an_earlier_term_show_that_a_link_is_late() {
     for (kind, words) in [(1, &[9, 0, 6, 7][..]), (3, &[7, 1])] {
         for (term, passed) in [(6, 0), (7, 100 - INTERVALS)] {
             let mut links = links_with_lease();
-            let frames = |number| [Some(round_response(number)), Some(message(kind, 6, term, words))];
-            run(&mut links, 0..INTERVALS, frames);
-            assert_eq!(run(&mut links, INTERVALS..100, frames), [100 - INTERVALS, passed]);
+            let messages = |number| [Some(round_response(number)), Some(message(kind, 6, term, words))];
+            run(&mut links, 0..INTERVALS, messages);
+            assert_eq!(run(&mut links, INTERVALS..100, messages), [100 - INTERVALS, passed]);
         }
     }
 }
@@ -164,11 +164,11 @@ fn a_twin_or_a_damaged_message_makes_no_link_seem_late() {
     assert_eq!(run(&mut links, 0..100, |number| [Some(round(number)), None]), [100, 0]);
 }
 
-/// Below the seal, the frames that seem to be ahead may be forged.
+/// Below the seal, the messages that seem to be ahead may be forged.
 #[test]
 fn sealed_messages_of_a_late_link_are_only_reported() {
     let mut links = links_with_lease();
-    let frames = |number| [Some([round(number), vec![0; 12]].concat()), Some(round(number + 50))];
-    assert_eq!(run(&mut links, 0..100, frames), [100, 100]);
+    let messages = |number| [Some([round(number), vec![0; 12]].concat()), Some(round(number + 50))];
+    assert_eq!(run(&mut links, 0..100, messages), [100, 100]);
     assert_eq!(links.report().fault.cause, Cause::FIRST_LINK);
 }

@@ -43,19 +43,19 @@ fn ready<T>(future: impl Future<Output = T>) -> Option<T> {
     (0..2000).find_map(|_| if let Poll::Ready(value) = poll_once(future.as_mut()) { Some(value) } else { None })
 }
 
-/// Sends a frame to a node. That must succeed without help.
-fn send(transport: &impl Transport, to: usize, frame: &[u8]) {
-    ready(transport.send(node_id(to), frame)).expect("it does not wait").unwrap();
+/// Sends a message to a node. That must succeed without help.
+fn send(transport: &impl Transport, to: usize, message: &[u8]) {
+    ready(transport.send(node_id(to), message)).expect("it does not wait").unwrap();
 }
 
-/// Returns the next frame that a transport has, received in a buffer of `size` bytes.
+/// Returns the next message that a transport has, received in a buffer of `size` bytes.
 fn receive(transport: &impl Transport, size: usize) -> Option<Vec<u8>> {
     let mut buffer = vec![0; size];
     let len = ready(transport.receive(&mut buffer))?.unwrap();
     Some(buffer[..len].to_vec())
 }
 
-/// Returns all frames that it has.
+/// Returns all messages that it has.
 fn receive_all(transport: &impl Transport, size: usize) -> Vec<Vec<u8>> {
     std::iter::from_fn(|| receive(transport, size)).collect()
 }

@@ -21,8 +21,8 @@ struct Wire {
 }
 
 impl Link for Wire {
-    fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending {
-        if self.is_busy { Sending::Busy } else { self.mailbox.try_send(peer, frame) }
+    fn try_send(&mut self, peer: NodeId, message: &[u8]) -> Sending {
+        if self.is_busy { Sending::Busy } else { self.mailbox.try_send(peer, message) }
     }
 
     fn try_receive(&mut self, buffer: &mut [u8]) -> Received {
@@ -51,7 +51,7 @@ impl Pair {
         pair
     }
 
-    /// Sends a message, or a hello if there is no session. Returns the frame.
+    /// Sends a message, or a hello if there is no session. Returns its bytes.
     fn send_to_link(&self) -> Vec<u8> {
         let mut buffer = message(1, 0);
         let len = quoring::Transport::seal(&self.transport, node_id(0), &mut buffer, LEN).unwrap();
@@ -99,7 +99,7 @@ fn message(from: u8, to: u8) -> [u8; FRAME] {
 }
 
 #[test]
-fn a_frame_in_memory_fails_if_it_is_too_long_or_for_no_peer() {
+fn a_message_in_memory_fails_if_it_is_too_long_or_for_no_peer() {
     let mut link: Mailbox = mailboxes()(0);
     assert_eq!(link.try_send(node_id(1), &[0; FRAME + 1]), Sending::Failed);
     assert_eq!(link.try_send(node_id(4), b"frame"), Sending::Failed);
@@ -131,13 +131,13 @@ fn a_hello_waits_for_a_busy_link() {
 }
 
 #[test]
-fn many_refused_frames_are_counted_and_do_not_hold_up_the_main_loop() {
+fn many_refused_messages_are_counted_and_do_not_hold_up_the_main_loop() {
     const COPIES: u32 = 20;
     let mut pair = Pair::new();
     pair.settle();
-    let frame = pair.send_to_link();
+    let bytes = pair.send_to_link();
     assert_eq!(pair.poll(), Received::Frame(LEN));
-    (0..COPIES).for_each(|_| send(&pair.transport, 0, &frame));
+    (0..COPIES).for_each(|_| send(&pair.transport, 0, &bytes));
     assert_eq!(pair.poll(), Received::NothingUntil(now()));
     assert_eq!(pair.poll(), Received::Nothing);
     assert_eq!(pair.link.counts().replayed, COPIES);

@@ -54,7 +54,7 @@ impl PacketRadio for Device {
     }
 }
 
-/// First with whole frames, then with short packets.
+/// First with whole messages, then with short packets.
 #[test]
 fn three_radios_that_cannot_hear_while_they_send_are_a_cluster() {
     let (airs, radio) = ([air(), air()], |own, air| Radio::<NoopRawMutex, _, 2>::new(Device(own, air)));

@@ -31,17 +31,17 @@ impl Default for Wire {
 }
 
 impl Link for Wire {
-    fn try_send(&mut self, _: NodeId, frame: &[u8]) -> Sending {
-        self.sent.extend((self.result == Sending::Taken).then(|| frame.to_vec()));
+    fn try_send(&mut self, _: NodeId, message: &[u8]) -> Sending {
+        self.sent.extend((self.result == Sending::Taken).then(|| message.to_vec()));
         self.result
     }
 
     fn try_receive(&mut self, buffer: &mut [u8]) -> Received {
-        let Some(frame) = self.arriving.pop_front() else {
+        let Some(message) = self.arriving.pop_front() else {
             return self.deadline.map_or(Received::Nothing, Received::NothingUntil);
         };
-        buffer[..frame.len()].copy_from_slice(&frame);
-        Received::Frame(frame.len())
+        buffer[..message.len()].copy_from_slice(&message);
+        Received::Frame(message.len())
     }
 
     fn report(&self) -> LinkReport {
@@ -129,7 +129,7 @@ fn a_busy_link_gets_half_an_interval_unless_it_has_lost_its_last_copy() {
     assert_eq!(offer(&mut links, 4), Sending::Busy);
     wire(&mut links, Side::Second).result = Sending::Taken;
     assert_eq!(offer(&mut links, 4), Sending::Taken);
-    let numbers = |wire: &Wire| wire.sent.iter().map(|frame| frame[0]).collect::<Vec<_>>();
+    let numbers = |wire: &Wire| wire.sent.iter().map(|message| message[0]).collect::<Vec<_>>();
     assert_eq!((numbers(links.first()), numbers(links.second())), (vec![1, 2, 3, 4], vec![3, 4]));
 }
 
@@ -211,7 +211,7 @@ fn sealed<T: Link>(node: usize, link: T) -> SealedEnd<T> {
     sealed
 }
 
-/// Carries the frames of one node to the other. Returns how many messages that one receives.
+/// Carries the messages of one node to the other. Returns how many that one receives.
 fn carry(from: &mut SealedEnd<Links>, to: &mut SealedEnd<Links>) -> usize {
     for side in [Side::First, Side::Second] {
         wire(to.link_mut(), side).arriving.extend(wire(from.link_mut(), side).sent.drain(..));
@@ -233,9 +233,9 @@ fn a_seal_drops_the_second_copy_and_counts_a_third() {
     for _ in 0..3 {
         assert_eq!(carry(&mut sender, &mut receiver) + carry(&mut receiver, &mut sender), 0);
     }
-    let frame = send(&mut sender);
+    let message = send(&mut sender);
     assert_eq!((carry(&mut sender, &mut receiver), receiver.counts().replayed), (1, 0));
-    wire(receiver.link_mut(), Side::First).arriving.push_back(frame);
+    wire(receiver.link_mut(), Side::First).arriving.push_back(message);
     assert_eq!((poll(&mut receiver).len(), receiver.counts().replayed), (0, 1));
 }
 

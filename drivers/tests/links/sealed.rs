@@ -30,9 +30,9 @@ impl Network {
     }
 
     fn link(&'static self, own: usize) -> Boxed {
-        Boxed::new(self.ends[own]).sending(async move |link, peer, frame| {
-            self.tape.borrow_mut().push((own, peer, frame.to_vec()));
-            link.send(peer, frame).await
+        Boxed::new(self.ends[own]).sending(async move |link, peer, message| {
+            self.tape.borrow_mut().push((own, peer, message.to_vec()));
+            link.send(peer, message).await
         })
     }
 
@@ -54,9 +54,9 @@ impl Network {
         let leader = cluster.leader();
         sleep(ms(2_000));
         leader.kill();
-        let frames: Vec<_> = self.tape.take().into_iter().filter(|(from, ..)| *from == leader.number).collect();
-        frames[frames.len() - 20..].iter().cycle().take(20_000).position(|(_, to, frame)| {
-            send(&self.ends[0], to.get().into(), frame);
+        let messages: Vec<_> = self.tape.take().into_iter().filter(|(from, ..)| *from == leader.number).collect();
+        messages[messages.len() - 20..].iter().cycle().take(20_000).position(|(_, to, message)| {
+            send(&self.ends[0], to.get().into(), message);
             sleep(ms(1));
             cluster.iter().any(|node| node.leads())
         })
@@ -73,7 +73,7 @@ fn three_nodes_agree_with_each_cipher() {
         leader.commit_numbers(50..60);
         cluster.agree_with(leader);
         assert_eq!(cluster.leader(), leader, "the restart ended its leadership");
-        // Frames as long as possible: of one entry, of many, and from the store.
+        // Messages as long as possible: of one entry, of many, and from the store.
         restarted.kill();
         let limit = leader.command_limit();
         (0..limit).step_by(7).chain([limit - 1, limit]).for_each(|len| _ = leader.commit(&vec![7; len]));
@@ -95,11 +95,11 @@ fn hellos_end_after_a_node_was_replaced() {
     sleep(ms(10_000));
     network.tape.take();
     sleep(ms(10_000));
-    let hellos = network.tape.take().into_iter().filter(|(.., frame)| frame.len() == HELLO);
+    let hellos = network.tape.take().into_iter().filter(|(.., message)| message.len() == HELLO);
     assert_eq!(hellos.count(), 0);
 }
 
-/// The frame is of this cluster, and has the last term that one step can reach.
+/// The message is of this cluster, and has the last term that one step can reach.
 #[test]
 fn a_forged_vote_response_changes_no_sealed_node() {
     let network = Network::new();
@@ -107,11 +107,11 @@ fn a_forged_vote_response_changes_no_sealed_node() {
     let (leader, term) = (cluster.leader(), cluster.leader().status().term);
     let message = Message::VoteResponse(VoteResponse { term: Term(u32::MAX), granted: false });
     for to in 0..3 {
-        let (node, mut frame) = (node_id((to + 1) % 3), [0; 64]);
+        let (node, mut bytes) = (node_id((to + 1) % 3), [0; 64]);
         let envelope = Envelope { cluster: CLUSTER, bootstrap_id: 0, node, instance: 1, crc: DEFAULT_CRC32C };
-        let len = envelope.encode(node_id(to), Term(1 << 24), &message, &mut frame).unwrap();
-        send(&network.ends[0], to, &frame[..len]);
-        send(&network.ends[0], to, &frame[..len + SEAL]);
+        let len = envelope.encode(node_id(to), Term(1 << 24), &message, &mut bytes).unwrap();
+        send(&network.ends[0], to, &bytes[..len]);
+        send(&network.ends[0], to, &bytes[..len + SEAL]);
     }
     sleep(ms(3_000));
     assert_eq!(cluster.each(|node| node.status().term), [term; 3]);
@@ -128,7 +128,7 @@ fn recorded_heartbeats_do_not_replace_a_dead_leader() {
 }
 
 /// At the end, a node restarts with the old key. The leader still has a session with it, and sends
-/// frames of that instead of hellos.
+/// messages of that instead of hellos.
 #[test]
 fn keys_are_replaced_under_load_and_the_old_one_is_unknown_afterwards() {
     let (cluster, link) = Network::new().sealed(SipMac);
@@ -149,7 +149,7 @@ fn keys_are_replaced_under_load_and_the_old_one_is_unknown_afterwards() {
 }
 
 #[test]
-fn frames_are_sealed_and_opened_without_a_heap() {
+fn messages_are_sealed_and_opened_without_a_heap() {
     let (connect, mut received) = (mailboxes::<256, 64>(), 0);
     let nodes = [0, 1].map(|id| seal(connect(id), id, SipMac, 7));
     nodes.iter().for_each(|node| node.set_incarnation(1));
@@ -157,7 +157,7 @@ fn frames_are_sealed_and_opened_without_a_heap() {
         for round in 0..100 {
             let (from, to, mut buffer) = (round % 2, 1 - round % 2, [round as u8; 256]);
             buffer[6..8].copy_from_slice(&[from as u8, to as u8]);
-            // After the frame come noise, and a hello that is none.
+            // After the message come noise, and a hello that is none.
             let sealed = nodes[from].seal(node_id(to), &mut buffer, 100);
             sealed.into_iter().chain([90, 32]).for_each(|len| send(&connect(from), to, &buffer[..len]));
             received += usize::from(ready(nodes[to].receive(&mut buffer)).is_some());
@@ -170,7 +170,7 @@ fn frames_are_sealed_and_opened_without_a_heap() {
 const RANDOM: u64 = 0x974C_B36E_0000_0000;
 
 #[test]
-fn sealed_frames_have_the_documented_bytes() {
+fn sealed_messages_have_the_documented_bytes() {
     fn check(cipher: impl Cipher + Copy, name: &str) {
         let (connect, key) = (mailboxes::<64, 2>(), std::array::from_fn(|at| at as u8));
         let clock = || OnBoard::new(clock(), &[], RANDOM);
@@ -181,10 +181,10 @@ fn sealed_frames_have_the_documented_bytes() {
             end
         });
         let sealed_response = || {
-            let mut frame = vec![0xfc, 0x02, 0x3e, 0xac, 0x44, 0, 2, 1, 0xee, 0xff, 0xc0, 0, 8, 0, 0, 0, 8];
-            frame.resize(64, 0);
-            let len = ends[1].seal(node_id(1), &mut frame, 24).unwrap();
-            frame[..len].to_vec()
+            let mut bytes = vec![0xfc, 0x02, 0x3e, 0xac, 0x44, 0, 2, 1, 0xee, 0xff, 0xc0, 0, 8, 0, 0, 0, 8];
+            bytes.resize(64, 0);
+            let len = ends[1].seal(node_id(1), &mut bytes, 24).unwrap();
+            bytes[..len].to_vec()
         };
         // Node 2 sends a hello instead, and each hello is read before the receiver gets it.
         send(&connect(2), 1, &sealed_response());

@@ -1,4 +1,4 @@
-//! The sessions of sealed transports without nodes. The tests carry each frame.
+//! The sessions of sealed transports without nodes. The tests carry each message.
 
 use std::rc::Rc;
 
@@ -41,28 +41,28 @@ impl Ends {
     /// Creates them with a session between nodes 0 and 1.
     fn connected() -> Self {
         let ends = Self::new();
-        ends.deliver(1, &ends.frame(0, 1).expect("a hello"));
+        ends.deliver(1, &ends.message(0, 1).expect("a hello"));
         ends.settle();
         assert!(ends.arrives(0, 1));
         ends
     }
 
     /// Returns a sealed message, or the hello that takes its place.
-    fn frame(&self, from: usize, to: usize) -> Option<Vec<u8>> {
+    fn message(&self, from: usize, to: usize) -> Option<Vec<u8>> {
         let mut buffer = [0x45; 256];
         buffer[6..8].copy_from_slice(&[from as u8, to as u8]);
         let len = self.sealed[from].seal(node_id(to), &mut buffer, MESSAGE)?;
         Some(buffer[..len].to_vec())
     }
 
-    /// Passes a frame to a transport, and returns whether that gives a message.
-    fn deliver(&self, to: usize, frame: &[u8]) -> bool {
-        send(&self.plain[to], to, frame);
+    /// Passes a message or a hello to a transport, and returns whether its node gets a message.
+    fn deliver(&self, to: usize, message: &[u8]) -> bool {
+        send(&self.plain[to], to, message);
         !receive_all(&self.sealed[to], 256).is_empty()
     }
 
     fn arrives(&self, from: usize, to: usize) -> bool {
-        self.frame(from, to).is_some_and(|frame| self.deliver(to, &frame))
+        self.message(from, to).is_some_and(|message| self.deliver(to, &message))
     }
 
     /// Carries the hellos.
@@ -72,7 +72,7 @@ impl Ends {
         }
     }
 
-    /// Returns whether no transport has sent a frame that still waits.
+    /// Returns whether no transport has sent a message that still waits.
     fn is_quiet(&self) -> bool {
         self.plain.iter().all(|link| receive_all(link, 256).is_empty())
     }
@@ -82,11 +82,11 @@ impl Ends {
     }
 }
 
-/// On a bus, each node gets the frames for all others.
+/// On a bus, each node gets the messages for all others.
 #[test]
 fn a_hello_for_another_node_gets_no_response() {
     let ends = Ends::new();
-    ends.deliver(2, &ends.frame(0, 1).expect("a hello"));
+    ends.deliver(2, &ends.message(0, 1).expect("a hello"));
     assert!(ends.is_quiet());
     assert_eq!(ends.counts(2), SealCounts { address: 1, ..SealCounts::default() });
 }
@@ -94,7 +94,7 @@ fn a_hello_for_another_node_gets_no_response() {
 #[test]
 fn a_message_for_another_node_gets_no_response() {
     let ends = Ends::connected();
-    assert!(!ends.deliver(2, &ends.frame(0, 1).expect("a message")));
+    assert!(!ends.deliver(2, &ends.message(0, 1).expect("a message")));
     assert!(ends.is_quiet());
     assert_eq!(ends.counts(2), SealCounts { address: 1, ..SealCounts::default() });
 }
@@ -167,7 +167,7 @@ fn a_link_whose_clock_has_wrapped_still_begins_sessions() {
         ends.sealed[0].set_incarnation(incarnation);
         let mut messages = 0;
         for _ in 0..100 {
-            ends.frame(0, 2).inspect(|frame| send(&ends.plain[0], 2, frame));
+            ends.message(0, 2).inspect(|message| send(&ends.plain[0], 2, message));
             messages += receive_all(&witness, 256).len();
             receive_all(&ends.sealed[0], 256);
             sleep(ms(100));

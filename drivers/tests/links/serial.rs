@@ -78,8 +78,8 @@ fn frames_arrive_however_the_stream_is_split() {
 #[test]
 fn frames_of_every_size_arrive_unless_they_are_longer_than_the_buffer() {
     let mut random = Random::new(1);
-    for frame in (0..1500).map(|len| random.frame(len)) {
-        assert_eq!(read(&[&written(&[&frame])], frame.len()).0, [frame]);
+    for message in (0..1500).map(|len| random.message(len)) {
+        assert_eq!(read(&[&written(&[&message])], message.len()).0, [message]);
     }
     let received = read(&[&written(&[&[1; 20], &[2; 21], &[3; 500], &[4; 20]])], 20);
     assert_eq!(received, (vec![vec![1; 20], vec![4; 20]], DroppedFrames { damaged: 0, too_long: 2 }));
@@ -89,7 +89,7 @@ fn frames_of_every_size_arrive_unless_they_are_longer_than_the_buffer() {
 fn noise_between_frames_loses_none() {
     let mut random = Random::new(2);
     for _ in 0..300 {
-        let (sent, mut line) = (Vec::from_iter((0..10).map(|len| random.frame(len * 7))), Vec::new());
+        let (sent, mut line) = (Vec::from_iter((0..10).map(|len| random.message(len * 7))), Vec::new());
         for frame in &sent {
             let len = random.below(80);
             line.extend([random.bytes(len), written(&[frame])].concat());

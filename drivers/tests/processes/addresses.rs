@@ -1,4 +1,4 @@
-//! Arguments as people write them, errors at the start of a node, and the size of its frames.
+//! Arguments as people write them, errors at the start of a node, and the size of its messages.
 
 use crate::*;
 
@@ -102,9 +102,9 @@ fn a_node_starts_with_the_shortest_and_the_longest_timeout() {
     }
 }
 
-/// The parts of a snapshot fill their frames.
+/// The parts of a snapshot fill their messages.
 #[test]
-fn frames_fit_into_an_ethernet_packet_with_ipv6() {
+fn messages_fit_into_an_ethernet_packet_with_ipv6() {
     let mut cluster = Cluster::with_small_logs(QUICK);
     let client = cluster.client(0);
     assert_eq!(client.execute("put color green"), "created");
@@ -112,9 +112,9 @@ fn frames_fit_into_an_ethernet_packet_with_ipv6() {
     cluster.kill(2);
     (0..200).for_each(|key| assert_eq!(client.execute(&format!("put {key} {}", "v".repeat(512))), "created"));
     let longest = shared::<AtomicU64>();
-    cluster.tap(2, move |frame| {
-        longest.fetch_max(frame.len() as u64, Relaxed);
-        vec![frame]
+    cluster.tap(2, move |message| {
+        longest.fetch_max(message.len() as u64, Relaxed);
+        vec![message]
     });
     cluster.restart(2);
     assert!(cluster.ask(2, "get 199").starts_with("ok value v"));

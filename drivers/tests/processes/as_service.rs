@@ -131,7 +131,7 @@ fn a_node_is_not_spared_while_another_one_is_frozen_or_dead() {
 fn a_node_that_cannot_ask_the_others_is_ready_with_a_warning_but_is_not_spared() {
     let cluster = Cluster::start();
     // A tap passes on only UDP.
-    (0..3).for_each(|node| cluster.tap(node, |frame| vec![frame]));
+    (0..3).for_each(|node| cluster.tap(node, |message| vec![message]));
     assert_contains(&control(&cluster.disk(0), "ready").assert(0, &[]).output, &["is ready, but", "firewall"]);
     control(&cluster.disk(0), "stop --if-spare").assert(1, &["runs on"]);
 }

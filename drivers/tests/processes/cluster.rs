@@ -104,16 +104,16 @@ impl Cluster {
         self.process(node).tell(format!("peer {peer} {address}\n"));
     }
 
-    /// Leads the frames for a node through a function, which returns the datagrams that arrive.
+    /// Leads the messages for a node through a function, which returns the datagrams that arrive.
     pub(crate) fn tap(&self, node: usize, change: impl Fn(&[u8]) -> Vec<&[u8]> + Send + 'static) {
-        let (tap, address, mut frame) = (UdpSocket::bind(local(0)).unwrap(), self.addresses[node].clone(), [0; 2048]);
+        let (tap, address, mut message) = (UdpSocket::bind(local(0)).unwrap(), self.addresses[node].clone(), [0; 2048]);
         for other in [(node + 1) % 3, (node + 2) % 3] {
             self.redirect(other, node, tap.local_addr().unwrap());
             self.await_message(other, "now go to");
         }
         thread::spawn(move || {
-            while let Ok(size) = tap.recv(&mut frame) {
-                change(&frame[..size]).iter().for_each(|datagram| _ = tap.send_to(datagram, &address));
+            while let Ok(size) = tap.recv(&mut message) {
+                change(&message[..size]).iter().for_each(|datagram| _ = tap.send_to(datagram, &address));
             }
         });
     }

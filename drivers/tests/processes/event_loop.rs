@@ -155,7 +155,7 @@ fn a_read_reports_that_the_connection_was_reset() {
 
 /// The thread is blocked beyond a deadline, as by a disk, and a heartbeat arrives meanwhile.
 #[test]
-fn a_sleep_does_not_end_before_the_frames_that_came_in_time_are_seen() {
+fn a_sleep_does_not_end_before_the_messages_that_came_in_time_are_seen() {
     let event_loop = EventLoop::new().unwrap();
     let (clock, udp) = (event_loop.clock(), LoopUdp::bind(&event_loop, ANY, &[]).unwrap());
     let first = run(&event_loop, async {

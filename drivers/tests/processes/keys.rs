@@ -128,12 +128,12 @@ fn the_key_is_replaced_while_the_cluster_runs() {
 }
 
 #[test]
-fn forged_and_repeated_frames_have_no_effect_and_show_in_the_status() {
+fn forged_and_repeated_messages_have_no_effect_and_show_in_the_status() {
     /// A vote response with the last possible term.
     const FORGED: &[u8] = &[0, 0, 0, 0, 0x44, 0, 0, 0, 0, 0, 0, 0, 255, 255, 255, 255, 255, 255, 255, 255, 0, 0, 0, 0];
     let cluster = Cluster::start();
     let follower = (cluster.leader() + 1) % 3;
-    cluster.tap(follower, |frame| vec![frame, frame, FORGED]);
+    cluster.tap(follower, |message| vec![message, message, FORGED]);
     cluster.await_status(follower, "messages that were sent again");
     cluster.await_status(follower, "messages without a seal");
     assert!(cluster.ask(follower, "get color") == "ok not found" && cluster.number(follower, "term").unwrap() < 50);

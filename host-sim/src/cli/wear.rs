@@ -19,7 +19,7 @@ const YEAR: f64 = 365.25;
 /// A log with more pages always has a free one, so it copies no entries and formulas are enough.
 const FEW_PAGES: u16 = 32;
 
-/// The size in bytes of the frame in most programs.
+/// The size in bytes of the largest message in most programs.
 const USUAL_FRAME: u32 = 256;
 
 /// The longest pause in seconds that the stamp of an entry can express.
@@ -99,7 +99,7 @@ impl Load {
         self.payloads().map(|len| record_size(len.into()) as u32).sum()
     }
 
-    /// Returns the bytes that the log must have free: for a batch, and for a full frame.
+    /// Returns the bytes that the log must have free: for a batch, and for a full message.
     fn needed_bytes(&self) -> u32 {
         self.batch_bytes().max(self.frame - APPEND_HEADER as u32)
     }

@@ -18,7 +18,7 @@ pub(crate) enum MapCommand<'t> {
 /// Size in bytes of the longest key.
 pub(crate) const KEY_LIMIT: usize = 64;
 
-/// Size in bytes of the longest value. `cas` has two of them, which must fit into one frame.
+/// Size in bytes of the longest value. `cas` has two of them, which must fit into one message.
 pub(crate) const VALUE_LIMIT: usize = 512;
 
 impl<'t> MapCommand<'t> {

@@ -21,7 +21,7 @@ static PEERS: Mutex<[PeerAddress; NodeId::COUNT]> = Mutex::new([PeerAddress::NON
 struct PeerAddress {
     /// How often its address was set. Only the newest one is followed.
     version: u64,
-    /// Where its frames go.
+    /// Where its messages go.
     current: Option<SocketAddr>,
     /// Why they may not arrive.
     problem: Option<String>,
@@ -31,7 +31,7 @@ impl PeerAddress {
     const NONE: Self = Self { version: 0, current: None, problem: None };
 }
 
-/// Returns where the frames for a peer go.
+/// Returns where the messages for a peer go.
 pub(super) fn address_of(peer: NodeId) -> Option<SocketAddr> {
     with_peer(peer, |known| known.current)
 }
@@ -55,7 +55,7 @@ impl PeerNames {
         Self { udp, own }
     }
 
-    /// Lets the frames for a peer go to this address. It does not wait for the name service.
+    /// Lets the messages for a peer go to this address. It does not wait for the name service.
     pub(super) fn set(&'static self, peer: NodeId, address: Address) {
         with_peer(peer, |known| {
             known.version += 1;

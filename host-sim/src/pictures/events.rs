@@ -21,16 +21,16 @@ pub enum Happening {
         /// Its state.
         state: NodeState,
     },
-    /// A node sends a frame.
+    /// A node sends a message.
     Frame(SentFrame),
-    /// A frame arrives, and its receiver has no power or no space for it.
+    /// A message arrives, and its receiver has no power or no space for it.
     NotReceived {
         /// The sender.
         from: usize,
         /// The receiver.
         to: usize,
     },
-    /// Other links lose all frames: bit `to` of item `from` stands for one direction of a link.
+    /// Other links lose all messages: bit `to` of item `from` stands for one direction of a link.
     Partition(Vec<u32>),
     /// Anything else.
     Note {
@@ -85,16 +85,16 @@ named_enum! {
     }
 }
 
-/// A frame between two nodes.
+/// A message between two nodes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SentFrame {
     /// The sender.
     pub from: usize,
     /// The receiver.
     pub to: usize,
-    /// The purpose of the frame.
+    /// The purpose of the message.
     pub purpose: Purpose,
-    /// The description of its message.
+    /// The description of its content.
     pub text: String,
     /// The time in microseconds at which it arrives, unless the link loses it.
     pub arrival: Option<u64>,
@@ -103,7 +103,7 @@ pub struct SentFrame {
 }
 
 named_enum! {
-    /// The purpose of a frame.
+    /// The purpose of a message.
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
     pub enum Purpose {
         /// To elect a leader.

@@ -7,7 +7,7 @@ use super::{Happening, NodeRole, NodeState, RunEvent, RunPicture, SentFrame, sid
 
 const ROLE: usize = 1;
 const EVENTS: usize = 2;
-/// The tracks of frames to node 0 and from node 0. Those of the other nodes follow.
+/// The tracks of messages to node 0 and from node 0. Those of the other nodes follow.
 const SENT: usize = 100;
 const RECEIVED: usize = 200;
 
@@ -26,7 +26,7 @@ impl RunPicture {
                     }
                     events.push(counters(*node, *micros, state));
                 }
-                Happening::Frame(frame) => events.extend(frame_slices(number, *micros, frame)),
+                Happening::Frame(message) => events.extend(message_slices(number, *micros, message)),
                 Happening::Partition(links) => {
                     events.push(instant(None, *micros, &format!("links: {}", sides(links)), ""))
                 }
@@ -75,13 +75,13 @@ fn counters(node: usize, micros: u64, state: &NodeState) -> Value {
     json!({ "ph": "C", "name": "log", "ts": micros, "pid": node + 1, "tid": ROLE, "args": args })
 }
 
-/// Returns the sending and the arrival of a frame, with an arrow between them.
-fn frame_slices(number: usize, micros: u64, frame: &SentFrame) -> Vec<Value> {
-    let SentFrame { from, to, text, arrival, fault, .. } = frame;
+/// Returns the sending and the arrival of a message, with an arrow between them.
+fn message_slices(number: usize, micros: u64, message: &SentFrame) -> Vec<Value> {
+    let SentFrame { from, to, text, arrival, fault, .. } = message;
     let id = format!("{:#x}", number + 1);
     let slice = |time: &u64, node: &usize, track: usize, direction: &str| {
         json!({
-            "ph": "X", "name": text, "cat": frame.purpose.name(), "ts": time, "dur": 1, "pid": node + 1, "tid": track,
+            "ph": "X", "name": text, "cat": message.purpose.name(), "ts": time, "dur": 1, "pid": node + 1, "tid": track,
             "bind_id": id, direction: true, "args": { "fault": fault },
         })
     };

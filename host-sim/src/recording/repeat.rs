@@ -23,15 +23,15 @@ use crate::{Happening, NodeRole, NodeState};
 const RING_LIMIT: u32 = 64 << 20;
 /// The largest number of entries that this ring can find.
 const SLOT_LIMIT: u32 = 1 << 22;
-/// Size in bytes of the largest frame.
-const FRAME_LIMIT: u32 = 1 << 20;
-/// The sum in bytes of the rings and frames of all starts, each of which must be cleared.
+/// Size in bytes of the largest message.
+const MESSAGE_LIMIT: u32 = 1 << 20;
+/// The sum in bytes of the rings and messages of all starts, each of which must be cleared.
 const TOTAL_LIMIT: u64 = 4 << 30;
 
 pub(crate) const READ_AGAIN: &str =
     "read the RAM again while the board is halted, or take the recording of another board";
 
-pub(super) type Frames = Vec<(u64, Vec<u8>)>;
+pub(super) type Messages = Vec<(u64, Vec<u8>)>;
 
 /// What happened on a board.
 #[derive(Default)]
@@ -40,10 +40,10 @@ pub(crate) struct Board {
     /// The number of nodes that the board knows, from node 0 on.
     pub(super) nodes: usize,
     pub(super) cluster: u32,
-    /// The events and the frames, with their times on the clock of the board.
+    /// The events and the messages, with their times on the clock of the board.
     pub(super) events: Vec<(u64, Happening)>,
-    pub(super) sent: Frames,
-    pub(super) received: Frames,
+    pub(super) sent: Messages,
+    pub(super) received: Messages,
     pub(super) inputs: u64,
     /// The first difference between the recording and its repetition.
     pub(super) difference: Option<String>,
@@ -93,13 +93,13 @@ pub(crate) fn repeat_board(Parts { parts, lost }: &Parts) -> Result<Board> {
 
 /// Checks a start before its sizes decide about memory. Returns the bytes that it needs.
 fn check_start(start: &Start) -> Result<u64> {
-    let ((ring, slots), frame, id) = (start.ring, start.frame_limit, start.config(admit).id.get());
-    let sizes = format!("its ring has {ring} bytes and {slots} entries, and its frames {frame} bytes");
-    let limits = format!("{} MiB, {SLOT_LIMIT} entries and {} MiB", RING_LIMIT >> 20, FRAME_LIMIT >> 20);
-    let fits = ring <= RING_LIMIT && slots <= SLOT_LIMIT && frame <= FRAME_LIMIT;
+    let ((ring, slots), message_size, id) = (start.ring, start.frame_limit, start.config(admit).id.get());
+    let sizes = format!("its ring has {ring} bytes and {slots} entries, and its frames {message_size} bytes");
+    let limits = format!("{} MiB, {SLOT_LIMIT} entries and {} MiB", RING_LIMIT >> 20, MESSAGE_LIMIT >> 20);
+    let fits = ring <= RING_LIMIT && slots <= SLOT_LIMIT && message_size <= MESSAGE_LIMIT;
     ensure!(fits, "the start of the node is damaged, or too large: {sizes}; the limits are {limits}");
     ensure!(NodeId::new(id).is_some(), "the start of the node is damaged: there is no node {id}; {READ_AGAIN}");
-    Ok(u64::from(ring) + u64::from(slots) * 4 + u64::from(frame))
+    Ok(u64::from(ring) + u64::from(slots) * 4 + u64::from(message_size))
 }
 
 /// A part of a recording after its start.
@@ -183,7 +183,7 @@ struct RepeatedCore<'a, 'r> {
     applier: Applier<'a>,
     reader: Reader<'a>,
     forward_buffer: Option<&'a mut [u8]>,
-    frame: Vec<u8>,
+    outgoing: Vec<u8>,
     requests: Vec<(RequestId, Vec<u8>)>,
 }
 
@@ -208,18 +208,18 @@ impl Board {
         let ring = storage.split(start.recovered.origin(config.origin), Checksum::new(config.cluster.0, config.crc));
         let mut peers = vec![Progress::EMPTY; NodeId::COUNT];
         let (mut memory, mut forward_buffer) = (Late::Empty, vec![0; 1 << 16]);
-        let frame_limit = start.frame_limit as usize;
+        let message_limit = start.frame_limit as usize;
         let started =
-            Raft::new(&mut memory, config, frame_limit, start.recovered.clone(), ring.writer, &mut peers, start.now);
+            Raft::new(&mut memory, config, message_limit, start.recovered.clone(), ring.writer, &mut peers, start.now);
         let raft = match started {
             Ok(raft) => raft,
             // The board refused its configuration, too.
             Err(_) if items.is_empty() => return Ok(()),
             Err(error) => bail!("no node starts with this configuration: {error}"),
         };
-        let (flusher, applier, reader, frame) = (ring.flusher, ring.applier, ring.reader, vec![0; frame_limit]);
+        let (flusher, applier, reader, outgoing) = (ring.flusher, ring.applier, ring.reader, vec![0; message_limit]);
         let (forward_buffer, requests) = (Some(&mut forward_buffer[..]), Vec::new());
-        let mut core = RepeatedCore { raft, flusher, applier, reader, forward_buffer, frame, requests };
+        let mut core = RepeatedCore { raft, flusher, applier, reader, forward_buffer, outgoing, requests };
         let (mut now, node) = (start.now, usize::from(self.id.get()));
         self.events.push((now.0, Happening::State { node, state: NodeState::without_log(NodeRole::Starting, 0) }));
         let note = |name: &str, text| Happening::Note { node: Some(node), name: name.into(), text };
@@ -232,7 +232,7 @@ impl Board {
                     recorded = summary;
                     self.events.push((now.0, Happening::State { node, state: state(summary) }));
                 }
-                RecordedItem::Input(Input::Message(frame)) => self.received.push((now.0, frame.into())),
+                RecordedItem::Input(Input::Message(message)) => self.received.push((now.0, message.into())),
                 RecordedItem::Input(Input::Propose(command) | Input::Request { command, .. }) => {
                     self.events.push((now.0, note("propose", format!("command of {} bytes", command.len()))));
                 }
@@ -250,7 +250,7 @@ impl Board {
             self.inputs += 1;
             let output_end = core.reader.lease();
             match item {
-                RecordedItem::Input(input) => self.sent.extend(core.take(now, &input).map(|frame| (now.0, frame))),
+                RecordedItem::Input(input) => self.sent.extend(core.take(now, &input).map(|message| (now.0, message))),
                 RecordedItem::Digest(digest) => core.raft.handle_digest(digest),
                 RecordedItem::ClockStop => core.raft.handle_clock_stop(),
                 RecordedItem::RequireCommission => core.raft.require_commission(),
@@ -292,9 +292,9 @@ impl Board {
 }
 
 impl RepeatedCore<'_, '_> {
-    /// Gives an input to the core. Returns the frame that it sends.
+    /// Gives an input to the core. Returns the message that it sends.
     fn take(&mut self, now: Instant, input: &Input<'_>) -> Option<Vec<u8>> {
-        let Self { raft, frame, .. } = self;
+        let Self { raft, outgoing, .. } = self;
         // The results went to the tasks of the board, whose next inputs are in the recording.
         match *input {
             Input::State(_) | Input::Rejected(..) => {}
@@ -336,10 +336,12 @@ impl RepeatedCore<'_, '_> {
             Input::RetryFromStore(batch) => raft.retry_from_store(now, &batch),
             // The entries or bytes themselves were only in the store of the board.
             Input::FinishAppend { batch, prev_fingerprint, last, bytes } => {
-                let length = raft.finish_append(now, &batch, prev_fingerprint, last, bytes as usize, frame)?;
-                return frame.get(..length).map(Into::into);
+                let length = raft.finish_append(now, &batch, prev_fingerprint, last, bytes as usize, outgoing)?;
+                return outgoing.get(..length).map(Into::into);
             }
-            Input::FinishChunk(batch) => return raft.finish_chunk(now, &batch, frame).map(|end| frame[..end].into()),
+            Input::FinishChunk(batch) => {
+                return raft.finish_chunk(now, &batch, outgoing).map(|end| outgoing[..end].into());
+            }
             Input::Chunk(chunk, stored) => raft.handle_chunk(now, &chunk, stored),
             Input::SnapshotDeclined(applied) => raft.handle_snapshot_declined(now, applied),
             Input::SnapshotSaved(snapshot) => raft.handle_snapshot_saved(&snapshot),
@@ -353,16 +355,16 @@ impl RepeatedCore<'_, '_> {
     }
 
     fn transmit(&mut self, now: Instant, peer: NodeId) -> Option<Vec<u8>> {
-        let length = match self.raft.poll_transmit(now, peer, &mut self.frame)? {
+        let length = match self.raft.poll_transmit(now, peer, &mut self.outgoing)? {
             Transmit::Frame(length) => length,
             Transmit::FromRing(batch) => {
-                self.reader.copy_span(batch.start, self.frame.get_mut(batch.offset..batch.len)?).ok()?;
+                self.reader.copy_span(batch.start, self.outgoing.get_mut(batch.offset..batch.len)?).ok()?;
                 batch.len
             }
             // `FinishAppend` or `FinishChunk` follows.
             Transmit::FromStore(_) | Transmit::FromSnapshot(_) => return None,
         };
-        self.frame.get(..length).map(Into::into)
+        self.outgoing.get(..length).map(Into::into)
     }
 }
 

@@ -58,7 +58,7 @@ named_enum! {
     pub enum Checker {
         /// A term has at most one leader, which a quorum has elected. A node votes once in a term.
         ElectionSafety = "election safety",
-        /// Logs that share an entry are equal up to it, on media and in frames.
+        /// Logs that share an entry are equal up to it, on media and in messages.
         LogMatching = "log matching",
         /// A new leader has every committed entry.
         LeaderCompleteness = "leader completeness",
@@ -70,7 +70,7 @@ named_enum! {
         StateMachineSafety = "state machine safety",
         /// A command that is reported as applied is committed.
         AcknowledgedIsDurable = "acknowledged is durable",
-        /// A node claims in a frame only what is durable on its own medium.
+        /// A node claims in a message only what is durable on its own medium.
         SentIsDurable = "sent is durable",
         /// Term, commit index and the other watermarks of a node never go back, and stay in order.
         Watermarks = "watermarks",
@@ -248,33 +248,34 @@ impl Checkers {
         report.check(Checker::LeaderCompleteness, self.nodes[node].completeness.check(status, &logs[node], commit));
     }
 
-    pub(crate) fn on_send(&mut self, node: usize, frame: &Frame<'_>) {
-        let had_seat = self.nodes[node].seat_end.is_some_and(|end| messages::may_precede(frame, end));
-        if !had_seat && !self.pipelines.is_seatless(frame) {
-            self.report.check(Checker::SentIsDurable, messages::check_voter(frame, node, &self.logs));
+    pub(crate) fn on_send(&mut self, node: usize, decoded: &Frame<'_>) {
+        let had_seat = self.nodes[node].seat_end.is_some_and(|end| messages::may_precede(decoded, end));
+        if !had_seat && !self.pipelines.is_seatless(decoded) {
+            self.report.check(Checker::SentIsDurable, messages::check_voter(decoded, node, &self.logs));
         }
-        self.report.check(Checker::SentIsDurable, messages::check_claims(frame, node, &self.logs));
-        self.report.check(Checker::Liveness, self.catch_up.check_frame(frame, self.report.now));
-        self.pipelines.on_send(frame);
-        match frame.message {
-            Message::Recover(request) => self.election.on_recovery_request(frame.from, request.nonce),
+        self.report.check(Checker::SentIsDurable, messages::check_claims(decoded, node, &self.logs));
+        self.report.check(Checker::Liveness, self.catch_up.check_message(decoded, self.report.now));
+        self.pipelines.on_send(decoded);
+        match decoded.message {
+            Message::Recover(request) => self.election.on_recovery_request(decoded.from, request.nonce),
             // A second board with the id of a node responds in its name.
             Message::VoteResponse(vote)
-                if vote.granted && self.has_generations && node != usize::from(frame.from.get()) =>
+                if vote.granted && self.has_generations && node != usize::from(decoded.from.get()) =>
             {
-                self.election.on_seatless_response(frame.from.get().into(), vote.term.0, frame.to.get().into());
+                self.election.on_seatless_response(decoded.from.get().into(), vote.term.0, decoded.to.get().into());
             }
-            Message::AppendResponse(_) if self.has_generations && node != usize::from(frame.from.get()) => {
-                self.logs.second_board = Some(frame.from);
+            Message::AppendResponse(_) if self.has_generations && node != usize::from(decoded.from.get()) => {
+                self.logs.second_board = Some(decoded.from);
             }
             _ => {}
         }
-        self.witness.on_send(node, frame);
-        if let Message::Append(Append { prev, prev_fingerprint, records, is_acknowledged, commit, .. }) = frame.message
+        self.witness.on_send(node, decoded);
+        if let Message::Append(Append { prev, prev_fingerprint, records, is_acknowledged, commit, .. }) =
+            decoded.message
         {
             self.nodes[node].sent_commit = self.nodes[node].sent_commit.max(commit.0);
             self.report.check(Checker::LogMatching, self.logs.check_sent(prev.0, prev_fingerprint.term.0, records));
-            let (known, leader) = (&mut self.nodes[usize::from(frame.to.get())].acknowledged, (node, frame.term.0));
+            let (known, leader) = (&mut self.nodes[usize::from(decoded.to.get())].acknowledged, (node, decoded.term.0));
             let before = if known.0 == leader { known.1 } else { 0 };
             *known = (leader, before.max(if is_acknowledged { prev.0 } else { 0 }));
         }

@@ -37,7 +37,7 @@ pub(crate) const REQUEST_TIMEOUT: Micros = 1_500_000;
 /// After a command was applied out of order this often, its client repeats it only when the earlier
 /// ones are complete. Otherwise, useless repetitions could take all of a nearly full log.
 const MAX_OUT_OF_ORDER: u32 = 16;
-/// Size in bytes of everything but the command in a frame with one command, at most.
+/// Size in bytes of everything but the command in a message with one command, at most.
 const COMMAND_OVERHEAD: usize = 128;
 
 pub(crate) struct Clients {
@@ -255,10 +255,10 @@ impl Client {
     /// may begin, if the client has to wait for it.
     fn begin(&mut self) -> Option<Micros> {
         let (world, shared, id) = (Rc::clone(&self.world), Rc::clone(&self.shared), self.id);
-        // The request id takes space in the entry, and a longer frame would be lost.
+        // The request id takes space in the entry, and a longer message would be lost.
         let only_proposes = self.kind == ClientKind::Proposer && !world.variant.has_plain_nodes();
         let head = if only_proposes { TICKET_SIZE } else { RequestId::SIZE + ITEM_SIZE };
-        let limit = (world.size.command - head).min(world.network.borrow().longest_frame - COMMAND_OVERHEAD);
+        let limit = (world.size.command - head).min(world.network.borrow().longest_message - COMMAND_OVERHEAD);
         while self.window.len() < if self.usual_kind == ClientKind::Session { 1 } else { shared.window } {
             let (sequence, number) = (self.next, u64::from(self.next) * shared.count + u64::from(id));
             let entries = shared.workload.entries();

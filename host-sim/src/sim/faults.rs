@@ -201,15 +201,15 @@ impl FaultPlan {
         self.unfit_nodes.has_some() || self.standby.is_some_and(|standby| standby.has_control_loops)
     }
 
-    /// Returns the size in bytes of the longest frame that arrives, if links lose longer ones.
-    /// `frame` is the largest size that a node sends.
-    pub(crate) fn max_frame(&self, frame: usize) -> Option<usize> {
+    /// Returns the size in bytes of the longest message that arrives, if links lose longer ones.
+    /// `message_size` is the largest size that a node sends.
+    pub(crate) fn longest_message(&self, message_size: usize) -> Option<usize> {
         let prng = &mut Prng::new(self.seed, "path");
         let is_lossy = matches!(self.set, FaultSet::Net | FaultSet::All) && prng.below(3) == 0;
-        is_lossy.then(|| prng.between(frame as u64 / 2, frame as u64) as usize)
+        is_lossy.then(|| prng.between(message_size as u64 / 2, message_size as u64) as usize)
     }
 
-    /// Returns a profile without faults: every frame arrives, in order.
+    /// Returns a profile without faults: every message arrives, in order.
     pub(crate) fn fair_links(&self) -> LinkProfile {
         LinkProfile { delay: self.worst_links.delay, jitter: self.worst_links.jitter, ..LinkProfile::default() }
     }

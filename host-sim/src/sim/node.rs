@@ -271,7 +271,7 @@ impl NodeSpec {
         None
     }
 
-    /// Shows a node that has started to the checkers, and lets frames and requests reach it.
+    /// Shows a node that has started to the checkers, and lets messages and requests reach it.
     fn connect(&self, status: &Status) {
         let (world, id) = (&self.world, self.node);
         world.observe(id, |checkers| checkers.on_start(id, status));

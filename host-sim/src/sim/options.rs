@@ -28,7 +28,7 @@ named_enum! {
 }
 
 named_enum! {
-    /// The sizes of a node's ring buffer and of its frames.
+    /// The sizes of a node's ring buffer and of its messages.
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
     pub enum RingSize {
         /// A ring of 2 KiB with 64 slots, and frames of 256 bytes. It is often full.

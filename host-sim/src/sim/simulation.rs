@@ -335,7 +335,7 @@ impl Simulation {
     fn handle(&mut self, event: SimEvent) {
         let world = Rc::clone(&self.world);
         match event {
-            SimEvent::FrameArrival(delivery) => world.arrive(delivery),
+            SimEvent::MessageArrival(delivery) => world.arrive(delivery),
             SimEvent::ClientTimer(client) => self.clients.each[client].act(),
             SimEvent::RequestArrival(request) => world.receive_request(request),
             SimEvent::ResponseArrival(response) if response.key.client == OPERATOR => self.inform_operator(&response),
@@ -440,7 +440,7 @@ impl Simulation {
             Injection::SlowLink { frame_time, span } => {
                 // The node has something to catch up with then.
                 self.crash(node, span / 4);
-                let nanos_per_byte = 1_000 * frame_time / world.size.frame as u64;
+                let nanos_per_byte = 1_000 * frame_time / world.size.message as u64;
                 let link = SlowLink { node, nanos_per_byte, free_at: now, until: now + span };
                 world.network.borrow_mut().slow_link = Some(link);
             }

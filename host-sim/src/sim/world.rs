@@ -26,7 +26,7 @@ pub(crate) use self::hardware::{Hardware, LOG_PAGES};
 pub(crate) use self::network::{Delivery, LinkError, LinkProfile, Network, SimTransport, SlowLink};
 pub(crate) use self::polled_link::PolledLink;
 pub(crate) use self::timeline::{Micros, SimEvent, Timeline};
-pub(crate) use self::trace::{Source, Trace, decode_frame};
+pub(crate) use self::trace::{Source, Trace, decode_message};
 use crate::sim::checker::{CheckResult, Checkers};
 use crate::sim::faults::{FaultPlan, FaultRates, choose_witness};
 use crate::sim::node::{
@@ -65,10 +65,10 @@ pub(crate) struct World {
     /// Clients send only reads before this time.
     pub(crate) writes_paused_until: Cell<Micros>,
     pub(crate) have_faults_ended: Cell<bool>,
-    /// When the last late frame arrives, or the last loss of power came. Both are faults, and can
+    /// When the last late message arrives, or the last loss of power came. Both are faults, and can
     /// come seconds after the end of the others.
     pub(crate) disturbed_until: Cell<Micros>,
-    /// When the last late frame arrives whose sender had only the first entry.
+    /// When the last late message arrives whose sender had only the first entry.
     pub(crate) first_election_until: Cell<Micros>,
     /// The nodes that are members from now on. There are none while the members may change.
     pub(crate) lasting_members: Cell<NodeSet>,
@@ -131,9 +131,9 @@ impl World {
         trace: Trace,
     ) -> Self {
         let (seed, slots, size) = (options.seed, options.nodes + 1, options.node_size());
-        let (hardware, witness) = (Hardware::new(options, size.frame), choose_witness(options));
+        let (hardware, witness) = (Hardware::new(options, size.message), choose_witness(options));
         let state = Application::new(hardware.journal).digest();
-        let longest = plan.max_frame(size.frame).filter(|_| !matches!(options.workload, Workload::Lines(_)));
+        let longest = plan.longest_message(size.message).filter(|_| !matches!(options.workload, Workload::Lines(_)));
         // A cluster starts only with all its nodes, unless the media hold the bootstrap record.
         let is_provisioned = plan.boards.is_provisioned || plan.late_start.is_some();
         Self {

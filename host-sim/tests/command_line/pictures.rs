@@ -27,7 +27,7 @@ fn events<'d>(data: &'d Value, kind: &str) -> Vec<&'d [Value]> {
 }
 
 #[test]
-fn a_timeline_shows_states_frames_and_faults_in_the_order_of_time() {
+fn a_timeline_shows_states_messages_and_faults_in_the_order_of_time() {
     let (_, data) = page("replay --seed 4 --nodes 3 --entries 200 --faults crash --witness none --timeline");
     has(&data, json!({ "nodes": 3, "isClean": true }));
     assert!(items(&data["events"]).is_sorted_by_key(|event| event[1].as_u64().unwrap()));
@@ -43,13 +43,13 @@ fn a_timeline_shows_states_frames_and_faults_in_the_order_of_time() {
         assert!(last[7].as_u64() >= Some(200), "every node has applied all commands: {last:?}");
     }
 
-    let frames = events(&data, "frame");
-    assert!(frames.len() > 200);
-    for frame in &frames {
-        let is_known = frame[5].is_null() || frame[5].as_u64() > frame[0].as_u64();
-        assert!(is_known && frame[1] != frame[2], "{frame:?}");
+    let messages = events(&data, "frame");
+    assert!(messages.len() > 200);
+    for message in &messages {
+        let is_known = message[5].is_null() || message[5].as_u64() > message[0].as_u64();
+        assert!(is_known && message[1] != message[2], "{message:?}");
     }
-    assert!(frames.iter().any(|frame| frame[6] == "not received"), "a node without power receives nothing");
+    assert!(messages.iter().any(|message| message[6] == "not received"), "a node without power receives nothing");
     assert!(events(&data, "note").iter().any(|note| note[2] == "fault"));
 }
 

@@ -64,12 +64,12 @@ fn repeated(file: impl AsRef<[u8]>) -> Repetition {
     repetition
 }
 
-fn frames(events: &[RunEvent]) -> impl Iterator<Item = &SentFrame> {
-    events.iter().filter_map(|event| if let Happening::Frame(frame) = &event.what { Some(frame) } else { None })
+fn messages(events: &[RunEvent]) -> impl Iterator<Item = &SentFrame> {
+    events.iter().filter_map(|event| if let Happening::Frame(message) = &event.what { Some(message) } else { None })
 }
 
-/// The recorded states are compared by `repeat`, and the frames here. Some frames of the repetition
-/// were not sent: the link refused them, or their entries had left the ring.
+/// The recorded states are compared by `repeat`, and the messages here. Some messages of the
+/// repetition were not sent: the link refused them, or their entries had left the ring.
 #[test]
 fn a_node_is_repeated_bit_for_bit_through_all_faults() {
     let (mut starts, mut runs) = (0, 0);
@@ -84,12 +84,12 @@ fn a_node_is_repeated_bit_for_bit_through_all_faults() {
         assert_eq!(repeated(text(&parts)).inputs, each.iter().map(|start| start.inputs).sum::<u64>());
         // The task for each peer sends in the order of the inputs.
         for to in [0, 2] {
-            let is_meant = |frame: &&SentFrame| (frame.from, frame.to) == (1, to);
-            let mut repeated = each.iter().flat_map(|start| frames(&start.events)).filter(is_meant);
-            let mut sent: Vec<_> = frames(&events).filter(is_meant).map(|frame| &frame.text).collect();
-            sent.dedup(); // the link may have duplicated a frame
+            let is_meant = |message: &&SentFrame| (message.from, message.to) == (1, to);
+            let mut repeated = each.iter().flat_map(|start| messages(&start.events)).filter(is_meant);
+            let mut sent: Vec<_> = messages(&events).filter(is_meant).map(|message| &message.text).collect();
+            sent.dedup(); // the link may have duplicated a message
             for text in sent {
-                assert!(repeated.any(|frame| frame.text == *text), "seed {seed}, to {to}: {text}");
+                assert!(repeated.any(|message| message.text == *text), "seed {seed}, to {to}: {text}");
             }
         }
         (starts, runs) = (starts + each.len(), runs + 1);
@@ -152,7 +152,7 @@ fn the_recordings_of_three_boards_get_one_time() {
     let delays = [0, 1, 2].map(|node| first(&joined, node) - first(&runs[0].2, node));
     let difference = delays.iter().max().unwrap() - delays.iter().min().unwrap();
     assert!(difference < 1_000, "the clocks differ by {difference} us");
-    let (lost, arrived): (Vec<_>, Vec<_>) = frames(&joined).partition(|frame| frame.fault.is_some());
+    let (lost, arrived): (Vec<_>, Vec<_>) = messages(&joined).partition(|message| message.fault.is_some());
     assert!(arrived.len() > 500 && lost.len() < arrived.len() / 100, "{} of {} are lost", lost.len(), arrived.len());
 }
 

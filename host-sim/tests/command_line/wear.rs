@@ -114,23 +114,23 @@ fn step(nodes: &mut [Node]) {
     NOW.set(NOW.get() + STEP);
 }
 
-/// The frames that wait for each node.
+/// The messages that wait for each node.
 type Queues = Rc<RefCell<[VecDeque<Vec<u8>>; 3]>>;
 
 struct Wire(NodeId, Queues);
 
 impl Link for Wire {
-    fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending {
-        self.1.borrow_mut()[usize::from(peer.get())].push_back(frame.into());
+    fn try_send(&mut self, peer: NodeId, message: &[u8]) -> Sending {
+        self.1.borrow_mut()[usize::from(peer.get())].push_back(message.into());
         Sending::Taken
     }
 
     fn try_receive(&mut self, buffer: &mut [u8]) -> Received {
-        let Some(frame) = self.1.borrow_mut()[usize::from(self.0.get())].pop_front() else {
+        let Some(message) = self.1.borrow_mut()[usize::from(self.0.get())].pop_front() else {
             return Received::Nothing;
         };
-        buffer[..frame.len()].copy_from_slice(&frame);
-        Received::Frame(frame.len())
+        buffer[..message.len()].copy_from_slice(&message);
+        Received::Frame(message.len())
     }
 }
 

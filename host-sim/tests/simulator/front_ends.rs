@@ -45,8 +45,8 @@ fn simulate(front_ends: FrontEnds) -> Runs {
 fn deed(happening: &Happening) -> Option<(usize, &'static str)> {
     Some(match happening {
         Happening::State { node, state } if state.role == NodeRole::Leader => (*node, "led"),
-        Happening::Frame(frame) if frame.text.contains("on: 1, client") => (frame.from, "forwarded"),
-        Happening::Frame(frame) if frame.text.contains("snapshot up to") => (frame.from, "sent a snapshot"),
+        Happening::Frame(message) if message.text.contains("on: 1, client") => (message.from, "forwarded"),
+        Happening::Frame(message) if message.text.contains("snapshot up to") => (message.from, "sent a snapshot"),
         Happening::Note { node: Some(node), name, .. } if name == "save" => (*node, "saved"),
         Happening::Note { node: Some(node), name, .. } if name == "restore" => (*node, "restored"),
         Happening::Note { node: Some(node), name, .. } if name == "timer" => (*node, "fired a timer"),

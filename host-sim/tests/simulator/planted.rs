@@ -96,7 +96,7 @@ const FAULTS: &[(PlantedFault, &[Checker], u64)] = &[
 ];
 
 /// Faults that show only if a node loses the only copy of some entries, or if the witness is
-/// replaced between two late frames. The simulator avoids the first. The explorer and the model
+/// replaced between two late messages. The simulator avoids the first. The explorer and the model
 /// find all of them.
 const OF_LOST_COPIES: [Core; 4] =
     [Core::AdoptUnconfirmed, Core::RecoverWithoutWitness, Core::RecoverWithoutVotedNode, Core::KeepLostWitness];

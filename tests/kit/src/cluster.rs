@@ -81,7 +81,7 @@ impl Setup {
 
 impl<const T: usize> Setup<T> {
     /// Resets the time, and describes three nodes on a memory network with mailboxes for `DEPTH`
-    /// frames of `FRAME` bytes. `wrap` makes the transport of a node from its end of the network.
+    /// messages of `FRAME` bytes. `wrap` makes the transport of a node from its end of the network.
     pub fn wrapped<const FRAME: usize, const DEPTH: usize>(wrap: impl Fn(Boxed, usize) -> Boxed + 'static) -> Self {
         reset_time();
         let connect = mailboxes::<FRAME, DEPTH>();
@@ -90,7 +90,7 @@ impl<const T: usize> Setup<T> {
 
     /// Describes three nodes whose transports `connect` creates at each start.
     ///
-    /// Each has a log that never needs a snapshot, 2 KiB of ring, 64 slots, frames of 256 bytes,
+    /// Each has a log that never needs a snapshot, 2 KiB of ring, 64 slots, messages of 256 bytes,
     /// and space for 16 waiting clients and 8 sessions. Each of its tasks is one of the executor.
     pub fn over(connect: impl Fn(usize) -> Boxed + 'static) -> Self {
         Self::with_defaults(Box::new(connect))

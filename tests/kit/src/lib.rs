@@ -13,7 +13,7 @@
 //!
 //! A test is a plain function. The nodes run only while it waits: for a future ([`Drive`]), for a
 //! time ([`sleep`]) or for a condition ([`until`]). It can choose the nodes ([`Setup`]), stop and
-//! restart them ([`Member`]), lose frames ([`Links`]), make stores slow or let them fail
+//! restart them ([`Member`]), lose messages ([`Links`]), make stores slow or let them fail
 //! ([`Store`]), and pause applications ([`TestApplication`]).
 //!
 //! Within [`on_both_front_ends`], a test runs twice: with asynchronous nodes, and with plain nodes

@@ -24,13 +24,13 @@ use crate::{VirtualClock, clock, leak, node_id, shared};
 
 pub const CLUSTER: ClusterId = ClusterId(7);
 
-/// The bytes that a sealed transport appends to a frame.
+/// The bytes that a sealed transport appends to a message.
 pub const SEAL: usize = 12;
 
 /// The trailer of nodes that can have both plain and sealed transports.
 pub const MIXED: usize = 16;
 
-/// A memory network with mailboxes for `DEPTH` frames of `FRAME` bytes.
+/// A memory network with mailboxes for `DEPTH` messages of `FRAME` bytes.
 pub type Mailboxes<const FRAME: usize = 256, const DEPTH: usize = 16> =
     MemoryTransport<'static, NoopRawMutex, FRAME, DEPTH>;
 
@@ -48,7 +48,7 @@ pub fn seal<T: Transport, K: Cipher>(link: T, node: usize, cipher: K, random: u6
     Sealed::new(link, OnBoard::new(clock(), &[], random), &config, cipher, *b"a key for tests!").expect("a key")
 }
 
-/// A function that sees sender, receiver and message of a frame, and returns whether it arrives.
+/// A function that sees a message with its sender and receiver, and returns whether it arrives.
 type Filter = Box<dyn FnMut(usize, usize, &Message<'_>) -> bool>;
 
 /// Controls the links between the nodes of a cluster. All clones control the same network.
@@ -84,7 +84,7 @@ impl Links {
         self.0.filter.take();
     }
 
-    /// Sets the filter, which returns whether a frame arrives. It does not see links that are cut.
+    /// Sets the filter, which returns whether a message arrives. It does not see cut links.
     pub fn filter(&self, filter: impl FnMut(usize, usize, &Message<'_>) -> bool + 'static) {
         self.0.filter.replace(Some(Box::new(filter)));
     }
@@ -113,7 +113,7 @@ impl Links {
         counter
     }
 
-    /// Lets nodes that are started from now on send one frame at a time.
+    /// Lets nodes that are started from now on send one message at a time.
     pub fn disable_pipelining(&self) {
         self.0.is_one_at_a_time.set(true);
     }
@@ -122,16 +122,16 @@ impl Links {
         Link { node, transport, links: self.clone() }
     }
 
-    fn arrives(&self, from: NodeId, to: NodeId, frame: &[u8]) -> bool {
+    fn arrives(&self, from: NodeId, to: NodeId, bytes: &[u8]) -> bool {
         let is_cut = self.0.cuts.borrow()[usize::from(from.get())].contains(to);
         let (false, Some(filter)) = (is_cut, &mut *self.0.filter.borrow_mut()) else { return !is_cut };
-        // Frames of the transport itself, and digests of an application's state, are no messages.
-        let decoded = Envelope::for_receiver(CLUSTER, DEFAULT_CRC32C, frame).and_then(|of| of.decode(frame).ok());
-        decoded.is_none_or(|frame| filter(from.get().into(), to.get().into(), &frame.message))
+        // What the transport itself sends is no `Message`, nor is the digest of a state.
+        let decoded = Envelope::for_receiver(CLUSTER, DEFAULT_CRC32C, bytes).and_then(|of| of.decode(bytes).ok());
+        decoded.is_none_or(|decoded| filter(from.get().into(), to.get().into(), &decoded.message))
     }
 }
 
-/// A transport whose frames a test can lose. `TRAILER` is that of a [`Boxed`] transport.
+/// A transport whose messages a test can lose. `TRAILER` is that of a [`Boxed`] transport.
 pub struct Link<T, const TRAILER: usize = 0> {
     node: NodeId,
     transport: T,
@@ -157,9 +157,9 @@ impl<T: Transport, const TRAILER: usize> Transport for Link<T, TRAILER> {
         self.transport.set_incarnation(incarnation);
     }
 
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), T::Error> {
-        let arrives = self.links.arrives(self.node, peer, &frame[..frame.len() - TRAILER]);
-        if arrives { self.transport.send(peer, frame).await } else { Ok(()) }
+    async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), T::Error> {
+        let arrives = self.links.arrives(self.node, peer, &message[..message.len() - TRAILER]);
+        if arrives { self.transport.send(peer, message).await } else { Ok(()) }
     }
 
     fn take_unlisted_node(&self) -> Option<NodeId> {
@@ -228,7 +228,7 @@ impl Boxed {
     /// Returns a transport that sends with a function, which gets this one.
     pub fn sending(self, send: impl AsyncFn(Self, NodeId, &[u8]) -> Result<(), String> + 'static) -> Self {
         let send = &*leak(send);
-        Self { send: Box::<SendFn>::leak(Box::new(move |peer, frame| Box::pin(send(self, peer, frame)))), ..self }
+        Self { send: Box::<SendFn>::leak(Box::new(move |peer, message| Box::pin(send(self, peer, message)))), ..self }
     }
 
     /// Returns a transport that receives with a function, which gets this one.
@@ -257,9 +257,9 @@ impl Transport for Boxed {
         (self.set_incarnation)(incarnation);
     }
 
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), String> {
-        let Some(usual) = self.usual else { return (self.send)(peer, frame).await };
-        usual.send(peer, frame).await.map_err(text)
+    async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), String> {
+        let Some(usual) = self.usual else { return (self.send)(peer, message).await };
+        usual.send(peer, message).await.map_err(text)
     }
 
     fn take_unlisted_node(&self) -> Option<NodeId> {

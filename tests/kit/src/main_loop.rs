@@ -1,6 +1,6 @@
 //! A plain node in its main loop.
 //!
-//! The loop polls the node only when the node has asked for it, a frame has arrived, or the test
+//! The loop polls the node only when the node has asked for it, a message has arrived, or the test
 //! has made a request. So a node that asks too late lets time pass, as a lost wake-up does.
 
 use std::cell::{RefCell, RefMut};

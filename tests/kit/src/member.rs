@@ -158,7 +158,7 @@ impl<const T: usize> Slot<T> {
     }
 
     fn start_main_loop(&'static self, config: &Config, transport: Link<Boxed, T>) -> Result<(), NotStarted> {
-        assert_eq!(T, 0, "the plain nodes of the kit seal no frames");
+        assert_eq!(T, 0, "the plain nodes of the kit seal no messages");
         self.store.maintains.set(true);
         self.store.interrupt.replace(Some(self.processor.interrupt()));
         let interrupt = self.processor.interrupt();
@@ -204,7 +204,7 @@ impl<const T: usize> Slot<T> {
     }
 
     /// Gives a plain node a link for its next start, which the [`Links`](crate::Links) do not
-    /// control. The link must interrupt the [`Processor`] when a frame has arrived.
+    /// control. The link must interrupt the [`Processor`] when a message has arrived.
     pub fn plug_in(&self, link: &'static mut dyn plain::Link) {
         self.plain_link.set(Some(link));
     }

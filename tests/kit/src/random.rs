@@ -27,8 +27,8 @@ impl Random {
         (0..len).map(|_| self.below(256) as u8).collect()
     }
 
-    /// Returns `len` bytes, about half of them zeros, as in a frame.
-    pub fn frame(&mut self, len: usize) -> Vec<u8> {
+    /// Returns `len` bytes, about half of them zeros, as in a message.
+    pub fn message(&mut self, len: usize) -> Vec<u8> {
         (0..len).map(|_| if self.below(2) == 0 { 0 } else { self.below(256) as u8 }).collect()
     }
 }

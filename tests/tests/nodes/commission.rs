@@ -83,8 +83,8 @@ fn blank_boards_begin_no_second_cluster_with_an_extra_board() {
     with_both_firmwares(|firmware| {
         let first = shared::<Cell<usize>>();
         let setup = Setup::wrapped::<256, 64>(move |end, _| {
-            end.sending(async move |mailboxes, peer, frame| {
-                mailboxes.send(if peer == node_id(0) { node_id(first.get()) } else { peer }, frame).await
+            end.sending(async move |mailboxes, peer, message| {
+                mailboxes.send(if peer == node_id(0) { node_id(first.get()) } else { peer }, message).await
             })
         });
         let three = |config: &mut Config| {

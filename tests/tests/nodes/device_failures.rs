@@ -129,10 +129,10 @@ fn a_node_pauses_after_its_transport_has_failed_to_receive() {
 }
 
 #[test]
-fn a_transport_that_always_has_another_frame_lets_other_tasks_run() {
+fn a_transport_that_always_has_another_message_lets_other_tasks_run() {
     /// Far more than a node receives in a row.
-    const FRAMES: u32 = 1000;
-    let left = &*leak(Cell::new(FRAMES));
+    const MESSAGES: u32 = 1000;
+    let left = &*leak(Cell::new(MESSAGES));
     let setup: Setup = Setup::wrapped::<256, 16>(move |link, _| {
         link.receiving(async move |link, buffer| {
             let Some(rest) = left.get().checked_sub(1) else { return link.receive(buffer).await };
@@ -149,5 +149,5 @@ fn a_transport_that_always_has_another_frame_lets_other_tasks_run() {
         }
     };
     count_turns.wait();
-    assert!(turns >= 10, "{turns} turns in {FRAMES} frames");
+    assert!(turns >= 10, "{turns} turns in {MESSAGES} messages");
 }

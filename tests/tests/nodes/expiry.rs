@@ -1,4 +1,4 @@
-//! Commands of a session that expire or are taken back. `late_frames.rs` has more, and
+//! Commands of a session that expire or are taken back. `late_messages.rs` has more, and
 //! `plain/search.rs` searches for faults in the rules that both front ends share.
 
 use quoring::{Clock, Lost, ProposeError, Refused};

@@ -69,7 +69,7 @@ fn a_spare_from_the_factory_elects_no_node_that_lacks_a_command() {
         behind.isolate();
         leader.commit(b"two");
         leader.kill();
-        // The old board takes the last frames of the leader.
+        // The old board takes the last messages of the leader.
         sleep(ms(100));
         provision(replaced);
         replaced.reboot();

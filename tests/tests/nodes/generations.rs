@@ -20,7 +20,7 @@ fn an_old_board_elects_no_node_that_lacks_a_command() {
         let (cluster, [leader, behind, replaced]) = Setup::small().elect();
         let old = replace(replaced);
         cluster.commit(0..300);
-        // No frame of the leader may wait in a mailbox until its receiver starts again.
+        // No message of the leader may wait in a mailbox until its receiver starts again.
         behind.isolate();
         behind.kill();
         leader.commit(b"last");

@@ -221,7 +221,7 @@ fn acknowledged_commands_survive_cancelled_appends_on_all_nodes() {
     assert_eq!(acknowledged.collect::<Vec<_>>(), numbers(0..21));
 }
 
-/// Describes nodes with one append in flight, and mailboxes for one frame of 128 bytes.
+/// Describes nodes with one append in flight, and mailboxes for one message of 128 bytes.
 fn tiny() -> Setup {
     Setup::wrapped::<128, 1>(|link, _| link).tune(|config| config.max_in_flight = 1)
 }

@@ -15,7 +15,7 @@ mod factory;
 mod full_follower;
 mod generations;
 mod in_process;
-mod late_frames;
+mod late_messages;
 mod on_flash;
 mod one_future;
 mod output_lease;

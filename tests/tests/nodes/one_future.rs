@@ -10,15 +10,15 @@ fn start(setup: Setup) -> (Nodes, [Member; 3]) {
 }
 
 /// Records what a node does from now on. The result has the number of batches that it had written
-/// when it sent each frame, and the number at the end.
+/// when it sent each message, and the number at the end.
 fn watch(cluster: &Nodes, node: Member) -> impl Fn() -> (Vec<usize>, usize) {
-    let (frames, appends) = (shared::<RefCell<Vec<usize>>>(), &node.store.appends);
+    let (messages, appends) = (shared::<RefCell<Vec<usize>>>(), &node.store.appends);
     appends.set(0);
     cluster.links.filter(move |from, _, _| {
-        frames.borrow_mut().extend((from == node.number).then(|| appends.get()));
+        messages.borrow_mut().extend((from == node.number).then(|| appends.get()));
         true
     });
-    move || (frames.take(), appends.get())
+    move || (messages.take(), appends.get())
 }
 
 /// The followers then write at the same time as the leader.
@@ -31,7 +31,7 @@ fn entries_are_sent_before_they_are_written() {
     assert_eq!(done(), (vec![0, 0], 1));
 }
 
-/// Twelve commands of 64 bytes take four frames.
+/// Twelve commands of 64 bytes take four messages.
 #[test]
 fn one_write_takes_as_many_entries_as_the_batch_buffer() {
     let writes = |setup| {
@@ -46,11 +46,11 @@ fn one_write_takes_as_many_entries_as_the_batch_buffer() {
 }
 
 #[test]
-fn several_received_frames_need_one_write_and_one_response() {
+fn several_received_messages_need_one_write_and_one_response() {
     let (cluster, [leader, follower, _]) = start(Setup::new());
     let done = watch(&cluster, leader);
     let proposals = [b"1", b"2", b"3"].map(|command| leader.try_propose(command).inspect(|_| leader.poll()).unwrap());
-    assert_eq!(done(), (vec![0, 0, 1, 1, 2, 2], 3), "each command in its own frames");
+    assert_eq!(done(), (vec![0, 0, 1, 1, 2, 2], 3), "each command in its own messages");
     let done = watch(&cluster, follower);
     (0..20).for_each(|_| follower.poll());
     assert_eq!(done(), (vec![1], 1));

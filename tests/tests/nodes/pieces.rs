@@ -6,7 +6,7 @@ use quoring::{Application, Event, Halt, OnDifference, Response, RestoreError, Sa
 use quoring::{StateReader, StateWriter, UpdateError};
 use quoring_kit::{Drive, Member, Nodes, Setup, idle, ms, shared, sleep, until};
 
-/// The size of a frame, and of the buffer through which a node copies a snapshot.
+/// The size of a message, and of the buffer through which a node copies a snapshot.
 const BUFFER: usize = 256;
 
 /// The number of entries after which the nodes of [`Setup::small`] save a snapshot.
@@ -111,7 +111,7 @@ fn a_state_is_restored_whole_whatever_the_sizes_of_its_pieces() {
     }
 }
 
-/// The sizes are close together, so that the last frame of a snapshot is sometimes nearly empty.
+/// The sizes are close together, so that the last message of a snapshot is sometimes nearly empty.
 #[test]
 fn a_follower_gets_the_whole_state_whatever_its_size() {
     for size in (0..2 * BUFFER).step_by(5).chain([5000]) {

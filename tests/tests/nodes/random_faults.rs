@@ -82,7 +82,7 @@ impl Run {
             1 | 2 => self.add(step, node, self.use_session(node, step)),
             3 | 4 => self.add(step, node, self.use_stream(node, step)),
             5 => self.add(step, node, node.transfer((self.below(2) == 0).then(|| node_id(self.below(3))))),
-            6 => self.lose_frames(),
+            6 => self.lose_messages(),
             7 => match self.below(3) {
                 0 => node.isolate(),
                 1 => links.cut(node.number, (node.number + 1) % 3),
@@ -130,8 +130,8 @@ impl Run {
         }
     }
 
-    /// Drops a part of the frames of one kind from now on.
-    fn lose_frames(&'static self) {
+    /// Drops a part of the messages of one kind from now on.
+    fn lose_messages(&'static self) {
         let (kind, loss) = (self.below(4), self.below(50));
         self.cluster.links.filter(move |_, _, message| match (kind, message) {
             (0, Message::Forward(_) | Message::ReadIndex(_))

@@ -2,7 +2,7 @@
 
 use crate::*;
 
-/// At the end, a read round and an entry are pending for each peer. They need two frames.
+/// At the end, a read round and an entry are pending for each peer. They need two messages.
 #[test]
 fn a_read_on_any_node_sees_everything_committed_before_it() {
     let cluster = Setup::new().start();
@@ -116,8 +116,8 @@ fn a_leader_with_a_lease_reads_without_sending_messages() {
         let (cluster, [leader, follower, _]) = Setup::tuned(|config| config.lease_drift = Some(1000)).elect();
         leader.commit(b"one");
         sleep(ms(500));
-        let frames = cluster.links.count(|_| true);
-        assert!((0..100).all(|_| leader.request_read().at_once().is_ok()) && frames.get() == 0);
+        let messages = cluster.links.count(|_| true);
+        assert!((0..100).all(|_| leader.request_read().at_once().is_ok()) && messages.get() == 0);
         let confirms = cluster.links.count(|message| matches!(message, Message::ConfirmLeadership(_)));
         assert!(follower.request_read().at_once().is_ok() && confirms.get() == 0);
     });

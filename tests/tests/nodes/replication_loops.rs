@@ -57,7 +57,7 @@ fn compare<const T: usize>(link: fn(Boxed, usize) -> Boxed, losses: Option<Rando
     })
 }
 
-/// On sealed links, each frame has a tag of its own after the entries. Followers that miss
+/// On sealed links, each message has a tag of its own after the entries. Followers that miss
 /// different datagrams need different entries.
 #[test]
 fn entries_for_two_followers_are_sent_once() {
@@ -77,8 +77,8 @@ async fn hesitate(mut replicator: Replicator<'static, TestPlatform>, node: Membe
     for mut polls in (1..10).map(|limit| 0..limit).cycle() {
         let give_up = poll_fn(|_| polls.next().map_or(Poll::Ready(()), |_| Poll::Pending));
         if let Either::First(next) = select(replicator.next(), give_up).await {
-            let (peer, frame) = next.expect("the node runs");
-            node.transport().send(peer, frame).await.expect("there is such a peer");
+            let (peer, message) = next.expect("the node runs");
+            node.transport().send(peer, message).await.expect("there is such a peer");
         }
     }
 }

@@ -22,10 +22,10 @@ impl Bus {
     }
 
     fn plug(&'static self, own: usize, mailboxes: Boxed) -> Boxed {
-        mailboxes.sending(async move |mailboxes, peer, frame| {
+        mailboxes.sending(async move |mailboxes, peer, message| {
             for board in (0..4).filter(|board| *board != own && self.other_side[*board] == self.other_side[own]) {
                 if node_id(self.id(board)) == peer {
-                    mailboxes.send(node_id(board), frame).await?;
+                    mailboxes.send(node_id(board), message).await?;
                 }
             }
             Ok(())

@@ -153,7 +153,7 @@ fn a_session_goes_on_after_a_command_that_is_rejected_or_too_large() {
                 let mut session = node.begin_session();
                 assert_eq!(session.propose(b"bad").wait(), Err(Refused::Rejected(BAD).into()));
                 let Err(ProposeError::Refused(Refused::TooLarge { limit })) = session.propose(&[0; 256]).wait() else {
-                    panic!("a command does not fill a frame");
+                    panic!("a command does not fill a message");
                 };
                 assert_eq!(session.propose(&vec![0; limit + 1]).wait(), Err(Refused::TooLarge { limit }.into()));
                 assert_eq!(session.propose(&vec![0; limit]).wait(), Ok(response(1)));

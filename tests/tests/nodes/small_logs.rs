@@ -6,7 +6,7 @@ use quoring::store::paged::{Layout, Owner, PagedLog};
 
 use crate::*;
 
-/// The longest command of a session in a frame of the kit.
+/// The longest command of a session in a message of the kit.
 const LONGEST: usize = 176;
 
 /// Returns a log with this many pages of `page` bytes, and one more for each snapshot.

@@ -81,8 +81,8 @@ fn a_ring_that_is_too_small_for_sessions_is_reported_at_the_start() {
 }
 
 /// Starts a board as node 0 of three with a blank log. Returns the time and the content of its
-/// first frame, which depend on its random numbers.
-fn first_frame(uid: &[u8], random: u64) -> (Instant, String) {
+/// first message, which depend on its random numbers.
+fn first_message(uid: &[u8], random: u64) -> (Instant, String) {
     let (cluster, first) = (Setup::new().start(), shared::<OnceCell<_>>());
     cluster.kill();
     cluster.links.filter(|_, _, message| first.set((now(), format!("{message:?}"))).is_ok());
@@ -94,20 +94,20 @@ fn first_frame(uid: &[u8], random: u64) -> (Instant, String) {
 
 #[test]
 fn the_random_numbers_of_a_board_depend_on_its_unique_id_and_its_generator() {
-    assert_eq!(first_frame(b"chip 1", 0), first_frame(b"chip 1", 0));
-    assert_ne!(first_frame(b"chip 1", 0), first_frame(b"chip 2", 0));
-    assert_ne!(first_frame(b"chip 1", 1), first_frame(b"chip 1", 2));
+    assert_eq!(first_message(b"chip 1", 0), first_message(b"chip 1", 0));
+    assert_ne!(first_message(b"chip 1", 0), first_message(b"chip 2", 0));
+    assert_ne!(first_message(b"chip 1", 1), first_message(b"chip 1", 2));
 }
 
 /// The boards have their logs in RAM, so all their starts look alike. Their clocks begin at 0 and
-/// count 32,768 ticks a second, and a frame takes about 100 microseconds.
+/// count 32,768 ticks a second, and a message takes about 100 microseconds.
 #[test]
 fn boards_without_random_numbers_come_back_and_take_commands() {
     let random = &*leak(RefCell::new(Random::new(7)));
     let pause = move |least: u64, spread| Duration(least + random.borrow_mut().below(spread) as u64);
-    let delayed = async move |link: Boxed, peer, frame: &[u8]| {
+    let delayed = async move |link: Boxed, peer, message: &[u8]| {
         executor().sleep(pause(100, 20)).await;
-        link.send(peer, frame).await
+        link.send(peer, message).await
     };
     let setup = Setup::wrapped::<256, 16>(move |link, _| link.sending(delayed));
     let boot = |board: Member| {
@@ -184,12 +184,12 @@ fn a_copy_of_a_folder_does_not_start_on_another_machine() {
 }
 
 #[test]
-fn the_frames_that_a_link_refuses_are_counted_for_their_peer() {
+fn the_messages_that_a_link_refuses_are_counted_for_their_peer() {
     let is_down = shared::<Cell<bool>>();
     let setup: Setup = Setup::wrapped::<256, 16>(move |link, _| {
-        link.sending(async move |link, to, frame| match is_down.get() && to == node_id(2) {
+        link.sending(async move |link, to, message| match is_down.get() && to == node_id(2) {
             true => Err("the link is down".into()),
-            false => link.send(to, frame).await,
+            false => link.send(to, message).await,
         })
     });
     let [leader, near, far] = setup.start().led_by_first();
@@ -208,19 +208,19 @@ fn a_node_shows_worn_pages_and_names_them_as_the_reason_when_its_store_fails() {
     assert!(leader.propose(b"two").wait().is_err() && leader.halted() == Some(Halt::WornOut));
 }
 
-/// Only the transport can say that it rejects changed frames. One bit in each frame to node 2 is
-/// flipped.
+/// Only the transport can say that it rejects changed messages. One bit in each message to node 2
+/// is flipped.
 #[test]
 fn checksums_are_verified_on_a_plain_link_whatever_the_configuration_says() {
     let flipped = shared::<Cell<Option<u32>>>();
     let setup: Setup = Setup::wrapped::<256, 16>(move |link, _| {
-        link.sending(async move |link, to, frame| {
-            let mut frame = frame.to_vec();
+        link.sending(async move |link, to, message| {
+            let mut message = message.to_vec();
             if let Some(count) = flipped.get().filter(|_| to == node_id(2)) {
                 flipped.set(Some(count + 1));
-                frame[20] ^= 1;
+                message[20] ^= 1;
             }
-            link.send(to, &frame).await
+            link.send(to, &message).await
         })
     });
     let [leader, _, far] = setup.tune(|config| config.has_authentic_frames = true).start().led_by_first();

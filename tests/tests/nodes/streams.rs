@@ -347,15 +347,15 @@ fn a_forwarder_with_space_for_two_commands_sends_all_in_order() {
     assert_eq!(stream.send(&long).at_once().unwrap().at_once(), Ok(response(102)));
 }
 
-/// Each frame takes half a round trip.
+/// Each message takes half a round trip.
 #[test]
 fn a_stream_on_a_follower_is_nearly_as_fast_as_one_on_the_leader() {
     for round_trip in [200, 2_000, 10_000] {
-        let delayed = async move |link: Boxed, peer, frame: &[u8]| {
-            let (frame, arrival) = (frame.to_vec(), now() + Duration(round_trip / 2));
+        let delayed = async move |link: Boxed, peer, message: &[u8]| {
+            let (message, arrival) = (message.to_vec(), now() + Duration(round_trip / 2));
             executor().spawn(async move {
                 clock().sleep_until(arrival).await;
-                link.send(peer, &frame).await.unwrap();
+                link.send(peer, &message).await.unwrap();
             });
             Ok(())
         };

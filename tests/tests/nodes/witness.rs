@@ -58,18 +58,18 @@ impl<'f> Rig<'f> {
         term: u32,
         message: Message<'_>,
     ) -> Result<WitnessEvent, WitnessError<mock::Error>> {
-        let (node, mut frame) = (node_id(from), [0; 64]);
+        let (node, mut bytes) = (node_id(from), [0; 64]);
         let envelope = Envelope { cluster: CLUSTER, bootstrap_id: 9, node, instance: 1, crc: DEFAULT_CRC32C };
-        let len = envelope.encode(node_id(2), Term(term), &message, &mut frame).expect("it fits");
-        self.ends[from].send(node_id(2), &frame[..len]).wait().unwrap();
+        let len = envelope.encode(node_id(2), Term(term), &message, &mut bytes).expect("it fits");
+        self.ends[from].send(node_id(2), &bytes[..len]).wait().unwrap();
         self.witness.step().wait()
     }
 
-    /// Takes the oldest frame that the witness has sent to a node.
+    /// Takes the oldest message that the witness has sent to a node.
     fn sent_to(&self, node: usize) -> Option<Vec<u8>> {
-        let mut frame = [0; 64];
-        let Poll::Ready(len) = poll_once(self.ends[node].receive(&mut frame)) else { return None };
-        Some(frame[..len.unwrap()].into())
+        let mut bytes = [0; 64];
+        let Poll::Ready(len) = poll_once(self.ends[node].receive(&mut bytes)) else { return None };
+        Some(bytes[..len.unwrap()].into())
     }
 
     /// Delivers a request of node 0, and returns the response with its term.
@@ -77,9 +77,9 @@ impl<'f> Rig<'f> {
         let event = self.deliver(0, 1, Message::WitnessRequest(request));
         assert_eq!(event.ok(), Some(WitnessEvent::Responded(node_id(0))));
         let bytes = self.sent_to(0).expect("a response");
-        let frame = Envelope::for_receiver(CLUSTER, DEFAULT_CRC32C, &bytes).unwrap().decode(&bytes).unwrap();
-        let Message::WitnessResponse(response) = frame.message else { panic!("{frame:?}") };
-        (frame.term, response)
+        let decoded = Envelope::for_receiver(CLUSTER, DEFAULT_CRC32C, &bytes).unwrap().decode(&bytes).unwrap();
+        let Message::WitnessResponse(response) = decoded.message else { panic!("{decoded:?}") };
+        (decoded.term, response)
     }
 
     /// Delivers the vote request of node 1, whose last entry is of the term before.

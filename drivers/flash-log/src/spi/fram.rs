@@ -20,7 +20,7 @@ const PROBE_ADDRESS: u32 = 1;
 /// A [`PagedLog`] on [`Fram`]. See [`open_fram`](PagedLog::open_fram).
 ///
 /// `LOG_PAGES` pages of `PAGE` bytes are for the log, one is for the driver, and the others are for
-/// the two snapshots. `FRAME` is the size of the node's largest frame.
+/// the two snapshots. `FRAME` is the size of the node's largest message.
 pub type FramLog<S, const PAGE: u32, const LOG_PAGES: usize, const FRAME: usize> =
     PagedLog<Fram<S, PAGE>, LOG_PAGES, 1, FRAME>;
 

@@ -191,7 +191,8 @@ impl<'a, P: Platform> Stream<'a, P> {
     }
 
     /// Returns whether several commands can be on their way to the leader. If not, because the
-    /// transport sends one frame at a time, the next command waits until the last one has arrived.
+    /// transport sends one message at a time, the next command waits until the last one has
+    /// arrived.
     pub const fn pipelines(&self) -> bool {
         self.pipelines
     }
@@ -226,7 +227,7 @@ impl<'a, P: Platform> Stream<'a, P> {
     /// slots in the table of waiting clients. Returns how many commands of this stream were sent so
     /// far; all of them have taken effect when [`applied`](Self::applied) returns as many.
     ///
-    /// There may be any number of commands, as long as they fit into one frame together.
+    /// There may be any number of commands, as long as they fit into one message together.
     ///
     /// # Errors
     /// See [`SendError`]. No command was sent.

@@ -21,7 +21,7 @@ impl<'a, P: Platform> Shared<'a, P> {
         StoreGuard { store, _notifier: notifier }
     }
 
-    /// Waits for the store. `wake` is the waker of the calling task. Keep the store for one frame
+    /// Waits for the store. `wake` is the waker of the calling task. Keep the store for one message
     /// or one piece of a snapshot only, because the log writer must wait meanwhile.
     pub(crate) async fn use_store(&self, wake: &Wake<P::Mutex>) -> StoreGuard<'_, 'a, P> {
         // A task that uses the store again and again must let the others in.

@@ -1,4 +1,4 @@
-//! The task that receives frames and passes them to the core.
+//! The task that receives messages and passes them to the core.
 
 use core::fmt;
 use core::sync::atomic::{AtomicBool, Ordering};
@@ -16,7 +16,7 @@ use crate::engine::clock_check::EraseWatch;
 use crate::engine::receiver::{self, MAX_BURST, ReceiverNeed, ReceiverState};
 use crate::engine::{Halt, Halted};
 
-/// The task that receives frames. It also writes the leader's snapshots to the store.
+/// The task that receives messages. It also writes the leader's snapshots to the store.
 pub struct Receiver<'a, P: Platform> {
     shared: &'a Shared<'a, P>,
     receiver: ReceiverState<'a>,
@@ -50,7 +50,7 @@ impl<'a, P: Platform> Receiver<'a, P> {
             if let Some(halt) = shared.halted() {
                 return halt;
             }
-            // Set if there was no frame to receive at once. Atomic, because some executors move
+            // Set if there was no message to receive at once. Atomic, because some executors move
             // tasks between threads.
             let has_waited = AtomicBool::new(false);
             let halted = until::<S>(&shared.wakers.receiver, || {
@@ -68,19 +68,19 @@ impl<'a, P: Platform> Receiver<'a, P> {
             };
             burst = if has_waited.load(Ordering::Relaxed) { 0 } else { burst + 1 };
             if burst == MAX_BURST {
-                // Nor must a link that always has another frame.
+                // Nor must a link that always has another message.
                 burst = 0;
                 yield_now().await;
             }
             // The next round returns the reason for a halt.
-            let (Ok(()) | Err(Halted)) = self.handle_frame(len).await;
+            let (Ok(()) | Err(Halted)) = self.handle_message(len).await;
         }
     }
 
-    async fn handle_frame(&mut self, len: usize) -> Result<(), Halted> {
+    async fn handle_message(&mut self, len: usize) -> Result<(), Halted> {
         let mut need = None;
         loop {
-            self.receiver.handle_frame(&mut self.shared, len, &mut need)?;
+            self.receiver.handle_message(&mut self.shared, len, &mut need)?;
             match &need {
                 None => return Ok(()),
                 Some(ReceiverNeed::Header(index)) => self.read_header(*index).await?,

@@ -11,18 +11,18 @@ use super::schedule::{OwnWaker, Schedule, until};
 use crate::asynchronous::Platform;
 use crate::asynchronous::shared::Shared;
 use crate::asynchronous::shared::wake::{Doorbell, Wake};
-use crate::asynchronous::start::frame_limit;
+use crate::asynchronous::start::message_limit;
 use crate::engine::replicator::{self, BatchReader, LoneCommit, ReplicatorNeed};
 use crate::engine::{Halt, Halted};
 
 /// The task that sends log entries, snapshots and other messages to one peer.
 ///
-/// [`run`](Self::run) sends each frame with the node's transport. To send them in another way, such
-/// as one datagram for several peers, write a loop of your own over [`next`](Self::next).
+/// [`run`](Self::run) sends each message with the node's transport. To send them in another way,
+/// such as one datagram for several peers, write a loop of your own over [`next`](Self::next).
 pub struct Replicator<'a, P: Platform> {
     shared: &'a Shared<'a, P>,
     peer: Option<(NodeId, &'a Doorbell<P::Mutex>)>,
-    frame: &'a mut [u8],
+    buffer: &'a mut [u8],
 }
 
 impl<P: Platform> fmt::Debug for Replicator<'_, P> {
@@ -32,8 +32,8 @@ impl<P: Platform> fmt::Debug for Replicator<'_, P> {
 }
 
 impl<'a, P: Platform> Replicator<'a, P> {
-    pub(crate) fn new(shared: &'a Shared<'a, P>, peer: Option<NodeId>, frame: &'a mut [u8]) -> Self {
-        Self { shared, peer: peer.and_then(|peer| Some((peer, shared.replicator(peer)?))), frame }
+    pub(crate) fn new(shared: &'a Shared<'a, P>, peer: Option<NodeId>, buffer: &'a mut [u8]) -> Self {
+        Self { shared, peer: peer.and_then(|peer| Some((peer, shared.replicator(peer)?))), buffer }
     }
 
     /// Returns the peer that it sends to; `None` if the cluster has fewer peers than the
@@ -54,7 +54,7 @@ impl<'a, P: Platform> Replicator<'a, P> {
             let transport = self.shared.transport;
             loop {
                 let sent = match self.next_in::<S>().await {
-                    Ok((peer, frame)) => transport.send(peer, frame).await,
+                    Ok((peer, message)) => transport.send(peer, message).await,
                     Err(halt) => return halt,
                 };
                 if sent.is_err() {
@@ -64,11 +64,11 @@ impl<'a, P: Platform> Replicator<'a, P> {
         }
     }
 
-    /// Waits for the next frame, and returns it with the peer that must receive it. Waits forever
+    /// Waits for the next message, and returns it with the peer that must receive it. Waits forever
     /// if there is no peer.
     ///
-    /// The frame is already [sealed](Transport::seal). It may be lost, like any frame. If it has
-    /// log entries, they begin at [`ENTRIES_OFFSET`](crate::transport::ENTRIES_OFFSET).
+    /// The message is already [sealed](Transport::seal). It may be lost, like any message. If it
+    /// has log entries, they begin at [`ENTRIES_OFFSET`](crate::transport::ENTRIES_OFFSET).
     ///
     /// Cancel-safe. But a peer that is behind gets nothing if each call is dropped before the store
     /// has read its entries.
@@ -99,14 +99,14 @@ impl<'a, P: Platform> Replicator<'a, P> {
                 ReplicatorNeed::Entries(batch) => self.read_entries(&doorbell.task.wake, batch).await.unwrap_or(None),
                 ReplicatorNeed::Chunk(batch) => self.read_chunk(&doorbell.task.wake, batch).await.unwrap_or(None),
             };
-            if let Some(len) = len.and_then(|len| shared.transport.seal(peer, self.frame, len)) {
-                return Ok((peer, self.frame.get(..len).expected().unwrap_or_default()));
+            if let Some(len) = len.and_then(|len| shared.transport.seal(peer, self.buffer, len)) {
+                return Ok((peer, self.buffer.get(..len).expected().unwrap_or_default()));
             }
             lone_commit = LoneCommit::Hold;
         }
     }
 
-    /// Counts a frame that the link refused, for
+    /// Counts a message that the link refused, for
     /// [`PeerStatus::send_failures`](crate::PeerStatus::send_failures). The node repeats what was
     /// lost, whether it was counted or not.
     pub fn count_send_failure(&self) {
@@ -115,7 +115,7 @@ impl<'a, P: Platform> Replicator<'a, P> {
         }
     }
 
-    /// Asks the engine for the next frame. The doorbell stays on if there is more.
+    /// Asks the engine for the next message. The doorbell stays on if there is more.
     #[inline(always)]
     fn poll<'t>(
         &mut self,
@@ -125,10 +125,10 @@ impl<'a, P: Platform> Replicator<'a, P> {
         transmit: &'t mut Option<Transmit>,
     ) -> ReplicatorNeed<'t> {
         // The transport may need the rest.
-        let limit = frame_limit::<P>(self.frame.len());
-        let frame = self.frame.get_mut(..limit).expected().unwrap_or_default();
+        let limit = message_limit::<P>(self.buffer.len());
+        let buffer = self.buffer.get_mut(..limit).expected().unwrap_or_default();
         doorbell.flag.lower();
-        let (need, has_more) = replicator::poll(&mut self.shared, peer, frame, lone_commit, transmit);
+        let (need, has_more) = replicator::poll(&mut self.shared, peer, buffer, lone_commit, transmit);
         if has_more {
             doorbell.flag.raise();
         }
@@ -136,7 +136,7 @@ impl<'a, P: Platform> Replicator<'a, P> {
     }
 
     async fn read_entries(&mut self, wake: &Wake<P::Mutex>, batch: &StoreBatch) -> Result<Option<usize>, Halted> {
-        let mut reader = BatchReader::new(batch, self.frame);
+        let mut reader = BatchReader::new(batch, self.buffer);
         {
             let mut store = self.shared.use_store(wake).await;
             while let Some((index, space)) = reader.next_read() {
@@ -148,8 +148,8 @@ impl<'a, P: Platform> Replicator<'a, P> {
     }
 
     async fn read_chunk(&mut self, wake: &Wake<P::Mutex>, batch: &ChunkBatch) -> Result<Option<usize>, Halted> {
-        let space = replicator::chunk_space(batch, self.frame);
+        let space = replicator::chunk_space(batch, self.buffer);
         let read = self.shared.use_store(wake).await.read_snapshot(&batch.snapshot, batch.offset, space).await;
-        replicator::finish_chunk(&mut self.shared, batch, read, self.frame)
+        replicator::finish_chunk(&mut self.shared, batch, read, self.buffer)
     }
 }

@@ -125,7 +125,7 @@ impl Expiry {
         self.phase == ExpiryPhase::Inquiring
     }
 
-    /// Returns whether the command may be in a log or in a frame.
+    /// Returns whether the command may be in a log or in a message.
     pub(super) const fn has_left(self) -> bool {
         matches!(self.phase, ExpiryPhase::Sent | ExpiryPhase::Inquiring)
     }

@@ -16,7 +16,7 @@
 //! ```
 //!
 //! 1. The leader rejects the repeat. So it also rejects an earlier attempt that is still on its
-//!    way, and no other leader takes a frame of its term. This node is not asked, because its
+//!    way, and no other leader takes a message of its term. This node is not asked, because its
 //!    firmware may be another one.
 //! 2. A probe is applied. No inquiry from before the resumption can be taken for the next one then.
 //! 3. An inquiry has the response, if the command was in the log. Otherwise the command is refused,

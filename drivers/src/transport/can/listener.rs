@@ -201,13 +201,13 @@ impl Heard {
     }
 
     /// Returns the same with what a whole message tells, unless that is encrypted.
-    fn with_message(self, frame: &[u8]) -> Self {
-        if let Some(key) = frame.first_chunk().filter(|_| is_sealed_hello(frame)) {
+    fn with_message(self, bytes: &[u8]) -> Self {
+        if let Some(key) = bytes.first_chunk().filter(|_| is_sealed_hello(bytes)) {
             return Self { gist: Gist::Handshake { key: u32::from_le_bytes(*key) }, ..self };
         }
-        let unsealed = || read(Unsealed::of(frame, true).message);
+        let unsealed = || read(Unsealed::of(bytes, true).message);
         let sealed = || unsealed().map(|(gist, details)| (gist, MessageDetails { is_sealed: true, ..details }));
-        read(frame).or_else(sealed).map_or(self, |(gist, details)| Self { gist, details: Some(details), ..self })
+        read(bytes).or_else(sealed).map_or(self, |(gist, details)| Self { gist, details: Some(details), ..self })
     }
 }
 
@@ -299,21 +299,21 @@ fn read(bytes: &[u8]) -> Option<(Gist, MessageDetails)> {
     // For the cluster 0, the bootstrap id is the whole field, in the messages that have one.
     let envelope = Envelope::for_receiver(ClusterId(0), DEFAULT_CRC32C, bytes)?;
     let field = u32::from_le_bytes(*bytes.get(CLUSTER_OFFSET..)?.first_chunk()?);
-    let frame = Envelope { cluster: ClusterId(field), bootstrap_id: 0, ..envelope }.decode(bytes).ok()?;
-    let promise = match frame.message {
+    let decoded = Envelope { cluster: ClusterId(field), bootstrap_id: 0, ..envelope }.decode(bytes).ok()?;
+    let promise = match decoded.message {
         Message::ConfirmLeadership(round) | Message::ConfirmLeadershipResponse(round) => Some(round.promise),
         _ => None,
     };
     let details = MessageDetails {
-        term: frame.term,
+        term: decoded.term,
         instance: (layout::INSTANCE.get(bytes) >> INSTANCE_FLAGS) as u8,
         cluster: field,
         is_before_bootstrap: envelope.bootstrap_id != field,
-        is_chunk: matches!(frame.message, Message::InstallSnapshot(_)),
+        is_chunk: matches!(decoded.message, Message::InstallSnapshot(_)),
         is_sealed: false,
         promise,
     };
-    Some((gist_of(&frame.message, envelope.node), details))
+    Some((gist_of(&decoded.message, envelope.node), details))
 }
 
 fn gist_of(message: &Message<'_>, receiver: NodeId) -> Gist {

@@ -18,11 +18,11 @@ use crate::clock::Clock;
 /// Frames leave only in [`try_receive`](Link::try_receive). The port gets a waker that does
 /// nothing, so poll the node when a frame has arrived, unless [`CanPort::WAKES`] is `false`.
 impl<M: RawMutex, P: CanPort, C: Clock> Link for Can<'_, M, P, C> {
-    fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending {
+    fn try_send(&mut self, peer: NodeId, message: &[u8]) -> Sending {
         let now = self.clock.now();
         let link = &mut self.pump_mut().link;
-        let Ok(index) = link.outbox_for(peer, frame) else { return Sending::Failed };
-        if link.push(now, index, Payload::Message, frame).is_some() {
+        let Ok(index) = link.outbox_for(peer, message) else { return Sending::Failed };
+        if link.push(now, index, Payload::Message, message).is_some() {
             return Sending::Taken;
         }
         if link.peers.get(index).is_some_and(|peer| now < link.gives_up_at(peer.queued_at)) {

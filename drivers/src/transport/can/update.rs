@@ -91,13 +91,13 @@ impl<M: RawMutex, P: CanPort, C: Clock, const FRAGMENT: usize, const FRAME: usiz
 {
     type Error = fragment::Error<CanError>;
 
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Self::Error> {
+    async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), Self::Error> {
         let is_updated =
             self.can.with(|pump, now| pump.link.index(peer.get()).is_some_and(|index| pump.link.reaches(now, index)));
         if is_updated {
-            self.can.send(peer, frame).await.map_err(fragment::Error::Link)
+            self.can.send(peer, message).await.map_err(fragment::Error::Link)
         } else {
-            self.fragments.send(peer, frame).await
+            self.fragments.send(peer, message).await
         }
     }
 

@@ -1,11 +1,11 @@
 //! The sending side: a queue for each peer, and turns for peers whose hardware address is unknown.
 //!
 //! The stack asks the network for one unknown address per second: that of the first socket that has
-//! a frame for such a peer. If that peer is dead, the stack asks for it again and again, and never
-//! for the others. So if frames are stuck for a second, the unknown peers take turns: only one of
-//! them may have frames in its queue, and the stack asks for that one.
+//! a message for such a peer. If that peer is dead, the stack asks for it again and again, and
+//! never for the others. So if messages are stuck for a second, the unknown peers take turns: only
+//! one of them may have messages in its queue, and the stack asks for that one.
 //!
-//! A peer is known while frames from it arrive, because each of them refreshes its address in the
+//! A peer is known while messages from it arrive, because each of them refreshes its address in the
 //! stack. Known peers take no part in the turns.
 
 use core::cell::{Cell, RefCell};
@@ -21,25 +21,25 @@ use quoring_core::NodeId;
 
 use super::Error;
 
-/// How long a frame waits for space in the queue to its peer.
+/// How long a message waits for space in the queue to its peer.
 const QUEUE_TIMEOUT: Duration = Duration::from_millis(20);
 
-/// How long a peer counts as known after a frame from it. The stack forgets its address after 60 s.
+/// How long a peer counts as known after its last message. The stack forgets addresses after 60 s.
 const KNOWN_FOR: Duration = Duration::from_secs(50);
 
-/// How long frames may be stuck in the queues to unknown peers before the turns begin.
+/// How long messages may be stuck in the queues to unknown peers before the turns begin.
 const TURNS_AFTER: Duration = Duration::from_millis(900);
 
 /// The longest duration of a turn. The stack waits for a second after it has asked for another
 /// peer. If the socket tried meanwhile, it waits for one more second. Then the peer must answer.
 const TURN_LIMIT: Duration = Duration::from_millis(2250);
 
-/// How long a peer gets no frames after it did not answer in its turn. Meanwhile the stack can ask
-/// for hosts of the firmware's other sockets.
+/// How long a peer gets no messages after it did not answer in its turn. Meanwhile the stack can
+/// ask for hosts of the firmware's other sockets.
 const PAUSE: Duration = Duration::from_secs(2);
 
-/// Size in bytes of the longest frame that an Ethernet packet carries with IPv6.
-const IPV6_FRAME_LIMIT: usize = 1452;
+/// Size in bytes of the longest message that an Ethernet packet carries with IPv6.
+const IPV6_MESSAGE_LIMIT: usize = 1452;
 
 pub(super) struct Peers<'d, const PEERS: usize> {
     addresses: [(NodeId, Cell<IpEndpoint>); PEERS],
@@ -48,7 +48,7 @@ pub(super) struct Peers<'d, const PEERS: usize> {
     /// The index of the peer that has its turn, or had the last one.
     turn: Cell<usize>,
     has_turn: Cell<bool>,
-    /// When the next turn begins; `None` if no frame waits for an address.
+    /// When the next turn begins; `None` if no message waits for an address.
     next_at: Cell<Option<Instant>>,
 }
 
@@ -56,9 +56,9 @@ struct PeerQueue<'d> {
     socket: RefCell<UdpSocket<'d>>,
     /// Until when the peer is known.
     known_until: Cell<Instant>,
-    /// Whether frames were dropped because another peer had its turn.
+    /// Whether messages were dropped because another peer had its turn.
     has_dropped: Cell<bool>,
-    /// Until when the peer gets no frames.
+    /// Until when the peer gets no messages.
     paused_until: Cell<Instant>,
 }
 
@@ -74,7 +74,7 @@ impl<'d, const PEERS: usize> Peers<'d, PEERS> {
         Self { addresses, queues, turn: Cell::new(PEERS), has_turn: Cell::new(false), next_at: Cell::new(None) }
     }
 
-    pub(super) async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Error> {
+    pub(super) async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), Error> {
         let (index, address, queue) = self.find(peer)?;
         let now = Instant::now();
         if !queue.is_known(now) {
@@ -91,22 +91,22 @@ impl<'d, const PEERS: usize> Peers<'d, PEERS> {
             }
         }
         // Without IPv6 in the stack, this is never true and needs no code.
-        if !matches!(address.get().addr, IpAddress::Ipv4(_)) && frame.len() > IPV6_FRAME_LIMIT {
-            // The stack drops such a frame without an error, and does not tell the size of its
-            // packets. It still gets the frame, because the link may have larger ones.
-            let _ = poll_once(queue.put(address.get(), frame));
-            return Err(Error::TooLarge(frame.len()));
+        if !matches!(address.get().addr, IpAddress::Ipv4(_)) && message.len() > IPV6_MESSAGE_LIMIT {
+            // The stack drops such a message without an error, and does not tell the size of its
+            // packets. It still gets the message, because the link may have larger ones.
+            let _ = poll_once(queue.put(address.get(), message));
+            return Err(Error::TooLarge(message.len()));
         }
-        match poll_once(queue.put(address.get(), frame)) {
+        match poll_once(queue.put(address.get(), message)) {
             Poll::Ready(sent) => sent,
             Poll::Pending => {
-                with_timeout(QUEUE_TIMEOUT, queue.put(address.get(), frame)).await.unwrap_or(Err(Error::Busy))
+                with_timeout(QUEUE_TIMEOUT, queue.put(address.get(), message)).await.unwrap_or(Err(Error::Busy))
             }
         }
     }
 
-    /// Notes that a frame from this address was received.
-    pub(super) fn frame_received(&self, address: IpAddress) {
+    /// Notes that a message from this address was received.
+    pub(super) fn note_received(&self, address: IpAddress) {
         let now = Instant::now();
         for ((_, endpoint), queue) in self.addresses.iter().zip(&self.queues) {
             if endpoint.get().addr == address {
@@ -116,7 +116,7 @@ impl<'d, const PEERS: usize> Peers<'d, PEERS> {
         self.take_turns(now);
     }
 
-    /// Sets the address of a peer, and drops the frames to its last address.
+    /// Sets the address of a peer, and drops the messages to its last address.
     pub(super) fn set_address(&self, peer: NodeId, new: IpEndpoint) -> Result<(), Error> {
         let (_, address, queue) = self.find(peer)?;
         address.set(new);
@@ -133,7 +133,8 @@ impl<'d, const PEERS: usize> Peers<'d, PEERS> {
         found.map(|(index, ((_, address), queue))| (index, address, queue)).ok_or(Error::UnknownPeer(peer))
     }
 
-    /// Ends the current turn if it is over, and begins the next one if frames wait for an address.
+    /// Ends the current turn if it is over, and begins the next one if messages wait for an
+    /// address.
     fn take_turns(&self, now: Instant) {
         let last = self.turn.get();
         let holder = self.queues.get(last).filter(|_| self.has_turn.get());
@@ -169,25 +170,26 @@ impl PeerQueue<'_> {
     }
 
     fn needs_turn(&self, now: Instant) -> bool {
-        let has_frames = || self.socket.try_borrow_mut().is_ok_and(|mut socket| poll_once(socket.flush()).is_pending());
-        !self.is_known(now) && (self.has_dropped.get() || has_frames())
+        let has_messages =
+            || self.socket.try_borrow_mut().is_ok_and(|mut socket| poll_once(socket.flush()).is_pending());
+        !self.is_known(now) && (self.has_dropped.get() || has_messages())
     }
 
-    /// Waits for space in the queue, and appends a frame.
-    async fn put(&self, to: IpEndpoint, frame: &[u8]) -> Result<(), Error> {
+    /// Waits for space in the queue, and appends a message.
+    async fn put(&self, to: IpEndpoint, message: &[u8]) -> Result<(), Error> {
         let sent = poll_fn(|cx| match self.socket.try_borrow() {
-            Ok(socket) => socket.poll_send_to(frame, to, cx).map(Some),
+            Ok(socket) => socket.poll_send_to(message, to, cx).map(Some),
             Err(_) => Poll::Ready(None),
         });
         match sent.await {
             Some(Ok(())) => Ok(()),
-            Some(Err(SendError::PacketTooLarge)) => Err(Error::TooLarge(frame.len())),
+            Some(Err(SendError::PacketTooLarge)) => Err(Error::TooLarge(message.len())),
             Some(Err(SendError::NoRoute | SendError::SocketNotBound)) => Err(Error::NoRoute),
             None => Err(Error::Busy),
         }
     }
 
-    /// Drops the frames in the queue.
+    /// Drops the messages in the queue.
     fn clear(&self) {
         if let Ok(mut socket) = self.socket.try_borrow_mut() {
             let port = socket.endpoint().port;

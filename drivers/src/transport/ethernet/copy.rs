@@ -1,19 +1,19 @@
-//! Copies of frames to and from packets.
+//! Copies of messages to and from packets.
 
 /// Whether the target is a microcontroller that can load and store words at any address, as almost
-/// all from the Cortex-M3 on can. There, a loop is faster than `memcpy` for a short frame.
+/// all from the Cortex-M3 on can. There, a loop is faster than `memcpy` for a short message.
 const COPIES_BLOCKS: bool = cfg!(all(target_arch = "arm", target_os = "none", target_has_atomic = "32"));
 
 /// The bytes that are copied in one round of that loop.
 type Block = [u8; 16];
 
-/// Copies `frame` to the beginning of `to`. Returns `None` if it does not fit.
-pub(super) fn copy_frame(to: &mut [u8], frame: &[u8]) -> Option<()> {
-    let to = to.get_mut(..frame.len())?;
+/// Copies `message` to the beginning of `to`. Returns `None` if it does not fit.
+pub(super) fn copy_message(to: &mut [u8], message: &[u8]) -> Option<()> {
+    let to = to.get_mut(..message.len())?;
     if COPIES_BLOCKS {
-        copy_blocks(to, frame)
+        copy_blocks(to, message)
     } else {
-        to.copy_from_slice(frame)
+        to.copy_from_slice(message)
     }
     Some(())
 }

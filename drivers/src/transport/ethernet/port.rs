@@ -16,14 +16,14 @@ use core::task::{Context, Poll, Waker};
 
 use embassy_net_driver::{Driver, LinkState, RxToken, TxToken};
 
-use super::copy::copy_frame;
+use super::copy::copy_message;
 use super::senders::Senders;
 use super::{Address, DroppedFrames, ETHERTYPE, Error};
 
-/// Bytes before a frame: two addresses, ethertype and length.
+/// Bytes before a message: two addresses, ethertype and length.
 const HEADER: usize = 16;
 
-/// How often a sender is polled before it drops its frame. Received packets may wake it too, so
+/// How often a sender is polled before it drops its message. Received packets may wake it too, so
 /// this is more than the number of the smallest packets that arrive while seven of the largest are
 /// sent.
 const TRIES: u8 = 128;
@@ -33,7 +33,7 @@ pub(super) struct Port<D> {
     driver: D,
     own: Address,
     pub(super) ethertype: [u8; 2],
-    /// Size in bytes of the largest frame.
+    /// Size in bytes of the largest message.
     limit: usize,
     pub(super) dropped: DroppedFrames,
     watcher: Watcher,
@@ -61,7 +61,7 @@ pub(super) struct SendWait {
 
 /// The content of a received packet.
 enum Packet {
-    Frame(usize),
+    Message(usize),
     /// It is not for this transport.
     Foreign,
     Damaged,
@@ -92,8 +92,8 @@ impl<D: Driver> Port<D> {
         }
     }
 
-    /// Receives a packet. Returns the length of its frame, or `None` if it has no frame for this
-    /// node.
+    /// Receives a packet. Returns the length of its message, or `None` if it has no message for
+    /// this node.
     pub(super) fn receive(
         &mut self,
         cx: &mut Context<'_>,
@@ -109,7 +109,7 @@ impl<D: Driver> Port<D> {
         let packet = packet.consume(|packet| read(packet, own, ethertype, buffer));
         self.receiver_left(deferred);
         let dropped = match packet {
-            Packet::Frame(len) => return Poll::Ready(Some(len)),
+            Packet::Message(len) => return Poll::Ready(Some(len)),
             Packet::Foreign => return Poll::Ready(None),
             Packet::Damaged => &mut self.dropped.damaged,
             Packet::TooLong => &mut self.dropped.too_long,
@@ -123,19 +123,19 @@ impl<D: Driver> Port<D> {
         &mut self,
         cx: &mut Context<'_>,
         to: Address,
-        frame: &[u8],
+        message: &[u8],
         wait: &mut SendWait,
         deferred: &mut DeferredWakers,
     ) -> Poll<Result<(), Error>> {
-        if frame.len() > self.limit {
-            return Poll::Ready(Err(Error::TooLarge(frame.len())));
+        if message.len() > self.limit {
+            return Poll::Ready(Err(Error::TooLarge(message.len())));
         }
         // A receiver stays the watcher. A sender becomes it, with its newest waker.
         let watcher = self.waker.as_ref().filter(|_| self.watcher == Watcher::Receiver);
         let mut shown = Context::from_waker(watcher.unwrap_or(cx.waker()));
         if let Some(packet) = self.driver.transmit(&mut shown) {
             let (own, ethertype) = (self.own, self.ethertype);
-            packet.consume(HEADER + frame.len(), |packet| write(packet, to, own, ethertype, frame));
+            packet.consume(HEADER + message.len(), |packet| write(packet, to, own, ethertype, message));
             return Poll::Ready(Ok(()));
         }
         if self.driver.link_state(&mut shown) == LinkState::Down {
@@ -198,8 +198,8 @@ impl DeferredWakers {
     }
 }
 
-/// Writes the packet of a frame.
-fn write(packet: &mut [u8], to: Address, from: Address, ethertype: [u8; 2], frame: &[u8]) -> Option<()> {
+/// Writes the packet of a message.
+fn write(packet: &mut [u8], to: Address, from: Address, ethertype: [u8; 2], message: &[u8]) -> Option<()> {
     let (place, rest) = packet.split_first_chunk_mut()?;
     *place = to;
     let (place, rest) = rest.split_first_chunk_mut()?;
@@ -207,16 +207,16 @@ fn write(packet: &mut [u8], to: Address, from: Address, ethertype: [u8; 2], fram
     let (place, rest) = rest.split_first_chunk_mut()?;
     *place = ethertype;
     let (place, rest) = rest.split_first_chunk_mut()?;
-    *place = (frame.len() as u16).to_le_bytes();
-    copy_frame(rest, frame)
+    *place = (message.len() as u16).to_le_bytes();
+    copy_message(rest, message)
 }
 
-/// Copies the frame of a packet into `buffer`.
+/// Copies the message of a packet into `buffer`.
 fn read(packet: &[u8], own: Address, ethertype: [u8; 2], buffer: &mut [u8]) -> Packet {
     let Some(payload) = payload(packet, own, ethertype) else { return Packet::Foreign };
     let Some((&length, rest)) = payload.split_first_chunk() else { return Packet::Damaged };
-    let Some(frame) = rest.get(..usize::from(u16::from_le_bytes(length))) else { return Packet::Damaged };
-    copy_frame(buffer, frame).map_or(Packet::TooLong, |()| Packet::Frame(frame.len()))
+    let Some(message) = rest.get(..usize::from(u16::from_le_bytes(length))) else { return Packet::Damaged };
+    copy_message(buffer, message).map_or(Packet::TooLong, |()| Packet::Message(message.len()))
 }
 
 /// Returns the payload of a packet if it has this ethertype, and this address or that of a group.

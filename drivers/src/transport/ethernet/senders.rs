@@ -3,7 +3,7 @@
 use core::mem::replace;
 use core::task::Waker;
 
-/// How many tasks can wait. Further ones drop their frames.
+/// How many tasks can wait. Further ones drop their messages.
 const SLOTS: usize = 8;
 
 /// The waiting tasks.

@@ -1,4 +1,4 @@
-//! The assembly of one sender's frame from its fragments.
+//! The assembly of one sender's message from its fragments.
 
 use quoring_ring::Crc32c;
 
@@ -60,15 +60,15 @@ impl<const FRAME: usize> Assembly<FRAME> {
         Added { is_refused, is_superseded, is_complete }
     }
 
-    /// Copies the complete frame into `buffer` and returns its length. Returns `None` if its
+    /// Copies the complete message into `buffer` and returns its length. Returns `None` if its
     /// checksum is wrong or it does not fit.
     pub(super) fn copy(&self, buffer: &mut [u8], crc: Crc32c) -> Option<usize> {
-        let frame = self.bytes.get(..self.length.into())?;
-        if crc(crc(0, &self.length.to_le_bytes()), frame) != self.sum {
+        let bytes = self.bytes.get(..self.length.into())?;
+        if crc(crc(0, &self.length.to_le_bytes()), bytes) != self.sum {
             return None;
         }
-        buffer.get_mut(..frame.len())?.copy_from_slice(frame);
-        Some(frame.len())
+        buffer.get_mut(..bytes.len())?.copy_from_slice(bytes);
+        Some(bytes.len())
     }
 
     fn put(&mut self, number: u8, payload: &[u8], size: usize) -> Option<()> {
@@ -84,7 +84,7 @@ impl<const FRAME: usize> Assembly<FRAME> {
             (usize::from(number) * size - PROLOGUE, payload)
         };
         let place = self.bytes.get_mut(at..)?;
-        // Bytes after the end of the frame are padding of the link.
+        // Bytes after the end of the message are padding of the link.
         place.iter_mut().zip(bytes).for_each(|(place, byte)| *place = *byte);
         *self.seen.get_mut(usize::from(number / 32))? |= 1 << (number % 32);
         self.count += 1;

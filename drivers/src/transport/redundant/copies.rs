@@ -38,8 +38,8 @@ impl Copies {
 
     /// Makes this the message of the peer, unless another one still waits. The node offers a
     /// message until it is sent, but a seal may offer a hello meanwhile.
-    pub(super) fn admit(&mut self, now: Instant, frame: &[u8]) -> bool {
-        let checksum = frame.first_chunk().copied().unwrap_or_default();
+    pub(super) fn admit(&mut self, now: Instant, message: &[u8]) -> bool {
+        let checksum = message.first_chunk().copied().unwrap_or_default();
         if checksum != self.checksum && self.deadline.is_none_or(|deadline| now >= deadline) {
             *self = Self { checksum, ..Self::NONE };
         }

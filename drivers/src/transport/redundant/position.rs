@@ -42,8 +42,8 @@ pub(super) struct Position {
 
 impl Position {
     /// Returns the position of a message, if it has one and is intact.
-    pub(super) fn of(frame: &[u8], scale: Scale, crc: Crc32c) -> Option<Self> {
-        let &[a, b, c, d, kind, instance] = frame.first_chunk()?;
+    pub(super) fn of(bytes: &[u8], scale: Scale, crc: Crc32c) -> Option<Self> {
+        let &[a, b, c, d, kind, instance] = bytes.first_chunk()?;
         let (checked, offset) = match (scale, kind ^ VERSION << 5) {
             (Scale::Rounds, CONFIRM | CONFIRM_RESPONSE) => (28, Some(16)),
             (Scale::Indexes, APPEND) => (APPEND_HEADER, Some(24)),
@@ -52,7 +52,7 @@ impl Position {
             (_, PRE_VOTE_RESPONSE) => (24, None),
             _ => return None,
         };
-        let message = frame.get(..checked)?;
+        let message = bytes.get(..checked)?;
         if crc(0, message.get(4..)?) != u32::from_le_bytes([a, b, c, d]) {
             return None;
         }
@@ -67,7 +67,7 @@ impl Position {
             number: number.map_or(UNKNOWN, |number| u32::from_le_bytes(*number) << 8),
             term: *message.get(12)?,
             series: crc(instance.into(), cluster) as u16,
-            is_sealed: frame.len() > checked + usize::from(records),
+            is_sealed: bytes.len() > checked + usize::from(records),
         })
     }
 

@@ -84,14 +84,14 @@ impl<const PEERS: usize> Watch<PEERS> {
         self.peers.contains(peer).then(|| self.peers.rank(peer))
     }
 
-    /// Notes a frame that has arrived, and returns whether the node gets it.
-    pub(super) fn admit(&mut self, now: Instant, side: Side, frame: &[u8]) -> bool {
+    /// Notes a message that has arrived, and returns whether the node gets it.
+    pub(super) fn admit(&mut self, now: Instant, side: Side, message: &[u8]) -> bool {
         if self.is_ignored(side, now) {
             return false;
         }
-        let Some(place) = sender_to(frame, self.own).and_then(|peer| self.place(peer)) else { return true };
+        let Some(place) = sender_to(message, self.own).and_then(|peer| self.place(peer)) else { return true };
         let (Some(hearing), Some(lag)) = (self.hearings.get_mut(place), self.lags.get_mut(place)) else { return true };
-        if let Some(position) = Position::of(frame, self.scale, self.crc) {
+        if let Some(position) = Position::of(message, self.scale, self.crc) {
             lag.add(now, side, position, self.scale, self.times.timeout);
         }
         // A seal drops late copies itself. Below it, a forged mark must not mute a good link.
@@ -99,7 +99,7 @@ impl<const PEERS: usize> Watch<PEERS> {
             return false;
         }
         hearing.add(now, side, self.times);
-        if is_replication(frame) {
+        if is_replication(message) {
             self.links[side as usize].replicates_until = now + self.times.timeout;
         }
         true
@@ -116,7 +116,7 @@ impl<const PEERS: usize> Watch<PEERS> {
         self.hearings.get(self.place(peer)?).filter(|hearing| !hearing.is_silent(now))
     }
 
-    /// Returns whether the frames of a link are dropped.
+    /// Returns whether the messages of a link are dropped.
     ///
     /// A CAN link that hears this node's identifiers falls silent, and later tells the node to
     /// halt. But it may hear the node's other controller, on the same bus. The node need not halt

@@ -8,13 +8,13 @@ use quoring_ring::Expected;
 
 use super::Cipher;
 
-/// The offset of the ids of sender and receiver in a frame.
+/// The offset of the ids of sender and receiver in a message.
 const IDS: usize = 6;
 
 /// Ascon-AEAD128 (NIST SP 800-232) with tags of 8 bytes.
 type Aead = TruncatedAsconAead128<aead::consts::U8>;
 
-/// Authentication and encryption with Ascon. Only the length of a frame and the ids of its sender
+/// Authentication and encryption with Ascon. Only the length of a message and the ids of its sender
 /// and receiver can be seen.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
@@ -50,8 +50,8 @@ impl Cipher for Ascon {
 /// Calls `convert` with the bytes of a message that are encrypted, in one piece, and with the nonce
 /// for them. The ids stay readable. They need no tag, because the key depends on them.
 fn with_text<R>(message: &mut [u8], convert: impl FnOnce(&mut [u8], [u8; 16]) -> Option<R>) -> Option<R> {
-    let (frame, number) = message.split_last_chunk_mut::<4>()?;
-    let (text, end) = frame.split_last_chunk_mut::<2>()?;
+    let (body, number) = message.split_last_chunk_mut::<4>()?;
+    let (text, end) = body.split_last_chunk_mut::<2>()?;
     let mut nonce = [0; 16];
     nonce.first_chunk_mut::<4>()?.copy_from_slice(number);
     // The ids move to the end for a moment.

@@ -22,7 +22,7 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transpo
 
     fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
         match self.seal_or_greet(peer, buffer, len)? {
-            Outgoing::Frame(len) => self.link.seal(peer, buffer, len),
+            Outgoing::Message(len) => self.link.seal(peer, buffer, len),
             Outgoing::Hello => Some(HELLO),
         }
     }
@@ -36,8 +36,8 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transpo
     }
 
     // Not an `async fn`, which would be one more state machine.
-    fn send(&self, peer: NodeId, frame: &[u8]) -> impl Future<Output = Result<(), T::Error>> {
-        self.link.send(peer, frame)
+    fn send(&self, peer: NodeId, message: &[u8]) -> impl Future<Output = Result<(), T::Error>> {
+        self.link.send(peer, message)
     }
 
     fn take_unlisted_node(&self) -> Option<NodeId> {
@@ -58,7 +58,7 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transpo
 }
 
 impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PEERS, K> {
-    /// Receives the next frame that opens, or that `passes` lets through as it is.
+    /// Receives the next message that opens, or that `passes` lets through as it is.
     ///
     /// Cancel-safe, as that of the link. A hello that was not sent yet is sent by the next call.
     pub(super) async fn receive_or_pass(
@@ -79,14 +79,14 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Sealed<
                 });
                 received.await?
             };
-            let frame = buffer.get_mut(..len).unwrap_or_default();
-            if passes(frame) {
+            let message = buffer.get_mut(..len).unwrap_or_default();
+            if passes(message) {
                 return Ok(len);
             }
-            if let Some(len) = self.open_or_count(frame) {
+            if let Some(len) = self.open_or_count(message) {
                 return Ok(len);
             }
-            // A link that always has another frame must not starve the other tasks.
+            // A link that always has another message must not starve the other tasks.
             yield_now().await;
         }
     }

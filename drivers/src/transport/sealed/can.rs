@@ -116,8 +116,8 @@ impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Transport fo
         self.sealed.set_incarnation(incarnation);
     }
 
-    fn send(&self, peer: NodeId, frame: &[u8]) -> impl Future<Output = Result<(), CanError>> {
-        self.sealed.send(peer, frame)
+    fn send(&self, peer: NodeId, message: &[u8]) -> impl Future<Output = Result<(), CanError>> {
+        self.sealed.send(peer, message)
     }
 
     // Cancel-safe. A hello that was not sent yet is sent by the next call.
@@ -146,8 +146,8 @@ impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Transport fo
 }
 
 impl<M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> Link for SealedCan<'_, M, P, C, PEERS, K> {
-    fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending {
-        self.sealed.try_send(peer, frame)
+    fn try_send(&mut self, peer: NodeId, message: &[u8]) -> Sending {
+        self.sealed.try_send(peer, message)
     }
 
     fn try_receive(&mut self, buffer: &mut [u8]) -> Received {

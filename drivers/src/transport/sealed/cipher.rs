@@ -1,16 +1,16 @@
-//! The functions that protect frames.
+//! The functions that protect messages.
 
 use super::siphash::siphash;
 
 /// Size in bytes of a tag.
 pub(super) const TAG: usize = 8;
 
-/// The functions that protect frames. Implement it for the cryptographic unit of a chip.
+/// The functions that protect messages. Implement it for the cryptographic unit of a chip.
 ///
 /// A key is used for one session in one direction, so that no two messages under it have the same
 /// number.
 pub trait Cipher {
-    /// Whether a number that repeats under one key reveals the content of frames. The node then
+    /// Whether a number that repeats under one key reveals the content of messages. The node then
     /// needs a source of random numbers, because a new medium has forgotten all earlier numbers.
     const NEEDS_RANDOMNESS: bool;
 
@@ -18,8 +18,8 @@ pub trait Cipher {
     /// key (a pseudorandom function).
     fn derive(&self, key: &[u8; 16], context: &[u8; 32]) -> [u8; 16];
 
-    /// Returns the tag of `message`, which is a frame and, in its last four bytes, its number. The
-    /// frame may be encrypted in place. Bytes 6 and 7 must stay readable.
+    /// Returns the tag of `message`, which has its number in its last four bytes. What precedes the
+    /// number may be encrypted in place. Bytes 6 and 7 must stay readable.
     fn seal(&self, key: &[u8; 16], message: &mut [u8]) -> [u8; 8];
 
     /// Undoes [`seal`](Self::seal). Returns whether the tag is that of `message`. It must compare
@@ -27,7 +27,7 @@ pub trait Cipher {
     fn open(&self, key: &[u8; 16], message: &mut [u8], tag: &[u8; 8]) -> bool;
 }
 
-/// Authentication with SipHash-1-3. Frames can be read by everybody, but not changed.
+/// Authentication with SipHash-1-3. Messages can be read by everybody, but not changed.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub struct SipMac;

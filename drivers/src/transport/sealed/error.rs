@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-/// The reason why a transport cannot authenticate frames.
+/// The reason why a transport cannot authenticate messages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]

@@ -5,12 +5,12 @@ use quoring_core::{ClusterId, NodeId};
 use super::cipher::{Cipher, TAG, equal};
 use crate::transport::copy;
 
-/// Size in bytes of a hello. Sealed frames are longer.
+/// Size in bytes of a hello. Sealed messages are longer.
 pub(super) const HELLO: usize = 32;
 
 const TAG_AT: usize = HELLO - TAG;
 
-/// The value of byte 4, where frames have their version and kind. No frame has this one.
+/// The value of byte 4, where messages have their version and kind. No message has this one.
 const VERSION: u8 = 1;
 
 /// What a derived value is for.
@@ -31,7 +31,7 @@ pub(super) struct Key {
 
 /// The key for one direction of a session.
 #[derive(Clone, Copy, PartialEq, Eq)]
-#[repr(align(4))] // It is copied for each frame, and by words that takes a quarter of the time.
+#[repr(align(4))] // It is copied for each message, and by words that takes a quarter of the time.
 pub(super) struct SessionKey(pub(super) [u8; 16]);
 
 /// A hello: "my number is `mine`, and this responds to your number `yours`".
@@ -69,7 +69,7 @@ impl Key {
         Some(Self { id: u32::from_le_bytes([a, b, c, d]), secret: *secret })
     }
 
-    /// Returns the key for frames from `sender` to `receiver`. Each has an id and the number that
+    /// Returns the key for messages from `sender` to `receiver`. Each has an id and the number that
     /// it used in the hellos of this session.
     #[inline(never)]
     pub(super) fn of_session(

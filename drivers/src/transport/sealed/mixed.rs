@@ -12,7 +12,7 @@ use super::hello::{HELLO, Hello};
 use super::{Cipher, SEAL, Sealed, SipMac};
 use crate::{Clock, Transport};
 
-/// A transport that accepts unsealed and sealed frames, so that a running cluster can change to
+/// A transport that accepts unsealed and sealed messages, so that a running cluster can change to
 /// [`Sealed`] node by node. **It protects against nothing.**
 ///
 /// It takes three versions of the firmware. Install each on all nodes and the witness before the
@@ -40,27 +40,27 @@ impl<M: RawMutex, T, C, const PEERS: usize, K> Mixed<M, T, C, PEERS, K> {
         Self { sealed, sends_sealed: true }
     }
 
-    /// Returns the transport for sealed frames, with its counters and its link.
+    /// Returns the transport for sealed messages, with its counters and its link.
     pub const fn sealed(&self) -> &Sealed<M, T, C, PEERS, K> {
         &self.sealed
     }
 
-    /// Returns whether a frame is neither sealed nor a hello. An attempt to open it would not tell:
-    /// a cipher that encrypts destroys an unsealed frame.
-    fn is_plain(&self, frame: &[u8]) -> bool {
-        if frame.len() <= HELLO {
-            return frame.first_chunk().and_then(Hello::decode).is_none();
+    /// Returns whether a message is neither sealed nor a hello. An attempt to open it would not
+    /// tell: a cipher that encrypts destroys an unsealed message.
+    fn is_plain(&self, message: &[u8]) -> bool {
+        if message.len() <= HELLO {
+            return message.first_chunk().and_then(Hello::decode).is_none();
         }
-        // A seal makes a frame longer than its header says.
-        Envelope::for_receiver(self.sealed.cluster, self.sealed.crc, frame)
-            .is_some_and(|envelope| envelope.decode(frame).is_ok())
+        // A seal makes a message longer than its header says.
+        Envelope::for_receiver(self.sealed.cluster, self.sealed.crc, message)
+            .is_some_and(|envelope| envelope.decode(message).is_ok())
     }
 }
 
 impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transport for Mixed<M, T, C, PEERS, K> {
     type Error = T::Error;
 
-    // Buffers grow by a multiple of 16 bytes for the seal. Frames must not use the rest, because
+    // Buffers grow by a multiple of 16 bytes for the seal. Messages must not use the rest, because
     // peers with unsealed links still have the smaller buffers.
     const TRAILER: usize = T::TRAILER + SEAL.next_multiple_of(ALIGN);
 
@@ -76,8 +76,8 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transpo
         self.sealed.set_incarnation(incarnation);
     }
 
-    fn send(&self, peer: NodeId, frame: &[u8]) -> impl Future<Output = Result<(), T::Error>> {
-        self.sealed.send(peer, frame)
+    fn send(&self, peer: NodeId, message: &[u8]) -> impl Future<Output = Result<(), T::Error>> {
+        self.sealed.send(peer, message)
     }
 
     fn take_unlisted_node(&self) -> Option<NodeId> {
@@ -85,7 +85,7 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transpo
     }
 
     fn report(&self) -> LinkReport {
-        // It takes frames without a key, so those are no fault.
+        // It takes messages without a key, so those are no fault.
         self.sealed.link().report()
     }
 
@@ -94,7 +94,7 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transpo
     }
 
     fn receive(&self, buffer: &mut [u8]) -> impl Future<Output = Result<usize, T::Error>> {
-        self.sealed.receive_or_pass(buffer, |frame| self.is_plain(frame))
+        self.sealed.receive_or_pass(buffer, |message| self.is_plain(message))
     }
 }
 

@@ -10,16 +10,16 @@ use super::hello::HELLO;
 use super::{Cipher, Counter, Outgoing, SEAL, Sealed};
 use crate::clock::Clock;
 
-/// How many hellos and refused frames one call handles. A link that always has another frame must
-/// not keep the node from its other work.
+/// How many hellos and refused messages one call handles. A link that always has another message
+/// must not keep the node from its other work.
 const BURST: usize = 16;
 
 /// The time after which a hello is offered again to a busy link.
 const BUSY_PAUSE: Duration = Duration(500);
 
 impl<M: RawMutex, T: Link, C: Clock, const PEERS: usize, K: Cipher> Link for Sealed<M, T, C, PEERS, K> {
-    fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending {
-        self.link.try_send(peer, frame)
+    fn try_send(&mut self, peer: NodeId, message: &[u8]) -> Sending {
+        self.link.try_send(peer, message)
     }
 
     fn try_receive(&mut self, buffer: &mut [u8]) -> Received {
@@ -36,7 +36,7 @@ impl<M: RawMutex, T: Link, C: Clock, const PEERS: usize, K: Cipher> Link for Sea
 
     fn seal(&mut self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
         match self.seal_or_greet(peer, buffer, len)? {
-            Outgoing::Frame(len) => self.link.seal(peer, buffer, len),
+            Outgoing::Message(len) => self.link.seal(peer, buffer, len),
             Outgoing::Hello => Some(HELLO),
         }
     }
@@ -63,7 +63,7 @@ impl<M: RawMutex, T: Link, C: Clock, const PEERS: usize, K: Cipher> Link for Sea
 }
 
 impl<M: RawMutex, T: Link, C: Clock, const PEERS: usize, K: Cipher> Sealed<M, T, C, PEERS, K> {
-    /// Sends the hellos that wait, and returns the next frame from `receive` that opens.
+    /// Sends the hellos that wait, and returns the next message from `receive` that opens.
     pub(super) fn try_receive_with(
         &mut self,
         buffer: &mut [u8],

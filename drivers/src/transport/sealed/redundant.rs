@@ -100,8 +100,8 @@ impl<M: RawMutex, L: BelowSeal, C: Clock, const PEERS: usize, K: Mac> SealedRedu
 }
 
 impl<M: RawMutex, L: BelowSeal, C: Clock, const PEERS: usize, K: Mac> Link for SealedRedundant<M, L, C, PEERS, K> {
-    fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending {
-        self.sealed.try_send(peer, frame)
+    fn try_send(&mut self, peer: NodeId, message: &[u8]) -> Sending {
+        self.sealed.try_send(peer, message)
     }
 
     fn try_receive(&mut self, buffer: &mut [u8]) -> Received {

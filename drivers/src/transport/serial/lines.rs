@@ -19,7 +19,7 @@ use super::{DELIMITER, Error, Fault, Frame, FullDuplex, InputEvent, Serial};
 use crate::transport::{DroppedFrames, Transport};
 
 /// A transport for boards that are wired to each other: a serial line to each of `PEERS` peers, for
-/// frames of up to `FRAME` bytes.
+/// messages of up to `FRAME` bytes.
 ///
 /// ```
 /// use embassy_sync::blocking_mutex::raw::NoopRawMutex;
@@ -112,8 +112,8 @@ impl<M: RawMutex, R: Read, W: Write, const PEERS: usize, const FRAME: usize> Tra
 {
     type Error = Error<R::Error, W::Error>;
 
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Self::Error> {
-        self.line_to(peer).ok_or(Error::UnknownPeer(peer))?.send(peer, frame).await
+    async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), Self::Error> {
+        self.line_to(peer).ok_or(Error::UnknownPeer(peer))?.send(peer, message).await
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Self::Error> {

@@ -50,12 +50,13 @@ enum Output {
 }
 
 impl<'b, P: SerialPort, C: Clock> HalfDuplexLink<'b, P, C> {
-    /// Returns the size of the buffer for frames of up to `frame` bytes: a little more than two.
-    pub const fn buffer_size(frame: usize) -> usize {
-        2 * encoded_limit(frame)
+    /// Returns the size of the buffer for messages of up to `message_size` bytes: a little more
+    /// than two.
+    pub const fn buffer_size(message_size: usize) -> usize {
+        2 * encoded_limit(message_size)
     }
 
-    /// Creates the link. Frames that are too long for `buffer` are lost.
+    /// Creates the link. Messages that are too long for `buffer` are lost.
     pub fn new(port: P, access: HalfDuplex<NoopRawMutex, C, NoPin>, buffer: &'b mut [u8]) -> Self {
         let (incoming, outgoing) = buffer.split_at_mut(buffer.len() / 2);
         Self {
@@ -109,13 +110,13 @@ impl<'b, P: SerialPort, C: Clock> HalfDuplexLink<'b, P, C> {
 }
 
 impl<P: SerialPort, C: Clock> Link for HalfDuplexLink<'_, P, C> {
-    fn try_send(&mut self, _: NodeId, frame: &[u8]) -> Sending {
-        if encoded_limit(frame.len()) > self.outgoing.len() {
+    fn try_send(&mut self, _: NodeId, message: &[u8]) -> Sending {
+        if encoded_limit(message.len()) > self.outgoing.len() {
             return Sending::Failed;
         }
         let Output::Empty = self.output else { return Sending::Busy };
-        let sum = (self.crc)(0, frame).to_le_bytes();
-        self.len = fill(self.outgoing, &mut encode(frame, &sum));
+        let sum = (self.crc)(0, message).to_le_bytes();
+        self.len = fill(self.outgoing, &mut encode(message, &sum));
         self.output = Output::Waiting(self.access.draw_turn(self.access.clock.now()));
         Sending::Taken
     }
@@ -129,8 +130,8 @@ impl<P: SerialPort, C: Clock> Link for HalfDuplexLink<'_, P, C> {
             let has_begun = core::mem::replace(&mut self.is_in_frame, byte != DELIMITER);
             match self.incoming.receive(byte, self.crc, has_begun, &self.access) {
                 Some(Ok(len)) => {
-                    let mut frame = self.incoming.buffer.iter().copied().take(len);
-                    return Received::Frame(fill(buffer, &mut frame));
+                    let mut message = self.incoming.buffer.iter().copied().take(len);
+                    return Received::Frame(fill(buffer, &mut message));
                 }
                 Some(Err(fault)) => fault.count(&mut self.dropped),
                 None => {}

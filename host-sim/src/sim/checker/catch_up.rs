@@ -33,11 +33,11 @@ impl CatchUpChecker {
         self.0.retain(|(to, _), _| *to != node);
     }
 
-    pub(super) fn check_frame(&mut self, frame: &Frame<'_>, now: u64) -> CheckResult {
-        let Message::InstallSnapshot(InstallSnapshot { snapshot, offset, data, pipeline }) = frame.message else {
+    pub(super) fn check_message(&mut self, decoded: &Frame<'_>, now: u64) -> CheckResult {
+        let Message::InstallSnapshot(InstallSnapshot { snapshot, offset, data, pipeline }) = decoded.message else {
             return Ok(());
         };
-        let transfer = self.0.entry((frame.to, frame.term)).or_default();
+        let transfer = self.0.entry((decoded.to, decoded.term)).or_default();
         let last = snapshot.last.index;
         if transfer.pipeline != pipeline {
             // After a recovery request, even a late one, the leader probes the log again first.
@@ -50,7 +50,7 @@ impl CatchUpChecker {
             transfer.advanced_at = (transfer.offset < offset && !is_last_chunk).then_some(now);
             transfer.offset = offset;
         }
-        let (count, to) = (transfer.abandoned, frame.to);
+        let (count, to) = (transfer.abandoned, decoded.to);
         require!(count <= MAX_ABANDONED, "gave up {count} snapshots in a row while node {to} was taking them")
     }
 }

@@ -63,7 +63,7 @@ fn committed(logs: &DurableLogs, term: u32, index: u64) -> Result<CommitChecker,
     commit.check_status(0, &follower(term, [index, index, 0, index]), logs).map(|()| commit)
 }
 
-/// Checks a frame from one node to another in a term.
+/// Checks a message from one node to another in a term.
 fn send((from, to, term): (usize, usize, u32), message: Message<'_>, check: impl FnOnce(&[u8]) -> CheckResult) -> bool {
     let envelope = Envelope { cluster: CLUSTER, bootstrap_id: 1, node: id_of(from), instance: 0, crc: DEFAULT_CRC32C };
     let mut bytes = [0; 256];
@@ -264,12 +264,12 @@ fn a_node_sends_no_commit_index_above_the_committed_entries() {
 }
 
 #[test]
-fn a_frame_claims_only_what_is_durable() {
+fn a_message_claims_only_what_is_durable() {
     let mut logs = logs(&[&[1, 1], &[1, 1]]);
     let passes = |logs: &DurableLogs, route, message| {
         send(route, message, |bytes| {
-            let frame = check_sender(0, bytes)?;
-            messages::check_voter(&frame, 0, logs).and(messages::check_claims(&frame, 0, logs))
+            let decoded = check_sender(0, bytes)?;
+            messages::check_voter(&decoded, 0, logs).and(messages::check_claims(&decoded, 0, logs))
         })
     };
     let request = |term| VoteRequest { term: Term(term), last: LogIndex(2), last_term: Term(1) };
@@ -311,7 +311,7 @@ fn the_vote_of_a_witness_is_durable_twice_and_counts_for_one_node_in_one_term() 
     let grants = |witness: &mut WitnessChecker, to, votes: [Option<WitnessVote>; 2]| {
         let stored =
             votes.map(|vote| WitnessRecord::decode(&vote?.encode(CLUSTER, DEFAULT_CRC32C), CLUSTER, DEFAULT_CRC32C));
-        send((2, to, 5), vote_response(5, true), |bytes| witness.check_frame(&check_sender(2, bytes)?, stored))
+        send((2, to, 5), vote_response(5, true), |bytes| witness.check_message(&check_sender(2, bytes)?, stored))
     };
     let witness = &mut WitnessChecker::new(Some(2));
     for stored in [[None; 2], [vote(5, 1), None], [vote(4, 1); 2], [vote(5, 0); 2]] {
@@ -328,7 +328,7 @@ fn the_vote_of_a_witness_is_durable_twice_and_counts_for_one_node_in_one_term() 
     // A node that adopts the witness may get its vote.
     for (adopted, may_count) in [(0, false), (3, true)] {
         let request = Message::WitnessRequest(WitnessRequest { nonce: 1, bootstrap_id: 1, adopted });
-        send((1, 2, 7), request, |bytes| check_sender(1, bytes).map(|frame| witness.on_send(1, &frame)));
+        send((1, 2, 7), request, |bytes| check_sender(1, bytes).map(|decoded| witness.on_send(1, &decoded)));
         let counts = [(1, 7), (1, 8), (0, 7)].map(|(node, term)| witness.may_count_for(node, term));
         assert_eq!(counts, [may_count, false, false]);
     }

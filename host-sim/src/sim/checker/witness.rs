@@ -55,22 +55,22 @@ impl WitnessChecker {
         require!(remembers, "had voted for node {node} in term {term}, and started with {found:?}")
     }
 
-    /// Another node sends a frame. It may ask for the vote.
-    pub(super) fn on_send(&mut self, node: usize, frame: &Frame<'_>) {
-        let asks = match frame.message {
+    /// Another node sends a message. It may ask for the vote.
+    pub(super) fn on_send(&mut self, node: usize, decoded: &Frame<'_>) {
+        let asks = match decoded.message {
             Message::WitnessRequest(request) => request.adopted != 0,
             message => matches!(message, Message::Vote(_) | Message::TransferVote(_)),
         };
-        if asks && self.is(frame.to.get().into()) {
+        if asks && self.is(decoded.to.get().into()) {
             let asked = self.asked.entry(node).or_default();
-            *asked = frame.term.max(*asked);
+            *asked = decoded.term.max(*asked);
         }
     }
 
-    /// Checks a frame of the witness. `stored` is what its medium holds.
-    pub(crate) fn check_frame(&mut self, frame: &Frame<'_>, stored: [Option<WitnessRecord>; 2]) -> CheckResult {
-        let (term, node) = match frame.message {
-            Message::VoteResponse(VoteResponse { term, granted: true }) => (term, frame.to),
+    /// Checks a message of the witness. `stored` is what its medium holds.
+    pub(crate) fn check_message(&mut self, decoded: &Frame<'_>, stored: [Option<WitnessRecord>; 2]) -> CheckResult {
+        let (term, node) = match decoded.message {
+            Message::VoteResponse(VoteResponse { term, granted: true }) => (term, decoded.to),
             Message::WitnessResponse(WitnessResponse { term, vote: Some(node), .. }) => (term, node),
             _ => return Ok(()),
         };

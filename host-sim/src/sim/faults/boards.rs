@@ -33,7 +33,7 @@ pub(crate) struct BoardFaults {
     pub(crate) duplicate_id: Option<(usize, Micros)>,
     /// The rescues with their times, for a run in which an operator changes the members.
     pub(crate) rescues: Vec<(Micros, Injection)>,
-    /// Frames, per million, that take seconds: longer than a restart.
+    /// Messages, per million, that take seconds: longer than a restart.
     pub(crate) long_delay_rate: u32,
     prng: Prng,
 }

@@ -6,27 +6,27 @@ named_enum! {
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
     #[repr(usize)]
     pub enum Fault {
-        /// A frame was lost.
+        /// A message was lost.
         Dropped = "dropped",
-        /// A frame was lost because it was too long for its link.
+        /// A message was lost because it was too long for its link.
         TooLong = "too_long",
-        /// A frame was delivered twice.
+        /// A message was delivered twice.
         Duplicated = "duplicated",
-        /// A frame was overtaken by a later frame of its link.
+        /// A message was overtaken by a later message of its link.
         Reordered = "reordered",
-        /// A frame was delayed for seconds.
+        /// A message was delayed for seconds.
         LongDelays = "long_delays",
-        /// A frame was damaged.
+        /// A message was damaged.
         Corrupted = "corrupted",
-        /// Noise or a frame of another cluster was delivered.
+        /// Noise or a message of another cluster was delivered.
         Foreign = "foreign",
-        /// An attacker sent a recorded frame again, as it was or changed.
+        /// An attacker sent a recorded message again, as it was or changed.
         Attacks = "attacks",
-        /// A call to send or receive a frame failed.
+        /// A call to send or receive a message failed.
         LinkErrors = "link_errors",
-        /// A partition or a one-way link stopped at least one frame.
+        /// A partition or a one-way link stopped at least one message.
         Partitions = "partitions",
-        /// A partition or a one-way link stopped a frame.
+        /// A partition or a one-way link stopped a message.
         PartitionDrops = "partition_drops",
         /// A running node lost power.
         Crashes = "crashes",
@@ -102,7 +102,7 @@ named_enum! {
         FaultingCommands = "faulting_commands",
         /// A node in a reset loop started, to be reset soon.
         LoopResets = "loop_resets",
-        /// A frame waited for a slow link, or was lost in its queue.
+        /// A message waited for a slow link, or was lost in its queue.
         SlowFrames = "slow_frames",
         /// The control loop of a node said for a while that it was not fit.
         UnfitNodes = "unfit_nodes",
@@ -216,7 +216,7 @@ impl Counts {
         self.actions[action as usize]
     }
 
-    /// Returns the number of all faults. Of the frames that a partition stopped, one counts.
+    /// Returns the number of all faults. Of the messages that a partition stopped, one counts.
     pub fn total(&self) -> u64 {
         self.faults.iter().chain(&self.further).sum::<u64>() - self.fault(Fault::PartitionDrops)
     }

@@ -64,7 +64,7 @@ pub(crate) enum Injection {
     FaultingCommand { span: Micros },
     /// For a while, the node or `all` nodes reset within `uptime` after each start.
     ResetLoop { uptime: Micros, span: Micros, all: bool },
-    /// The node is down for a while. Then the longest frame takes `frame_time` to reach it.
+    /// The node is down for a while. Then the longest message takes `frame_time` to reach it.
     SlowLink { frame_time: Micros, span: Micros },
 }
 

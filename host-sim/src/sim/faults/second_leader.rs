@@ -2,7 +2,8 @@
 //! takes three epochs:
 //!
 //! 1. Clients do not write, so that all logs become equal.
-//! 2. A minority, the rivals, does not receive the leader's frames, and asks for votes repeatedly.
+//! 2. A minority, the rivals, does not receive the leader's messages, and asks for votes
+//!    repeatedly.
 //! 3. The leader is isolated. The rivals win as soon as the others vote for them.
 //!
 //! A fault shortly before the third epoch makes the election early or the lease long.

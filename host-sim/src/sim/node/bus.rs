@@ -42,7 +42,7 @@ impl Bus {
 
     pub(crate) fn open(self, memory: &LogMemory) -> FlashLog<'_, Self> {
         let (owner, world) = (Owner { cluster: CLUSTER, node: id_of(self.node) }, Rc::clone(&self.world));
-        memory.open(self, owner, world.hardware.layout, world.size.frame).expect("the hardware has space for a log")
+        memory.open(self, owner, world.hardware.layout, world.size.message).expect("the hardware has space for a log")
     }
 
     /// Begins to wait for the chip. After a cancelled write, the store must be recovered first.

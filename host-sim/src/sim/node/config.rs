@@ -23,8 +23,8 @@ pub(crate) type NodeFuture = Pin<Box<dyn Future<Output = ()>>>;
 pub(crate) struct NodeSize {
     /// Size in bytes of the largest command that a node accepts.
     pub(crate) command: usize,
-    /// Size in bytes of the largest frame.
-    pub(crate) frame: usize,
+    /// Size in bytes of the largest message.
+    pub(crate) message: usize,
     /// The parameters `RING` and `ENTRIES` of the memory.
     pub(crate) ring: usize,
     pub(crate) entries: usize,
@@ -47,7 +47,7 @@ impl NodeSize {
         let buffers = size_of::<PagedLog<Bus, { LOG_PAGES as usize }, 256, FRAME>>() - size_of::<FlashLog<'_, Bus>>();
         Self {
             command: quoring_core::command_limit(RING * quoring_ring::UNIT, FRAME).unwrap_or(0),
-            frame: FRAME,
+            message: FRAME,
             ring: RING,
             entries: ENTRIES,
             ram: size_of::<NodeMemory<'_, RING, ENTRIES, PEERS, FRAME>>() + buffers,

@@ -1,6 +1,6 @@
 //! A simulated node with the plain front end: one main loop around `quoring::plain::PlainNode`.
 //!
-//! The loop polls only at the time that the node has asked for, when a frame arrives, and after a
+//! The loop polls only at the time that the node has asked for, when a message arrives, and after a
 //! request or a control cycle. Neither the chip nor a busy link wakes it.
 
 mod requests;
@@ -54,7 +54,7 @@ pub(crate) async fn run_plain(spec: NodeSpec) {
         ring: world.size.ring,
         entries: world.size.entries,
         peers: world.nodes() - 1,
-        frame: world.size.frame + link.trailer(),
+        frame: world.size.message + link.trailer(),
         trailer: link.trailer(),
         requests: CLIENTS,
         sessions: SESSIONS,
@@ -122,7 +122,7 @@ impl MainLoop<'_, '_> {
         None
     }
 
-    /// Waits until its clock shows `next`, a frame or a request arrives, or a client gives up.
+    /// Waits until its clock shows `next`, a message or a request arrives, or a client gives up.
     async fn wait(&mut self, next: Option<Instant>) {
         let (world, id) = (&self.spec.world, self.spec.node);
         let next = next.map_or(Micros::MAX, |next| world.slots[id].clock.borrow().world_time(next.0));

@@ -120,8 +120,8 @@ impl<'a> ServedStream<'_, 'a> {
     /// Takes the next item from the inbox if it and the one before are small enough for a batch.
     fn next_of_batch(&self, before: &Request) -> Option<Request> {
         let NodeSpec { world, node, .. } = self.spec;
-        // Three items of this size fit into the longest frame that the links carry.
-        let longest = (world.size.command / 4).min((world.network.borrow().longest_frame / 3).saturating_sub(48));
+        // Three items of this size fit into the longest message that the links carry.
+        let longest = (world.size.command / 4).min((world.network.borrow().longest_message / 3).saturating_sub(48));
         let fits_batch = |request: &Request| {
             matches!(&request.body, RequestBody::Apply(SubmitMode::StreamItem { stream, .. }, command)
                 if *stream == self.number && command.len() < longest)

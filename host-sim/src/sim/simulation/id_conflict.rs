@@ -1,6 +1,6 @@
 //! A second board that is started with the id of a running node by mistake.
 //!
-//! Nodes that receive frames from both boards tell the later one to stop. Until then it must
+//! Nodes that receive messages from both boards tell the later one to stop. Until then it must
 //! neither vote nor acknowledge anything. It may do so only if the first board is silent for some
 //! heartbeat intervals, because then the second one looks like a replacement. So the simulator
 //! injects nothing else in the meantime, and removes a second board that recovers after such a
@@ -19,7 +19,7 @@ use crate::{Checker, Fault};
 
 /// The time in which the second board must stop. It stops when both boards were heard in 64
 /// heartbeat intervals, and an idle leader is heard in every second one. The count begins when
-/// the last delayed frame of an earlier start has arrived, which may take 100 intervals.
+/// the last delayed message of an earlier start has arrived, which may take 100 intervals.
 const STOP_TIMEOUT: Micros = (100 + 2 * 64) * HEARTBEAT.0;
 /// A node that sends nothing for longer may be considered gone.
 const MAX_SILENCE: Micros = HEARTBEAT.0 * 5 / 2;
@@ -30,25 +30,25 @@ pub(crate) struct IdConflict {
     began: Micros,
     /// The time at which a board last took another instance number, or the cluster had no leader.
     since: Micros,
-    last_frame: Micros,
+    last_message: Micros,
     longest_silence: Micros,
-    /// The term of the first board's last frame that has ended a silence.
+    /// The term of the first board's last message that has ended a silence.
     heard_in: Term,
-    /// The random instance numbers in the frames of the first and the second board.
+    /// The random instance numbers in the messages of the first and the second board.
     instances: [u8; 2],
 }
 
 impl IdConflict {
-    /// Records that the board in this slot sends a frame of this term.
-    pub(crate) fn on_send(mut self, now: Micros, slot: usize, frame: &[u8], term: Term, ends_silence: bool) -> Self {
+    /// Records that the board in this slot sends a message of this term.
+    pub(crate) fn on_send(mut self, now: Micros, slot: usize, bytes: &[u8], term: Term, ends_silence: bool) -> Self {
         let is_first = slot == self.node;
         // The other nodes count from 0 again when they hear a new number.
-        if std::mem::replace(&mut self.instances[usize::from(!is_first)], frame[5]) != frame[5] {
+        if std::mem::replace(&mut self.instances[usize::from(!is_first)], bytes[5]) != bytes[5] {
             self.since = now;
         }
         if is_first && ends_silence {
-            self.longest_silence = self.longest_silence.max(now - self.last_frame);
-            self.last_frame = now;
+            self.longest_silence = self.longest_silence.max(now - self.last_message);
+            self.last_message = now;
             self.heard_in = term;
         }
         self
@@ -79,7 +79,7 @@ impl Simulation {
             node,
             began: now,
             since: now,
-            last_frame: now,
+            last_message: now,
             longest_silence: 0,
             heard_in,
             instances: [0; 2],
@@ -107,9 +107,9 @@ impl Simulation {
     /// Watches the second board: it must stop in time, and never vote.
     pub(super) fn watch_second_board(&mut self) {
         let Some(conflict) = self.world.conflict.get() else { return };
-        let IdConflict { node, began, since, last_frame, longest_silence, heard_in, instances } = conflict;
+        let IdConflict { node, began, since, last_message, longest_silence, heard_in, instances } = conflict;
         let (world, now) = (Rc::clone(&self.world), self.world.now());
-        // Without a leader, nodes send too few frames for a conflict to be noticed. And a blank
+        // Without a leader, nodes send too few messages for a conflict to be noticed. And a blank
         // board that hears no leader may ask only a node that is off.
         let are_all_on = self.slots.iter().all(|slot| slot.running.is_some());
         let since = if are_all_on && self.is_in_majority(node) { since } else { now };
@@ -121,7 +121,7 @@ impl Simulation {
         let is_noticeable = has_observer && self.can_notice_second_board(node);
         // On sealed links, a new leader may hear only the second board from the beginning.
         let is_unheard = world.attacker.is_some() && self.newest_leader().is_some_and(|leader| leader.term > heard_in);
-        let (slot, may_be_gone) = (world.nodes(), is_unheard || longest_silence.max(now - last_frame) > MAX_SILENCE);
+        let (slot, may_be_gone) = (world.nodes(), is_unheard || longest_silence.max(now - last_message) > MAX_SILENCE);
         let (is_voter, is_late) = (world.checkers.borrow().logs[slot].is_voter, now > since + STOP_TIMEOUT);
         // With all responses, a recovering node may already vote.
         let has_responses = world.slots[slot].status.get().is_some_and(|status| status.unanswered.is_empty());

@@ -50,8 +50,8 @@ impl Simulation {
                 self.insert_medium(node, None);
             }
         }
-        // A rescue takes a person longer than any frame is on its way.
-        self.world.drop_frames(|_| true);
+        // A rescue takes a person longer than any message is on its way.
+        self.world.drop_messages(|_| true);
         let found = self.world.recovered_state(survivor);
         self.world.check(Checker::Recovery, survivor, |all| all.on_rescue(survivor, voters, (*found).as_ref()?));
     }

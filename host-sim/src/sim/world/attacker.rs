@@ -1,8 +1,8 @@
 //! An attacker on sealed links. It records everything, and sends any of it again, cut, joined or
 //! with other addresses. A tenth of the runs have one.
 //!
-//! In these runs, each frame that a node receives must have been sent to this start of the node by
-//! another node, and must not have been received before.
+//! In these runs, each message that a node receives must have been sent to this start of the node
+//! by another node, and must not have been received before.
 
 use std::cell::{RefCell, RefMut};
 use std::collections::HashMap;
@@ -20,17 +20,17 @@ use crate::sim::node::{SimClock, digest};
 use crate::sim::prng::Prng;
 use crate::{Checker, Fault, Options};
 
-/// Size in bytes of a hello, and of the trailer of a sealed frame.
+/// Size in bytes of a hello, and of the trailer of a sealed message.
 const HELLO: usize = 32;
 const TRAILER: usize = 12;
 
-/// The attacker sends one frame for this many frames of the nodes.
+/// The attacker sends one message for this many messages of the nodes.
 const INTERVAL: u64 = 8;
 
-/// How many frames the attacker remembers. Newer ones take the places of random ones.
+/// How many messages the attacker remembers. Newer ones take the places of random ones.
 const MEMORY: usize = 4096;
 
-/// A session that works is not replaced. It certainly works for this time after a frame.
+/// A session that works is not replaced. It certainly works for this time after a message.
 const FRESH: Micros = 15_000;
 /// How late most hellos arrive at most.
 const LATE: Micros = 2_000_000;
@@ -38,7 +38,7 @@ const LATE: Micros = 2_000_000;
 /// The attacker, and what the nodes have sent and received.
 pub(crate) struct Attacker {
     recorded: Vec<Vec<u8>>,
-    /// For each sealed frame: when it was sent, and whether it was received.
+    /// For each sealed message: when it was sent, and whether it was received.
     sent: HashMap<u64, (Micros, bool)>,
     nodes: Vec<Endpoint>,
     prng: Prng,
@@ -53,7 +53,7 @@ struct Endpoint {
     /// When its incarnation last became durable. It begins new sessions then, also long after its
     /// start if its recovery took long.
     renewed_at: Micros,
-    /// The digest and the sender of the frame that its link delivered last.
+    /// The digest and the sender of the message that its link delivered last.
     last: (u64, usize),
     /// Whether that was a hello. The node then learns at most that another one has its id.
     is_hello: bool,
@@ -67,7 +67,7 @@ struct Endpoint {
 struct Peer {
     /// When the last session began.
     begun: Option<Micros>,
-    /// When the last frame was sent, and when it was received.
+    /// When the last message was sent, and when it was received.
     heard: Option<(Micros, Micros)>,
 }
 
@@ -87,27 +87,27 @@ impl Attacker {
         })
     }
 
-    /// Records a frame on its way to `to`. Sometimes returns another one, with its receiver.
-    pub(crate) fn listen(&mut self, now: Micros, to: usize, frame: &[u8]) -> Option<(usize, Vec<u8>)> {
-        if frame.len() != HELLO {
-            self.sent.insert(digest(to as u64, frame), (now, false));
+    /// Records a message on its way to `to`. Sometimes returns another one, with its receiver.
+    pub(crate) fn listen(&mut self, now: Micros, to: usize, message: &[u8]) -> Option<(usize, Vec<u8>)> {
+        if message.len() != HELLO {
+            self.sent.insert(digest(to as u64, message), (now, false));
         }
         let prng = &mut self.prng;
         if self.recorded.len() < MEMORY {
-            self.recorded.push(frame.to_vec());
+            self.recorded.push(message.to_vec());
         } else {
-            self.recorded[prng.below(MEMORY as u64) as usize] = frame.to_vec();
+            self.recorded[prng.below(MEMORY as u64) as usize] = message.to_vec();
         }
         if prng.below(INTERVAL) > 0 {
             return None;
         }
-        // Recent frames more often than old ones.
+        // Recent messages more often than old ones.
         let back = prng.octaves(1, self.recorded.len() as u64 + 1) as usize;
         let mut forged = self.recorded[self.recorded.len().saturating_sub(back)].clone();
         let mut receiver = forged.get(7).map_or(to, |id| usize::from(*id)).min(self.nodes.len() - 2);
         match prng.below(10) {
             0 => forged.truncate(prng.below(forged.len() as u64 + 1) as usize),
-            1 => forged.extend_from_slice(frame),
+            1 => forged.extend_from_slice(message),
             2 if forged.len() > 8 => {
                 receiver = prng.below(self.nodes.len() as u64 - 1) as usize;
                 (forged[6], forged[7]) = (prng.below(self.nodes.len() as u64 - 1) as u8, receiver as u8);
@@ -118,13 +118,13 @@ impl Attacker {
         Some((receiver, forged))
     }
 
-    /// Checks a frame that the seal of a node has let through.
+    /// Checks a message that the seal of a node has let through.
     fn check(&mut self, now: Micros, node: usize) -> Result<(), String> {
-        let Endpoint { started_at, last: (frame, from), is_hello, peers, .. } = &mut self.nodes[node];
+        let Endpoint { started_at, last: (message, from), is_hello, peers, .. } = &mut self.nodes[node];
         if *is_hello {
             return Ok(());
         }
-        let Some((sent, is_received)) = self.sent.get_mut(frame) else {
+        let Some((sent, is_received)) = self.sent.get_mut(message) else {
             return Err(format!("received a frame from {from} that no node has sent"));
         };
         peers[*from].heard = Some((*sent, now));
@@ -143,7 +143,7 @@ impl Attacker {
         let Peer { begun, heard } = &mut self.nodes[node].peers[from];
         // Soon after that, a late hello of the peer's earlier start may have begun the last one.
         let has_restarted = begun.is_none_or(|begun| begun <= renewed_at + LATE);
-        // The peer was in the same session when it sent the last frame, and has begun no other.
+        // The peer was in the same session when it sent the last message, and has begun no other.
         let is_fresh = heard.is_some_and(|(sent, received)| {
             received + FRESH > now && Some(received) > *begun && Some(sent) >= begun_there
         });
@@ -152,9 +152,9 @@ impl Attacker {
     }
 }
 
-/// Returns the frame of the core in a sealed one; `None` for a hello.
-pub(crate) fn unsealed(frame: &[u8]) -> Option<&[u8]> {
-    if frame.len() == HELLO { None } else { frame.get(..frame.len().saturating_sub(TRAILER)) }
+/// Returns the message of the core in a sealed one; `None` for a hello.
+pub(crate) fn unsealed(message: &[u8]) -> Option<&[u8]> {
+    if message.len() == HELLO { None } else { message.get(..message.len().saturating_sub(TRAILER)) }
 }
 
 pub(super) type SealedLink<T> = Box<Sealed<NoopRawMutex, T, SimClock, { NodeId::COUNT - 1 }>>;
@@ -185,20 +185,20 @@ impl Transport for SimLink {
         sealed.set_incarnation(incarnation);
     }
 
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), LinkError> {
-        let Some(sealed) = &self.sealed else { return self.open.send(peer, frame).await };
-        let mut buffer = uncounted(|| vec![0; (frame.len() + TRAILER).max(HELLO)]);
-        buffer[..frame.len()].copy_from_slice(frame);
-        let Some(len) = sealed.seal(peer, &mut buffer, frame.len()) else { return Ok(()) };
+    async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), LinkError> {
+        let Some(sealed) = &self.sealed else { return self.open.send(peer, message).await };
+        let mut buffer = uncounted(|| vec![0; (message.len() + TRAILER).max(HELLO)]);
+        buffer[..message.len()].copy_from_slice(message);
+        let Some(len) = sealed.seal(peer, &mut buffer, message.len()) else { return Ok(()) };
         sealed.send(peer, &buffer[..len]).await
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, LinkError> {
         let Some(sealed) = &self.sealed else { return self.open.receive(buffer).await };
         let SimTransport { ref world, node } = self.open;
-        let mut frame = uncounted(|| vec![0; buffer.len() + TRAILER]);
+        let mut message = uncounted(|| vec![0; buffer.len() + TRAILER]);
         let len = {
-            let mut receiving = pin!(sealed.receive(&mut frame));
+            let mut receiving = pin!(sealed.receive(&mut message));
             let received = poll_fn(|cx| {
                 let polled = receiving.as_mut().poll(cx);
                 world.check_sealed_session(node, sealed.counts().sessions);
@@ -206,8 +206,8 @@ impl Transport for SimLink {
             });
             received.await?
         };
-        world.check_opened_frame(node);
-        buffer[..len].copy_from_slice(&frame[..len]);
+        world.check_opened_message(node);
+        buffer[..len].copy_from_slice(&message[..len]);
         Ok(len)
     }
 }
@@ -234,7 +234,7 @@ impl World {
         }
     }
 
-    pub(super) fn check_opened_frame(&self, node: usize) {
+    pub(super) fn check_opened_message(&self, node: usize) {
         self.check(Checker::Seals, node, |_| self.attacker().check(self.now(), node));
     }
 
@@ -242,21 +242,22 @@ impl World {
         self.attacker.as_ref().expect("only runs with an attacker have sealed links").borrow_mut()
     }
 
-    pub(crate) fn note_delivery(&self, node: usize, frame: &[u8]) {
+    pub(crate) fn note_delivery(&self, node: usize, message: &[u8]) {
         let Some(mut attacker) = self.attacker.as_ref().map(RefCell::borrow_mut) else { return };
-        let from = frame.get(6).map_or(0, |id| usize::from(*id) % NodeId::COUNT).min(self.nodes());
+        let from = message.get(6).map_or(0, |id| usize::from(*id) % NodeId::COUNT).min(self.nodes());
         let endpoint = &mut attacker.nodes[node];
-        (endpoint.last, endpoint.is_hello) = ((digest(self.node_id(node) as u64, frame), from), frame.len() == HELLO);
+        (endpoint.last, endpoint.is_hello) =
+            ((digest(self.node_id(node) as u64, message), from), message.len() == HELLO);
     }
 
-    /// Lets the attacker hear a frame, and sends what he makes of it.
-    pub(crate) fn attack(&self, to: usize, frame: &[u8]) {
+    /// Lets the attacker hear a message, and sends what he makes of it.
+    pub(crate) fn attack(&self, to: usize, message: &[u8]) {
         let Some(attacker) = &self.attacker else { return };
-        let forged = attacker.borrow_mut().listen(self.now(), to, frame);
-        if let Some((to, frame)) = forged {
+        let forged = attacker.borrow_mut().listen(self.now(), to, message);
+        if let Some((to, message)) = forged {
             self.count_fault(Fault::Attacks);
             let delay = attacker.borrow_mut().prng.octaves(10, 400_000);
-            self.schedule_after(delay, SimEvent::FrameArrival(Delivery { from: to, to, number: 0, frame }));
+            self.schedule_after(delay, SimEvent::MessageArrival(Delivery { from: to, to, number: 0, message }));
         }
     }
 }

@@ -24,8 +24,8 @@ pub(crate) struct Hardware {
 
 /// Size in bytes of a page header of the log.
 const HEADER: u32 = 64;
-/// A log has space for the records of at least this many frames, in batches of any size.
-const MIN_FRAMES: u32 = 4;
+/// A log has space for the records of at least this many messages, in batches of any size.
+const MIN_MESSAGES: u32 = 4;
 /// Size in bytes of the largest session table, which precedes the application's state in a
 /// snapshot.
 const SESSION_TABLE: usize = 3 + SESSIONS * (25 + quoring::RESPONSE_LIMIT);
@@ -35,8 +35,8 @@ pub(crate) const LOG_PAGES: u32 = 32;
 const MIN_SNAPSHOT_AFTER: u64 = 8;
 
 impl Hardware {
-    /// Draws the hardware for nodes with frames of up to this many bytes.
-    pub(crate) fn new(options: &Options, frame: usize) -> Self {
+    /// Draws the hardware for nodes with messages of up to this many bytes.
+    pub(crate) fn new(options: &Options, message_size: usize) -> Self {
         let mut prng = Prng::new(options.seed, "hardware");
         let word = 1 << [0, 2, 3, 4, 5, 8][prng.below(6) as usize];
         let erased = [Some(0xFF), Some(0xFF), Some(0xFF), Some(0x00), None][prng.below(5) as usize];
@@ -49,7 +49,7 @@ impl Hardware {
             (Workload::Registers(_), _) => 0,
             (Workload::Lines(lines), _) => lines.iter().map(Vec::len).sum::<usize>() as u32,
         };
-        let (page, min_count) = page_sizes(frame as u32, word, text, prng.below(3) as u32);
+        let (page, min_count) = page_sizes(message_size as u32, word, text, prng.below(3) as u32);
         let log_pages = prng.octaves(min_count.into(), LOG_PAGES.into()) as u32;
         let journal = if prng.below(4) == 0 { 0 } else { prng.octaves(1, MAX_JOURNAL as u64) as usize };
         let entries = options.workload.entries();
@@ -76,15 +76,15 @@ impl Hardware {
     }
 }
 
-/// Returns the size in bytes of a page for records of up to a frame, and the smallest number of
+/// Returns the size in bytes of a page for records of up to a message, and the smallest number of
 /// pages. They are `doublings` powers of two larger than necessary. A longer text gets a longer
 /// log: every snapshot contains the whole text, and each time that the log is full there is one.
-fn page_sizes(frame: u32, word: u32, text: u32, doublings: u32) -> (u32, u32) {
+fn page_sizes(message_size: u32, word: u32, text: u32, doublings: u32) -> (u32, u32) {
     let unit = word.max(16);
     // Two headers, the mark, the largest record, and a few small batches.
-    let least = 2 * unit.max(HEADER) + frame + 9 * unit;
+    let least = 2 * unit.max(HEADER) + message_size + 9 * unit;
     let guaranteed = |page: u32| (page - least) / (unit + 16) * 16;
-    let min_count = |page| ((MIN_FRAMES * frame).div_ceil(guaranteed(page)) + 2).max(text / 8 / page);
+    let min_count = |page| ((MIN_MESSAGES * message_size).div_ceil(guaranteed(page)) + 2).max(text / 8 / page);
     let mut page = (least + least / 4).next_power_of_two() << doublings;
     while min_count(page) > LOG_PAGES / 2 {
         page *= 2;

@@ -1,4 +1,4 @@
-//! The links between nodes. Each link carries frames in one direction. It can lose, duplicate,
+//! The links between nodes. Each link carries messages in one direction. It can lose, duplicate,
 //! delay, reorder, damage or block them.
 
 use std::collections::VecDeque;
@@ -9,81 +9,82 @@ use std::task::{Poll, Waker};
 use quoring::{ClusterId, DEFAULT_CRC32C, LogIndex, NodeId, Role, Term, Transport};
 use quoring_core::wire::{Envelope, InstallSnapshot, Message};
 
-use super::{CLUSTER, Micros, SimEvent, Source, World, decode_frame, uncounted, unsealed};
+use super::{CLUSTER, Micros, SimEvent, Source, World, decode_message, uncounted, unsealed};
 use crate::sim::checker::check_sender;
 use crate::sim::prng::Prng;
 use crate::{Checker, Fault, FurtherFault, Happening, SentFrame};
 
-/// The number of frames that can wait for a node. More are lost, as in the buffer of a socket.
+/// The number of messages that can wait for a node. More are lost, as in the buffer of a socket.
 const BACKLOG: usize = 64;
-/// The longest time for which a frame waits for a slow link. Later ones are lost, as in a gateway.
+/// The longest time for which a message waits for a slow link. Later ones are lost, as in a
+/// gateway.
 const SLOW_QUEUE: Micros = 150_000;
-/// The place of version and kind in a frame, and their value in a digest, which is no `Message`.
+/// The place of version and kind in a message, and their value in a digest, which is no `Message`.
 const KIND_OFFSET: usize = 4;
 const STATE_DIGEST: u8 = 0x58;
 
-/// The delays and faults of all links. Rates are per million frames.
+/// The delays and faults of all links. Rates are per million messages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct LinkProfile {
-    /// The shortest delay of a frame. The longest is `jitter` more, except for reordered frames.
+    /// The shortest delay of a message. The longest is `jitter` more, except for reordered ones.
     pub(crate) delay: Micros,
     pub(crate) jitter: Micros,
     pub(crate) loss: u32,
     pub(crate) duplication: u32,
     pub(crate) corruption: u32,
-    /// Frames that take up to 20 times as long, and so lose their order.
+    /// Messages that take up to 20 times as long, and so lose their order.
     pub(crate) reorder: u32,
     /// Calls of `send` and `receive` that fail.
     pub(crate) io_errors: u32,
     /// Calls of `send` that have to wait for the link.
     pub(crate) congestion: u32,
-    /// Frames that take seconds. Their receiver may restart in the meantime.
+    /// Messages that take seconds. Their receiver may restart in the meantime.
     pub(crate) long_delays: u32,
 }
 
-/// A link that carries the frames to one node slowly, one after the other.
+/// A link that carries the messages to one node slowly, one after the other.
 #[derive(Clone, Copy)]
 pub(crate) struct SlowLink {
     pub(crate) node: usize,
     pub(crate) nanos_per_byte: u64,
-    /// When it has carried the frames so far.
+    /// When it has carried the messages so far.
     pub(crate) free_at: Micros,
     pub(crate) until: Micros,
 }
 
-/// A frame in flight.
+/// A message in flight.
 pub(crate) struct Delivery {
     pub(crate) from: usize,
     pub(crate) to: usize,
-    /// The number of the frame on its link.
+    /// The number of the message on its link.
     pub(crate) number: u64,
-    pub(crate) frame: Vec<u8>,
+    pub(crate) message: Vec<u8>,
 }
 
 pub(crate) struct Network {
     pub(crate) profile: LinkProfile,
-    /// Longer frames are always lost.
-    pub(crate) longest_frame: usize,
+    /// Longer messages are always lost.
+    pub(crate) longest_message: usize,
     pub(crate) slow_link: Option<SlowLink>,
-    /// Bit `to` of `blocked[from]` is set if that link loses all frames.
+    /// Bit `to` of `blocked[from]` is set if that link loses all messages.
     blocked: Vec<u32>,
     /// Until when each node is off the link.
     unplugged_until: Vec<Micros>,
-    /// Whether the current partition has stopped a frame, and so is counted.
+    /// Whether the current partition has stopped a message, and so is counted.
     is_partition_counted: bool,
     links: Vec<Link>,
     ports: Vec<Port>,
     prng: Prng,
-    /// What has happened to frames, until it is counted.
+    /// What has happened to messages, until it is counted.
     faults: Vec<Fault>,
 }
 
 #[derive(Clone, Copy, Default)]
 struct Link {
     sent: u64,
-    /// The time at which the newest frame in order arrives.
+    /// The time at which the newest message in order arrives.
     last_arrival: Micros,
-    /// The highest number of an arrived frame, plus one.
+    /// The highest number of an arrived message, plus one.
     next_number: u64,
 }
 
@@ -91,7 +92,7 @@ struct Link {
 #[derive(Default)]
 struct Port {
     is_open: bool,
-    frames: VecDeque<Vec<u8>>,
+    messages: VecDeque<Vec<u8>>,
     waker: Option<Waker>,
     /// The newest chunk of a snapshot that was sent to the node, unless it was the last one: its
     /// sender, the end of the snapshot, and its offset.
@@ -99,12 +100,12 @@ struct Port {
 }
 
 impl Network {
-    pub(crate) fn new(nodes: usize, seed: u64, profile: LinkProfile, longest_frame: usize) -> Self {
+    pub(crate) fn new(nodes: usize, seed: u64, profile: LinkProfile, longest_message: usize) -> Self {
         let (blocked, links) = (vec![0; nodes], vec![Link::default(); nodes * nodes]);
         let (ports, prng) = ((0..nodes).map(|_| Port::default()).collect(), Prng::new(seed, "network"));
         Self {
             profile,
-            longest_frame,
+            longest_message,
             slow_link: None,
             blocked,
             unplugged_until: vec![0; nodes],
@@ -116,7 +117,7 @@ impl Network {
         }
     }
 
-    /// Lets the node receive, or stop receiving. Frames that wait for it are lost.
+    /// Lets the node receive, or stop receiving. Messages that wait for it are lost.
     pub(crate) fn set_open(&mut self, node: usize, is_open: bool) {
         self.ports[node] = Port { is_open, chunk: self.ports[node].chunk, ..Port::default() };
     }
@@ -135,34 +136,35 @@ impl Network {
         self.ports.iter().filter_map(|port| port.chunk).map(|(_, _, offset)| offset).sum()
     }
 
-    /// Decides how long a frame waits until its link takes it.
+    /// Decides how long a message waits until its link takes it.
     pub(super) fn draw_wait(&mut self) -> Micros {
         if self.prng.chance(self.profile.congestion) { self.prng.octaves(10, 5_000) } else { 0 }
     }
 
-    /// Sends a frame. Returns the copies that will arrive, up to two, with their times of arrival.
-    fn send(&mut self, now: Micros, link: (usize, usize), frame: &[u8]) -> Vec<(Micros, Delivery)> {
+    /// Sends a message. Returns the copies that will arrive, up to two, with their times of
+    /// arrival.
+    fn send(&mut self, now: Micros, link: (usize, usize), message: &[u8]) -> Vec<(Micros, Delivery)> {
         let mut copies = Vec::new();
         if self.blocked[link.0] & (1 << link.1) != 0 {
             self.faults.push(Fault::PartitionDrops);
             self.faults.extend((!std::mem::replace(&mut self.is_partition_counted, true)).then_some(Fault::Partitions));
         } else if now < self.unplugged_until[link.0].max(self.unplugged_until[link.1]) {
             self.faults.push(Fault::Dropped);
-        } else if frame.len() > self.longest_frame {
+        } else if message.len() > self.longest_message {
             self.faults.push(Fault::TooLong);
         } else if self.prng.chance(self.profile.loss) {
             self.faults.push(Fault::Dropped);
         } else {
-            copies.push(self.dispatch(now, link, frame));
+            copies.push(self.dispatch(now, link, message));
             if self.prng.chance(self.profile.duplication) {
                 self.faults.push(Fault::Duplicated);
-                copies.push(self.dispatch(now, link, frame));
+                copies.push(self.dispatch(now, link, message));
             }
         }
         copies
     }
 
-    fn dispatch(&mut self, now: Micros, ends: (usize, usize), frame: &[u8]) -> (Micros, Delivery) {
+    fn dispatch(&mut self, now: Micros, ends: (usize, usize), message: &[u8]) -> (Micros, Delivery) {
         let ((from, to), prng, profile) = (ends, &mut self.prng, &self.profile);
         let link = &mut self.links[from * self.ports.len() + to];
         let usual = now + profile.delay + prng.below(profile.jitter + 1);
@@ -175,30 +177,30 @@ impl Network {
             link.last_arrival = link.last_arrival.max(usual);
             link.last_arrival
         };
-        let mut frame = frame.to_vec();
+        let mut message = message.to_vec();
         if prng.chance(profile.corruption) {
-            self.faults.push(damage(&mut frame, prng));
+            self.faults.push(damage(&mut message, prng));
         }
         link.sent += 1;
-        (at, Delivery { from, to, number: link.sent - 1, frame })
+        (at, Delivery { from, to, number: link.sent - 1, message })
     }
 
-    /// Delivers a frame. Returns whether it was overtaken, or `None` if the node does not get it.
-    fn arrive(&mut self, Delivery { from, to, number, frame }: Delivery) -> Option<bool> {
+    /// Delivers a message. Returns whether it was overtaken, or `None` if the node does not get it.
+    fn arrive(&mut self, Delivery { from, to, number, message }: Delivery) -> Option<bool> {
         let next = &mut self.links[from * self.ports.len() + to].next_number;
-        let port = Some(&mut self.ports[to]).filter(|port| port.is_open && port.frames.len() < BACKLOG)?;
-        port.frames.push_back(frame);
+        let port = Some(&mut self.ports[to]).filter(|port| port.is_open && port.messages.len() < BACKLOG)?;
+        port.messages.push_back(message);
         port.waker.take().into_iter().for_each(Waker::wake);
         Some(number < std::mem::replace(next, (number + 1).max(*next)))
     }
 
-    /// Takes the next frame for `node` that fits the buffer, or stores the waker.
+    /// Takes the next message for `node` that fits the buffer, or stores the waker.
     pub(super) fn receive(&mut self, node: usize, buffer: &mut [u8], waker: &Waker) -> Poll<usize> {
         let port = &mut self.ports[node];
-        while let Some(frame) = port.frames.pop_front() {
-            if let Some(buffer) = buffer.get_mut(..frame.len()) {
-                buffer.copy_from_slice(&frame);
-                return Poll::Ready(frame.len());
+        while let Some(message) = port.messages.pop_front() {
+            if let Some(buffer) = buffer.get_mut(..message.len()) {
+                buffer.copy_from_slice(&message);
+                return Poll::Ready(message.len());
             }
         }
         port.waker = Some(waker.clone());
@@ -215,39 +217,39 @@ impl Port {
     }
 }
 
-/// Damages a frame, or replaces it by noise or by a frame of another cluster.
-fn damage(frame: &mut Vec<u8>, prng: &mut Prng) -> Fault {
-    let len = frame.len() as u64;
+/// Damages a message, or replaces it by noise or by a message of another cluster.
+fn damage(message: &mut Vec<u8>, prng: &mut Prng) -> Fault {
+    let len = message.len() as u64;
     match prng.below(9) {
-        0 => frame.truncate(prng.below(len) as usize),
+        0 => message.truncate(prng.below(len) as usize),
         1 => {
             let start = prng.below(len) as usize;
-            let end = (start + prng.between(1, 32) as usize).min(frame.len());
-            frame[start..end].iter_mut().for_each(|byte| *byte ^= prng.next() as u8 | 1);
+            let end = (start + prng.between(1, 32) as usize).min(message.len());
+            message[start..end].iter_mut().for_each(|byte| *byte ^= prng.next() as u8 | 1);
         }
         kind @ (2 | 3) => {
             let noise = |prng: &mut Prng| (0..prng.between(1, len)).map(|_| prng.next() as u8).collect();
-            *frame = if kind == 2 { noise(prng) } else { foreign_frame(frame, prng).unwrap_or_default() };
-            return if frame.is_empty() { Fault::Corrupted } else { Fault::Foreign };
+            *message = if kind == 2 { noise(prng) } else { foreign_message(message, prng).unwrap_or_default() };
+            return if message.is_empty() { Fault::Corrupted } else { Fault::Foreign };
         }
         _ => {
             // An odd number of flips cannot cancel each other out.
             for _ in 0..(prng.below(3) * 2 + 1) {
                 let bit = prng.below(len * 8) as usize;
-                frame[bit / 8] ^= 1 << (bit % 8);
+                message[bit / 8] ^= 1 << (bit % 8);
             }
         }
     }
     Fault::Corrupted
 }
 
-/// Returns a valid frame with the same message, but of another cluster and in a later term.
-fn foreign_frame(frame: &[u8], prng: &mut Prng) -> Option<Vec<u8>> {
-    let original = decode_frame(CLUSTER, frame).ok()?;
+/// Returns a valid message with the same content, but of another cluster and in a later term.
+fn foreign_message(message: &[u8], prng: &mut Prng) -> Option<Vec<u8>> {
+    let original = decode_message(CLUSTER, message).ok()?;
     let (cluster, node) = (ClusterId(CLUSTER.0 ^ 1), original.from);
     let envelope = Envelope { cluster, bootstrap_id: 0, node, instance: 0, crc: DEFAULT_CRC32C };
     let term = Term(original.term.0 + prng.below(3) as u32);
-    let mut foreign = frame.to_vec();
+    let mut foreign = message.to_vec();
     envelope.encode(original.to, term, &original.message, &mut foreign)?;
     Some(foreign)
 }
@@ -263,7 +265,7 @@ pub(crate) struct SimTransport {
 impl Transport for SimTransport {
     type Error = LinkError;
 
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), LinkError> {
+    async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), LinkError> {
         let world = &self.world;
         let refused = world.network.borrow_mut().draw_error();
         let wait = world.network.borrow_mut().draw_wait();
@@ -272,7 +274,7 @@ impl Transport for SimTransport {
             world.count_fault(Fault::LinkErrors);
             return Err(LinkError);
         }
-        uncounted(|| world.transmit(self.node, usize::from(peer.get()), frame));
+        uncounted(|| world.transmit(self.node, usize::from(peer.get()), message));
         Ok(())
     }
 
@@ -289,45 +291,45 @@ impl Transport for SimTransport {
 }
 
 impl World {
-    /// Shows a frame to the checkers and to the attacker, and sends it.
-    pub(super) fn transmit(&self, from: usize, to: usize, frame: &[u8]) {
-        let shown = if self.attacker.is_some() { unsealed(frame) } else { Some(frame) };
-        let traced = shown.and_then(|shown| self.show_frame(from, to, shown));
+    /// Shows a message to the checkers and to the attacker, and sends it.
+    pub(super) fn transmit(&self, from: usize, to: usize, message: &[u8]) {
+        let shown = if self.attacker.is_some() { unsealed(message) } else { Some(message) };
+        let traced = shown.and_then(|shown| self.show_message(from, to, shown));
         // Nobody can record what a node sends while it is off the link.
         if self.now() >= self.network.borrow().unplugged_until[from] {
-            self.attack(to, frame);
+            self.attack(to, message);
         }
-        // Two boards with one id receive the same frames, as on a bus.
+        // Two boards with one id receive the same messages, as on a bus.
         let second = self.conflict.get().filter(|conflict| conflict.node == to).map(|_| self.nodes());
         for to in [Some(to), second].into_iter().flatten() {
-            let Some(departure) = self.pass_slow_link(to, frame.len()) else { continue };
-            let copies = self.network.borrow_mut().send(departure, (from, to), frame);
+            let Some(departure) = self.pass_slow_link(to, message.len()) else { continue };
+            let copies = self.network.borrow_mut().send(departure, (from, to), message);
             let faults = std::mem::take(&mut self.network.borrow_mut().faults);
             for &fault in &faults {
                 self.count_fault(fault);
                 self.trace_line(Source::Network, fault.name(), &format_args!("{from} -> {to}"));
             }
             if faults.contains(&Fault::LongDelays) {
-                copies.iter().for_each(|(at, _)| self.note_late_frame(from, *at));
+                copies.iter().for_each(|(at, _)| self.note_late_message(from, *at));
             }
             let fault = faults.last().map(|fault| fault.name());
-            if let Some(frame) = traced.clone().map(|frame| SentFrame { to, fault, ..frame }) {
+            if let Some(message) = traced.clone().map(|message| SentFrame { to, fault, ..message }) {
                 let arrivals = copies.iter().map(|(at, _)| Some(*at)).chain(copies.is_empty().then_some(None));
-                arrivals.for_each(|arrival| self.record(|| Happening::Frame(SentFrame { arrival, ..frame.clone() })));
+                arrivals.for_each(|arrival| self.record(|| Happening::Frame(SentFrame { arrival, ..message.clone() })));
             }
-            copies.into_iter().for_each(|(at, delivery)| self.schedule(at, SimEvent::FrameArrival(delivery)));
+            copies.into_iter().for_each(|(at, delivery)| self.schedule(at, SimEvent::MessageArrival(delivery)));
         }
     }
 
-    fn note_late_frame(&self, from: usize, arrival: Micros) {
+    fn note_late_message(&self, from: usize, arrival: Micros) {
         self.disturbed_until.update(|until| until.max(arrival));
         if from < self.nodes() && self.checkers.borrow().logs[from].end() == 1 {
             self.first_election_until.update(|until| until.max(arrival));
         }
     }
 
-    /// Returns when a frame of this length has passed the slow link to a node, if there is one.
-    /// Returns `None` if the frame is lost in its queue.
+    /// Returns when a message of this length has passed the slow link to a node, if there is one.
+    /// Returns `None` if the message is lost in its queue.
     fn pass_slow_link(&self, to: usize, len: usize) -> Option<Micros> {
         let (network, now) = (&mut *self.network.borrow_mut(), self.now());
         let Some(link) = network.slow_link.as_mut().filter(|link| link.node == to && now < link.until) else {
@@ -340,23 +342,23 @@ impl World {
         })
     }
 
-    /// Shows a frame of the core to the checkers. Returns what the trace records of it.
-    fn show_frame(&self, from: usize, to: usize, bytes: &[u8]) -> Option<SentFrame> {
+    /// Shows a message of the core to the checkers. Returns what the trace records of it.
+    fn show_message(&self, from: usize, to: usize, bytes: &[u8]) -> Option<SentFrame> {
         if bytes.get(KIND_OFFSET) == Some(&STATE_DIGEST) {
             self.trace_line(from.into(), "send", &format_args!("to {to}, a digest of the state"));
             return None;
         }
         let id = self.node_id(from);
-        let frame = check_sender(id, bytes).map_err(|what| self.report(Checker::SentIsDurable, from, what)).ok()?;
+        let decoded = check_sender(id, bytes).map_err(|what| self.report(Checker::SentIsDurable, from, what)).ok()?;
         if self.witness == Some(from) {
             let stored = self.stored_votes(from);
-            self.check(Checker::SentIsDurable, from, |checkers| checkers.witness.check_frame(&frame, stored));
+            self.check(Checker::SentIsDurable, from, |checkers| checkers.witness.check_message(&decoded, stored));
         } else {
-            self.observe(from, |checkers| checkers.on_send(from, &frame));
+            self.observe(from, |checkers| checkers.on_send(from, &decoded));
         }
-        if let Message::InstallSnapshot(InstallSnapshot { snapshot, offset, data, .. }) = frame.message {
+        if let Message::InstallSnapshot(InstallSnapshot { snapshot, offset, data, .. }) = decoded.message {
             let is_end = offset + data.len() as u64 == snapshot.length;
-            if self.network.borrow_mut().ports[to].is_interrupted((frame.from, snapshot.last.index, offset), is_end) {
+            if self.network.borrow_mut().ports[to].is_interrupted((decoded.from, snapshot.last.index, offset), is_end) {
                 self.count_fault(Fault::SnapshotsInterrupted);
             }
         }
@@ -364,9 +366,9 @@ impl World {
             // On sealed links a peer hears only one of the two boards, and the leader decides.
             let leads = |slot: usize| self.slots[slot].status.get().is_some_and(|status| status.role == Role::Leader);
             let ends_silence = self.attacker.is_none() || leads(from) || leads(to);
-            self.conflict.set(Some(conflict.on_send(self.now(), from, bytes, frame.term, ends_silence)));
+            self.conflict.set(Some(conflict.on_send(self.now(), from, bytes, decoded.term, ends_silence)));
         }
-        self.trace_frame(from, &frame)
+        self.trace_message(from, &decoded)
     }
 
     /// Replaces the set of blocked links: bit `to` of `blocked[from]`.
@@ -399,8 +401,8 @@ mod tests {
     use super::*;
     use crate::sim::node::id_of;
 
-    /// Sends 100 frames from node 0 to node 1, one in each microsecond. Returns those that arrive,
-    /// in their order, and all faults.
+    /// Sends 100 messages from node 0 to node 1, one in each microsecond. Returns those that
+    /// arrive, in their order, and all faults.
     fn carry(change: impl FnOnce(&mut Network)) -> (Vec<Vec<u8>>, Vec<Fault>) {
         let profile = LinkProfile { delay: 100, jitter: 100, ..LinkProfile::default() };
         let mut network = Network::new(2, 1, profile, usize::MAX);
@@ -412,13 +414,13 @@ mod tests {
         let arrived = copies.into_iter().filter_map(|(at, delivery)| {
             assert!(at >= 100);
             faults.extend(network.arrive(delivery)?.then_some(Fault::Reordered));
-            network.ports[1].frames.pop_front()
+            network.ports[1].messages.pop_front()
         });
         (arrived.collect(), faults)
     }
 
     #[test]
-    fn the_counted_faults_are_those_that_happen_to_frames() {
+    fn the_counted_faults_are_those_that_happen_to_messages() {
         let sent: Vec<_> = (0..100).map(|number| vec![number; 40]).collect();
         assert_eq!(carry(|network| network.blocked[1] = 1), (sent.clone(), vec![]), "the other direction");
         let (arrived, faults) = carry(|network| network.blocked[0] = 2);
@@ -435,11 +437,11 @@ mod tests {
     }
 
     #[test]
-    fn a_closed_or_full_port_and_a_short_buffer_lose_frames() {
+    fn a_closed_or_full_port_and_a_short_buffer_lose_messages() {
         assert!(carry(|network| network.set_open(1, false)).0.is_empty());
-        assert!(carry(|network| network.ports[1].frames.resize(BACKLOG, vec![])).0.is_empty());
+        assert!(carry(|network| network.ports[1].messages.resize(BACKLOG, vec![])).0.is_empty());
         let mut network = Network::new(1, 1, LinkProfile::default(), usize::MAX);
-        network.ports[0].frames.extend([vec![0; 5], vec![0; 4], vec![0; 3]]);
+        network.ports[0].messages.extend([vec![0; 5], vec![0; 4], vec![0; 3]]);
         assert_eq!(network.receive(0, &mut [0; 4], Waker::noop()), Poll::Ready(4));
         network.set_open(0, true);
         assert_eq!(network.receive(0, &mut [0; 4], Waker::noop()), Poll::Pending);

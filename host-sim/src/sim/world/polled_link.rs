@@ -20,9 +20,9 @@ pub(crate) struct PolledLink {
 struct OpenLink {
     world: Rc<World>,
     node: usize,
-    /// For each peer whose frame has to wait, the time from which the link takes it.
+    /// For each peer whose message has to wait, the time from which the link takes it.
     free_at: [Option<Micros>; NodeId::COUNT],
-    /// Whether the last frame was a hello. The checkers must see its effect before the next one.
+    /// Whether the last message was a hello. The checkers must see its effect before the next one.
     has_delivered_hello: bool,
 }
 
@@ -34,9 +34,9 @@ impl PolledLink {
 }
 
 impl Link for PolledLink {
-    fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending {
-        let Some(sealed) = &mut self.sealed else { return self.open.try_send(peer, frame) };
-        sealed.try_send(peer, frame)
+    fn try_send(&mut self, peer: NodeId, message: &[u8]) -> Sending {
+        let Some(sealed) = &mut self.sealed else { return self.open.try_send(peer, message) };
+        sealed.try_send(peer, message)
     }
 
     fn try_receive(&mut self, buffer: &mut [u8]) -> Received {
@@ -44,7 +44,7 @@ impl Link for PolledLink {
         let received = sealed.try_receive(buffer);
         self.open.world.check_sealed_session(self.open.node, sealed.counts().sessions);
         if let Received::Frame(_) = received {
-            self.open.world.check_opened_frame(self.open.node);
+            self.open.world.check_opened_message(self.open.node);
         }
         received
     }
@@ -70,7 +70,7 @@ impl Link for PolledLink {
 }
 
 impl Link for OpenLink {
-    fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending {
+    fn try_send(&mut self, peer: NodeId, message: &[u8]) -> Sending {
         let world = &self.world;
         let to = usize::from(peer.get());
         let draw = || world.now() + world.network.borrow_mut().draw_wait();
@@ -82,7 +82,7 @@ impl Link for OpenLink {
             world.count_fault(Fault::LinkErrors);
             return Sending::Failed;
         }
-        uncounted(|| world.transmit(self.node, to, frame));
+        uncounted(|| world.transmit(self.node, to, message));
         Sending::Taken
     }
 

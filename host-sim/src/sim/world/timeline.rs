@@ -12,7 +12,7 @@ use crate::sim::node::{Request, Response};
 pub(crate) type Micros = u64;
 
 pub(crate) enum SimEvent {
-    FrameArrival(Delivery),
+    MessageArrival(Delivery),
     /// A client begins or repeats commands.
     ClientTimer(usize),
     RequestArrival(Request),
@@ -71,10 +71,10 @@ impl World {
         self.timeline.borrow().upcoming.values().any(|event| matches!(event, SimEvent::PowerLoss(..)))
     }
 
-    /// Drops the frames on their way that are lost.
-    pub(crate) fn drop_frames(&self, is_lost: impl Fn(&Delivery) -> bool) {
+    /// Drops the messages on their way that are lost.
+    pub(crate) fn drop_messages(&self, is_lost: impl Fn(&Delivery) -> bool) {
         let upcoming = &mut self.timeline.borrow_mut().upcoming;
-        upcoming.retain(|_, event| !matches!(event, SimEvent::FrameArrival(frame) if is_lost(frame)));
+        upcoming.retain(|_, event| !matches!(event, SimEvent::MessageArrival(delivery) if is_lost(delivery)));
     }
 
     /// Waits until this time. Dropping the future cancels the wait.

@@ -120,11 +120,11 @@ impl World {
         self.trace(if has_node { Source::Node(node) } else { Source::Simulator }, "fault", injection);
     }
 
-    /// Adds a frame to the text. Returns it for the receiver of events.
-    pub(crate) fn trace_frame(&self, from: usize, frame: &Frame<'_>) -> Option<SentFrame> {
-        let frame = self.trace.is_on().then(|| SentFrame { from, ..SentFrame::of(frame) })?;
-        self.trace_line(from.into(), "send", &format_args!("to {}, {}", frame.to, frame.text));
-        Some(frame)
+    /// Adds a message to the text. Returns it for the receiver of events.
+    pub(crate) fn trace_message(&self, from: usize, decoded: &Frame<'_>) -> Option<SentFrame> {
+        let message = self.trace.is_on().then(|| SentFrame { from, ..SentFrame::of(decoded) })?;
+        self.trace_line(from.into(), "send", &format_args!("to {}, {}", message.to, message.text));
+        Some(message)
     }
 
     /// Passes the state of a node that has not read its log to the receiver of events.
@@ -143,14 +143,15 @@ impl World {
     }
 }
 
-pub(crate) fn decode_frame(cluster: ClusterId, bytes: &[u8]) -> Result<Frame<'_>, FrameError> {
+pub(crate) fn decode_message(cluster: ClusterId, bytes: &[u8]) -> Result<Frame<'_>, FrameError> {
     Envelope::for_receiver(cluster, DEFAULT_CRC32C, bytes).ok_or(FrameError::Length)?.decode(bytes)
 }
 
 impl SentFrame {
-    pub(crate) fn of(frame: &Frame<'_>) -> Self {
-        let (from, to, (purpose, text)) = (frame.from.get().into(), frame.to.get().into(), describe(&frame.message));
-        Self { from, to, purpose, text: format!("term {}: {text}", frame.term), arrival: None, fault: None }
+    pub(crate) fn of(decoded: &Frame<'_>) -> Self {
+        let (from, to, (purpose, text)) =
+            (decoded.from.get().into(), decoded.to.get().into(), describe(&decoded.message));
+        Self { from, to, purpose, text: format!("term {}: {text}", decoded.term), arrival: None, fault: None }
     }
 }
 

@@ -127,7 +127,7 @@ impl Workshop {
             }
             Fault::StrangerWithChangingData | Fault::StrangerWithConstantData => {
                 let offset = self.random.below(32) as u32;
-                let (mut random, constant) = (self.random.clone(), self.random.frame(8));
+                let (mut random, constant) = (self.random.clone(), self.random.message(8));
                 let data =
                     move || if fault == Fault::StrangerWithConstantData { constant.clone() } else { random.bytes(8) };
                 self.send_as_device(product.id(offset), Duration(product.timeout.0 / 4), data);

@@ -1,4 +1,4 @@
-//! A network whose frames take a millisecond, and can be held back for any time.
+//! A network whose messages take a millisecond, and can be held back for any time.
 
 use std::cell::{Cell, RefCell};
 
@@ -12,25 +12,25 @@ use crate::{Boxed, Random, executor, leak, ms, node_id, reset_time};
 
 const NODES: usize = 5;
 const FRAME: usize = 256;
-/// The most frames of one node that are on the way.
+/// The most messages of one node that are on the way.
 const QUEUE: usize = 16;
 
-/// The frames of a sender, each with its receiver.
+/// The messages of a sender, each with its receiver.
 type Queue = Vec<(NodeId, Vec<u8>)>;
 
-/// What happens to the frames from and to a node.
+/// What happens to the messages from and to a node.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 pub enum Plug {
     #[default]
     Connected,
     Loses,
-    /// Its own frames wait until it is connected again. The others are lost.
+    /// Its own messages wait until it is connected again. The others are lost.
     Holds,
 }
 
-/// A network for up to five nodes. The frames of a node stay on the way when it stops.
+/// A network for up to five nodes. The messages of a node stay on the way when it stops.
 pub struct Gateway {
-    /// Whether frames overtake each other, and come twice or not at all.
+    /// Whether messages overtake each other, and come twice or not at all.
     pub is_noisy: Cell<bool>,
     plugs: [Cell<Plug>; NODES],
     queues: [RefCell<Queue>; NODES],
@@ -49,12 +49,12 @@ impl Gateway {
         gateway
     }
 
-    /// Returns the transport of a node that starts. Frames that came while it was off are lost.
+    /// Returns the transport of a node that starts. Messages that came while it was off are lost.
     pub fn connect(&'static self, node: usize) -> Boxed {
         while poll_once(self.end(node).receive(&mut [0; FRAME])).is_ready() {}
-        Boxed::new(self.end(node)).sending(async move |_, peer, frame: &[u8]| {
+        Boxed::new(self.end(node)).sending(async move |_, peer, message: &[u8]| {
             let mut queue = self.queues[node].borrow_mut();
-            queue.push((peer, frame.to_vec()));
+            queue.push((peer, message.to_vec()));
             queue.truncate(QUEUE);
             self.has_work.signal(());
             Ok(())
@@ -76,9 +76,9 @@ impl Gateway {
         (0..NODES).for_each(|node| self.set_plug(node, Plug::Connected));
     }
 
-    /// Returns whether a frame with these bytes is on the way.
+    /// Returns whether a message with these bytes is on the way.
     pub fn carries(&self, bytes: &[u8]) -> bool {
-        self.queues.iter().any(|queue| queue.borrow().iter().any(|(_, frame)| contains(frame, bytes)))
+        self.queues.iter().any(|queue| queue.borrow().iter().any(|(_, message)| contains(message, bytes)))
     }
 
     async fn run(&self) {
@@ -92,11 +92,11 @@ impl Gateway {
     fn deliver_from(&self, sender: usize) {
         let is_by_noise = |count| self.is_noisy.get() && self.random.borrow_mut().one_in(count);
         let mut queue = self.queues[sender].borrow_mut();
-        queue.retain(|(peer, frame)| {
+        queue.retain(|(peer, message)| {
             let is_disturbed = is_by_noise(8);
             let is_connected = [sender, peer.get().into()].map(|node| self.plug(node)) == [Plug::Connected; 2];
             if is_connected && !is_disturbed {
-                assert!(poll_once(self.end(sender).send(*peer, frame)).is_ready());
+                assert!(poll_once(self.end(sender).send(*peer, message)).is_ready());
             }
             is_by_noise(if is_disturbed { 2 } else { 16 })
         });

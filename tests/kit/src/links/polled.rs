@@ -7,16 +7,16 @@ use embassy_futures::poll_once;
 use quoring::plain::{Link, Received, Sending};
 use quoring::{NodeId, Transport};
 
-/// A transport that takes and returns each frame in one poll, as the memory network does.
+/// A transport that takes and returns each message in one poll, as the memory network does.
 pub struct Polled<T> {
     pub transport: T,
-    /// Is woken when a frame has arrived.
+    /// Is woken when a message has arrived.
     pub interrupt: Waker,
 }
 
 impl<T: Transport> Link for Polled<T> {
-    fn try_send(&mut self, peer: NodeId, frame: &[u8]) -> Sending {
-        match poll_once(self.transport.send(peer, frame)) {
+    fn try_send(&mut self, peer: NodeId, message: &[u8]) -> Sending {
+        match poll_once(self.transport.send(peer, message)) {
             Poll::Ready(Ok(())) => Sending::Taken,
             Poll::Ready(Err(_)) => Sending::Failed,
             Poll::Pending => Sending::Busy,

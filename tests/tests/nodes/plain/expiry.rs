@@ -7,7 +7,7 @@ use quoring::{Duration, Refused, Response};
 use quoring_kit::{Plug, ms, response, sleep};
 
 use super::{REQUESTS, plain, result, submit};
-use crate::late_frames::{Delayed, WITHIN, until_carried};
+use crate::late_messages::{Delayed, WITHIN, until_carried};
 
 const EXPIRED: Result<Response, RequestError> = Err(RequestError::Refused(Refused::Expired));
 

@@ -20,15 +20,15 @@ fn elect() -> (Nodes, [Member; 3]) {
     elected
 }
 
-/// The leader fails after each frame in turn.
+/// The leader fails after each message in turn.
 #[test]
 fn commands_take_effect_once_and_in_order_although_the_leader_fails() {
-    for frames in 0.. {
+    for messages in 0.. {
         let (cluster, [leader, follower, _]) = elect();
         let mut sent = 0;
         cluster.links.filter(move |_, _, _| {
             sent += 1;
-            sent <= frames
+            sent <= messages
         });
         let requests = [b"a", b"b", b"c"].map(|command| submit(follower, command));
         idle();
@@ -38,7 +38,7 @@ fn commands_take_effect_once_and_in_order_although_the_leader_fails() {
         assert_eq!(result(follower, requests[2]), Ok(response(3)));
         assert_eq!(follower.history(), "a, b, c");
         if is_done {
-            return assert!(frames > 12, "three commands take only {frames} frames");
+            return assert!(messages > 12, "three commands take only {messages} messages");
         }
     }
 }

@@ -1,6 +1,6 @@
 //! A search for a command that takes effect too late, twice, or although its client was told that
-//! it would not. It joins unplugged boards, late frames, power cuts, handovers, clocks that drift,
-//! snapshots and sessions that expire.
+//! it would not. It joins unplugged boards, late messages, power cuts, handovers, clocks that
+//! drift, snapshots and sessions that expire.
 
 use std::collections::BTreeMap;
 use std::task::Poll;
@@ -13,7 +13,7 @@ use quoring::{Capabilities, Config, Duration, Instant, Refused, Response};
 use quoring_kit::{CLUSTER, Log, Member, Plug, Random, ms, now, response, short_or_full, sleep};
 
 use super::plain;
-use crate::late_frames::Delayed;
+use crate::late_messages::Delayed;
 
 const COMMANDS: usize = 60;
 

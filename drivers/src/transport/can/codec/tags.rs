@@ -36,12 +36,12 @@ pub(crate) struct TagLimit {
 }
 
 impl<'m> Unsealed<'m> {
-    /// Splits a frame, if it is sealed. The message of a hello is empty.
+    /// Splits the seal off, if there is one. The message of a hello is empty.
     #[inline(never)]
-    pub(crate) fn of(frame: &'m [u8], is_sealed: bool) -> Self {
-        match frame.split_last_chunk::<SEAL>() {
-            _ if !is_sealed => Self { message: frame, number: 0, tag: 0 },
-            Some((message, &[a, b, c, d, e, f, g, h, ..])) if frame.len() > SEALED_HELLO => {
+    pub(crate) fn of(bytes: &'m [u8], is_sealed: bool) -> Self {
+        match bytes.split_last_chunk::<SEAL>() {
+            _ if !is_sealed => Self { message: bytes, number: 0, tag: 0 },
+            Some((message, &[a, b, c, d, e, f, g, h, ..])) if bytes.len() > SEALED_HELLO => {
                 Self { message, number: u32::from_le_bytes([a, b, c, d]), tag: u32::from_le_bytes([e, f, g, h]) }
             }
             _ => Self::default(),
@@ -49,9 +49,9 @@ impl<'m> Unsealed<'m> {
     }
 }
 
-/// Returns whether a frame is a hello of `transport::sealed`. No message has its version.
-pub(crate) fn is_sealed_hello(frame: &[u8]) -> bool {
-    frame.len() == SEALED_HELLO && frame.get(4) == Some(&1)
+/// Returns whether these bytes are a hello of `transport::sealed`. No message has its version.
+pub(crate) fn is_sealed_hello(bytes: &[u8]) -> bool {
+    bytes.len() == SEALED_HELLO && bytes.get(4) == Some(&1)
 }
 
 /// Appends the seal that the message in the first `len` bytes must have with this number. Returns

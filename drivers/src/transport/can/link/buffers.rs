@@ -35,7 +35,7 @@ pub struct CanParts<'b> {
 /// The bytes of all peers: for each one the message that arrives, then its outbox.
 pub(crate) struct PeerBytes<'b> {
     bytes: &'b mut [u8],
-    frame: usize,
+    message_size: usize,
 }
 
 impl<const FRAME: usize, const PEERS: usize> CanBuffers<FRAME, PEERS> {
@@ -51,25 +51,25 @@ impl<const FRAME: usize, const PEERS: usize> CanBuffers<FRAME, PEERS> {
     }
 
     pub(crate) fn parts(&mut self) -> CanParts<'_> {
-        let bytes = PeerBytes { bytes: self.bytes.as_flattened_mut().as_flattened_mut(), frame: FRAME };
+        let bytes = PeerBytes { bytes: self.bytes.as_flattened_mut().as_flattened_mut(), message_size: FRAME };
         CanParts { peers: &mut self.peers, bytes, outgoing: self.outgoing.as_flattened_mut() }
     }
 }
 
 impl<'b> CanParts<'b> {
     /// Takes all parts from `memory`. The sizes must be such as [`CanBuffers`] accepts.
-    pub fn take(frame: usize, peers: usize, memory: &mut impl Memory<'b>) -> Option<Self> {
-        let bytes = memory.take_bytes(3 * frame * peers);
-        let outgoing = memory.take_bytes(2 * frame);
+    pub fn take(message_size: usize, peers: usize, memory: &mut impl Memory<'b>) -> Option<Self> {
+        let bytes = memory.take_bytes(3 * message_size * peers);
+        let outgoing = memory.take_bytes(2 * message_size);
         let peers = memory.take(peers, || const { CanPeer::new() });
-        Some(Self { peers: peers?, bytes: PeerBytes { bytes: bytes?, frame }, outgoing: outgoing? })
+        Some(Self { peers: peers?, bytes: PeerBytes { bytes: bytes?, message_size }, outgoing: outgoing? })
     }
 }
 
 impl PeerBytes<'_> {
     /// Returns the size in bytes of the longest message.
     pub(crate) const fn longest(&self) -> usize {
-        self.frame + TRAILER
+        self.message_size + TRAILER
     }
 
     pub(crate) fn incoming(&self, peer: usize) -> &[u8] {
@@ -93,7 +93,7 @@ impl PeerBytes<'_> {
     }
 
     const fn start(&self, peer: usize) -> usize {
-        3 * self.frame * peer
+        3 * self.message_size * peer
     }
 
     const fn middle(&self, peer: usize) -> usize {

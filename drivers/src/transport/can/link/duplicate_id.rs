@@ -75,9 +75,9 @@ enum Phase {
 impl IdWatch {
     /// Notes the instance number in a message of the node, and whether the node is sealed. With
     /// sealed links, the first message is a hello.
-    pub(crate) fn observe(&mut self, frame: &[u8]) {
-        self.instance = Some(layout::INSTANCE.get(frame) as u8);
-        self.is_sealed |= is_sealed_hello(frame);
+    pub(crate) fn observe(&mut self, message: &[u8]) {
+        self.instance = Some(layout::INSTANCE.get(message) as u8);
+        self.is_sealed |= is_sealed_hello(message);
     }
 
     /// Notes a single frame for this id, from the peer with this bit.

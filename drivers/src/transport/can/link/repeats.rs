@@ -30,12 +30,12 @@ impl Unanswered {
 
 impl CanLink<'_> {
     /// Returns whether this message for a peer is a repeat that comes too early.
-    pub(super) fn is_early_repeat(&self, now: Instant, index: usize, frame: &[u8]) -> bool {
-        let mut waiting = (0..).map_while(|position| self.waiting_frame(index, position));
-        if cfg!(feature = "sealed") && is_sealed_hello(frame) {
-            return waiting.any(|other| other == frame);
+    pub(super) fn is_early_repeat(&self, now: Instant, index: usize, bytes: &[u8]) -> bool {
+        let mut waiting = (0..).map_while(|position| self.waiting_bytes(index, position));
+        if cfg!(feature = "sealed") && is_sealed_hello(bytes) {
+            return waiting.any(|other| other == bytes);
         }
-        let message = self.unseal(frame).message;
+        let message = self.unseal(bytes).message;
         let kind = MessageKind::of(message);
         let is_repeated = !matches!(kind, MessageKind::AppendResponse | MessageKind::Other);
         let Some(peer) = self.peers.get(index).filter(|_| is_repeated) else {

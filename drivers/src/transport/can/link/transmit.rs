@@ -79,9 +79,9 @@ impl CanLink<'_> {
 
     /// Begins to send the first message for a peer.
     fn begin_message(&mut self, now: Instant, index: usize, scratch: &mut [u8]) {
-        let frame = self.waiting_frame(index, 0).unwrap_or_default();
-        let checksum = (self.sums.crc)(0, repeated_part(self.unseal(frame).message));
-        self.pace.is_urgent = is_urgent(frame);
+        let bytes = self.waiting_bytes(index, 0).unwrap_or_default();
+        let checksum = (self.sums.crc)(0, repeated_part(self.unseal(bytes).message));
+        self.pace.is_urgent = is_urgent(bytes);
         if self.shorten(now, index, scratch).is_none() {
             self.send_unchanged(index);
         }
@@ -150,18 +150,18 @@ impl CanLink<'_> {
     /// Sends the first message for a peer in full, or its first fragment.
     fn send_unchanged(&mut self, index: usize) -> Option<()> {
         let peer = self.peers.get(index)?;
-        let (payload, frame) = peer.outbox.get(self.bytes.outbox(index), 0)?;
+        let (payload, bytes) = peer.outbox.get(self.bytes.outbox(index), 0)?;
         if payload == Payload::Fragment {
-            if let Some(([id @ .., is_extended], data)) = frame.split_first_chunk::<5>() {
+            if let Some(([id @ .., is_extended], data)) = bytes.split_first_chunk::<5>() {
                 self.ready = config::id(read_word(id), *is_extended != 0).map(|id| CanFrame::new(id, data));
             }
             return self.remove_first(index);
         }
-        let kind = MessageKind::of(self.unseal(frame).message);
+        let kind = MessageKind::of(self.unseal(bytes).message);
         let mut out = Cursor::new(self.outgoing.get_mut(MESSAGE_OFFSET..).unwrap_or_default());
         // It fits, because longer messages do not enter an outbox.
         out.push(&[MessageHead::Full { receiver: peer.id }.encode()]);
-        out.push(frame);
+        out.push(bytes);
         let sum = (self.sums.crc)(0, out.written(0));
         out.push(&sum.to_le_bytes());
         let len = out.len();
@@ -175,8 +175,8 @@ impl CanLink<'_> {
     pub(crate) fn remove_first(&mut self, index: usize) -> Option<()> {
         let uses_tags = self.uses_tags();
         let peer = self.peers.get_mut(index)?;
-        if let (Payload::Message, frame) = peer.outbox.get(self.bytes.outbox(index), 0)? {
-            let unsealed = Unsealed::of(frame, uses_tags);
+        if let (Payload::Message, bytes) = peer.outbox.get(self.bytes.outbox(index), 0)? {
+            let unsealed = Unsealed::of(bytes, uses_tags);
             peer.sent.add(unsealed);
             match MessageKind::of(unsealed.message) {
                 MessageKind::Entries => self.await_commit |= peer.bit,
@@ -209,10 +209,10 @@ impl CanLink<'_> {
 
 /// Returns whether a message may exceed the share of the bus. All nodes send such messages to all
 /// others while the cluster has no leader, and repeat them in each heartbeat interval.
-fn is_urgent(frame: &[u8]) -> bool {
-    match MessageKind::of(frame) {
+fn is_urgent(message: &[u8]) -> bool {
+    match MessageKind::of(message) {
         MessageKind::Election => true,
-        MessageKind::Recovery => TERM.get(frame) == 0,
-        _ => cfg!(feature = "sealed") && is_sealed_hello(frame),
+        MessageKind::Recovery => TERM.get(message) == 0,
+        _ => cfg!(feature = "sealed") && is_sealed_hello(message),
     }
 }

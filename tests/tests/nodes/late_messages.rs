@@ -1,4 +1,4 @@
-//! Commands that expire, on a network that delays frames.
+//! Commands that expire, on a network that delays messages.
 
 use quoring::{Capabilities, Duration, Instant, Members, Refused};
 use quoring_kit::{Drive, Gateway, Nodes, Plug, Setup, leak, ms, now, on_both_front_ends, response};
@@ -9,7 +9,7 @@ use crate::{EXPIRED, TOO_LATE, set};
 pub(crate) const WITHIN: Duration = ms(100);
 const SESSIONS: usize = 3;
 
-/// Less than the time that a frame is on the way.
+/// Less than the time that a message is on the way.
 const MOMENT: Duration = Duration(250);
 
 /// Nodes with short timeouts on a [`Gateway`].
@@ -69,7 +69,7 @@ fn a_leader_that_was_cut_off_and_is_elected_again_does_not_have_it() {
 }
 
 #[test]
-fn a_leader_with_a_slow_clock_drops_a_frame_that_waited_in_a_mailbox() {
+fn a_leader_with_a_slow_clock_drops_a_message_that_waited_in_a_mailbox() {
     on_both_front_ends(|| {
         let delayed = Delayed::build(1, |setup| setup);
         delayed.nodes[0].reboot_with_clock(|now| Instant(now.0 * 89 / 100));
@@ -80,7 +80,7 @@ fn a_leader_with_a_slow_clock_drops_a_frame_that_waited_in_a_mailbox() {
         let client = session.propose_before(b"close", deadline).start();
         until_carried(delayed.gateway, b"close");
         delayed.gateway.set_plug(follower.number, Plug::Holds);
-        // The frame takes a millisecond more.
+        // The message takes a millisecond more.
         sleep(deadline - (now() + ms(1)));
         assert_eq!((&*delayed.settle(), client.outcome()), ("", TOO_LATE));
     });
