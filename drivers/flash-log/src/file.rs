@@ -74,9 +74,9 @@ pub struct FileLog<const MAX_RECORD: usize = LARGEST> {
     log: Pages<FileMedium, MAX_RECORD>,
     path: Arc<Path>,
     folder: Folder,
-    /// What the last recovery has left to be written again.
+    /// What the last replay has left to be written again.
     doubt: Option<Doubt>,
-    /// Whether the next recovery leaves that to `finish_repairs`.
+    /// Whether the next replay leaves that to `finish_repairs`.
     defers_repairs: bool,
 }
 
@@ -191,12 +191,12 @@ impl<const MAX_RECORD: usize> FileLog<MAX_RECORD> {
         Ok(Self { log: pages(medium, &header)?.with_salt(salt), path, folder, doubt: None, defers_repairs: false })
     }
 
-    fn begin_recovery(&mut self) -> Result<(), Error> {
+    fn begin_replay(&mut self) -> Result<(), Error> {
         self.doubt = Some(Doubt::find(&mut self.log)?);
         Ok(())
     }
 
-    fn end_recovery(&mut self) -> Result<(), Error> {
+    fn end_replay(&mut self) -> Result<(), Error> {
         if mem::take(&mut self.defers_repairs) { Ok(()) } else { self.finish_repairs() }
     }
 }
@@ -211,9 +211,9 @@ impl<const MAX_RECORD: usize> LogStore for FileLog<MAX_RECORD> {
     type Error = Error;
 
     async fn recover(&mut self, log: &mut Recovery) -> Result<(), Error> {
-        self.begin_recovery()?;
+        self.begin_replay()?;
         self.log.recover(log).await.map_err(in_file(&self.path))?;
-        self.end_recovery()
+        self.end_replay()
     }
 
     fn defer_repairs(&mut self) {
@@ -287,9 +287,9 @@ impl<const MAX_RECORD: usize> LogStore for FileLog<MAX_RECORD> {
 /// log would wait for it in a busy loop.
 impl<const MAX_RECORD: usize> PolledStore for FileLog<MAX_RECORD> {
     fn blocking_recover(&mut self, log: &mut Recovery) -> Result<(), Error> {
-        self.begin_recovery()?;
+        self.begin_replay()?;
         self.log.blocking_recover(log).map_err(in_file(&self.path))?;
-        self.end_recovery()
+        self.end_replay()
     }
 
     fn poll_write(&mut self, write: &Write<'_>) -> Poll<Result<bool, WriteError>> {

@@ -22,7 +22,7 @@ use crate::medium::Defect;
 /// 1. **Durable**: when [`append`](Self::append) returns `Ok`, the batch survives loss of power.
 /// 2. **Prefix-ordered**: if [`recover`](Self::recover) finds any byte of a batch, it finds all
 ///    earlier batches whole. The tail may be torn, but nothing before it may be missing.
-/// 3. **Nothing invented**: recovery yields only records that were appended, in their order, each
+/// 3. **Nothing invented**: replay yields only records that were appended, in their order, each
 ///    at most once.
 /// 4. **Fail-stop**: after an error that carries [`Error`](Self::Error), the node halts and calls
 ///    nothing but the two methods that read. Part of what was being written may be durable.

@@ -15,7 +15,7 @@ use crate::{Committed, LogStore, LogWriter, Node, Platform, Receiver, Replicator
 /// The three handles of a node: for clients, for the application, and for the executor.
 type Started<'a, P, const PEERS: usize> = (Node<'a, P>, Committed<'a, P>, Runner<'a, P, PEERS>);
 
-/// Starts a node: recovers its log from the store and returns its three handles. The node does
+/// Starts a node: replays its log from the store and returns its three handles. The node does
 /// nothing until its [`Runner`] runs. No other task of the executor runs while it reads the log, so
 /// mind [the watchdog](crate::guide::board#output-and-watchdog).
 ///

@@ -92,7 +92,7 @@ pub(crate) fn check_message_limit<S: LogStore>(store: &S, message_limit: usize) 
 
 /// Checks the log that the store has read, and lets it purge what the newest snapshot covers.
 #[inline(always)]
-pub(crate) fn finish_recovery<'l, S: LogStore>(
+pub(crate) fn finish_replay<'l, S: LogStore>(
     store: &mut S,
     log: &'l mut Recovery,
 ) -> Result<&'l Recovered, StartError<S::Error>> {
@@ -118,7 +118,7 @@ pub(crate) fn start<'a, S: LogStore>(
     #[cfg(feature = "versions")]
     let needed = log.needed_capabilities();
     let remembered = log.remembered(in_snapshot.as_ref().unwrap_or(&Generations::FIRST));
-    let recovered = finish_recovery(store, log)?;
+    let recovered = finish_replay(store, log)?;
     let halt = in_snapshot.is_none().then_some(Halt::Snapshot);
     #[cfg(feature = "versions")]
     let halt = halt.or(super::applier::check_firmware(&config, needed).err().filter(|_| !recovered.needs_reset));

@@ -97,10 +97,10 @@ struct Test<F> {
 }
 
 impl<S: LogStore, F: FnMut() -> S> Test<F> {
-    /// Opens the store and compares what it recovers.
+    /// Opens the store and compares what it replays.
     async fn reopen(&mut self) -> S {
         let mut store = (self.open)();
-        let found = Self::recover(self.cluster, &mut store).await;
+        let found = Self::replay(self.cluster, &mut store).await;
         let expected = &self.expected;
         assert_eq!(found.last.0, expected.last, "rule 1: the last entry of an acknowledged batch");
         assert_eq!(found.hard.term.0, expected.term, "rule 7: the newest term");
@@ -116,7 +116,7 @@ impl<S: LogStore, F: FnMut() -> S> Test<F> {
         self.reopen().await
     }
 
-    async fn recover(cluster: ClusterId, store: &mut S) -> Recovered {
+    async fn replay(cluster: ClusterId, store: &mut S) -> Recovered {
         let mut recovery = Recovery::new(cluster, DEFAULT_CRC32C);
         store.recover(&mut recovery).await.expect("the store can be read");
         recovery.finish().expect("rule 3: the records are whole and in their order")
@@ -196,7 +196,7 @@ impl<S: LogStore, F: FnMut() -> S> Test<F> {
         select(give_up, store.append(&batch)).await;
         drop(store);
         // The store is opened twice, because the expectation depends on what it has kept.
-        let found = Self::recover(self.cluster, &mut (self.open)()).await.last.0;
+        let found = Self::replay(self.cluster, &mut (self.open)()).await.last.0;
         assert!((before.last..=self.expected.last).contains(&found), "rule 5: a prefix of the write, not {found}");
         self.expected.entries.split_off(&(found + 1));
         self.expected.last = found;

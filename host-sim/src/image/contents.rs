@@ -204,7 +204,7 @@ impl Contents {
         }
     }
 
-    /// Finds out which pages belong to the log, by the rules of recovery.
+    /// Finds out which pages belong to the log, by the rules of replay.
     fn find_roles(&mut self) {
         let is_finished =
             |page: &&Page| page.header.is_some_and(|header| header.origin == Origin::Opened) || page.batches() > 0;

@@ -45,9 +45,7 @@ use self::stream::StreamChecker;
 use self::submission::SubmissionChecker;
 use self::witness::WitnessChecker;
 use crate::sim::node::id_of;
-use crate::sim::node::{
-    Command, DurableRecord, PendingWrite, RecoveredState, RecoveryResult, Reply, Route, SubmitMode,
-};
+use crate::sim::node::{Command, DurableRecord, PendingWrite, ReplayResult, ReplayedState, Reply, Route, SubmitMode};
 
 /// The result of a check, with a description of the violation.
 pub(crate) type CheckResult = Result<(), String>;
@@ -88,7 +86,7 @@ named_enum! {
         Streams = "streams",
         /// A started node never allocates.
         ConstantMemory = "constant memory",
-        /// A node recovers everything that was durable, and nothing else.
+        /// At its start, a node finds everything that was durable, and nothing else.
         Recovery = "recovery",
         /// A node follows the contract of its store, and the store the rules of its chip. A node
         /// accepts no command above its limit, and stops only for a reason.
@@ -349,7 +347,7 @@ impl Checkers {
     }
 
     /// The node has lost power. `found` is what its medium holds, `pending` what was being written.
-    pub(crate) fn on_power_loss(&mut self, node: usize, found: &RecoveredState, pending: &PendingWrite) -> CheckResult {
+    pub(crate) fn on_power_loss(&mut self, node: usize, found: &ReplayedState, pending: &PendingWrite) -> CheckResult {
         let (durable, is_finished) = recovery::match_write(&self.logs[node], found, pending)?;
         if let Some(snapshot) = pending.snapshot.filter(|_| is_finished) {
             self.on_snapshot_durable(node, &snapshot);
@@ -361,9 +359,9 @@ impl Checkers {
         Ok(())
     }
 
-    /// The node has recovered its log. It must not have written meanwhile: a loss of power during
-    /// recovery could do damage then.
-    pub(crate) fn on_recovery(&mut self, node: usize, found: &RecoveryResult, has_written: bool) {
+    /// The node has replayed its log. It must not have written meanwhile: a loss of power during
+    /// replay could do damage then.
+    pub(crate) fn on_replay(&mut self, node: usize, found: &ReplayResult, has_written: bool) {
         let result = match (found, self.nodes[node].is_damaged) {
             (Ok(found), false) => recovery::compare(&self.logs[node], found),
             (Ok(_), true) => Err("started from a medium that has lost data".into()),

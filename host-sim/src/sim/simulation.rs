@@ -271,7 +271,7 @@ impl Simulation {
         let Some((running, ready, waker)) = &mut slot.running else { return false };
         ready.clear(ReadySet::START);
         if running.as_mut().poll(&mut Context::from_waker(waker)).is_ready() {
-            // The node could not recover its log. An operator repairs the store, or replaces the
+            // The node could not replay its log. An operator repairs the store, or replaces the
             // board.
             slot.running = None;
             self.world.chips[node].borrow_mut().has_failed = false;

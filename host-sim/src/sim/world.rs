@@ -30,7 +30,7 @@ pub(crate) use self::trace::{Source, Trace, decode_message};
 use crate::sim::checker::{CheckResult, Checkers};
 use crate::sim::faults::{FaultPlan, FaultRates, choose_witness};
 use crate::sim::node::{
-    Application, Chip, Inbox, LocalClock, NodeSize, PendingWrite, RecoveryResult, Subjects, Variant, id_of,
+    Application, Chip, Inbox, LocalClock, NodeSize, PendingWrite, ReplayResult, Subjects, Variant, id_of,
 };
 use crate::sim::simulation::IdConflict;
 use crate::{Action, Checker, Counts, Fault, FrontEnds, FurtherFault, Options, PlantedFault, Workload};
@@ -91,8 +91,8 @@ pub(crate) struct World {
 #[derive(Default)]
 pub(crate) struct SharedSlot {
     pub(crate) pending_write: RefCell<PendingWrite>,
-    /// A version of the contents of its chip, and the state that it would recover from that.
-    pub(crate) recovered: RefCell<Option<(u64, Rc<RecoveryResult>)>>,
+    /// A version of the contents of its chip, and the state that it would replay from that.
+    pub(crate) replayed: RefCell<Option<(u64, Rc<ReplayResult>)>>,
     pub(crate) clock: RefCell<LocalClock>,
     pub(crate) inbox: RefCell<Inbox>,
     pub(crate) status: Cell<Option<Status>>,

@@ -87,7 +87,7 @@ fn a_node_halts_if_the_maintenance_of_its_store_fails() {
 }
 
 #[test]
-fn a_node_does_not_start_if_its_store_cannot_recover() {
+fn a_node_does_not_start_if_its_log_cannot_be_replayed() {
     on_both_front_ends(|| {
         let node = Setup::new().start()[0];
         node.kill();

@@ -4,14 +4,14 @@
 //! next process, and no later sync writes it. A node that started from such data would acknowledge
 //! entries and votes that a power cut takes away.
 //!
-//! **The guarantee: all that recovery has read is on the disk before the node acts on it.**
+//! **The guarantee: all that replay has read is on the disk before the node acts on it.**
 //!
 //! 1. Only what was written after the last successful sync can differ from the disk.
 //! 2. The log knows where that can be. It stops at a failed sync, and writes nothing new until a
 //!    start has written these places again and synced them. So doubts never pile up.
 //! 3. The system may drop such data at any time, and show the older data of the disk from then on.
-//!    So the places are hashed before recovery and again when they are written. If both agree,
-//!    recovery has seen what the disk gets. Otherwise the start fails.
+//!    So the places are hashed before replay and again when they are written. If both agree,
+//!    replay has seen what the disk gets. Otherwise the start fails.
 
 use std::hash::{DefaultHasher, Hasher};
 use std::ops::Range;
@@ -28,21 +28,21 @@ const CHUNK: usize = 16 * 1024;
 #[derive(Debug)]
 pub(super) struct Doubt {
     places: Vec<Range<u32>>,
-    /// The hash of their content before recovery. A CRC would not do: it is the same for all
+    /// The hash of their content before replay. A CRC would not do: it is the same for all
     /// headers, because they end with their own.
     hash: u64,
 }
 
-/// What became of the places in doubt between recovery and their rewrite.
+/// What became of the places in doubt between replay and their rewrite.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[must_use]
 pub(super) enum Rewritten {
-    AsRecovered,
+    AsReplayed,
     Changed,
 }
 
 impl Doubt {
-    /// Finds the places. Call it before recovery.
+    /// Finds the places. Call it before replay.
     pub(super) fn find<M: Medium, const RECORD: usize>(log: &mut Pages<M, RECORD>) -> Result<Self, M::Error> {
         let places = log.last_writes()?;
         let hash = hash_chunks(log.medium_mut(), &places, |_, _, _| Ok(()))?;
@@ -52,7 +52,7 @@ impl Doubt {
     /// Writes the places with their own content. Sync the medium afterwards.
     pub(super) fn rewrite<M: Medium>(self, medium: &mut M) -> Result<Rewritten, M::Error> {
         let hash = hash_chunks(medium, &self.places, M::write)?;
-        Ok(if hash == self.hash { Rewritten::AsRecovered } else { Rewritten::Changed })
+        Ok(if hash == self.hash { Rewritten::AsReplayed } else { Rewritten::Changed })
     }
 }
 

@@ -1,4 +1,4 @@
-//! Tests of a log in a folder: ownership, locking, disk space and recovery.
+//! Tests of a log in a folder: ownership, locking, disk space and replay.
 
 mod cache;
 mod syncs;
@@ -61,7 +61,7 @@ impl Scratch {
     }
 
     fn start(&self) -> Result<(Log, Recovered), Error> {
-        recover(open(&self.0)?)
+        replay(open(&self.0)?)
     }
 
     fn medium(&self) -> FileMedium {
@@ -136,8 +136,8 @@ impl Content {
             })
     }
 
-    /// Returns whether a log has recovered exactly this content.
-    fn is_recovered(&self, (log, found): &mut (impl LogStore, Recovered)) -> bool {
+    /// Returns whether a log has replayed exactly this content.
+    fn is_replayed(&self, (log, found): &mut (impl LogStore, Recovered)) -> bool {
         let saved = found.snapshot.map_or(0, |snapshot| snapshot.last.index.0);
         let has_indices = (found.last.0, saved) == (self.entries.len() as u64, self.saved as u64);
         has_indices && found.start.index.0 <= saved && self.is_in(log)
@@ -157,15 +157,15 @@ fn vote() -> Vec<u8> {
     record(Kind::Vote, 1, 0, 0x80, b"")
 }
 
-fn recover<L: LogStore>(mut log: L) -> Result<(L, Recovered), L::Error> {
+fn replay<L: LogStore>(mut log: L) -> Result<(L, Recovered), L::Error> {
     let mut found = Recovery::new(CLUSTER, DEFAULT_CRC32C);
     block_on(log.recover(&mut found))?;
     Ok((log, found.finish().unwrap()))
 }
 
-/// Recovers a log with this size on any medium.
+/// Replays a log with this size on any medium.
 fn start_on<M: Medium>(medium: M) -> (Pages<M, RECORD>, Recovered) {
-    recover(pages(medium, &HEADER).unwrap().with_salt(7)).unwrap()
+    replay(pages(medium, &HEADER).unwrap().with_salt(7)).unwrap()
 }
 
 /// Writes a snapshot in pieces, and allows the removal of the entries that it covers.
@@ -189,7 +189,7 @@ fn a_log_keeps_its_content_when_it_is_reopened_and_never_outgrows_its_file() {
     let (scratch, mut content) = (Scratch::new(), Content::default());
     for round in 1..=100 {
         let (mut started, mut back) = (scratch.start().unwrap(), [0; 1500]);
-        assert!(content.is_recovered(&mut started));
+        assert!(content.is_replayed(&mut started));
         let log = &mut if round % 2 == 1 { started.0.with_sync_thread(|| true).unwrap() } else { started.0 };
         (0..9).for_each(|_| block_on(log.append(&[vote(), content.add(&[round; 20])].concat())).unwrap());
         content.truncate(content.entries.len() - 1);
@@ -248,7 +248,7 @@ fn the_error_for_damage_names_the_file() {
 
 /// A read-only file shows when the log writes.
 #[test]
-fn a_recovery_writes_what_is_in_doubt_at_once_unless_that_is_deferred() {
+fn a_replay_writes_what_is_in_doubt_at_once_unless_that_is_deferred() {
     let scratch = Scratch::with_log();
     let read_only = || {
         let mut log = open(&scratch.0).unwrap();
@@ -256,22 +256,22 @@ fn a_recovery_writes_what_is_in_doubt_at_once_unless_that_is_deferred() {
         log
     };
     let has_written = |result| matches!(result, Err(Error::Io(IoError { action: "write", .. })));
-    assert!(has_written(recover(read_only()).map(drop)));
+    assert!(has_written(replay(read_only()).map(drop)));
     assert!(has_written(read_only().blocking_recover(&mut Recovery::new(CLUSTER, DEFAULT_CRC32C))));
 
     let mut log = read_only();
     log.defer_repairs();
-    assert!(has_written(recover(log).unwrap().0.finish_repairs()));
+    assert!(has_written(replay(log).unwrap().0.finish_repairs()));
 }
 
 #[test]
-fn a_start_fails_if_the_file_loses_what_recovery_has_read() {
+fn a_start_fails_if_the_file_loses_what_replay_has_read() {
     let scratch = Scratch::with_log();
     let on_disk = scratch.bytes();
     block_on(scratch.start().unwrap().0.append(&vote())).unwrap();
     let mut log = open(&scratch.0).unwrap();
     log.defer_repairs();
-    let (mut log, _) = recover(log).unwrap();
+    let (mut log, _) = replay(log).unwrap();
     fs::write(scratch.log(), on_disk).unwrap();
     assert_says(&log.finish_repairs().unwrap_err(), "has changed during the start");
 }
@@ -355,7 +355,7 @@ fn invalid_sizes_are_refused_before_a_file_is_created() {
 #[test]
 fn a_log_of_the_default_size_accepts_the_largest_record() {
     let (scratch, mut back) = (Scratch::new(), vec![0; LARGEST]);
-    let (mut log, _) = recover(<FileLog>::open(&scratch.0, CLUSTER, NODE, FileSize::default()).unwrap()).unwrap();
+    let (mut log, _) = replay(<FileLog>::open(&scratch.0, CLUSTER, NODE, FileSize::default()).unwrap()).unwrap();
     let largest = Content::default().add(&vec![9; u16::MAX as usize]);
     block_on(log.append(&largest)).unwrap();
     assert_eq!((block_on(log.read(LogIndex(1), &mut back)).unwrap(), back), (LARGEST, largest));

@@ -232,7 +232,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         let oldest = || self.pages.oldest().filter(|_| self.pages.droppable() > 0);
         let Some(number) = unused.or_else(oldest) else { return Ok(None) };
         if self.pages.get(number).is(PageState::Dirty) {
-            // Recovery found no header on this page. If there is one now, the medium does not
+            // Replay found no header on this page. If there is one now, the medium does not
             // answer reliably.
             self.io.forget();
             if self.io.header(number)?.is_some() {

@@ -47,9 +47,9 @@ pub enum Error<E> {
     /// The log was written with another word size, page size, layout or word order
     /// (`Nor::with_ordered_writes`). Open it with the same ones.
     WrongGeometry,
-    /// The log must be recovered before it is used.
+    /// The log was not replayed yet. Call `recover` before it is used.
     NotRecovered,
-    /// An earlier write failed or was cancelled. Recover the log before writing to it.
+    /// An earlier write failed or was cancelled. Call `recover` before the next one.
     Halted,
     /// The log has begun 2^32 pages, and has no number for another one.
     Exhausted,

@@ -48,7 +48,7 @@ pub enum Finding {
         /// Its header.
         header: Header,
     },
-    /// A batch whose writing was interrupted. Recovery skips it.
+    /// A batch whose writing was interrupted. Replay skips it.
     Torn {
         /// The offset of the batch.
         offset: u32,
@@ -96,7 +96,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
     /// Passes everything on the medium to `visit`, page by page. It may be called at any time, also
-    /// for a log that cannot be recovered.
+    /// for a log that cannot be replayed.
     ///
     /// # Errors
     /// The medium failed.

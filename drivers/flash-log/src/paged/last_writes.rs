@@ -26,7 +26,7 @@ use super::{PageHeader, PagedLog};
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
     PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
-    /// Returns the offsets of these places. It needs no recovery, and accepts any content.
+    /// Returns the offsets of these places. It needs no replay, and accepts any content.
     pub(crate) fn last_writes(&mut self) -> Result<Vec<Range<u32>>, M::Error> {
         self.io.forget();
         let mut places = self.last_writes_of_snapshots()?;

@@ -8,7 +8,7 @@ use super::buffers::Buffers;
 use super::failure::Failure;
 use super::page::PageState;
 
-/// Where recovery looks for pages that no longer belong to the log.
+/// Where replay looks for pages that no longer belong to the log.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Search {
     /// Most logs have none, and the search would read a page once more.

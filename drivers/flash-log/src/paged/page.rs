@@ -104,7 +104,7 @@ impl Page {
         needs_recount: false,
     };
 
-    /// An unused page before the first recovery. It consists of zeros, so a table of them is built
+    /// An unused page before the first replay. It consists of zeros, so a table of them is built
     /// in its place and not on the stack.
     pub(super) const ZERO: Self = Self { begin: LogIndex::ZERO, ..Self::NONE };
 
@@ -122,7 +122,7 @@ impl Page {
         self.first_rank <= other.first_rank && other.last_rank <= self.last_rank
     }
 
-    /// Returns whether recovery has dropped this page as an incomplete merged one.
+    /// Returns whether replay has dropped this page as an incomplete merged one.
     pub(super) const fn is_unfinished(&self) -> bool {
         self.is(PageState::Dirty) && self.sequence > 0
     }

@@ -14,7 +14,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     for PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
     fn blocking_recover(&mut self, log: &mut Recovery) -> Result<(), Self::Error> {
-        self.take_recovery_steps(log).map_err(|failure| self.io.explain(failure))
+        self.take_replay_steps(log).map_err(|failure| self.io.explain(failure))
     }
 
     fn poll_write(&mut self, write: &Write<'_>) -> Poll<Result<bool, WriteError>> {
@@ -41,9 +41,9 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
     PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
-    fn take_recovery_steps(&mut self, log: &mut Recovery) -> Result<(), Failure<M::Error>> {
-        self.begin_recovery();
-        while let Some(operation) = self.step_recovery(log)? {
+    fn take_replay_steps(&mut self, log: &mut Recovery) -> Result<(), Failure<M::Error>> {
+        self.begin_replay();
+        while let Some(operation) = self.step_replay(log)? {
             self.io.blocking_finish(operation)?;
         }
         Ok(())

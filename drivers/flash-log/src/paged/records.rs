@@ -97,7 +97,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Checksums {
     Verify,
-    /// The page was recovered or written since the start. Only a torn one needs another check.
+    /// The page was replayed or written since the start. Only a torn one needs another check.
     Trust,
 }
 

@@ -60,7 +60,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             return self.set_page_health(number, Health::Refused, PageState::Stale);
         }
         self.give_up(number, PageState::Worn)?;
-        // Recovery skips a page before the oldest one. Any other could hide later batches.
+        // Replay skips a page before the oldest one. Any other could hide later batches.
         let first_rank = self.pages.oldest().map_or(0, |oldest| self.pages.get(oldest).first_rank);
         match self.io.header(number)? {
             Some(Ok(header)) if header.last_rank >= first_rank => Err(self.worn_out()),

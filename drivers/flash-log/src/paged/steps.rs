@@ -1,4 +1,4 @@
-//! Recovery and all writes, as steps that never wait.
+//! Replay and all writes, as steps that never wait.
 //!
 //! A step works until the medium has something slow to do, and returns that operation. The caller
 //! awaits or polls it, and then calls the same function again, until that returns `None`.
@@ -16,7 +16,7 @@ use super::{EraseFrom, PagedLog, Phase};
 /// The next operation of the medium, or `None` at the end.
 pub(super) type Step<E> = Result<Option<Operation>, E>;
 
-/// The state of a write or a recovery between two of its steps.
+/// The state of a write or a replay between two of its steps.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StepProgress {
     pub(super) stage: Stage,
@@ -55,8 +55,8 @@ impl StepProgress {
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
     PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
-    /// Abandons any write, and prepares the steps of a recovery.
-    pub(super) const fn begin_recovery(&mut self) {
+    /// Abandons any write, and prepares the steps of a replay.
+    pub(super) const fn begin_replay(&mut self) {
         self.phase = Phase::Failed;
         self.progress.stage = Stage::New;
         self.progress.pending = None;
@@ -76,7 +76,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         }
     }
 
-    pub(super) fn step_recovery(&mut self, log: &mut Recovery) -> Step<Failure<M::Error>> {
+    pub(super) fn step_replay(&mut self, log: &mut Recovery) -> Step<Failure<M::Error>> {
         if self.progress.stage == Stage::New {
             // A cache may show data that a failed sync never wrote: it counts only when durable.
             return Ok(self.continue_with(Some(Operation::Sync)));

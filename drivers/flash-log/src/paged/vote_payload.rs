@@ -35,7 +35,7 @@ impl VotePayload {
         self.commit_high = 0;
     }
 
-    /// Passes the payload to the recovery of the node.
+    /// Passes the payload to the replay.
     pub(super) const fn replay(&self, log: &mut Recovery) {
         log.removed_promise(self.promise.to_le_bytes());
         log.removed_commit(LogIndex(self.commit()));

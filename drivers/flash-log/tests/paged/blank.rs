@@ -69,7 +69,7 @@ fn start_on(flash: &MockFlash, model: &Model, chip: Unready) -> (bool, Quirky<Un
     if found.is_err() {
         assert_eq!(now(log.append(&vote(9, 0x80))), Err(Error::Halted), "{context}");
     }
-    model.agrees(&recover(&mut restarted(&log.medium().0)).expect(&context)).expect(&context);
+    model.agrees(&replay(&mut restarted(&log.medium().0)).expect(&context)).expect(&context);
     (found.is_ok(), log.into_medium())
 }
 
@@ -85,7 +85,7 @@ fn a_chip_that_is_not_ready_is_not_an_empty_log() {
                 outcomes[usize::from(has_started)] += 1;
                 assert_eq!((chip.0.counters().erases, chip.0.counters().violations), (flash.counters().erases, 0));
                 let mut log = restarted(&chip.0);
-                recover(&mut log).unwrap();
+                replay(&mut log).unwrap();
                 append(&mut log, &vote(9, 0x80));
                 assert_eq!(after_restart(&log).unwrap().vote, 0x80, "{geometry:?} {response:?} {wrong}");
                 if chip.1.wrong > 0 {
@@ -97,7 +97,7 @@ fn a_chip_that_is_not_ready_is_not_an_empty_log() {
     }
 }
 
-/// The supply voltage drops during recovery.
+/// The supply voltage drops during replay.
 #[test]
 fn a_brief_failure_of_the_chip_does_not_shorten_the_log() {
     for geometry in MEDIA {
@@ -120,7 +120,7 @@ fn a_brief_failure_of_the_chip_does_not_shorten_the_log() {
 fn an_erased_chip_works_and_a_write_protected_one_is_refused() {
     for geometry in MEDIA {
         let mut log = open(MockFlash::new(geometry));
-        assert_eq!(recover(&mut log).unwrap().last, 0, "{geometry:?}");
+        assert_eq!(replay(&mut log).unwrap().last, 0, "{geometry:?}");
         let counters = log.medium().counters();
         assert_eq!((counters.erases, counters.words, counters.violations), (0, 1, 0), "{geometry:?}");
         append(&mut log, &entry(1, 1, b"first"));
@@ -143,7 +143,7 @@ fn a_new_board_starts_after_repeated_power_cuts() {
                 if life < 8 {
                     log.medium_mut().cut_after(random(8), Tear::ALL[random(6) as usize]);
                 }
-                match recover(&mut log) {
+                match replay(&mut log) {
                     Ok(found) => {
                         assert!(found.vote == 0x83 || !is_acknowledged, "{geometry:?} seed {seed} life {life}");
                         is_acknowledged |= now(log.append(&first)).is_ok();
@@ -175,7 +175,7 @@ fn a_partition_with_other_data_is_refused_until_it_is_formatted() {
             let there = range.start as usize..range.end as usize;
             image[there].iter_mut().enumerate().for_each(|(at, byte)| *byte = !blank ^ ((at * at) >> 3) as u8);
             let mut log = open(MockFlash::from_image(geometry, &image));
-            let refusal = recover(&mut log).unwrap_err();
+            let refusal = replay(&mut log).unwrap_err();
             let Refusal::Store(Error::NotBlank(found)) = refusal else { panic!("{geometry:?} {range:?}: {refusal:?}") };
             assert!((range.start / page..range.end.div_ceil(page)).contains(&found), "{range:?}: page {found}");
             assert_eq!(now(log.append(&vote(1, 0x80))), Err(Error::Halted));
@@ -183,7 +183,7 @@ fn a_partition_with_other_data_is_refused_until_it_is_formatted() {
             if range.len() > 1 {
                 now(log.format()).unwrap();
                 assert_eq!(now(log.append(&vote(1, 0x80))), Err(Error::NotRecovered));
-                assert_eq!(recover(&mut log).unwrap().last, 0);
+                assert_eq!(replay(&mut log).unwrap().last, 0);
                 now(log.append(&entry(1, 1, b"new"))).unwrap();
                 assert_eq!(after_restart(&log).unwrap().last, 1);
             }
@@ -207,20 +207,20 @@ fn interrupted_formatting_leaves_the_whole_log_or_none() {
                 let mut log = open(flash);
                 assert!(now(log.format()).is_err());
                 let mut log = restarted(log.medium());
-                if let Ok(found) = recover(&mut log) {
+                if let Ok(found) = replay(&mut log) {
                     let log = (found.term, found.vote, found.last);
                     let complete = (model.term, model.vote, model.last);
                     assert!(log == complete || log == (0, 0, 0), "{geometry:?} {cut} {tear:?}: {found:?}");
                 }
                 now(log.format()).unwrap();
-                assert_eq!(recover(&mut log).unwrap().last, 0);
+                assert_eq!(replay(&mut log).unwrap().last, 0);
             }
         }
     }
 }
 
 #[test]
-fn a_page_that_recovery_could_not_read_is_not_erased() {
+fn a_page_that_replay_could_not_read_is_not_erased() {
     for geometry in MEDIA {
         let (flash, _) = history(geometry);
         let mut caught = 0;

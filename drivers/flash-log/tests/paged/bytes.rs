@@ -20,7 +20,7 @@ fn the_bytes_match_the_golden_images() {
         let mut image = vec![geometry.erased.unwrap(); image.len()];
         image[..written].copy_from_slice(&bytes[..written]);
         image[slot..slot + 96].copy_from_slice(&bytes[written..]);
-        let found = recover(&mut open(MockFlash::from_image(geometry, &image))).unwrap();
+        let found = replay(&mut open(MockFlash::from_image(geometry, &image))).unwrap();
         assert_eq!((found.term, found.vote, found.last, found.snapshot), (2, 0x81, 1, Some(state)));
     }
 }
@@ -28,7 +28,7 @@ fn the_bytes_match_the_golden_images() {
 #[test]
 fn the_header_of_a_later_page_matches_its_golden_image() {
     let mut log = open(MockFlash::new(NOR)).with_salt(0xA1B2_C3D4);
-    recover(&mut log).unwrap();
+    replay(&mut log).unwrap();
     let votes = [vote_with_incarnation(2, 0x81, 0x0708_090A), vote_with_incarnation(1, 0x82, 0x0708_090B)];
     append(&mut log, &votes.concat());
     (1..9).for_each(|index| append(&mut log, &entry(2, index, &[1; 48])));
@@ -48,7 +48,7 @@ fn the_header_of_a_later_page_matches_its_golden_image() {
 
 /// The size of such a page does not fit the 16-bit field, even in units of 16 bytes.
 #[test]
-fn a_log_with_the_largest_pages_is_recovered() {
+fn a_log_with_the_largest_pages_is_replayed() {
     let (size, layout) = (1 << 20, Layout { log_pages: 3, snapshot_pages: 0 });
     let geometry = Geometry { page: size, pages: 3, ..NOR };
     let open = |flash| Log::new(flash, owner(), layout).unwrap();
@@ -58,7 +58,7 @@ fn a_log_with_the_largest_pages_is_recovered() {
     let mut flash = log.into_medium();
     let header = find_page_header(&mut flash, DEFAULT_CRC32C).unwrap().unwrap();
     assert_eq!((header.page, header.previous_batches, &flash.image()[12..16]), (size, 0, &[0; 4][..]));
-    assert_eq!(recover(&mut open(flash)).unwrap().last, 1);
+    assert_eq!(replay(&mut open(flash)).unwrap().last, 1);
     let refused = Log::new(MockFlash::new(Geometry { page: size + 16, ..geometry }), owner(), layout).unwrap_err();
     assert_eq!(refused, LayoutError::PageSize(size + 16));
 }

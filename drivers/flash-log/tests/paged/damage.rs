@@ -1,10 +1,10 @@
-//! Tests of recovery from torn, aged and random media.
+//! Tests of replay from torn, aged and random media.
 
 use quoring_flash_log::paged::Damage;
 
 use super::*;
 
-/// After a flip of any bit, the node recovers the whole log or reports an error. Only a flip in the
+/// After a flip of any bit, the node replays the whole log or reports an error. Only a flip in the
 /// last word of the last batch looks like an interrupted write.
 ///
 ///
@@ -29,7 +29,7 @@ fn a_flipped_bit_is_detected() {
         for offset in 0..flash.image().len() as u32 {
             let mut flash = flash.clone();
             flash.flip_bit(offset, (offset.wrapping_mul(7) % 8) as u8);
-            match recover(&mut open(flash)) {
+            match replay(&mut open(flash)) {
                 Ok(found) if model.agrees(&found).is_ok() => same += 1,
                 Ok(found) => {
                     let checksum = DEFAULT_CRC32C(0, &found.snapshot_bytes);
@@ -81,7 +81,7 @@ fn damage_before_acknowledged_records_is_reported_with_its_page() {
     for (offset, expected) in [(144, Damage::Number), (156, Damage::Batch)] {
         let mut damaged = log.medium().clone();
         damaged.flip_bit(offset, 0);
-        let refusal = recover(&mut open(damaged)).unwrap_err();
+        let refusal = replay(&mut open(damaged)).unwrap_err();
         let Refusal::Store(Error::Corrupt { page: 0, damage, .. }) = refusal else { panic!("{refusal:?}") };
         assert!(damage == expected || damage == Damage::Header, "{damage:?}");
     }
@@ -110,7 +110,7 @@ fn a_torn_batch_is_never_completed_by_a_later_one() {
                 log.medium_mut().cut_after(cut, Tear::Partial);
                 assert!(now(log.append(&first)).is_err());
                 let mut log = restarted(log.medium());
-                let found = recover(&mut log).unwrap();
+                let found = replay(&mut log).unwrap();
                 if found.term == 5 {
                     continue;
                 }
@@ -134,14 +134,14 @@ fn a_batch_without_a_page_header_never_counts_later() {
     let mut lost = 0;
     for seed in 0..2000 {
         let mut log = open(MockFlash::new(geometry).with_seed(seed));
-        recover(&mut log).unwrap();
+        replay(&mut log).unwrap();
         let mut whole = log.clone();
         append(&mut whole, &vote(5, 0x80));
         let operations = whole.medium().operations() - log.medium().operations();
         log.medium_mut().cut_after(operations - 1, Tear::Whole);
         assert!(now(log.append(&vote(5, 0x80))).is_err());
         let mut log = restarted(log.medium());
-        if recover(&mut log).unwrap().term == 5 {
+        if replay(&mut log).unwrap().term == 5 {
             continue;
         }
         lost += 1;
@@ -172,7 +172,7 @@ fn batches_from_an_earlier_use_of_a_page_are_ignored() {
 
 /// The medium holds random bytes, or a valid log with damaged parts.
 #[test]
-fn random_bytes_are_recovered_or_refused() {
+fn random_bytes_are_replayed_or_refused() {
     let image = random_history(NOR, 77, 100).0.medium().image().to_vec();
     let mut random = random(78);
     let mut refused = 0;
@@ -194,7 +194,7 @@ fn random_bytes_are_recovered_or_refused() {
         let mut findings = 0;
         log.inspect(|_| findings += 1).unwrap();
         assert!(findings >= 4);
-        refused += u64::from(recover(&mut log).is_err());
+        refused += u64::from(replay(&mut log).is_err());
     }
     assert!(refused > 1000, "{refused}");
 }

@@ -169,13 +169,13 @@ fn the_last_batch_is_kept_and_written_anew_if_any_one_bit_changes() {
     for geometry in ordered.into_iter().chain([unordered(1, Some(0xFF)), geometry(4, None)]) {
         let (flash, batch) = with_last_batch(geometry);
         let mut continued = restarted(&flash);
-        let whole = recover(&mut continued).unwrap().entries;
+        let whole = replay(&mut continued).unwrap().entries;
         append(&mut continued, &vote(2, 0x80));
         for (offset, bit) in batch.flat_map(|offset| (0..8).map(move |bit| (offset, bit))) {
             for (term, flash) in [(1, &flash), (2, continued.medium())] {
                 let mut log = restarted(flash);
                 log.medium_mut().flip_bit(offset, bit);
-                let found = recover(&mut log).unwrap_or_else(|error| panic!("{geometry:?} {offset} {bit}: {error:?}"));
+                let found = replay(&mut log).unwrap_or_else(|error| panic!("{geometry:?} {offset} {bit}: {error:?}"));
                 assert_eq!((found.term, &found.entries), (term, &whole), "{geometry:?} {offset} {bit}");
                 while now(log.maintain()).unwrap() {}
                 assert_eq!(merged_pages(&mut log).len(), 1, "{geometry:?} {offset} {bit}");
@@ -191,7 +191,7 @@ fn with_batches_of_starts(starts: u64) -> (Log, Vec<u32>) {
     for index in 1..=starts {
         append(&mut log, &entry(1, index, b""));
         log = restarted(log.medium());
-        recover(&mut log).unwrap();
+        replay(&mut log).unwrap();
     }
     let mut batches = Vec::new();
     log.inspect(|finding| {
@@ -211,7 +211,7 @@ fn one_bit_each_in_the_last_batches_of_four_starts_is_corrected() {
     for byte in 0..32 {
         let mut log = restarted(log.medium());
         batches.iter().for_each(|batch| log.medium_mut().flip_bit(batch + byte, 1));
-        assert_eq!(recover(&mut log).unwrap().last, 4, "byte {byte}");
+        assert_eq!(replay(&mut log).unwrap().last, 4, "byte {byte}");
         append(&mut log, &entry(1, 5, b""));
         assert_eq!(after_restart(&log).unwrap().last, 5, "byte {byte}");
     }
@@ -223,7 +223,7 @@ fn a_wrong_bit_that_cannot_be_remembered_does_not_pass_for_a_power_cut() {
     for byte in 0..32 {
         let mut log = restarted(log.medium());
         batches.iter().for_each(|batch| log.medium_mut().flip_bit(batch + byte, 1));
-        let last = recover(&mut log).map(|found| found.last);
+        let last = replay(&mut log).map(|found| found.last);
         assert!(matches!(last, Ok(5) | Err(Refusal::Store(Error::Corrupt { .. }))), "byte {byte}: {last:?}");
     }
 }
@@ -233,7 +233,7 @@ fn the_last_batch_is_kept_if_only_its_checksum_is_damaged() {
     for geometry in [geometry(4, Some(0xFF)), NOR, geometry(32, Some(0xFF)), unordered(16, None)] {
         let (mut flash, batch) = with_last_batch(geometry);
         (1..=4).for_each(|back| flash.flip_bit(batch.end - back, back as u8));
-        assert_eq!(recover(&mut restarted(&flash)).unwrap().last, 3, "{geometry:?}");
+        assert_eq!(replay(&mut restarted(&flash)).unwrap().last, 3, "{geometry:?}");
     }
 }
 
@@ -245,7 +245,7 @@ fn a_first_page_with_half_a_header_may_read_differently_later() {
     log.medium_mut().cut_after(64 / 4 - 1, Tear::Whole);
     assert!(now(log.append(&vote(1, 0))).is_err());
     let mut log = restarted(log.medium());
-    recover(&mut log).unwrap();
+    replay(&mut log).unwrap();
     // The next write erases a page, and gets no further.
     log.medium_mut().cut_after(1, Tear::Unchanged);
     assert!(now(log.append(&vote(1, 0))).is_err());
@@ -261,7 +261,7 @@ fn an_interrupted_write_that_reads_as_whole_later_replaces_nothing() {
         let flip = |log: &mut Log| (0..2).for_each(|bit| log.medium_mut().flip_bit(offset, bit));
         let mut log = restarted(&flash);
         flip(&mut log);
-        if recover(&mut log).unwrap().last == 1 {
+        if replay(&mut log).unwrap().last == 1 {
             append(&mut log, &entry(2, 2, b"c"));
             flip(&mut log);
             let found = after_restart(&log).unwrap();

@@ -8,8 +8,8 @@ use quoring_ports::{Geometry, LogStore, SnapshotError};
 use crate::blank::{MEDIA, history};
 use crate::model::{Model, Op, OpGenerator};
 use crate::rig::{
-    LAYOUT, Log, NOR, after_restart, append, entry, fresh, geometry, now, owner, random, recover, restarted, save,
-    scan, unordered,
+    LAYOUT, Log, NOR, after_restart, append, entry, fresh, geometry, now, owner, random, replay, restarted, save, scan,
+    unordered,
 };
 
 const FLASHES: [Geometry; 2] = [geometry(32, Some(0xFF)), unordered(4, Some(0xFF))];
@@ -60,7 +60,7 @@ fn after(log: &Log, op: &Op) -> (Log, Result<(), String>) {
 fn check_start(log: &Log, layout: Layout, models: &[Model]) {
     assert_eq!(log.medium().counters().violations, 0);
     let flash = restarted(log.medium()).into_medium();
-    let found = recover(&mut Log::new(flash, owner(), layout).unwrap()).unwrap();
+    let found = replay(&mut Log::new(flash, owner(), layout).unwrap()).unwrap();
     assert!(models.iter().any(|model| model.agrees(&found).is_ok()), "{found:?}");
 }
 
@@ -114,7 +114,7 @@ fn one_failed_write_or_erase_costs_no_record_and_no_page() {
 
 fn six_pages(flash: MockFlash) -> Log {
     let mut log = Log::new(flash, owner(), SIX_PAGES).unwrap();
-    recover(&mut log).unwrap();
+    replay(&mut log).unwrap();
     log
 }
 

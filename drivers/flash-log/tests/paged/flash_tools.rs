@@ -6,8 +6,7 @@ use quoring_flash_log::paged::{Layout, PagedLog};
 use quoring_ports::{LogStore, Medium, WithoutReadBack};
 
 use crate::rig::{
-    NOR, Quirk, Quirky, RECORD, after_restart, append, entry, geometry, now, open, owner, recover, save, scan,
-    unordered,
+    NOR, Quirk, Quirky, RECORD, after_restart, append, entry, geometry, now, open, owner, replay, save, scan, unordered,
 };
 
 /// A log that cannot spare a page.
@@ -68,7 +67,7 @@ fn a_restored_dump_goes_on_if_the_write_spoils_its_words() {
 fn a_log_begins_on_the_padding_of_a_firmware_image() {
     for geometry in [NOR, unordered(16, Some(0xFF)), geometry(32, Some(0xFF))] {
         let mut log = open(programmed(MockFlash::new(geometry)));
-        recover(&mut log).unwrap();
+        replay(&mut log).unwrap();
         append(&mut log, &entry(1, 1, b"first"));
         assert_eq!(after_restart(&log).unwrap().last, 1);
     }

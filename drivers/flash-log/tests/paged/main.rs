@@ -1,4 +1,4 @@
-//! Tests of the log on pages: capacity, errors, wear, and recovery from damaged media.
+//! Tests of the log on pages: capacity, errors, wear, and replay from damaged media.
 
 mod blank;
 mod bytes;

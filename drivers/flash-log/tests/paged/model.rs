@@ -64,7 +64,7 @@ impl Model {
         self.snapshot.as_ref().map_or(0, |(snapshot, _)| snapshot.last.index.0)
     }
 
-    /// Compares the model with the result of a recovery. The error is the difference.
+    /// Compares the model with the result of a replay. The error is the difference.
     pub(crate) fn agrees(&self, found: &Found) -> Result<(), String> {
         let ensure = |holds: bool, what: &str| if holds { Ok(()) } else { Err(format!("wrong {what}")) };
         let snapshot = self.snapshot.as_ref().map(|(snapshot, _)| *snapshot);

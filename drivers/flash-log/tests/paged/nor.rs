@@ -75,7 +75,7 @@ fn guard(read: &mut dyn FnMut()) -> bool {
     !REJECTED.replace(false)
 }
 
-/// Recovers the log. Returns it and its last entry.
+/// Replays the log. Returns it and its last entry.
 fn start<const READ: usize>(chip: MockFlash) -> (PagedLog<Nor<Chip<READ>>, 8, 8, RECORD>, u64) {
     let mut log = PagedLog::new(Nor::new(Chip(chip)), owner(), LAYOUT).unwrap();
     let last = scan(&mut log).unwrap().last().0;
@@ -211,7 +211,7 @@ fn flash_without_pages_for_snapshots_is_refused() {
 }
 
 /// Cuts the power at each word that `entries` appends and two snapshots write or erase. Each start
-/// after that recovers all acknowledged entries, and the log goes on.
+/// after that replays all acknowledged entries, and the log goes on.
 fn survives_rejected_words<const WORD: usize, const PAGE: usize, const LOG_PAGES: usize>(pages: u32, entries: u64) {
     let start = |flash: &MockFlash| {
         let chip = Guarded::new(Chip::<1, WORD, PAGE>(flash.clone()), guard);
@@ -221,7 +221,7 @@ fn survives_rejected_words<const WORD: usize, const PAGE: usize, const LOG_PAGES
         (log, last)
     };
     let geometry = Geometry { word: WORD as u32, page: PAGE as u32, pages, erased: Some(0xFF), ordered: true };
-    // Recovery writes nothing when the log has its first page.
+    // Replay writes nothing when the log has its first page.
     let mut log = start(&MockFlash::new(geometry)).0;
     now(log.append(&vote(1, 0x80))).unwrap();
     let mut flash = log.into_medium().into_inner().into_inner().0;

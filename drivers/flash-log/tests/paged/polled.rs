@@ -32,7 +32,7 @@ enum Event {
     Write(u32, Vec<u8>),
     Erase(u32),
     Sync,
-    Recovered(Result<(), String>),
+    Replayed(Result<(), String>),
     Written(Result<bool, WriteError>),
     Entry(Result<usize, ReadError<()>>, Vec<u8>),
     Snapshot(Result<usize, SnapshotError<()>>, Vec<u8>),
@@ -118,7 +118,7 @@ impl Calls {
         }
     }
 
-    fn recover(self, log: &mut Log<'_>) -> Result<Recovery, Error<mock::Error>> {
+    fn replay(self, log: &mut Log<'_>) -> Result<Recovery, Error<mock::Error>> {
         let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
         match self {
             Self::Awaited => now(log.recover(&mut recovery))?,
@@ -212,17 +212,17 @@ fn disturb(chip: &mut Chip, random: &mut impl FnMut(u64) -> u64) {
     }
 }
 
-/// Recovers the log with the power on, and formats it if that fails. Returns enough of a model to
+/// Replays the log with the power on, and formats it if that fails. Returns enough of a model to
 /// continue the log.
 fn restart(calls: Calls, log: &mut Log<'_>, chip: &RefCell<Chip>) -> Model {
     chip.borrow_mut().flash.cut_now();
     chip.borrow_mut().flash.restore_power();
-    let recovery = calls.recover(log);
+    let recovery = calls.replay(log);
     let result = recovery.as_ref().map(drop).map_err(ToString::to_string);
-    chip.borrow_mut().events.push(Event::Recovered(result));
+    chip.borrow_mut().events.push(Event::Replayed(result));
     let Some(found) = recovery.ok().and_then(|recovery| recovery.finish().ok()) else {
         let result = calls.format(log).map_err(|error| error.to_string());
-        chip.borrow_mut().events.push(Event::Recovered(result));
+        chip.borrow_mut().events.push(Event::Replayed(result));
         return Model::default();
     };
     let term = found.hard.term.0;

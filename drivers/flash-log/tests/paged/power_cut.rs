@@ -16,11 +16,11 @@ struct Tally {
     merged: u64,
 }
 
-/// Recovers the log, checks that this writes nothing, and returns the index of the matching model.
+/// Replays the log, checks that this writes nothing, and returns the index of the matching model.
 fn find(log: &mut Log, models: &[Model], context: &dyn Fn() -> String) -> usize {
     let written = |log: &Log| (log.medium().counters().words, log.medium().counters().erases);
     let before = written(log);
-    let found = recover(log).unwrap_or_else(|error| panic!("{}: {error:?}", context()));
+    let found = replay(log).unwrap_or_else(|error| panic!("{}: {error:?}", context()));
     assert_eq!(written(log), before, "recovery writes nothing");
     let verdicts: Vec<_> = models.iter().map(|model| model.agrees(&found)).collect();
     verdicts.iter().position(Result::is_ok).unwrap_or_else(|| {
@@ -35,7 +35,7 @@ type Disturb = fn(&mut MockFlash);
 fn sweep(geometry: Geometry, seed: u64, steps: usize, disturb: Disturb, tally: &mut Tally) {
     let (mut generator, mut model, earlier_cuts) = (OpGenerator::new(random(seed)), Model::default(), tally.cuts);
     let mut log = open(MockFlash::new(geometry).with_seed(seed).with_weak_bits());
-    recover(&mut log).unwrap();
+    replay(&mut log).unwrap();
     for step in 0..steps {
         let op = generator.next(&model, log.capacity().free);
         let mut done = log.clone();

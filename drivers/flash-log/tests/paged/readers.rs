@@ -55,9 +55,9 @@ fn a_read_skips_torn_batches() {
             log.medium_mut().cut_after(cut, Tear::Unchanged);
             assert!(now(log.append(&batch)).is_err());
             let mut log = restarted(log.medium());
-            assert_eq!(recover(&mut log).unwrap().last, 2);
+            assert_eq!(replay(&mut log).unwrap().last, 2);
             append_each(&mut log, 2, 3..=6, b"new");
-            assert_eq!(recover(&mut log).unwrap().last, 6, "the torn and the new batches are on one page");
+            assert_eq!(replay(&mut log).unwrap().last, 6, "the torn and the new batches are on one page");
             for index in [4, 6, 3, 5] {
                 assert_eq!(read(&mut log, index), Ok(entry(2, index, b"new")), "{geometry:?} cut at {cut}");
             }

@@ -9,7 +9,7 @@ use quoring_flash_log::paged::find_page_header;
 use super::*;
 
 #[test]
-fn after_a_failed_or_cancelled_write_the_log_must_be_recovered() {
+fn after_a_failed_or_cancelled_write_the_log_must_be_replayed() {
     let batch = [entry(1, 2, &[1; 40]), entry(1, 3, &[2; 40])].concat();
     for polls in 1..40 {
         let mut log = open(Slow { flash: MockFlash::new(NOR), written: VecDeque::new() });
@@ -27,7 +27,7 @@ fn after_a_failed_or_cancelled_write_the_log_must_be_recovered() {
             assert_eq!(now(log.write_snapshot(saved.last, 0, b"")), Err(SnapshotError::Store(Error::Halted)));
             assert_eq!(now(log.finish_snapshot(&saved)), Err(SnapshotError::Store(Error::Halted)));
             if polls % 2 == 0 {
-                // Discard the remaining words. Otherwise they are written during recovery.
+                // Discard the remaining words. Otherwise they are written during replay.
                 log.medium_mut().written.clear();
             }
         }
@@ -91,7 +91,7 @@ fn a_log_of_another_node_version_or_geometry_is_refused() {
     // With another word order, batches begin at other offsets after a restart.
     let unordered = Geometry { ordered: false, ..NOR };
     let mut log = open(MockFlash::from_image(unordered, flash.image()));
-    assert_eq!(recover(&mut log).unwrap_err(), Refusal::Store(Error::WrongGeometry));
+    assert_eq!(replay(&mut log).unwrap_err(), Refusal::Store(Error::WrongGeometry));
     assert_eq!(find_page_header(&mut flash, DEFAULT_CRC32C).unwrap().map(|header| header.owner), Some(owner()));
     let mut image = flash.image().to_vec();
     for at in [0, 64] {
@@ -100,7 +100,7 @@ fn a_log_of_another_node_version_or_geometry_is_refused() {
         image[at + 60..at + 64].copy_from_slice(&sum.to_le_bytes());
     }
     let mut log = open(MockFlash::from_image(NOR, &image));
-    assert_eq!(recover(&mut log).unwrap_err(), Refusal::Store(Error::Version(3)));
+    assert_eq!(replay(&mut log).unwrap_err(), Refusal::Store(Error::Version(3)));
 }
 
 #[test]
@@ -171,10 +171,10 @@ fn the_snapshot_of_another_node_does_not_count() {
     for (node, expected) in [(owner().node, Some(saved)), (NodeId::new(31).unwrap(), None)] {
         let open = |flash| Log::new(flash, Owner { node, ..owner() }, LAYOUT).unwrap();
         let mut log = open(MockFlash::new(NOR));
-        recover(&mut log).unwrap();
+        replay(&mut log).unwrap();
         append(&mut log, &vote(1, 0));
         let image = [&log.into_medium().image()[..slots], &with_snapshot.image()[slots..]].concat();
-        assert_eq!(recover(&mut open(MockFlash::from_image(NOR, &image))).unwrap().snapshot, expected);
+        assert_eq!(replay(&mut open(MockFlash::from_image(NOR, &image))).unwrap().snapshot, expected);
     }
 }
 
@@ -189,13 +189,13 @@ fn a_snapshot_with_an_impossible_header_does_not_count() {
         let (header, sum) = image[4 * NOR.page as usize..][..64].split_at_mut(60);
         header[place] += change;
         sum.copy_from_slice(&DEFAULT_CRC32C(0, header).to_le_bytes());
-        assert_eq!(recover(&mut open(MockFlash::from_image(NOR, &image))).unwrap().snapshot, expected);
+        assert_eq!(replay(&mut open(MockFlash::from_image(NOR, &image))).unwrap().snapshot, expected);
     }
 }
 
 #[test]
 fn a_log_without_pages_for_snapshots_erases_nothing_for_one() {
     let mut log = Log::new(MockFlash::new(NOR), owner(), Layout { snapshot_pages: 0, ..LAYOUT }).unwrap();
-    recover(&mut log).unwrap();
+    replay(&mut log).unwrap();
     assert!(save(&mut log, (1, 3), b"state").is_err() && log.medium().counters().erases == 0);
 }

@@ -87,7 +87,7 @@ pub(crate) fn open<M: Medium>(medium: M) -> LogOn<M> {
 /// Returns an empty log on an erased medium.
 pub(crate) fn fresh(geometry: Geometry) -> Log {
     let mut log = open(MockFlash::new(geometry));
-    recover(&mut log).unwrap();
+    replay(&mut log).unwrap();
     log
 }
 
@@ -101,10 +101,10 @@ pub(crate) fn restarted(flash: &MockFlash) -> Log {
 
 /// Returns what a node would find if it lost its power now.
 pub(crate) fn after_restart(log: &Log) -> Result<Found, Refusal> {
-    recover(&mut restarted(log.medium()))
+    replay(&mut restarted(log.medium()))
 }
 
-/// Recovers a log without reading its entries.
+/// Replays a log without reading its entries.
 pub(crate) fn scan<L: LogStore>(log: &mut L) -> Result<Recovery, L::Error> {
     let mut recovery = Recovery::new(CLUSTER, DEFAULT_CRC32C);
     embassy_futures::block_on(log.recover(&mut recovery)).map(|()| recovery)
@@ -196,7 +196,7 @@ pub(crate) fn snapshot(last: (u32, u64), bytes: &[u8]) -> Snapshot {
     }
 }
 
-/// The result of a recovery and of reading all entries.
+/// The result of a replay and of reading all entries.
 #[derive(Clone, Debug)]
 pub(crate) struct Found {
     pub(crate) start: u64,
@@ -209,15 +209,15 @@ pub(crate) struct Found {
     pub(crate) snapshot_bytes: Vec<u8>,
 }
 
-/// The reason why a recovery failed.
+/// The reason why a replay failed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Refusal<E = mock::Error> {
     Store(Error<E>),
     Hole,
 }
 
-/// Recovers the log and reads all of it.
-pub(crate) fn recover<M: Medium>(log: &mut LogOn<M>) -> Result<Found, Refusal<M::Error>> {
+/// Replays the log and reads all of it.
+pub(crate) fn replay<M: Medium>(log: &mut LogOn<M>) -> Result<Found, Refusal<M::Error>> {
     let recovered = scan(log).map_err(Refusal::Store)?.finish().map_err(|_| Refusal::Hole)?;
     // A node does the same at its start.
     log.purge(recovered.purgeable());

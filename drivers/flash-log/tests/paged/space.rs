@@ -27,7 +27,7 @@ fn all_entries_that_must_be_kept_can_be_read() {
                 if step % 50 == 0 {
                     log = restarted(log.medium());
                     generator.restart(&model);
-                    model.agrees(&recover(&mut log).unwrap()).unwrap();
+                    model.agrees(&replay(&mut log).unwrap()).unwrap();
                 }
             }
             assert_eq!(log.medium().counters().violations, 0);
@@ -43,7 +43,7 @@ fn entries_beyond_the_free_capacity_leave_space_for_votes() {
             |number: u64| Vec::from_iter((1..=together).flat_map(|more| entry(1, number * together + more, b"")));
         assert_eq!((0..).find_map(|number| now(log.append(&batch(number))).err()), Some(Error::Full));
         let mut log = restarted(log.medium());
-        recover(&mut log).unwrap();
+        replay(&mut log).unwrap();
         (2..50).for_each(|term| append(&mut log, &vote(term, 0x80)));
     }
 }
@@ -142,7 +142,7 @@ fn a_full_log_stores_the_votes_of_a_thousand_elections() {
             model.append(&mut log, &vote(term, 0x82));
             if term % 97 == 0 {
                 log = restarted(log.medium());
-                model.agrees(&recover(&mut log).unwrap()).unwrap();
+                model.agrees(&replay(&mut log).unwrap()).unwrap();
             }
         }
         assert_eq!((log.capacity().start, log.capacity().total), (full.start, full.total));
@@ -220,7 +220,7 @@ fn merges_remove_the_entries_of_a_thousand_truncations() {
     }
     assert!(merged > 0);
     let mut log = restarted(log.medium());
-    model.agrees(&recover(&mut log).unwrap()).unwrap();
+    model.agrees(&replay(&mut log).unwrap()).unwrap();
 }
 
 /// Power fails during a merge, then a vote is written, then the merged page is damaged. Its old
@@ -247,7 +247,7 @@ fn the_sources_of_a_merged_page_do_not_come_back() {
             log.medium_mut().cut_after(cut, Tear::Whole);
             assert!(now(log.append(&vote(term, 0x81))).is_err());
             log = restarted(log.medium());
-            recover(&mut log).unwrap();
+            replay(&mut log).unwrap();
         }
         append(&mut log, &vote(term + 1, 0x82));
         let merged = merged_pages(&mut log).pop().expect("a merged page");

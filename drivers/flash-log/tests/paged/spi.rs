@@ -13,7 +13,7 @@ use quoring_flash_log::spi::{Fram, SpiError, SpiFlash};
 use quoring_ports::{Clock, LogStore, Medium};
 
 use crate::model::{Model, OpGenerator};
-use crate::rig::{entry, now, open, random, recover};
+use crate::rig::{entry, now, open, random, replay};
 
 const PAGE: u32 = 768;
 const FRAM_SIZE: u32 = 8 << 10;
@@ -72,7 +72,7 @@ fn cut_at_every_word<M: Medium + Clone>(chip: &MockSpiChip, steps: u64, start: i
     let mut model = Model::default();
     let mut log = open(start());
     let mut cuts = 0;
-    recover(&mut log).unwrap();
+    replay(&mut log).unwrap();
     for step in 0..steps {
         let op = generator.next(&model, log.capacity().free);
         let outcomes = op.outcomes(&model);
@@ -88,7 +88,7 @@ fn cut_at_every_word<M: Medium + Clone>(chip: &MockSpiChip, steps: u64, start: i
                 chip.set_open_line(OPEN_LINES[cuts as usize % 2]);
                 assert!(op.run(&mut log_before.clone()).is_err(), "step {step}, cut {cut}, {tear:?}");
                 chip.restore_power();
-                let found = recover(&mut open(start())).unwrap();
+                let found = replay(&mut open(start())).unwrap();
                 assert!(outcomes.iter().any(|model| model.agrees(&found).is_ok()), "step {step}, cut {cut}, {tear:?}");
             }
         }
@@ -134,7 +134,7 @@ fn fram_is_accepted_whatever_it_holds() {
         chip.cells().write(0, &[byte; FRAM_SIZE as usize]).unwrap();
         let mut log = open(fram(&chip));
         log.blocking_format().unwrap();
-        assert_eq!(recover(&mut log).unwrap().last, 0);
+        assert_eq!(replay(&mut log).unwrap().last, 0);
     }
 }
 
@@ -186,7 +186,7 @@ fn a_protected_chip_acknowledges_nothing() {
     }
     let chip = MockSpiChip::new(ChipKind::Flash, FLASH_SIZE);
     let mut log = open(background(flash(&chip)));
-    recover(&mut log).unwrap();
+    replay(&mut log).unwrap();
     protect(&chip, 3);
     assert_eq!(now(log.append(&entry(1, 1, b"on"))), Err(Error::WriteProtected));
 }
@@ -250,7 +250,7 @@ fn flash_with_log(size: u32) -> MockSpiChip {
 fn add_entry(chip: &MockSpiChip) -> u64 {
     let flash = SpiFlash::new(chip.clone(), 2 * FLASH_SIZE).unwrap();
     let mut log = open(background(Partition::<_, FLASH_SIZE, FLASH_SIZE>::new(flash)));
-    let index = recover(&mut log).unwrap().last + 1;
+    let index = replay(&mut log).unwrap().last + 1;
     now(log.append(&entry(1, index, b"on"))).unwrap();
     index
 }
@@ -327,7 +327,7 @@ fn mram_that_sleeps_is_named_and_left_unchanged() {
 fn an_erase_without_an_end_fails_the_log() {
     let chip = MockSpiChip::new(ChipKind::Flash, FLASH_SIZE);
     let mut log = open(background(flash(&chip)));
-    recover(&mut log).unwrap();
+    replay(&mut log).unwrap();
     chip.set_erase_polls(u32::MAX);
     assert_eq!(now(log.append(&entry(1, 1, b"on"))), Err(Error::Medium(BackgroundError::StaysBusy)));
 }
@@ -337,9 +337,9 @@ fn flash_outlasts_one_error_of_the_bus_at_any_moment() {
     for transactions in 0..320 {
         let chip = MockSpiChip::new(ChipKind::Flash, FLASH_SIZE);
         let mut log = open(background(flash(&chip)));
-        recover(&mut log).unwrap();
+        replay(&mut log).unwrap();
         chip.fail_after(transactions);
         assert_eq!(now(log.append(&entry(1, 1, b"on"))), Ok(()), "after {transactions}");
-        assert_eq!(recover(&mut log).unwrap().last, 1, "after {transactions}");
+        assert_eq!(replay(&mut log).unwrap().last, 1, "after {transactions}");
     }
 }

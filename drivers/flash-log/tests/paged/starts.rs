@@ -85,14 +85,14 @@ fn formatting_continues_after_each_reset() {
 #[test]
 fn a_replaced_entry_leaves_no_trace_at_a_start() {
     // Only the newest terms are remembered, so those of the replaced entries could push others out.
-    let recovered = |replaced: std::ops::Range<u32>| {
+    let replayed = |replaced: std::ops::Range<u32>| {
         let mut log = fresh(NOR);
         append(&mut log, &[entry(1, 1, b""), entry(2, 2, b"")].concat());
         replaced.for_each(|term| append(&mut log, &entry(term, term.into(), b"")));
         append(&mut log, &[vote(30, 0x81), entry(30, 3, b"")].concat());
         format!("{:?}", scan(&mut restarted(log.medium())).unwrap())
     };
-    assert_eq!(recovered(3..23), recovered(3..3));
+    assert_eq!(replayed(3..23), replayed(3..3));
 }
 
 #[test]

@@ -37,16 +37,16 @@ fn vote_and_incarnation_survive_the_erasing_of_their_page() {
     assert!(torn_erases > 0);
 }
 
-/// The medium is reset to an older state, and the log recovered again.
+/// The medium is reset to an older state, and the log replayed again.
 #[test]
-fn a_second_recovery_forgets_the_result_of_the_first() {
+fn a_second_replay_forgets_the_result_of_the_first() {
     let mut log = fresh(NOR);
     append(&mut log, &vote_with_incarnation(1, 0x81, 4));
     let before = log.medium().clone();
     append(&mut log, &vote_with_incarnation(1, 0x81, 5));
-    assert_eq!(recover(&mut log).unwrap().incarnation, 5);
+    assert_eq!(replay(&mut log).unwrap().incarnation, 5);
     *log.medium_mut() = before;
-    assert_eq!(recover(&mut log).unwrap().incarnation, 4);
+    assert_eq!(replay(&mut log).unwrap().incarnation, 4);
 }
 
 /// Returns the hard state after a restart, if a snapshot covers entries up to `index`.
@@ -157,7 +157,7 @@ fn the_newest_incarnation_survives_merges_and_start_records() {
             append(&mut log, &vote(term, 0x82));
             merged = merged.max(merged_pages(&mut log).len());
             log = restarted(log.medium());
-            let found = recover(&mut log).unwrap();
+            let found = replay(&mut log).unwrap();
             assert_eq!((found.term, found.incarnation), (term, 0x8000_0001), "word {word}");
         }
         assert!(merged > 0);

@@ -11,7 +11,7 @@ fn geometry(word: u32, ordered: bool) -> Geometry {
     Geometry { word, page: 1024, pages: 10, erased: Some(0xFF), ordered }
 }
 
-/// Recovers the log. Returns it and its last entry.
+/// Replays the log. Returns it and its last entry.
 fn start(flash: MockFlash) -> (Log, u64) {
     let mut log: Log = PagedLog::new(flash, owner(), LAYOUT).unwrap();
     let last = scan(&mut log).expect("no acknowledged entry is damaged").last().0;
@@ -117,8 +117,7 @@ fn run_history(geometry: Geometry, seed: u64, weak_write: i32) -> Option<u16> {
     for _ in 0..250 {
         let op = ops.next(&model, log.capacity().free);
         let (result, place) = (op.run(&mut log), format!("seed {seed}, write {weak_write}, {op:?}"));
-        let restart =
-            || recover(&mut PagedLog::new(log.medium().0.clone(), owner(), SIX_PAGES).unwrap()).expect(&place);
+        let restart = || replay(&mut PagedLog::new(log.medium().0.clone(), owner(), SIX_PAGES).unwrap()).expect(&place);
         if let Err(error) = result {
             // The log has less space now. It may stop, but must not lose anything.
             assert_eq!((&*error, log.worn_pages()), ("WornOut", 1), "{place}");

@@ -46,7 +46,7 @@ impl<S: LogStore, F: FnMut() -> S> Test<F> {
         store
     }
 
-    /// Opens the store again, and checks that it recovers the payload of this vote record.
+    /// Opens the store again, and checks that it replays the payload of this vote record.
     async fn compare_payload(&mut self, mut store: S, vote: &[u8]) -> S {
         Self::maintain(&mut store).await;
         drop(store);

@@ -8,13 +8,13 @@ use quoring_core::{NodeSet, Snapshot};
 use quoring_ring::Records;
 
 use super::{CheckResult, CommitChecker, DurableLog, DurableLogs};
-use crate::sim::node::{DurableRecord, PendingWrite, RecoveredState, RecoveryResult, describe_vote, id_of};
+use crate::sim::node::{DurableRecord, PendingWrite, ReplayResult, ReplayedState, describe_vote, id_of};
 
 /// The number of durable records of a batch, and whether a snapshot was finished.
 type Written = (usize, bool);
 
 /// Finds out how much of the last write the medium holds.
-pub(super) fn match_write(log: &DurableLog, found: &RecoveredState, pending: &PendingWrite) -> Result<Written, String> {
+pub(super) fn match_write(log: &DurableLog, found: &ReplayedState, pending: &PendingWrite) -> Result<Written, String> {
     let Err(difference) = compare(log, found) else { return Ok((0, false)) };
     if pending.snapshot.is_some() && compare(&with_snapshot(log, pending.snapshot), found).is_ok() {
         return Ok((0, true));
@@ -35,8 +35,8 @@ fn with_snapshot(log: &DurableLog, snapshot: Option<Snapshot>) -> DurableLog {
     log
 }
 
-/// Compares the recovered state with this log. More of the log may have been purged.
-pub(super) fn compare(log: &DurableLog, found: &RecoveredState) -> CheckResult {
+/// Compares the replayed state with this log. More of the log may have been purged.
+pub(super) fn compare(log: &DurableLog, found: &ReplayedState) -> CheckResult {
     let (last, end) = (log.last(), found.start + found.entries.len() as u64);
     require!(last == end, "the log ends with entry {last}; recovery found a log that ends with entry {end}")?;
     let (start, covered, after) = (log.start, log.covered(), found.start);
@@ -94,7 +94,7 @@ pub(crate) enum Corruption {
 
 impl DurableLog {
     /// Bits have flipped on the medium with this log, which now holds `found`. Returns the effect.
-    pub(crate) fn on_bit_rot(&mut self, found: &RecoveryResult) -> Corruption {
+    pub(crate) fn on_bit_rot(&mut self, found: &ReplayResult) -> Corruption {
         let Ok(found) = found else { return Corruption::Detected };
         let older = with_snapshot(self, found.snapshot);
         if compare(self, found).is_ok() {

@@ -5,7 +5,7 @@
 use quoring_core::{Members, NodeSet};
 
 use super::{CheckResult, Checkers, VOTER, recovery};
-use crate::sim::node::{RecoveredState, id_of};
+use crate::sim::node::{ReplayedState, id_of};
 
 impl Checkers {
     /// Whether the node has a seat and all committed entries, of which there are some.
@@ -22,7 +22,7 @@ impl Checkers {
 
     /// The log of the survivor was continued with these voters, and its medium now holds `found`.
     /// All other media are blank.
-    pub(crate) fn on_rescue(&mut self, survivor: usize, voters: NodeSet, found: &RecoveredState) -> CheckResult {
+    pub(crate) fn on_rescue(&mut self, survivor: usize, voters: NodeSet, found: &ReplayedState) -> CheckResult {
         let entry = *found.entries.last().ok_or("has no entry after the rescue")?;
         require!(entry.members == Some(Members::voters(voters)), "was rescued, but not with the voters {voters}")?;
         let (term, newest) = (entry.term, self.election.newest_term());

@@ -388,14 +388,14 @@ fn a_state_is_the_same_on_all_nodes_and_after_it_was_saved_and_restored() {
     assert_eq!([(); 2].map(|()| machine.check_restore(0, 2, right, 2).is_ok()), [true, false], "only once");
 }
 
-/// Returns what recovery finds on the medium of a voter.
-fn found(terms: &[u32], term: u32, vote: u8) -> RecoveredState {
+/// Returns what replay finds on the medium of a voter.
+fn found(terms: &[u32], term: u32, vote: u8) -> ReplayedState {
     let (entries, incarnation) = (terms.iter().map(|&term| command(term, "x")).collect(), if term > 1 { 5 } else { 0 });
-    RecoveredState { term, vote, is_voter: true, incarnation, snapshot: None, start: 0, entries }
+    ReplayedState { term, vote, is_voter: true, incarnation, snapshot: None, start: 0, entries }
 }
 
 #[test]
-fn recovery_finds_what_was_durable_and_a_prefix_of_the_last_write() {
+fn replay_finds_what_was_durable_and_a_prefix_of_the_last_write() {
     let batch = [encode_record(Kind::Vote, (2, 5), 0xC1, b""), encode_record(Kind::Command, (2, 3), 0, b"x")].concat();
     let pending = PendingWrite { batch, snapshot: Some(snapshot(2, 1)) };
     let (durable, voted) = (|| found(&[1, 1], 1, 0), || found(&[1, 1], 2, 0x81));
@@ -403,21 +403,21 @@ fn recovery_finds_what_was_durable_and_a_prefix_of_the_last_write() {
         (durable(), Some((0, false))),
         (voted(), Some((1, false))),
         (found(&[1, 1, 2], 2, 0x81), Some((2, false))),
-        (RecoveredState { snapshot: pending.snapshot, ..durable() }, Some((0, true))),
+        (ReplayedState { snapshot: pending.snapshot, ..durable() }, Some((0, true))),
         (found(&[1], 1, 0), None),
         (found(&[1, 2], 1, 0), None),
         (found(&[1, 1, 2], 2, 0), None),
         (found(&[1, 1, 2, 2], 2, 0x81), None),
         (found(&[1, 1], 1, 0x81), None),
-        (RecoveredState { snapshot: Some(snapshot(1, 1)), ..durable() }, None),
-        (RecoveredState { start: 1, ..found(&[1], 1, 0) }, None),
-        (RecoveredState { incarnation: 4, ..voted() }, None),
-        (RecoveredState { is_voter: false, ..voted() }, None),
+        (ReplayedState { snapshot: Some(snapshot(1, 1)), ..durable() }, None),
+        (ReplayedState { start: 1, ..found(&[1], 1, 0) }, None),
+        (ReplayedState { incarnation: 4, ..voted() }, None),
+        (ReplayedState { is_voter: false, ..voted() }, None),
     ] {
         assert_eq!(recovery::match_write(&logs(&[&[1, 1]])[0], &found, &pending).ok(), outcome, "{found:?}");
     }
     let mut checkers = Checkers::new(1, 0, 0, None);
-    checkers.on_recovery(0, &Ok(RecoveredState::default()), true);
+    checkers.on_replay(0, &Ok(ReplayedState::default()), true);
     assert!(checkers.report.violations.iter().map(|violation| violation.checker).eq([Checker::Contracts]), "it wrote");
 }
 
@@ -427,7 +427,7 @@ fn entries_that_the_found_snapshot_covers_may_be_purged() {
     log.snapshot = Some(snapshot(2, 1));
     let effect = |log: &DurableLog, start: u64, covered: Option<u64>| {
         let (snapshot, entries) = (covered.map(|index| snapshot(index, 1)), &[1, 1][start as usize..]);
-        log.clone().on_bit_rot(&Ok(RecoveredState { start, snapshot, ..found(entries, 1, 0) }))
+        log.clone().on_bit_rot(&Ok(ReplayedState { start, snapshot, ..found(entries, 1, 0) }))
     };
     assert_eq!([effect(&log, 1, Some(2)), effect(&log, 0, Some(1))], [Corruption::Harmless, Corruption::FellBack]);
     assert_eq!([effect(&log, 0, Some(3)), effect(&log, 1, None)], [Corruption::Undetected; 2]);

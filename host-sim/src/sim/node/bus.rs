@@ -45,7 +45,7 @@ impl Bus {
         memory.open(self, owner, world.hardware.layout, world.size.message).expect("the hardware has space for a log")
     }
 
-    /// Begins to wait for the chip. After a cancelled write, the store must be recovered first.
+    /// Begins to wait for the chip. After a cancelled write, the log must be replayed first.
     fn begin(&self) {
         if !self.world.chips[self.node].borrow_mut().begin() {
             let what = "used the store after a cancelled write without recovering it first";

@@ -263,7 +263,7 @@ impl Chip {
     }
 
     /// Begins to wait for the queued operations. Returns false if an earlier wait was cancelled and
-    /// the log was not recovered since.
+    /// the log was not replayed since.
     pub(super) fn begin(&mut self) -> bool {
         !std::mem::replace(&mut self.is_writing, !self.operations.is_empty())
     }

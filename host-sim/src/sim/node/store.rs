@@ -85,8 +85,8 @@ impl<'a> SimStore<'a> {
         written
     }
 
-    /// Prepares the chip. Returns the highest count of its changes that recovery may leave.
-    fn begin_recovery(&self) -> u64 {
+    /// Prepares the chip. Returns the highest count of its changes that replay may leave.
+    fn begin_replay(&self) -> u64 {
         let (world, node) = (&self.world, self.node);
         world.provision(node);
         if world.has_planted(PlantedFault::LostLastRecord) {
@@ -99,14 +99,14 @@ impl<'a> SimStore<'a> {
         chip.changes() + u64::from(chip.is_blank())
     }
 
-    fn end_recovery(&self, recovered: Result<(), Error>, allowed_changes: u64) -> Result<(), Error> {
+    fn end_replay(&self, replayed: Result<(), Error>, allowed_changes: u64) -> Result<(), Error> {
         let (world, node) = (&self.world, self.node);
         let has_written = world.chips[node].borrow().changes() > allowed_changes;
-        if recovered.is_ok() || !world.chips[node].borrow().has_failed {
-            let found = world.recovered_state(node);
-            world.observe(node, |checkers| checkers.on_recovery(node, &found, has_written));
+        if replayed.is_ok() || !world.chips[node].borrow().has_failed {
+            let found = world.replayed_state(node);
+            world.observe(node, |checkers| checkers.on_replay(node, &found, has_written));
         }
-        recovered.map_err(|error| self.report(error))
+        replayed.map_err(|error| self.report(error))
     }
 
     /// Waits as long as the chip needs for the reads and writes so far.
@@ -127,10 +127,10 @@ impl LogStore for SimStore<'_> {
     type Error = Error;
 
     async fn recover(&mut self, log: &mut Recovery) -> Result<(), Error> {
-        let allowed_changes = self.begin_recovery();
-        let recovered = self.log.recover(log).await;
-        let recovered = self.settle(recovered).await;
-        self.end_recovery(recovered, allowed_changes)
+        let allowed_changes = self.begin_replay();
+        let replayed = self.log.recover(log).await;
+        let replayed = self.settle(replayed).await;
+        self.end_replay(replayed, allowed_changes)
     }
 
     fn pause_between_erases(&mut self) {
@@ -225,34 +225,34 @@ impl LogStore for SimStore<'_> {
 
 // What the checkers are told.
 impl World {
-    /// Returns what a node would recover if it started now. The result is cached until the chip
+    /// Returns what a node would replay if it started now. The result is cached until the chip
     /// changes.
-    pub(crate) fn recovered_state(self: &Rc<Self>, node: usize) -> Rc<RecoveryResult> {
+    pub(crate) fn replayed_state(self: &Rc<Self>, node: usize) -> Rc<ReplayResult> {
         let version = self.chips[node].borrow().version();
-        let known = self.slots[node].recovered.take().filter(|(of, _)| *of == version);
-        let (_, recovered) = known.unwrap_or_else(|| {
+        let known = self.slots[node].replayed.take().filter(|(of, _)| *of == version);
+        let (_, replayed) = known.unwrap_or_else(|| {
             // The store marks a blank chip. Undo that: looking at a chip must not change it.
             let blank = Some(self.chips[node].borrow()).filter(|chip| chip.is_blank()).map(|chip| chip.flash.clone());
-            let recovered = Rc::new(RecoveredState::of(Bus::instant(self, node)));
+            let replayed = Rc::new(ReplayedState::of(Bus::instant(self, node)));
             if let Some(blank) = blank {
                 self.chips[node].borrow_mut().flash = blank;
             }
-            (version, recovered)
+            (version, replayed)
         });
-        self.slots[node].recovered.replace(Some((version, Rc::clone(&recovered))));
-        recovered
+        self.slots[node].replayed.replace(Some((version, Rc::clone(&replayed))));
+        replayed
     }
 
     /// Finds out how much of a node's last write survived a loss of power. Returns false if bit rot
     /// keeps the node from starting.
     pub(crate) fn settle_power_loss(self: &Rc<Self>, node: usize) -> bool {
         let pending = self.slots[node].pending_write.take();
-        let recovered = self.recovered_state(node);
-        self.trace(node, "durable", describe_recovery(&recovered));
-        if recovered.is_err() && self.chips[node].borrow().has_bit_rot() {
+        let replayed = self.replayed_state(node);
+        self.trace(node, "durable", describe_replay(&replayed));
+        if replayed.is_err() && self.chips[node].borrow().has_bit_rot() {
             return false;
         }
-        self.check(Checker::Recovery, node, |all| all.on_power_loss(node, (*recovered).as_ref()?, &pending));
+        self.check(Checker::Recovery, node, |all| all.on_power_loss(node, (*replayed).as_ref()?, &pending));
         true
     }
 
@@ -364,9 +364,9 @@ pub(crate) fn describe_vote(flags: u8) -> String {
     HardState::decode(Term::ZERO, flags, 0).vote.map_or("no vote".into(), |node| format!("vote for node {node}"))
 }
 
-pub(crate) fn describe_recovery(recovered: &RecoveryResult) -> String {
-    match recovered {
-        Ok(RecoveredState { term, vote, is_voter, incarnation, snapshot, start, entries }) => {
+pub(crate) fn describe_replay(replayed: &ReplayResult) -> String {
+    match replayed {
+        Ok(ReplayedState { term, vote, is_voter, incarnation, snapshot, start, entries }) => {
             let covered = snapshot.map_or(0, |snapshot| snapshot.last.index.0);
             let last = start + entries.len() as u64;
             let (vote, role) = (describe_vote(*vote), if *is_voter { "voter" } else { "recovering" });
@@ -378,10 +378,10 @@ pub(crate) fn describe_recovery(recovered: &RecoveryResult) -> String {
 }
 
 /// What a starting node finds, or why it could not start or read its entries.
-pub(crate) type RecoveryResult = Result<RecoveredState, String>;
+pub(crate) type ReplayResult = Result<ReplayedState, String>;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(crate) struct RecoveredState {
+pub(crate) struct ReplayedState {
     pub(crate) term: u32,
     /// The candidate that the node voted for, as in the flags of a vote record.
     pub(crate) vote: u8,
@@ -394,22 +394,22 @@ pub(crate) struct RecoveredState {
     pub(crate) entries: Vec<EntryDigest>,
 }
 
-impl RecoveredState {
-    /// Recovers the log as a starting node does.
-    pub(crate) fn of(bus: Bus) -> RecoveryResult {
+impl ReplayedState {
+    /// Replays the log as a starting node does.
+    pub(crate) fn of(bus: Bus) -> ReplayResult {
         let memory = LogMemory::default();
         let store = &mut bus.open(&memory);
         let mut log = Recovery::new(CLUSTER, DEFAULT_CRC32C);
         block_on(store.recover(&mut log)).map_err(|error| format!("the store cannot be recovered: {error:?}"))?;
         let (start, last) = (store.capacity().start.0, log.last().0);
-        let recovered = log.finish().map_err(|error| error.to_string())?;
-        let (told, mut buffer) = (recovered.start.index.0, vec![0; 1 << 14]);
-        let agrees = recovered.needs_reset || told == start;
+        let replayed = log.finish().map_err(|error| error.to_string())?;
+        let (told, mut buffer) = (replayed.start.index.0, vec![0; 1 << 14]);
+        let agrees = replayed.needs_reset || told == start;
         require!(agrees, "the store has purged entries up to {start}, but told recovery {told}")?;
         let entries =
             (start + 1..=last).map(|index| read_entry(store, index, &mut buffer)).collect::<Result<_, _>>()?;
-        let vote = recovered.hard.vote.map_or(0, vote_for);
-        let Recovered { hard: HardState { term, is_voter, incarnation, .. }, snapshot, .. } = recovered;
+        let vote = replayed.hard.vote.map_or(0, vote_for);
+        let Recovered { hard: HardState { term, is_voter, incarnation, .. }, snapshot, .. } = replayed;
         Ok(Self { term: term.0, vote, is_voter, incarnation, snapshot, start, entries })
     }
 }

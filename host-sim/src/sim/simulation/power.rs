@@ -8,7 +8,7 @@ use super::{LAST_OUTAGE, Simulation};
 use crate::sim::checker::Corruption;
 use crate::sim::faults::NEW;
 use crate::sim::node::{
-    Application, FrontEnd, LocalClock, NodeFuture, NodeSpec, ReadySet, describe_recovery, id_of, run_plain, run_witness,
+    Application, FrontEnd, LocalClock, NodeFuture, NodeSpec, ReadySet, describe_replay, id_of, run_plain, run_witness,
 };
 use crate::sim::prng::Prng;
 use crate::sim::world::{Micros, SimEvent};
@@ -140,9 +140,9 @@ impl Simulation {
             }
             return world.count_fault(Fault::BitRot);
         }
-        let recovered = world.recovered_state(node);
-        let corruption = world.checkers.borrow_mut().logs.each[node].on_bit_rot(&recovered);
-        world.trace(node, "bit rot", format_args!("at {offset:#x}: {corruption:?}, {}", describe_recovery(&recovered)));
+        let replayed = world.replayed_state(node);
+        let corruption = world.checkers.borrow_mut().logs.each[node].on_bit_rot(&replayed);
+        world.trace(node, "bit rot", format_args!("at {offset:#x}: {corruption:?}, {}", describe_replay(&replayed)));
         let looks_torn = world.chips[node].borrow().looks_torn(offset);
         let has_several_bits = world.chips[node].borrow().may_have_several_wrong_bits();
         match corruption {

@@ -52,7 +52,7 @@ impl Simulation {
         }
         // A rescue takes a person longer than any message is on its way.
         self.world.drop_messages(|_| true);
-        let found = self.world.recovered_state(survivor);
+        let found = self.world.replayed_state(survivor);
         self.world.check(Checker::Recovery, survivor, |all| all.on_rescue(survivor, voters, (*found).as_ref()?));
     }
 }

@@ -175,12 +175,12 @@ fn acknowledged_entries_survive_the_loss_of_unsynced_sectors() {
                 1 => versions - 1,
                 _ => random(versions),
             }));
-            let found = cut.map_or(end, |cut| &cut.contents).iter().find(|content| content.is_recovered(&mut started));
+            let found = cut.map_or(end, |cut| &cut.contents).iter().find(|content| content.is_replayed(&mut started));
             let mut content = found.unwrap_or_else(|| panic!("sync {syncs}, {round}: {:?}", started.1)).clone();
 
             block_on(started.0.append(&content.add(b"after the cut"))).unwrap();
             let disk = Disk::new(started.0.into_medium().durable);
-            assert!(content.is_recovered(&mut start_on(disk)), "sync {syncs}, {round}, afterwards");
+            assert!(content.is_replayed(&mut start_on(disk)), "sync {syncs}, {round}, afterwards");
         }
         if cut.is_none() {
             return assert!(syncs >= 50, "the history has only {syncs} syncs");
@@ -188,16 +188,16 @@ fn acknowledged_entries_survive_the_loss_of_unsynced_sectors() {
     }
 }
 
-/// Starts as a `FileLog` does, and calls `meanwhile` after recovery. Returns `None` if the start
+/// Starts as a `FileLog` does, and calls `meanwhile` after replay. Returns `None` if the start
 /// fails because the cache has changed.
 fn start_after_doubt(disk: Disk, meanwhile: impl FnOnce(&mut Disk)) -> Option<(Pages<Disk, RECORD>, Recovered)> {
     let mut log = pages(disk, &HEADER).unwrap().with_salt(8);
     let doubt = Doubt::find(&mut log).unwrap();
-    let (mut log, found) = recover(log).unwrap();
+    let (mut log, found) = replay(log).unwrap();
     meanwhile(log.medium_mut());
     let rewritten = doubt.rewrite(log.medium_mut()).unwrap();
     block_on(log.medium_mut().sync()).unwrap();
-    (rewritten == Rewritten::AsRecovered).then_some((log, found))
+    (rewritten == Rewritten::AsReplayed).then_some((log, found))
 }
 
 /// Returns the headers of all pages and snapshots that these bytes hold.
@@ -232,15 +232,14 @@ fn fail_each_sync(history: &[Change], mut random: impl FnMut(usize) -> usize) {
                 assert_eq!(round % 3, 2, "sync {syncs}, {round}: the start fails although nothing has changed");
                 continue;
             };
-            let mut content =
-                failed.contents.iter().find(|content| content.is_recovered(&mut started)).unwrap().clone();
+            let mut content = failed.contents.iter().find(|content| content.is_replayed(&mut started)).unwrap().clone();
             let after_cut = |log: &Pages<Disk, RECORD>| start_on(log.medium().after_loss(|_| 0));
             let Disk { durable, cache, .. } = started.0.medium();
             assert_eq!(headers(durable), headers(cache), "sync {syncs}, {round}");
-            assert!(content.is_recovered(&mut after_cut(&started.0)), "sync {syncs}, {round}");
+            assert!(content.is_replayed(&mut after_cut(&started.0)), "sync {syncs}, {round}");
 
             block_on(started.0.append(&content.add(b"after the start"))).unwrap();
-            assert!(content.is_recovered(&mut after_cut(&started.0)), "sync {syncs}, {round}, afterwards");
+            assert!(content.is_replayed(&mut after_cut(&started.0)), "sync {syncs}, {round}, afterwards");
         }
     }
 }
@@ -259,11 +258,11 @@ fn acknowledged_entries_survive_power_cuts_with_a_sync_thread() {
         for pages in syncs.try_iter() {
             disk.write(0, &pages).unwrap();
             let mut started = start_on(disk.after_loss(&mut random));
-            assert!(change.contents.iter().any(|content| content.is_recovered(&mut started)), "during change {number}");
+            assert!(change.contents.iter().any(|content| content.is_replayed(&mut started)), "during change {number}");
             block_on(disk.sync()).unwrap();
         }
         let acknowledged = change.contents.last().unwrap();
-        assert!(acknowledged.is_recovered(&mut start_on(disk.after_loss(|_| 0))), "after change {number}");
+        assert!(acknowledged.is_replayed(&mut start_on(disk.after_loss(|_| 0))), "after change {number}");
     }
 }
 
@@ -283,9 +282,9 @@ fn nothing_is_acknowledged_from_a_failed_sync_on() {
             Err(io::ErrorKind::StorageFull.into())
         };
         let log = pages::<_, RECORD>(scratch.medium_with_thread(sync), &HEADER).unwrap();
-        let recovered = recover(log);
-        assert_eq!(recovered.is_err(), failures.try_recv().is_ok(), "sync {failing}, at the start");
-        let Ok((mut log, _)) = recovered else { continue };
+        let replayed = replay(log);
+        assert_eq!(replayed.is_err(), failures.try_recv().is_ok(), "sync {failing}, at the start");
+        let Ok((mut log, _)) = replayed else { continue };
         let mut has_failed = false;
         for change in history {
             let is_acknowledged = change.succeeds(&mut log);

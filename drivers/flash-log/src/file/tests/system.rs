@@ -9,7 +9,7 @@ use std::path::Path;
 use embassy_futures::block_on;
 use quoring_ports::{LogStore, Medium};
 
-use super::{CLUSTER, Error, FileSize, IoError, Log, NODE, SIZE, Scratch, open, recover};
+use super::{CLUSTER, Error, FileSize, IoError, Log, NODE, SIZE, Scratch, open, replay};
 
 #[test]
 fn a_sync_reaches_the_system_with_and_without_the_thread() {
@@ -44,7 +44,7 @@ fn a_machine_has_claimed_a_log_only_when_its_number_is_durable() {
 #[test]
 fn a_start_reserves_the_blocks_that_a_copy_has_left_out() {
     let (scratch, size) = (Scratch::new(), FileSize { page: 1 << 16, ..SIZE });
-    let start = || recover(Log::open(&scratch.0, CLUSTER, NODE, size).unwrap()).unwrap();
+    let start = || replay(Log::open(&scratch.0, CLUSTER, NODE, size).unwrap()).unwrap();
     drop(start());
     let file = fs::File::options().write(true).open(scratch.log()).unwrap();
     file.set_len(size.file() / 2).and_then(|()| file.set_len(size.file())).unwrap();

@@ -1,5 +1,5 @@
 //! The store as a plain node uses it. Simulated time stands still while a call blocks, so reads and
-//! recovery take none.
+//! replay take none.
 
 use std::task::{Poll, ready};
 
@@ -22,12 +22,12 @@ pub(super) enum WriteStage {
 
 impl PolledStore for SimStore<'_> {
     fn blocking_recover(&mut self, log: &mut Recovery) -> Result<(), Error> {
-        let allowed_changes = self.begin_recovery();
+        let allowed_changes = self.begin_replay();
         self.log.medium().is_blocking.set(true);
-        let recovered = self.log.blocking_recover(log);
+        let replayed = self.log.blocking_recover(log);
         self.log.medium().is_blocking.set(false);
         let finished = self.log.medium().finish_now().map_err(Error::Medium);
-        self.end_recovery(recovered.and(finished), allowed_changes)
+        self.end_replay(replayed.and(finished), allowed_changes)
     }
 
     fn poll_write(&mut self, write: &Write<'_>) -> Poll<Result<bool, WriteError>> {

@@ -1,4 +1,4 @@
-//! Recovery of the log from a medium. It writes nothing, except for one word on a blank medium.
+//! Replay of the log from a medium. It writes nothing, except for one word on a blank medium.
 
 use quoring_core::{EntryId, HardState, LogIndex, Recovery, RecoveryError, Term};
 use quoring_ring::{HEADER, Header, Kind, Record};
