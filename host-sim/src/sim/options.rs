@@ -12,7 +12,7 @@ named_enum! {
     pub enum FaultSet {
         /// No faults.
         None = "none",
-        /// Faults of links: they lose, duplicate, delay, reorder, damage, refuse or block frames.
+        /// Faults of links: they lose, duplicate, delay, reorder, damage, refuse or block messages.
         Net = "net",
         /// Losses of power, of one node or of all, at any step and in any write.
         Crash = "crash",
@@ -31,11 +31,11 @@ named_enum! {
     /// The sizes of a node's ring buffer and of its messages.
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
     pub enum RingSize {
-        /// A ring of 2 KiB with 64 slots, and frames of 256 bytes. It is often full.
+        /// A ring of 2 KiB with 64 slots, and messages of 256 bytes. It is often full.
         Small = "small",
-        /// A ring of 16 KiB with 256 slots, and frames of 1 KiB.
+        /// A ring of 16 KiB with 256 slots, and messages of 1 KiB.
         Medium = "medium",
-        /// A ring of 16 KiB with 256 slots, and frames of 8 KiB, which hold the largest record.
+        /// A ring of 16 KiB with 256 slots, and messages of 8 KiB, for the largest record.
         Wide = "wide",
     }
     const ALL: [Self; 3];
@@ -112,7 +112,7 @@ pub struct Options {
     pub file: Option<PathBuf>,
     /// The faults to draw from.
     pub faults: FaultSet,
-    /// The sizes of each node's ring buffer and frames.
+    /// The sizes of each node's ring buffer and messages.
     pub ring: RingSize,
     /// Whether one node is a witness.
     pub witness: WitnessRuns,
@@ -145,7 +145,7 @@ pub enum PlantedFault {
     EarlyAcknowledgement,
     /// The store reports a write as durable before it writes.
     EarlyDurability,
-    /// The store loses its last record during recovery.
+    /// The store loses its last record during replay.
     LostLastRecord,
     /// The store begins a write before the previous one has finished.
     RepeatedWrite,
@@ -153,7 +153,7 @@ pub enum PlantedFault {
     UnfinishedSnapshot,
     /// The application writes a later state into a snapshot than the one after its last entry.
     LateSnapshot,
-    /// The store finds a record during recovery that no node wrote.
+    /// The store finds a record during replay that no node wrote.
     InventedRecord,
 }
 
