@@ -1,4 +1,4 @@
-//! A whole cluster in one process, for measurements. Frames are encoded and checked. Media and
+//! A whole cluster in one process, for measurements. Messages are encoded and checked. Media and
 //! links are in memory, and no time passes.
 
 use quoring_core::{
@@ -7,14 +7,14 @@ use quoring_core::{
 };
 use quoring_ring::{Applier, Checksum, DEFAULT_CRC32C, Flusher, Handles, Kind, Origin, Reader, Record, Span, Storage};
 
-/// The size of the largest frame.
+/// The size of the largest message.
 pub const FRAME: usize = 8192;
 const CLUSTER: ClusterId = ClusterId(7);
 const LEADER: NodeId = NodeId::new(0).unwrap();
 /// The number of rounds after which the cluster has nothing left to do.
 const SETTLE_ROUNDS: usize = 64;
 
-/// A node with a medium that is as fast as memory. One frame at a time is in flight to each peer.
+/// A node with a medium that is as fast as memory. One message at a time is in flight to each peer.
 #[derive(Debug)]
 struct BenchNode {
     raft: &'static mut Raft<'static>,
@@ -80,7 +80,7 @@ impl Load {
     }
 }
 
-/// Returns how many commands of this size a batch may have: as many as fit into a frame.
+/// Returns how many commands of this size a batch may have: as many as fit into a message.
 #[must_use]
 pub const fn batch_size(bytes: usize) -> usize {
     // As `Stream::try_send_batch` says.

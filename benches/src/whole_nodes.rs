@@ -26,7 +26,7 @@ use quoring_benches::cluster::{FRAME, Load, batch_size, fold};
 use quoring_benches::executor::{BoxedTask, Executor, ManualClock};
 
 const CLUSTER: ClusterId = ClusterId(7);
-/// The number of frames that a link holds.
+/// The number of messages that a link holds.
 const DEPTH: usize = 32;
 /// The log has 512 KiB, and a snapshot a little more than 1 MiB.
 const PAGE: usize = 65536;

@@ -4,8 +4,8 @@ use quoring_core::{
 };
 use quoring_ring::{Kind, Record, Records};
 
-/// The size of the largest frame in bytes.
-pub const FRAME: usize = 128;
+/// The size of the largest message in bytes.
+pub const MESSAGE: usize = 128;
 
 /// A ring of 128 times 8 bytes with up to 16 entries, and 2 peers.
 pub type Memory<'a> = RaftMemory<'a, 128, 16, 2>;
@@ -16,8 +16,8 @@ pub trait Board {
     fn log(&self) -> &[u8];
     /// Appends all bytes or none, also if the power fails. Returns whether they are durable.
     fn append(&mut self, records: &[u8]) -> bool;
-    /// Sends a frame. It may be lost, repeated or late.
-    fn send(&mut self, to: NodeId, frame: &[u8]);
+    /// Sends a message. It may be lost, repeated or late.
+    fn send(&mut self, to: NodeId, message: &[u8]);
     /// Applies a committed command. After a start, all commands come again.
     fn apply(&mut self, command: &[u8]);
 }
@@ -35,18 +35,18 @@ pub fn start<'a>(
     for record in Records::new(board.log()) {
         log.record(&record.map_err(RecoveryError::Record)?)?;
     }
-    Raft::open(memory, &config, FRAME, log, None, now)
+    Raft::open(memory, &config, MESSAGE, log, None, now)
 }
 
-/// Handles a frame that has arrived.
-pub fn receive(raft: &mut Raft<'_>, board: &impl Board, now: Instant, frame: &[u8]) {
-    // The records in a longer frame would not fit the buffers of this driver.
-    if frame.len() > FRAME {
+/// Handles a message that has arrived.
+pub fn receive(raft: &mut Raft<'_>, board: &impl Board, now: Instant, message: &[u8]) {
+    // The records in a longer message would not fit the buffers of this driver.
+    if message.len() > MESSAGE {
         return;
     }
     loop {
-        match raft.handle_message(now, frame) {
-            // An invalid frame is as good as lost.
+        match raft.handle_message(now, message) {
+            // An invalid message is as good as lost.
             Ok(Handled::Done) | Err(_) => return,
             Ok(Handled::NeedsFingerprint(index)) => match fingerprint(board, index) {
                 Some(fingerprint) => raft.provide_fingerprint(index, fingerprint),
@@ -57,7 +57,7 @@ pub fn receive(raft: &mut Raft<'_>, board: &impl Board, now: Instant, frame: &[u
     }
 }
 
-/// Does all work that is due. Call it after each frame and command, and every few milliseconds.
+/// Does all work that is due. Call it after each message and command, and every few milliseconds.
 pub fn poll(node: &mut Opened<'_>, board: &mut impl Board, now: Instant) {
     if node.raft.is_halted() {
         return;
@@ -71,7 +71,7 @@ pub fn poll(node: &mut Opened<'_>, board: &mut impl Board, now: Instant) {
 
 /// Moves `flushed` up to `accepted`. The records are entries, and also the term and the vote.
 fn store(node: &mut Opened<'_>, board: &mut impl Board, now: Instant) -> Option<()> {
-    let mut records = [0; FRAME];
+    let mut records = [0; MESSAGE];
     while node.flusher.pending() {
         let batch = node.flusher.gather(&mut records);
         board.append(records.get(..batch.bytes)?).then_some(())?;
@@ -83,7 +83,7 @@ fn store(node: &mut Opened<'_>, board: &mut impl Board, now: Instant) -> Option<
 
 /// Moves `applied` up to `committed`. It comes after `store`, so the log has these entries.
 fn apply(node: &mut Opened<'_>, board: &mut impl Board) -> Option<()> {
-    let mut buffer = [0; FRAME];
+    let mut buffer = [0; MESSAGE];
     while node.raft.applied() < node.raft.committed() {
         let index = node.raft.applied().next();
         let entry = find(board, index)?;
@@ -98,27 +98,27 @@ fn apply(node: &mut Opened<'_>, board: &mut impl Board) -> Option<()> {
     Some(())
 }
 
-/// Sends the frames for all peers.
+/// Sends the messages for all peers.
 fn send(node: &mut Opened<'_>, board: &mut impl Board, now: Instant) -> Option<()> {
-    let mut frame = [0; FRAME];
+    let mut message = [0; MESSAGE];
     for peer in node.raft.take_changes().peers.iter() {
-        while let Some(transmit) = node.raft.poll_transmit(now, peer, &mut frame) {
+        while let Some(transmit) = node.raft.poll_transmit(now, peer, &mut message) {
             let length = match transmit {
                 Transmit::Frame(length) => Some(length),
                 Transmit::FromRing(batch) => {
                     // Nothing runs between the poll and the copy, so the entries are still there.
-                    node.reader.copy_span(batch.start, frame.get_mut(batch.offset..batch.len)?).ok()?;
+                    node.reader.copy_span(batch.start, message.get_mut(batch.offset..batch.len)?).ok()?;
                     Some(batch.len)
                 }
                 Transmit::FromStore(batch) => {
                     let before = batch.prev_fingerprint.or_else(|| fingerprint(board, batch.first.previous()))?;
-                    let (last, bytes) = copy_first(board, &batch, &mut frame)?;
-                    node.raft.finish_append(now, &batch, before, last, bytes, &mut frame)
+                    let (last, bytes) = copy_first(board, &batch, &mut message)?;
+                    node.raft.finish_append(now, &batch, before, last, bytes, &mut message)
                 }
                 Transmit::FromSnapshot(_) => return None,
             };
             if let Some(length) = length {
-                board.send(peer, frame.get(..length)?);
+                board.send(peer, message.get(..length)?);
             }
         }
     }
@@ -126,12 +126,12 @@ fn send(node: &mut Opened<'_>, board: &mut impl Board, now: Instant) -> Option<(
 }
 
 /// Copies the first entry of a batch, if the peer has space. Returns the last entry and the size.
-fn copy_first(board: &impl Board, batch: &StoreBatch, frame: &mut [u8]) -> Option<(LogIndex, usize)> {
+fn copy_first(board: &impl Board, batch: &StoreBatch, message: &mut [u8]) -> Option<(LogIndex, usize)> {
     let bytes = find(board, batch.first)?.bytes;
     if bytes.len() > batch.limit {
         return Some((batch.first.previous(), 0));
     }
-    frame.get_mut(batch.offset..)?.get_mut(..bytes.len())?.copy_from_slice(bytes);
+    message.get_mut(batch.offset..)?.get_mut(..bytes.len())?.copy_from_slice(bytes);
     Some((batch.first, bytes.len()))
 }
 

@@ -21,7 +21,7 @@ pub type Admit = fn(command: &[u8]) -> Result<(), Rejection>;
 pub struct Config {
     /// The id of this node.
     pub id: NodeId,
-    /// The id of the cluster. Frames and records of other clusters are refused.
+    /// The id of the cluster. Messages and records of other clusters are refused.
     pub cluster: ClusterId,
     /// The nodes that vote in a new cluster. Later, the log says who votes.
     ///
@@ -88,8 +88,8 @@ pub struct Config {
     /// The function that computes CRC-32C, in software or in hardware. The node trusts it, so pass
     /// one of your own through `quoring::checked_crc32c` first.
     pub crc: Crc32c,
-    /// Whether the transport rejects changed frames. The node then does not verify the checksums of
-    /// the most frequent ones. A driver sets this.
+    /// Whether the transport rejects changed messages. The node then does not verify the checksums
+    /// of the most frequent ones. A driver sets this.
     pub has_authentic_frames: bool,
     /// The receiver of a recording of this node.
     #[cfg(feature = "recording")]
@@ -126,14 +126,14 @@ pub enum ConfigError {
         configured: NodeSet,
     },
     /// The largest command does not fit into half of the store's log. Enlarge the log, or use a
-    /// smaller frame or ring.
+    /// smaller message or ring.
     LogTooSmall,
     /// The record of the largest command exceeds the store's record limit. Raise that limit, or use
-    /// a smaller frame or ring.
+    /// a smaller message or ring.
     RecordTooSmall,
     /// The node has memory for fewer peers than the cluster has.
     Peers,
-    /// The frame or the ring is too small for one record. If the store holds snapshots, a frame
+    /// The message or the ring is too small for one record. If the store holds snapshots, a message
     /// needs at least 96 bytes.
     FrameTooSmall,
     /// Never returned. Only version 0.1.1 refused an election timeout of more than a day.
@@ -201,9 +201,9 @@ impl Config {
     }
 
     /// Returns the longest time from the failure of the leader to the next commit, if nothing else
-    /// fails and no frame is lost.
+    /// fails and no message is lost.
     ///
-    /// `round_trip` is the longest time for a frame and its response, at most a tenth of the
+    /// `round_trip` is the longest time for a message and its response, at most a tenth of the
     /// election timeout. `write` is the longest time that the store takes for a small record, well
     /// below the election timeout.
     pub const fn failover_bound(&self, round_trip: Duration, write: Duration) -> Duration {
@@ -228,7 +228,7 @@ impl Config {
     /// Returns the shortest election timeout with which the leader stays, and keeps its lease if
     /// [`Self::lease_drift`] is set. With a lease, it depends on the heartbeat interval.
     ///
-    /// `round_trip` is the longest time for a frame and its response. `stall` is the longest time
+    /// `round_trip` is the longest time for a message and its response. `stall` is the longest time
     /// for which a node does nothing else, such as a blocking erase with its writes.
     pub fn needed_timeout(&self, round_trip: Duration, stall: Duration) -> Duration {
         const MILLION: u32 = 1_000_000;

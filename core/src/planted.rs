@@ -141,7 +141,7 @@ pub enum Planted {
     AbandonSnapshot,
     /// Uses new commands before members with old firmware have been updated.
     AgreeEarly,
-    /// Accepts sealed frames that have arrived before.
+    /// Accepts sealed messages that have arrived before.
     NoWindow,
     /// Uses one number for several sessions.
     KeepsNumber,
@@ -151,11 +151,11 @@ pub enum Planted {
     AdoptsSilently,
     /// Derives the key of a session from the number of one node only.
     KeyOfOneStart,
-    /// Seals frames with an incarnation that is not durable.
+    /// Seals messages with an incarnation that is not durable.
     IncarnationNotDurable,
     /// Answers every hello, although the session works.
     HelloAlwaysAnswered,
-    /// Accepts frames with a wrong tag.
+    /// Accepts messages with a wrong tag.
     OpensUnsealed,
     /// A board from the factory assigns client ids before it knows whether it is a spare.
     InheritSession,

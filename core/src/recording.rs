@@ -1,5 +1,5 @@
 //! Recordings of a node: all inputs of its core, in their order. The core is deterministic, so a
-//! host that repeats the inputs gets the same states and the same frames, bit for bit.
+//! host that repeats the inputs gets the same states and the same messages, bit for bit.
 //!
 //! ```text
 //!   tasks ---> RecordedRaft ---> Raft
@@ -173,7 +173,7 @@ impl Summary {
         Self {
             role: status.role,
             // Recordings contain the moment at which the node votes again, not the later report.
-            is_recovering: !raft.state().hard.is_voter,
+            is_recovering: !raft.state().is_voter(),
             term: status.term.0,
             accepted: status.last.0,
             flushed: status.durable.0,
@@ -201,13 +201,13 @@ impl<'a> RecordedRaft<'a> {
     pub fn new(
         memory: &'a mut Late<Raft<'a>>,
         config: Config,
-        frame_limit: usize,
+        message_limit: usize,
         recovered: Recovered,
         ring: Writer<'a>,
         peers: &'a mut [Progress],
         now: Instant,
     ) -> Result<Self, ConfigError> {
-        Self::start(memory, &config, frame_limit, &recovered, ring, peers, now)
+        Self::start(memory, &config, message_limit, &recovered, ring, peers, now)
     }
 
     /// Creates a recorded core from references, which saves the copies that [`new`](Self::new)
@@ -216,15 +216,15 @@ impl<'a> RecordedRaft<'a> {
     pub fn start(
         memory: &'a mut Late<Raft<'a>>,
         config: &Config,
-        frame_limit: usize,
+        message_limit: usize,
         recovered: &Recovered,
         ring: Writer<'a>,
         peers: &'a mut [Progress],
         now: Instant,
     ) -> Result<Self, ConfigError> {
-        Start::record(config, frame_limit, recovered, &ring, now);
+        Start::record(config, message_limit, recovered, &ring, now);
         let (flushed, applied) = (ring.flushed(), ring.applied());
-        let raft = Raft::start(memory, config, frame_limit, recovered, ring, peers, now)?;
+        let raft = Raft::start(memory, config, message_limit, recovered, ring, peers, now)?;
         Ok(Self { recorder: config.recorder, raft, now, flushed, applied, summary: Summary::default() })
     }
 

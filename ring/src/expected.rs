@@ -4,13 +4,13 @@
 /// buffer or the state of a known peer.
 ///
 /// Debug builds panic if it is `None`. Release builds have no panic here, so the caller provides a
-/// fallback. Do not use this for anything that a forged frame or a failing medium can cause.
+/// fallback. Do not use this for anything that a forged message or a failing medium can cause.
 ///
 /// ```
 /// use quoring_ring::Expected;
 ///
-/// let frame = [7; 16];
-/// let payload = frame.get(4..).expected().unwrap_or_default();
+/// let message = [7; 16];
+/// let payload = message.get(4..).expected().unwrap_or_default();
 /// assert_eq!(payload.len(), 12);
 /// ```
 pub trait Expected {

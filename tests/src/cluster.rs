@@ -18,7 +18,7 @@ use crate::disk::Disk;
 use crate::network::{Network, names_link};
 use crate::node::Node;
 use crate::oracle::Oracle;
-use crate::replicator::FrameBuilder;
+use crate::replicator::MessageBuilder;
 use crate::{CLUSTER, Id, InFlight, encode, envelope, ids, ms, node};
 
 /// A cluster: its nodes, its network, and the record of what happened. `cluster[1]` is a node.
@@ -38,18 +38,18 @@ pub struct Cluster {
     pub lines: Vec<String>,
     /// The events of the nodes since then.
     pub events: Vec<Event>,
-    /// The frames that nodes sent since then, including those that a cut link lost.
+    /// The messages that nodes sent since then, including those that a cut link lost.
     pub sent: Vec<InFlight>,
     /// The newest pipeline on each link: the leader's term, and the number that responses carry.
     pub pipelines: BTreeMap<(Id, Id), (Term, u32)>,
-    /// How many frames were shared; see [`Settings::shares_appends`].
+    /// How many messages were shared; see [`Settings::shares_appends`].
     pub shared_appends: u64,
-    /// Whether `lines` includes frames and minor events.
+    /// Whether `lines` includes messages and minor events.
     pub(crate) shows_details: bool,
-    /// Replicators that send only when the test says so, and the frames that they are building.
+    /// Replicators that send only when the test says so, and the messages that they are building.
     pub(crate) held_replicators: BTreeSet<(Id, Id)>,
-    pub(crate) builders: BTreeMap<(Id, Id), FrameBuilder>,
-    /// Held replicators that the core had frames for, and that have not asked for them since.
+    pub(crate) builders: BTreeMap<(Id, Id), MessageBuilder>,
+    /// Held replicators that the core had messages for, and that have not asked for them since.
     unpolled: BTreeSet<(Id, Id)>,
     /// The number of the last disk write of a script.
     pub(crate) writes: u32,
@@ -137,14 +137,14 @@ impl Cluster {
         self.network.cut.extend(links.filter(|&(from, to)| is_cut && from != to && names_link(&word, from, to)));
     }
 
-    /// Delivers a frame if it is in flight.
+    /// Delivers a message if it is in flight.
     pub fn deliver(&mut self, number: u32) {
-        if let Some(frame) = self.network.take(number) {
-            self.receive(frame.to, &frame.bytes);
+        if let Some(message) = self.network.take(number) {
+            self.receive(message.to, &message.bytes);
         }
     }
 
-    /// Passes the bytes of a frame to a node.
+    /// Passes the bytes of a message to a node.
     pub fn receive(&mut self, id: Id, bytes: &[u8]) {
         if Some(id) != self.settings.witness {
             return self.input(id, |node, now| {
@@ -191,7 +191,7 @@ impl Cluster {
     }
 
     /// Advances the time, fires the deadlines of these nodes if they are due, and only then
-    /// delivers all frames. Other nodes do not notice the time.
+    /// delivers all messages. Other nodes do not notice the time.
     pub fn tick(&mut self, millis: u64, nodes: &[Id]) {
         self.now = self.now + ms(millis);
         for &id in nodes {
@@ -202,31 +202,31 @@ impl Cluster {
         self.settle();
     }
 
-    /// Delivers frames until none is in flight. No time passes.
+    /// Delivers messages until none is in flight. No time passes.
     pub fn settle(&mut self) {
-        self.settle_frames(|_| true, |_| false);
+        self.settle_messages(|_| true, |_| false);
     }
 
-    /// Delivers or loses the frames that `which` selects, until none of them is in flight.
-    pub(crate) fn settle_frames(
+    /// Delivers or loses the messages that `which` selects, until none of them is in flight.
+    pub(crate) fn settle_messages(
         &mut self,
         which: impl Fn(&InFlight) -> bool,
         mut is_lost: impl FnMut(&InFlight) -> bool,
     ) {
         for _ in 0..100_000 {
-            let Some(place) = self.network.frames.iter().position(&which) else { return };
-            let frame = self.network.frames.remove(place);
-            if !is_lost(&frame) {
-                self.receive(frame.to, &frame.bytes);
+            let Some(place) = self.network.messages.iter().position(&which) else { return };
+            let message = self.network.messages.remove(place);
+            if !is_lost(&message) {
+                self.receive(message.to, &message.bytes);
             }
         }
         panic!("the cluster does not settle");
     }
 
-    /// Delivers the oldest frame. If none is in flight, fires the next deadline.
+    /// Delivers the oldest message. If none is in flight, fires the next deadline.
     pub fn step(&mut self) {
-        match self.network.frames.first() {
-            Some(frame) => self.deliver(frame.number),
+        match self.network.messages.first() {
+            Some(message) => self.deliver(message.number),
             None => self.time_out(self.next_deadline().expect("a deadline").1),
         }
     }
@@ -236,7 +236,7 @@ impl Cluster {
         self.nodes.values().filter_map(|node| Some((node.deadline()?, node.id))).min()
     }
 
-    /// Advances the time. Frames arrive at once, and deadlines fire when they are due.
+    /// Advances the time. Messages arrive at once, and deadlines fire when they are due.
     pub fn run(&mut self, millis: u64) {
         self.run_losing(millis, |_| false);
     }
@@ -244,7 +244,7 @@ impl Cluster {
     pub fn run_losing(&mut self, millis: u64, mut is_lost: impl FnMut(&InFlight) -> bool) {
         let end = self.now + ms(millis);
         loop {
-            self.settle_frames(|_| true, &mut is_lost);
+            self.settle_messages(|_| true, &mut is_lost);
             match self.next_deadline() {
                 Some((at, id)) if at <= end => self.time_out(id),
                 _ => break,
@@ -283,28 +283,28 @@ impl Cluster {
         self.nodes.values().map(|node| node.status().applied).min().expect("a node")
     }
 
-    /// Returns the frames in flight that the words select, as in scripts.
-    pub fn frames(&self, words: &str) -> Vec<InFlight> {
-        let mut frames = self.network.frames.clone();
+    /// Returns the messages in flight that the words select, as in scripts.
+    pub fn messages(&self, words: &str) -> Vec<InFlight> {
+        let mut messages = self.network.messages.clone();
         for word in words.split_ascii_whitespace() {
             match word {
-                "first" => frames.truncate(1),
-                "last" => frames = Vec::from_iter(frames.pop()),
-                _ => frames.retain(|frame| frame.is(word)),
+                "first" => messages.truncate(1),
+                "last" => messages = Vec::from_iter(messages.pop()),
+                _ => messages.retain(|message| message.is(word)),
             }
-            assert!(!frames.is_empty() || !["first", "last"].contains(&word), "no frame is the {words}");
+            assert!(!messages.is_empty() || !["first", "last"].contains(&word), "no message is the {words}");
         }
-        frames
+        messages
     }
 
     /// Returns the bytes of the oldest one of them.
-    pub fn frame(&self, words: &str) -> Vec<u8> {
-        self.frames(&format!("{words} first")).remove(0).bytes
+    pub fn message(&self, words: &str) -> Vec<u8> {
+        self.messages(&format!("{words} first")).remove(0).bytes
     }
 
-    /// Returns how many such frames were sent since [`clear_history`](Self::clear_history).
+    /// Returns how many such messages were sent since [`clear_history`](Self::clear_history).
     pub fn count(&self, words: &str) -> usize {
-        self.sent.iter().filter(|frame| frame.is(words)).count()
+        self.sent.iter().filter(|message| message.is(words)).count()
     }
 }
 

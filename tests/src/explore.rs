@@ -8,11 +8,11 @@
 //! These rules keep the number of states small:
 //! - Nodes are deterministic. Each state of a node has a number, and a core runs only when a node
 //!   gets a new input in a state (`table.rs`).
-//! - Time is not part of the state. Any timeout may end at any moment, and frames may arrive after
-//!   the voters have stopped to wait for an old leader.
-//! - A frame is built when it is delivered, from the sender's present state. Only a limited number
-//!   of frames are delayed: they are delivered later, repeatedly or never.
-//! - Only one board with each id runs at a time, but frames of a replaced one may still arrive.
+//! - Time is not part of the state. Any timeout may end at any moment, and messages may arrive
+//!   after the voters have stopped to wait for an old leader.
+//! - A message is built when it is delivered, from the sender's present state. Only a limited
+//!   number of messages are delayed: they are delivered later, repeatedly or never.
+//! - Only one board with each id runs at a time, but messages of a replaced one may still arrive.
 //! - A witness responds at once. The response arrives, or is delayed or lost.
 //! - States that differ only in the ids of the nodes count as one (`symmetry.rs`), unless the
 //!   nodes use generations.
@@ -41,20 +41,20 @@ pub use self::bounds::Bounds;
 use self::generations::{WorldId, Worlds};
 use self::history::History;
 use self::proof::{Change, ProofState};
-use self::table::{Facts, FrameId, StateId, Table};
+use self::table::{Facts, MessageId, StateId, Table};
 use crate::search::{Coverage, Space, search};
 use crate::{Id, Settings, catch, node};
 
 /// The largest number of nodes.
 const IDS: usize = 5;
 
-/// The number in place of a delayed frame if there is none.
-const NO_FRAME: FrameId = FrameId::MAX;
+/// The number in place of a delayed message if there is none.
+const NO_MESSAGE: MessageId = MessageId::MAX;
 
 /// The number in place of a replaced board if there is none, or if it cannot return.
 const NO_BOARD: StateId = StateId::MAX;
 
-/// The number of the boards that send frames of the founding. No replacement has it.
+/// The number of the boards that send messages of the founding. No replacement has it.
 const FOUNDING_BOARD: u8 = 7;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
@@ -62,7 +62,7 @@ pub struct ClusterState {
     nodes: [StateId; IDS],
     /// The last board with each id that was taken out, as it will be after its next start.
     taken_out: [StateId; IDS],
-    delayed: [FrameId; 2],
+    delayed: [MessageId; 2],
     history: History,
     /// The state of the proof. It has more to remember than the safety checks.
     proof: ProofState,
@@ -81,10 +81,10 @@ pub struct ClusterState {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Transition {
     Input(Id, Input),
-    /// A node sends a frame to another one.
+    /// A node sends a message to another one.
     Send(Id, Id, Cause, Fate),
-    /// A delayed frame arrives. It may arrive again.
-    Late(FrameId),
+    /// A delayed message arrives. It may arrive again.
+    Late(MessageId),
     /// The board that was taken out starts again, and the present one with this id is taken out.
     Return(Id),
 }
@@ -98,9 +98,9 @@ pub enum Input {
     StepDown,
     Propose,
     ChangeVoters(NodeSet),
-    /// The node sends the next frame to a peer, if it has one.
+    /// The node sends the next message to a peer, if it has one.
     Send(Id, Cause),
-    Receive(FrameId),
+    Receive(MessageId),
     /// The next record becomes durable.
     Flush,
     /// The power fails and returns. Records that are not durable are lost.
@@ -110,7 +110,7 @@ pub enum Input {
     Replace(u8),
 }
 
-/// The reason why a node sends a frame.
+/// The reason why a node sends a message.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Cause {
     Pending,
@@ -132,7 +132,7 @@ pub enum Cause {
     OldVote,
 }
 
-/// What happens to a frame, and to the response if its receiver is the witness.
+/// What happens to a message, and to the response if its receiver is the witness.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Fate {
     Arrives,
@@ -188,7 +188,7 @@ impl Space for Explorer {
                 }
             }
         }
-        steps.extend(state.delayed.into_iter().filter(|&frame| frame != NO_FRAME).map(Transition::Late));
+        steps.extend(state.delayed.into_iter().filter(|&message| message != NO_MESSAGE).map(Transition::Late));
         steps
     }
 
@@ -210,7 +210,7 @@ impl Explorer {
     pub fn new(bounds: Bounds, planted: Option<Planted>) -> Self {
         let nodes = Settings::of(bounds.voters.into(), bounds.spares.into());
         let nodes = Settings { has_generations: bounds.has_generations, ..nodes };
-        let settings = Settings { witness: bounds.witness, planted, frame: 256, forward_buffer: 0, ..nodes };
+        let settings = Settings { witness: bounds.witness, planted, message_size: 256, forward_buffer: 0, ..nodes };
         Self { table: Table::new(settings), worlds: Worlds::default(), bounds, inputs: Vec::new() }
     }
 
@@ -248,7 +248,7 @@ impl Explorer {
     /// Returns the first states. They differ in the nodes whose power will be cut.
     fn first_states(&mut self) -> Vec<ClusterState> {
         let Bounds { delays, replacements, returns, changes, witness, .. } = self.bounds;
-        let (taken_out, delayed) = ([NO_BOARD; IDS], [NO_FRAME; 2]);
+        let (taken_out, delayed) = ([NO_BOARD; IDS], [NO_MESSAGE; 2]);
         let mut first =
             ClusterState { taken_out, delayed, delays, replacements, returns, changes, ..Default::default() };
         self.ids().for_each(|id| first.nodes[usize::from(id)] = self.table.first(id));
@@ -291,7 +291,7 @@ impl Explorer {
     }
 
     /// Returns the second request that a node got when all boards were blank.
-    fn founding_request(&mut self, to: Id) -> FrameId {
+    fn founding_request(&mut self, to: Id) -> MessageId {
         let (from, witness, ids) = (Id::from(to == 0), self.bounds.witness, self.ids());
         let table = &mut self.table;
         let blank = |table: &mut Table, id| {
@@ -306,7 +306,7 @@ impl Explorer {
             if witness != Some(id) {
                 response = table.step(peer, Input::Send(from, Cause::RecoveryRequest)).1;
             }
-            // The first frame of a blank board does not count, because its id may not be unique.
+            // The first message of a blank board does not count, because its id may not be unique.
             let receive = Input::Receive(response.expect("a response"));
             founder = (0..2).fold(founder, |founder, _| table.step(founder, receive).0);
         }
@@ -314,7 +314,7 @@ impl Explorer {
         table.step(founder, Input::Send(to, Cause::Tick)).1.expect("a second request")
     }
 
-    /// Returns why a node may send a frame to another one now.
+    /// Returns why a node may send a message to another one now.
     fn causes(&self, sender: &Facts, receiver: &Facts, is_witness: bool) -> [(bool, Cause); 9] {
         let generation = |facts: &Facts| self.table.logs[facts.log].generation(receiver.board.id);
         let (is_leader, is_candidate) = (sender.role == Role::Leader, sender.role == Role::Candidate);
@@ -355,30 +355,31 @@ impl Explorer {
 
     fn apply(&mut self, mut state: ClusterState, transition: Transition) -> ClusterState {
         self.inputs.clear();
-        let (mut frame, fate) = match transition {
+        let (mut message, fate) = match transition {
             Transition::Input(id, input) => (self.input(&mut state, id, input), Fate::Arrives),
             Transition::Send(from, to, cause, fate) => (self.input(&mut state, from, Input::Send(to, cause)), fate),
-            Transition::Late(frame) => (Some(frame), Fate::Arrives),
+            Transition::Late(message) => (Some(message), Fate::Arrives),
             Transition::Return(id) => return self.put_back(state, id),
         };
         if fate != Fate::Delayed {
-            frame = frame.and_then(|frame| self.receive(&mut state, frame));
+            message = message.and_then(|message| self.receive(&mut state, message));
         }
-        match (frame, fate) {
+        match (message, fate) {
             (None, _) | (_, Fate::ResponseLost) => {}
             (Some(response), Fate::Arrives) => _ = self.receive(&mut state, response),
-            (Some(frame), Fate::Delayed | Fate::ResponseDelayed) => {
-                *state.delayed.iter_mut().find(|slot| **slot == NO_FRAME).expect("at most two delays") = frame;
+            (Some(message), Fate::Delayed | Fate::ResponseDelayed) => {
+                *state.delayed.iter_mut().find(|slot| **slot == NO_MESSAGE).expect("at most two delays") = message;
                 state.delays -= 1;
             }
         }
-        // Frames without any further effect are dropped. Another board takes those of any term.
-        let is_outdated = |frame: FrameId| {
-            let sent = &self.table.frames[frame as usize];
-            state.replacements + state.returns == 0 && sent.is_outdated(self.facts(&state, sent.frame.to))
+        // Messages without any further effect are dropped. Another board takes those of any term.
+        let is_outdated = |message: MessageId| {
+            let sent = &self.table.messages[message as usize];
+            state.replacements + state.returns == 0 && sent.is_outdated(self.facts(&state, sent.message.to))
         };
-        state.delayed =
-            state.delayed.map(|frame| if frame == NO_FRAME || is_outdated(frame) { NO_FRAME } else { frame });
+        state.delayed = state
+            .delayed
+            .map(|message| if message == NO_MESSAGE || is_outdated(message) { NO_MESSAGE } else { message });
         state.delayed.sort_unstable();
         state
     }
@@ -405,16 +406,16 @@ impl Explorer {
         }
     }
 
-    /// Gives a frame to its receiver. Returns the response if that is the witness.
-    fn receive(&mut self, state: &mut ClusterState, id: FrameId) -> Option<FrameId> {
-        let frame = &self.table.frames[id as usize].frame;
-        let is_beyond = frame.kind == "timeout-now" && self.facts(state, frame.to).term.0 > self.bounds.last_term;
-        if is_beyond { None } else { self.input(state, frame.to, Input::Receive(id)) }
+    /// Gives a message to its receiver. Returns the response if that is the witness.
+    fn receive(&mut self, state: &mut ClusterState, id: MessageId) -> Option<MessageId> {
+        let message = &self.table.messages[id as usize].message;
+        let is_beyond = message.kind == "timeout-now" && self.facts(state, message.to).term.0 > self.bounds.last_term;
+        if is_beyond { None } else { self.input(state, message.to, Input::Receive(id)) }
     }
 
     /// Gives a node an input, and checks the rules of the proof and the safety properties. Returns
-    /// the frame that the node sends.
-    fn input(&mut self, state: &mut ClusterState, id: Id, input: Input) -> Option<FrameId> {
+    /// the message that the node sends.
+    fn input(&mut self, state: &mut ClusterState, id: Id, input: Input) -> Option<MessageId> {
         let (place, mut answer) = (usize::from(id), None);
         self.inputs.push((id, input));
         let (before, (after, sent)) = (state.nodes[place], self.table.step(state.nodes[place], input));
@@ -425,15 +426,17 @@ impl Explorer {
                 self.take_out(state, id);
             }
             Input::ChangeVoters(_) => state.changes -= 1,
-            Input::Receive(frame) => answer = Some(&self.table.frames[frame as usize]).filter(|sent| sent.is_answer()),
+            Input::Receive(message) => {
+                answer = Some(&self.table.messages[message as usize]).filter(|sent| sent.is_answer())
+            }
             _ => {}
         }
-        let claim = sent.and_then(|frame| self.table.frames[frame as usize].claim);
+        let claim = sent.and_then(|message| self.table.messages[message as usize].claim);
         if after != before || self.bounds.has_generations && claim.is_some() {
             state.nodes[place] = after;
             let all = state.nodes.map(|state| *self.table.facts(state));
             let (nodes, before, after) = (&all[..self.ids().len()], self.table.facts(before), &all[place]);
-            let answer = answer.map(|sent| (sent.frame.from, self.table.facts(sent.sender)));
+            let answer = answer.map(|sent| (sent.message.from, self.table.facts(sent.sender)));
             let (witness, history, logs) = (self.bounds.witness, state.history, &self.table.logs);
             let change = Change { id, place, input, before, after, nodes, answer, witness, history, logs };
             if self.bounds.has_generations {
@@ -452,7 +455,7 @@ impl Explorer {
         sent
     }
 
-    /// Takes a transition, and then delivers all frames until they change nothing.
+    /// Takes a transition, and then delivers all messages until they change nothing.
     fn settle_after(&mut self, state: ClusterState, transition: Transition) -> ClusterState {
         let state = self.take(state, transition);
         self.settle(state)
@@ -469,7 +472,7 @@ impl Explorer {
         if after == state { state } else { self.settle(after) }
     }
 
-    /// Returns whether no node can lead any more, although all nodes run, all frames arrive from
+    /// Returns whether no node can lead any more, although all nodes run, all messages arrive from
     /// now on, and no majority of the first voters has lost its log.
     pub fn is_dead_end(&mut self, state: &ClusterState) -> bool {
         // The log of the witness is lost with that of the node it voted for, until another node has
@@ -515,16 +518,16 @@ impl Explorer {
         any(self, state, is_active)
     }
 
-    /// Describes a schedule: each transition with the frames that arrive and the nodes that change,
-    /// and the violation at the end, if there is one.
+    /// Describes a schedule: each transition with the messages that arrive and the nodes that
+    /// change, and the violation at the end, if there is one.
     fn describe(&mut self, schedule: &[(ClusterState, Transition)]) -> String {
         let mut lines = vec!["after these steps:".to_string()];
         for (number, &(state, transition)) in (1..).zip(schedule) {
             let result = catch(|| self.take(state, transition).nodes);
             lines.push(format!("{number:3}. {transition:?}"));
             for (_, input) in &self.inputs {
-                let Input::Receive(frame) = input else { continue };
-                lines.push(format!("     {}", self.table.frames[*frame as usize].frame));
+                let Input::Receive(message) = input else { continue };
+                lines.push(format!("     {}", self.table.messages[*message as usize].message));
             }
             let changed = result.iter().flatten().zip(state.nodes).filter(|&(&after, before)| after != before);
             lines.extend(changed.map(|(&after, _)| format!("       {}", self.table.describe(after))));

@@ -1,11 +1,11 @@
-//! A test cluster of Raft cores in one process. The test decides when each frame arrives, when each
-//! disk write completes and when each deadline fires. An oracle checks the safety properties after
-//! every step.
+//! A test cluster of Raft cores in one process. The test decides when each message arrives, when
+//! each disk write completes and when each deadline fires. An oracle checks the safety properties
+//! after every step.
 //!
 //! ```text
 //!   scenarios, tests --> script --+                       +--> node: core, ring buffer, disk
-//!   delays and leases -> timed ---+--> cluster (one step) +--> network: frames in flight
-//!   random actions ----> trace ---+         |             +--> replicator: builds frames
+//!   delays and leases -> timed ---+--> cluster (one step) +--> network: messages in flight
+//!   random actions ----> trace ---+         |             +--> replicator: builds messages
 //!                          |                v
 //!                        model            oracle: safety checks
 //!                (Raft as in the paper)

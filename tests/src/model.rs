@@ -3,7 +3,7 @@
 //! with it after every step.
 //!
 //! The model has terms, votes, vote lockouts, logs, snapshots and majorities. It has no ring
-//! buffers, frames, read rounds or timers. The test tells it what the rules leave open: when a
+//! buffers, messages, read rounds or timers. The test tells it what the rules leave open: when a
 //! deadline fires, whether a client is refused, and how many forwarded commands fit.
 
 mod messages;

@@ -1,4 +1,4 @@
-//! The network of a test cluster: the frames in flight, and how scripts select and show them.
+//! The network of a test cluster: the messages in flight, and how scripts select and show them.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -8,36 +8,36 @@ use quoring_ring::{DEFAULT_CRC32C, Records};
 
 use crate::{CLUSTER, Id};
 
-/// The frames in flight and the cut links of a cluster.
+/// The messages in flight and the cut links of a cluster.
 #[derive(Default)]
 pub struct Network {
-    /// The oldest frame is the first.
-    pub frames: Vec<InFlight>,
-    /// The links that lose all frames. Those in flight are not affected.
+    /// The oldest message is the first.
+    pub messages: Vec<InFlight>,
+    /// The links that lose all messages. Those in flight are not affected.
     pub cut: BTreeSet<(Id, Id)>,
     last_number: u32,
 }
 
 impl Network {
-    /// Gives a frame the next number and sends it. Returns whether the link was not cut.
-    pub fn send(&mut self, frame: &mut InFlight) -> bool {
+    /// Gives a message the next number and sends it. Returns whether the link was not cut.
+    pub fn send(&mut self, message: &mut InFlight) -> bool {
         self.last_number += 1;
-        frame.number = self.last_number;
-        let is_open = !self.cut.contains(&(frame.from, frame.to));
-        self.frames.extend(is_open.then(|| frame.clone()));
+        message.number = self.last_number;
+        let is_open = !self.cut.contains(&(message.from, message.to));
+        self.messages.extend(is_open.then(|| message.clone()));
         is_open
     }
 
-    /// Adds a copy of a frame behind all others, and returns it.
-    pub fn duplicate(&mut self, frame: &InFlight) -> &InFlight {
+    /// Adds a copy of a message behind all others, and returns it.
+    pub fn duplicate(&mut self, message: &InFlight) -> &InFlight {
         self.last_number += 1;
-        self.frames.push(InFlight { number: self.last_number, ..frame.clone() });
-        &self.frames[self.frames.len() - 1]
+        self.messages.push(InFlight { number: self.last_number, ..message.clone() });
+        &self.messages[self.messages.len() - 1]
     }
 
     pub fn take(&mut self, number: u32) -> Option<InFlight> {
-        let place = self.frames.iter().position(|frame| frame.number == number)?;
-        Some(self.frames.remove(place))
+        let place = self.messages.iter().position(|message| message.number == number)?;
+        Some(self.messages.remove(place))
     }
 }
 
@@ -52,7 +52,7 @@ pub(crate) fn names_link(word: &str, from: Id, to: Id) -> bool {
     }
 }
 
-/// A frame that a node has sent.
+/// A message that a node has sent.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct InFlight {
     /// Its number in scripts: `f7`.
@@ -66,13 +66,13 @@ pub struct InFlight {
 
 impl InFlight {
     pub fn new(from: Id, to: Id, bytes: Vec<u8>) -> Self {
-        let frame = Self { number: 0, from, to, kind: "", bytes };
-        Self { kind: kind(&frame.decode().message), ..frame }
+        let message = Self { number: 0, from, to, kind: "", bytes };
+        Self { kind: kind(&message.decode().message), ..message }
     }
 
     pub fn decode(&self) -> Frame<'_> {
         let envelope = Envelope::for_receiver(CLUSTER, DEFAULT_CRC32C, &self.bytes).expect("a header");
-        envelope.decode(&self.bytes).expect("a node sends an unreadable frame")
+        envelope.decode(&self.bytes).expect("a node sends an unreadable message")
     }
 
     /// Whether each of the words names its link, its kind or its number.

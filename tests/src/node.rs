@@ -40,13 +40,13 @@ pub struct Running {
     flushed: usize,
     /// The disk writes that are not complete: the ring position and the record at which each ends.
     writes: BTreeMap<u32, (Position, usize)>,
-    /// A chunk of the leader's snapshot, with the result of its write. The core accepts no frame
+    /// A chunk of the leader's snapshot, with the result of its write. The core accepts no message
     /// until it gets that result.
     pub chunk: Option<(Chunk, Vec<u8>, Option<ChunkResult>)>,
     application: AppState,
     /// The number of entries that the application had to read from the disk.
     pub read_from_store: u64,
-    /// Peers for which the core has reported frames that were not sent yet.
+    /// Peers for which the core has reported messages that were not sent yet.
     pub pending_peers: NodeSet,
     /// How often the core has reported changes for its own clients, and of the forwarder.
     pub client_changes: u32,
@@ -106,7 +106,7 @@ impl Node {
         result
     }
 
-    /// Passes a frame to the core. Reads the terms that the core has forgotten from the disk. A
+    /// Passes a message to the core. Reads the terms that the core has forgotten from the disk. A
     /// snapshot chunk waits for [`store_chunk`](Self::store_chunk).
     pub fn receive(&mut self, now: Instant, bytes: &[u8]) {
         let Some(running) = &mut self.running else { return };

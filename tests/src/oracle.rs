@@ -252,14 +252,14 @@ impl Oracle {
         assert!(is_correct || log.start() > self.committed.start(), "{forwarder:?}, but the leader has only {last:?}");
     }
 
-    /// Checks that a frame says nothing that is wrong or not durable yet.
-    pub fn check_frame(&self, frame: &InFlight, term: Term, message: &Message<'_>, nodes: &Nodes) {
-        let check = |holds: bool, what: &str| assert!(holds, "{what}: {frame}");
+    /// Checks that a message says nothing that is wrong or not durable yet.
+    pub fn check_message(&self, sent: &InFlight, term: Term, message: &Message<'_>, nodes: &Nodes) {
+        let check = |holds: bool, what: &str| assert!(holds, "{what}: {sent}");
         let log_of_leader = |id: Id| match self.leaders.get(&term) {
             Some((leader, log)) if *leader == id => log,
-            _ => panic!("node {id} does not lead: {frame}"),
+            _ => panic!("node {id} does not lead: {sent}"),
         };
-        let sender = &nodes[&frame.from];
+        let sender = &nodes[&sent.from];
         let hard = sender.disk.hard_state();
         // Otherwise the next incarnation could have the same number.
         let check_incarnation =
@@ -268,14 +268,14 @@ impl Oracle {
         check(is_pre_vote || hard.term == term, "the term is not durable");
         match message {
             Message::Vote(request) | Message::TransferVote(request) => {
-                check((request.term, hard.vote) == (term, Some(node(frame.from))), "the own vote is not durable (E3)");
+                check((request.term, hard.vote) == (term, Some(node(sent.from))), "the own vote is not durable (E3)");
             }
             Message::VoteResponse(response) if response.granted => {
-                check((response.term, hard.vote) == (term, Some(node(frame.to))), "the vote is not durable (E2)");
+                check((response.term, hard.vote) == (term, Some(node(sent.to))), "the vote is not durable (E2)");
             }
-            Message::Append(append) => self.check_append(frame, append, log_of_leader(frame.from), nodes),
+            Message::Append(append) => self.check_append(sent, append, log_of_leader(sent.from), nodes),
             Message::AppendResponse(response) => {
-                let log = log_of_leader(frame.to);
+                let log = log_of_leader(sent.to);
                 check(
                     self.is_durable(&sender.disk, log, response.matched),
                     "acknowledged entries are not durable (L4)",
@@ -284,7 +284,7 @@ impl Oracle {
                 check(own == leaders && own.is_some(), "the received entries are not those of the leader");
             }
             Message::InstallSnapshot(chunk) => {
-                log_of_leader(frame.from);
+                log_of_leader(sent.from);
                 let bytes = sender.disk.read_snapshot(&chunk.snapshot);
                 let is_part = bytes.is_some_and(|bytes| bytes[chunk.offset as usize..].starts_with(chunk.data));
                 check(is_part, "the chunk is no part of a durable snapshot");
@@ -292,29 +292,29 @@ impl Oracle {
             }
             Message::ReadIndex(read) => check_incarnation(read.incarnation),
             Message::Forward(forward) => {
-                check(forward.client.node() == Some(node(frame.from)), "the client belongs to another node (C10)");
+                check(forward.client.node() == Some(node(sent.from)), "the client belongs to another node (C10)");
                 check_incarnation(forward.client.incarnation());
             }
             Message::ReadIndexResponse(response) => {
-                log_of_leader(frame.from);
+                log_of_leader(sent.from);
                 check(response.index <= self.committed(), "the read index is not committed");
             }
             Message::ConfirmLeadership(_) | Message::TimeoutNow(_) | Message::ForwardResponse(_) => {
-                _ = log_of_leader(frame.from)
+                _ = log_of_leader(sent.from)
             }
-            Message::SnapshotResponse(_) | Message::ConfirmLeadershipResponse(_) => _ = log_of_leader(frame.to),
+            Message::SnapshotResponse(_) | Message::ConfirmLeadershipResponse(_) => _ = log_of_leader(sent.to),
             _ => {}
         }
     }
 
     /// Checks that an append has entries of the leader's log only, and a commit index up to which
     /// entries are committed and the peer holds them.
-    fn check_append(&self, frame: &InFlight, append: &Append<'_>, log: &Log, nodes: &Nodes) {
-        let check = |holds: bool, what: &str| assert!(holds, "{what}: {frame}");
+    fn check_append(&self, message: &InFlight, append: &Append<'_>, log: &Log, nodes: &Nodes) {
+        let check = |holds: bool, what: &str| assert!(holds, "{what}: {message}");
         let mut last = append.prev;
         check(self.term(log, last).unwrap_or_default() == append.prev_fingerprint.term, "the previous term is wrong");
         for record in Records::new(append.records) {
-            let header = record.expect("the frame has part of a record").header;
+            let header = record.expect("the message has part of a record").header;
             last = last.next();
             let is_own = (self.term(log, last), last.0 as u32) == (Some(Term(header.term)), header.index_low);
             check(is_own, "the leader's log has another entry");
@@ -322,13 +322,13 @@ impl Oracle {
         check(append.commit <= self.committed(), "the commit index is too high");
         // A peer that has not recovered, or not as far as the leader knows, may commit what it has
         // received.
-        let (peer, seen) = (&nodes[&frame.to], nodes[&frame.from].raft().peer_status(Instant(0), node(frame.to)));
+        let (peer, seen) = (&nodes[&message.to], nodes[&message.from].raft().peer_status(Instant(0), node(message.to)));
         let recovers = peer.is_running() && peer.status().is_recovering || seen.is_some_and(|seen| seen.is_recovering);
-        let is_in_frame = last > append.prev && append.commit <= last;
-        let has_entries = is_in_frame || self.is_durable(&peer.disk, log, append.commit);
+        let is_in_message = last > append.prev && append.commit <= last;
+        let has_entries = is_in_message || self.is_durable(&peer.disk, log, append.commit);
         // The leader may also take the board for another one with its id.
-        let has_new_generation = nodes[&frame.from].raft().generations().of(node(frame.to)) > 0;
-        let is_replaced = has_new_generation || self.exchanged.contains_key(&frame.to);
+        let has_new_generation = nodes[&message.from].raft().generations().of(node(message.to)) > 0;
+        let is_replaced = has_new_generation || self.exchanged.contains_key(&message.to);
         check(recovers || is_replaced || has_entries, "the peer lacks entries that it is told to commit (L6)");
     }
 

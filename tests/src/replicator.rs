@@ -1,4 +1,4 @@
-//! The replicator of a test node. It builds a frame in the steps between which a real task may be
+//! The replicator of a test node. It builds a message in the steps between which a real task may be
 //! interrupted: plan, copy each entry, check, send.
 
 use quoring_core::wire::{APPEND_HEADER, CHUNK_HEADER};
@@ -8,22 +8,22 @@ use quoring_ring::{HEADER, Header, UNIT};
 use crate::node::Node;
 use crate::{Id, node};
 
-pub struct FrameBuilder {
+pub struct MessageBuilder {
     pub(crate) plan: Transmit,
-    frame: Vec<u8>,
-    /// The offset of the next record in the frame.
+    message: Vec<u8>,
+    /// The offset of the next record in the message.
     at: usize,
 }
 
-impl FrameBuilder {
+impl MessageBuilder {
     /// Asks the core what to send.
     pub fn plan(sender: &mut Node, now: Instant, peer: Id, size: usize) -> Option<Self> {
-        let mut frame = vec![0; size];
-        let plan = sender.running.as_mut()?.call(|raft| raft.poll_transmit(now, node(peer), &mut frame))?;
-        Some(Self { frame, plan, at: APPEND_HEADER })
+        let mut message = vec![0; size];
+        let plan = sender.running.as_mut()?.call(|raft| raft.poll_transmit(now, node(peer), &mut message))?;
+        Some(Self { message, plan, at: APPEND_HEADER })
     }
 
-    /// Copies the next entry into the frame. Returns whether there was one, and `None` if it has
+    /// Copies the next entry into the message. Returns whether there was one, and `None` if it has
     /// left the ring buffer.
     pub fn copy(&mut self, sender: &Node) -> Option<bool> {
         let start = match self.plan {
@@ -32,7 +32,7 @@ impl FrameBuilder {
             }
             _ => return Some(false),
         };
-        let (reader, rest) = (sender.running().reader(), &mut self.frame[self.at..]);
+        let (reader, rest) = (sender.running().reader(), &mut self.message[self.at..]);
         reader.copy_span(start, &mut rest[..HEADER]).ok()?;
         let size = Header::decode(rest).ok()?.size();
         reader.copy_span(start, &mut rest[..size]).ok()?;
@@ -40,7 +40,7 @@ impl FrameBuilder {
         Some(true)
     }
 
-    /// Copies the rest and checks the plan. Returns the frame, or why it must not be sent.
+    /// Copies the rest and checks the plan. Returns the message, or why it must not be sent.
     pub fn finish(mut self, sender: &mut Node, now: Instant) -> Result<Vec<u8>, &'static str> {
         let len = match self.plan {
             Transmit::Frame(len) => Some(len),
@@ -56,11 +56,11 @@ impl FrameBuilder {
                 (running.reader().leading() == batch.term.0).then_some(batch.len)
             }
         };
-        self.frame.truncate(len.ok_or("the plan is out of date")?);
-        Ok(self.frame)
+        self.message.truncate(len.ok_or("the plan is out of date")?);
+        Ok(self.message)
     }
 
-    /// Copies as many entries from the store as fit. Returns the length of the frame.
+    /// Copies as many entries from the store as fit. Returns the length of the message.
     fn read_entries(&mut self, sender: &mut Node, now: Instant, batch: &StoreBatch) -> Option<usize> {
         let (running, disk) = (sender.running.as_mut()?, &sender.disk);
         let (mut last, mut bytes) = (batch.first.previous(), 0);
@@ -76,10 +76,10 @@ impl FrameBuilder {
         while let Some(record) =
             disk.read(last.next()).filter(|next| last < batch.last && bytes + next.len() <= batch.limit)
         {
-            self.frame[batch.offset + bytes..][..record.len()].copy_from_slice(record);
+            self.message[batch.offset + bytes..][..record.len()].copy_from_slice(record);
             (last, bytes) = (last.next(), bytes + record.len());
         }
-        running.call(|raft| raft.finish_append(now, batch, prev_fingerprint, last, bytes, &mut self.frame))
+        running.call(|raft| raft.finish_append(now, batch, prev_fingerprint, last, bytes, &mut self.message))
     }
 
     /// Copies a chunk of the snapshot, unless a newer one has replaced it.
@@ -88,7 +88,7 @@ impl FrameBuilder {
             assert_ne!(sender.raft().snapshot(), Some(&batch.snapshot), "the disk lacks the newest snapshot");
             return None;
         };
-        self.frame[CHUNK_HEADER..][..batch.len].copy_from_slice(&bytes[batch.offset as usize..][..batch.len]);
-        sender.running.as_mut()?.call(|raft| raft.finish_chunk(now, batch, &mut self.frame))
+        self.message[CHUNK_HEADER..][..batch.len].copy_from_slice(&bytes[batch.offset as usize..][..batch.len]);
+        sender.running.as_mut()?.call(|raft| raft.finish_chunk(now, batch, &mut self.message))
     }
 }

@@ -1,15 +1,15 @@
 //! Scripts: commands that drive a [`Cluster`]. In a scenario file, each command is followed by the
 //! lines that it should show, indented. Tests in Rust separate commands by semicolons.
 //!
-//! A node is written as its id, a frame as `f7`, a disk write as `w3`, a read as `r1`, and an entry
-//! as `TERM-INDEX`. `NODES` are ids with spaces between them; none means all. A `LINK` is `1>2`,
-//! `*>2`, `1>*`, `1<>2` for both directions, or a node for all its links. `WHICH` selects the
-//! frames that match all words: a link, a number, a kind, `first` or `last`.
+//! A node is written as its id, a message as `f7`, a disk write as `w3`, a read as `r1`, and an
+//! entry as `TERM-INDEX`. `NODES` are ids with spaces between them; none means all. A `LINK` is
+//! `1>2`, `*>2`, `1>*`, `1<>2` for both directions, or a node for all its links. `WHICH` selects
+//! the messages that match all words: a link, a number, a kind, `first` or `last`.
 //!
 //! ```text
 //! SET UP
 //! cluster 1..5 [SETTINGS]        a new cluster of five nodes, which are down
-//!     ring UNITSxSLOTS, frame BYTES, origin POSITION, base TERM-INDEX, snapshot-after ENTRIES,
+//!     ring UNITSxSLOTS, message BYTES, origin POSITION, base TERM-INDEX, snapshot-after ENTRIES,
 //!     in-flight APPENDS, in-flight-bytes BYTES, without-generations
 //! log 1: 1 1 4, term 6           entries of these terms on the disk, and a later term
 //! erase-disk NODES               the disks are blank
@@ -22,10 +22,10 @@
 //! timeout NODES                  advances the time to the deadline of the node, which alone acts
 //! suspect NODES                  tells them that the leader may have failed
 //! wait MS                        advances the time; no node acts
-//! run MS [losing WHICH]          advances the time; frames arrive and deadlines fire when due
+//! run MS [losing WHICH]          advances the time; messages arrive and deadlines fire when due
 //! elect NODE [with NODES]        `timeout`, then only election messages among these nodes
-//! settle NODES                   delivers frames among these nodes, drops others; no time passes
-//! quietly COMMAND                hides frames and minor events, as run, elect and settle do
+//! settle NODES                   delivers messages among these nodes, drops others; no time passes
+//! quietly COMMAND                hides messages and minor events, as run, elect and settle do
 //!
 //! CLIENTS
 //! propose NODE TEXT [N times]    instead of TEXT also: BYTES bytes
@@ -39,8 +39,8 @@
 //! work                           checks that the members apply a new command of the leader
 //!
 //! NETWORK
-//! frames WHICH, deliver WHICH, drop WHICH, duplicate WHICH
-//! cut LINKS, heal [LINKS]        frames that are sent over a cut link are lost
+//! messages WHICH, deliver WHICH, drop WHICH, duplicate WHICH
+//! cut LINKS, heal [LINKS]        messages that are sent over a cut link are lost
 //! send append-ok 1>3 received INDEX, send append-refused 1>3 at INDEX hint TERM-INDEX
 //!                                sends the response that node 1 would send if its disk were fast
 //!
@@ -52,7 +52,7 @@
 //! store-chunk NODE, report-chunk NODE    the two steps of a received snapshot chunk
 //! save NODE [BYTES bytes] [padded with CHARACTER]    saves a snapshot
 //! purge NODE [N]                 removes at most N purgeable records
-//! plan 1>2, copy 1>2, finish 1>2 the steps in which a replicator builds a frame
+//! plan 1>2, copy 1>2, finish 1>2 the steps in which a replicator builds a message
 //!
 //! SHOW
 //! status NODES, refusals NODE, pending NODE
@@ -132,23 +132,24 @@ impl Cluster {
             "wait" => self.now = self.now + ms(words.parse()),
             "run" => {
                 let (millis, lost) = (words.parse(), words.has("losing").then(|| words.rest()));
-                self.run_losing(millis, |frame| lost.as_ref().is_some_and(|lost| frame.is(lost)));
+                self.run_losing(millis, |message| lost.as_ref().is_some_and(|lost| message.is(lost)));
             }
             "settle" => self.settle_among(&words.nodes(self), |_| true),
             "elect" => {
                 let id = words.parse();
                 words.has("with");
                 self.time_out(id);
-                let is_election = |frame: &InFlight| frame.kind.contains("vote") && !frame.kind.contains("transfer");
+                let is_election =
+                    |message: &InFlight| message.kind.contains("vote") && !message.kind.contains("transfer");
                 self.settle_among(&[words.nodes(self), vec![id]].concat(), is_election);
             }
-            "frames" => self.lines.extend(self.frames(&words.rest()).iter().map(InFlight::line)),
-            "deliver" => self.frames(&words.rest()).iter().for_each(|frame| self.deliver(frame.number)),
-            "drop" => self.frames(&words.rest()).iter().for_each(|frame| _ = self.network.take(frame.number)),
+            "messages" => self.lines.extend(self.messages(&words.rest()).iter().map(InFlight::line)),
+            "deliver" => self.messages(&words.rest()).iter().for_each(|message| self.deliver(message.number)),
+            "drop" => self.messages(&words.rest()).iter().for_each(|message| _ = self.network.take(message.number)),
             "duplicate" => self
-                .frames(&words.rest())
+                .messages(&words.rest())
                 .iter()
-                .for_each(|frame| self.lines.push(self.network.duplicate(frame).line())),
+                .for_each(|message| self.lines.push(self.network.duplicate(message).line())),
             "heal" if words.0.is_empty() => self.network.cut.clear(),
             word @ ("cut" | "heal") => words.0.drain(..).for_each(|links| self.set_cut(links, word == "cut")),
             "ask-for" => result = Some(show(self.ask_for(words.members()), |()| "asked".into())),
@@ -171,7 +172,9 @@ impl Cluster {
     fn settle_among(&mut self, nodes: &[Id], which: impl Fn(&InFlight) -> bool) {
         // The witness takes part if all other nodes do.
         let is_all = self.nodes.keys().all(|id| nodes.contains(id));
-        self.settle_frames(which, |frame| !(is_all || nodes.contains(&frame.from) && nodes.contains(&frame.to)));
+        self.settle_messages(which, |message| {
+            !(is_all || nodes.contains(&message.from) && nodes.contains(&message.to))
+        });
     }
 
     fn node_command(&mut self, command: &str, id: Id, words: &mut Words<'_>) -> Option<String> {
@@ -278,7 +281,7 @@ impl Cluster {
             return text.unwrap_or("the entry has left the ring").into();
         }
         let (builder, now) = (self.builders.remove(&link).expect("a plan"), self.clock(from));
-        let sent = builder.finish(&mut self[from], now).map(|frame| self.send(from, to, frame));
+        let sent = builder.finish(&mut self[from], now).map(|message| self.send(from, to, message));
         self.input(from, |_, _| ());
         sent.map_or_else(|reason| format!("not sent: {reason}"), |()| "sent".into())
     }
@@ -336,7 +339,7 @@ fn settings(words: &mut Words<'_>) -> Settings {
     while let Some(word) = words.0.pop_front() {
         match word {
             "ring" => settings.ring = words.pair("x"),
-            "frame" => settings.frame = words.parse(),
+            "message-size" => settings.message_size = words.parse(),
             "origin" => settings.origin = Position::new(words.parse()),
             "base" => settings.base = words.entry(),
             "snapshot-after" => settings.snapshot_after = words.parse(),

@@ -60,7 +60,7 @@ pub const fn envelope(id: Id) -> Envelope {
     Envelope { cluster: CLUSTER, bootstrap_id: BOOTSTRAP_ID, node: node(id), instance: 0, crc: DEFAULT_CRC32C }
 }
 
-/// Returns the frame of a message, with its records or snapshot data.
+/// Returns the body of a message, with its records or snapshot data.
 pub fn encode(from: Envelope, to: Id, term: u32, message: &Message<'_>) -> Vec<u8> {
     let mut bytes = [0; 512];
     let len = from.encode(node(to), Term(term), message, &mut bytes).expect("it fits");

@@ -1,5 +1,5 @@
-//! A test cluster in true time: frames take a while, and processors may stand still. At any instant
-//! at most one node may hold the output lease.
+//! A test cluster in true time: messages take a while, and processors may stand still. At any
+//! instant at most one node may hold the output lease.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,12 +14,12 @@ pub const TIMEOUT: u64 = 60;
 pub const HASTY: Settings =
     Settings { election_timeout: Duration(TIMEOUT), heartbeat_interval: Duration(10), lease_drift: Some(0), ..THREE };
 
-/// A cluster whose frames and timers wait for their time.
+/// A cluster whose messages and timers wait for their time.
 #[derive(Default)]
 pub struct TimedCluster {
     pub cluster: Cluster,
     pub random: Random,
-    /// The shortest time that a frame takes, which half of them do, and the longest, in ticks.
+    /// The shortest time that a message takes, which half of them do, and the longest, in ticks.
     pub delay: (u64, u64),
     /// Nodes whose processors stand still, and until when.
     pub stalled: BTreeMap<Id, Instant>,
@@ -31,7 +31,7 @@ pub struct TimedCluster {
     held: Option<(Id, Instant)>,
     /// When the timer of each node switches its output off, also if it gives up the lease before.
     outputs: BTreeMap<Id, Instant>,
-    /// The frames in flight, by time of arrival, and the newest of them.
+    /// The messages in flight, by time of arrival, and the newest of them.
     arrivals: BTreeSet<(Instant, u32, Id)>,
     newest: u32,
 }
@@ -46,13 +46,13 @@ impl TimedCluster {
         while self.step(end) {}
     }
 
-    /// Goes on to the next frame or timer, if one is due until `end`. Returns whether it was.
+    /// Goes on to the next message or timer, if one is due until `end`. Returns whether it was.
     pub fn step(&mut self, end: Instant) -> bool {
         let (now, newest, (shortest, longest)) = (self.cluster.now, self.newest, self.delay);
-        for frame in self.cluster.network.frames.iter().filter(|frame| frame.number > newest) {
+        for message in self.cluster.network.messages.iter().filter(|message| message.number > newest) {
             let more = self.random.below(longest - shortest + 1) * self.random.below(2);
-            self.arrivals.insert((now + Duration(shortest + more), frame.number, frame.to));
-            self.newest = frame.number;
+            self.arrivals.insert((now + Duration(shortest + more), message.number, message.to));
+            self.newest = message.number;
         }
         let awake = |id: Id| self.stalled.get(&id).copied().unwrap_or_default().max(now);
         let timer =

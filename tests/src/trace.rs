@@ -11,12 +11,12 @@ use crate::model::{Entry, Model, Written};
 use crate::node::Node;
 use crate::{Cluster, Id, Random, Settings, catch, ids, ms, node};
 
-/// What happens in a trace, mostly to a random node or frame.
+/// What happens in a trace, mostly to a random node or message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Verb {
     Deliver,
     Lose,
-    /// A frame arrives, and a copy stays in flight.
+    /// A message arrives, and a copy stays in flight.
     Duplicate,
     /// The next deadline fires, or sometimes a later one, as if all other clocks stood still.
     TimeOut,
@@ -49,8 +49,8 @@ pub enum Verb {
     StallLeader,
 }
 
-/// A verb and three numbers. They select the frame, the node and the rest among what exists at that
-/// moment, so every action is valid after any other.
+/// A verb and three numbers. They select the message, the node and the rest among what exists at
+/// that moment, so every action is valid after any other.
 pub type Action = (Verb, [u32; 3]);
 
 /// Returns the trace of a seed. Each seed has its own weights for the verbs, and some are 0.
@@ -85,9 +85,9 @@ pub fn generate(seed: u64) -> Vec<Action> {
     ];
     let action = |_| {
         let verb = random.weighted(&verbs).expect("a weight");
-        // In most cases the oldest frame, as on a real network.
-        let frame = if random.below(3) == 0 { random.word() as u32 } else { 0 };
-        (verb, [frame, random.word() as u32, random.word() as u32])
+        // In most cases the oldest message, as on a real network.
+        let message = if random.below(3) == 0 { random.word() as u32 } else { 0 };
+        (verb, [message, random.word() as u32, random.word() as u32])
     };
     (0..3200).map(action).collect()
 }
@@ -118,7 +118,7 @@ pub struct TracePlayer {
     /// How often a `TimeoutNow` message started an election.
     pub transfers: u64,
     models: BTreeMap<Id, Model>,
-    /// The number of sent frames that were compared with a model.
+    /// The number of sent messages that were compared with a model.
     compared: usize,
     /// Nodes that store snapshot chunks only in [`Verb::ContinueChunk`].
     slow_chunks: Vec<Id>,
@@ -144,15 +144,17 @@ impl TracePlayer {
     }
 
     /// Plays an action. The history of the cluster then has what happened in it.
-    pub fn play(&mut self, (verb, [frame, a, b]): Action) {
+    pub fn play(&mut self, (verb, [message, a, b]): Action) {
         let cluster = &mut self.cluster;
         cluster.clear_history();
         self.compared = 0;
         let count = cluster.nodes.len() as u32;
         let choose = |number: u32| (number % count) as Id;
-        let place = frame as usize % cluster.network.frames.len().max(1);
+        let place = message as usize % cluster.network.messages.len().max(1);
         let target = match verb {
-            Verb::Deliver | Verb::Lose | Verb::Duplicate => cluster.network.frames.get(place).map(|frame| frame.to),
+            Verb::Deliver | Verb::Lose | Verb::Duplicate => {
+                cluster.network.messages.get(place).map(|message| message.to)
+            }
             Verb::ProposeAtLeader | Verb::StallLeader => cluster.leader(),
             // This is rare: a cluster that transfers leadership all the time does no work.
             Verb::Transfer => cluster.leader().filter(|_| a % 8 == 0),
@@ -177,10 +179,10 @@ impl TracePlayer {
         let Some(id) = target else { return };
         match verb {
             Verb::Deliver => self.deliver(place),
-            Verb::Lose => _ = cluster.network.frames.remove(place),
+            Verb::Lose => _ = cluster.network.messages.remove(place),
             Verb::Duplicate => {
-                cluster.network.duplicate(&cluster.network.frames[place].clone());
-                self.deliver(frame as usize % self.cluster.network.frames.len());
+                cluster.network.duplicate(&cluster.network.messages[place].clone());
+                self.deliver(message as usize % self.cluster.network.messages.len());
             }
             Verb::Wait => cluster.now = cluster.now + ms(u64::from(a % 400)),
             Verb::Cut if b % 4 == 0 => cluster.set_cut(id, true),
@@ -267,17 +269,18 @@ impl TracePlayer {
     }
 
     fn deliver(&mut self, place: usize) {
-        let (frame, cluster) = (self.cluster.network.frames[place].clone(), &mut self.cluster);
+        let (message, cluster) = (self.cluster.network.messages[place].clone(), &mut self.cluster);
         let observe = |node: &Node| node.is_running().then(|| (node.status(), node.raft().refusals().stale_response));
-        let (id, before) = (frame.to, observe(&cluster[frame.to]));
+        let (id, before) = (message.to, observe(&cluster[message.to]));
         if cluster[id].has_chunk() {
             return;
         }
-        cluster.deliver(frame.number);
+        cluster.deliver(message.number);
         let Some(((old, stale), (new, now_stale))) = before.zip(observe(&cluster[id])) else { return };
-        self.transfers += u64::from(frame.kind == "timeout-now" && old.role != new.role && new.role == Role::Candidate);
+        self.transfers +=
+            u64::from(message.kind == "timeout-now" && old.role != new.role && new.role == Role::Candidate);
         if let Some(model) = self.models.get_mut(&id) {
-            let decoded = frame.decode();
+            let decoded = message.decode();
             model.receive(cluster.clock(id), decoded.from, decoded.term, &decoded.message, stale != now_stale);
             if let Message::Forward(forward) = &decoded.message {
                 model.append_forwarded(decoded.from, forward, new.last.0 - old.last.0);
@@ -300,7 +303,7 @@ impl TracePlayer {
         self.compare(id);
     }
 
-    /// Compares the core with the model after a step: state, written records, and sent frames.
+    /// Compares the core with the model after a step: state, written records, and sent messages.
     fn compare(&mut self, id: Id) {
         let (node, sent) = (&self.cluster[id], &self.cluster.sent);
         let new = &sent[std::mem::replace(&mut self.compared, sent.len())..];
@@ -310,11 +313,11 @@ impl TracePlayer {
         model.follow_offer(self.cluster.clock(id), node.raft().transfer_target());
         model.assert_status(&node.status(), node.has_chunk());
         assert_eq!(model.written, written(node), "node {id} writes other records than the model");
-        for frame in new {
-            let decoded = frame.decode();
+        for message in new {
+            let decoded = message.decode();
             assert!(
-                model.may_send(crate::node(frame.to), decoded.term, &decoded.message),
-                "the model would not send {frame}"
+                model.may_send(crate::node(message.to), decoded.term, &decoded.message),
+                "the model would not send {message}"
             );
         }
     }

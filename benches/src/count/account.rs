@@ -8,20 +8,25 @@ use quoring_results::{figure, row};
 use crate::callgrind::Counts;
 
 /// The purpose of each source file. The first path that matches counts.
-const PARTS: [(&str, &str); 32] = [
-    ("ring/src/checksum", "checksums of records and frames"),
-    ("sse42.rs", "checksums of records and frames"),
-    ("core/src/wire/", "frames: encoding and decoding"),
-    ("core/src/base/bytes.rs", "frames: encoding and decoding"),
+const PARTS: [(&str, &str); 37] = [
+    ("ring/src/checksum", "checksums of records and messages"),
+    ("sse42.rs", "checksums of records and messages"),
+    ("core/src/wire/", "messages: encoding and decoding"),
+    ("core/src/base/bytes.rs", "messages: encoding and decoding"),
     ("ring/src/arena.rs", "ring: copying bytes in and out"),
     ("ring/src/writer", "ring: appending and committing"),
     ("ring/src/record.rs", "ring: record headers"),
     ("ring/src/", "ring: reading and publishing positions"),
     ("core/src/raft/clients/propose.rs", "leader: accepting commands"),
-    ("core/src/raft/replication/leader.rs", "leader: responses and the commit rule"),
-    ("core/src/raft/replication/transmit.rs", "choosing what to send"),
+    ("core/src/raft/replication/responses.rs", "leader: responses and the commit rule"),
+    ("core/src/raft/replication/commit.rs", "leader: responses and the commit rule"),
+    ("core/src/raft/replication/quorum.rs", "leader: responses and the commit rule"),
+    ("core/src/raft/transmit.rs", "choosing what to send"),
+    ("core/src/raft/replication/send.rs", "choosing what to send"),
     ("core/src/raft/replication/progress.rs", "choosing what to send"),
-    ("core/src/raft/replication/follower.rs", "follower: checking and appending entries"),
+    ("core/src/raft/replication/follow", "follower: checking and appending entries"),
+    ("core/src/raft/replication/append.rs", "follower: checking and appending entries"),
+    ("core/src/raft/replication/acknowledge.rs", "follower: checking and appending entries"),
     ("core/src/raft/", "other rules: store, timers, snapshots"),
     ("core/src/log/term_cache.rs", "terms of log entries"),
     ("core/src/raft.rs", "dispatching inputs"),

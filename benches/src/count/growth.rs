@@ -47,7 +47,7 @@ fn whole_nodes(load: &str, size: u64) -> Result<f64> {
 }
 
 /// Returns the instructions until a stage, for one more byte of a snapshot. The step is several
-/// frames long, so that their cost counts alike at all sizes.
+/// messages long, so that their cost counts alike at all sizes.
 fn snapshot(stage: &str, kibibytes: u64) -> Result<f64> {
     let count = |kibibytes| total("whole-nodes", &format!("{stage} {}", kibibytes * 1024));
     Ok((count(kibibytes + 32)? - count(kibibytes)?) / (32.0 * 1024.0))

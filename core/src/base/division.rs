@@ -4,7 +4,7 @@
 /// Returns the quotient and the remainder. Division by zero returns `u64::MAX` and `number`.
 #[cfg_attr(target_pointer_width = "32", inline(never))]
 pub const fn divide(number: u64, by: u64) -> (u64, u64) {
-    // One bit after the other, which is slow: do not use this for every frame. The bits of the
+    // One bit after the other, which is slow: do not use this for every message. The bits of the
     // number leave `quotient` at the top, and the bits of the result enter it below.
     let (mut quotient, mut rest, mut bits) = (number, 0_u64, 0);
     while bits < u64::BITS {

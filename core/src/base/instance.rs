@@ -1,10 +1,10 @@
-//! Instance numbers: a byte in each frame that tells the starts of a node apart, and two nodes with
-//! one id.
+//! Instance numbers: a byte in each message that tells the starts of a node apart, and two nodes
+//! with one id.
 //!
 //! ```text
 //!   bit   7 .. 2   1       0
 //!        +--------+-------+---+
-//!        | random | asked | 0 |      0 as a whole: no frame has arrived
+//!        | random | asked | 0 |      0 as a whole: no message has arrived
 //!        +--------+-------+---+
 //! ```
 //! Each recovery begins with `asked` = 0. When all others have responded to the first request, or

@@ -22,7 +22,7 @@ pub struct Snapshot {
     /// The CRC-32C of the bytes.
     pub checksum: u32,
     /// The bootstrap id of the cluster. It is not in messages with snapshot chunks, because their
-    /// frame contains it.
+    /// message contains it.
     pub bootstrap_id: NonZeroU32,
     /// The members of the cluster as of the last entry.
     pub members: Members,

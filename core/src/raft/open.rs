@@ -57,16 +57,16 @@ pub enum OpenError {
 impl<'a> Raft<'a> {
     /// Starts a node as a follower, with all that its log says. [`Raft`] has an example.
     ///
-    /// `frame_limit` is the size of the largest frame in bytes. `log` has got all records of the
-    /// store, and none if that is blank. `in_snapshot` are the [generations](Self::generations_at)
-    /// in the newest snapshot; `None` if there is no snapshot.
+    /// `message_limit` is the size of the largest message in bytes. `log` has got all records of
+    /// the store, and none if that is blank. `in_snapshot` are the
+    /// [generations](Self::generations_at) in the newest snapshot; `None` if there is no snapshot.
     ///
     /// # Errors
     /// See [`OpenError`].
     pub fn open<const UNITS: usize, const ENTRIES: usize, const PEERS: usize>(
         memory: &'a mut RaftMemory<'a, UNITS, ENTRIES, PEERS>,
         config: &Config,
-        frame_limit: usize,
+        message_limit: usize,
         mut log: Recovery,
         in_snapshot: Option<&Generations>,
         now: Instant,
@@ -79,7 +79,7 @@ impl<'a> Raft<'a> {
         let recovered = log.finish_in_place()?;
         let checksum = Checksum::new(config.cluster.0, config.crc);
         let Handles { writer, flusher, applier, reader } = memory.ring.split(recovered.origin(config.origin), checksum);
-        let raft = Self::start(&mut memory.raft, config, frame_limit, recovered, writer, &mut memory.peers, now)?;
+        let raft = Self::start(&mut memory.raft, config, message_limit, recovered, writer, &mut memory.peers, now)?;
         raft.restore(now, &remembered);
         Ok(Opened { raft, flusher, applier, reader })
     }

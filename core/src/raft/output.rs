@@ -78,7 +78,8 @@ impl Raft<'_> {
     /// Prepares the output for the term that this node has just won. Call it when the first index
     /// of that term is known.
     pub(crate) fn begin_output(&mut self) {
-        let must_wait = if self.state.is_successor { !self.is_released() } else { self.is_elected_by_witness() };
+        let must_wait =
+            if self.state.election.is_successor() { !self.is_released() } else { self.is_elected_by_witness() };
         self.begin_lease(if must_wait { self.now + self.promise() } else { Instant(0) });
         self.forget_plan();
         self.begin_office();

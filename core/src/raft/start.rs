@@ -6,31 +6,28 @@ use quoring_ring::{Checksum, Writer, record_size};
 use super::Raft;
 use super::clients::admission::{ClientLimit, FairShare, StoreSpace, command_limit};
 use super::clients::forwarder::Forwarder;
+use super::election::candidate::Election;
 use super::election::hard::Hard;
 use super::election::random::Random;
 use super::election::timeouts::Timers;
 use super::members::change::MemberChange;
-#[cfg(feature = "witness")]
-use super::members::witness::WitnessUse;
+use super::members::witness_use::WitnessUse;
 use super::output::Output;
 use super::reads::read_rounds::ReadRounds;
+use super::rejoin::joining::Joining;
 use super::rejoin::recover::Recovering;
-use super::rejoin::support::OwnSupport;
-use super::replication::follower::Following;
-use super::replication::leader::Leading;
+use super::replication::following::Following;
+use super::replication::leading::Leading;
 use super::replication::progress::Progress;
 use super::replication::stored_commit::StoredCommit;
-use super::snapshots::install::Snapshots;
+use super::snapshots::install::{SnapshotPause, Snapshots};
 use super::state::State;
 use super::updates::capabilities::Reports;
-#[cfg(feature = "digests")]
 use super::updates::digests::Digests;
-#[cfg(feature = "time")]
 use super::updates::time::ClusterClock;
 use crate::base::instance;
 use crate::base::late::Late;
 use crate::base::members::{CAN_CHANGE, Members};
-use crate::base::node_set::NodeSet;
 use crate::base::types::{Instant, NodeId};
 use crate::config::{Config, ConfigError};
 use crate::log::Membership;
@@ -51,21 +48,21 @@ impl<'a> Raft<'a> {
     /// [`restore_promise`](Self::restore_promise), [`restore_commit`](Self::restore_commit) and
     /// [`use_generations`](Self::use_generations).
     ///
-    /// `frame_limit` is the maximum frame size of the transport in bytes. `peers` has at least one
-    /// element for each other voter. The ring is empty and starts at [`Recovered::origin`].
+    /// `message_limit` is the maximum message size of the transport in bytes. `peers` has at least
+    /// one element for each other voter. The ring is empty and starts at [`Recovered::origin`].
     ///
     /// # Errors
     /// The configuration is invalid; see [`ConfigError`].
     pub fn new<'p>(
         memory: &'p mut Late<Self>,
         config: Config,
-        frame_limit: usize,
+        message_limit: usize,
         recovered: Recovered,
         ring: Writer<'a>,
         peers: &'a mut [Progress],
         now: Instant,
     ) -> Result<&'p mut Self, ConfigError> {
-        Self::start(memory, &config, frame_limit, &recovered, ring, peers, now)
+        Self::start(memory, &config, message_limit, &recovered, ring, peers, now)
     }
 
     /// Creates a node from references, which saves the copies that [`new`](Self::new) makes.
@@ -76,7 +73,7 @@ impl<'a> Raft<'a> {
     pub fn start<'p>(
         memory: &'p mut Late<Self>,
         config: &Config,
-        frame_limit: usize,
+        message_limit: usize,
         recovered: &Recovered,
         ring: Writer<'a>,
         peers: &'a mut [Progress],
@@ -88,7 +85,7 @@ impl<'a> Raft<'a> {
             return Err(ConfigError::Members { members: members.all(), configured: config.nodes() });
         }
         let peers = peers.get_mut(..config.peers().len() as usize).ok_or(ConfigError::Peers)?;
-        let command_limit = command_limit(ring.capacity(), frame_limit)
+        let command_limit = command_limit(ring.capacity(), message_limit)
             .filter(|limit| recovered.bootstrap_id > 0 || *limit >= Members::SIZE)
             .ok_or(ConfigError::FrameTooSmall)?;
         let store = StoreSpace::new(&Capacity::UNLIMITED, ring.capacity(), record_size(command_limit));
@@ -101,7 +98,7 @@ impl<'a> Raft<'a> {
             refusals: Refusals::default(),
             peers,
             peer_indices: [0; NodeId::COUNT],
-            frame_limit,
+            message_limit,
             command_limit,
             ring,
             config: *config,
@@ -127,15 +124,6 @@ impl<'a> Raft<'a> {
         self.use_generations(generations);
     }
 
-    /// Turns the configured capabilities into those that the node reports.
-    const fn choose_capabilities(&mut self) {
-        let (capabilities, is_held) = self.config.capabilities.split_generations();
-        #[cfg(feature = "versions")]
-        let capabilities = capabilities.reported(self.config.command_version);
-        self.config.capabilities = capabilities;
-        self.state.support.is_held = is_held;
-    }
-
     /// Gives each peer its element of `peers`.
     fn assign_peers(&mut self) {
         for (number, (node, peer)) in (1..).zip(self.config.peers().iter().zip(self.peers.iter_mut())) {
@@ -151,12 +139,7 @@ impl<'a> Raft<'a> {
     fn begin(&mut self) {
         let is_voter = self.state.hard.is_voter;
         let has_bootstrap_id = self.state.envelope.bootstrap_id > 0;
-        // The clock of the cluster counts from here.
-        #[cfg(feature = "time")]
-        {
-            self.hear_leader();
-            self.state.clock.started_at = self.now;
-        }
+        self.state.clock.start(self.now);
         // Grant no votes at first, because a leader may still rely on a lease from before the
         // restart. A recovering node also waits until no more responses to its earlier requests
         // arrive.
@@ -205,35 +188,25 @@ impl State {
             timers: Timers::default(),
             random,
             snapshots: Snapshots::new(recovered),
-            pause_doublings: 0,
-            needs_commission: false,
+            snapshot_pause: SnapshotPause::default(),
             read_rounds: ReadRounds::default(),
             following: Following::default(),
             leading: Leading::default(),
             change: MemberChange::default(),
             reports: Reports::default(),
-            #[cfg(feature = "witness")]
             witness: WitnessUse::default(),
             client_limit: ClientLimit::default(),
             log: LogState::EMPTY,
-            #[cfg(feature = "time")]
             clock: ClusterClock::default(),
             forwarder: Forwarder::default(),
             recovering: Recovering::default(),
             fair_share: FairShare::default(),
             role: Role::Follower,
             leader: None,
-            has_new_incarnation: false,
-            is_successor: false,
             output: Output::new(config, recovered.last),
-            candidate_instance: 0,
-            is_recovering: false,
-            has_known_log: false,
-            has_waiting_receivers: false,
             changes: Changes::default(),
-            votes: NodeSet::EMPTY,
-            seatless_votes: NodeSet::EMPTY,
-            support: OwnSupport::default(),
+            election: Election::default(),
+            joining: Joining::default(),
             generations: LogGenerations::default(),
             envelope: Envelope {
                 cluster: config.cluster,
@@ -247,7 +220,6 @@ impl State {
             durable: recovered.last,
             start: recovered.start,
             terms: TermCache::default(),
-            #[cfg(feature = "digests")]
             digests: Digests::default(),
         }
     }

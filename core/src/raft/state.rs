@@ -3,26 +3,23 @@
 
 use super::clients::admission::{ClientLimit, FairShare, StoreSpace};
 use super::clients::forwarder::Forwarder;
+use super::election::candidate::Election;
 use super::election::hard::Hard;
 use super::election::random::Random;
 use super::election::timeouts::Timers;
 use super::members::change::MemberChange;
-#[cfg(feature = "witness")]
-use super::members::witness::WitnessUse;
+use super::members::witness_use::WitnessUse;
 use super::output::Output;
 use super::reads::read_rounds::ReadRounds;
+use super::rejoin::joining::Joining;
 use super::rejoin::recover::Recovering;
-use super::rejoin::support::OwnSupport;
-use super::replication::follower::Following;
-use super::replication::leader::Leading;
+use super::replication::following::Following;
+use super::replication::leading::Leading;
 use super::replication::stored_commit::StoredCommit;
-use super::snapshots::install::Snapshots;
+use super::snapshots::install::{SnapshotPause, Snapshots};
 use super::updates::capabilities::Reports;
-#[cfg(feature = "digests")]
 use super::updates::digests::Digests;
-#[cfg(feature = "time")]
 use super::updates::time::ClusterClock;
-use crate::base::node_set::NodeSet;
 #[cfg(feature = "planted-faults")]
 use crate::base::types::Instant;
 use crate::base::types::{EntryId, LogIndex, NodeId};
@@ -35,73 +32,66 @@ use crate::report::event::Role;
 use crate::wire::Envelope;
 
 /// The protocol state of a node.
+///
+/// The fields with a comment are those that all rules share. Each other one is the state of a
+/// subject: only the files in the folder of its type can reach into it.
 // The order of the fields is fixed: short instructions reach only the first ones, so these are the
 // ones that are used most.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 #[repr(C)]
 pub struct State {
-    pub(crate) role: Role,
+    /// Whether this node is a follower, a candidate or the leader.
+    pub(super) role: Role,
     /// The leader of the term, once it is known.
-    pub(crate) leader: Option<NodeId>,
-    /// Whether this node has taken a new incarnation since it started.
-    pub(crate) has_new_incarnation: bool,
-    /// Whether the leader asked this node to take over, for a leadership transfer.
-    pub(crate) is_successor: bool,
-    /// Whether a forwarded batch is waiting for space in the log.
-    pub(crate) has_waiting_receivers: bool,
-    /// The instance number of the sender of the last vote request.
-    pub(crate) candidate_instance: u8,
-    /// Whether this node recovers, or the record that ends its recovery is not durable yet.
-    pub(crate) is_recovering: bool,
-    /// Whether a node of this cluster has said that it has more than the first entry.
-    pub(crate) has_known_log: bool,
-    pub(crate) support: OwnSupport,
-    pub(crate) fair_share: FairShare,
-    pub(crate) changes: Changes,
-    pub(crate) hard: Hard,
+    pub(super) leader: Option<NodeId>,
+    pub(super) joining: Joining,
+    pub(super) snapshot_pause: SnapshotPause,
+    pub(super) fair_share: FairShare,
+    /// What the driver must attend to.
+    pub(super) changes: Changes,
+    /// The paper's persistent state: `currentTerm` and `votedFor`.
+    pub(super) hard: Hard,
     /// The members of the cluster.
-    pub(crate) membership: Membership,
-    /// The nodes that granted their vote or pre-vote.
-    pub(crate) votes: NodeSet,
-    /// The nodes that granted it without a seat.
-    pub(crate) seatless_votes: NodeSet,
-    pub(crate) envelope: Envelope,
-    /// How often the pause after a declined snapshot has doubled since the last one was saved. This
-    /// byte fills a gap here, whereas `Snapshots` would grow by eight.
-    pub(crate) pause_doublings: u8,
-    /// Whether a new cluster begins only when a person confirms it. This fills the same gap.
-    pub(crate) needs_commission: bool,
+    pub(super) membership: Membership,
+    pub(super) election: Election,
+    /// What the header of each message says about this node.
+    pub(super) envelope: Envelope,
     /// The last entry that is durable in the log or in a snapshot.
-    pub(crate) durable: LogIndex,
+    pub(super) durable: LogIndex,
     /// The last entry that was removed from the log. Its term is 0 if it is unknown. A durable
     /// snapshot covers it.
-    pub(crate) start: EntryId,
-    pub(crate) read_rounds: ReadRounds,
-    pub(crate) timers: Timers,
-    pub(crate) random: Random,
-    pub(crate) output: Output,
-    pub(crate) following: Following,
-    pub(crate) leading: Leading,
-    pub(crate) change: MemberChange,
-    pub(crate) reports: Reports,
-    #[cfg(feature = "witness")]
-    pub(crate) witness: WitnessUse,
-    pub(crate) client_limit: ClientLimit,
+    pub(super) start: EntryId,
+    pub(super) read_rounds: ReadRounds,
+    pub(super) timers: Timers,
+    pub(super) random: Random,
+    pub(super) output: Output,
+    pub(super) following: Following,
+    pub(super) leading: Leading,
+    pub(super) change: MemberChange,
+    pub(super) reports: Reports,
+    pub(super) witness: WitnessUse,
+    pub(super) client_limit: ClientLimit,
     /// What the log up to the last applied entry says about itself.
-    pub(crate) log: LogState,
-    #[cfg(feature = "time")]
-    pub(crate) clock: ClusterClock,
-    pub(crate) store: StoreSpace,
-    pub(crate) snapshots: Snapshots,
-    pub(crate) forwarder: Forwarder,
-    pub(crate) recovering: Recovering,
-    pub(crate) generations: LogGenerations,
-    pub(crate) stored_commit: StoredCommit,
+    pub(super) log: LogState,
+    pub(super) clock: ClusterClock,
+    pub(super) store: StoreSpace,
+    pub(super) snapshots: Snapshots,
+    pub(super) forwarder: Forwarder,
+    pub(super) recovering: Recovering,
+    /// The generations in the log.
+    pub(super) generations: LogGenerations,
+    pub(super) stored_commit: StoredCommit,
     /// The terms of the log.
-    pub(crate) terms: TermCache,
-    /// The digests of the application's state.
-    #[cfg(feature = "digests")]
-    pub(crate) digests: Digests,
+    pub(super) terms: TermCache,
+    pub(super) digests: Digests,
+}
+
+#[cfg(feature = "recording")]
+impl State {
+    /// Returns whether the node votes, which it does not while it recovers.
+    pub(crate) fn is_voter(&self) -> bool {
+        self.hard.is_voter
+    }
 }
 
 #[cfg(feature = "planted-faults")]
@@ -115,7 +105,6 @@ impl State {
         self.output = Output::new(config, LogIndex::ZERO);
         self.client_limit = ClientLimit::default();
         self.leading.normalize(now, now + timeout.times(2));
-        #[cfg(feature = "witness")]
         self.witness.normalize();
         self.following.normalize();
     }
@@ -123,14 +112,10 @@ impl State {
     /// Returns this state without positions in the ring, and without what its role does not use.
     pub(crate) fn essence(&self, flushed: quoring_ring::Position) -> Self {
         let mut state = Self { hard: self.hard.relative_to(flushed), leading: self.leading.essence(), ..self.clone() };
-        (state.terms, state.changes, state.candidate_instance, state.is_recovering) = Default::default();
-        state.has_known_log &= state.durable == LogIndex::ZERO;
+        (state.terms, state.changes) = Default::default();
+        state.joining = self.joining.essence(self.durable);
         if state.role != Role::Leader {
-            (state.leading, state.change, state.reports) = Default::default();
-            #[cfg(feature = "witness")]
-            {
-                state.witness = WitnessUse::default();
-            }
+            (state.leading, state.change, state.reports, state.witness) = Default::default();
         }
         if state.role != Role::Follower || state.leader.is_none() {
             state.following = Following::default();

@@ -40,9 +40,9 @@ impl Raft<'_> {
             start: self.state.start.index,
             accepted: self.ring.accepted(),
             flushed: self.ring.flushed(),
-            is_recovering: self.state.is_recovering,
+            is_recovering: self.state.joining.is_recovering(),
             unanswered: if_recovering(self.unanswered()),
-            recovering: if_recovering(self.state.recovering.others),
+            recovering: if_recovering(self.state.recovering.others()),
         }
     }
 
@@ -118,9 +118,9 @@ impl Raft<'_> {
         &self.refusals
     }
 
-    /// Returns the maximum size of a frame in bytes.
+    /// Returns the maximum size of a message in bytes.
     pub const fn frame_limit(&self) -> usize {
-        self.frame_limit
+        self.message_limit
     }
 
     /// Returns the maximum size of a command in bytes.

@@ -14,7 +14,7 @@ use crate::{
 };
 
 pub(super) const NOW: Instant = Instant(1_000_000_000);
-pub(super) const FRAME: usize = 512;
+pub(super) const MESSAGE: usize = 512;
 
 /// A change of a node or of a message.
 pub(super) type Change<T> = fn(&mut T);
@@ -42,18 +42,18 @@ pub(super) fn start_with(node: u8, recovered: Recovered) -> (&'static mut Raft<'
     let ring = storage.split(Origin::default(), Checksum::new(7, DEFAULT_CRC32C));
     let (config, peers) = (Config::new(id(node), ClusterId(7), NodeSet::first(3)), vec![Progress::EMPTY; 2].leak());
     let memory = Box::leak(Box::new(Late::Empty));
-    (Raft::new(memory, config, FRAME, recovered, ring.writer, peers, Instant(0)).unwrap(), ring.flusher)
+    (Raft::new(memory, config, MESSAGE, recovered, ring.writer, peers, Instant(0)).unwrap(), ring.flusher)
 }
 
 pub(super) fn poll(raft: &mut Raft<'_>, to: u8) -> Option<Transmit> {
-    raft.poll_transmit(NOW, id(to), &mut [0; FRAME])
+    raft.poll_transmit(NOW, id(to), &mut [0; MESSAGE])
 }
 
-/// Returns a frame of this peer with these records.
-pub(super) fn frame(raft: &Raft<'_>, from: u8, message: &Message<'_>, records: &[u8]) -> Vec<u8> {
-    let (envelope, mut frame) = (Envelope { node: id(from), instance: 9, ..raft.state.envelope }, [0; FRAME]);
-    let len = envelope.encode(id(0), Term(2), message, &mut frame).unwrap();
-    [&frame[..len], records].concat()
+/// Returns a message of this peer with these records.
+pub(super) fn encoded(raft: &Raft<'_>, from: u8, message: &Message<'_>, records: &[u8]) -> Vec<u8> {
+    let (envelope, mut buffer) = (Envelope { node: id(from), instance: 9, ..raft.state.envelope }, [0; MESSAGE]);
+    let len = envelope.encode(id(0), Term(2), message, &mut buffer).unwrap();
+    [&buffer[..len], records].concat()
 }
 
 /// Returns the records of entries of these terms, after entry `last`.
@@ -81,11 +81,11 @@ pub(super) fn follower(term: u32) -> &'static mut Raft<'static> {
 
 pub(super) fn follower_with_flusher(term: u32) -> (&'static mut Raft<'static>, Flusher<'static>) {
     let ((raft, mut flusher), records) = (start(), records(0, &[term]));
-    let frame = frame(raft, 1, &Message::Append(append(0, &records)), &records);
-    assert!(raft.handle_message(Instant(1), &frame).is_ok());
+    let bytes = encoded(raft, 1, &Message::Append(append(0, &records)), &records);
+    assert!(raft.handle_message(Instant(1), &bytes).is_ok());
     flusher.publish(raft.ring.accepted());
     raft.handle_flushed(Instant(1));
-    assert!(raft.poll_transmit(Instant(1), id(1), &mut [0; FRAME]).is_some());
+    assert!(raft.poll_transmit(Instant(1), id(1), &mut [0; MESSAGE]).is_some());
     (raft, flusher)
 }
 
@@ -94,10 +94,10 @@ pub(super) fn leader() -> &'static mut Raft<'static> {
     let (raft, mut flusher) = start();
     raft.at(Instant(1)).become_leader();
     for peer in [1, 2] {
-        assert!(raft.poll_transmit(Instant(1), id(peer), &mut [0; FRAME]).is_some());
+        assert!(raft.poll_transmit(Instant(1), id(peer), &mut [0; MESSAGE]).is_some());
         let response = Message::AppendResponse(response(raft, peer, 1));
-        let frame = frame(raft, peer, &response, &[]);
-        assert!(raft.handle_message(Instant(1), &frame).is_ok());
+        let bytes = encoded(raft, peer, &response, &[]);
+        assert!(raft.handle_message(Instant(1), &bytes).is_ok());
     }
     raft.propose_all(Instant(1), &[b"on", b"off"]).unwrap();
     flusher.publish(raft.ring.accepted());

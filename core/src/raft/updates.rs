@@ -1,9 +1,14 @@
 //! What all nodes must agree on while their firmware changes: capabilities, time and state.
+//!
+//! A file `without_*.rs` stands in for a feature that is not compiled. Its functions do nothing, so
+//! the other rules call them without a condition.
 
 pub(super) mod capabilities;
 #[cfg(feature = "digests")]
 mod compare;
-#[cfg(feature = "digests")]
+#[cfg_attr(not(feature = "digests"), path = "updates/without_digests.rs")]
 pub(super) mod digests;
-#[cfg(feature = "time")]
+#[cfg_attr(not(feature = "time"), path = "updates/without_time.rs")]
 pub(super) mod time;
+#[cfg_attr(not(feature = "versions"), path = "updates/without_versions.rs")]
+mod versions;

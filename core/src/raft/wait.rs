@@ -10,7 +10,7 @@ use crate::report::error::Refused;
 use crate::report::event::Role;
 use crate::report::wait::Wait;
 
-/// What has made a frame one of another cluster.
+/// What has made a message one of another cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum Mismatch {
     None,
@@ -66,16 +66,16 @@ impl Raft<'_> {
             Role::Halted => Some(Wait::Restart),
             _ if self.is_outside() => Some(Wait::Membership),
             _ if self.needs_recovery_responses() => Some(self.recovery_wait()),
-            _ if self.state.is_recovering => Some(Wait::Log),
+            _ if self.state.joining.is_recovering() => Some(Wait::Log),
             _ if self.waits_for_application(now) => Some(Wait::Application),
-            _ if self.client_space() < self.state.store.largest && !self.waits_for_follower() => Some(Wait::Snapshot),
+            _ if self.client_space() < self.state.store.largest() && !self.waits_for_follower() => Some(Wait::Snapshot),
             Role::Leader => self.leader_wait(now).or_else(|| self.fitness_wait(now)),
             _ if self.state.leader.is_some() => self.fitness_wait(now),
             _ => Some(Wait::Leader { silent: self.silent(now, self.members().electorate()) }),
         }
     }
 
-    /// Returns why the nodes of this wait are missing, if their frames were refused.
+    /// Returns why the nodes of this wait are missing, if their messages were refused.
     fn or_mismatch(&self, now: Instant, wait: Wait) -> Wait {
         let (Wait::Leader { silent: missing }
         | Wait::Members { silent: missing }

@@ -16,7 +16,7 @@ use crate::{
 /// The methods of [`Raft`] that change it. Their documentation is there.
 #[allow(missing_docs, clippy::missing_errors_doc, clippy::must_use_candidate)]
 impl<'a> RecordedRaft<'a> {
-    // These have no effect on later states and frames.
+    // These have no effect on later states and messages.
 
     pub fn poll_event(&mut self) -> Option<Event> {
         self.raft.poll_event()
@@ -30,14 +30,14 @@ impl<'a> RecordedRaft<'a> {
         self.raft.take_changes()
     }
 
-    // Frames.
+    // Messages.
 
     pub fn handle_message(&mut self, now: Instant, bytes: &[u8]) -> Result<Handled, FrameError> {
         self.input(Some(now), Input::Message(bytes), |raft| raft.handle_message(now, bytes))
     }
 
-    pub fn poll_transmit(&mut self, now: Instant, peer: NodeId, frame: &mut [u8]) -> Option<Transmit> {
-        self.input(Some(now), Input::Transmit(peer), |raft| raft.poll_transmit(now, peer, frame))
+    pub fn poll_transmit(&mut self, now: Instant, peer: NodeId, buffer: &mut [u8]) -> Option<Transmit> {
+        self.input(Some(now), Input::Transmit(peer), |raft| raft.poll_transmit(now, peer, buffer))
     }
 
     pub fn handle_unlisted_node(&mut self, now: Instant, node: NodeId) {
@@ -64,14 +64,14 @@ impl<'a> RecordedRaft<'a> {
         prev_fingerprint: Fingerprint,
         last: LogIndex,
         bytes: usize,
-        frame: &mut [u8],
+        buffer: &mut [u8],
     ) -> Option<usize> {
         let input = Input::FinishAppend { batch: *batch, prev_fingerprint, last, bytes: bytes as u32 };
-        self.input(Some(now), input, |raft| raft.finish_append(now, batch, prev_fingerprint, last, bytes, frame))
+        self.input(Some(now), input, |raft| raft.finish_append(now, batch, prev_fingerprint, last, bytes, buffer))
     }
 
-    pub fn finish_chunk(&mut self, now: Instant, batch: &ChunkBatch, frame: &mut [u8]) -> Option<usize> {
-        self.input(Some(now), Input::FinishChunk(*batch), |raft| raft.finish_chunk(now, batch, frame))
+    pub fn finish_chunk(&mut self, now: Instant, batch: &ChunkBatch, buffer: &mut [u8]) -> Option<usize> {
+        self.input(Some(now), Input::FinishChunk(*batch), |raft| raft.finish_chunk(now, batch, buffer))
     }
 
     // Timers, the store and the application.

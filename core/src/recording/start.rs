@@ -12,7 +12,7 @@ use crate::{Admit, ClusterId, Config, Duration, Instant, NodeId, NodeSet, Recove
 pub struct Start {
     /// The time on the node's clock.
     pub now: Instant,
-    /// The maximum frame size in bytes.
+    /// The maximum message size in bytes.
     pub frame_limit: u32,
     /// The size of the ring buffer in bytes, and the number of entries that it can find.
     pub ring: (u32, u32),
@@ -34,11 +34,11 @@ pub struct Start {
 
 impl Start {
     /// Records how a node starts, if its configuration has a recorder.
-    pub fn record(config: &Config, frame_limit: usize, recovered: &Recovered, ring: &Writer<'_>, now: Instant) {
+    pub fn record(config: &Config, message_limit: usize, recovered: &Recovered, ring: &Writer<'_>, now: Instant) {
         let Some(recorder) = config.recorder else { return };
         let start = Self {
             now,
-            frame_limit: frame_limit as u32,
+            frame_limit: message_limit as u32,
             ring: (ring.capacity() as u32, ring.slots() as u32),
             recovered: recovered.clone(),
             id: config.id,

@@ -6,7 +6,8 @@ use crate::base::node_set::NodeSet;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub struct Changes {
-    /// The peers for which [`Raft::poll_transmit`](crate::Raft::poll_transmit) may return a frame.
+    /// The peers for which [`Raft::poll_transmit`](crate::Raft::poll_transmit) may return a
+    /// message.
     pub peers: NodeSet,
     bits: u16,
 }

@@ -20,7 +20,7 @@ pub enum Refused {
     NoLeader,
     /// The leader does not respond. Try again.
     NoResponse,
-    /// The command or the batch is too large for a frame or for the log.
+    /// The command or the batch is too large for a message or for the log.
     TooLarge {
         /// The maximum size of one command in bytes.
         limit: usize,

@@ -145,7 +145,7 @@ pub enum Event {
     /// [`Config::time_stamps`](crate::Config::time_stamps) is set and all members are on.
     #[cfg(feature = "time")]
     TimerWithoutTime,
-    /// The ring or the frame is so small that no command of a session or a stream fits. Enlarge
+    /// The ring or the message is so small that no command of a session or a stream fits. Enlarge
     /// them, or build the node without sessions.
     NoSpaceForSessions,
     /// The node's clock has stood still during an erase. A leader then has no lease until a
@@ -285,14 +285,14 @@ pub struct Status {
 pub struct PeerStatus {
     /// The peer's id.
     pub id: NodeId,
-    /// The time since the last valid frame from the peer; `None` if none came since this node
+    /// The time since the last valid message from the peer; `None` if none came since this node
     /// started. A follower normally hears only its leader.
     pub silence: Option<Duration>,
     /// The last entry that is known to be durable on the peer. Only a leader knows it; otherwise 0.
     pub matched: LogIndex,
     /// Whether the peer is recovering. Only a leader knows it.
     pub is_recovering: bool,
-    /// The number of frames to the peer that the transport failed to send. Wraps on overflow.
+    /// The number of messages to the peer that the transport failed to send. Wraps on overflow.
     pub send_failures: u32,
 }
 
@@ -300,17 +300,17 @@ pub struct PeerStatus {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub struct Refusals {
-    /// Frames that were damaged, truncated, or not of this protocol.
+    /// Messages that were damaged, truncated, or not of this protocol.
     pub damaged: u32,
-    /// Frames of another protocol version.
+    /// Messages of another protocol version.
     pub version: u32,
-    /// Frames of another cluster, or of an earlier cluster with the same id. A blank node counts
+    /// Messages of another cluster, or of an earlier cluster with the same id. A blank node counts
     /// only recovery messages: it cannot tell of which cluster the others are.
     pub cluster: u32,
-    /// Frames for another node or from this node itself. This is normal on links that send each
-    /// frame to all nodes. On others, addresses may be swapped.
+    /// Messages for another node or from this node itself. This is normal on links that send each
+    /// message to all nodes. On others, addresses may be swapped.
     pub receiver: u32,
-    /// Frames from nodes that are not members of the cluster.
+    /// Messages from nodes that are not members of the cluster.
     pub sender: u32,
     /// Messages of an earlier term.
     pub stale_term: u32,
@@ -340,7 +340,7 @@ pub struct Refusals {
 }
 
 impl Refusals {
-    /// Counts a frame that could not be decoded.
+    /// Counts a message that could not be decoded.
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn refuse(&mut self, error: &FrameError) {
         count(match error {

@@ -5,19 +5,19 @@ use quoring_ring::Position;
 use crate::base::types::{Fingerprint, LogIndex, NodeId, Term};
 use crate::log::snapshot::Snapshot;
 
-/// The result of handling a frame.
+/// The result of handling a message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[must_use]
 pub enum Handled {
-    /// The frame was processed, or refused and counted.
+    /// The message was processed, or refused and counted.
     Done,
     /// The term or the checksum of this entry is not in memory. Read it from the store, pass it to
-    /// [`Raft::provide_fingerprint`](crate::Raft::provide_fingerprint), and pass the same frame in
-    /// again.
+    /// [`Raft::provide_fingerprint`](crate::Raft::provide_fingerprint), and pass the same message
+    /// in again.
     NeedsFingerprint(LogIndex),
-    /// The frame contains a chunk of a snapshot. Write it to the store, then call
-    /// [`Raft::handle_chunk`](crate::Raft::handle_chunk). Pass in no other frame before that.
+    /// The message contains a chunk of a snapshot. Write it to the store, then call
+    /// [`Raft::handle_chunk`](crate::Raft::handle_chunk). Pass in no other message before that.
     Chunk(Chunk),
     /// The leader's log conflicts with this committed entry, which Raft rules out. One of the two
     /// nodes belongs to another cluster, or was started from an old copy. Call
@@ -27,17 +27,17 @@ pub enum Handled {
     DuplicateId,
 }
 
-/// The next frame to send to a peer.
+/// The next message to send to a peer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[must_use]
 pub enum Transmit {
-    /// The buffer starts with a complete frame of this length.
+    /// The buffer starts with a complete message of this length.
     Frame(usize),
-    /// The buffer starts with the frame's header. Copy these entries from the ring after it, check
-    /// that this node still leads the same term, and send the frame. If the copy fails, call
-    /// [`Raft::retry_from_store`](crate::Raft::retry_from_store). Other peers may take the same
-    /// frame: see [`Raft::share_append`](crate::Raft::share_append).
+    /// The buffer starts with the message's header. Copy these entries from the ring after it,
+    /// check that this node still leads the same term, and send the message. If the copy fails,
+    /// call [`Raft::retry_from_store`](crate::Raft::retry_from_store). Other peers may take the
+    /// same message: see [`Raft::share_append`](crate::Raft::share_append).
     FromRing(RingBatch),
     /// The entries are no longer in the ring. Read them from the store into the buffer, then call
     /// [`Raft::finish_append`](crate::Raft::finish_append), which writes the header.
@@ -57,9 +57,9 @@ pub struct RingBatch {
     pub term: Term,
     /// The position of the entries in the ring.
     pub start: Position,
-    /// The offset of the entries in the frame.
+    /// The offset of the entries in the message.
     pub offset: usize,
-    /// The size of the whole frame in bytes.
+    /// The size of the whole message in bytes.
     pub len: usize,
     /// The first entry.
     pub first: LogIndex,
@@ -88,7 +88,7 @@ pub struct StoreBatch {
     pub first: LogIndex,
     /// The last entry that may be sent. Fewer entries are fine.
     pub last: LogIndex,
-    /// The offset of the records in the frame.
+    /// The offset of the records in the message.
     pub offset: usize,
     /// The maximum size of the records in bytes.
     pub limit: usize,
@@ -98,7 +98,7 @@ pub struct StoreBatch {
     pub(crate) pipeline: u32,
 }
 
-/// A chunk to read from the store. It starts in the frame at
+/// A chunk to read from the store. It starts in the message at
 /// [`CHUNK_HEADER`](crate::wire::CHUNK_HEADER).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
@@ -125,7 +125,7 @@ pub struct Chunk {
     pub snapshot: Snapshot,
     /// The offset of the chunk in the snapshot. At 0 the store begins a new snapshot.
     pub offset: u64,
-    /// The offset of the chunk in the frame.
+    /// The offset of the chunk in the message.
     pub at: usize,
     /// The size of the chunk in bytes.
     pub len: usize,

@@ -23,8 +23,8 @@ pub struct Append<'b> {
     /// Whether the follower has acknowledged `prev` to this leader. If it does not have that entry,
     /// it has lost entries.
     pub is_acknowledged: bool,
-    /// The commit index, at most the last entry of the frame, or the last one that the follower is
-    /// known to have.
+    /// The commit index, at most the last entry of the message, or the last one that the follower
+    /// is known to have.
     pub commit: LogIndex,
     /// The pipeline of this append. Responses repeat the number.
     pub pipeline: u32,
@@ -68,21 +68,21 @@ pub struct AppendRefusal {
 
 impl<'b> Append<'b> {
     pub(crate) fn decode(bytes: &'b [u8], crc: Option<Crc32c>) -> Result<Self, FrameError> {
-        let frame: &[u8; APPEND_HEADER] = check(bytes, crc)?;
+        let part: &[u8; APPEND_HEADER] = check(bytes, crc)?;
         let records = bytes.get(APPEND_HEADER..).expected().unwrap_or_default();
-        let lengths = u32_at::<40, APPEND_HEADER>(frame);
+        let lengths = u32_at::<40, APPEND_HEADER>(part);
         let flags = lengths >> 16;
         if flags > RESPOND | ACKNOWLEDGED {
             return Err(FrameError::Malformed);
         }
         let append = Self {
-            prev: LogIndex(u64_at::<16, APPEND_HEADER>(frame)),
-            commit: LogIndex(u64_at::<24, APPEND_HEADER>(frame)),
+            prev: LogIndex(u64_at::<16, APPEND_HEADER>(part)),
+            commit: LogIndex(u64_at::<24, APPEND_HEADER>(part)),
             prev_fingerprint: Fingerprint {
-                term: Term(u32_at::<32, APPEND_HEADER>(frame)),
-                checksum: u32_at::<44, APPEND_HEADER>(frame),
+                term: Term(u32_at::<32, APPEND_HEADER>(part)),
+                checksum: u32_at::<44, APPEND_HEADER>(part),
             },
-            pipeline: u32_at::<36, APPEND_HEADER>(frame),
+            pipeline: u32_at::<36, APPEND_HEADER>(part),
             respond: flags & RESPOND != 0,
             is_acknowledged: flags & ACKNOWLEDGED != 0,
             bytes: lengths as u16,
@@ -91,34 +91,34 @@ impl<'b> Append<'b> {
         if records.len() == usize::from(append.bytes) { Ok(append) } else { Err(FrameError::Length) }
     }
 
-    /// Encodes the whole frame except for its records. Returns the length, or `None` if it does not
-    /// fit.
+    /// Encodes the whole message except for its records. Returns the length, or `None` if it does
+    /// not fit.
     pub(crate) fn encode(&self, envelope: &Envelope, to: NodeId, term: Term, buffer: &mut [u8]) -> Option<usize> {
-        let frame = buffer.first_chunk_mut::<APPEND_HEADER>()?;
-        envelope.write_header(to, term, APPEND, frame.first_chunk_mut()?);
-        self.write(frame);
-        Some(finish(frame, envelope.crc))
+        let part = buffer.first_chunk_mut::<APPEND_HEADER>()?;
+        envelope.write_header(to, term, APPEND, part.first_chunk_mut()?);
+        self.write(part);
+        Some(finish(part, envelope.crc))
     }
 
-    /// Writes the fields that depend on the receiver into the frame of an append with the same
+    /// Writes the fields that depend on the receiver into the message of an append with the same
     /// entries.
     #[inline(always)]
-    pub(crate) fn readdress(&self, envelope: &Envelope, to: NodeId, frame: &mut [u8; APPEND_HEADER]) {
-        frame[7] = to.get();
-        put_u64::<24, APPEND_HEADER>(frame, self.commit.0);
-        put_u32::<36, APPEND_HEADER>(frame, self.pipeline);
-        frame[42] = u8::from(self.respond) | u8::from(self.is_acknowledged) << 1;
-        finish(frame, envelope.crc);
+    pub(crate) fn readdress(&self, envelope: &Envelope, to: NodeId, part: &mut [u8; APPEND_HEADER]) {
+        part[7] = to.get();
+        put_u64::<24, APPEND_HEADER>(part, self.commit.0);
+        put_u32::<36, APPEND_HEADER>(part, self.pipeline);
+        part[42] = u8::from(self.respond) | u8::from(self.is_acknowledged) << 1;
+        finish(part, envelope.crc);
     }
 
-    pub(super) fn write(&self, frame: &mut [u8; APPEND_HEADER]) {
-        put_u64::<16, APPEND_HEADER>(frame, self.prev.0);
-        put_u64::<24, APPEND_HEADER>(frame, self.commit.0);
-        put_u32::<32, APPEND_HEADER>(frame, self.prev_fingerprint.term.0);
-        put_u32::<36, APPEND_HEADER>(frame, self.pipeline);
+    pub(super) fn write(&self, part: &mut [u8; APPEND_HEADER]) {
+        put_u64::<16, APPEND_HEADER>(part, self.prev.0);
+        put_u64::<24, APPEND_HEADER>(part, self.commit.0);
+        put_u32::<32, APPEND_HEADER>(part, self.prev_fingerprint.term.0);
+        put_u32::<36, APPEND_HEADER>(part, self.pipeline);
         let flags = u32::from(self.respond) | u32::from(self.is_acknowledged) << 1;
-        put_u32::<40, APPEND_HEADER>(frame, u32::from(self.bytes) | flags << 16);
-        put_u32::<44, APPEND_HEADER>(frame, self.prev_fingerprint.checksum);
+        put_u32::<40, APPEND_HEADER>(part, u32::from(self.bytes) | flags << 16);
+        put_u32::<44, APPEND_HEADER>(part, self.prev_fingerprint.checksum);
     }
 }
 
@@ -127,47 +127,47 @@ impl AppendResponse {
         if bytes.len() != APPEND_RESPONSE_SIZE {
             return Err(FrameError::Length);
         }
-        let frame: &[u8; APPEND_RESPONSE_SIZE] = check(bytes, crc)?;
+        let part: &[u8; APPEND_RESPONSE_SIZE] = check(bytes, crc)?;
         Ok(Self {
-            matched: LogIndex(u64_at::<16, APPEND_RESPONSE_SIZE>(frame)),
-            received: LogIndex(u64_at::<24, APPEND_RESPONSE_SIZE>(frame)),
-            pipeline: u32_at::<32, APPEND_RESPONSE_SIZE>(frame),
-            credit: u32_at::<36, APPEND_RESPONSE_SIZE>(frame),
+            matched: LogIndex(u64_at::<16, APPEND_RESPONSE_SIZE>(part)),
+            received: LogIndex(u64_at::<24, APPEND_RESPONSE_SIZE>(part)),
+            pipeline: u32_at::<32, APPEND_RESPONSE_SIZE>(part),
+            credit: u32_at::<36, APPEND_RESPONSE_SIZE>(part),
         })
     }
 
-    /// Encodes the whole frame. Returns its length, or `None` if it does not fit.
+    /// Encodes the whole message. Returns its length, or `None` if it does not fit.
     pub(crate) fn encode(&self, envelope: &Envelope, to: NodeId, term: Term, buffer: &mut [u8]) -> Option<usize> {
-        let frame = buffer.first_chunk_mut::<APPEND_RESPONSE_SIZE>()?;
-        envelope.write_header(to, term, APPEND_RESPONSE, frame.first_chunk_mut()?);
-        self.write(frame);
-        Some(finish(frame, envelope.crc))
+        let part = buffer.first_chunk_mut::<APPEND_RESPONSE_SIZE>()?;
+        envelope.write_header(to, term, APPEND_RESPONSE, part.first_chunk_mut()?);
+        self.write(part);
+        Some(finish(part, envelope.crc))
     }
 
-    pub(super) fn write(&self, frame: &mut [u8; APPEND_RESPONSE_SIZE]) {
-        put_u64::<16, APPEND_RESPONSE_SIZE>(frame, self.matched.0);
-        put_u64::<24, APPEND_RESPONSE_SIZE>(frame, self.received.0);
-        put_u32::<32, APPEND_RESPONSE_SIZE>(frame, self.pipeline);
-        put_u32::<36, APPEND_RESPONSE_SIZE>(frame, self.credit);
+    pub(super) fn write(&self, part: &mut [u8; APPEND_RESPONSE_SIZE]) {
+        put_u64::<16, APPEND_RESPONSE_SIZE>(part, self.matched.0);
+        put_u64::<24, APPEND_RESPONSE_SIZE>(part, self.received.0);
+        put_u32::<32, APPEND_RESPONSE_SIZE>(part, self.pipeline);
+        put_u32::<36, APPEND_RESPONSE_SIZE>(part, self.credit);
     }
 }
 
 impl AppendRefusal {
-    pub(super) fn decode(frame: &FixedPart) -> Self {
+    pub(super) fn decode(part: &FixedPart) -> Self {
         Self {
-            refused: LogIndex(frame.u64_at::<16>()),
-            hint: LogIndex(frame.u64_at::<24>()),
-            pipeline: frame.u32_at::<32>(),
-            credit: frame.u32_at::<36>(),
-            hint_term: Term(frame.u32_at::<40>()),
+            refused: LogIndex(part.u64_at::<16>()),
+            hint: LogIndex(part.u64_at::<24>()),
+            pipeline: part.u32_at::<32>(),
+            credit: part.u32_at::<36>(),
+            hint_term: Term(part.u32_at::<40>()),
         }
     }
 
-    pub(super) fn write(&self, frame: &mut FixedPart) {
-        frame.put_u64::<16>(self.refused.0);
-        frame.put_u64::<24>(self.hint.0);
-        frame.put_u32::<32>(self.pipeline);
-        frame.put_u32::<36>(self.credit);
-        frame.put_u32::<40>(self.hint_term.0);
+    pub(super) fn write(&self, part: &mut FixedPart) {
+        part.put_u64::<16>(self.refused.0);
+        part.put_u64::<24>(self.hint.0);
+        part.put_u32::<32>(self.pipeline);
+        part.put_u32::<36>(self.credit);
+        part.put_u32::<40>(self.hint_term.0);
     }
 }

@@ -1,10 +1,10 @@
-//! The fixed part of a frame: everything except records, items and the bytes of a snapshot.
+//! The fixed part of a message: everything except records, items and the bytes of a snapshot.
 
 use super::kinds::CHUNK_HEADER;
 use crate::base::bytes::{field, field_mut, u8_at};
 
-/// Memory for the fixed part of any frame. It is aligned, so that each chip reads or writes a word
-/// of it with one instruction.
+/// Memory for the fixed part of any message. It is aligned, so that each chip reads or writes a
+/// word of it with one instruction.
 #[repr(align(4))]
 pub(super) struct FixedPart(pub(super) [u8; CHUNK_HEADER]);
 

@@ -1,4 +1,4 @@
-//! The header of every frame: checksum, version, kind, sender, receiver, cluster and term.
+//! The header of every message: checksum, version, kind, sender, receiver, cluster and term.
 
 use core::fmt;
 use core::hash::{Hash, Hasher};
@@ -14,7 +14,7 @@ use crate::base::types::{ClusterId, NodeId, Term};
 /// The number of bits for the kind. The version takes the rest of the byte.
 const KIND_BITS: u32 = 5;
 
-/// The values that a node writes to the header of its frames, and expects in the frames that it
+/// The values that a node writes to the header of its messages, and expects in the messages that it
 /// receives.
 #[derive(Clone, Copy, Debug)]
 pub struct Envelope {
@@ -32,7 +32,7 @@ pub struct Envelope {
     pub crc: Crc32c,
 }
 
-/// The sender of a frame.
+/// The sender of a message.
 #[derive(Clone, Copy)]
 pub(crate) struct Sender {
     pub(crate) node: NodeId,
@@ -41,23 +41,23 @@ pub(crate) struct Sender {
     pub(crate) term: Term,
 }
 
-/// The reason why a frame was refused. The frame was ignored.
+/// The reason why a message was refused. The message was ignored.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 #[repr(u32)] // With a tag of one byte, a chip would pass the error on byte by byte.
 pub enum FrameError {
-    /// The frame has the wrong length for its kind.
+    /// The message has the wrong length for its kind.
     Length,
-    /// The frame has this unsupported version.
+    /// The message has this unsupported version.
     Version(u8),
-    /// The frame was damaged.
+    /// The message was damaged.
     Checksum,
-    /// The frame belongs to another cluster.
+    /// The message belongs to another cluster.
     Cluster(ClusterId),
-    /// The frame is for another node, or its sender is invalid.
+    /// The message is for another node, or its sender is invalid.
     Address,
-    /// The frame has an unknown kind or an invalid field.
+    /// The message has an unknown kind or an invalid field.
     Malformed,
 }
 
@@ -81,12 +81,12 @@ impl Envelope {
         (self.cluster, self.bootstrap_id, self.node, self.instance)
     }
 
-    /// Returns the values with which the receiver of a frame decodes it, for tools that observe a
+    /// Returns the values with which the receiver of a message decodes it, for tools that observe a
     /// link.
-    pub fn for_receiver(cluster: ClusterId, crc: Crc32c, frame: &[u8]) -> Option<Self> {
-        let header = frame.first_chunk::<HEADER>()?;
+    pub fn for_receiver(cluster: ClusterId, crc: Crc32c, bytes: &[u8]) -> Option<Self> {
+        let header = bytes.first_chunk::<HEADER>()?;
         let node = NodeId::new(u8_at::<7, HEADER>(header))?;
-        let bootstrap_id = if has_bootstrap_id(kind(frame)) { u32_at::<8, HEADER>(header) ^ cluster.0 } else { 0 };
+        let bootstrap_id = if has_bootstrap_id(kind(bytes)) { u32_at::<8, HEADER>(header) ^ cluster.0 } else { 0 };
         Some(Self { cluster, bootstrap_id, node, instance: 0, crc })
     }
 
@@ -95,7 +95,7 @@ impl Envelope {
         NonZeroU32::new(self.bootstrap_id).unwrap_or(NonZeroU32::MIN)
     }
 
-    /// Decodes the message of a frame with `decode`.
+    /// Decodes the body of a message with `decode`.
     pub(crate) fn read<'b, M>(
         &self,
         bytes: &'b [u8],
@@ -108,7 +108,7 @@ impl Envelope {
         }
     }
 
-    /// Returns the sender of a frame, and checks the receiver and the cluster. Call it after
+    /// Returns the sender of a message, and checks the receiver and the cluster. Call it after
     /// [`read`](Self::read), which verifies the checksum.
     pub(crate) fn sender(&self, bytes: &[u8]) -> Result<Sender, FrameError> {
         let header = bytes.first_chunk::<HEADER>().ok_or(FrameError::Length)?;
@@ -142,29 +142,29 @@ impl Envelope {
     }
 }
 
-/// Returns the kind of a frame; 0, which is invalid, if the frame is too short.
+/// Returns the kind of a message; 0, which is invalid, if the message is too short.
 pub(crate) fn kind(bytes: &[u8]) -> u8 {
     bytes.first_chunk::<HEADER>().map_or(0, u8_at::<4, HEADER>) & ((1 << KIND_BITS) - 1)
 }
 
-/// Returns whether a frame is an append, or the response of a follower that has accepted one.
+/// Returns whether a message is an append, or the response of a follower that has accepted one.
 pub fn is_replication(bytes: &[u8]) -> bool {
     matches!(kind(bytes), super::APPEND | super::APPEND_RESPONSE)
 }
 
-/// Returns the sender of a frame, if it is from another node and for node `to`.
+/// Returns the sender of a message, if it is from another node and for node `to`.
 #[inline]
 pub fn sender_to(bytes: &[u8], to: NodeId) -> Option<NodeId> {
     let header = bytes.first_chunk::<HEADER>()?;
     NodeId::new(u8_at::<6, HEADER>(header)).filter(|&from| from != to && u8_at::<7, HEADER>(header) == to.get())
 }
 
-/// Returns the instance number of the sender; 0 if the frame is too short.
+/// Returns the instance number of the sender; 0 if the message is too short.
 pub(crate) fn instance(bytes: &[u8]) -> u8 {
     bytes.first_chunk::<HEADER>().map_or(0, u8_at::<5, HEADER>)
 }
 
-/// Returns the fixed part of a frame, `N` bytes long, if its checksum is correct. Without `crc`,
+/// Returns the fixed part of a message, `N` bytes long, if its checksum is correct. Without `crc`,
 /// the checksum is not verified.
 #[inline(always)]
 pub(super) fn check<const N: usize>(bytes: &[u8], crc: Option<Crc32c>) -> Result<&[u8; N], FrameError> {
@@ -175,7 +175,7 @@ pub(super) fn check<const N: usize>(bytes: &[u8], crc: Option<Crc32c>) -> Result
     }
 }
 
-/// Copies the fixed part of a frame of any other kind, and returns the rest. Only snapshot chunks
+/// Copies the fixed part of a message of any other kind, and returns the rest. Only snapshot chunks
 /// and forwarded commands have a rest.
 pub(super) fn check_rare<'b>(
     kind: u8,
@@ -211,14 +211,14 @@ fn checksum<const N: usize>(fixed: &[u8; N], crc: Crc32c) -> u32 {
 impl fmt::Display for FrameError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Length => f.write_str("frame of the wrong length"),
-            Self::Version(version) => write!(f, "frame of version {version}; this node has version {VERSION}"),
-            Self::Checksum => f.write_str("frame with a wrong checksum"),
+            Self::Length => f.write_str("message of the wrong length"),
+            Self::Version(version) => write!(f, "message of version {version}; this node has version {VERSION}"),
+            Self::Checksum => f.write_str("message with a wrong checksum"),
             Self::Cluster(cluster) => {
-                write!(f, "frame of another cluster, or of an earlier one with this id: {:#x}", cluster.0)
+                write!(f, "message of another cluster, or of an earlier one with this id: {:#x}", cluster.0)
             }
-            Self::Address => f.write_str("frame for another node"),
-            Self::Malformed => f.write_str("frame of an unknown kind or with an invalid field"),
+            Self::Address => f.write_str("message for another node"),
+            Self::Malformed => f.write_str("message of an unknown kind or with an invalid field"),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The kinds of messages: their numbers, and the sizes of their fixed parts.
 
-/// The version of the format, at most 7. Frames of another version are refused.
+/// The version of the format, at most 7. Messages of another version are refused.
 pub const VERSION: u8 = 2;
 
 pub(super) const PRE_VOTE: u8 = 1;
@@ -28,16 +28,15 @@ pub(super) const WITNESS_REQUEST: u8 = 21;
 #[cfg(feature = "witness")]
 pub(super) const WITNESS_RESPONSE: u8 = 22;
 pub(crate) const VOTE_FOR_LOG: u8 = 23;
-#[cfg(feature = "digests")]
 pub(crate) const STATE_DIGEST: u8 = 24;
 
-/// The size in bytes of the header that every frame starts with.
+/// The size in bytes of the header that every message starts with.
 pub const HEADER: usize = 16;
-/// The offset of the records in the frame of an append.
+/// The offset of the records in the message of an append.
 pub const APPEND_HEADER: usize = HEADER + 32;
-/// The offset of the snapshot bytes in the frame of a chunk.
+/// The offset of the snapshot bytes in the message of a chunk.
 pub const CHUNK_HEADER: usize = HEADER + 64;
-/// The offset of the commands in the frame of a forward.
+/// The offset of the commands in the message of a forward.
 pub const FORWARD_HEADER: usize = HEADER + 24;
 
 pub(super) const VOTE_SIZE: usize = HEADER + 16;
@@ -45,7 +44,7 @@ pub(super) const APPEND_RESPONSE_SIZE: usize = HEADER + 24;
 #[cfg(feature = "digests")]
 pub(super) const STATE_DIGEST_SIZE: usize = HEADER + 16;
 
-/// Returns the size in bytes of the fixed part of a frame of this kind, or `None` if there is no
+/// Returns the size in bytes of the fixed part of a message of this kind, or `None` if there is no
 /// such kind.
 pub(super) fn fixed_size(kind: u8) -> Option<usize> {
     Some(match kind {
@@ -72,7 +71,7 @@ pub(super) fn fixed_size(kind: u8) -> Option<usize> {
     })
 }
 
-/// Returns whether the cluster field of frames of this kind contains the bootstrap id. That of
+/// Returns whether the cluster field of messages of this kind contains the bootstrap id. That of
 /// recovery messages does not.
 pub(crate) const fn has_bootstrap_id(kind: u8) -> bool {
     kind < RECOVER || kind >= VOTE_FOR_LOG

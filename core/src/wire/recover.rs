@@ -29,31 +29,31 @@ pub struct Recover {
 }
 
 impl Recover {
-    pub(super) fn decode(frame: &FixedPart) -> Result<Self, FrameError> {
-        let index = LogIndex(frame.u64_at::<16>());
-        let flags = u32::from(frame.u8_at::<40>());
+    pub(super) fn decode(part: &FixedPart) -> Result<Self, FrameError> {
+        let index = LogIndex(part.u64_at::<16>());
+        let flags = u32::from(part.u8_at::<40>());
         if flags > RECOVERING | MAY_BE_JOINT {
             return Err(FrameError::Malformed);
         }
         Ok(Self {
-            last: EntryId { term: Term(frame.u32_at::<24>()), index },
-            nonce: frame.u32_at::<28>(),
-            bootstrap_id: frame.u32_at::<32>(),
-            members: Members::from_bits([frame.u32_at::<36>(), frame.u32_at::<44>(), 0]),
+            last: EntryId { term: Term(part.u32_at::<24>()), index },
+            nonce: part.u32_at::<28>(),
+            bootstrap_id: part.u32_at::<32>(),
+            members: Members::from_bits([part.u32_at::<36>(), part.u32_at::<44>(), 0]),
             is_recovering: flags & RECOVERING != 0,
             may_be_joint: flags & MAY_BE_JOINT != 0,
         })
     }
 
-    pub(super) fn write(&self, frame: &mut FixedPart) {
+    pub(super) fn write(&self, part: &mut FixedPart) {
         let [voters, outgoing, _] = self.members.bits();
-        frame.put_u64::<16>(self.last.index.0);
-        frame.put_u32::<24>(self.last.term.0);
-        frame.put_u32::<28>(self.nonce);
-        frame.put_u32::<32>(self.bootstrap_id);
-        frame.put_u32::<36>(voters);
+        part.put_u64::<16>(self.last.index.0);
+        part.put_u32::<24>(self.last.term.0);
+        part.put_u32::<28>(self.nonce);
+        part.put_u32::<32>(self.bootstrap_id);
+        part.put_u32::<36>(voters);
         let flags = if self.is_recovering { RECOVERING } else { 0 } | if self.may_be_joint { MAY_BE_JOINT } else { 0 };
-        frame.put_u32::<40>(flags);
-        frame.put_u32::<44>(outgoing);
+        part.put_u32::<40>(flags);
+        part.put_u32::<44>(outgoing);
     }
 }

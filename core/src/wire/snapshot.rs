@@ -38,54 +38,54 @@ pub struct SnapshotResponse {
 }
 
 impl<'b> InstallSnapshot<'b> {
-    pub(super) fn decode(frame: &FixedPart, data: &'b [u8], crc: Crc32c) -> Result<Self, FrameError> {
-        if data.len() != frame.u32_at::<60>() as usize {
+    pub(super) fn decode(part: &FixedPart, data: &'b [u8], crc: Crc32c) -> Result<Self, FrameError> {
+        if data.len() != part.u32_at::<60>() as usize {
             return Err(FrameError::Length);
         }
-        if crc(0, data) != frame.u32_at::<56>() {
+        if crc(0, data) != part.u32_at::<56>() {
             return Err(FrameError::Checksum);
         }
-        let last = EntryId { index: LogIndex(frame.u64_at::<16>()), term: Term(frame.u32_at::<40>()) };
+        let last = EntryId { index: LogIndex(part.u64_at::<16>()), term: Term(part.u32_at::<40>()) };
         let snapshot = Snapshot {
             last,
-            length: frame.u64_at::<24>(),
-            checksum: frame.u32_at::<44>(),
+            length: part.u64_at::<24>(),
+            checksum: part.u32_at::<44>(),
             bootstrap_id: NonZeroU32::MIN,
-            members: Members::from_bits([frame.u32_at::<48>(), frame.u32_at::<64>(), frame.u32_at::<68>()]),
+            members: Members::from_bits([part.u32_at::<48>(), part.u32_at::<64>(), part.u32_at::<68>()]),
         };
-        let offset = frame.u64_at::<32>();
+        let offset = part.u64_at::<32>();
         let is_within = offset.checked_add(data.len() as u64).is_some_and(|end| end <= snapshot.length);
         if !is_within || last.index > LogIndex::CEILING {
             return Err(FrameError::Malformed);
         }
-        Ok(Self { snapshot, offset, pipeline: frame.u32_at::<52>(), data })
+        Ok(Self { snapshot, offset, pipeline: part.u32_at::<52>(), data })
     }
 
-    pub(super) fn write(&self, frame: &mut FixedPart, crc: Crc32c) -> Option<()> {
+    pub(super) fn write(&self, part: &mut FixedPart, crc: Crc32c) -> Option<()> {
         let [voters, outgoing, learners] = self.snapshot.members.bits();
-        frame.put_u64::<16>(self.snapshot.last.index.0);
-        frame.put_u64::<24>(self.snapshot.length);
-        frame.put_u64::<32>(self.offset);
-        frame.put_u32::<40>(self.snapshot.last.term.0);
-        frame.put_u32::<44>(self.snapshot.checksum);
-        frame.put_u32::<48>(voters);
-        frame.put_u32::<52>(self.pipeline);
-        frame.put_u32::<56>(crc(0, self.data));
-        frame.put_u32::<60>(u32::try_from(self.data.len()).ok()?);
-        frame.put_u32::<64>(outgoing);
-        frame.put_u32::<68>(learners);
+        part.put_u64::<16>(self.snapshot.last.index.0);
+        part.put_u64::<24>(self.snapshot.length);
+        part.put_u64::<32>(self.offset);
+        part.put_u32::<40>(self.snapshot.last.term.0);
+        part.put_u32::<44>(self.snapshot.checksum);
+        part.put_u32::<48>(voters);
+        part.put_u32::<52>(self.pipeline);
+        part.put_u32::<56>(crc(0, self.data));
+        part.put_u32::<60>(u32::try_from(self.data.len()).ok()?);
+        part.put_u32::<64>(outgoing);
+        part.put_u32::<68>(learners);
         Some(())
     }
 }
 
 impl SnapshotResponse {
-    pub(super) fn decode(frame: &FixedPart) -> Self {
-        Self { last: LogIndex(frame.u64_at::<16>()), received: frame.u64_at::<24>(), pipeline: frame.u32_at::<32>() }
+    pub(super) fn decode(part: &FixedPart) -> Self {
+        Self { last: LogIndex(part.u64_at::<16>()), received: part.u64_at::<24>(), pipeline: part.u32_at::<32>() }
     }
 
-    pub(super) fn write(&self, frame: &mut FixedPart) {
-        frame.put_u64::<16>(self.last.0);
-        frame.put_u64::<24>(self.received);
-        frame.put_u32::<32>(self.pipeline);
+    pub(super) fn write(&self, part: &mut FixedPart) {
+        part.put_u64::<16>(self.last.0);
+        part.put_u64::<24>(self.received);
+        part.put_u32::<32>(self.pipeline);
     }
 }

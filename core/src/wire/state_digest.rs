@@ -22,18 +22,18 @@ impl StateDigest {
         if bytes.len() != SIZE {
             return Err(FrameError::Length);
         }
-        let frame: &[u8; SIZE] = check(bytes, Some(crc))?;
-        Ok(Self { index: LogIndex(u64_at::<16, SIZE>(frame)), value: u32_at::<24, SIZE>(frame) })
+        let message: &[u8; SIZE] = check(bytes, Some(crc))?;
+        Ok(Self { index: LogIndex(u64_at::<16, SIZE>(message)), value: u32_at::<24, SIZE>(message) })
     }
 
-    /// Encodes the whole frame. Returns its length, or `None` if it does not fit.
+    /// Encodes the whole message. Returns its length, or `None` if it does not fit.
     pub(crate) fn encode(&self, envelope: &Envelope, to: NodeId, term: Term, buffer: &mut [u8]) -> Option<usize> {
-        let frame = buffer.first_chunk_mut::<SIZE>()?;
-        envelope.write_header(to, term, STATE_DIGEST, frame.first_chunk_mut()?);
-        put_u64::<16, SIZE>(frame, self.index.0);
-        put_u32::<24, SIZE>(frame, self.value);
-        put_u32::<28, SIZE>(frame, 0);
-        Some(finish(frame, envelope.crc))
+        let message = buffer.first_chunk_mut::<SIZE>()?;
+        envelope.write_header(to, term, STATE_DIGEST, message.first_chunk_mut()?);
+        put_u64::<16, SIZE>(message, self.index.0);
+        put_u32::<24, SIZE>(message, self.value);
+        put_u32::<28, SIZE>(message, 0);
+        Some(finish(message, envelope.crc))
     }
 }
 
@@ -55,15 +55,15 @@ mod tests {
     fn the_vector_of_the_page_matches_the_code() {
         let [from, to] = [2, 1].map(|id| NodeId::new(id).unwrap());
         let digest = StateDigest { index: LogIndex(9), value: 0x0A0B_0C0D };
-        let mut frame = [0; 40];
-        let len = digest.encode(&envelope(from), to, Term(7), &mut frame).unwrap();
-        let hex: String = frame[..len].iter().map(|byte| format!("{byte:02x}")).collect();
+        let mut message = [0; 40];
+        let len = digest.encode(&envelope(from), to, Term(7), &mut message).unwrap();
+        let hex: String = message[..len].iter().map(|byte| format!("{byte:02x}")).collect();
         let (_, vector) = include_str!("../../WIRE.md").split_once("```digest ").unwrap();
         let vector: String = vector.lines().nth(1).unwrap().split(' ').collect();
         assert_eq!(hex, vector);
-        assert_eq!(StateDigest::decode(&frame[..len], DEFAULT_CRC32C), Ok(digest));
-        assert_eq!(StateDigest::decode(&frame, DEFAULT_CRC32C), Err(FrameError::Length));
-        frame[20] ^= 1;
-        assert_eq!(StateDigest::decode(&frame[..len], DEFAULT_CRC32C), Err(FrameError::Checksum));
+        assert_eq!(StateDigest::decode(&message[..len], DEFAULT_CRC32C), Ok(digest));
+        assert_eq!(StateDigest::decode(&message, DEFAULT_CRC32C), Err(FrameError::Length));
+        message[20] ^= 1;
+        assert_eq!(StateDigest::decode(&message[..len], DEFAULT_CRC32C), Err(FrameError::Checksum));
     }
 }

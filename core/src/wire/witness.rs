@@ -33,14 +33,14 @@ pub struct WitnessResponse {
 }
 
 impl WitnessRequest {
-    pub(super) fn decode(frame: &FixedPart) -> Self {
-        Self { nonce: frame.u32_at::<16>(), bootstrap_id: frame.u32_at::<20>(), adopted: frame.u32_at::<24>() }
+    pub(super) fn decode(part: &FixedPart) -> Self {
+        Self { nonce: part.u32_at::<16>(), bootstrap_id: part.u32_at::<20>(), adopted: part.u32_at::<24>() }
     }
 
-    pub(super) fn write(&self, frame: &mut FixedPart) {
-        frame.put_u32::<16>(self.nonce);
-        frame.put_u32::<20>(self.bootstrap_id);
-        frame.put_u32::<24>(self.adopted);
+    pub(super) fn write(&self, part: &mut FixedPart) {
+        part.put_u32::<16>(self.nonce);
+        part.put_u32::<20>(self.bootstrap_id);
+        part.put_u32::<24>(self.adopted);
     }
 }
 
@@ -48,21 +48,21 @@ impl WitnessResponse {
     /// The code of a blank witness. It is no node id.
     const BLANK: u32 = 0xFF;
 
-    pub(super) fn decode(frame: &FixedPart) -> Self {
+    pub(super) fn decode(part: &FixedPart) -> Self {
         Self {
-            nonce: frame.u32_at::<16>(),
-            bootstrap_id: frame.u32_at::<20>(),
-            challenge: frame.u32_at::<24>(),
-            term: Term(frame.u32_at::<28>()),
-            vote: NodeId::new(frame.u8_at::<32>()),
+            nonce: part.u32_at::<16>(),
+            bootstrap_id: part.u32_at::<20>(),
+            challenge: part.u32_at::<24>(),
+            term: Term(part.u32_at::<28>()),
+            vote: NodeId::new(part.u8_at::<32>()),
         }
     }
 
-    pub(super) fn write(&self, frame: &mut FixedPart) {
-        frame.put_u32::<16>(self.nonce);
-        frame.put_u32::<20>(self.bootstrap_id);
-        frame.put_u32::<24>(self.challenge);
-        frame.put_u32::<28>(self.term.0);
-        frame.put_u32::<32>(self.vote.map_or(Self::BLANK, |node| node.get().into()));
+    pub(super) fn write(&self, part: &mut FixedPart) {
+        part.put_u32::<16>(self.nonce);
+        part.put_u32::<20>(self.bootstrap_id);
+        part.put_u32::<24>(self.challenge);
+        part.put_u32::<28>(self.term.0);
+        part.put_u32::<32>(self.vote.map_or(Self::BLANK, |node| node.get().into()));
     }
 }

@@ -91,13 +91,13 @@ fn a_span_ends_before_an_entry_that_is_damaged_or_not_accepted() {
 fn commands_of_every_size_arrive_unchanged() {
     let (mut leader, mut follower) = (empty::<2048, 8>(), empty::<2048, 8>());
     for (index, len) in (1..).zip(0..=1700) {
-        let (command, mut frame, mut copy) =
+        let (command, mut message, mut copy) =
             (Vec::from_iter((0..len).map(|at| (at * 7 + len) as u8)), [0; 2048], [0; 2048]);
         leader.writer.append(Kind::Command, 1, index, &command).unwrap();
-        let size = leader.reader.copy(index, &mut frame).unwrap().size;
+        let size = leader.reader.copy(index, &mut message).unwrap().size;
         // It refuses a record that must begin at the start of the arena.
-        if follower.writer.append_commands(&frame[..size], 1) > 0 {
-            assert_eq!(follower.writer.append_span(&frame[..size], index, |_| true).map(|span| span.count), Ok(1));
+        if follower.writer.append_commands(&message[..size], 1) > 0 {
+            assert_eq!(follower.writer.append_span(&message[..size], index, |_| true).map(|span| span.count), Ok(1));
         }
         for ring in [&mut leader, &mut follower] {
             ring.flusher.publish(ring.writer.accepted());

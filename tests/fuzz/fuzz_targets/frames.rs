@@ -1,5 +1,5 @@
-//! Fuzz target for the core (scenario 60): any sequence of frames and other inputs, with any
-//! contents. No input may cause a panic, and no frame may undo a term, a commit or a committed
+//! Fuzz target for the core (scenario 60): any sequence of messages and other inputs, with any
+//! contents. No input may cause a panic, and no message may undo a term, a commit or a committed
 //! entry.
 //!
 //! All checksums are 0 here, so that the fuzzer gets past them.
@@ -23,9 +23,9 @@ const CHUNK_RESULTS: [ChunkResult; 3] = [ChunkResult::Stored, ChunkResult::Disca
 /// An input of the node.
 #[derive(Arbitrary, Debug)]
 enum Step<'i> {
-    /// A frame for this node. `term` is relative to the node's own term.
+    /// A message for this node. `term` is relative to the node's own term.
     Frame { kind: u8, from: u8, term: i8, body: &'i [u8] },
-    /// Any bytes as a frame.
+    /// Any bytes as a message.
     Bytes(&'i [u8]),
     /// This many milliseconds pass.
     Time(u16),
@@ -43,7 +43,7 @@ enum Step<'i> {
     Flush,
     /// All committed entries are applied.
     Apply,
-    /// The node sends all pending frames.
+    /// The node sends all pending messages.
     Transmit,
     /// The store reports this much free space.
     Capacity(u16),
@@ -170,7 +170,7 @@ impl Node<'_> {
         }
     }
 
-    /// Polls all pending frames. All of them are lost.
+    /// Polls all pending messages. All of them are lost.
     fn transmit(&mut self) {
         let mut frame = [0; FRAME];
         for peer in [0, 2].into_iter().cycle().take(64) {

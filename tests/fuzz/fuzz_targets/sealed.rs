@@ -26,7 +26,7 @@ enum Step<'i> {
     Bytes { to: bool, bytes: &'i [u8] },
     /// A recorded datagram arrives, changed at one place and cut.
     Recorded { number: u8, place: u8, change: u8, cut: u8 },
-    /// A node sends a frame, which arrives.
+    /// A node sends a message, which arrives.
     Send { from: bool },
     /// This many milliseconds pass.
     Time(u16),
@@ -63,7 +63,7 @@ fuzz_target!(|steps: Vec<Step<'_>>| {
     let (network, clock) = (Network::new(), Cell::new(Instant(0)));
     let mut incarnations = [1; 2];
     let mut nodes = [0, 1].map(|node| start(&network, &clock, node, 1));
-    // What was sent, with the receiver; and the frames that each start of a node may receive.
+    // What was sent, with the receiver; and the messages that each start of a node may receive.
     let (mut tape, mut expected) = (Vec::<(usize, Vec<u8>)>::new(), [Vec::new(), Vec::new()]);
     for (number, step) in (0_u32..).zip(&steps) {
         let (to, datagram) = match *step {

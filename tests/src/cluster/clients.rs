@@ -68,7 +68,7 @@ impl Cluster {
         self.call(leader, |raft, now| raft.set_members(now, &target))
     }
 
-    /// Asks twice, and delivers all frames each time. A leader may take the first step only then.
+    /// Asks twice, and delivers all messages each time. A leader may take the first step only then.
     pub fn insist_on(&mut self, target: Members) {
         let leader = self.leader().expect("a leader");
         for _ in 0..2 {

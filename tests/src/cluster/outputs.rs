@@ -1,10 +1,10 @@
-//! What happens after each input to a node: its events, frames, disk writes and applied entries are
-//! handled, and the oracle checks every step.
+//! What happens after each input to a node: its events, messages, disk writes and applied entries
+//! are handled, and the oracle checks every step.
 
 use quoring_core::wire::{Envelope, Frame, Message, Recover};
 use quoring_core::{Event, RingBatch, Transmit};
 
-use crate::replicator::FrameBuilder;
+use crate::replicator::MessageBuilder;
 use crate::{Cluster, Id, InFlight, Settings, encode, envelope, ids, node};
 
 impl Cluster {
@@ -41,7 +41,7 @@ impl Cluster {
     fn take_events(&mut self, id: Id) {
         use Event::{BecameFollower, ElectionStarted, PreVoteStarted, VoteGranted};
         let Some(running) = self.nodes.get_mut(&id).and_then(|node| node.running.as_mut()) else { return };
-        // Some tests use the smallest frames on purpose.
+        // Some tests use the smallest messages on purpose.
         for event in std::iter::from_fn(|| running.call(|raft| raft.poll_event()))
             .filter(|event| *event != Event::NoSpaceForSessions)
         {
@@ -54,9 +54,9 @@ impl Cluster {
         }
     }
 
-    /// Sends all frames that the core of a node has scheduled. Like the replicators of the drivers,
-    /// it asks the core once for each peer that the core reports, and again only if the core
-    /// reports the peer again.
+    /// Sends all messages that the core of a node has scheduled. Like the replicators of the
+    /// drivers, it asks the core once for each peer that the core reports, and again only if the
+    /// core reports the peer again.
     pub(super) fn replicate(&mut self, id: Id) {
         let Some(running) = &mut self[id].running else { return };
         let mut shareable = None;
@@ -76,7 +76,7 @@ impl Cluster {
         for peer in ids(raft.config().peers().difference(reported)).filter(|_| is_checked) {
             let is_held = self.held_replicators.contains(&(id, peer)) || self.unpolled.contains(&(id, peer));
             let plan = if is_held { None } else { self.plan(id, peer).map(|builder| builder.plan) };
-            assert!(plan.is_none(), "node {id} has a frame for {peer}, but did not report it: {plan:?}{self}");
+            assert!(plan.is_none(), "node {id} has a message for {peer}, but did not report it: {plan:?}{self}");
         }
     }
 
@@ -88,72 +88,72 @@ impl Cluster {
         peers.contains(node(peer))
     }
 
-    pub(crate) fn plan(&mut self, id: Id, peer: Id) -> Option<FrameBuilder> {
-        let (now, size) = (self.clock(id), self.settings.frame);
-        FrameBuilder::plan(&mut self[id], now, peer, size)
+    pub(crate) fn plan(&mut self, id: Id, peer: Id) -> Option<MessageBuilder> {
+        let (now, size) = (self.clock(id), self.settings.message_size);
+        MessageBuilder::plan(&mut self[id], now, peer, size)
     }
 
-    /// Builds and sends the next frame, or the last one with entries from the ring if the peer can
-    /// share it. Returns whether the core had a plan.
+    /// Builds and sends the next message, or the last one with entries from the ring if the peer
+    /// can share it. Returns whether the core had a plan.
     fn send_next(&mut self, id: Id, peer: Id, last: &mut Option<(RingBatch, Vec<u8>)>) -> bool {
-        if let Some((batch, frame)) = last.as_mut().filter(|_| self.settings.shares_appends)
+        if let Some((batch, message)) = last.as_mut().filter(|_| self.settings.shares_appends)
             && self[id]
                 .running
                 .as_mut()
-                .is_some_and(|running| running.call(|raft| raft.share_append(batch, node(peer), frame)))
+                .is_some_and(|running| running.call(|raft| raft.share_append(batch, node(peer), message)))
         {
             self.shared_appends += 1;
-            self.send(id, peer, frame.clone());
+            self.send(id, peer, message.clone());
             return true;
         }
         let Some(builder) = self.plan(id, peer) else { return false };
         let (plan, now) = (builder.plan, self.clock(id));
-        if let Ok(frame) = builder.finish(&mut self[id], now) {
+        if let Ok(message) = builder.finish(&mut self[id], now) {
             if let Transmit::FromRing(batch) = plan {
-                *last = Some((batch, frame.clone()));
+                *last = Some((batch, message.clone()));
             }
-            self.send(id, peer, frame);
+            self.send(id, peer, message);
         }
         true
     }
 
     pub(crate) fn send(&mut self, from: Id, to: Id, bytes: Vec<u8>) {
-        let Settings { frame: size, released, .. } = self.settings;
-        assert!(bytes.len() <= size, "the frame is larger than the transport allows");
-        let mut frame = InFlight::new(from, to, bytes);
-        let Frame { term, message, .. } = frame.decode();
+        let Settings { message_size: size, released, .. } = self.settings;
+        assert!(bytes.len() <= size, "the message is larger than the transport allows");
+        let mut sent = InFlight::new(from, to, bytes);
+        let Frame { term, message, .. } = sent.decode();
         match message {
             Message::Append(append) => _ = self.pipelines.insert((from, to), (term, append.pipeline)),
             Message::InstallSnapshot(chunk) => _ = self.pipelines.insert((from, to), (term, chunk.pipeline)),
             _ => {}
         }
-        self.oracle.check_frame(&frame, term, &message, &self.nodes);
+        self.oracle.check_message(&sent, term, &message, &self.nodes);
         if released.contains(node(from)) || released.contains(node(to)) {
-            let Some(bytes) = as_released(&frame) else { return };
-            frame.bytes = bytes;
+            let Some(bytes) = as_released(&sent) else { return };
+            sent.bytes = bytes;
         }
-        if self.network.send(&mut frame) && self.shows_details {
-            self.lines.push(frame.line());
+        if self.network.send(&mut sent) && self.shows_details {
+            self.lines.push(sent.line());
         }
-        self.sent.push(frame);
+        self.sent.push(sent);
     }
 }
 
-/// Returns a frame from or to a node of version 0.1.0 as that version sends or understands it, if
+/// Returns a message from or to a node of version 0.1.0 as that version sends or understands it, if
 /// it does. Such a node runs the present core, but asks the others only once what it has lost. This
 /// is true to that version in clusters with a log and at least three voters.
 ///
 /// In version 0.1.0, instance numbers are odd, and no vote names the log of the candidate. The
 /// present core sends votes without a log to nodes with odd numbers, and counts those that it gets
 /// from them. So a core that plays version 0.1.0 receives only odd numbers.
-fn as_released(frame: &InFlight) -> Option<Vec<u8>> {
+fn as_released(sent: &InFlight) -> Option<Vec<u8>> {
     const VOTE_FOR_LOG: u8 = 23;
-    let Frame { term, message, .. } = frame.decode();
+    let Frame { term, message, .. } = sent.decode();
     // A response without a number only tells that the cluster has a log.
-    if frame.bytes[4] & 31 == VOTE_FOR_LOG || matches!(message, Message::RecoverResponse(Recover { nonce: 0, .. })) {
+    if sent.bytes[4] & 31 == VOTE_FOR_LOG || matches!(message, Message::RecoverResponse(Recover { nonce: 0, .. })) {
         return None;
     }
-    let Envelope { bootstrap_id, .. } = Envelope::for_receiver(crate::CLUSTER, envelope(0).crc, &frame.bytes)?;
-    let sender = Envelope { instance: frame.bytes[5] | 1, bootstrap_id, ..envelope(frame.from) };
-    Some(encode(sender, frame.to, term.0, &message))
+    let Envelope { bootstrap_id, .. } = Envelope::for_receiver(crate::CLUSTER, envelope(0).crc, &sent.bytes)?;
+    let sender = Envelope { instance: sent.bytes[5] | 1, bootstrap_id, ..envelope(sent.from) };
+    Some(encode(sender, sent.to, term.0, &message))
 }

@@ -14,8 +14,8 @@ pub struct Settings {
     pub witness: Option<Id>,
     /// The size of the ring buffers: units of 8 bytes, and slots.
     pub ring: (usize, usize),
-    /// The size of the largest frame in bytes.
-    pub frame: usize,
+    /// The size of the largest message in bytes.
+    pub message_size: usize,
     pub origin: Position,
     /// The entry after which the logs begin. All nodes have a snapshot that covers it.
     pub base: EntryId,
@@ -37,21 +37,21 @@ pub struct Settings {
     pub has_generations: bool,
     /// The bytes that a follower has for commands that it forwards.
     pub forward_buffer: usize,
-    /// Whether a follower may forward a second frame before the first one has a response.
+    /// Whether a follower may forward a second message before the first one has a response.
     pub pipelines_forwarding: bool,
-    /// Whether a leader uses the frame for one peer for the next one too, if the core allows it.
+    /// Whether a leader uses the message for one peer for the next one too, if the core allows it.
     pub shares_appends: bool,
     pub admit: Admit,
     pub planted: Option<Planted>,
 }
 
-/// Nodes 0, 1 and 2, with large rings and frames and without leases.
+/// Nodes 0, 1 and 2, with large rings and messages and without leases.
 pub const THREE: Settings = Settings {
     voters: NodeSet::first(3),
     spares: NodeSet::EMPTY,
     witness: None,
     ring: (1024, 256),
-    frame: 512,
+    message_size: 512,
     origin: Position::new(0),
     base: EntryId::ZERO,
     snapshot_after: u32::MAX,

@@ -25,13 +25,13 @@ pub struct Bounds {
     /// The steps with which all schedules begin after that. They count towards the bounds below.
     pub first_steps: &'static [Transition],
     /// A node to which a request from the founding of the cluster is still on its way. That is one
-    /// of the two frames that can be delayed.
+    /// of the two messages that can be delayed.
     pub late_founding: Option<Id>,
     /// The last term in which a node starts an election. A leader may hand over once more.
     pub last_term: u32,
     /// The number of commands in a log.
     pub commands: u8,
-    /// The number of frames that are delayed; at most two.
+    /// The number of messages that are delayed; at most two.
     pub delays: u8,
     pub crashes: u8,
     /// The number of nodes that are replaced by blank ones. Without generations, they must be a

@@ -10,9 +10,9 @@
 //! | `log` | the log on the disk, so a power cut is no step |
 //! | `seat` | the generation in that log when the disk began to say that the board may count |
 //! | `candidate` | the log on the disk when the board's vote for itself is durable |
-//! | `voted`, `acknowledged` | the frames that a board has sent, with its true seat at that time |
+//! | `voted`, `acknowledged` | the messages that a board has sent, with its true seat at that time |
 //! | `leaderLog` | the log of the leader, with the entries that are not durable |
-//! | `raise b` | the entry of a generation that a leader appends when it gets a frame of `b` |
+//! | `raise b` | the entry of a generation that a leader appends when it gets a message of `b` |
 //!
 //! Steps are counted by the names of their rules, so that a test can tell what it has reached. So
 //! are these cases: `elect by half`, `commit by half`, `takeSeat after a change`,
@@ -138,19 +138,19 @@ impl Worlds {
         self.id(World { boards, ..World::default() })
     }
 
-    /// Returns the world after an input. `sent` is what the board claims in the frame that it
+    /// Returns the world after an input. `sent` is what the board claims in the message that it
     /// sends.
     pub(super) fn follow(&mut self, id: WorldId, change: &Change<'_>, sent: Option<Claim>, table: &Table) -> WorldId {
         let mut steps = Steps { world: World::clone(&self.all[id.0 as usize]), change, counts: &mut self.counts };
         let received = match change.input {
-            Input::Receive(frame) => Some(&table.frames[frame as usize]),
+            Input::Receive(message) => Some(&table.messages[message as usize]),
             _ => None,
         };
         if let Input::Replace(_) = change.input {
             steps.world.boards.insert(change.after.board, BoardState::default());
         } else if change.witness == Some(change.id) {
             steps.follow_witness(sent);
-        } else if let Err(AllLost) = steps.follow(sent, received.map(|frame| table.facts(frame.sender).board)) {
+        } else if let Err(AllLost) = steps.follow(sent, received.map(|message| table.facts(message.sender).board)) {
             steps.count("all lost");
             return WorldId::EXCLUDED;
         }

@@ -6,8 +6,8 @@
 
 use quoring_core::NodeSet;
 
-use super::table::{FrameId, StateId, Table};
-use super::{ClusterState, Explorer, IDS, Input, NO_BOARD, NO_FRAME};
+use super::table::{MessageId, StateId, Table};
+use super::{ClusterState, Explorer, IDS, Input, NO_BOARD, NO_MESSAGE};
 use crate::{Id, Settings, ids, node, set};
 
 /// The new id of each node.
@@ -35,9 +35,9 @@ pub(super) struct Images {
     /// All renamings after which the first voters, the spares and the witness are the same. The
     /// first one renames nothing.
     renamings: Vec<Renaming>,
-    /// The images of each state and of each frame for each renaming, as far as they are known.
+    /// The images of each state and of each message for each renaming, as far as they are known.
     states: Vec<Option<StateId>>,
-    frames: Vec<Option<FrameId>>,
+    messages: Vec<Option<MessageId>>,
 }
 
 impl Images {
@@ -52,7 +52,7 @@ impl Images {
             |number: usize| Renaming(std::array::from_fn(|place| (number / IDS.pow(place as u32) % IDS) as Id));
         let keeps_groups = |renaming: &Renaming| groups.iter().all(|&group| renaming.set(group) == group);
         let renamings = (0..IDS.pow(IDS as u32)).rev().map(digits).filter(keeps_groups).collect();
-        Self { renamings, states: Vec::new(), frames: Vec::new() }
+        Self { renamings, states: Vec::new(), messages: Vec::new() }
     }
 }
 
@@ -73,21 +73,21 @@ impl Table {
         remember(&mut self.images.states, place, image)
     }
 
-    fn frame_image(&mut self, frame: FrameId, number: usize) -> FrameId {
-        let (place, sent) = (frame as usize * self.images.renamings.len() + number, &self.frames[frame as usize]);
-        if let Some(&Some(known)) = self.images.frames.get(place) {
+    fn message_image(&mut self, message: MessageId, number: usize) -> MessageId {
+        let (place, sent) = (message as usize * self.images.renamings.len() + number, &self.messages[message as usize]);
+        if let Some(&Some(known)) = self.images.messages.get(place) {
             return known;
         }
         let image = self.renamed_step(sent.sender, sent.input, number).1;
-        remember(&mut self.images.frames, place, image.expect("a renamed node sends the renamed frame"))
+        remember(&mut self.images.messages, place, image.expect("a renamed node sends the renamed message"))
     }
 
-    fn renamed_step(&mut self, state: StateId, input: Input, number: usize) -> (StateId, Option<FrameId>) {
+    fn renamed_step(&mut self, state: StateId, input: Input, number: usize) -> (StateId, Option<MessageId>) {
         let (state, renaming) = (self.image(state, number), self.images.renamings[number]);
         let input = match input {
             Input::Send(to, cause) => Input::Send(renaming.id(to), cause),
             Input::ChangeVoters(voters) => Input::ChangeVoters(renaming.set(voters)),
-            Input::Receive(frame) => Input::Receive(self.frame_image(frame, number)),
+            Input::Receive(message) => Input::Receive(self.message_image(message, number)),
             _ => input,
         };
         self.step(state, input)
@@ -123,7 +123,8 @@ impl Explorer {
         let mut image = ClusterState { nodes, crashes: renaming.places(state.crashes), ..*state };
         let taken_out = state.taken_out.map(|old| if old == NO_BOARD { old } else { self.table.image(old, number) });
         image.taken_out = renaming.places(taken_out);
-        image.delayed = state.delayed.map(|id| if id == NO_FRAME { id } else { self.table.frame_image(id, number) });
+        image.delayed =
+            state.delayed.map(|id| if id == NO_MESSAGE { id } else { self.table.message_image(id, number) });
         image.delayed.sort_unstable();
         image.history.leaders = state.history.leaders.map(|id| if id == 0 { 0 } else { renaming.id(id - 1) + 1 });
         image.proof = state.proof.renamed(renaming);

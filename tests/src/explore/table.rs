@@ -1,7 +1,7 @@
-//! The states of single nodes and their frames as numbers. Each step from one state to another is
+//! The states of single nodes and their messages as numbers. Each step from one state to another is
 //! computed once, by running a core through its inputs since its last start.
 //!
-//! The witness is one more node. Its inputs are frames only, and it responds to each of them at
+//! The witness is one more node. Its inputs are messages only, and it responds to each of them at
 //! once. Its vote is durable at once, so restarts change nothing.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -20,7 +20,7 @@ use super::{Cause, Input};
 use crate::disk::Disk;
 use crate::log::LogEntry;
 use crate::node::Node;
-use crate::replicator::FrameBuilder;
+use crate::replicator::MessageBuilder;
 use crate::{BOOTSTRAP_ID, CLUSTER, Id, InFlight, Settings, hash, node, used_board_record};
 
 /// The time of all inputs except for election timeouts. Normalized nodes do not notice that it
@@ -31,10 +31,10 @@ const NOW: Instant = Instant(10_000_000);
 const LATER: Instant = Instant(20_000_000);
 
 pub(super) type StateId = u32;
-pub(super) type FrameId = u32;
+pub(super) type MessageId = u32;
 
-/// The state of a node after an input, and the frame that it sends.
-type Outcome = (StateId, Option<FrameId>);
+/// The state of a node after an input, and the message that it sends.
+type Outcome = (StateId, Option<MessageId>);
 
 /// What the explorer needs to know about a node's state.
 #[derive(Clone, Copy, Default)]
@@ -69,9 +69,9 @@ pub(super) struct Facts {
     pub(super) asks_again: bool,
 }
 
-/// A frame, and a state and an input that make its sender send it.
-pub(super) struct SentFrame {
-    pub(super) frame: InFlight,
+/// A message, and a state and an input that make its sender send it.
+pub(super) struct SentMessage {
+    pub(super) message: InFlight,
     pub(super) sender: StateId,
     pub(super) input: Input,
     pub(super) claim: Option<Claim>,
@@ -79,17 +79,17 @@ pub(super) struct SentFrame {
     is_from_witness: bool,
 }
 
-impl SentFrame {
+impl SentMessage {
     /// Whether it answers a recovery request.
     pub(super) fn is_answer(&self) -> bool {
-        matches!(self.frame.kind, "recover-response" | "witness-response")
+        matches!(self.message.kind, "recover-response" | "witness-response")
     }
 
     /// Whether the receiver ignores it from now on, as long as it does not lose its disk.
     pub(super) fn is_outdated(&self, receiver: &Facts) -> bool {
         let (is_leader, is_candidate) = (receiver.role == Role::Leader, receiver.role == Role::Candidate);
-        let is_useful_in_term = match self.frame.kind {
-            // A recovering node also takes frames of earlier terms.
+        let is_useful_in_term = match self.message.kind {
+            // A recovering node also takes messages of earlier terms.
             "recover" | "recover-response" | "witness-request" | "witness-response" => return false,
             "append-ok" | "append-refused" => is_leader,
             "vote-granted" | "vote-refused" => is_candidate || is_leader && self.is_from_witness,
@@ -125,8 +125,8 @@ struct Seen {
 pub(super) struct Table {
     pub(super) logs: Logs,
     pub(super) images: Images,
-    pub(super) frames: Vec<SentFrame>,
-    frame_ids: FxHashMap<Vec<u8>, FrameId>,
+    pub(super) messages: Vec<SentMessage>,
+    message_ids: FxHashMap<Vec<u8>, MessageId>,
     states: Vec<Reached>,
     state_ids: FxHashMap<u64, StateId>,
     outcomes: FxHashMap<(StateId, Input), Outcome>,
@@ -136,9 +136,9 @@ pub(super) struct Table {
 
 impl Table {
     pub(super) fn new(settings: Settings) -> Self {
-        let (frames, frame_ids, states, state_ids, outcomes, starts) = Default::default();
+        let (messages, message_ids, states, state_ids, outcomes, starts) = Default::default();
         let (logs, images) = (Logs::new(settings.voters), Images::new(&settings));
-        Self { logs, images, frames, frame_ids, states, state_ids, outcomes, starts, settings }
+        Self { logs, images, messages, message_ids, states, state_ids, outcomes, starts, settings }
     }
 
     pub(super) fn facts(&self, state: StateId) -> &Facts {
@@ -170,7 +170,7 @@ impl Table {
             (self.start(origin, Start(board, restarts + 1, disk.unwrap_or_default())), None)
         } else {
             let seen = self.see(start, &[&inputs[..], &[input]].concat());
-            (self.state_id(origin, start, &seen), seen.sent.map(|bytes| self.frame_id(board.id, bytes, state, input)))
+            (self.state_id(origin, start, &seen), seen.sent.map(|bytes| self.message_id(board.id, bytes, state, input)))
         };
         *self.outcomes.entry((state, input)).or_insert(outcome)
     }
@@ -179,7 +179,7 @@ impl Table {
     /// the result of the last one, or `None` if the table lacks it.
     pub(super) fn replay(&self, start: StateId, inputs: &[Input]) -> Option<Outcome> {
         let seen = self.see(self.states[start as usize].start, inputs);
-        let sent = if let Some(bytes) = seen.sent { Some(*self.frame_ids.get(&bytes)?) } else { None };
+        let sent = if let Some(bytes) = seen.sent { Some(*self.message_ids.get(&bytes)?) } else { None };
         Some((*self.state_ids.get(&seen.hash)?, sent))
     }
 
@@ -212,12 +212,19 @@ impl Table {
         })
     }
 
-    fn frame_id(&mut self, from: Id, bytes: Vec<u8>, sender: StateId, input: Input) -> FrameId {
-        *self.frame_ids.entry(bytes).or_insert_with_key(|bytes| {
-            let frame = InFlight::new(from, bytes[7], bytes.clone());
-            let (term, is_from_witness) = (frame.decode().term, self.settings.witness == Some(from));
-            self.frames.push(SentFrame { claim: Claim::of(&frame), frame, sender, input, term, is_from_witness });
-            self.frames.len() as FrameId - 1
+    fn message_id(&mut self, from: Id, bytes: Vec<u8>, sender: StateId, input: Input) -> MessageId {
+        *self.message_ids.entry(bytes).or_insert_with_key(|bytes| {
+            let message = InFlight::new(from, bytes[7], bytes.clone());
+            let (term, is_from_witness) = (message.decode().term, self.settings.witness == Some(from));
+            self.messages.push(SentMessage {
+                claim: Claim::of(&message),
+                message,
+                sender,
+                input,
+                term,
+                is_from_witness,
+            });
+            self.messages.len() as MessageId - 1
         })
     }
 
@@ -229,7 +236,7 @@ impl Table {
         (self.states[state as usize].start, Vec::from_iter(inputs).into_iter().rev().collect())
     }
 
-    /// Starts a node and gives it these inputs. `see` gets it, with the frame of the last input.
+    /// Starts a node and gives it these inputs. `see` gets it, with the message of the last input.
     fn play<T>(&self, start: usize, inputs: &[Input], see: impl FnOnce(&mut Node, Option<Vec<u8>>) -> T) -> T {
         let Start(board, restarts, disk) = &self.starts[start];
         // With these seeds, all starts of a node have different instance numbers.
@@ -245,8 +252,8 @@ impl Table {
                 // A node never appends the same command before and after a restart.
                 Input::Propose => node.call(|raft| raft.append_command(&[*restarts])),
                 Input::ChangeVoters(voters) => node.call(|raft| raft.change_voters(NOW, voters)),
-                Input::Send(to, cause) => sent = send(&mut node, to, cause, settings.frame),
-                Input::Receive(frame) => node.receive(NOW, &self.frames[frame as usize].frame.bytes),
+                Input::Send(to, cause) => sent = send(&mut node, to, cause, settings.message_size),
+                Input::Receive(message) => node.receive(NOW, &self.messages[message as usize].message.bytes),
                 Input::Flush => _ = node.flush(NOW, 1),
                 Input::Crash | Input::Replace(_) => unreachable!("the inputs since the last start"),
             }
@@ -265,8 +272,8 @@ impl Table {
         witness.plant(self.settings.planted);
         let (mut response, mut sent) = ([0; Witness::FRAME], None);
         for input in inputs {
-            let Input::Receive(frame) = input else { unreachable!("a witness only receives frames") };
-            sent = match witness.handle_message(&self.frames[*frame as usize].frame.bytes, &mut response) {
+            let Input::Receive(message) = input else { unreachable!("a witness only receives messages") };
+            sent = match witness.handle_message(&self.messages[*message as usize].message.bytes, &mut response) {
                 Ok(WitnessAction::Respond { len, .. }) => Some(response[..len].to_vec()),
                 _ => None,
             };
@@ -312,9 +319,9 @@ fn send(sender: &mut Node, to: Id, cause: Cause, size: usize) -> Option<Vec<u8>>
         Cause::OldVote => raft.tell_generation(node(to)),
     });
     let from = sender.id;
-    let is_confirmation = |frame: &[u8]| InFlight::new(from, to, frame.to_vec()).is("confirm-leadership");
-    let mut frames = std::iter::from_fn(|| FrameBuilder::plan(sender, NOW, to, size)?.finish(sender, NOW).ok());
-    frames.find(|frame| cause != Cause::TickForLearner || !is_confirmation(frame))
+    let is_confirmation = |message: &[u8]| InFlight::new(from, to, message.to_vec()).is("confirm-leadership");
+    let mut messages = std::iter::from_fn(|| MessageBuilder::plan(sender, NOW, to, size)?.finish(sender, NOW).ok());
+    messages.find(|message| cause != Cause::TickForLearner || !is_confirmation(message))
 }
 
 impl Seen {

@@ -26,8 +26,9 @@ impl Explorer {
         schedule
     }
 
-    /// Delivers frames and completes writes for a while, perhaps with one node cut off. A board
-    /// needs dozens of frames under one leader to get its seat, which random weights rarely allow.
+    /// Delivers messages and completes writes for a while, perhaps with one node cut off. A board
+    /// needs dozens of messages under one leader to get its seat, which random weights rarely
+    /// allow.
     fn run_calmly(
         &mut self,
         mut state: ClusterState,

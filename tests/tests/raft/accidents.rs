@@ -1,5 +1,5 @@
 //! Random schedules in which accidents meet: power cuts, replaced nodes, old boards that come back,
-//! changes of the voters, lost and late frames, and slow disks. The oracle checks the safety
+//! changes of the voters, lost and late messages, and slow disks. The oracle checks the safety
 //! properties, and at any instant at most one node may hold the output lease.
 
 use quoring_core::{Duration, Members, NodeSet, Planted};
@@ -8,7 +8,7 @@ use quoring_tests::disk::Disk;
 use quoring_tests::timed::{HASTY, TIMEOUT, TimedCluster};
 use quoring_tests::{Cluster, Id, Random, Settings, catch, ids, node};
 
-/// The delays of frames, usually and while they are late.
+/// The delays of messages, usually and while they are late.
 const USUAL: (u64, u64) = (0, 5);
 const LATE: (u64, u64) = (0, 2 * TIMEOUT);
 
@@ -24,7 +24,7 @@ enum Accident {
     Isolation,
     /// The requests to confirm a leader do not reach some nodes from now on.
     LostConfirmations,
-    LateFrames,
+    LateMessages,
     SlowDisk,
     Transfer,
     Suspicion,
@@ -64,7 +64,7 @@ fn failure(seed: u64, has_generations: bool, planted: Option<Planted>) -> Option
         (Accident::ChangeOfVoters, weight(2)),
         (Accident::Isolation, weight(3)),
         (Accident::LostConfirmations, weight(2)),
-        (Accident::LateFrames, weight(2)),
+        (Accident::LateMessages, weight(2)),
         (Accident::SlowDisk, weight(3)),
         (Accident::Transfer, weight(1)),
         (Accident::Suspicion, weight(3)),
@@ -127,7 +127,7 @@ impl Accidents {
                 ids(NodeSet::from_bits(self.isolated)).for_each(|id| cluster.set_cut(id, true));
             }
             Accident::LostConfirmations => self.without_confirmations = NodeSet::from_bits(random.below(32) as u32),
-            Accident::LateFrames => *delay = if *delay == USUAL { LATE } else { USUAL },
+            Accident::LateMessages => *delay = if *delay == USUAL { LATE } else { USUAL },
             Accident::SlowDisk => cluster[id].holds_disk ^= true,
             Accident::Transfer => _ = leader.map(|leader| cluster.call(leader, |raft, now| raft.transfer(now, None))),
             Accident::Suspicion => cluster.play("suspect"),
@@ -143,7 +143,10 @@ impl Accidents {
             for id in Vec::from_iter((0..5).filter(|&id| cluster[id].holds_disk && random.below(20) == 0)) {
                 cluster.flush(id, 1);
             }
-            cluster.network.frames.retain(|frame| frame.kind != "confirm-leadership" || !deaf.contains(node(frame.to)));
+            cluster
+                .network
+                .messages
+                .retain(|message| message.kind != "confirm-leadership" || !deaf.contains(node(message.to)));
             if !self.timed.step(end) {
                 return self.timed.holder;
             }
@@ -169,7 +172,7 @@ fn clusters_survive_accidents_that_meet() {
 }
 
 /// Proves that the schedules are dense enough for faults of recovery, members and leases. Faults
-/// that need a rare order of frames are found by `exploration.rs`, `lost_log.rs` and
+/// that need a rare order of messages are found by `exploration.rs`, `lost_log.rs` and
 /// `output_lease.rs`.
 #[test]
 fn planted_faults_are_found_among_accidents() {

@@ -122,7 +122,7 @@ fn the_leader_pauses_while_an_entry_of_its_store_does_not_fit_the_follower() {
     cluster.clear_history();
     cluster.run(1000);
     let sent = cluster.count("0>1");
-    assert!(cluster[1].status().last.0 == 1 && sent <= 20, "{sent} frames in 10 heartbeat intervals");
+    assert!(cluster[1].status().last.0 == 1 && sent <= 20, "{sent} messages in 10 heartbeat intervals");
 }
 
 /// A larger batch would wait for ever, even with a snapshot after each entry.
@@ -150,7 +150,7 @@ fn commands_that_are_proposed_together_must_fit_half_of_the_ring_and_of_its_slot
     }
 }
 
-/// That is a frame of 512 bytes without the header of an append.
+/// That is a message of 512 bytes without the header of an append.
 #[test]
 fn the_store_must_take_the_record_of_the_largest_command() {
     let check = |limit| alone((1024, 256))[0].raft().check_store(&Capacity::UNLIMITED, limit);

@@ -8,7 +8,7 @@ use crate::capacity_limits::set_space;
 
 /// The log of the leader takes 256 commands of 32 bytes.
 const TOTAL: u64 = 256 * 32;
-/// The link to node 2 carries a frame in each round of this many milliseconds.
+/// The link to node 2 carries a message in each round of this many milliseconds.
 const ROUND: u64 = 50;
 
 /// A leader whose clients send all that it takes, up to 20 commands in each round. That is more
@@ -16,8 +16,8 @@ const ROUND: u64 = 50;
 struct Load {
     cluster: Cluster,
     state_size: usize,
-    /// The link to node 2 may carry frames only in every so many rounds.
-    rounds_per_frame: u64,
+    /// The link to node 2 may carry messages only in every so many rounds.
+    rounds_per_message: u64,
     /// The number of commands that the leader has taken, and the most rounds without one.
     commands: u32,
     pause: u32,
@@ -27,30 +27,30 @@ struct Load {
 impl Load {
     /// Node 2 has been away, and needs a snapshot.
     fn new(state_size: usize) -> Self {
-        let cluster = Cluster::with_leader(Settings { frame: 256, ring: (256, 64), max_in_flight: 1, ..THREE });
-        let mut load = Self { cluster, state_size, rounds_per_frame: 1, commands: 0, pause: 0, longest_pause: 0 };
+        let cluster = Cluster::with_leader(Settings { message_size: 256, ring: (256, 64), max_in_flight: 1, ..THREE });
+        let mut load = Self { cluster, state_size, rounds_per_message: 1, commands: 0, pause: 0, longest_pause: 0 };
         (0..30).for_each(|_| load.round(|_| true));
         assert!(load.cluster[0].status().start.0 > 1);
         load
     }
 
-    /// Runs one round, in which the link to node 2 loses these frames.
+    /// Runs one round, in which the link to node 2 loses these messages.
     fn round(&mut self, is_lost: impl Fn(&InFlight) -> bool) {
         let (cluster, before) = (&mut self.cluster, self.commands);
         for _ in 0..20 {
             let status = cluster[0].status();
             set_space(cluster, 0, TOTAL, TOTAL.saturating_sub(32 * status.last.since(status.snapshot)));
             self.commands += u32::from(cluster.propose(0, &[7; 16]).is_ok());
-            while let Some(frame) = cluster.network.frames.iter().find(|frame| frame.to != 2) {
-                cluster.deliver(frame.number);
+            while let Some(message) = cluster.network.messages.iter().find(|message| message.to != 2) {
+                cluster.deliver(message.number);
             }
             if cluster[0].raft().wants_snapshot() {
                 cluster.play(&format!("save 0 {} bytes; purge 0", self.state_size));
             }
         }
-        cluster.network.frames.retain(|frame| !is_lost(frame));
-        if (cluster.now.0 / ms(ROUND).0).is_multiple_of(self.rounds_per_frame) {
-            cluster.frames("*>2").iter().for_each(|frame| cluster.deliver(frame.number));
+        cluster.network.messages.retain(|message| !is_lost(message));
+        if (cluster.now.0 / ms(ROUND).0).is_multiple_of(self.rounds_per_message) {
+            cluster.messages("*>2").iter().for_each(|message| cluster.deliver(message.number));
         }
         cluster.now = cluster.now + ms(ROUND);
         cluster.call(0, |raft, now| raft.handle_timeout(now));
@@ -87,7 +87,7 @@ fn clients_are_slowed_down_until_a_follower_has_caught_up() {
 fn the_entries_that_a_board_without_a_seat_stores_count_as_progress() {
     let mut load = Load::new(2_000);
     load.cluster.play("replace 2");
-    load.rounds_per_frame = 8;
+    load.rounds_per_message = 8;
     let has_seat = (0..2_000).any(|_| {
         load.round(|_| false);
         load.cluster.call(2, |raft, now| raft.handle_timeout(now));
@@ -101,7 +101,7 @@ fn the_entries_that_a_board_without_a_seat_stores_count_as_progress() {
 #[test]
 fn a_follower_that_makes_no_progress_holds_up_the_clients_for_four_election_timeouts_at_most() {
     let is_silent: fn(&InFlight) -> bool = |_| true;
-    let takes_no_chunks: fn(&InFlight) -> bool = |frame| frame.is("install-snapshot");
+    let takes_no_chunks: fn(&InFlight) -> bool = |message| message.is("install-snapshot");
     for is_lost in [is_silent, takes_no_chunks] {
         let mut load = Load::new(20_000);
         (0..50).for_each(|_| load.round(|_| false));

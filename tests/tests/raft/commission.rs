@@ -63,8 +63,8 @@ fn late_requests_of_a_commissioned_cluster_begin_no_other_one() {
         lost.step();
     }
     let mut cluster = waiting(Settings { seed: 1, ..THREE });
-    for frame in lost.sent.iter().filter(|frame| frame.kind.starts_with("recover")) {
-        cluster.receive(frame.to, &frame.bytes);
+    for message in lost.sent.iter().filter(|message| message.kind.starts_with("recover")) {
+        cluster.receive(message.to, &message.bytes);
     }
     cluster.run(30_000);
     assert_all_wait_for(&cluster, 0);

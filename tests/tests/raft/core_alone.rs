@@ -32,8 +32,8 @@ impl Board for Computer {
         !self.is_full
     }
 
-    fn send(&mut self, to: NodeId, frame: &[u8]) {
-        self.sent.push((to, frame.to_vec()));
+    fn send(&mut self, to: NodeId, message: &[u8]) {
+        self.sent.push((to, message.to_vec()));
     }
 
     fn apply(&mut self, command: &[u8]) {
@@ -49,7 +49,7 @@ struct Cluster {
     agreed: Vec<Vec<u8>>,
     now: Instant,
     random: Random,
-    /// One of this many frames is lost; none if it is 0.
+    /// One of this many messages is lost; none if it is 0.
     loss: usize,
 }
 
@@ -91,10 +91,10 @@ impl Cluster {
         assert_eq!(node.raft.is_halted(), computer.is_full && node.flusher.pending());
         assert!(computer.applied.iter().zip(&self.agreed).all(|(own, agreed)| own == agreed));
         self.agreed.extend(computer.applied.iter().skip(self.agreed.len()).cloned());
-        for (to, frame) in std::mem::take(&mut computer.sent) {
+        for (to, message) in std::mem::take(&mut computer.sent) {
             let to = usize::from(to.get());
             if let Some(node) = self.nodes[to].as_mut().filter(|_| !self.random.one_in(self.loss)) {
-                driver::receive(node.raft, &self.computers[to], self.now, &frame);
+                driver::receive(node.raft, &self.computers[to], self.now, &message);
             }
         }
     }
@@ -105,7 +105,7 @@ impl Cluster {
 }
 
 #[test]
-fn nodes_agree_despite_lost_frames_and_power_cuts() {
+fn nodes_agree_despite_lost_messages_and_power_cuts() {
     for seed in 1..=10 {
         let mut cluster = Cluster { loss: 10, ..Cluster::new(seed) };
         for _ in 0..300 {

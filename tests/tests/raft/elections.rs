@@ -53,7 +53,7 @@ fn a_leader_that_steps_down_waits_for_a_whole_election_timeout() {
     assert!(cluster[0].deadline().unwrap() >= cluster.now + THREE.election_timeout);
 }
 
-/// The leader hears nobody, but its frames arrive.
+/// The leader hears nobody, but its messages arrive.
 ///
 /// Bug: after it had stepped down, it asked for pre-votes for ever. The others gave way to it each
 /// time, because it has the lowest id.
@@ -71,7 +71,7 @@ fn a_node_whose_receiver_has_failed_does_not_prevent_elections() {
 /// uncommitted entries accepts no more records.
 #[test]
 fn a_full_ring_allows_hundreds_of_elections_without_a_commit() {
-    let mut cluster = Cluster::started(Settings { ring: (16, 8), frame: 128, ..THREE });
+    let mut cluster = Cluster::started(Settings { ring: (16, 8), message_size: 128, ..THREE });
     let elections = short_or_full(300, 1000);
     for id in [0, 1].into_iter().cycle().take(elections) {
         let is_elected = (0..10).any(|_| {
@@ -172,7 +172,7 @@ fn one_node_gets_the_pre_vote_in_each_heartbeat_interval() {
     for (wait, from, granted) in [(1000, 0, 1), (99, 2, 0), (0, 0, 1), (1, 0, 0), (0, 2, 1)] {
         cluster.play(&format!("drop *; wait {wait}"));
         cluster.forge((from, 1), 2, &Message::PreVote(candidacy(2, 1)));
-        assert_eq!(cluster.frames("pre-vote-granted").len(), granted, "node {from} asks {wait} ms later");
+        assert_eq!(cluster.messages("pre-vote-granted").len(), granted, "node {from} asks {wait} ms later");
     }
 }
 
@@ -244,7 +244,7 @@ fn no_pre_vote_is_granted_for_a_term_that_has_begun() {
     for (term, granted) in [(1, 0), (2, 1)] {
         cluster.play("drop *; wait 1000");
         cluster.forge((2, 1), term, &Message::PreVote(candidacy(term, 1)));
-        assert_eq!(cluster.frames("pre-vote-granted").len(), granted, "term {term}");
+        assert_eq!(cluster.messages("pre-vote-granted").len(), granted, "term {term}");
     }
 }
 
@@ -252,7 +252,7 @@ fn no_pre_vote_is_granted_for_a_term_that_has_begun() {
 fn a_late_pre_vote_starts_no_election_at_a_node_that_has_heard_its_leader_again() {
     let mut cluster = Cluster::with_leader(THREE);
     cluster.play("suspect 2; drop *; suspect 1; deliver request-pre-vote 1>2; propose 0 x; deliver 0>1");
-    assert_eq!(cluster.frames("pre-vote-granted").len(), 1);
+    assert_eq!(cluster.messages("pre-vote-granted").len(), 1);
     cluster.play("deliver pre-vote-granted");
     assert_eq!((cluster[1].status().role, cluster[1].status().term), (Role::Follower, Term(1)));
 }

@@ -129,7 +129,7 @@ mod wide {
     /// 105 million states and 467 million transitions.
     #[test]
     #[ignore = "takes 45 minutes and 8 GB; for changes of elections and replication"]
-    fn a_delayed_frame_and_a_power_cut_are_safe_in_all_schedules() {
+    fn a_delayed_message_and_a_power_cut_are_safe_in_all_schedules() {
         explore(Bounds { commands: 2, delays: 1, crashes: 1, ..TWO_TERMS });
     }
 

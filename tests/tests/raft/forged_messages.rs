@@ -1,4 +1,4 @@
-//! Intact frames with arbitrary contents, sent to a node in every role (scenario 60).
+//! Intact messages with arbitrary contents, sent to a node in every role (scenario 60).
 
 use std::num::NonZeroU32;
 
@@ -98,7 +98,7 @@ fn commands(client: u64, first: u64, count: u64) -> Vec<u8> {
     (0..count).flat_map(|above| item(kind, above % 2 == 0 && above + 1 < count, request(above), b"fake")).collect()
 }
 
-/// Passes a frame to node 2, without the oracle, and checks what must hold whatever it contains.
+/// Passes a message to node 2, without the oracle, and checks what must hold whatever it contains.
 fn receive(cluster: &mut Cluster, bytes: &[u8]) -> Result<Status, String> {
     let (now, target) = (cluster.now, &mut cluster[2]);
     let (old, given) = (target.status(), target.raft().forwarder());
@@ -130,7 +130,7 @@ fn receive(cluster: &mut Cluster, bytes: &[u8]) -> Result<Status, String> {
 }
 
 /// Each field of each kind gets each value, while the other fields are plausible. Both peers send
-/// the frames, in the node's own term and in others.
+/// the messages, in the node's own term and in others.
 #[test]
 fn forged_values_in_any_field_cause_no_panic_and_undo_nothing() {
     // Values near the state of the node, and at the ends of the ranges.
@@ -206,30 +206,30 @@ fn random_messages_cause_no_panic_and_undo_nothing() {
 }
 
 #[test]
-fn a_frame_that_breaks_one_rule_is_counted_and_ignored() {
-    let assert_ignored = |role, frame: &[u8], counter: &str| {
+fn a_message_that_breaks_one_rule_is_counted_and_ignored() {
+    let assert_ignored = |role, bytes: &[u8], counter: &str| {
         let mut cluster = in_role(role);
         let before = cluster[2].status();
-        cluster.receive(2, frame);
+        cluster.receive(2, bytes);
         assert_eq!((cluster.command("refusals 2"), cluster[2].status()), (Some(format!("{counter} 1")), before));
     };
     // A follower that has all entries gets its next append with one other byte in the header.
     let (follower, leader) = (ROLES[0], ROLES[1]);
-    let next = in_role(follower).frame("append 1>2");
+    let next = in_role(follower).message("append 1>2");
     let headers = [(6, 2, "receiver"), (6, 5, "sender"), (7, 3, "receiver"), (11, 1, "cluster"), (12, 1, "stale term")];
     for (place, byte, counter) in headers {
         assert_ignored(follower, &with_byte(&next, place, byte), counter);
     }
     let pipeline = pipeline(&in_role(follower), (1, 2)).into();
-    let frame = |kind, fields, data: &[u8]| encode(envelope(1), 2, 2, &message(kind, fields, data));
-    let chunk = |last, length, term| frame(CHUNK, [last, length, 0, pipeline, term], &[7; 32]);
+    let encoded = |kind, fields, data: &[u8]| encode(envelope(1), 2, 2, &message(kind, fields, data));
+    let chunk = |last, length, term| encoded(CHUNK, [last, length, 0, pipeline, term], &[7; 32]);
     assert_ignored(follower, &chunk(0, 32, 2), "invalid");
     assert_ignored(follower, &chunk(100, 32, 3), "invalid");
     assert_ignored(follower, &chunk(100, 31, 2), "damaged");
     assert_ignored(follower, &[&chunk(100, 32, 2)[..CHUNK_HEADER], &[8; 32]].concat(), "damaged");
     // A forwarder opens with number 0 and without commands.
-    assert_ignored(leader, &frame(FORWARD, [client(1), 0, 0, 1, 1], &[]), "stale response");
-    assert_ignored(leader, &frame(FORWARD, [client(1), 0, 0, 0, 1], &commands(client(1), 0, 1)), "stale response");
+    assert_ignored(leader, &encoded(FORWARD, [client(1), 0, 0, 1, 1], &[]), "stale response");
+    assert_ignored(leader, &encoded(FORWARD, [client(1), 0, 0, 0, 1], &commands(client(1), 0, 1)), "stale response");
     let vote =
         WitnessResponse { nonce: 1, bootstrap_id: BOOTSTRAP_ID, challenge: 1, term: Term(2), vote: Some(node(2)) };
     assert_ignored(leader, &encode(envelope(1), 2, 2, &Message::WitnessResponse(vote)), "invalid");
@@ -243,19 +243,19 @@ fn a_snapshot_beyond_the_highest_index_is_refused() {
     for last in [CEILING - 1, CEILING, CEILING + 1, u64::MAX - 1, u64::MAX] {
         let mut cluster = in_role("elect 1; settle");
         let (pipeline, now) = (pipeline(&cluster, (1, 2)).into(), cluster.now);
-        let frame = |kind, a, b, data: &[u8]| encode(envelope(1), 2, 2, &message(kind, [a, b, 0, pipeline, 2], data));
-        assert_eq!(receive(&mut cluster, &frame(CHUNK, last, 32, &[7; 32])).unwrap().last.0 == last, last <= CEILING);
+        let encoded = |kind, a, b, data: &[u8]| encode(envelope(1), 2, 2, &message(kind, [a, b, 0, pipeline, 2], data));
+        assert_eq!(receive(&mut cluster, &encoded(CHUNK, last, 32, &[7; 32])).unwrap().last.0 == last, last <= CEILING);
         for prev in [last, u64::MAX - 1, u64::MAX] {
-            receive(&mut cluster, &frame(APPEND, prev, u64::MAX, &entries(2, prev, 3))).unwrap();
+            receive(&mut cluster, &encoded(APPEND, prev, u64::MAX, &entries(2, prev, 3))).unwrap();
             cluster[2].flush(now, usize::MAX);
         }
     }
 }
 
-/// Catches: one frame with the highest term prevents all further elections, or one with a high
+/// Catches: one message with the highest term prevents all further elections, or one with a high
 /// pipeline number makes a follower ignore its leader.
 #[test]
-fn one_forged_frame_cannot_stop_a_cluster() {
+fn one_forged_message_cannot_stop_a_cluster() {
     for (kind, term) in [(0, u32::MAX), (1, u32::MAX), (3, u32::MAX), (4, u32::MAX), (APPEND, u32::MAX), (APPEND, 1)] {
         for link in [(2, 1), (1, 2), (1, 3)] {
             let mut cluster = Cluster::scripted("cluster 1..3; start; elect 1; settle");

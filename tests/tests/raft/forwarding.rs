@@ -52,10 +52,10 @@ fn forge(cluster: &mut Cluster, client: ClientId, first: u32, items: &[u8]) {
     cluster.forge((1, 0), 1, &Message::Forward(Forward { client, first, capabilities: Capabilities::ALL, items }));
 }
 
-/// Delivers a late frame, which the node must count as stale.
-pub(crate) fn assert_stale(cluster: &mut Cluster, id: Id, frame: &[u8]) {
+/// Delivers a late message, which the node must count as stale.
+pub(crate) fn assert_stale(cluster: &mut Cluster, id: Id, message: &[u8]) {
     let before = cluster[id].raft().refusals().stale_response;
-    cluster.receive(id, frame);
+    cluster.receive(id, message);
     assert_eq!(cluster[id].raft().refusals().stale_response, before + 1);
 }
 
@@ -140,39 +140,42 @@ fn a_new_leader_asks_for_capabilities_before_it_accepts_client_requests() {
 }
 
 #[test]
-fn repeated_reordered_and_lost_frames_leave_no_gap_and_no_duplicate() {
+fn repeated_reordered_and_lost_messages_leave_no_gap_and_no_duplicate() {
     let mut cluster = forwarding(THREE);
     cluster.play("forward 1 a; forward 1 b; forward 1 c; forward 1 d");
     assert_eq!(cluster.count("forward"), 4, "the follower sends without waiting for responses");
-    // The frames arrive in reverse order, and then in order.
-    cluster.frames("forward").iter().rev().for_each(|frame| cluster.receive(0, &frame.bytes));
-    assert_eq!(forwarded(&cluster, 0), 1, "only the first frame continues the log");
+    // The messages arrive in reverse order, and then in order.
+    cluster.messages("forward").iter().rev().for_each(|message| cluster.receive(0, &message.bytes));
+    assert_eq!(forwarded(&cluster, 0), 1, "only the first message continues the log");
     cluster.run(300);
     assert_eq!(forwarded(&cluster, 0), 4);
-    // Two of three frames are lost in both directions.
+    // Two of three messages are lost in both directions.
     for round in 0..30 {
         while cluster.forward(1, &[&[0; 9], &[1; 9]]).is_err() {
             cluster.run(50);
             assert!(cluster.now.0 < 60_000_000, "the forwarder stays full");
         }
-        cluster.network.frames.retain(|frame| !frame.kind.starts_with("forward") || (frame.number + round) % 3 == 0);
+        cluster
+            .network
+            .messages
+            .retain(|message| !message.kind.starts_with("forward") || (message.number + round) % 3 == 0);
     }
     cluster.run(3000);
     assert_eq!((forwarder(&cluster).accepted, forwarded_to_all(&cluster)), (64, [64; 3]));
 }
 
-/// The link loses all frames with more than two of the commands.
+/// The link loses all messages with more than two of the commands.
 #[test]
-fn forwarded_frames_get_shorter_until_they_arrive() {
+fn forwarded_messages_get_shorter_until_they_arrive() {
     let mut cluster = forwarding(THREE);
     cluster.play(&"forward 1 sixteen-of-bytes; drop *;".repeat(6));
-    cluster.run_losing(1500, |frame| frame.from == 1 && frame.bytes.len() > 128);
+    cluster.run_losing(1500, |message| message.from == 1 && message.bytes.len() > 128);
     assert_eq!(forwarded(&cluster, 0), 6);
 }
 
-/// Catches: each read postpones the deadline at which the follower would repeat a lost frame.
+/// Catches: each read postpones the deadline at which the follower would repeat a lost message.
 #[test]
-fn a_lost_frame_is_repeated_while_reads_follow_each_other() {
+fn a_lost_message_is_repeated_while_reads_follow_each_other() {
     let mut cluster = forwarding(THREE);
     // The time without commands does not count as time without a response.
     cluster.play("run 3000; forward 1 a; drop forward");
@@ -181,7 +184,7 @@ fn a_lost_frame_is_repeated_while_reads_follow_each_other() {
 }
 
 #[test]
-fn late_frames_of_an_earlier_forwarder_are_ignored() {
+fn late_messages_of_an_earlier_forwarder_are_ignored() {
     for restarts in [false, true] {
         let mut cluster = Cluster::with_leader(THREE);
         cluster.play("open-forwarder 1; settle; forward 1 late; drop *");
@@ -195,8 +198,8 @@ fn late_frames_of_an_earlier_forwarder_are_ignored() {
         assert!(second > first && (second.incarnation() > first.incarnation()) == restarts, "{first} {second}");
         late.iter()
             .rev()
-            .filter(|frame| frame.is("forward"))
-            .for_each(|frame| assert_stale(&mut cluster, 0, &frame.bytes));
+            .filter(|message| message.is("forward"))
+            .for_each(|message| assert_stale(&mut cluster, 0, &message.bytes));
         cluster.play("forward 1 new; settle");
         assert_eq!((forwarded(&cluster, 0), forwarder(&cluster).accepted), (1, 1));
     }
@@ -210,23 +213,24 @@ fn a_late_recovery_request_lets_no_command_be_appended_twice() {
     cluster.play("replace 1; run 5000; open-forwarder 1; settle");
     cluster.call(1, |raft, _| raft.close_forwarder(CloseReason::ByClient));
     cluster.play("open-forwarder 1; settle; forward 1 a b; settle");
-    let request = cluster.sent.iter().find(|frame| frame.is("recover 1>0")).expect("the node has recovered").clone();
+    let request =
+        cluster.sent.iter().find(|message| message.is("recover 1>0")).expect("the node has recovered").clone();
     cluster.receive(0, &request.bytes);
     cluster.run(500);
     repeat_forwarded(&mut cluster);
     assert_eq!(forwarded(&cluster, 0), 2);
 }
 
-/// Lets all frames with forwarded commands arrive once more, and those that open a forwarder.
+/// Lets all messages with forwarded commands arrive once more, and those that open a forwarder.
 fn repeat_forwarded(cluster: &mut Cluster) {
-    for frame in cluster.sent.clone().iter().filter(|frame| frame.is("forward")) {
-        cluster.receive(0, &frame.bytes);
+    for message in cluster.sent.clone().iter().filter(|message| message.is("forward")) {
+        cluster.receive(0, &message.bytes);
         cluster.settle();
     }
 }
 
 /// A new board continues at a random incarnation, so its client ids can be below the old ones. The
-/// frames of all boards arrive again.
+/// messages of all boards arrive again.
 #[test]
 fn a_replaced_board_forwards_commands_once_although_its_client_ids_are_lower() {
     let mut cluster = forwarding(THREE);
@@ -248,7 +252,7 @@ fn a_replaced_board_forwards_commands_once_although_its_client_ids_are_lower() {
 fn responses_to_an_earlier_forwarder_are_ignored() {
     let mut cluster = forwarding(THREE);
     cluster.play("forward 1 a b; deliver forward; duplicate forward-response");
-    let late = cluster.frame("forward-response");
+    let late = cluster.message("forward-response");
     cluster.settle();
     assert_eq!(forwarder(&cluster).accepted, 2, "a repeated response has no effect");
     cluster.play("open-forwarder 1");
@@ -285,7 +289,7 @@ fn commands_with_a_wrong_client_or_number_are_refused() {
 /// Batches wait as a whole, even if there is space for a part of one.
 #[test]
 fn a_full_leader_tells_the_follower_when_to_continue() {
-    let resumes = |cluster: &Cluster| cluster.sent.iter().any(|frame| frame.to_string().contains("Resume"));
+    let resumes = |cluster: &Cluster| cluster.sent.iter().any(|message| message.to_string().contains("Resume"));
     for (batch, calm) in [(&[&b"a"[..]][..], 300), (&[b"a", b"b", b"c"], 0)] {
         let mut cluster = forwarding(SMALL);
         cluster.play("hold application");
@@ -310,28 +314,28 @@ fn the_request_to_continue_does_not_hide_a_rejection() {
         cluster.settle();
     }
     cluster.play("forward 1 a; forward 1 !");
-    let frames = cluster.frames("forward");
+    let messages = cluster.messages("forward");
     cluster.play("settle; hold replicator 0>1; apply 0");
-    frames.iter().for_each(|frame| cluster.receive(0, &frame.bytes));
+    messages.iter().for_each(|message| cluster.receive(0, &message.bytes));
     cluster.play("plan 0>1; finish 0>1; settle");
     assert_eq!(forwarder(&cluster).state, Closed(CloseReason::Rejected(Rejection(7))));
 }
 
 #[test]
-fn a_frame_ends_with_a_whole_batch_and_half_a_batch_is_not_stored() {
-    let mut cluster = forwarding(Settings { frame: 160, ..THREE });
+fn a_message_ends_with_a_whole_batch_and_half_a_batch_is_not_stored() {
+    let mut cluster = forwarding(Settings { message_size: 160, ..THREE });
     let client = forwarder(&cluster).client;
     forge(&mut cluster, client, 0, &item(Kind::Stream, true, request(client, 0), b"a"));
     assert_eq!(forwarded(&cluster, 0), 0);
-    // Both batches are lost, and are repeated together. One and a half would fit a frame.
+    // Both batches are lost, and are repeated together. One and a half would fit a message.
     cluster.play("forward 1 a b c; forward 1 a b c; drop *; timeout 1; settle");
     assert_eq!(forwarded(&cluster, 0), 6);
 }
 
 #[test]
 fn a_batch_that_can_never_fit_is_refused_at_once() {
-    // The batch is larger than a frame, or a command is larger than any record.
-    let mut cluster = forwarding(Settings { frame: 128, forward_buffer: 512, ..THREE });
+    // The batch is larger than a message, or a command is larger than any record.
+    let mut cluster = forwarding(Settings { message_size: 128, forward_buffer: 512, ..THREE });
     for batch in [&[&[1; 40][..], &[2; 40]][..], &[&[1; 60]], &[&[1; 100]], &[&[1; 1000]]] {
         assert!(matches!(cluster.forward(1, batch), Err(Refused::TooLarge { .. })));
     }
@@ -361,7 +365,7 @@ fn commands_that_were_accepted_meanwhile_are_not_repeated() {
     let mut cluster = forwarding(THREE);
     cluster.play("forward 1 a; deliver forward; hold replicator 1>0; timeout 1; deliver forward-response");
     cluster.play("release replicator 1>0; forward 1 b");
-    assert!(cluster.frames("forward last")[0].to_string().contains(" 1 commands from number 1"));
+    assert!(cluster.messages("forward last")[0].to_string().contains(" 1 commands from number 1"));
 }
 
 /// In the entry that opens a session, this field says how many sessions each node keeps.
@@ -385,7 +389,7 @@ fn an_empty_batch_does_nothing() {
 }
 
 /// Scenario 49. The leader appends the commands before a rejected one. It appends neither the
-/// rejected command nor any command after it, in the same batch or in later ones, even if frames
+/// rejected command nor any command after it, in the same batch or in later ones, even if messages
 /// are repeated.
 #[test]
 fn nothing_after_a_rejected_command_is_appended() {
@@ -432,12 +436,12 @@ fn a_leader_change_closes_the_forwarder_and_keeps_the_first_commands() {
         cluster.play("forward 1 a a; forward 1 b b; forward 1 c c");
         cluster.play(&"deliver forward first;".repeat(delivered));
         // Node 2 gets at most one of the batches before the leader is isolated.
-        cluster.frames("0>2").iter().take(1).for_each(|frame| cluster.deliver(frame.number));
-        let late = cluster.frames("forward");
+        cluster.messages("0>2").iter().take(1).for_each(|message| cluster.deliver(message.number));
+        let late = cluster.messages("forward");
         cluster.play("drop *; cut 0; run 5000");
         assert_eq!(forwarder(&cluster).state, Closed(CloseReason::LeaderLost));
         cluster.play("heal; run 3000");
-        late.iter().for_each(|frame| cluster.receive(0, &frame.bytes));
+        late.iter().for_each(|message| cluster.receive(0, &message.bytes));
         cluster.run(500);
         let kept = forwarded_to_all(&cluster);
         assert!(kept == [kept[0]; 3] && kept[0] as usize <= 2 * delivered, "{kept:?} of {delivered} batches");
@@ -500,8 +504,8 @@ fn a_leader_appends_no_request_before_its_incarnation_is_durable() {
     assert_eq!(propose_request(&mut cluster), Ok(2));
 }
 
-/// The next number of the forwarder is 0. The frames begin two numbers before it, far ahead, as far
-/// behind as possible, and before it again.
+/// The next number of the forwarder is 0. The messages begin two numbers before it, far ahead, as
+/// far behind as possible, and before it again.
 #[test]
 fn command_numbers_are_compared_across_the_wrap() {
     let mut cluster = forwarding(THREE);

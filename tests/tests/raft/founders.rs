@@ -8,22 +8,22 @@ use quoring_tests::{Cluster, Id, InFlight, Settings, THREE, node};
 
 const PAIR_WITH_WITNESS: Settings = Settings { witness: Some(2), ..THREE };
 
-/// Returns a cluster that blank boards have begun. It has kept all their frames.
+/// Returns a cluster that blank boards have begun. It has kept all their messages.
 fn founded(settings: Settings) -> Cluster {
     let mut cluster = Cluster::new(settings);
     cluster.play("erase-disk; start; run 20000; work");
     cluster
 }
 
-/// Returns the frames that were sent so far and match one of the descriptions.
+/// Returns the messages that were sent so far and match one of the descriptions.
 fn sent(cluster: &Cluster, which: &[&str]) -> Vec<InFlight> {
-    let frames = Vec::from_iter(cluster.sent.iter().filter(|frame| which.iter().any(|it| frame.is(it))).cloned());
-    assert!(!frames.is_empty(), "no frame is one of {which:?}");
-    frames
+    let messages = Vec::from_iter(cluster.sent.iter().filter(|message| which.iter().any(|it| message.is(it))).cloned());
+    assert!(!messages.is_empty(), "no message is one of {which:?}");
+    messages
 }
 
-fn receive_again(cluster: &mut Cluster, frames: &[InFlight]) {
-    frames.iter().for_each(|frame| cluster.receive(frame.to, &frame.bytes));
+fn receive_again(cluster: &mut Cluster, messages: &[InFlight]) {
+    messages.iter().for_each(|message| cluster.receive(message.to, &message.bytes));
 }
 
 /// Returns whether all nodes have responded to the first request of this one.
@@ -42,7 +42,7 @@ fn assert_gets_a_generation(cluster: &mut Cluster, id: Id) {
 /// The voters change from 0, 1 to 0, 2. As a founder, the second board of node 2 would ask only
 /// node 0, and node 1 would then commit an entry that only one of the new voters has.
 #[test]
-fn a_new_voter_that_is_replaced_needs_a_seat_whatever_old_frames_it_gets() {
+fn a_new_voter_that_is_replaced_needs_a_seat_whatever_old_messages_it_gets() {
     let mut cluster = founded(Settings::of(2, 1));
     if cluster.leader() == Some(1) {
         cluster.play("transfer 1 to 0; run 3000");
@@ -54,7 +54,7 @@ fn a_new_voter_that_is_replaced_needs_a_seat_whatever_old_frames_it_gets() {
     let late = sent(&cluster, &["*>2 append", "*>2 recover"]);
     // Node 1 leads with the joint configuration. Only node 2 acknowledges its command.
     cluster.play("wait 5000; elect 1");
-    let slow = cluster.frame("append 1>0");
+    let slow = cluster.message("append 1>0");
     cluster.play("drop 1>0; cut 1>0; propose 1 x; settle; cut 1<>2; replace 2");
     receive_again(&mut cluster, &late);
     for _ in 0..100 {
@@ -70,7 +70,7 @@ fn a_new_voter_that_is_replaced_needs_a_seat_whatever_old_frames_it_gets() {
 }
 
 #[test]
-fn no_late_frame_of_the_founding_spares_a_voter_its_generation() {
+fn no_late_message_of_the_founding_spares_a_voter_its_generation() {
     for settings in [Settings::of(2, 0), THREE, Settings::of(5, 0), PAIR_WITH_WITNESS] {
         for which in ["*>1 recover", "*>1"] {
             let mut cluster = founded(settings);
@@ -83,7 +83,7 @@ fn no_late_frame_of_the_founding_spares_a_voter_its_generation() {
 }
 
 #[test]
-fn no_late_frame_of_the_founding_spares_a_learner_its_generation() {
+fn no_late_message_of_the_founding_spares_a_learner_its_generation() {
     let mut cluster = founded(Settings::of(2, 1));
     let late = sent(&cluster, &["*>2 recover"]);
     cluster.play("change-to 0 1 learners 2; run 3000; replace 2");
@@ -92,7 +92,7 @@ fn no_late_frame_of_the_founding_spares_a_learner_its_generation() {
 }
 
 #[test]
-fn no_late_frame_of_the_founding_spares_a_witness_its_generation() {
+fn no_late_message_of_the_founding_spares_a_witness_its_generation() {
     let mut cluster = founded(PAIR_WITH_WITNESS);
     let late = sent(&cluster, &["*>2"]);
     cluster.replace_witness(7);
@@ -101,7 +101,7 @@ fn no_late_frame_of_the_founding_spares_a_witness_its_generation() {
 }
 
 #[test]
-fn a_late_frame_to_the_witness_does_not_spare_a_node_its_generation() {
+fn a_late_message_to_the_witness_does_not_spare_a_node_its_generation() {
     let mut cluster = founded(PAIR_WITH_WITNESS);
     let late = sent(&cluster, &["*>2 witness-request"]);
     receive_again(&mut cluster, &late);
@@ -109,7 +109,7 @@ fn a_late_frame_to_the_witness_does_not_spare_a_node_its_generation() {
     assert_gets_a_generation(&mut cluster, 1);
 }
 
-/// No frame is delayed here. Node 4 goes on with its second request, because it has heard nothing
+/// No message is delayed here. Node 4 goes on with its second request, because it has heard nothing
 /// since it responded to that of the others.
 #[test]
 fn a_founder_that_has_missed_the_beginning_does_not_spare_a_board_its_generation() {
@@ -118,9 +118,9 @@ fn a_founder_that_has_missed_the_beginning_does_not_spare_a_board_its_generation
     while !cluster.running().all(asks_again) {
         cluster.step();
     }
-    cluster.run_losing(2000, |frame| frame.is("*>0 recover-response") || frame.is("*>4 recover-response"));
-    cluster.run_losing(10_000, |frame| {
-        frame.to == 4 && !matches!(frame.decode().message, Message::Recover(request) if request.bootstrap_id == 0)
+    cluster.run_losing(2000, |message| message.is("*>0 recover-response") || message.is("*>4 recover-response"));
+    cluster.run_losing(10_000, |message| {
+        message.to == 4 && !matches!(message.decode().message, Message::Recover(request) if request.bootstrap_id == 0)
     });
     cluster.play("drop *>4; cut *>4; replace 3; cut *>3; heal 4>3; run 500");
     assert!(cluster.leader().is_some() && asks_again(&cluster[4]), "{cluster}");

@@ -120,7 +120,7 @@ fn a_board_takes_its_seat_only_with_the_entry_of_its_generation() {
     while generations(&cluster, 0).is_empty() {
         cluster.step();
     }
-    cluster.run_losing(800, |frame| frame.to == 2 && frame.kind == "append");
+    cluster.run_losing(800, |message| message.to == 2 && message.kind == "append");
     assert!(cluster[2].status().is_recovering && cluster[0].status().committed == cluster[0].status().last);
     cluster.run(1000);
     assert!(!cluster[2].status().is_recovering);
@@ -317,17 +317,17 @@ fn the_voters_can_change_while_the_witness_is_dead() {
 
 /// The board has reported its recovery, so the technician may already replace the next one.
 #[test]
-fn late_frames_of_a_board_do_not_take_its_seat_again() {
+fn late_messages_of_a_board_do_not_take_its_seat_again() {
     let mut cluster = Cluster::with_leader(THREE);
     let mut response = Vec::new();
     let mut request = Vec::new();
     cluster.play("replace 2");
     while cluster[2].status().is_recovering {
-        response = cluster.frames("2>0 append-ok").pop().map_or(response, |frame| frame.bytes);
-        request = cluster.frames("2>0 recover").pop().map_or(request, |frame| frame.bytes);
+        response = cluster.messages("2>0 append-ok").pop().map_or(response, |message| message.bytes);
+        request = cluster.messages("2>0 recover").pop().map_or(request, |message| message.bytes);
         cluster.step();
     }
-    // The leader hears of the seat only by a confirmation, and then nothing but the late frames.
+    // The leader hears of the seat only by a confirmation, and then nothing but the late messages.
     cluster.play("drop 2>0; read 0; run 200 losing 2>0 append-ok; cut 2");
     for _ in 0..10 {
         cluster.receive(0, &response);
@@ -343,8 +343,8 @@ fn a_late_response_of_a_blank_witness_begins_no_generation() {
     let mut cluster = pair_with_witness();
     let mut responses = Vec::new();
     cluster.replace_witness(7);
-    cluster.run_losing(5000, |frame| {
-        responses.extend(frame.is("2>0 witness-response").then(|| frame.bytes.clone()));
+    cluster.run_losing(5000, |message| {
+        responses.extend(message.is("2>0 witness-response").then(|| message.bytes.clone()));
         false
     });
     assert_eq!(cluster.leader(), Some(0));

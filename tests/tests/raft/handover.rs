@@ -229,9 +229,9 @@ fn a_planned_handover_begins_when_the_lease_ends_between_two_heartbeats() {
 fn a_second_transfer_replaces_one_that_has_begun_without_a_plan() {
     let mut cluster = driven(LEASED);
     cluster.play("hold replicator 0>1; transfer 0 at-once to 1; transfer 0 to 2; release replicator 0>1");
-    assert_eq!(cluster.frames("timeout-now 0>2").len(), 1);
+    assert_eq!(cluster.messages("timeout-now 0>2").len(), 1);
     cluster.play("timeout 0");
-    assert_eq!(cluster.frames("timeout-now 0>1").len(), 0);
+    assert_eq!(cluster.messages("timeout-now 0>1").len(), 0);
 }
 
 #[test]

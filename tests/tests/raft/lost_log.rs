@@ -1,5 +1,5 @@
-//! A node loses its log while frames from before the loss are still under way, also in clusters in
-//! which some nodes have the firmware of version 0.1.0, as while they are updated.
+//! A node loses its log while messages from before the loss are still under way, also in clusters
+//! in which some nodes have the firmware of version 0.1.0, as while they are updated.
 
 use quoring_core::wire::Message;
 use quoring_core::{Event, NodeSet, Planted, Refused};
@@ -12,7 +12,7 @@ use crate::wire::with_byte;
 /// one to node 2.
 fn campaign(cluster: &mut Cluster) -> Vec<u8> {
     cluster.play("suspect 2; drop *; suspect 1; deliver request-pre-vote; deliver pre-vote-granted");
-    let request = cluster.frame("request-vote 1>2");
+    let request = cluster.message("request-vote 1>2");
     cluster.play("drop *");
     request
 }
@@ -27,7 +27,7 @@ fn a_vote_for_a_lost_log_does_not_count() {
         let first_request = campaign(&mut cluster);
         assert_eq!(cluster[1].status().last.0, 2);
         cluster.play("heal; replace 1");
-        cluster.run_losing(3000, |frame| frame.to_string().contains(" 1-2 after"));
+        cluster.run_losing(3000, |message| message.to_string().contains(" 1-2 after"));
         assert!(cluster.events.contains(&Event::Recovered));
         campaign(&mut cluster);
         cluster.play("release disk 0; run 200 losing 1; suspect 2; drop *");
@@ -48,7 +48,7 @@ fn two_nodes_with_one_id_do_not_share_a_vote() {
         let request = campaign(&mut cluster);
         cluster.receive(2, &with_byte(&request, 5, request[5] ^ other_instance));
         cluster.receive(2, &request);
-        assert_eq!(cluster.frames("vote-granted").len(), 2);
+        assert_eq!(cluster.messages("vote-granted").len(), 2);
         cluster.play("settle 1 2");
         assert_eq!(cluster[1].is_leader(), other_instance == 0);
     }
@@ -65,7 +65,10 @@ fn responses_for_an_earlier_board_do_not_count() {
         cluster.play("cut 1; propose 0 x; run 200");
         assert_eq!(cluster.oracle.committed().0, 2);
         cluster.play("heal; cut 0; replace 2; run 3000");
-        earlier.iter().filter(|frame| frame.is("recover-response")).for_each(|frame| cluster.receive(2, &frame.bytes));
+        earlier
+            .iter()
+            .filter(|message| message.is("recover-response"))
+            .for_each(|message| cluster.receive(2, &message.bytes));
         cluster.play("run 10000; heal; run 20000");
         assert!(cluster.applied().0 > 2);
     });
@@ -96,22 +99,22 @@ fn a_blank_node_of_a_pair_takes_no_late_entries() {
     assert_finds(Planted::TakeEntriesEarly, "entry 2 is committed, but nodes 1 lack it", |planted| {
         let mut cluster = Cluster::new(Settings { planted, ..Settings::of(2, 0).without_generations() });
         cluster.play("erase-disk; start; run 5000; restart 0");
-        // These frames arrive again. A blank node needs the bootstrap id, which is in the first
+        // These messages arrive again. A blank node needs the bootstrap id, which is in the first
         // one, before it accepts appends.
         let repeated = ["0>1 term 0: recover from a voter", "0>1 term 1: append 1-1"].map(|start| {
-            cluster.sent.iter().find(|frame| frame.to_string().starts_with(start)).expect(start).bytes.clone()
+            cluster.sent.iter().find(|message| message.to_string().starts_with(start)).expect(start).bytes.clone()
         });
         let late = [(); 2].map(|()| {
             cluster.play("hold disk 0; elect 0; flush 0 1; deliver request-vote; deliver vote-granted");
-            let append = cluster.frame("append");
+            let append = cluster.message("append");
             cluster.play("drop *; crash 0; release disk 0; start 0");
             append
         });
         for append in &late {
             cluster.play("replace 1");
-            repeated.iter().chain([append]).for_each(|frame| cluster.receive(1, frame));
+            repeated.iter().chain([append]).for_each(|message| cluster.receive(1, message));
             // Node 0 does not get the first entry of term 4.
-            cluster.run_losing(5000, |frame| frame.to_string().contains("append 4-3"));
+            cluster.run_losing(5000, |message| message.to_string().contains("append 4-3"));
         }
         cluster.run(5000);
         assert!(cluster.applied().0 > 1 && cluster.applied() == cluster.oracle.committed());
@@ -135,9 +138,9 @@ fn a_change_of_voters_ends_when_all_entries_are_committed() {
         cluster.flush(0, 1);
         // The final configuration would be the next entry. It is lost.
         let is_final = |message: Message<'_>| matches!(message, Message::Append(append) if append.prev >= entry.index && append.bytes > 0);
-        cluster.run_losing(10, |frame| is_final(frame.decode().message));
+        cluster.run_losing(10, |sent| is_final(sent.decode().message));
         cluster.play("crash 0 1; release disk 0; erase-disk 1; start 0 1");
-        cluster.run_losing(3000, |frame| !frame.kind.starts_with("recover"));
+        cluster.run_losing(3000, |sent| !sent.kind.starts_with("recover"));
         cluster.play("cut 2; run 10000; heal; run 10000");
     });
 }
@@ -225,7 +228,7 @@ fn a_new_board_loses_no_entry_unless_it_has_the_released_firmware() {
     let play = |released| {
         let mut cluster = Cluster::with_leader(Settings { released, ..THREE.without_generations() });
         cluster.play("hold disk 0; cut 0>2; propose 0 x; propose 0 y; settle; heal; replace 1");
-        let is_lost = |frame: &InFlight| frame.is("append") || !frame.is("2");
+        let is_lost = |message: &InFlight| message.is("append") || !message.is("2");
         cluster.run_losing(900, is_lost);
         // A leader whose disk writes nothing would step down.
         cluster.flush(0, 1);
@@ -275,9 +278,9 @@ fn a_recovering_node_does_not_acknowledge_entries_as_one_of_two_former_voters() 
         cluster.step();
     }
     assert!(cluster[1].status().is_recovering && cluster.count("append-ok 1>0") > 0);
-    for frame in cluster.sent.iter().filter(|frame| frame.from == 1) {
-        let acknowledges = matches!(frame.decode().message, Message::AppendResponse(it) if it.matched.0 > 0);
-        assert!(!acknowledges, "{frame}");
+    for message in cluster.sent.iter().filter(|message| message.from == 1) {
+        let acknowledges = matches!(message.decode().message, Message::AppendResponse(it) if it.matched.0 > 0);
+        assert!(!acknowledges, "{message}");
     }
 }
 
@@ -308,9 +311,9 @@ fn no_new_cluster_is_founded_with_a_second_board_however_long_the_first_one_is_s
     assert!(cluster.applied().0 >= 2);
 }
 
-/// Returns whether a frame has entries after the first `kept` ones.
-fn extends(frame: &InFlight, kept: u64) -> bool {
-    matches!(frame.decode().message, Message::Append(append) if append.bytes > 0 && append.prev.0 >= kept)
+/// Returns whether a message has entries after the first `kept` ones.
+fn extends(message: &InFlight, kept: u64) -> bool {
+    matches!(message.decode().message, Message::Append(append) if append.bytes > 0 && append.prev.0 >= kept)
 }
 
 /// Returns a new cluster of four in which node 1 is recovering. The leader, node 0, has three
@@ -319,10 +322,11 @@ fn with_recovering_node_ahead(has_generations: bool, common: u64) -> Cluster {
     let mut cluster = Cluster::new(Settings { has_generations, ..Settings::of(4, 0) });
     cluster.play("erase-disk; start");
     while cluster.leader().is_none() {
-        cluster.run_losing(10, |frame| extends(frame, common) || frame.is("request-pre-vote") && frame.from != 0);
+        cluster
+            .run_losing(10, |message| extends(message, common) || message.is("request-pre-vote") && message.from != 0);
     }
     cluster.play("propose 0 300 bytes 2 times; replace 1");
-    cluster.run_losing(3000, |frame| extends(frame, if frame.to == 1 { 1 } else { common }));
+    cluster.run_losing(3000, |message| extends(message, if message.to == 1 { 1 } else { common }));
     assert_eq!([1, 2, 3].map(|id| cluster[id].status().last.0), [2, common, common]);
     cluster
 }
@@ -344,9 +348,9 @@ fn four_voters_go_on_if_only_a_recovering_one_has_the_newest_entry() {
 fn a_late_founder_does_not_wait_for_an_entry_of_a_board_without_a_seat() {
     for has_generations in [false, true] {
         let mut cluster = Cluster::new(Settings { has_generations, ..Settings::of(4, 0) });
-        let is_lost = |frame: &InFlight| {
-            let is_response = matches!(frame.decode().message, Message::RecoverResponse(_));
-            is_response && frame.to == 3 || extends(frame, 0) && frame.to != 1
+        let is_lost = |message: &InFlight| {
+            let is_response = matches!(message.decode().message, Message::RecoverResponse(_));
+            is_response && message.to == 3 || extends(message, 0) && message.to != 1
         };
         cluster.play("erase-disk; start");
         while (0..3).any(|id| !cluster[id].disk.hard_state().is_voter) {

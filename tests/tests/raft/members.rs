@@ -19,7 +19,7 @@ fn joint(cut: &str) -> Cluster {
     step_until_joint(&mut cluster);
     cluster.play(&format!("cut {cut}"));
     let network = &mut cluster.network;
-    network.frames.retain(|frame| !network.cut.contains(&(frame.from, frame.to)));
+    network.messages.retain(|message| !network.cut.contains(&(message.from, message.to)));
     cluster
 }
 
@@ -45,8 +45,8 @@ fn a_cluster_grows_from_one_node_to_five_and_shrinks_again() {
     }
 }
 
-/// The leader stops after each frame of a change. The members are then the old or the new ones, and
-/// the same request completes the change.
+/// The leader stops after each message of a change. The members are then the old or the new ones,
+/// and the same request completes the change.
 #[test]
 fn a_change_that_is_interrupted_at_any_step_ends_in_one_of_the_two_configurations() {
     let outcomes = [members(&[0, 1, 2], &[]), members(&[0, 1, 2], &[3]), members(&[1, 2, 3], &[])];
@@ -57,7 +57,7 @@ fn a_change_that_is_interrupted_at_any_step_ends_in_one_of_the_two_configuration
             Cluster::with_leader(Settings { lease_drift: (steps % 2 == 1).then_some(0), ..Settings::of(3, 1) });
         cluster.play("run 3000; ask-for 1 2 3");
         (0..steps)
-            .for_each(|_| cluster.play(if cluster.network.frames.is_empty() { "run 20" } else { "deliver first" }));
+            .for_each(|_| cluster.play(if cluster.network.messages.is_empty() { "run 20" } else { "deliver first" }));
         let stopped = cluster.leader().expect("a leader");
         cluster.play(&format!("crash {stopped}; run 15000"));
         let found = members_of(&cluster, cluster.leader().expect("the others elect a leader"));

@@ -71,7 +71,7 @@ fn replaced_boards_with_the_beginning_of_the_log_begin_no_second_cluster() {
     let mut cluster = played(3, 1, "run 3000; propose 0 100 bytes 40 times; change-to 3; run 3000");
     cluster.play("replace 0 1 2; run 5000; insist-on 3 learners 0; replace 0");
     while cluster[0].status().last.0 == 0 {
-        cluster.play(if cluster.network.frames.is_empty() { "timeout 0 3" } else { "deliver first" });
+        cluster.play(if cluster.network.messages.is_empty() { "timeout 0 3" } else { "deliver first" });
     }
     assert!(cluster[0].status().last < cluster[3].status().last);
     cluster.play("cut 3; restart 0; run 60000");
@@ -85,9 +85,9 @@ fn a_learner_recovers_although_its_leader_knows_an_earlier_read() {
     for seed in 0..16 {
         let mut cluster = Cluster::with_leader(Settings { seed, ..Settings::of(1, 1) });
         cluster.play("change-to 0 learners 1; run 3000; read 1");
-        let request = cluster.frame("read-index");
+        let request = cluster.message("read-index");
         cluster.play("drop read-index; replace 1");
-        while cluster.frames("recover").is_empty() {
+        while cluster.messages("recover").is_empty() {
             cluster.time_out(1);
         }
         // The response is lost.
@@ -181,7 +181,7 @@ fn a_replaced_voter_asks_the_outgoing_voters_until_the_change_is_complete() {
     assert_eq!([0, 1, 2].map(|id| members_of(&cluster, id).is_joint()), [false, true, true]);
     // Node 2 votes for node 1 in term 2. The request to node 3 is late.
     cluster.play("cut 0; release disk 2 3; wait 5000; timeout 1; settle 1 2 3; release disk 1");
-    let late = cluster.frame("request-vote 1>3");
+    let late = cluster.message("request-vote 1>3");
     cluster.play("settle 1 2");
     assert_eq!([1, 2, 3].map(|id| cluster[id].status().term.0), [2, 2, 1]);
     // The board of node 2 is replaced. It hears nodes 0 and 3, which do not know of term 2.

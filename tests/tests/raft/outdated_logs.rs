@@ -38,7 +38,7 @@ fn changed(settings: Settings, source: Source, members: &str) -> (Cluster, Disk)
 
 /// Runs a blank board with the id 0, while node 2 also hears the leader with that id.
 fn run_second_board(cluster: &mut Cluster, outdated: Disk) {
-    let heartbeat = cluster.sent.iter().rfind(|frame| frame.is("0>2 append")).expect("an append").bytes.clone();
+    let heartbeat = cluster.sent.iter().rfind(|message| message.is("0>2 append")).expect("an append").bytes.clone();
     cluster.replace(1, outdated);
     cluster.replace(0, Disk::default());
     // After 64 heartbeat intervals, node 2 would stop the second board.
@@ -63,9 +63,9 @@ fn a_second_board_with_the_id_of_the_leader_elects_no_outdated_node() {
     }
 }
 
-/// While these frames are lost, node 1 is the only candidate.
-fn is_campaign_of_others(frame: &InFlight) -> bool {
-    frame.from > 1 && frame.kind == "request-pre-vote"
+/// While these messages are lost, node 1 is the only candidate.
+fn is_campaign_of_others(message: &InFlight) -> bool {
+    message.from > 1 && message.kind == "request-pre-vote"
 }
 
 /// Node 1 was removed, or is one of five voters by now.
@@ -98,7 +98,7 @@ fn a_board_that_asks_all_remembers_the_newer_log_in_its_second_request() {
         while !cluster[0].raft().recovery_answers().1 {
             cluster.step();
         }
-        cluster.run_losing(10_000, |frame| frame.is("0>2"));
+        cluster.run_losing(10_000, |message| message.is("0>2"));
         assert_eq!(cluster.leader(), None);
         cluster.play("run 10000; work");
     });

@@ -23,7 +23,7 @@ enum Disturbance {
 const DISTURBANCES: [Disturbance; 4] =
     [Disturbance::CutOff, Disturbance::Stalled, Disturbance::Transfer, Disturbance::VoterRestarts];
 
-/// Disturbs the holder of the lease 50 times. Frames take up to half a heartbeat interval, and
+/// Disturbs the holder of the lease 50 times. Messages take up to half a heartbeat interval, and
 /// clocks drift as far as leases allow. Returns the times without a holder, and their causes.
 fn disturb(seed: u64, planted: Option<Planted>) -> Vec<(Disturbance, Duration)> {
     let (mut random, drift) = (Random(seed), [0, 1_000, 50_000][seed as usize % 3]);
@@ -102,7 +102,7 @@ fn new_voters_wait_for_the_end_of_a_lease_that_they_have_not_granted() {
     assert_finds(Planted::ForgetOldLease, "still holds a lease", |planted| {
         let mut cluster = Cluster::with_leader(Settings { lease_drift: Some(0), planted, ..Settings::of(3, 2) });
         cluster.play("run 3000; ask-for 0 1 2 learners 3 4; run 3000");
-        cluster.run_losing(1200, |frame| frame.to >= 3 && frame.is("confirm-leadership"));
+        cluster.run_losing(1200, |message| message.to >= 3 && message.is("confirm-leadership"));
         let end = cluster[0].lease_end();
         assert!(end > cluster.now + ms(500), "node 0 has a lease");
         cluster.play("ask-for 0 3 4; settle; cut 0");
@@ -127,7 +127,7 @@ fn a_leader_that_the_witness_elected_waits_for_the_end_of_an_earlier_lease() {
         while cluster.leader() != Some(successor) {
             assert!(cluster.now < end + ms(200), "the leader hands over late");
             cluster.command(&format!("transfer {first} at-once to {successor}"));
-            cluster.run_losing(10, |frame| frame.from == successor && frame.is("confirm-leadership"));
+            cluster.run_losing(10, |message| message.from == successor && message.is("confirm-leadership"));
         }
         cluster.play(&format!("cut {first} {successor}"));
         assert_next_lease_after(end, &mut cluster, &[one, other]);

@@ -8,21 +8,21 @@ use quoring_tests::Settings;
 use quoring_tests::search::shrink;
 use quoring_tests::trace::{Reference, TracePlayer, failure, generate};
 
-/// Settings with large ring buffers. Positions wrap at 32 bits. Frames are small or large, so
+/// Settings with large ring buffers. Positions wrap at 32 bits. Messages are small or large, so
 /// snapshots have many chunks or one.
 fn roomy(seed: u64) -> Settings {
-    let (voters, frame) = (if seed % 4 == 3 { 5 } else { 3 }, if seed % 3 == 1 { 128 } else { 512 });
+    let (voters, message_size) = (if seed % 4 == 3 { 5 } else { 3 }, if seed % 3 == 1 { 128 } else { 512 });
     let lease_drift = [None, Some(0), Some(20_000)][seed as usize / 4 % 3];
     let (origin, shares_appends) = (Position::new(u32::MAX - 2000), seed % 7 < 3);
-    Settings { seed, frame, lease_drift, origin, shares_appends, ..Settings::of(voters, 0) }
+    Settings { seed, message_size, lease_drift, origin, shares_appends, ..Settings::of(voters, 0) }
 }
 
-/// Settings with ring buffers that are always full, few appends in flight, and small frames.
+/// Settings with ring buffers that are always full, few appends in flight, and small messages.
 fn tight(seed: u64) -> Settings {
     let ring = [(16, 8), (32, 8), (64, 8), (64, 16), (128, 32)][seed as usize % 5];
     Settings {
         ring,
-        frame: [512, 128, 128][seed as usize % 3],
+        message_size: [512, 128, 128][seed as usize % 3],
         max_in_flight: [1, 16][seed as usize % 2],
         ..roomy(seed)
     }

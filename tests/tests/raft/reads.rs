@@ -59,12 +59,12 @@ fn a_leader_completes_no_read_before_it_has_committed_an_entry_of_its_term() {
 fn responses_to_an_earlier_round_or_incarnation_complete_no_read() {
     let mut cluster = Cluster::with_leader(THREE);
     cluster.play("read 1; deliver read-index; deliver confirm-leadership; deliver leadership-confirmed");
-    let first = cluster.frame("read-index-response");
+    let first = cluster.message("read-index-response");
     // It arrives again during the next round, and during the first round after a restart.
     for script in ["settle; read 1", "drop *; restart 1; run 300; read 1"] {
         cluster.play(script);
         assert_stale(&mut cluster, 1, &first);
-        assert_eq!((cluster.clients.completed, cluster.frames("read-index").len()), (1, 1));
+        assert_eq!((cluster.clients.completed, cluster.messages("read-index").len()), (1, 1));
     }
     assert_eq!((cluster[1].disk.hard_state().incarnation, reads(&mut cluster, "settle").0), (2, 1));
 }
@@ -75,12 +75,12 @@ fn responses_to_an_earlier_round_or_incarnation_complete_no_read() {
 fn confirmations_of_an_earlier_round_complete_no_later_one() {
     let mut cluster = Cluster::with_leader(THREE);
     cluster.play("read 0; deliver confirm-leadership");
-    let late = ["1>0", "2>0"].map(|link| cluster.frame(link));
+    let late = ["1>0", "2>0"].map(|link| cluster.message(link));
     // Node 0 is deposed and does not know it.
     cluster.play("settle; cut 0");
     elect_one_of(&mut cluster, [1, 2], |_| {});
     cluster.play("read 0");
-    late.iter().for_each(|frame| assert_stale(&mut cluster, 0, frame));
+    late.iter().for_each(|message| assert_stale(&mut cluster, 0, message));
     assert_eq!((cluster.clients.completed, cluster[0].is_leader(), cluster.oracle.committed().0), (1, true, 2));
 }
 
@@ -90,11 +90,11 @@ fn confirmations_of_an_earlier_round_complete_no_later_one() {
 fn late_requests_of_earlier_rounds_and_incarnations_are_ignored() {
     let mut cluster = Cluster::with_leader(THREE);
     cluster.play("read 1");
-    let late = cluster.frame("read-index");
+    let late = cluster.message("read-index");
     for script in ["settle; read 1; settle", "restart 1; run 300; read 1; settle"] {
         cluster.play(script);
         assert_stale(&mut cluster, 0, &late);
-        assert_eq!(cluster.network.frames, []);
+        assert_eq!(cluster.network.messages, []);
     }
 }
 
@@ -223,7 +223,7 @@ fn a_lease_holds_after_the_voter_enters_a_later_term() {
         cluster.play(&format!("drop *; wait {wait}"));
         cluster.forge((2, 1), 3, &Message::Vote(candidacy(3, 1)));
         assert_eq!(
-            Vec::from_iter(cluster.network.frames.iter().map(|frame| frame.kind)),
+            Vec::from_iter(cluster.network.messages.iter().map(|message| message.kind)),
             [response],
             "{wait} ms later"
         );
@@ -272,7 +272,7 @@ fn only_the_repetition_of_an_open_request_shares_its_round() {
 fn only_the_leader_can_tell_a_follower_the_read_index() {
     let mut cluster = Cluster::with_leader(THREE);
     cluster.play("read 1; deliver read-index; deliver confirm-leadership; deliver leadership-confirmed");
-    let response = cluster.frames("read-index-response").remove(0);
+    let response = cluster.messages("read-index-response").remove(0);
     for (from, completed) in [(2, 0), (0, 1)] {
         cluster.forge((from, 1), 1, &response.decode().message);
         assert_eq!(cluster.clients.completed, completed, "node {from}");

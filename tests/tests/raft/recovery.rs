@@ -9,12 +9,12 @@ use quoring_core::{
 use quoring_ring::Kind;
 use quoring_tests::disk::{Disk, fingerprint};
 use quoring_tests::node::Node;
-use quoring_tests::replicator::FrameBuilder;
+use quoring_tests::replicator::MessageBuilder;
 use quoring_tests::*;
 
 use crate::elections::candidacy;
 
-/// Where a frame has the instance number of its sender.
+/// Where a message has the instance number of its sender.
 const INSTANCE_BYTE: usize = 5;
 
 const CONFIRM: Message<'_> =
@@ -83,15 +83,15 @@ impl Follower {
         self.receive(1, 1, &Message::Append(Append { is_acknowledged: true, ..append(2, 1, &[]) }));
     }
 
-    /// Returns the frames that the node sends to node 1.
+    /// Returns the messages that the node sends to node 1.
     fn sent(&mut self) -> Vec<InFlight> {
-        let next = || FrameBuilder::plan(&mut self.node, self.now, 1, 512)?.finish(&mut self.node, self.now).ok();
+        let next = || MessageBuilder::plan(&mut self.node, self.now, 1, 512)?.finish(&mut self.node, self.now).ok();
         std::iter::from_fn(next).map(|bytes| InFlight::new(2, 1, bytes)).collect()
     }
 
-    /// Takes these frames, and returns the first result for their messages.
+    /// Takes these messages, and returns the first result for their messages.
     fn sends<T>(&mut self, find: fn(Message<'_>) -> Option<T>) -> Option<T> {
-        self.sent().iter().find_map(|frame| find(frame.decode().message))
+        self.sent().iter().find_map(|message| find(message.decode().message))
     }
 
     /// Lets the node wait until it asks for what it needs to recover. Returns the number of the
@@ -210,7 +210,7 @@ fn a_recovering_node_confirms_no_leader() {
         if finds_loss {
             follower.hear_of_acknowledged_entry();
         }
-        assert_eq!(follower.sent().iter().any(|frame| frame.is("leadership-confirmed")), confirms);
+        assert_eq!(follower.sent().iter().any(|message| message.is("leadership-confirmed")), confirms);
     }
 }
 
@@ -269,7 +269,7 @@ fn a_board_from_the_factory_grants_nothing_to_a_candidate_with_a_longer_log() {
         let mut board = Follower::on(Disk::from_the_factory(THREE.voters));
         board.receive(1, 2, &request(candidacy(2, 2)));
         assert!(board.status().is_recovering && !board.node.disk.hard_state().is_voter);
-        assert!(!board.sent().iter().any(|frame| frame.kind.ends_with("granted")));
+        assert!(!board.sent().iter().any(|message| message.kind.ends_with("granted")));
     }
 }
 
@@ -288,7 +288,7 @@ fn a_board_from_the_factory_ends_its_own_candidacy_when_it_begins_to_recover() {
 #[test]
 fn the_later_of_two_nodes_with_one_id_is_told_to_stop() {
     let mut follower = Follower::new(&[]);
-    // Each restart is followed by some seconds with delayed frames of the previous instance.
+    // Each restart is followed by some seconds with delayed messages of the previous instance.
     for start in 1..200 {
         assert_eq!(follower.stops(40, &[(start, CONFIRM), (start - 1, CONFIRM)]), None, "start {start}");
     }
@@ -329,7 +329,7 @@ fn a_node_does_not_recover_while_another_one_with_its_id_is_active() {
     }
 }
 
-/// An idle node sends a frame in every second heartbeat interval. If its clock is slow, that is
+/// An idle node sends a message in every second heartbeat interval. If its clock is slow, that is
 /// every third one here.
 #[test]
 fn a_second_board_does_not_recover_while_the_first_one_is_idle() {
@@ -355,7 +355,7 @@ fn a_node_without_entries_does_not_respond_to_a_second_board_with_the_id_of_its_
     let mut follower = Follower::new(&[]);
     for _ in 0..10 {
         follower.hear(&[(1, CONFIRM), (2, Message::Recover(BLANK))]);
-        assert!(!follower.sent().iter().any(|frame| frame.is("recover-response")));
+        assert!(!follower.sent().iter().any(|message| message.is("recover-response")));
     }
 }
 
@@ -381,9 +381,9 @@ fn a_blank_board_stops_although_it_was_heard_before_a_recovered_one_with_its_id(
             cluster.play("change-to 0 1 2 learners 3; run 3000");
             cluster.play(repair);
             let mut recovered_instance = 0;
-            cluster.run_losing(20_000, |frame| {
-                if frame.from == id {
-                    recovered_instance = frame.bytes[INSTANCE_BYTE];
+            cluster.run_losing(20_000, |message| {
+                if message.from == id {
+                    recovered_instance = message.bytes[INSTANCE_BYTE];
                 }
                 false
             });
@@ -411,9 +411,9 @@ fn status_shows_silent_peers_foreign_clusters_and_swapped_addresses() {
     let (mut follower, now) = (Follower::new(&[]), Instant(700_001));
     follower.receive(1, 1, &CONFIRM);
     let (own, foreign) = (envelope(0), Envelope { cluster: ClusterId(CLUSTER.0 + 1), ..envelope(0) });
-    let mut frames = [(own, 2), (own, 1), (own, 1), (foreign, 2)].map(|(from, to)| encode(from, to, 1, &CONFIRM));
-    frames[0][9] ^= 1;
-    frames.iter().for_each(|frame| follower.node.receive(now, frame));
+    let mut messages = [(own, 2), (own, 1), (own, 1), (foreign, 2)].map(|(from, to)| encode(from, to, 1, &CONFIRM));
+    messages[0][9] ^= 1;
+    messages.iter().for_each(|message| follower.node.receive(now, message));
     follower.node.call(|raft| raft.handle_send_failure(node(0)));
     let (raft, refusals) = (follower.node.raft(), follower.node.raft().refusals());
     assert_eq!((refusals.receiver, refusals.cluster, refusals.damaged, refusals.version), (2, 1, 1, 0));

@@ -74,11 +74,11 @@ fn a_partner_that_keeps_restarting_does_not_keep_the_witness_from_being_asked() 
 }
 
 #[test]
-fn one_frame_that_a_deaf_leader_hears_by_chance_does_not_bind_the_witness_to_it() {
+fn one_message_that_a_deaf_leader_hears_by_chance_does_not_bind_the_witness_to_it() {
     let mut cluster = driven(PAIR);
     let mut is_first = true;
     cluster.play("run 400 losing *>0");
-    cluster.run_losing(4000, |frame| frame.to == 0 && !(frame.from == 2 && std::mem::take(&mut is_first)));
+    cluster.run_losing(4000, |message| message.to == 0 && !(message.from == 2 && std::mem::take(&mut is_first)));
     assert_eq!(driver(&cluster), Some(1));
 }
 

@@ -69,7 +69,7 @@ fn a_second_leader_of_a_term_is_ignored() {
 }
 
 /// Bug: after a break, a follower did not report the committed entries that it had. Its leader
-/// waited for the response to an earlier frame forever, and sent no more entries.
+/// waited for the response to an earlier message forever, and sent no more entries.
 #[test]
 fn a_follower_reports_its_committed_entries_after_a_break() {
     let mut cluster = played(3, 0, "propose 0 x; settle; timeout 1");
@@ -138,7 +138,7 @@ fn pipeline_numbers_are_compared_across_the_wrap() {
         cluster.clear_history();
         cluster.forge((0, 1), 1, &Message::Append(Append { commit: LogIndex(1), ..append(1, pipeline, &[]) }));
         let responds = |message: Message<'_>| matches!(message, Message::AppendResponse(ok) if ok.pipeline == pipeline);
-        let sent = Vec::from_iter(cluster.sent.iter().map(|frame| responds(frame.decode().message)));
+        let sent = Vec::from_iter(cluster.sent.iter().map(|sent| responds(sent.decode().message)));
         assert_eq!(sent, vec![true; is_newer.into()], "pipeline {pipeline}");
     }
 }
@@ -149,7 +149,8 @@ fn pipeline_numbers_are_compared_across_the_wrap() {
 #[test]
 fn an_append_far_below_the_commit_index_matches() {
     let logs = [1, 2, 3].map(|id| log(id, 1..=40)).join(";");
-    let mut cluster = Cluster::scripted(&format!("cluster 1..3 ring 32x8 frame 96; {logs}; start; elect 1; settle"));
+    let mut cluster =
+        Cluster::scripted(&format!("cluster 1..3 ring 32x8 message-size 96; {logs}; start; elect 1; settle"));
     let (before, disk, (_, pipeline)) = (cluster[2].status(), cluster[1].disk.clone(), cluster.pipelines[&(1, 2)]);
     cluster.clear_history();
     for prev in 1..=41 {
@@ -158,7 +159,7 @@ fn an_append_far_below_the_commit_index_matches() {
         let append = Append { prev_fingerprint, commit: LogIndex(41), ..append(prev, pipeline, &records) };
         cluster.forge((1, 2), 41, &Message::Append(append));
     }
-    cluster.sent.iter().for_each(|frame| assert_eq!(frame.to_string(), "2>1 term 41: append-ok up to 41"));
+    cluster.sent.iter().for_each(|message| assert_eq!(message.to_string(), "2>1 term 41: append-ok up to 41"));
     assert_eq!((cluster[2].status(), before.committed.0, cluster[2].raft().refusals().invalid), (before, 41, 0));
 }
 
@@ -169,13 +170,13 @@ fn logs_with_more_terms_than_the_core_remembers_converge() {
     for shared in [0, 1, 5, 20, 39] {
         let terms = |length, odd| (1..=length).map(move |term| if term <= shared { term } else { 2 * term + odd });
         let logs = [log(1, terms(40, 0)), log(2, terms(40, 1)), log(3, terms(30, 1))].join(";");
-        let cluster = Cluster::scripted(&format!("cluster 1..3 ring 32x8 frame 96; {logs}; start; run 20000"));
+        let cluster = Cluster::scripted(&format!("cluster 1..3 ring 32x8 message-size 96; {logs}; start; run 20000"));
         assert!(cluster.running().all(|node| node.status().applied.0 == 41), "{shared} shared terms:{cluster}");
     }
 }
 
-/// Catches: the leader reads from the store only if the limits for frames in flight have space for
-/// the largest possible record, and small limits never have it.
+/// Catches: the leader reads from the store only if the limits for messages in flight have space
+/// for the largest possible record, and small limits never have it.
 #[test]
 fn small_limits_and_rings_are_served_from_the_store() {
     for (limit, ring) in [("in-flight-bytes 64", ""), ("", "ring 64x8")] {
@@ -196,7 +197,7 @@ fn an_abandoned_plan_loses_no_entry() {
 /// without waiting for a heartbeat.
 #[test]
 fn entries_that_leave_the_ring_are_read_from_the_store_at_once() {
-    let mut cluster = Cluster::with_leader(Settings { ring: (32, 8), frame: 96, ..THREE });
+    let mut cluster = Cluster::with_leader(Settings { ring: (32, 8), message_size: 96, ..THREE });
     cluster.play(&format!("hold replicator 0>2; propose 0 x; plan 0>2; {}", "settle; propose 0 x;".repeat(39)));
     assert_eq!(cluster.command("finish 0>2").unwrap(), "not sent: an entry has left the ring");
     assert!(cluster[0].running.as_mut().unwrap().call(|raft| raft.take_changes()).peers.contains(node(2)));
@@ -209,26 +210,29 @@ fn appends_in_flight_are_limited_by_number_and_by_bytes() {
     for limit in ["in-flight 3", "in-flight-bytes 48"] {
         let cluster =
             Cluster::scripted(&format!("cluster 1..2 {limit}; start; elect 1; settle; propose 1 0 bytes 10 times"));
-        assert_eq!(cluster.frames("append").len(), 3, "{limit}");
+        assert_eq!(cluster.messages("append").len(), 3, "{limit}");
     }
 }
 
 /// The header of an append has 48 bytes, and an empty command has 16.
 #[test]
-fn an_append_has_as_many_entries_as_fit_into_a_frame() {
-    let mut cluster = Cluster::with_leader(Settings { frame: 128, ..THREE });
+fn an_append_has_as_many_entries_as_fit_into_a_message() {
+    let mut cluster = Cluster::with_leader(Settings { message_size: 128, ..THREE });
     cluster.play("hold replicator 0>1; propose 0 0 bytes 12 times");
     cluster.play(&"plan 0>1; finish 0>1;".repeat(3));
-    assert_eq!(Vec::from_iter(cluster.frames("append 0>1").iter().map(|frame| frame.bytes.len())), [128, 128, 80]);
+    assert_eq!(
+        Vec::from_iter(cluster.messages("append 0>1").iter().map(|message| message.bytes.len())),
+        [128, 128, 80]
+    );
 }
 
-/// The link loses all frames with more than two of the entries.
+/// The link loses all messages with more than two of the entries.
 #[test]
-fn frames_get_shorter_until_they_arrive() {
+fn messages_get_shorter_until_they_arrive() {
     let mut cluster =
         Cluster::scripted("cluster 1..3; start 1 2; elect 1; settle; propose 1 48 bytes 20 times; settle");
     cluster.start(3);
-    cluster.run_losing(10_000, |frame| frame.bytes.len() > 200);
+    cluster.run_losing(10_000, |message| message.bytes.len() > 200);
     assert_eq!(cluster[3].disk.log.last().0, 21);
 }
 

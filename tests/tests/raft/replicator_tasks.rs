@@ -17,7 +17,7 @@ use quoring_ring::{DEFAULT_CRC32C, Kind, Records};
 use quoring_tests::disk::fingerprint;
 use quoring_tests::{BOOTSTRAP_ID, CLUSTER, Id, InFlight, THREE, append, append_ok, encode, envelope, node, record};
 
-const FRAME: usize = 256;
+const MESSAGE: usize = 256;
 /// The number of entries in node 0's store at the start. They are of term 1.
 const STORED: u64 = 20;
 
@@ -26,7 +26,7 @@ struct TestPlatform;
 impl Platform for TestPlatform {
     type Mutex = NoopRawMutex;
     type Store = Store;
-    type Transport = MemoryTransport<'static, NoopRawMutex, FRAME, 64>;
+    type Transport = MemoryTransport<'static, NoopRawMutex, MESSAGE, 64>;
     type Clock = PreemptingClock;
 }
 
@@ -67,7 +67,7 @@ struct TestNode {
     tasks: [Task; 6],
     halt: Rc<Cell<Option<Halt>>>,
     store: Store,
-    network: &'static MemoryNetwork<NoopRawMutex, 3, FRAME, 64>,
+    network: &'static MemoryNetwork<NoopRawMutex, 3, MESSAGE, 64>,
 }
 
 impl TestNode {
@@ -80,7 +80,7 @@ impl TestNode {
         let bootstrap = Bootstrap { id: BOOTSTRAP_ID, voters: THREE.voters }.records(CLUSTER, DEFAULT_CRC32C);
         let entries = (2..=STORED).flat_map(|index| record(Kind::NoOp, 1, index, &[]));
         store.write(&Vec::from_iter(bootstrap.into_iter().chain(entries)));
-        let resources = leak(Resources::<TestPlatform, 128, 64, 2, FRAME>::new());
+        let resources = leak(Resources::<TestPlatform, 128, 64, 2, MESSAGE>::new());
         let (config, transport) = (Config::new(node(0), CLUSTER, THREE.voters), network.endpoint(node(0)).unwrap());
         let started = block_on(quoring::new(config, store.clone(), transport, PreemptingClock(clock()), resources));
         let (node, mut committed, runner) = started.unwrap_or_else(|error| panic!("{error}"));
@@ -121,8 +121,8 @@ impl TestNode {
     }
 
     fn receive(&self, from: Id, term: u32, message: &Message<'_>) {
-        let frame = encode(envelope(from), 0, term, message);
-        block_on(self.network.endpoint(node(from)).unwrap().send(node(0), &frame)).expect("the network accepts it");
+        let bytes = encode(envelope(from), 0, term, message);
+        block_on(self.network.endpoint(node(from)).unwrap().send(node(0), &bytes)).expect("the network accepts it");
         self.run_tasks();
     }
 
@@ -139,7 +139,7 @@ impl TestNode {
 
     /// Returns the appends that node 0 has sent to a node: pipeline, previous entry, records.
     fn appends_to(&self, to: Id) -> Vec<(u32, u64, Vec<u8>)> {
-        let (end, mut appends, mut buffer) = (self.network.endpoint(node(to)).unwrap(), Vec::new(), [0; FRAME]);
+        let (end, mut appends, mut buffer) = (self.network.endpoint(node(to)).unwrap(), Vec::new(), [0; MESSAGE]);
         while let Poll::Ready(Ok(len)) = poll_once(end.receive(&mut buffer)) {
             if let Message::Append(append) = InFlight::new(0, to, buffer[..len].into()).decode().message {
                 appends.push((append.pipeline, append.prev.0, append.records.into()));
@@ -176,8 +176,8 @@ impl TestNode {
         drop(self.node.try_propose(&[command; 80]).expect("the log has space"));
     }
 
-    /// Proposes five commands, of which two fit into a frame for node 1. Runs `interrupt` after the
-    /// core has planned the second frame, and before the replicator copies its entries.
+    /// Proposes five commands, of which two fit into a message for node 1. Runs `interrupt` after
+    /// the core has planned the second message, and before the replicator copies its entries.
     fn interrupted(interrupt: impl FnOnce(Self) + 'static) -> Self {
         let test = Self::new(&[], Fault::None);
         test.acknowledge(1);
@@ -263,9 +263,9 @@ fn a_node_that_halts_names_the_committed_entry_that_its_leader_contradicts() {
     assert_eq!(test.halt.get(), Some(Halt::CommittedConflict(LogIndex(no_op))));
 }
 
-/// The ring buffer has 64 KiB, and a frame has 4 KiB. There is no space for a queue of entries.
+/// The ring buffer has 64 KiB, and a message has 4 KiB. There is no space for a queue of entries.
 #[test]
-fn another_peer_needs_memory_for_only_one_frame_and_its_progress() {
+fn another_peer_needs_memory_for_only_one_message_and_its_progress() {
     type Memory<const PEERS: usize> = Resources<'static, TestPlatform, 8192, 1024, PEERS, 4096>;
     let more = size_of::<Memory<3>>() - size_of::<Memory<2>>();
     assert!(more <= 4096 + 1024, "{more} bytes");

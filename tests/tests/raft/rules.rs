@@ -18,15 +18,15 @@ fn is_recovering(cluster: &Cluster, id: Id) -> bool {
     cluster[id].status().is_recovering
 }
 
-fn has_entries_for(id: Id, frame: &InFlight) -> bool {
-    frame.to == id && matches!(frame.decode().message, Message::Append(append) if append.bytes > 0)
+fn has_entries_for(id: Id, message: &InFlight) -> bool {
+    message.to == id && matches!(message.decode().message, Message::Append(append) if append.bytes > 0)
 }
 
 /// Returns a cluster whose learner 3 has a new board with the whole log. Its leader, node 0, has
 /// got no confirmation since.
 fn with_unconfirmed_leader() -> Cluster {
     let mut cluster = played(3, 1, "change-to 0 1 2 learners 3; run 3000; replace 3");
-    cluster.run_losing(10_000, |frame| matches!(frame.decode().message, Message::ConfirmLeadershipResponse(_)));
+    cluster.run_losing(10_000, |message| matches!(message.decode().message, Message::ConfirmLeadershipResponse(_)));
     assert_eq!(cluster[3].status().committed, cluster[0].status().last);
     cluster
 }
@@ -140,7 +140,7 @@ fn a_node_recovers_as_a_learner_only_in_a_committed_configuration() {
 #[test]
 fn a_learner_recovers_only_with_the_entries_that_its_leader_has_committed() {
     let mut cluster = played(3, 1, "change-to 0 1 2 learners 3; run 3000; replace 3");
-    cluster.run_losing(10_000, |frame| has_entries_for(3, frame));
+    cluster.run_losing(10_000, |message| has_entries_for(3, message));
     assert!(cluster.count("read-index-response 0>3") > 0 && is_recovering(&cluster, 3));
     cluster.run(5000);
     assert!(!is_recovering(&cluster, 3));
@@ -151,7 +151,7 @@ fn a_learner_recovers_only_with_the_entries_that_its_leader_has_committed() {
 fn entries_of_an_earlier_leader_do_not_let_a_learner_recover() {
     let mut cluster = with_unconfirmed_leader();
     cluster.play("propose 0 x 5 times; settle 0 3; crash 0");
-    cluster.run_losing(10_000, |frame| has_entries_for(3, frame));
+    cluster.run_losing(10_000, |message| has_entries_for(3, message));
     assert!(cluster[3].status().durable > cluster.oracle.committed());
     assert!(cluster.count("read-index-response *>3") > 0 && is_recovering(&cluster, 3));
     cluster.run(5000);

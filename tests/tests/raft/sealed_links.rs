@@ -8,17 +8,17 @@ use quoring_tests::{encode, envelope, node};
 use crate::elections::candidacy;
 use crate::sealed_rig::{HEARTBEAT, HELLO, KEY, Pair, Wire, flipped};
 
-/// The size of the trailer of a frame in bytes.
+/// The size of the trailer of a message in bytes.
 const TRAILER: usize = 12;
 const OTHER_KEY: [u8; 16] = *b"another one of16";
 
-/// The vote response of WIRE.md in the last possible term. One such frame ends a cluster without
+/// The vote response of WIRE.md in the last possible term. One such message ends a cluster without
 /// authentication for good.
 const LAST_TERM: [u8; 24] =
     [0x1a, 0x8e, 0xb6, 0x5b, 0x44, 0, 0, 1, 7, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0];
 
 #[test]
-fn a_forged_frame_with_the_last_term_does_not_arrive() {
+fn a_forged_message_with_the_last_term_does_not_arrive() {
     for (mut pair, expected) in [(Pair::new(), (1, 1, 0)), (Pair::connected(), (1, 0, 1))] {
         // Plain, and with a number and a tag.
         pair.refuses([(1, LAST_TERM.into()), (1, [&LAST_TERM[..], &[9; TRAILER]].concat())]);
@@ -32,7 +32,7 @@ fn every_flipped_bit_is_detected_with<K: Cipher + Copy>(cipher: K) {
     let mut pair = Pair::with(cipher, 5, None);
     assert_eq!(pair.connect(), Some(0));
     for _ in 0..5 {
-        let (number, original) = pair.frame(0);
+        let (number, original) = pair.message(0);
         pair.refuses((0..original.1.len() * 8).map(|bit| flipped(original.clone(), bit)));
         pair.refuses((0..original.1.len()).map(|len| (1, original.1[..len].to_vec())));
         pair.assert_arrives((number, original));
@@ -40,7 +40,7 @@ fn every_flipped_bit_is_detected_with<K: Cipher + Copy>(cipher: K) {
 }
 
 #[test]
-fn every_flipped_bit_and_every_truncated_frame_is_detected() {
+fn every_flipped_bit_and_every_truncated_message_is_detected() {
     every_flipped_bit_is_detected_with(SipMac);
     every_flipped_bit_is_detected_with(Ascon);
 }
@@ -53,9 +53,9 @@ fn every_flipped_bit_of_a_hello_is_detected() {
     assert_eq!(pair.refuses([pair.datagram(0)]), 1, "the intact hello gets a response");
 }
 
-/// Each frame is replayed after every later one, and after each kind of restart.
+/// Each message is replayed after every later one, and after each kind of restart.
 #[test]
-fn no_frame_arrives_twice_after_any_restart() {
+fn no_message_arrives_twice_after_any_restart() {
     // In the last cases, the nodes have new media and forget their incarnations. Their clocks have
     // a random seed then.
     let restarts: [&[(usize, u64)]; 6] =
@@ -63,8 +63,8 @@ fn no_frame_arrives_twice_after_any_restart() {
     for restart in restarts {
         let mut pair = Pair::connected();
         for from in [0, 1].repeat(40) {
-            let frame = pair.frame(from);
-            pair.assert_arrives(frame);
+            let message = pair.message(from);
+            pair.assert_arrives(message);
             pair.refuses(pair.tape());
         }
         for &(id, seed) in restart {
@@ -94,12 +94,12 @@ fn new_media_without_random_numbers_repeat_earlier_sessions() {
 }
 
 #[test]
-fn a_frame_may_be_63_frames_late_but_not_64() {
+fn a_message_may_be_63_messages_late_but_not_64() {
     for late in [63, 64] {
         let mut pair = Pair::connected();
-        let (number, datagram) = pair.frame(0);
-        let newer: Vec<_> = (0..late).map(|_| pair.frame(0)).collect();
-        newer.into_iter().rev().for_each(|frame| pair.assert_arrives(frame));
+        let (number, datagram) = pair.message(0);
+        let newer: Vec<_> = (0..late).map(|_| pair.message(0)).collect();
+        newer.into_iter().rev().for_each(|message| pair.assert_arrives(message));
         assert_eq!(pair.deliver(datagram), (late == 63).then_some(number));
         assert_eq!(pair.nodes[1].counts().replayed, u32::from(late == 64));
     }
@@ -140,21 +140,21 @@ fn sessions_begin_although_both_nodes_send_a_hello_at_once() {
     assert_eq!(pair.connect(), Some(0));
 }
 
-/// Two followers have had nothing to tell each other for some time. Damaged frames make one of them
-/// send a hello. Its last frame of the earlier session arrives during the exchange.
+/// Two followers have had nothing to tell each other for some time. Damaged messages make one of
+/// them send a hello. Its last message of the earlier session arrives during the exchange.
 #[test]
-fn a_late_frame_of_the_earlier_session_does_not_prevent_the_next_one() {
+fn a_late_message_of_the_earlier_session_does_not_prevent_the_next_one() {
     for late in 0..3 {
         let mut pair = Pair::connected();
-        let (number, frame) = pair.frame(0);
-        let damaged = [0, 1].map(|id| flipped(pair.frame(id).1, 72));
+        let (number, message) = pair.message(0);
+        let damaged = [0, 1].map(|id| flipped(pair.message(id).1, 72));
         pair.refuses(damaged.clone());
         pair.pass(3 * HEARTBEAT);
         let first = pair.sent();
         assert_eq!(pair.refuses([damaged[1].clone()]), 1, "a hello");
         for step in 0..3 {
             if step == late {
-                assert_eq!(pair.deliver(frame.clone()), Some(number), "before hello {step}");
+                assert_eq!(pair.deliver(message.clone()), Some(number), "before hello {step}");
             }
             // Hellos that are ignored have no response.
             if first + step < pair.sent() {
@@ -170,7 +170,7 @@ fn a_restarted_node_is_heard_at_once() {
     let mut pair = Pair::connected();
     for (restarted, sender) in [(0, 0), (0, 1), (1, 0), (1, 1)] {
         pair.restart(restarted);
-        // The frame is lost, but leads to a session.
+        // The message is lost, but leads to a session.
         pair.exchange(sender);
         pair.assert_connected();
         pair.pass(HEARTBEAT);
@@ -181,9 +181,9 @@ fn a_restarted_node_is_heard_at_once() {
 /// learn that it must stop (seed 96015160).
 #[test]
 fn a_node_notices_that_it_has_lost_its_session_however_long_that_was() {
-    for frames in [0, 30, 1000] {
+    for messages in [0, 30, 1000] {
         let mut pair = Pair::connected();
-        assert!((0..frames).all(|_| pair.exchange(0)));
+        assert!((0..messages).all(|_| pair.exchange(0)));
         let other_board = pair.wire.start(1, SipMac, KEY).unwrap();
         other_board.set_incarnation(9);
         let first_board = std::mem::replace(&mut pair.nodes[1], other_board);
@@ -192,15 +192,15 @@ fn a_node_notices_that_it_has_lost_its_session_however_long_that_was() {
         pair.nodes[1] = first_board;
         let hellos = [(); 4].map(|()| {
             pair.pass(HEARTBEAT);
-            let (_, frame) = pair.frame(0);
-            pair.refuses([frame])
+            let (_, message) = pair.message(0);
+            pair.refuses([message])
         });
-        assert_eq!(hellos, [0, 0, 0, 1], "after {frames} frames");
+        assert_eq!(hellos, [0, 0, 0, 1], "after {messages} messages");
     }
 }
 
 /// Neither recorded hellos nor forged ones end a session. They cause at most one answer for each
-/// frame of the session, or in a heartbeat interval without one.
+/// message of the session, or in a heartbeat interval without one.
 #[test]
 fn a_storm_of_hellos_changes_nothing() {
     let mut pair = Pair::connected();
@@ -211,9 +211,9 @@ fn a_storm_of_hellos_changes_nothing() {
     let (sessions, storm) = (pair.sessions(), |count| hellos.iter().cloned().cycle().take(count));
     for round in 0..50 {
         for node in 0..2 {
-            let frame = pair.frame(node);
+            let message = pair.message(node);
             assert!(pair.refuses(storm(30)) <= 2, "round {round}, one from each node");
-            pair.assert_arrives(frame);
+            pair.assert_arrives(message);
         }
         pair.pass(HEARTBEAT);
     }
@@ -238,7 +238,7 @@ fn nothing_leaves_before_the_incarnation_is_durable() {
 }
 
 #[test]
-fn keys_are_replaced_without_a_lost_frame() {
+fn keys_are_replaced_without_a_lost_message() {
     let mut pair = Pair::connected();
     for (key, other) in [(KEY, Some(OTHER_KEY)), (OTHER_KEY, Some(KEY)), (OTHER_KEY, None)] {
         for node in 0..2 {
@@ -268,19 +268,19 @@ fn keys_that_are_no_secret_and_encryption_without_random_numbers_are_refused() {
 }
 
 #[test]
-fn encrypted_frames_reveal_only_the_ids() {
+fn encrypted_messages_reveal_only_the_ids() {
     let mut pair = Pair::with(Ascon, 9, None);
     assert_eq!(pair.connect(), Some(0));
-    let mut frame = [7; 64];
-    frame[6..8].copy_from_slice(&[0, 1]);
-    let sealed = [frame; 2].map(|mut buffer| {
+    let mut message = [7; 64];
+    message[6..8].copy_from_slice(&[0, 1]);
+    let sealed = [message; 2].map(|mut buffer| {
         let len = pair.nodes[0].seal(node(1), &mut buffer, 40).unwrap();
         buffer[..len].to_vec()
     });
     assert!(sealed.iter().all(|sealed| sealed.len() == 40 + TRAILER && sealed[6..8] == [0, 1]));
     let equal = sealed[0][..40].iter().zip(&sealed[1]).filter(|(a, b)| a == b).count();
-    assert!(equal < 8, "{equal} bytes of two equal frames are equal");
-    assert_eq!(pair.receive((1, sealed[1].clone())).unwrap(), frame[..40]);
+    assert!(equal < 8, "{equal} bytes of two equal messages are equal");
+    assert_eq!(pair.receive((1, sealed[1].clone())).unwrap(), message[..40]);
 }
 
 #[test]

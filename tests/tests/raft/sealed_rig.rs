@@ -47,14 +47,14 @@ pub(crate) struct Wire {
 impl Transport for Wire {
     type Error = Infallible;
 
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Infallible> {
-        self.tape.borrow_mut().push((peer.get().into(), frame.to_vec()));
+    async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), Infallible> {
+        self.tape.borrow_mut().push((peer.get().into(), message.to_vec()));
         Ok(())
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Infallible> {
-        let frame = poll_fn(|_| self.arrived.take().map_or(Poll::Pending, Poll::Ready)).await;
-        Ok(buffer.iter_mut().zip(frame).map(|(to, byte)| *to = byte).count())
+        let message = poll_fn(|_| self.arrived.take().map_or(Poll::Pending, Poll::Ready)).await;
+        Ok(buffer.iter_mut().zip(message).map(|(to, byte)| *to = byte).count())
     }
 }
 
@@ -87,7 +87,7 @@ pub(crate) struct Pair<K: Cipher = SipMac> {
     pub(crate) nodes: [Node<K>; 2],
     pub(crate) incarnations: [u32; 2],
     cipher: K,
-    next_frame: u32,
+    next_message: u32,
 }
 
 impl Pair {
@@ -107,7 +107,7 @@ impl<K: Cipher + Copy> Pair<K> {
         let wire = Wire { seed, planted, ..Wire::default() };
         let nodes = [0, 1].map(|id| wire.start(id, cipher, KEY).expect("a secret key"));
         nodes.iter().for_each(|node| node.set_incarnation(1));
-        Self { wire, nodes, incarnations: [1; 2], cipher, next_frame: 0 }
+        Self { wire, nodes, incarnations: [1; 2], cipher, next_message: 0 }
     }
 
     /// Restarts a node, with its next incarnation.
@@ -125,19 +125,20 @@ impl<K: Cipher + Copy> Pair<K> {
         self.nodes.each_ref().map(|node| node.counts().sessions)
     }
 
-    /// Sends the next frame, or the hello that takes its place. Returns the number of the frame.
+    /// Sends the next message, or the hello that takes its place. Returns the number of the
+    /// message.
     pub(crate) fn send(&mut self, from: usize) -> Option<u32> {
-        let (number, mut buffer) = (self.next_frame, [0; 64]);
+        let (number, mut buffer) = (self.next_message, [0; 64]);
         buffer[6..8].copy_from_slice(&[from as u8, 1 - from as u8]);
         buffer[8..12].copy_from_slice(&number.to_le_bytes());
         let len = self.nodes[from].seal(node(1 - from as Id), &mut buffer, 24 + number as usize % 9)?;
         self.wire.tape.borrow_mut().push((1 - from, buffer[..len].to_vec()));
-        self.next_frame += 1;
+        self.next_message += 1;
         (len != HELLO).then_some(number)
     }
 
-    /// Sends a frame in a session, and returns it with its number.
-    pub(crate) fn frame(&mut self, from: usize) -> (u32, Datagram) {
+    /// Sends a message in a session, and returns it with its number.
+    pub(crate) fn message(&mut self, from: usize) -> (u32, Datagram) {
         (self.send(from).expect("there is a session"), self.datagram(self.sent() - 1))
     }
 
@@ -146,12 +147,13 @@ impl<K: Cipher + Copy> Pair<K> {
         assert_eq!(self.deliver(datagram), Some(number));
     }
 
-    /// Checks that a frame of each node arrives.
+    /// Checks that a message of each node arrives.
     pub(crate) fn assert_connected(&mut self) {
-        [self.frame(0), self.frame(1)].into_iter().for_each(|frame| self.assert_arrives(frame));
+        [self.message(0), self.message(1)].into_iter().for_each(|message| self.assert_arrives(message));
     }
 
-    /// Delivers these datagrams, and checks that no frame arrives. Returns the number of responses.
+    /// Delivers these datagrams, and checks that no message arrives. Returns the number of
+    /// responses.
     #[track_caller]
     pub(crate) fn refuses(&self, datagrams: impl IntoIterator<Item = Datagram>) -> usize {
         let before = self.sent();
@@ -172,7 +174,7 @@ impl<K: Cipher + Copy> Pair<K> {
         self.wire.tape.borrow()[at].clone()
     }
 
-    /// Delivers bytes, and returns the frame that the node receives.
+    /// Delivers bytes, and returns the message that the node receives.
     pub(crate) fn receive(&self, (to, bytes): Datagram) -> Option<Vec<u8>> {
         self.wire.arrived.set(Some(bytes));
         let mut buffer = [0; 96];
@@ -184,28 +186,29 @@ impl<K: Cipher + Copy> Pair<K> {
         if let Some(Poll::Ready(Ok(len))) = received { Some(buffer[..len].to_vec()) } else { None }
     }
 
-    /// Delivers bytes, and returns the number of that frame.
+    /// Delivers bytes, and returns the number of that message.
     pub(crate) fn deliver(&self, datagram: Datagram) -> Option<u32> {
-        self.receive(datagram).map(|frame| u32::from_le_bytes(frame[8..12].try_into().expect("4 bytes")))
+        self.receive(datagram).map(|message| u32::from_le_bytes(message[8..12].try_into().expect("4 bytes")))
     }
 
-    /// Delivers the datagrams from this one on, up to 50. Returns the numbers of the frames.
+    /// Delivers the datagrams from this one on, up to 50. Returns the numbers of the messages.
     pub(crate) fn settle(&self, from: usize) -> Vec<u32> {
         (from..from + 50).take_while(|&at| at < self.sent()).filter_map(|at| self.deliver(self.datagram(at))).collect()
     }
 
-    /// Lets a node send, and delivers that and all responses. Returns whether a frame has arrived.
+    /// Lets a node send, and delivers that and all responses. Returns whether a message has
+    /// arrived.
     pub(crate) fn exchange(&mut self, from: usize) -> bool {
         let (first, number) = (self.sent(), self.send(from));
         self.settle(first) == number.as_slice() && number.is_some()
     }
 
-    /// Lets both nodes send until a frame arrives in each direction. Returns how many heartbeat
+    /// Lets both nodes send until a message arrives in each direction. Returns how many heartbeat
     /// intervals that took, or `None` after 20.
     pub(crate) fn connect(&mut self) -> Option<usize> {
         (0..20).find(|_| {
             self.exchange(0);
-            let (first, from) = (self.next_frame, self.sent());
+            let (first, from) = (self.next_message, self.sent());
             let is_sent = (0..2).all(|id| self.send(id).is_some());
             let arrived = self.settle(from);
             self.pass(HEARTBEAT);
@@ -224,15 +227,18 @@ fn random(seed: u64) -> Random {
     Random::new(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1)
 }
 
-/// Walks one random schedule. Returns how many frames were received.
+/// Walks one random schedule. Returns how many messages were received.
 fn walk(seed: u64, planted: Option<Planted>) -> usize {
     let (mut random, mut pair) = (random(seed), Pair::with(SipMac, 0, planted));
     let (restarts, newest) = (random.below(4), random.below(4) + 1);
-    // The receiver of each frame that may still arrive.
+    // The receiver of each message that may still arrive.
     let (mut expected, mut received) = (BTreeMap::new(), 0);
-    let mut check = |expected: &mut BTreeMap<u32, usize>, frame: Option<u32>| {
-        assert!(frame.is_none_or(|frame| expected.remove(&frame).is_some()), "a frame is forged, repeated or too old");
-        received += usize::from(frame.is_some());
+    let mut check = |expected: &mut BTreeMap<u32, usize>, message: Option<u32>| {
+        assert!(
+            message.is_none_or(|message| expected.remove(&message).is_some()),
+            "a message is forged, repeated or too old"
+        );
+        received += usize::from(message.is_some());
     };
     for _ in 0..300 {
         let (id, all) = (random.below(2), pair.sent());
@@ -241,7 +247,7 @@ fn walk(seed: u64, planted: Option<Planted>) -> usize {
                 let at = if random.below(5) < newest { all - 1 - random.below(all.min(6)) } else { random.below(all) };
                 check(&mut expected, pair.deliver(pair.damaged(at, 20, &mut random)));
             }
-            5..=9 => expected.extend(pair.send(id).map(|frame| (frame, 1 - id))),
+            5..=9 => expected.extend(pair.send(id).map(|message| (message, 1 - id))),
             10 => pair.pass(random.below(2 * HEARTBEAT as usize) as u64),
             _ if random.below(12) < restarts => {
                 pair.restart(id);
@@ -269,7 +275,7 @@ fn walk(seed: u64, planted: Option<Planted>) -> usize {
 fn an_attacker_who_replays_everything_achieves_nothing() {
     let received: usize =
         (1..=3000).map(|seed| catch(|| walk(seed, None)).unwrap_or_else(|_| panic!("seed {seed}"))).sum();
-    assert!(received > 10_000, "only {received} frames were received");
+    assert!(received > 10_000, "only {received} messages were received");
 }
 
 #[test]
@@ -279,10 +285,10 @@ fn each_rule_of_sealed_links_is_needed() {
     }
 }
 
-/// Two nodes had nothing to tell each other for ten heartbeat intervals. Now each repeats a frame
+/// Two nodes had nothing to tell each other for ten heartbeat intervals. Now each repeats a message
 /// in every interval, as in an election, while the attacker replays and damages what he has
-/// recorded. Frames arrive late and in any order, but none is lost. Within four intervals, each
-/// node receives a frame.
+/// recorded. Messages arrive late and in any order, but none is lost. Within four intervals, each
+/// node receives a message.
 #[test]
 fn an_attacker_cannot_keep_nodes_apart() {
     for seed in 1..=20_000 {
@@ -293,7 +299,7 @@ fn an_attacker_cannot_keep_nodes_apart() {
         }
         let (mut on_the_way, mut next, mut hears) = (Vec::new(), pair.sent(), [false; 2]);
         let are_heard = (0..140).any(|step| {
-            // The nodes repeat their frames at different times of an interval.
+            // The nodes repeat their messages at different times of an interval.
             if step >= 100 && (step % 10 == 0 || step % 10 == 4) {
                 pair.send(usize::from(step % 10 == 4));
             }

@@ -16,7 +16,7 @@ use crate::capacity_limits::set_space;
 /// 3 has none. The snapshots have four chunks. `padding` can change the last bytes of node 2's.
 fn with_purged_logs(padding: &str) -> Cluster {
     let mut cluster =
-        Cluster::scripted("cluster 1..3 frame 144; start 1 2; elect 1; settle; propose 1 8 bytes 5 times");
+        Cluster::scripted("cluster 1..3 message-size 144; start 1 2; elect 1; settle; propose 1 8 bytes 5 times");
     cluster
         .play(&format!("run 200; save 1 200 bytes; purge 1; save 2 200 bytes {padding}; purge 2; start 3; wait 300"));
     cluster.play("timeout 1; deliver heartbeat 1>3; drop append-ok; drop heartbeat; drop commit");
@@ -25,9 +25,9 @@ fn with_purged_logs(padding: &str) -> Cluster {
 
 /// Delivers the only chunk that is in flight from a node, and the response. Returns its number.
 fn deliver_chunk(cluster: &mut Cluster, from: Id) -> Option<u64> {
-    let [frame] = &cluster.frames(&format!("install-snapshot {from}>3"))[..] else { return None };
-    let Message::InstallSnapshot(chunk) = frame.decode().message else { return None };
-    cluster.play(&format!("deliver f{}; deliver snapshot-ok 3>{from}", frame.number));
+    let [message] = &cluster.messages(&format!("install-snapshot {from}>3"))[..] else { return None };
+    let Message::InstallSnapshot(chunk) = message.decode().message else { return None };
+    cluster.play(&format!("deliver f{}; deliver snapshot-ok 3>{from}", message.number));
     Some(chunk.offset / 64)
 }
 
@@ -62,7 +62,7 @@ fn a_power_cut_during_an_installation_leaves_the_old_log_or_the_snapshot() {
     let logs = [(0, None), (3, None), (7, None), (9, None), (9, Some(8))];
     for ((length, replaced), purge) in logs.into_iter().flat_map(|log| [(log, ""), (log, "purge 3")]) {
         for (taken, kept) in (0..=steps.len()).flat_map(|taken| (0..=4).map(move |kept| (taken, kept))) {
-            let mut cluster = Cluster::scripted("cluster 1..3 frame 144; log 1: 1, term 2; log 2: 1, term 2");
+            let mut cluster = Cluster::scripted("cluster 1..3 message-size 144; log 1: 1, term 2; log 2: 1, term 2");
             cluster.play(&format!("log 3: {} term 1", "1 ".repeat(length)));
             replaced.into_iter().for_each(|index| cluster[3].disk.push(record(Kind::NoOp, 2, index, &[])));
             cluster.play("start; elect 1 with 2; settle 1 2; propose 1 8 bytes 5 times; settle 1 2");
@@ -205,8 +205,8 @@ fn invalid_configurations_are_refused_at_construction() {
 fn a_snapshot_with_unknown_members_is_refused() {
     let mut cluster = with_purged_logs("");
     cluster.play("hold chunks 3");
-    let frames = cluster.frames("install-snapshot");
-    let Message::InstallSnapshot(chunk) = frames[0].decode().message else { unreachable!() };
+    let messages = cluster.messages("install-snapshot");
+    let Message::InstallSnapshot(chunk) = messages[0].decode().message else { unreachable!() };
     for (voters, is_taken, invalid) in [(&[0, 1, 2][..], false, 1), (&[], false, 2), (&[1, 2, 3], true, 2)] {
         let snapshot = Snapshot { members: Members::voters(set(voters)), ..chunk.snapshot };
         cluster.forge((1, 3), 1, &Message::InstallSnapshot(InstallSnapshot { snapshot, ..chunk }));
@@ -307,7 +307,7 @@ fn a_full_log_asks_for_a_declined_snapshot_soon_and_then_less_often() {
 /// full.
 #[test]
 fn no_snapshot_is_requested_during_a_transfer() {
-    let cluster = &mut Cluster::scripted("cluster 1..3 frame 144 snapshot-after 4; start 1 2; elect 1; settle");
+    let cluster = &mut Cluster::scripted("cluster 1..3 message-size 144 snapshot-after 4; start 1 2; elect 1; settle");
     cluster.play("propose 1 x 4 times; settle; save 1 200 bytes; purge 1; start 3; wait 300; timeout 1");
     cluster
         .play("deliver heartbeat; deliver append-ok; propose 1 x 4 times; deliver append 1>2; deliver append-ok 2>1");
@@ -322,7 +322,7 @@ fn no_snapshot_is_requested_during_a_transfer() {
 /// The store has one place for a new snapshot. The node's own one would replace the chunks.
 #[test]
 fn no_snapshot_is_requested_while_one_is_received() {
-    let cluster = &mut Cluster::scripted("cluster 1..3 frame 144 snapshot-after 1; start; elect 1; settle");
+    let cluster = &mut Cluster::scripted("cluster 1..3 message-size 144 snapshot-after 1; start; elect 1; settle");
     let fall_behind =
         "cut 3; propose 1 x 4 times; run 300; save 1 200 bytes; purge 1; heal; timeout 1; deliver 1>3; deliver 3>1";
     assert!(wants(cluster, 3, fall_behind)[0] && !wants(cluster, 3, "deliver install-snapshot first")[0]);

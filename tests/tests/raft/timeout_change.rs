@@ -60,11 +60,11 @@ fn a_chain_of_successors_waits_for_the_longest_lease() {
         cluster.run(5000);
         let leader = cluster.leader().expect("a leader");
         cluster.play(&format!("transfer {leader} to 0"));
-        cluster.run_losing(5000, |frame| frame.is("confirm-leadership 0>2"));
+        cluster.run_losing(5000, |message| message.is("confirm-leadership 0>2"));
         let end = cluster[0].lease_end();
         assert!(end > cluster.now + ms(2000), "node 0 has a long lease");
         cluster.play("transfer 0 at-once to 1");
-        cluster.run_losing(250, |frame| frame.is("confirm-leadership 0>2"));
+        cluster.run_losing(250, |message| message.is("confirm-leadership 0>2"));
         cluster.play("transfer 1 at-once to 2");
         assert_next_lease_after(end, &mut cluster, &[1, 2]);
     });
@@ -74,12 +74,12 @@ fn a_chain_of_successors_waits_for_the_longest_lease() {
 #[test]
 fn a_blank_board_waits_as_long_as_the_leader_asks() {
     let mut cluster = driven(None);
-    cluster.run_losing(2000, |frame| frame.is("confirm-leadership 0>1"));
+    cluster.run_losing(2000, |message| message.is("confirm-leadership 0>1"));
     (cluster.settings.election_timeout, cluster.settings.heartbeat_interval) = (ms(50), ms(10));
     cluster.play("replace 2");
     let end = cluster[0].lease_end();
     while cluster[2].status().is_recovering {
-        cluster.run_losing(10, |frame| frame.is("confirm-leadership 0>1"));
+        cluster.run_losing(10, |message| message.is("confirm-leadership 0>1"));
     }
     cluster.play("cut 0");
     assert_next_lease_after(end, &mut cluster, &[1, 2]);

@@ -1,5 +1,5 @@
-//! What a cluster may spend: frames on the link, records on the disk, and events. Too many of them
-//! are safe, so the oracle does not notice them.
+//! What a cluster may spend: messages on the link, records on the disk, and events. Too many of
+//! them are safe, so the oracle does not notice them.
 
 use quoring_core::Event;
 use quoring_ring::Position;
@@ -31,8 +31,8 @@ fn assert_idle(cluster: &mut Cluster) {
     let heartbeats = cluster.count("heartbeat");
     assert!(heartbeats <= INTERVALS * followers, "{heartbeats} heartbeats");
     assert!(cluster.count("append-ok") <= heartbeats, "a heartbeat has more than one response");
-    let other = cluster.sent.iter().find(|frame| !frame.is("heartbeat") && !frame.is("append-ok"));
-    assert_eq!(other.map(|frame| frame.line()), None);
+    let other = cluster.sent.iter().find(|message| !message.is("heartbeat") && !message.is("append-ok"));
+    assert_eq!(other.map(|message| message.line()), None);
     assert_eq!(written(cluster), before, "an idle node wears its flash");
     assert_eq!(cluster.events, []);
 }

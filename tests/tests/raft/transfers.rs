@@ -111,7 +111,7 @@ fn a_transfer_ends_the_lease_of_the_leader() {
     assert!(cluster.clients.completed == 1 && cluster[0].lease_end() > cluster.now, "the leader has a lease");
     cluster.play("transfer 0 at-once to 1");
     assert_eq!(cluster[0].lease_end().0, 0);
-    // Frames that would tell the leader of its successor are lost.
+    // Messages that would tell the leader of its successor are lost.
     cluster.play("cut *>0; settle; read 0");
     assert!(cluster[1].is_leader() && cluster[0].is_leader());
     assert!(cluster.oracle.committed() > cluster[0].status().committed);
@@ -119,7 +119,7 @@ fn a_transfer_ends_the_lease_of_the_leader() {
     // A failed transfer ends the lease with its term. In the next term, the leader gets another
     // one, and a late `TimeoutNow` has no effect.
     failed.play("run 500; transfer 0 at-once to 1");
-    let late = failed.frame("timeout-now");
+    let late = failed.message("timeout-now");
     failed.play("run 2500 losing timeout-now");
     failed.receive(1, &late);
     failed.play("run 500; read 0");
@@ -131,7 +131,7 @@ fn a_transfer_ends_the_lease_of_the_leader() {
 #[test]
 fn late_and_repeated_timeout_now_messages_have_no_effect() {
     let mut cluster = played(3, 0, "transfer 0 to 1; duplicate timeout-now; duplicate timeout-now first");
-    let late = cluster.frame("timeout-now");
+    let late = cluster.message("timeout-now");
     // The message arrives late at the leader that it made, and then at the same node as a follower.
     for (script, leader, term) in [("settle", 1, 2), ("transfer 1 to 2; settle", 2, 3)] {
         cluster.play(script);
@@ -142,7 +142,7 @@ fn late_and_repeated_timeout_now_messages_have_no_effect() {
     }
     // The message for node 2 arrives in its own term at node 1, which lacks the last entry.
     let mut cluster = played(3, 0, "cut 0>1; propose 0 x; settle; heal; transfer 0 to 2");
-    cluster.receive(1, &with_byte(&cluster.frame("timeout-now"), 7, 1));
+    cluster.receive(1, &with_byte(&cluster.message("timeout-now"), 7, 1));
     assert_eq!(cluster[1].status().role, Role::Follower);
 }
 
@@ -154,7 +154,7 @@ fn a_timeout_now_message_is_valid_for_one_election() {
     assert_eq!(cluster[1].status().role, Role::Candidate);
     cluster.clear_history();
     cluster.run(5000);
-    let mut kinds = Vec::from_iter(cluster.sent.iter().filter(|frame| frame.from == 1).map(|frame| frame.kind));
+    let mut kinds = Vec::from_iter(cluster.sent.iter().filter(|message| message.from == 1).map(|message| message.kind));
     kinds.dedup();
     assert_eq!(kinds, ["request-transfer-vote", "request-pre-vote"]);
     // All nodes have lost their leader, so the next election has no special votes.

@@ -21,7 +21,7 @@ fn cluster(seed: u64, planted: Option<Planted>) -> TimedCluster {
         without_capabilities: NodeSet::from_bits(random.pick(&[0, 0, 0, 0b001, 0b010, 0b101])),
         // The memory of each start is never freed.
         ring: (128, 32),
-        frame: 128,
+        message_size: 128,
         seed,
         planted,
         ..HASTY

@@ -33,9 +33,9 @@ fn vectors() -> Vec<(&'static str, Vec<u8>)> {
     blocks.map(|(title, text)| (title, bytes(text))).collect()
 }
 
-/// Decodes a frame at the receiver of a vector.
-fn error(vector: &[u8], frame: &[u8]) -> Option<FrameError> {
-    envelope(vector[7]).decode(frame).err()
+/// Decodes a message at the receiver of a vector.
+fn error(vector: &[u8], message: &[u8]) -> Option<FrameError> {
+    envelope(vector[7]).decode(message).err()
 }
 
 /// Returns the id of a client in incarnation 3 of node 2.
@@ -125,8 +125,8 @@ fn messages<'b>(records: [&'b [u8]; 3], items: &'b [u8]) -> Vec<Message<'b>> {
 }
 
 /// Returns the place of the mark: the bytes about generations that are no part of a [`Message`].
-fn mark(frame: &[u8]) -> Range<usize> {
-    match frame[4] & 31 {
+fn mark(message: &[u8]) -> Range<usize> {
+    match message[4] & 31 {
         3 => 21..24,
         8 => 72..75,
         19 => 41..44,
@@ -141,7 +141,7 @@ fn assert_sent(cluster: &Cluster, vectors: &[(&str, Vec<u8>)]) {
     // Whether a signed number repeats the one at this offset of a request of this kind.
     let repeats = |kind: u8, at: usize, signed: &[u8], signature: u8| {
         let number = [signed[0], signed[1], signed[2], signed[3] ^ signature];
-        cluster.sent.iter().any(|frame| frame.bytes[4] & 31 == kind && frame.bytes[at..].starts_with(&number))
+        cluster.sent.iter().any(|message| message.bytes[4] & 31 == kind && message.bytes[at..].starts_with(&number))
     };
     for (title, bytes) in vectors {
         let field = match bytes[4] & 31 {
@@ -160,21 +160,21 @@ fn assert_sent(cluster: &Cluster, vectors: &[(&str, Vec<u8>)]) {
             21 if sent[16] & 31 != bytes[16] & 31 => false,
             _ => !field.is_empty() && sent[field.clone()] == bytes[field.clone()],
         };
-        let mut sent = cluster.sent.iter().map(|frame| &frame.bytes);
+        let mut sent = cluster.sent.iter().map(|message| &message.bytes);
         assert!(sent.any(|sent| sent[4] == bytes[4] && sent[6..8] == bytes[6..8] && is_alike(sent)), "{title}");
     }
 }
 
-/// Returns the length of the frame without the records or the snapshot data.
-fn fixed_length(frame: &[u8]) -> usize {
-    match frame[4] & 31 {
+/// Returns the length of the message without the records or the snapshot data.
+fn fixed_length(message: &[u8]) -> usize {
+    match message[4] & 31 {
         5 => APPEND_HEADER,
         8 => CHUNK_HEADER,
-        _ => frame.len(),
+        _ => message.len(),
     }
 }
 
-/// Returns the frame with a changed byte and a matching checksum.
+/// Returns the message with a changed byte and a matching checksum.
 pub(crate) fn with_byte(bytes: &[u8], at: usize, value: u8) -> Vec<u8> {
     let (mut changed, end) = (bytes.to_vec(), if bytes[4] & 31 == 16 { FORWARD_HEADER } else { fixed_length(bytes) });
     changed[at] = value;
@@ -206,12 +206,12 @@ fn the_vectors_of_the_page_match_the_code() {
     assert_eq!(vectors.len(), messages.len());
     for (place, ((title, bytes), message)) in vectors.iter().zip(messages).enumerate() {
         let (from, to) = (bytes[6], bytes[7]);
-        let frame = envelope(to).decode(bytes).unwrap_or_else(|error| panic!("{title}: {error}"));
-        assert!(title.contains(&format!("from {} to {to} in term {}:", frame.from, frame.term)), "{title}");
-        assert_eq!(frame.message, message, "{title}");
+        let decoded = envelope(to).decode(bytes).unwrap_or_else(|error| panic!("{title}: {error}"));
+        assert!(title.contains(&format!("from {} to {to} in term {}:", decoded.from, decoded.term)), "{title}");
+        assert_eq!(decoded.message, message, "{title}");
         let encode = |len| {
             let mut buffer = vec![0xAA; len];
-            envelope(from).encode(node(to), frame.term, &message, &mut buffer).map(|len| buffer[..len].to_vec())
+            envelope(from).encode(node(to), decoded.term, &message, &mut buffer).map(|len| buffer[..len].to_vec())
         };
         let encoded = encode(128).expect("it fits");
         assert!((0..=encoded.len()).all(|len| encode(len).is_some() == (len == encoded.len())), "{title}");
@@ -243,10 +243,10 @@ fn nodes_send_generations_where_the_vectors_have_them() {
     // The first witness is blank, too, and gets generation 1.
     cluster.play("elect 0; run 5000; replace 1; run 20000; transfer 0 to 1; run 1000");
     cluster.replace_witness(0x5678);
-    // The cluster does not record the frames of its witness.
+    // The cluster does not record the messages of its witness.
     let mut responses = Vec::new();
-    cluster.run_losing(10_000, |frame| {
-        responses.extend((frame.from == 2).then(|| frame.clone()));
+    cluster.run_losing(10_000, |message| {
+        responses.extend((message.from == 2).then(|| message.clone()));
         false
     });
     cluster.sent.extend(responses);
@@ -285,7 +285,7 @@ fn a_forward_contains_the_payloads_of_the_entries() {
     assert_eq!((client(1).node(), client(1).incarnation()), (Some(node(2)), 3));
 }
 
-/// No command of the frame is accepted if one of them is malformed.
+/// No command of the message is accepted if one of them is malformed.
 #[test]
 fn a_forward_with_a_malformed_command_is_refused_as_a_whole() {
     let valid = forwarded_commands();
@@ -297,7 +297,7 @@ fn a_forward_with_a_malformed_command_is_refused_as_a_whole() {
     for cut in (1..valid.len()).filter(|&cut| cut != 22) {
         assert_eq!(error(&valid[..cut]), Some(FrameError::Malformed), "cut to {cut}");
     }
-    // The second command is longer than the frame, or has another kind or unknown flags.
+    // The second command is longer than the message, or has another kind or unknown flags.
     let kinds = (0..=u8::MAX).filter(|&kind| kind != Kind::Session as u8 && kind != Kind::Stream as u8);
     for (at, value) in kinds.map(|kind| (24, kind)).chain((2..=u8::MAX).map(|flags| (25, flags))).chain([(23, 0xFF)]) {
         let items = [&valid[..at], &[value], &valid[at + 1..]].concat();
@@ -306,7 +306,7 @@ fn a_forward_with_a_malformed_command_is_refused_as_a_whole() {
 }
 
 #[test]
-fn frames_of_a_wrong_length_are_refused() {
+fn messages_of_a_wrong_length_are_refused() {
     for (title, bytes) in vectors() {
         let longer = [&bytes[..], &[0; 20]].concat();
         for len in (0..longer.len()).filter(|&len| len != bytes.len()) {
@@ -316,14 +316,14 @@ fn frames_of_a_wrong_length_are_refused() {
 }
 
 #[test]
-fn one_or_two_flipped_bits_in_a_frame_are_detected() {
+fn one_or_two_flipped_bits_in_a_message_are_detected() {
     for (title, bytes) in vectors() {
-        let is_valid = |frame: &[u8]| error(&bytes, frame).is_none();
+        let is_valid = |message: &[u8]| error(&bytes, message).is_none();
         assert_flips_are_detected(title, bytes.clone(), fixed_length(&bytes) * 8, is_valid);
     }
 }
 
-/// The frame itself may be valid, but the record is not.
+/// The message itself may be valid, but the record is not.
 #[test]
 fn a_flipped_bit_in_a_record_is_detected() {
     let bytes = &vectors()[WITH_RECORDS[0]].1;
@@ -331,8 +331,8 @@ fn a_flipped_bit_in_a_record_is_detected() {
     for bit in APPEND_HEADER * 8..bytes.len() * 8 {
         let mut broken = bytes.clone();
         broken[bit / 8] ^= 1 << (bit % 8);
-        let frame = envelope(2).decode(&broken).expect("the header is intact");
-        let Message::Append(append) = frame.message else { panic!("the message is no append") };
+        let message = envelope(2).decode(&broken).expect("the header is intact");
+        let Message::Append(append) = message.message else { panic!("the message is no append") };
         let whole = Records::new(append.records)
             .filter(|record| record.is_ok_and(|record| checksum.verify(&record, 0).is_ok()));
         assert!(whole.count() < 2, "bit {bit}");
@@ -348,7 +348,7 @@ fn one_or_two_flipped_bits_in_a_stored_vote_are_detected() {
 }
 
 #[test]
-fn frames_of_other_clusters_versions_kinds_and_nodes_are_refused() {
+fn messages_of_other_clusters_versions_kinds_and_nodes_are_refused() {
     for (title, bytes) in vectors() {
         let foreign = Envelope { cluster: ClusterId(CLUSTER.0 ^ 1), ..envelope(bytes[7]) };
         assert_eq!(foreign.decode(&bytes), Err(FrameError::Cluster(CLUSTER)), "{title}");
@@ -384,7 +384,7 @@ fn random_bytes_cause_no_panic() {
     let mut random = Random(1);
     for round in 0..100_000_u32 {
         let mut bytes: Vec<u8> = (0..random.below(120)).map(|_| random.word() as u8).collect();
-        // Half of the frames are valid up to the checksum.
+        // Half of the messages are valid up to the checksum.
         if round % 2 == 0 && bytes.len() >= HEADER {
             bytes[4..12].copy_from_slice(&[VERSION << 5 | random.below(21) as u8, 0, 1, 2, 0xEE, 0xFF, 0xC0, 0]);
         }

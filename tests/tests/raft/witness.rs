@@ -76,8 +76,8 @@ fn a_node_without_the_newest_entries_cannot_lead() {
 #[test]
 fn a_witness_that_voted_in_vain_keeps_the_other_node_from_leading() {
     let mut cluster = pair("");
-    cluster.run_losing(800, |frame| {
-        frame.to == 1 || frame.is("vote-granted") || frame.to_string().contains("voted for 0")
+    cluster.run_losing(800, |message| {
+        message.to == 1 || message.is("vote-granted") || message.to_string().contains("voted for 0")
     });
     assert_eq!((relies(&cluster), cluster[0].disk.log.last()), (0, cluster[1].disk.log.last()));
     cluster.play("crash 0");
@@ -159,7 +159,7 @@ fn an_earlier_response_of_the_witness_does_not_count() {
     let responses = [true, false].map(|is_earlier| {
         let mut response = Vec::new();
         cluster.play("restart 1");
-        cluster.run_losing(3000, |frame| frame.is("2>1").then(|| response.clone_from(&frame.bytes)).is_some());
+        cluster.run_losing(3000, |message| message.is("2>1").then(|| response.clone_from(&message.bytes)).is_some());
         (response, is_earlier)
     });
     for (response, is_earlier) in responses {
@@ -196,7 +196,7 @@ fn the_witness_replaces_a_node_whose_store_hangs() {
     assert_eq!(cluster.leader(), Some(1));
 }
 
-/// The leader hears nobody, but its frames arrive.
+/// The leader hears nobody, but its messages arrive.
 ///
 /// Bug: it asked the witness, which then voted for no other node.
 #[test]
@@ -211,13 +211,13 @@ fn the_vote_of_a_witness_never_goes_back() {
     let vote = cluster.witness.as_ref().and_then(Witness::vote).expect("it has voted");
     for (term, response) in [(vote.term.0 - 1, "vote-refused"), (vote.term.0, "vote-granted")] {
         cluster.forge((1, 2), term, &Message::Vote(candidacy(term, 0)));
-        assert_eq!(cluster.frames("2>1 last")[0].kind, response);
+        assert_eq!(cluster.messages("2>1 last")[0].kind, response);
     }
     let mut request = WitnessRequest { nonce: 1, bootstrap_id: vote.bootstrap_id, adopted: 0 };
     for _ in 0..2 {
         cluster.forge((0, 2), 0, &Message::WitnessRequest(request));
-        let frames = cluster.frames("2>0 last");
-        let Message::WitnessResponse(response) = frames[0].decode().message else { panic!("{}", frames[0]) };
+        let messages = cluster.messages("2>0 last");
+        let Message::WitnessResponse(response) = messages[0].decode().message else { panic!("{}", messages[0]) };
         assert_eq!((response.vote, response.term), (Some(vote.node), vote.term));
         request.adopted = response.challenge;
     }
@@ -228,10 +228,10 @@ fn the_vote_of_a_witness_never_goes_back() {
 fn a_vote_of_the_witness_counts_only_for_the_instance_that_asked() {
     for other_instance in [0, 0x80] {
         let mut cluster = pair("crash 0");
-        while cluster.frames("request-vote 1>2").is_empty() {
-            cluster.play(if cluster.network.frames.is_empty() { "timeout 1" } else { "deliver first" });
+        while cluster.messages("request-vote 1>2").is_empty() {
+            cluster.play(if cluster.network.messages.is_empty() { "timeout 1" } else { "deliver first" });
         }
-        let request = cluster.frame("request-vote 1>2");
+        let request = cluster.message("request-vote 1>2");
         cluster.receive(2, &with_byte(&request, 5, request[5] ^ other_instance));
         cluster.play("deliver 2>1");
         assert_eq!(cluster[1].is_leader(), other_instance == 0);
@@ -258,7 +258,7 @@ fn a_witness_that_refuses_a_vote_keeps_its_last_one() {
     let before = cluster.witness.as_ref().and_then(Witness::vote);
     cluster.forge((0, 2), 9, &Message::Vote(candidacy(9, 0)));
     assert_eq!(cluster.witness.as_ref().and_then(Witness::vote), before);
-    assert_eq!(cluster.frames("vote-refused 2>0").len(), 1);
+    assert_eq!(cluster.messages("vote-refused 2>0").len(), 1);
 }
 
 /// The witness stands for node 0, and cannot tell the spare from the board that it replaces.

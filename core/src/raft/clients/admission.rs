@@ -19,17 +19,17 @@ use crate::wire::APPEND_HEADER;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct StoreSpace {
     /// The capacity of an empty log, at most `usize::MAX`.
-    pub(crate) capacity: usize,
-    pub(crate) fill: Fill,
+    pub(super) capacity: usize,
+    pub(super) fill: Fill,
     /// The limit for no-op and configuration entries. Without them, no leader could make progress
     /// with a full log.
     pub(super) control: usize,
     /// The limit for entries from the leader.
-    pub(crate) commands: usize,
+    pub(super) commands: usize,
     /// The limit for new proposals of clients.
     pub(super) clients: usize,
     /// The size of the largest possible entry.
-    pub(crate) largest: usize,
+    pub(super) largest: usize,
 }
 
 /// The fill level of the log.
@@ -63,6 +63,16 @@ impl StoreSpace {
             _ => Fill::Low,
         };
         Self { capacity, fill, control, commands, clients, largest }
+    }
+
+    /// Returns the capacity of an empty log.
+    pub(crate) const fn capacity(&self) -> usize {
+        self.capacity
+    }
+
+    /// Returns the size of the largest possible entry.
+    pub(crate) const fn largest(&self) -> usize {
+        self.largest
     }
 
     /// Returns whether the log can fill up.
@@ -152,6 +162,8 @@ pub(crate) struct FairShare {
     pub(super) peer: NodeId,
     /// The remaining heartbeat ticks of the reservation; 0 if there is none.
     pub(super) ticks: u8,
+    /// Whether any forwarded batch is waiting for space in the log.
+    pub(super) has_waiting_batch: bool,
 }
 
 /// The space that a waiting batch needs.
@@ -163,12 +175,12 @@ pub(crate) struct Budget {
 }
 
 /// Returns the maximum size of a command in bytes, so that every entry fits a ring of `capacity`
-/// bytes and frames of `frame` bytes. `None` if the frame is too small.
-pub const fn command_limit(capacity: usize, frame: usize) -> Option<usize> {
-    let Some(in_frame) = frame.checked_sub(APPEND_HEADER) else { return None };
-    // The frame stores the length of its records in 16 bits.
-    let in_frame = if in_frame > u16::MAX as usize { u16::MAX as usize } else { in_frame };
-    let record = if capacity / 2 < in_frame { capacity / 2 } else { in_frame };
+/// bytes and messages of `message` bytes. `None` if these are too small.
+pub const fn command_limit(capacity: usize, message: usize) -> Option<usize> {
+    let Some(in_message) = message.checked_sub(APPEND_HEADER) else { return None };
+    // The message stores the length of its records in 16 bits.
+    let in_message = if in_message > u16::MAX as usize { u16::MAX as usize } else { in_message };
+    let record = if capacity / 2 < in_message { capacity / 2 } else { in_message };
     // Records are padded to a multiple of the header size.
     (record / HEADER * HEADER).checked_sub(HEADER)
 }

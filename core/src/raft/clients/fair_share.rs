@@ -26,6 +26,17 @@ use crate::raft::Raft;
 const TICKS: u8 = 3;
 
 impl Raft<'_> {
+    /// Forgets the limit and the reservation of an earlier term, when this node starts to lead.
+    pub(crate) fn reset_admission(&mut self) {
+        self.state.fair_share = FairShare::default();
+        self.state.client_limit = ClientLimit::default();
+    }
+
+    /// Forgets that batches wait for space, because the term of this leader ends.
+    pub(crate) const fn forget_waiting_batches(&mut self) {
+        self.state.fair_share.has_waiting_batch = false;
+    }
+
     /// Returns the space that is reserved for the current peer.
     pub(super) fn reserved(&self) -> Budget {
         if self.state.fair_share.ticks == 0 {

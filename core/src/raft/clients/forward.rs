@@ -12,11 +12,12 @@
 //! A forwarder passes a sequence of commands to one leader in one term. Its buffer holds the
 //! commands that the leader has not appended yet. To retry, the follower sends them again. The
 //! leader appends an item only after all items before it, so a prefix of the forwarded commands is
-//! committed. Each forwarder has its own client id, which identifies late frames of earlier ones.
+//! committed. Each forwarder has its own client id, which identifies late messages of earlier ones.
 //!
 //! The leader opens a forwarder only with a higher id than the last one of that node. Otherwise
-//! late frames could open one again, and its commands would be appended twice. A node that has lost
-//! its log does not know its earlier ids, so it goes on above the one in the leader's response.
+//! late messages could open one again, and its commands would be appended twice. A node that has
+//! lost its log does not know its earlier ids, so it goes on above the one in the leader's
+//! response.
 
 use quoring_ring::{Expected, Kind, record_size};
 
@@ -32,7 +33,7 @@ use crate::wire::{FORWARD_HEADER, Forward, ForwardOutcome, ForwardResponse, Item
 
 impl<'a> Raft<'a> {
     /// Sets the memory for commands that this node forwards to its leader. If `pipelines` is false,
-    /// the link takes one frame at a time, and the next batch is sent after the response to the
+    /// the link takes one message at a time, and the next batch is sent after the response to the
     /// previous one.
     pub fn set_forward_buffer(&mut self, buffer: &'a mut [u8], pipelines: bool) {
         self.state.forwarder = Forwarder { pipelines, ..Forwarder::default() };
@@ -156,9 +157,9 @@ impl<'a> Raft<'a> {
                 && self.state.store.fits_half_full_log(records, self.ring.capacity())
     }
 
-    /// Returns the maximum size of a forwarded batch in bytes. It fits a frame.
+    /// Returns the maximum size of a forwarded batch in bytes. It fits a message.
     fn batch_limit(&self) -> usize {
-        self.frame_limit.saturating_sub(FORWARD_HEADER).min(self.forward_buffer.len())
+        self.message_limit.saturating_sub(FORWARD_HEADER).min(self.forward_buffer.len())
     }
 
     /// Returns the state of the forwarder.
@@ -226,8 +227,8 @@ impl<'a> Raft<'a> {
                 if before == self.state.forwarder.first
                     && let Some(peer) = self.peer(leader)
                 {
-                    // The link may lose long frames.
-                    peer.shorten_frames();
+                    // The link may lose long messages.
+                    peer.shorten_messages();
                 }
                 self.resend_forwarded(leader);
             }
@@ -242,23 +243,23 @@ impl<'a> Raft<'a> {
         self.schedule(leader, Pending::FORWARD);
     }
 
-    /// Encodes the next frame with forwarded commands, and returns its length.
-    pub(crate) fn poll_forward(&mut self, to: NodeId, frame: &mut [u8]) -> Option<usize> {
+    /// Encodes the next message with forwarded commands, and returns its length.
+    pub(crate) fn poll_forward(&mut self, to: NodeId, buffer: &mut [u8]) -> Option<usize> {
         let Forwarder { end, send_offset, client, send_number, state, .. } = self.state.forwarder;
         let items = match state {
             ForwarderState::Opening => 0..0,
             ForwarderState::Open if send_offset < end => send_offset..end,
             _ => return None,
         };
-        let limit = frame.len().saturating_sub(FORWARD_HEADER);
-        let share = self.peer(to).expected()?.frame_share(limit);
-        // Commands that do not fit one frame are sent in several.
+        let limit = buffer.len().saturating_sub(FORWARD_HEADER);
+        let share = self.peer(to).expected()?.message_share(limit);
+        // Commands that do not fit one message are sent in several.
         let (bytes, count) = whole_batches(self.forward_buffer.get(items).expected().unwrap_or_default(), limit, share);
         let items = self.forward_buffer.get(send_offset..send_offset + bytes).expected().unwrap_or_default();
         let capabilities = self.reported_capabilities().of_forwarder();
         let forward = Forward { client, first: send_number, capabilities, items };
         let len =
-            self.state.envelope.encode(to, self.state.hard.term, &crate::wire::Message::Forward(forward), frame)?;
+            self.state.envelope.encode(to, self.state.hard.term, &crate::wire::Message::Forward(forward), buffer)?;
         let forwarder = &mut self.state.forwarder;
         forwarder.send_offset = send_offset + bytes;
         forwarder.send_number = send_number.wrapping_add(count);
@@ -281,7 +282,7 @@ impl<'a> Raft<'a> {
             self.state.forwarder.client = self.new_client_id();
             self.schedule(leader, Pending::FORWARD);
         } else {
-            // A late frame of that board has opened its forwarder in place of this one.
+            // A late message of that board has opened its forwarder in place of this one.
             self.close_forwarder(CloseReason::NoResponse);
         }
     }
@@ -303,11 +304,11 @@ impl<'a> Raft<'a> {
         forwarder.remove_accepted(self.forward_buffer, accepted);
         forwarder.state = ForwarderState::Open;
         forwarder.heard_at = self.now;
-        // A response without progress may answer a short frame after a long one that was lost.
+        // A response without progress may answer a short message after a long one that was lost.
         if accepted > 0
             && let Some(peer) = self.peer(from).expected()
         {
-            peer.lengthen_frames();
+            peer.lengthen_messages();
         }
         match response.state {
             ForwardOutcome::Open => {}

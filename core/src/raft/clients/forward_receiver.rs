@@ -18,12 +18,12 @@ pub(crate) struct ForwardReceiver {
     /// [limits](Self::is_past) count. Two fields would take more RAM for each peer.
     round_or_time: u64,
     /// Whether the follower may have lost its log since it opened the forwarder.
-    pub(crate) has_lost_log: bool,
+    pub(super) has_lost_log: bool,
     pub(super) outcome: ForwardOutcome,
     /// Whether to tell the follower to send the waiting batch again.
     pub(super) must_resume: bool,
     /// Whether the follower still waits for the forwarder to open.
-    pub(crate) is_opening: bool,
+    pub(super) is_opening: bool,
 }
 
 /// The next batch of a forwarder, if it did not fit into the log.
@@ -68,6 +68,16 @@ impl ForwardReceiver {
     pub(crate) const fn round(&self) -> u64 {
         debug_assert!(self.is_opening, "an open forwarder has no round");
         self.round_or_time
+    }
+
+    /// Returns whether the follower still waits for the forwarder to open.
+    pub(crate) const fn is_opening(&self) -> bool {
+        self.is_opening
+    }
+
+    /// Notes that the follower may have lost its log.
+    pub(crate) const fn note_lost_log(&mut self) {
+        self.has_lost_log = true;
     }
 
     /// Notes that the forwarder has opened, or that its items were appended.

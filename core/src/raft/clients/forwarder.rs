@@ -31,12 +31,12 @@ pub(crate) struct Forwarder {
     pub(super) send_offset: usize,
     /// The number of the next command to send.
     pub(super) send_number: u32,
-    /// Whether several frames may be in flight.
+    /// Whether several messages may be in flight.
     pub(super) pipelines: bool,
     /// When the leader last responded, or when the oldest request without a response was sent.
     pub(super) heard_at: Instant,
     /// The number of client ids that this incarnation has assigned.
-    pub(crate) client_count: u32,
+    pub(super) client_count: u32,
 }
 
 /// The state of a follower's forwarder.
@@ -155,6 +155,11 @@ impl ForwarderStatus {
 }
 
 impl Forwarder {
+    /// Begins the client ids of a new incarnation.
+    pub(crate) const fn restart_client_ids(&mut self) {
+        self.client_count = 0;
+    }
+
     /// Returns whether no command waits for the leader.
     pub(super) const fn is_empty(&self) -> bool {
         self.start == self.end

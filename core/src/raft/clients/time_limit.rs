@@ -1,4 +1,4 @@
-//! The time limit of a forwarded command, which keeps a late frame out of the leader's log.
+//! The time limit of a forwarded command, which keeps a late message out of the leader's log.
 //!
 //! The two nodes have different clocks, so the limit counts from an event that both have seen: the
 //! leader's last append for this forwarder, or its opening.

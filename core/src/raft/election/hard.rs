@@ -17,6 +17,8 @@ pub(crate) struct Hard {
     pub(super) promise: u32,
     /// Whether the next vote record must contain that length.
     pub(super) has_new_promise: bool,
+    /// Whether this node has taken a new incarnation since it started.
+    pub(super) has_new_incarnation: bool,
 }
 
 /// The progress of writing a vote record.
@@ -35,11 +37,18 @@ impl Hard {
     /// Returns the state that a durable record has.
     pub(crate) const fn new(record: HardState) -> Self {
         let write = WriteState::Durable;
-        Self { record, vote_write: write, incarnation_write: write, promise: 0, has_new_promise: false }
+        Self {
+            record,
+            vote_write: write,
+            incarnation_write: write,
+            promise: 0,
+            has_new_promise: false,
+            has_new_incarnation: false,
+        }
     }
 
     /// Enters a later term, without a vote. It is not written yet.
-    pub(super) const fn enter_term(&mut self, term: Term) {
+    pub(crate) const fn enter_term(&mut self, term: Term) {
         self.record.term = term;
         self.record.vote = None;
         self.vote_write = WriteState::Pending;

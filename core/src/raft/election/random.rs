@@ -16,7 +16,8 @@ impl Random {
         Self((mixed ^ mixed >> 31) | 1)
     }
 
-    /// Mixes an unpredictable value, such as the arrival time of a frame, into the random numbers.
+    /// Mixes an unpredictable value, such as the arrival time of a message, into the random
+    /// numbers.
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn add_entropy(&mut self, noise: u64) {
         // The multiplication spreads each bit upwards, and the rotation down again.

@@ -2,8 +2,9 @@
 
 use super::hard::WriteState;
 use crate::raft::pending::Pending;
+use crate::raft::snapshots::install::Snapshots;
 use crate::raft::tests::{Change, NOW, follower, id, leader, poll, start};
-use crate::{Duration, EntryId, Instant, Raft, Role};
+use crate::{Duration, Instant, Raft, Recovered, Role};
 #[cfg(feature = "membership")]
 use crate::{LogIndex, Members, NodeSet};
 
@@ -18,9 +19,9 @@ fn the_range_of_election_timeouts_grows_with_failures_up_to_a_limit() {
         let longest = (0..200).map(|_| draw()).max().unwrap();
         assert!((range * 9 / 10..=range).contains(&longest), "{longest} of {range}");
         // An attempt in silence does not count.
-        raft.peers[0].record_frame(Instant(0));
+        raft.peers[0].record_message(Instant(0));
         raft.at(NOW).start_pre_vote();
-        raft.peers[0].record_frame(NOW);
+        raft.peers[0].record_message(NOW);
         raft.at(NOW).start_pre_vote();
     }
     raft.at(NOW).become_follower(Some(id(1)));
@@ -63,7 +64,7 @@ fn a_node_that_could_not_lead_does_not_campaign() {
         |raft| raft.state.hard.set_voter(false),
         |raft| raft.state.envelope.bootstrap_id = 0,
         |raft| raft.state.hard.vote_for(id(0)),
-        |raft| raft.state.snapshots.pending_install = Some(EntryId::ZERO),
+        |raft| raft.state.snapshots = Snapshots::new(&Recovered { needs_reset: true, ..Recovered::default() }),
         |raft| while raft.ring.room() >= 32 && raft.ring.append_vote(2, 0, 0).is_ok() {},
         #[cfg(feature = "membership")]
         |raft| raft.state.membership.append(LogIndex(1), Members::voters(NodeSet::first(3).without(id(0)))),
@@ -78,7 +79,7 @@ fn a_node_that_could_not_lead_does_not_campaign() {
 }
 
 #[test]
-fn frames_wait_for_the_record_that_they_depend_on() {
+fn messages_wait_for_the_record_that_they_depend_on() {
     let messages = [Pending::VOTE_RESPONSE, Pending::HIGHER_TERM, Pending::RECOVER_RESPONSE, Pending::CONFIRM_RESPONSE];
     let others: [Change<Raft<'static>>; 3] = [
         |raft| raft.respond(),

@@ -4,7 +4,7 @@ use std::boxed::Box;
 
 use quoring_ring::DEFAULT_CRC32C;
 
-use crate::raft::tests::{FRAME, NOW, id};
+use crate::raft::tests::{MESSAGE, NOW, id};
 use crate::{
     Capabilities, ClusterId, Config, Duration, EntryId, Generations, HardState, LogIndex, Members, NodeSet, OpenError,
     Raft, RaftMemory, Recovery, Snapshot, Term,
@@ -24,7 +24,7 @@ fn log() -> Recovery {
 fn open(log: Recovery, in_snapshot: Option<&Generations>) -> Result<&'static mut Raft<'static>, OpenError> {
     let memory = Box::leak(Box::new(RaftMemory::<512, 64, 2>::new()));
     let config = Config::new(id(0), ClusterId(7), NodeSet::first(3));
-    Raft::open(memory, &config, FRAME, log, in_snapshot, NOW).map(|opened| opened.raft)
+    Raft::open(memory, &config, MESSAGE, log, in_snapshot, NOW).map(|opened| opened.raft)
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn a_node_knows_the_commit_index_that_it_has_stored() {
     let mut log = log();
     log.removed_commit(LAST.index);
     let raft = open(log, Some(&Generations::FIRST)).unwrap();
-    assert_eq!(raft.state.stored_commit.index, LAST.index);
+    assert_eq!(raft.state.stored_commit.index(), LAST.index);
 }
 
 #[test]

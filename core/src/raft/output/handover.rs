@@ -178,8 +178,7 @@ impl Raft<'_> {
             is_released |= self.is_released();
         }
         self.state.output.handover.is_released = is_released;
-        self.state.is_successor = true;
-        self.start_election();
+        self.start_election_as_successor();
     }
 
     /// Gives up the lease, and starts an election in which this leader is its own successor.

@@ -84,7 +84,7 @@ impl Raft<'_> {
     /// Returns whether this node has begun a renewal, and neither leads yet nor has given up.
     pub(crate) fn is_renewing_term(&self) -> bool {
         let is_carried_over = cfg!(feature = "witness") && self.state.output.lease.is_carried_over;
-        is_carried_over && self.state.is_successor && self.state.role != Role::Halted
+        is_carried_over && self.state.election.is_successor() && self.state.role != Role::Halted
     }
 
     /// Returns whether the lease is late: a third of the time from the due extension to its end has

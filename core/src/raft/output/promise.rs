@@ -77,7 +77,7 @@ impl Raft<'_> {
     /// Prepares the promise that a candidate gives itself. It is written with its vote.
     pub(crate) fn promise_as_candidate(&mut self) {
         if self.config.lease_drift.is_some() {
-            let length = if self.state.is_successor { self.promise() } else { self.config.election_timeout };
+            let length = if self.state.election.is_successor() { self.promise() } else { self.config.election_timeout };
             self.store_promise(length);
         }
     }
@@ -126,7 +126,7 @@ impl Raft<'_> {
     }
 }
 
-/// Returns a promise in microseconds, as frames and records contain it. One that does not fit is
+/// Returns a promise in microseconds, as messages and records contain it. One that does not fit is
 /// shortened, and then supports no lease.
 fn micros(length: Duration) -> u32 {
     u32::try_from(length.0).unwrap_or(u32::MAX)

@@ -79,7 +79,7 @@ impl Raft<'_> {
 
     /// Notes how this node has got the term that it has just won.
     pub(super) fn begin_office(&mut self) {
-        let is_last_resort = self.state.is_successor && !self.is_renewing_term() && self.has_record();
+        let is_last_resort = self.state.election.is_successor() && !self.is_renewing_term() && self.has_record();
         let record = &mut self.state.output.record;
         record.pauses = if is_last_resort { record.early_lapses } else { 0 };
         record.offer_ticks = 0;

@@ -30,7 +30,7 @@ impl Raft<'_> {
         }
         self.state.output.lease.carry_over();
         self.resign();
-        self.state.has_waiting_receivers = false;
+        self.forget_waiting_batches();
         self.succeed_leader(true);
     }
 }

@@ -15,7 +15,7 @@ impl Raft<'_> {
     /// Lets blank nodes begin a new cluster only after [`commission`](Self::commission). Call it on
     /// all nodes, right after [`new`](Self::new). It has no effect on a node with a log.
     pub const fn require_commission(&mut self) {
-        self.state.needs_commission = true;
+        self.state.joining.needs_commission = true;
     }
 
     /// Begins a new cluster, if this node reports [`Wait::Commission`](crate::Wait::Commission)
@@ -40,7 +40,8 @@ impl Raft<'_> {
     /// Returns the node on which a person must confirm the start of a cluster that seems new, if
     /// nothing else is missing.
     pub(super) fn node_to_commission(&self) -> Option<NodeId> {
-        let is_due = self.state.needs_commission && self.state.envelope.bootstrap_id == 0 && self.has_asked_all();
+        let is_due =
+            self.state.joining.needs_commission && self.state.envelope.bootstrap_id == 0 && self.has_asked_all();
         self.lowest_voter().filter(|_| is_due)
     }
 
@@ -48,6 +49,6 @@ impl Raft<'_> {
     /// begin. A commission needs a response to this node: a request may be of a cluster that was
     /// lost since.
     pub(super) const fn shows_commission(&self, state: &Recover) -> bool {
-        !self.state.needs_commission || state.nonce == self.state.recovering.nonce
+        !self.state.joining.needs_commission || state.nonce == self.state.recovering.nonce
     }
 }

@@ -1,10 +1,10 @@
 //! Detection of two running nodes with one id, for instance a spare board with a copied
 //! configuration. Two such nodes would vote twice, so two leaders could win one term.
 //!
-//! Every frame carries the instance number of its sender, see `base/instance.rs`. After a restart,
-//! the peers receive the new number and no longer the old one. If they keep receiving both, two
-//! nodes are running. The peers then report [`Event::DuplicateId`] and tell the node that started
-//! later to stop.
+//! Every message carries the instance number of its sender, see `base/instance.rs`. After a
+//! restart, the peers receive the new number and no longer the old one. If they keep receiving
+//! both, two nodes are running. The peers then report [`Event::DuplicateId`] and tell the node that
+//! started later to stop.
 //!
 //! Detection takes 64 heartbeat intervals. A node with a blank medium does no harm in the meantime:
 //! it must recover first, and the response of a peer that still hears the other node does not
@@ -21,7 +21,7 @@ use crate::raft::pending::Pending;
 use crate::report::event::Event;
 
 impl Raft<'_> {
-    /// Handles a frame whose instance number differs from the previous frame of this peer.
+    /// Handles a message whose instance number differs from the previous message of this peer.
     pub(crate) fn handle_new_instance(&mut self, from: NodeId, instance: u8) {
         if may_have_lost_log(instance) {
             // It may have had that log between its two responses, so all nodes must be asked again.

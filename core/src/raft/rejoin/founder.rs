@@ -27,24 +27,4 @@ impl Raft<'_> {
     pub(super) fn note_empty_logs(&mut self) {
         self.state.recovering.support.is_founder = !self.has_heard_log();
     }
-
-    /// Records the challenge of a blank witness, unless this node has begun its second request.
-    #[cfg(feature = "witness")]
-    pub(crate) fn note_blank_witness(&mut self, challenge: u32) {
-        if !self.state.hard.is_voter && !self.state.recovering.is_second && !self.knows_entry() {
-            self.state.recovering.support.first_witness = challenge;
-        }
-    }
-
-    /// Returns whether the blank witness with this challenge is a founder.
-    #[cfg(feature = "witness")]
-    pub(crate) fn is_founding_witness(&self, challenge: u32) -> bool {
-        challenge == self.state.recovering.support.first_witness && !self.state.generations.is_used()
-    }
-
-    /// Takes no witness for a founder any more.
-    #[cfg(feature = "witness")]
-    pub(crate) const fn forget_founding_witness(&mut self) {
-        self.state.recovering.support.first_witness = 0;
-    }
 }

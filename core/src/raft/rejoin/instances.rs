@@ -5,8 +5,8 @@ use crate::base::instance::shows_missing_log;
 /// The last two instance numbers that were received from a peer; 0 for none.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct Instances {
-    /// The number in the peer's last frame.
-    pub(crate) last: u8,
+    /// The number in the peer's last message.
+    pub(super) last: u8,
     /// The newer of the two numbers.
     pub(super) newest: u8,
     /// The older of the two numbers.
@@ -20,29 +20,35 @@ pub(crate) struct Instances {
 impl Instances {
     pub(crate) const NONE: Self = Self { last: 0, newest: 0, previous: 0, alternations: 0, interval: 0 };
 
+    /// Returns the number in the peer's last message.
+    pub(crate) const fn last(&self) -> u8 {
+        self.last
+    }
+
     /// Returns whether only one instance number was received in the last three intervals. An idle
-    /// node sends a frame in every second one, and its clock may be slower.
+    /// node sends a message in every second one, and its clock may be slower.
     pub(super) const fn has_unique_id(&self, current: u8) -> bool {
         current.wrapping_sub(self.interval) > 3
     }
 
-    /// Records that the sender of the last frame has no log. It then counts as the newer of the two
-    /// nodes, even if it was heard first. But the frame may be a late one from a recovery that has
-    /// ended, so it does not take the place of a node whose number shows that it has no log.
+    /// Records that the sender of the last message has no log. It then counts as the newer of the
+    /// two nodes, even if it was heard first. But the message may be a late one from a recovery
+    /// that has ended, so it does not take the place of a node whose number shows that it has no
+    /// log.
     pub(super) const fn note_missing_log(&mut self) {
         if self.last == self.previous && !shows_missing_log(self.newest) {
             (self.previous, self.newest) = (self.newest, self.previous);
         }
     }
 
-    /// Records the instance number of a frame, received in heartbeat interval `current`. Returns
+    /// Records the instance number of a message, received in heartbeat interval `current`. Returns
     /// whether two running nodes are certain to have this id.
     pub(crate) const fn observe(&mut self, instance: u8, current: u8) -> bool {
-        // After this many intervals, no delayed frames from before a restart arrive any more.
+        // After this many intervals, no delayed messages from before a restart arrive any more.
         const PROOF: u8 = 64;
         if instance != self.newest && instance != self.previous {
             if self.previous != 0 && !self.has_unique_id(current) {
-                // A delayed frame of a third, earlier instance.
+                // A delayed message of a third, earlier instance.
                 return false;
             }
             self.previous = self.last;

@@ -115,9 +115,9 @@ fn a_node_cancels_its_commit_index_before_it_empties_its_log_for_a_rescued_clust
     let (raft, flusher) = follower_with_flusher(2);
     raft.restore_commit(LogIndex(1));
     raft.at(NOW).begin_recovery();
-    assert_eq!(raft.state.stored_commit.index, LogIndex(1));
+    assert_eq!(raft.state.stored_commit.index(), LogIndex(1));
     assert!(raft.check_cluster(id(2), &voter(8, 5)));
-    assert_eq!((raft.last(), raft.state.stored_commit.index), (LogIndex::ZERO, LogIndex::ZERO));
+    assert_eq!((raft.last(), raft.state.stored_commit.index()), (LogIndex::ZERO, LogIndex::ZERO));
 
     let mut bytes = [0; 128];
     let len = flusher.gather(&mut bytes).bytes;

@@ -80,7 +80,7 @@ impl InFlight {
 
 impl InFlightAppend {
     /// Returns how far the last entry is before `next`. That is less than 2^32 entries, because few
-    /// appends are in flight and each fits into a frame.
+    /// appends are in flight and each fits into a message.
     fn distance(&self, next: LogIndex) -> u64 {
         (next.0 as u32).wrapping_sub(self.last).into()
     }

@@ -77,8 +77,8 @@ impl Raft<'_> {
         if is_no_op { sendable.max(2 * HEADER) } else { sendable }
     }
 
-    /// Returns the commit index for the case that a quorum has `index`.
-    pub(super) fn committable(&self, index: LogIndex) -> LogIndex {
+    /// Returns `index`, or the entry before it if that may be a provisional no-op.
+    pub(super) fn without_provisional_no_op(&self, index: LogIndex) -> LogIndex {
         if self.state.terms.is_provisional(index) == Some(false) { index } else { index.previous() }
     }
 

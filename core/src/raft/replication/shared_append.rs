@@ -8,25 +8,25 @@ use crate::report::output::RingBatch;
 use crate::wire::Append;
 
 impl Raft<'_> {
-    /// Turns an append into the next frame for another peer, if that peer needs the same entries
+    /// Turns an append into the next message for another peer, if that peer needs the same entries
     /// now. So a driver with one buffer copies and encodes entries once for all followers.
     ///
-    /// `frame` is the whole frame of `batch`, with its entries. Returns whether it is for `to` now;
-    /// if not, nothing has changed, and [`poll_transmit`](Self::poll_transmit) has the next frame.
-    pub fn share_append(&mut self, batch: &RingBatch, to: NodeId, frame: &mut [u8]) -> bool {
-        self.try_share_append(batch, to, frame).is_some()
+    /// `buffer` has the whole message of `batch`, with its entries. Returns whether it is for `to`
+    /// now; if not, nothing has changed, and [`poll_transmit`](Self::poll_transmit) has the next
+    /// message.
+    pub fn share_append(&mut self, batch: &RingBatch, to: NodeId, buffer: &mut [u8]) -> bool {
+        self.try_share_append(batch, to, buffer).is_some()
     }
 
-    fn try_share_append(&mut self, batch: &RingBatch, to: NodeId, frame: &mut [u8]) -> Option<()> {
+    fn try_share_append(&mut self, batch: &RingBatch, to: NodeId, buffer: &mut [u8]) -> Option<()> {
         let last = self.last();
         let committed = self.committed();
-        let header = frame.first_chunk_mut()?;
+        let header = buffer.first_chunk_mut()?;
         require(self.leads() == Some(batch.term))?;
         // Otherwise not all peers may get the same entries: see `last_for`.
         require(self.state.membership.index() <= committed && self.state.leading.first_index() <= committed)?;
         require(self.state.change.receivers().contains(to) && self.config.witness() != Some(to))?;
-        #[cfg(feature = "digests")]
-        require(!self.state.digests.unsent.contains(to))?;
+        require(!self.has_digest_for(to))?;
         let peer = self.peers.get_mut(self.peer_index(to)?)?;
         let sendable = peer.sendable_bytes(self.config.max_in_flight, self.config.max_in_flight_bytes);
         require(peer.needs_only_entries() && peer.next == batch.first && batch.bytes() <= sendable)?;
@@ -40,9 +40,9 @@ impl Raft<'_> {
 }
 
 impl Progress {
-    /// Returns whether the peer follows, takes frames of any length, and needs only entries.
+    /// Returns whether the peer follows, takes messages of any length, and needs only entries.
     fn needs_only_entries(&self) -> bool {
-        self.mode == ReplicationMode::Replicate && self.pending == Pending::NONE && self.frame_reduction < 2
+        self.mode == ReplicationMode::Replicate && self.pending == Pending::NONE && self.size_reduction < 2
     }
 
     /// Records that the entries of `batch` are sent to this peer, and returns their append.

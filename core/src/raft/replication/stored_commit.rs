@@ -34,11 +34,17 @@ const STEP: usize = 4096;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct StoredCommit {
     /// The index in the newest vote record that has one; 0 for none.
-    pub(crate) index: LogIndex,
+    index: LogIndex,
     /// The bytes by which the log has grown since. After a start, the whole log counts.
     growth: usize,
     /// Whether the driver restores the index at the start. If not, none is written.
     is_used: bool,
+}
+
+impl StoredCommit {
+    pub(crate) const fn index(&self) -> LogIndex {
+        self.index
+    }
 }
 
 impl Raft<'_> {
@@ -63,7 +69,7 @@ impl Raft<'_> {
     /// Returns the bytes of a step. A whole ring of entries may be uncommitted anyway, so only a
     /// small log needs shorter steps than that.
     fn step(&self) -> usize {
-        self.ring.capacity().max(STEP).min(self.state.store.capacity / 4)
+        self.ring.capacity().max(STEP).min(self.state.store.capacity() / 4)
     }
 
     /// Writes the commit index, if the store lacks it and has space for it.

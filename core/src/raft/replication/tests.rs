@@ -1,7 +1,7 @@
 //! The edges of these rules that a whole cluster rarely reaches, on single nodes.
 
 use crate::raft::pending::Pending;
-use crate::raft::tests::{FRAME, NOW, id, leader, poll};
+use crate::raft::tests::{MESSAGE, NOW, id, leader, poll};
 use crate::wire::{APPEND_HEADER, AppendRefusal};
 use crate::{Duration, Fingerprint, Instant, LogIndex, Progress, RingBatch, StoreBatch, Term, Transmit};
 
@@ -57,7 +57,7 @@ fn entries_from_the_store_are_sent_only_as_they_were_asked_for() {
             peer,
             pipeline,
         };
-        let len = raft.finish_append(NOW, &batch, Fingerprint::default(), LogIndex(last), bytes, &mut [0; FRAME]);
+        let len = raft.finish_append(NOW, &batch, Fingerprint::default(), LogIndex(last), bytes, &mut [0; MESSAGE]);
         assert_eq!(len, is_sent.then_some(offset + bytes), "{first} to {last}, {bytes} bytes");
         // If no entry fits, the leader does not read the store again at once.
         assert_eq!(poll(raft, 1).is_none(), is_sent, "{first} to {last}, {bytes} bytes");

@@ -65,7 +65,7 @@ impl Raft<'_> {
     /// Returns the bytes of the store that clients get only when the followers have made progress.
     pub(crate) fn withheld_space(&self) -> usize {
         let Some(snapshot) = self.snapshot().filter(|_| self.state.store.fill() > Fill::Low) else { return 0 };
-        let half = self.state.store.capacity as u64 / 16;
+        let half = self.state.store.capacity() as u64 / 16;
         let last = self.last();
         let mut most = 0;
         for peer in self.peers.iter().filter(|peer| peer.is_catching_up()) {

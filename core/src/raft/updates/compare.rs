@@ -49,6 +49,16 @@ impl Raft<'_> {
         expected.filter(|expected| expected.index == own.index && expected.value != own.value).map(|_| own.index)
     }
 
+    /// Forgets the digests of others, when this node starts to lead.
+    pub(crate) fn reset_digests(&mut self) {
+        self.state.digests.restart();
+    }
+
+    /// Returns whether a digest waits to be sent to this peer.
+    pub(crate) const fn has_digest_for(&self, peer: NodeId) -> bool {
+        self.state.digests.unsent.contains(peer)
+    }
+
     /// Handles a digest: that of a follower, or that of the majority from the leader.
     pub(crate) fn handle_digest_message(&mut self, bytes: &[u8]) -> Result<Handled, FrameError> {
         let digest = self.decode(bytes, StateDigest::decode)?;
@@ -62,7 +72,7 @@ impl Raft<'_> {
     }
 
     /// Returns the next message with a digest for a peer.
-    pub(crate) fn poll_digest(&mut self, to: NodeId, frame: &mut [u8]) -> Option<Transmit> {
+    pub(crate) fn poll_digest(&mut self, to: NodeId, buffer: &mut [u8]) -> Option<Transmit> {
         let Digests { own, expected, unsent, .. } = &mut self.state.digests;
         if !unsent.contains(to) {
             return None;
@@ -73,7 +83,7 @@ impl Raft<'_> {
             _ if self.state.leader == Some(to) => *own,
             _ => return None,
         };
-        digest.encode(&self.state.envelope, to, self.state.hard.term, frame).map(Transmit::Frame)
+        digest.encode(&self.state.envelope, to, self.state.hard.term, buffer).map(Transmit::Frame)
     }
 
     /// Compares the digest of a node with those of the others after the same entry.
@@ -122,7 +132,7 @@ impl Raft<'_> {
         self.state.changes.add(Changes::COMMITTED);
     }
 
-    fn schedule_digest(&mut self, to: NodeId) {
+    pub(crate) fn schedule_digest(&mut self, to: NodeId) {
         self.state.digests.unsent.insert(to);
         self.state.changes.peers.insert(to);
     }
@@ -132,13 +142,13 @@ impl Raft<'_> {
 mod tests {
     use super::*;
     use crate::base::types::Term;
-    use crate::raft::tests::{FRAME, NOW, follower, id, leader};
+    use crate::raft::tests::{MESSAGE, NOW, follower, id, leader};
     use crate::wire::Envelope;
 
     fn receive(raft: &mut Raft<'_>, from: u8, term: u32, (index, value): (u64, u32)) {
-        let (envelope, mut frame) = (Envelope { node: id(from), ..raft.state.envelope }, [0; FRAME]);
-        let len = StateDigest { index: LogIndex(index), value }.encode(&envelope, id(0), Term(term), &mut frame);
-        assert!(raft.handle_message(NOW, &frame[..len.unwrap()]).is_ok());
+        let (envelope, mut buffer) = (Envelope { node: id(from), ..raft.state.envelope }, [0; MESSAGE]);
+        let len = StateDigest { index: LogIndex(index), value }.encode(&envelope, id(0), Term(term), &mut buffer);
+        assert!(raft.handle_message(NOW, &buffer[..len.unwrap()]).is_ok());
     }
 
     /// Gives a leader the digests of all nodes after an entry. Returns the node that it tells.
@@ -148,7 +158,7 @@ mod tests {
         (1..3).for_each(|from| receive(raft, from, 2, (index, values[usize::from(from)])));
         let changes = raft.take_changes();
         let own = raft.state_differs().filter(|_| changes.has(Changes::COMMITTED)).map(|_| id(0));
-        own.or(changes.peers.iter().find(|peer| raft.poll_digest(*peer, &mut [0; FRAME]).is_some())).map(NodeId::get)
+        own.or(changes.peers.iter().find(|peer| raft.poll_digest(*peer, &mut [0; MESSAGE]).is_some())).map(NodeId::get)
     }
 
     #[test]

@@ -16,7 +16,7 @@ pub(crate) struct Digests {
     /// nodes that differ.
     pub(super) expected: Option<StateDigest>,
     /// The nodes that must still get a digest.
-    pub(crate) unsent: NodeSet,
+    pub(super) unsent: NodeSet,
     /// The nodes whose state differs, as far as this leader knows.
     pub(super) different: NodeSet,
     /// How many times this leader has told a node so.
@@ -42,8 +42,8 @@ pub(crate) struct Group {
 }
 
 impl Digests {
-    /// Forgets the digests of others, when this node becomes the leader.
-    pub(crate) fn restart(&mut self) {
+    /// Forgets all but the digest of this node.
+    pub(super) fn restart(&mut self) {
         *self = Self { own: self.own, ..Self::default() };
     }
 

@@ -19,27 +19,38 @@ use crate::report::event::{Event, Role};
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct ClusterClock {
     /// The time of an entry: the last one of this leader, or the last one that was applied.
-    pub(super) time: Timestamp,
+    time: Timestamp,
     /// The node's own clock at that time.
-    pub(super) at: Instant,
+    at: Instant,
     /// When the leader was last heard, or when this leader stamped its last entry. All entries of
     /// the log were appended before.
-    pub(crate) heard_at: Instant,
+    heard_at: Instant,
     /// Whether this leader has appended an entry with the time.
-    pub(super) has_stamped: bool,
+    has_stamped: bool,
     /// The stamp of the next entry.
-    pub(super) next: u8,
+    next: u8,
     /// When the application wants to be called.
-    pub(super) timer: Option<Timestamp>,
+    timer: Option<Timestamp>,
     /// No entry is appended for the timer before this time, because the log was full.
-    pub(super) retry_at: Instant,
+    retry_at: Instant,
     /// When the node started.
-    pub(crate) started_at: Instant,
+    started_at: Instant,
 }
 
 impl ClusterClock {
+    /// Starts to count, at the start of the node.
+    pub(crate) const fn start(&mut self, now: Instant) {
+        self.heard_at = now;
+        self.started_at = now;
+    }
+
+    /// Records that the leader was heard.
+    pub(crate) const fn hear_leader(&mut self, now: Instant) {
+        self.heard_at = now;
+    }
+
     /// Returns the time of the cluster.
-    pub(super) fn now(&self, now: Instant) -> Timestamp {
+    fn now(&self, now: Instant) -> Timestamp {
         self.time + (now - self.at)
     }
 
@@ -48,7 +59,7 @@ impl ClusterClock {
     ///
     /// The pauses grow with the time since the start. So most of a short time with power counts,
     /// and a long one hardly wears the flash.
-    pub(super) fn next_save(&self) -> Instant {
+    fn next_save(&self) -> Instant {
         const SHORTEST: Duration = Duration::from_millis(2000);
         const LONGEST: Duration = Duration::from_millis(60 * 60 * 1000);
         let uptime = self.at - self.started_at;
@@ -65,6 +76,11 @@ impl Raft<'_> {
         }
         self.state.clock.timer = timer;
         self.state.changes.add(Changes::DEADLINE);
+    }
+
+    /// Returns the capability for time stamps if this node wants them.
+    pub(super) const fn wanted_time(&self) -> Capabilities {
+        if self.config.time_stamps { Capabilities::TIME } else { Capabilities::NONE }
     }
 
     /// Continues from the last applied entry, unless this node stamps the entries itself.

@@ -1,5 +1,5 @@
-//! What a frame says in the terms of the rules. Its signature is left out: the rules know the true
-//! seat of each board, so a wrong signature shows when it is counted.
+//! What a message says in the terms of the rules. Its signature is left out: the rules know the
+//! true seat of each board, so a wrong signature shows when it is counted.
 
 use quoring_core::wire::{Frame, Message};
 
@@ -17,12 +17,12 @@ pub(in crate::explore) enum Claim {
 }
 
 impl Claim {
-    pub(in crate::explore) fn of(frame: &InFlight) -> Option<Self> {
-        let Frame { term, message, .. } = frame.decode();
+    pub(in crate::explore) fn of(sent: &InFlight) -> Option<Self> {
+        let Frame { term, message, .. } = sent.decode();
         match message {
             Message::VoteResponse(vote) if vote.granted => {
-                let last = (*frame.bytes.get(LAST_TERM_AT)?, *frame.bytes.get(LAST_INDEX_AT)?);
-                Some(Self::Vote { term: vote.term.0 as u8, who: frame.to, last })
+                let last = (*sent.bytes.get(LAST_TERM_AT)?, *sent.bytes.get(LAST_INDEX_AT)?);
+                Some(Self::Vote { term: vote.term.0 as u8, who: sent.to, last })
             }
             Message::AppendResponse(response) if response.matched.0 > 0 => {
                 Some(Self::Acknowledgement { term: term.0 as u8, index: response.matched.0 as u8 })

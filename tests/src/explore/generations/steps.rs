@@ -10,7 +10,7 @@ use crate::explore::proof::Change;
 
 impl Steps<'_> {
     /// Takes the steps for an input, in an order in which a core may do several at once. `sender`
-    /// is the board whose frame it has received.
+    /// is the board whose message it has received.
     pub(super) fn follow(&mut self, sent: Option<Claim>, sender: Option<Board>) -> Result<(), AllLost> {
         let Change { before, after, logs, .. } = *self.change;
         let term = after.term.0 as u8;

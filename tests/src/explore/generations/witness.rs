@@ -7,7 +7,7 @@ use crate::explore::history::LogId;
 use crate::explore::proof::Change;
 
 impl Steps<'_> {
-    /// Takes the step for a frame that the witness has received. A repeated vote is none.
+    /// Takes the step for a message that the witness has received. A repeated vote is none.
     pub(super) fn follow_witness(&mut self, sent: Option<Claim>) {
         let Change { before, after, .. } = *self.change;
         let Some(who) = after.vote else { return };

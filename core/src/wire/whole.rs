@@ -1,4 +1,4 @@
-//! A whole frame: its header and its message.
+//! A whole message: its header and its body.
 
 use super::fixed_part::FixedPart;
 use super::header::{Envelope, FrameError, Sender};
@@ -7,12 +7,12 @@ use super::message::{Message, VoteRequest};
 use crate::base::bytes::{put_bytes, put_u32};
 use crate::base::types::{NodeId, Term};
 
-/// A frame:
+/// A message with its header:
 ///
 /// ```text
 ///  0        4               5          6      7    8         12     16
 /// +--------+---------------+----------+------+----+---------+------+-----------+-----------------+
-/// | crc32c | version, kind | instance | from | to | cluster | term | message.. | records, if any |
+/// | crc32c | version, kind | instance | from | to | cluster | term | body..    | records, if any |
 /// +--------+---------------+----------+------+----+---------+------+-----------+-----------------+
 ///          '-------------------- covered by the checksum ---------------------' '- have their own'
 /// ```
@@ -25,7 +25,7 @@ pub struct Frame<'b> {
     pub to: NodeId,
     /// The sender's term.
     pub term: Term,
-    /// The message.
+    /// The body.
     pub message: Message<'b>,
 }
 
@@ -37,7 +37,7 @@ impl Envelope {
         }
     }
 
-    /// Decodes a frame.
+    /// Decodes a message.
     ///
     /// # Errors
     /// See [`FrameError`]. The checksums of records are not verified.
@@ -48,8 +48,8 @@ impl Envelope {
         Ok(Frame { from, to: self.node, term, message })
     }
 
-    /// Encodes a frame into `buffer`, without records that follow it. Returns its length, or `None`
-    /// if it does not fit.
+    /// Encodes a message into `buffer`, without records that follow it. Returns its length, or
+    /// `None` if it does not fit.
     pub fn encode(&self, to: NodeId, term: Term, message: &Message<'_>, buffer: &mut [u8]) -> Option<usize> {
         self.encode_kind(to, term, message.kind(), message, buffer)
     }
@@ -66,7 +66,7 @@ impl Envelope {
         self.encode_kind(to, request.term, VOTE_FOR_LOG, &request.vote(instance), buffer)
     }
 
-    /// Encodes a frame of this kind with the content of `message`. Returns as
+    /// Encodes a message of this kind with the content of `message`. Returns as
     /// [`encode`](Self::encode).
     pub(crate) fn encode_kind(
         &self,

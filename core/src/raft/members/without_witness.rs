@@ -1,0 +1,44 @@
+//! What stands in for `witness_use.rs` and `rejoin/witness_response.rs` without the feature
+//! `witness`. Its functions do nothing, so the other rules call them without a condition.
+
+use crate::base::types::NodeId;
+use crate::raft::Raft;
+use crate::wire::{Message, VoteRequest};
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(crate) struct WitnessUse {}
+
+#[cfg(feature = "planted-faults")]
+impl WitnessUse {
+    pub(crate) const fn sponsor(&self) -> Option<NodeId> {
+        None
+    }
+
+    pub(crate) const fn normalize(&mut self) {}
+}
+
+impl Raft<'_> {
+    pub(crate) const fn reset_witness_use(&mut self) {}
+
+    pub(crate) const fn choose_next_sponsor(&mut self) {}
+
+    pub(crate) const fn marked_for(&self, _to: NodeId, request: VoteRequest) -> VoteRequest {
+        request
+    }
+
+    pub(crate) const fn report_witness_vote(&mut self) {}
+
+    pub(crate) const fn pauses_for_renewal(&self) -> bool {
+        false
+    }
+
+    pub(crate) const fn count_confirmation(&mut self, _peer: NodeId) {}
+
+    pub(crate) const fn tick_witness(&mut self) {}
+
+    pub(crate) const fn request_for_witness(&mut self, _to: NodeId) -> Option<Message<'static>> {
+        None
+    }
+
+    pub(crate) const fn forget_founding_witness(&mut self) {}
+}

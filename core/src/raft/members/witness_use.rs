@@ -1,0 +1,285 @@
+//! When a node asks the witness for its vote, and when a leader does without it again. `witness.rs`
+//! explains these rules, and says how the vote counts.
+
+use crate::base::capabilities::Capabilities;
+use crate::base::node_set::NodeSet;
+use crate::base::nonce;
+use crate::base::types::{LogIndex, NodeId};
+use crate::config::Config;
+use crate::planted::Planted;
+use crate::raft::Raft;
+use crate::raft::pending::Pending;
+use crate::raft::rejoin::support::SeatRequest;
+use crate::raft::replication::progress::{Progress, ReplicationMode};
+use crate::report::event::{Event, Role};
+use crate::wire::{Mark, MarkedIndex, Message, Support, VoteRequest, WitnessRequest, WitnessResponse};
+
+/// How often a leader must hear the witness before it asks for its vote.
+const RESPONSES_BEFORE_VOTE: u8 = 2;
+
+/// The state of a leader or a candidate about its witness.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(crate) struct WitnessUse {
+    /// The entry that a peer must acknowledge before a leader with the vote of the witness
+    /// renews its term.
+    renewal_index: LogIndex,
+    /// Whether the leader accepts no commands, because it renews its term at the next tick.
+    is_pausing: bool,
+    /// How often the witness has responded without a long pause.
+    responses: u8,
+    /// Whether the leader has asked the witness for its vote in this term.
+    has_asked: bool,
+    /// For how many ticks in a row the leader has not needed the vote that it has.
+    steady_ticks: u32,
+    /// The peers that have confirmed this leader since it began to adopt a blank witness.
+    confirmed: NodeSet,
+    /// The node that the next vote request names as its sponsor, if that node has voted.
+    sponsor: Option<NodeId>,
+}
+
+impl WitnessUse {
+    /// Returns the sponsor, for the explorer.
+    #[cfg(feature = "planted-faults")]
+    pub(crate) const fn sponsor(&self) -> Option<NodeId> {
+        self.sponsor
+    }
+
+    /// Lets a leader renew its term at any entry and tick, for the explorer.
+    #[cfg(feature = "planted-faults")]
+    pub(crate) const fn normalize(&mut self) {
+        self.renewal_index = LogIndex::ZERO;
+        self.is_pausing = true;
+        self.responses = RESPONSES_BEFORE_VOTE;
+        self.has_asked = false;
+        self.steady_ticks = 0;
+    }
+}
+
+impl Raft<'_> {
+    /// Begins the term of a leader, which may have led the last one, too.
+    pub(crate) fn reset_witness_use(&mut self) {
+        let WitnessUse { renewal_index, sponsor, .. } = self.state.witness;
+        self.state.witness =
+            WitnessUse { renewal_index: renewal_index.min(self.last()), sponsor, ..WitnessUse::default() };
+    }
+
+    /// Returns the nodes that this candidate may name as its sponsor.
+    fn sponsors(&self) -> NodeSet {
+        let has_use = self.config.witness().is_some() && self.state.role != Role::Leader;
+        if has_use { self.state.election.votes().without(self.config.id) } else { NodeSet::EMPTY }
+    }
+
+    /// Names each of these nodes as the sponsor in turn, and then none.
+    pub(crate) fn choose_next_sponsor(&mut self) {
+        let last = self.state.witness.sponsor;
+        self.state.witness.sponsor = self.sponsors().iter().find(|&voter| Some(voter) > last);
+    }
+
+    /// Returns a vote request as it is sent to this node. The witness needs the generation.
+    pub(crate) fn marked_for(&self, to: NodeId, request: VoteRequest) -> VoteRequest {
+        if self.config.witness() != Some(to) {
+            return request;
+        }
+        let sponsor = self.state.witness.sponsor.filter(|&node| self.sponsors().contains(node));
+        let sponsor = sponsor.map(|node| (node, self.generation_of(node)));
+        let last = MarkedIndex { index: request.last, generation: self.sender_generation(), sponsor };
+        VoteRequest { last: last.encode(), ..request }
+    }
+
+    /// Reports that this leader has the vote of the witness, if it has.
+    pub(crate) fn report_witness_vote(&mut self) {
+        if self.has_witness_vote() {
+            self.state.witness.renewal_index = self.last().max(self.state.leading.first_index());
+            self.report(Event::ReliesOnWitness { term: self.state.hard.term });
+        }
+    }
+
+    /// Returns whether this leader accepts no commands, because it is about to renew its term.
+    pub(crate) const fn pauses_for_renewal(&self) -> bool {
+        self.state.witness.is_pausing
+    }
+
+    /// Records that a peer follows this leader, for the adoption of a blank witness.
+    pub(crate) const fn count_confirmation(&mut self, peer: NodeId) {
+        self.state.witness.confirmed.insert(peer);
+    }
+
+    /// Handles the heartbeat tick of a leader: checks that the witness is there, asks for its vote,
+    /// or makes the vote unnecessary.
+    pub(crate) fn tick_witness(&mut self) {
+        let now = self.now;
+        let Some(witness) = self.config.witness_among(self.members().all()) else {
+            return self.tick_renewal(false);
+        };
+        let Config { election_timeout: timeout, heartbeat_interval: interval, .. } = self.config;
+        let silence = self.peer(witness).map_or(timeout, |peer| now - peer.received_at);
+        if silence.times(2) >= timeout {
+            self.schedule(witness, Pending::RECOVER);
+        }
+        if silence > interval.times(2) {
+            self.state.witness.responses = 0;
+        }
+        self.ask_witness_if_needed(witness);
+        let is_needless = self.has_witness_vote() && self.can_do_without(witness);
+        let steady_ticks = if is_needless { self.state.witness.steady_ticks.saturating_add(1) } else { 0 };
+        self.state.witness.steady_ticks = steady_ticks;
+        // An election over a bad link would cost the output, which is safe in this term.
+        let is_steady = self.config.lease_drift.is_none() || interval.times(steady_ticks) >= timeout;
+        let is_due = is_needless && is_steady && self.can_renew_term();
+        self.tick_renewal(is_due);
+    }
+
+    /// Takes the next step towards the vote of the witness, if this leader needs that.
+    ///
+    /// After this vote, the witness votes for no other node. So the leader first makes sure that
+    /// its own receiver works. Once it has asked, it asks until it learns the result.
+    fn ask_witness_if_needed(&mut self, witness: NodeId) {
+        if !self.has_witness_vote() && self.needs_witness() {
+            self.state.witness.has_asked |= self.state.witness.responses >= RESPONSES_BEFORE_VOTE;
+            self.schedule(witness, if self.state.witness.has_asked { Pending::VOTE_REQUEST } else { Pending::RECOVER });
+        }
+    }
+
+    /// Returns whether this leader needs the vote of the witness to go on.
+    fn needs_witness(&self) -> bool {
+        // The other nodes may respond and acknowledge nothing: they recover, they are far behind,
+        // or their stores hang. A late lease leaves the witness the time to erase two pages.
+        let without_commit = self.config.heartbeat_interval.times(self.state.leading.ticks_without_commit());
+        without_commit.times(2) >= self.config.election_timeout
+            || self.is_lease_late()
+            || !self.has_quorum_without_witness(|peer| peer.mode != ReplicationMode::Snapshot)
+    }
+
+    /// Returns whether enough nodes are back to elect this leader without the witness.
+    fn can_do_without(&self, witness: NodeId) -> bool {
+        // With leases, a peer responds in each heartbeat interval. Otherwise in every second one.
+        let half_intervals = if self.config.lease_drift.is_some() { 3 } else { 4 };
+        let has_returned = |peer: &Progress| {
+            (self.now - peer.responded_at).times(2) <= self.config.heartbeat_interval.times(half_intervals)
+                && peer.has_caught_up(self.committed())
+                && peer.matched >= self.state.witness.renewal_index
+        };
+        let members = self.members();
+        members.voters.contains(witness) && !members.is_joint() && self.has_quorum_without_witness(has_returned)
+    }
+
+    /// Renews the term if that is due. Clients would not learn the results of uncommitted commands,
+    /// so these get one heartbeat interval first. And the election must not wait for the store.
+    fn tick_renewal(&mut self, is_due: bool) {
+        let has_paused = core::mem::replace(&mut self.state.witness.is_pausing, is_due);
+        let last = self.last();
+        if is_due && self.state.durable == last && (has_paused || self.committed() == last) {
+            self.renew_term();
+        } else if has_paused && !is_due {
+            self.notify_clients();
+        }
+    }
+
+    /// Returns what this node sends in place of a recovery request, if `to` is the witness.
+    pub(crate) fn request_for_witness(&mut self, to: NodeId) -> Option<Message<'static>> {
+        (self.config.witness() == Some(to)).then(|| Message::WitnessRequest(self.witness_request(to)))
+    }
+
+    /// Returns the request for the last vote of the witness. A leader adopts a blank witness with
+    /// it: after it has committed a new generation, or else if all other voters have confirmed it.
+    fn witness_request(&mut self, witness: NodeId) -> WitnessRequest {
+        let others = self.config.without_witness(self.members().electorate());
+        // A peer with a full log is asked again and again where it matches, so its mode may be
+        // another one now.
+        let confirmed = self.state.witness.confirmed;
+        let confirmed = self.nodes_that(|peer| peer.matched > LogIndex::ZERO && confirmed.contains(peer.node), true);
+        // While the voters change, another node could win with the vote that the witness forgot.
+        let is_settled = self.state.membership.index() <= self.committed();
+        let mut is_confirmed = self.state.role == Role::Leader && is_settled && others.difference(confirmed).is_empty();
+        if self.has_fault(Planted::AdoptUnconfirmed) {
+            is_confirmed = self.state.role == Role::Leader;
+        }
+        let has_no_request = self.peer(witness).is_some_and(|peer| peer.seat == SeatRequest::None);
+        let is_confirmed =
+            self.may_give_seat(witness) || is_confirmed && has_no_request && !self.state.generations.is_used();
+        WitnessRequest {
+            nonce: self.nonce_for_witness(witness),
+            bootstrap_id: self.state.envelope.bootstrap_id,
+            adopted: self.peer(witness).filter(|_| is_confirmed).map_or(0, |peer| peer.nonce),
+        }
+    }
+
+    /// Returns the number of that request. A leader has another one for each pipeline.
+    fn nonce_for_witness(&mut self, witness: NodeId) -> u32 {
+        if self.state.role != Role::Leader || !self.state.joining.knows_generations() {
+            return self.recovery_nonce();
+        }
+        let round = self.peer(witness).map_or(0, |peer| peer.pipeline);
+        nonce::of_leader(&self.state.generations, witness, self.config.id, round)
+    }
+
+    /// Handles the last vote of the witness.
+    pub(crate) fn handle_witness_response(&mut self, from: NodeId, response: &WitnessResponse, mark: Mark) {
+        if self.config.witness() != Some(from) {
+            self.count_invalid();
+        } else if self.state.role == Role::Leader {
+            self.handle_witness_as_leader(from, response, mark);
+        } else {
+            self.handle_witness_in_recovery(from, response, mark);
+        }
+    }
+
+    /// Counts the vote of the witness, asks for it, or adopts a blank witness.
+    fn handle_witness_as_leader(&mut self, from: NodeId, response: &WitnessResponse, mark: Mark) {
+        let vote = response.vote.filter(|_| mark.generation == self.generation_of(from));
+        let is_late = response.nonce != self.nonce_for_witness(from);
+        if let Some(peer) = self.peer(from).filter(|_| !is_late) {
+            peer.record_witness(vote.is_some());
+        }
+        let own = (self.config.id, self.sender_generation(), self.state.hard.term);
+        if vote.is_some() {
+            // Without random numbers, the next blank witness has the challenge of this one.
+            self.forget_founding_witness();
+        }
+        match vote {
+            // The witness may have got its seat since. A new generation would take it away.
+            None if is_late => self.count_stale(),
+            None => {
+                self.start_adoption(from, response.challenge);
+                if !self.is_founding_witness(response.challenge) {
+                    self.seat_witness(from, mark.support);
+                }
+            }
+            Some(node) if (node, mark.voted_generation, response.term) == own => self.count_witness_vote(from),
+            Some(_) => {
+                self.state.witness.responses = self.state.witness.responses.saturating_add(1);
+                self.ask_witness_if_needed(from);
+            }
+        }
+    }
+
+    /// Raises the generation of a witness without a seat, if all members are ready for that.
+    fn seat_witness(&mut self, witness: NodeId, support: Support) {
+        let is_used = self.state.generations.is_used();
+        let is_wanted = support >= Support::Ready && (is_used || self.all_support(Capabilities::GENERATIONS));
+        let Some(peer) = self.peer(witness).filter(|peer| peer.nonce > 0) else { return };
+        peer.record_seat(is_wanted);
+        let reported = self.nodes_where(|peer| peer.capabilities.is_some(), true).with(witness);
+        if is_used || self.members().electorate().difference(reported).is_empty() {
+            self.raise_generation(witness);
+        }
+        if !is_used && support >= Support::Ready {
+            // The members report their capabilities when they confirm a round.
+            self.join_read_round();
+        }
+    }
+
+    /// Prepares to adopt the blank witness with this challenge. The other nodes must confirm this
+    /// leader after the witness started. Otherwise, a later leader could count the forgotten vote.
+    ///
+    /// Each node confirms it by its first response in a new pipeline.
+    fn start_adoption(&mut self, witness: NodeId, challenge: u32) {
+        let challenge = if self.has_unique_id(witness) { challenge } else { 0 };
+        let Some(peer) = self.peer(witness).filter(|peer| peer.nonce != challenge) else { return };
+        peer.nonce = challenge;
+        peer.has_rival = false;
+        peer.record_seat(false);
+        self.state.witness.confirmed = NodeSet::EMPTY;
+        self.probe_all();
+    }
+}

@@ -1,0 +1,37 @@
+//! The state of a node that outlasts its recovery requests.
+
+/// How this node may become a voter, and how far it has got.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(crate) struct Joining {
+    /// Whether this node recovers, or the record that ends its recovery is not durable yet.
+    pub(super) is_recovering: bool,
+    /// Whether a node of this cluster has said that it has more than the first entry.
+    pub(super) has_known_log: bool,
+    /// Whether a new cluster begins only when a person confirms it.
+    pub(super) needs_commission: bool,
+    /// Whether the driver keeps the generations in its snapshots.
+    pub(super) knows_generations: bool,
+    /// Whether the configuration keeps the cluster from its first new generation.
+    pub(super) holds_generations: bool,
+}
+
+impl Joining {
+    pub(crate) const fn hold_generations(&mut self, is_held: bool) {
+        self.holds_generations = is_held;
+    }
+
+    pub(crate) const fn is_recovering(&self) -> bool {
+        self.is_recovering
+    }
+
+    pub(crate) const fn knows_generations(&self) -> bool {
+        self.knows_generations
+    }
+
+    /// Returns this state without what no rule uses, for the explorer. The log is durable up to
+    /// `durable`.
+    #[cfg(feature = "planted-faults")]
+    pub(crate) fn essence(&self, durable: crate::LogIndex) -> Self {
+        Self { is_recovering: false, has_known_log: self.has_known_log && durable == crate::LogIndex::ZERO, ..*self }
+    }
+}

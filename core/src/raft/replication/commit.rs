@@ -1,0 +1,104 @@
+//! The commit rule (Raft paper, figure 2 and section 5.4.2): a leader commits an entry of its own
+//! term that a quorum has stored, and with it all earlier entries.
+
+use crate::base::node_set::NodeSet;
+use crate::base::types::{LogIndex, NodeId};
+use crate::planted::Planted;
+use crate::raft::Raft;
+
+impl Raft<'_> {
+    /// Applies the commit rule after `index` became the last durable entry of a node. This node
+    /// counts like any other voter.
+    pub(crate) fn advance_commit(&mut self, index: LogIndex) {
+        if index <= self.committed() {
+            return;
+        }
+        self.offer_configuration();
+        let ahead = self.nodes_ahead();
+        // Most responses end here, so they take the same time in a cluster of any size.
+        if self.is_quorum_of_nodes(ahead) {
+            let on_quorum = if self.holders(index) == ahead { index } else { self.last_on_quorum(index) };
+            self.commit_if_of_own_term(on_quorum);
+        }
+    }
+
+    /// Returns the nodes that have stored entries beyond the commit index.
+    fn nodes_ahead(&self) -> NodeSet {
+        let peers = self.state.leading.ahead;
+        if self.state.durable > self.committed() { peers.with(self.config.id) } else { peers }
+    }
+
+    /// Commits the entries up to one that a quorum has, if that one is of this term. An entry of an
+    /// earlier term could still be replaced (Raft paper, figure 8).
+    fn commit_if_of_own_term(&mut self, on_quorum: LogIndex) {
+        let commit = self.without_provisional_no_op(on_quorum);
+        if commit > self.committed() && (on_quorum >= self.state.leading.first_index() || self.commits_earlier_terms())
+        {
+            self.commit_as_leader(commit);
+        }
+    }
+
+    /// Commits the entries up to `index`, and starts what has waited for that.
+    pub(super) fn commit_as_leader(&mut self, index: LogIndex) {
+        let was_changing = self.state.membership.index() > self.committed();
+        self.commit(index);
+        self.announce_commit(index);
+        self.start_requested_round();
+        self.resume_change_after_commit(was_changing);
+    }
+
+    /// Sends a new commit index at once to the peers that have these entries, and notes which of
+    /// them have more.
+    fn announce_commit(&mut self, index: LogIndex) {
+        let (last, mut ahead) = (self.last(), NodeSet::EMPTY);
+        for peer in self.peers.iter() {
+            if peer.matched > index {
+                ahead.insert(peer.node);
+            }
+            if peer.is_behind(last, index) {
+                self.state.changes.peers.insert(peer.node);
+            }
+        }
+        self.state.leading.ahead = ahead;
+        self.state.leading.ticks_without_commit = 0;
+    }
+
+    /// Commits what a quorum has, after `index` became the last durable entry of a peer.
+    pub(super) fn count_acknowledgment(&mut self, peer: NodeId, index: LogIndex) {
+        if index > self.committed() {
+            self.state.leading.ahead.insert(peer);
+            self.advance_commit(index);
+        }
+    }
+
+    /// Handles the response of a peer without a seat. With it, half of the voters may be a quorum.
+    pub(super) fn count_copy(&mut self) {
+        self.offer_configuration();
+        self.commit_if_of_own_term(self.last_on_quorum(self.last()));
+    }
+
+    /// Wakes the replicators while a configuration is not committed. When a node has stored more
+    /// entries, more peers may get that configuration.
+    fn offer_configuration(&mut self) {
+        if self.state.membership.index() > self.committed() {
+            self.notify_peers();
+        }
+    }
+
+    /// Returns whether this leader of two voters commits all that the other one has. That is safe
+    /// once its own first entry is durable, because only these two can lead next.
+    ///
+    /// If the driver supports generations, a blank board can respond in place of this one, so an
+    /// outgoing voter could lead, too. The rule is not proved for such drivers. They use it only
+    /// while the partner can take no more entries, because its log or its ring is full.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
+    fn commits_earlier_terms(&self) -> bool {
+        if self.has_fault(Planted::CommitByCounting) {
+            return true;
+        }
+        let has_own_entry = self.state.durable >= self.state.leading.first_index();
+        let is_partner_full = || self.is_quorum(|peer| (peer.credit as usize) < self.state.store.largest(), true);
+        let is_allowed = || !self.state.joining.knows_generations() || is_partner_full() && !self.may_be_joint();
+        self.is_pair() && has_own_entry && is_allowed()
+    }
+}

@@ -1,0 +1,26 @@
+//! What stands in for `digests.rs` and `compare.rs` without the feature `digests`.
+
+use crate::base::types::NodeId;
+use crate::raft::Raft;
+use crate::report::output::{Handled, Transmit};
+use crate::wire::FrameError;
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(crate) struct Digests {}
+
+impl Raft<'_> {
+    pub(crate) const fn reset_digests(&mut self) {}
+
+    pub(crate) const fn has_digest_for(&self, _peer: NodeId) -> bool {
+        false
+    }
+
+    /// Refuses the message like any other of an unknown type.
+    pub(crate) fn handle_digest_message(&mut self, bytes: &[u8]) -> Result<Handled, FrameError> {
+        self.handle_rare(bytes)
+    }
+
+    pub(crate) const fn poll_digest(&mut self, _to: NodeId, _buffer: &mut [u8]) -> Option<Transmit> {
+        None
+    }
+}

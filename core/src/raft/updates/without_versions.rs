@@ -1,0 +1,27 @@
+//! What stands in for `versions.rs` without the feature `versions`: a leader puts no capabilities
+//! into the log.
+
+use crate::base::capabilities::Capabilities;
+use crate::base::types::NodeId;
+use crate::raft::Raft;
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(super) struct RecentReports {}
+
+impl Raft<'_> {
+    pub(crate) const fn tick_capabilities(&mut self) {}
+
+    pub(crate) const fn count_report(&mut self, _peer: NodeId) {}
+
+    pub(crate) const fn must_report_again(&self, _peer: NodeId) -> bool {
+        false
+    }
+
+    pub(super) const fn with_command_version(&self, capabilities: Capabilities) -> Capabilities {
+        capabilities
+    }
+
+    pub(super) const fn wanted_capabilities(&self) -> Capabilities {
+        Capabilities::NONE
+    }
+}
