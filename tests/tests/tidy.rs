@@ -1,5 +1,6 @@
-//! Checks the form of all sources and texts: narrow comments, one type for each name, figures that
-//! agree with the measurements, and no ids of requirements in public documentation.
+//! Checks the form of all sources and texts: narrow comments, one type for each name, the layers of
+//! the C library, figures that agree with the measurements, and no ids of requirements in public
+//! documentation.
 //!
 //! `ONLY=core/src cargo test --test tidy` looks at one folder.
 
@@ -212,6 +213,41 @@ fn type_name(line: &str) -> Option<&str> {
     let line = line.trim_start_matches("pub(crate) ").trim_start_matches("pub(super) ").trim_start_matches("pub ");
     let name = ["struct ", "enum ", "trait ", "union ", "type "].iter().find_map(|word| line.strip_prefix(word))?;
     name.split(|c: char| !c.is_alphanumeric()).next()
+}
+
+#[test]
+fn a_module_of_the_c_library_uses_only_those_after_it_in_the_table_of_layers() {
+    let lib = read("drivers/c/src/lib.rs");
+    let rows = lib.lines().filter(|line| line.starts_with("//! |"));
+    let modules = Vec::from_iter(rows.flat_map(|row| row.split('`').skip(1).step_by(2)));
+    // A path belongs to the innermost module that the table names.
+    let place = |path: &str| {
+        let around = (0..modules.len()).filter(|&at| format!("{path}::").starts_with(&format!("{}::", modules[at])));
+        around.max_by_key(|&at| modules[at].len())
+    };
+    let mut wrong = Vec::new();
+    for (file, text) in sources().filter(|(file, _)| !file.contains("/tests") && !file.ends_with("/lib.rs")) {
+        let Some(name) = file.strip_prefix("drivers/c/src/") else { continue };
+        let module = name.trim_end_matches(".rs").replace('/', "::");
+        let own = place(&module).unwrap_or_else(|| panic!("the table lacks {module}"));
+        // An unknown path, such as `crate::{a, b}`, may lead anywhere.
+        let above = paths_in(&text, &module).filter(|path| place(path).unwrap_or(0) < own);
+        wrong.extend(above.map(|path| format!("{file}: {path}")));
+    }
+    report(wrong, "paths lead upwards, or to no module of the table");
+}
+
+/// Returns the paths into its own crate that a module names, from the root and up to any braces.
+fn paths_in(text: &str, module: &str) -> impl Iterator<Item = String> {
+    let parent = module.rsplit_once("::").map_or("", |(parent, _)| parent);
+    text.split(|c: char| !c.is_alphanumeric() && c != '_' && c != ':').filter_map(move |path| {
+        match path.split_once("::")? {
+            ("crate", rest) => Some(rest.into()),
+            ("super", rest) => Some(format!("{parent}::{rest}")),
+            ("self", rest) => Some(format!("{module}::{rest}")),
+            _ => None,
+        }
+    })
 }
 
 #[test]

@@ -5,10 +5,10 @@ use core::cell::Cell;
 use quoring::plain::{PlainEntry, StateMachine, StateRefused};
 use quoring::{RESPONSE_LIMIT, Response, UpdateError};
 
-#[cfg(feature = "time")]
-use crate::additions::time::Timer;
-use crate::config::{RawApp, RawConfig};
+use crate::border::RawApp;
 use crate::node::Node;
+#[cfg(feature = "time")]
+use crate::timer::Timer;
 
 /// The caller's application, and what its callbacks may ask about.
 pub struct Application {
@@ -33,18 +33,6 @@ pub struct RawEntry {
 
 impl RawEntry {
     pub const NONE: Self = Self { index: 0, time_us: 0, version: 0, reserved: [0; _] };
-}
-
-impl Application {
-    pub fn new(config: &RawConfig) -> Self {
-        Self {
-            raw: config.app,
-            after_poll: config.additions.time_code,
-            entry: Cell::new(RawEntry::NONE),
-            #[cfg(feature = "time")]
-            timer: Timer::new(config.additions.timer),
-        }
-    }
 }
 
 impl StateMachine for &Application {
@@ -104,6 +92,28 @@ impl StateMachine for &Application {
 
     #[cfg(feature = "digests")]
     fn digest(&self, digest: &mut quoring::DigestWriter) {
-        crate::additions::digests::add_state(self, digest);
+        add_state(self, digest);
+    }
+}
+
+/// Adds a state to a digest without the zeros at its end, which later firmware may have appended.
+#[cfg(feature = "digests")]
+fn add_state(state: &impl StateMachine, digest: &mut quoring::DigestWriter) {
+    use quoring::plain::PIECE;
+
+    let mut piece = [0; PIECE];
+    let mut offset = 0;
+    let mut added = 0;
+    while let len @ 1.. = state.save(offset, &mut piece).min(PIECE) {
+        let mut bytes = &piece[..len];
+        while let [before @ .., 0] = bytes {
+            bytes = before;
+        }
+        if !bytes.is_empty() {
+            (added..offset).for_each(|_| digest.add(&[0]));
+            digest.add(bytes);
+            added = offset + bytes.len();
+        }
+        offset += len;
     }
 }

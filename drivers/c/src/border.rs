@@ -5,8 +5,9 @@
 //! because some allocators align to 4 bytes only.
 
 mod callbacks;
-mod config;
+pub mod config;
 mod crc;
+mod structures;
 #[cfg(test)]
 mod tests;
 
@@ -15,14 +16,10 @@ use core::{ptr, slice};
 
 use quoring::Diagnosis;
 
-pub use self::callbacks::{
-    Action, AppFunctions, CanFunctions, ClockFunction, FlashFunctions, IdleFunction, LineFunctions, LinkFunctions,
-    TimerFunctions, UserData,
-};
-pub use self::config::{Addition, Extensible, StoredLinks};
+pub use self::callbacks::Action;
 pub use self::crc::CrcFunction;
+pub use self::structures::*;
 use crate::code::Code;
-use crate::node::CNode;
 
 /// A pointer to values that the caller passes, valid during the call.
 #[repr(transparent)]
@@ -36,13 +33,18 @@ pub struct Out<T>(*mut T);
 #[repr(transparent)]
 pub struct Kept<T>(*mut T);
 
+/// A pointer to space for a part of a configuration, valid for as long as that is used.
+#[repr(transparent)]
+#[derive(Clone, Copy)]
+pub struct Stored<T>(*mut T);
+
 /// A pointer to memory that the caller gives away.
 #[repr(transparent)]
 pub struct Given(*mut MaybeUninit<u8>);
 
 /// A pointer to a running node or witness, or null.
 #[repr(transparent)]
-pub struct Handle<T = CNode>(*const T);
+pub struct Handle<T>(*const T);
 
 fn check<T>(pointer: *const T) -> Result<(), Code> {
     if !pointer.is_null() && pointer.is_aligned() { Ok(()) } else { Err(Code::E_ARGUMENT) }

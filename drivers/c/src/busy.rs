@@ -5,25 +5,13 @@
 
 use core::task::Poll;
 
-use crate::code::Code;
-use crate::config::RawClock;
+use crate::border::RawClock;
+use crate::code::{Code, FlashFailed};
 
 const SECOND: u32 = 1_000_000;
 
 /// No erase of a page takes this many seconds.
 const LIMIT: u8 = 30;
-
-/// The error of a flash that has failed or stays busy. The caller gets `QUORING_E_FLASH` for each
-/// cause, and an error without details makes the code of the log shorter.
-#[derive(Debug)]
-pub struct FlashFailed;
-
-impl FlashFailed {
-    /// Fails unless a callback has succeeded.
-    pub fn check(result: Code) -> Result<(), Self> {
-        result.check().map_err(|_| Self)
-    }
-}
 
 /// Measures how long a callback has been busy.
 pub struct BusyWatch {

@@ -1,21 +1,24 @@
-//! The structures of the configuration, as `quoring.h` declares them.
-
-use core::ffi::c_void;
+//! The configuration, as `quoring.h` declares it, and the code that additions store in it.
+//!
+//! That code gets the whole configuration, so these types refer to each other.
 
 use quoring::Config;
+use quoring::parts::Sizes;
 
-use crate::additions::can::RawCan;
-use crate::additions::rs485::RawRs485;
 use crate::application::AfterPoll;
+use crate::arena::Arena;
 use crate::border::{
-    AppFunctions, ClockFunction, CrcFunction, FlashFunctions, IdleFunction, In, LinkFunctions, StoredLinks,
-    TimerFunctions,
+    CrcFunction, In, RawApp, RawCan, RawClock, RawFlash, RawHooks, RawLink, RawRs485, Stored, TimerFunctions,
 };
 use crate::code::Code;
-use crate::link::LinkCode;
+use crate::link::AnyLink;
 
-/// `QUORING_NO_READ_BACK`: a value that no `bool` of an earlier header has.
-pub const NO_READ_BACK: u8 = 0xA5;
+/// A valid configuration.
+pub struct Settings {
+    pub raw: RawConfig,
+    pub config: Config,
+    pub sizes: Sizes,
+}
 
 /// `quoring_config_t`
 #[repr(C)]
@@ -26,6 +29,7 @@ pub struct RawConfig {
     pub election_timeout_us: u32,
     pub heartbeat_us: u32,
     pub lease_drift_ppm: u32,
+    /// The size in bytes of the largest message.
     pub frame: u16,
     pub sessions: u16,
     pub key: In<u8>,
@@ -33,6 +37,7 @@ pub struct RawConfig {
     pub id: u8,
     pub requests: u8,
     pub parallel: u8,
+    /// The most messages to one node before its response.
     pub frames_in_flight: u8,
     pub snapshot_after: u32,
     pub chip_id: In<u8>,
@@ -71,6 +76,19 @@ pub struct RawAdditions {
     pub halts_on_difference: u8,
 }
 
+/// The kinds of additions. A configuration has at most one of each.
+#[derive(Clone, Copy)]
+pub enum Kind {
+    Link,
+    Time,
+    Versions,
+    Digests,
+    Witness,
+    Hooks,
+    SecondLink,
+    Crc,
+}
+
 /// The field `link` of the additions.
 #[repr(C, usize)]
 #[derive(Clone, Copy)]
@@ -84,53 +102,25 @@ pub enum AddedLink {
     Two(StoredLinks),
 }
 
+/// A pointer to `quoring_links_t`.
+pub type StoredLinks = Stored<[OneLink; 2]>;
+
+/// A link as a configuration has it. Without code, it consists of the caller's functions.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct OneLink {
+    pub code: Option<&'static LinkCode>,
+    pub link: AddedLink,
+}
+
+/// The code of an added link.
+pub struct LinkCode {
+    /// It asks for all its memory before it fails, so that an empty arena counts it.
+    pub create: fn(&Settings, &AddedLink, &mut Arena) -> Result<&'static mut dyn AnyLink, Code>,
+    pub tune: Option<Tune<AddedLink>>,
+    /// Whether the link authenticates its messages by itself.
+    pub uses_key: bool,
+}
+
 /// A function with which an addition changes the configuration of the Raft core.
 pub type Tune<T = RawAdditions> = fn(&T, &mut Config) -> Result<(), Code>;
-
-/// `quoring_hooks_t`, after its size.
-#[repr(C)]
-#[derive(Clone, Copy)]
-pub struct RawHooks {
-    pub idle: IdleFunction,
-    pub context: *mut c_void,
-}
-
-/// The fields `now_us` and `clock_context`.
-#[repr(C)]
-#[derive(Clone, Copy)]
-pub struct RawClock {
-    pub now: ClockFunction,
-    pub context: *mut c_void,
-}
-
-/// `quoring_flash_t`. Its flags are bytes, because C does not guarantee a valid `bool`.
-#[repr(C)]
-#[derive(Clone, Copy)]
-pub struct RawFlash {
-    pub context: *mut c_void,
-    pub page_size: u32,
-    pub word_size: u32,
-    pub log_pages: u16,
-    pub snapshot_pages: u16,
-    pub overwrites: u8,
-    pub erases_to_zero: u8,
-    pub writes_in_order: u8,
-    pub reads_back: u8,
-    pub functions: FlashFunctions,
-}
-
-/// `quoring_link_t`
-#[repr(C)]
-#[derive(Clone, Copy)]
-pub struct RawLink {
-    pub context: *mut c_void,
-    pub functions: LinkFunctions,
-}
-
-/// `quoring_app_t`
-#[repr(C)]
-#[derive(Clone, Copy)]
-pub struct RawApp {
-    pub context: *mut c_void,
-    pub functions: AppFunctions,
-}

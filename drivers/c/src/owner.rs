@@ -16,11 +16,10 @@ use quoring::DEFAULT_CRC32C;
 use quoring::store::medium::Medium;
 use quoring::store::paged::SnapshotHeader;
 
-use crate::busy::FlashFailed;
-use crate::code::Code;
-use crate::config::RawFlash;
+use crate::border::RawFlash;
+use crate::code::{Code, FlashFailed};
 use crate::devices::Flash;
-use crate::settings::MAX_WORD;
+use crate::limits::MAX_WORD;
 
 /// Size in bytes of the note: whole words of any medium.
 const SIZE: usize = MAX_WORD;

@@ -1,18 +1,20 @@
 //! Building a node in the caller's memory.
 
+use core::cell::Cell;
 use core::mem::MaybeUninit;
 
 use quoring::LogStore;
 use quoring::parts::Parts;
-use quoring::store::paged::Slices;
+use quoring::store::paged::{Layout, Owner, Slices};
 
-use crate::application::Application;
+use crate::application::{Application, RawEntry};
 use crate::arena::Arena;
 use crate::code::Code;
+use crate::config::{RawConfig, Settings};
 use crate::devices::{self, Store};
-use crate::link::{self, NewLink};
-use crate::node::{CNode, Node};
-use crate::settings::Settings;
+use crate::handle::CNode;
+use crate::new_link::{self, NewLink};
+use crate::node::Node;
 
 /// All memory of a node, except for its link.
 struct Places {
@@ -28,32 +30,32 @@ pub fn start(settings: &Settings, arena: &mut Arena, new_link: NewLink) -> Resul
     let Some(places) = Places::take(settings, arena) else { return Err(Code::E_MEMORY) };
     let link = new_link(settings, arena)?;
     let store = place_store(settings, places.store, places.buffers)?;
-    let node = match Node::start_in(&settings.config, store, link, devices::clock(settings)?, places.parts) {
+    let node = match Node::start_in(&settings.config, store, link, settings.clock()?, places.parts) {
         Ok(node) => places.node.write(node),
         Err(error) => return Err(error.into()),
     };
     #[cfg(target_os = "linux")]
     if devices::is_file(&settings.raw.flash) {
-        let board = quoring::Clock::board(&devices::clock(settings)?);
+        let board = quoring::Clock::board(&settings.clock()?);
         crate::owner::claim(node.store_mut().medium_mut(), &settings.raw.flash, board)?;
     }
     node.store_mut().medium_mut().end_start();
     #[cfg(feature = "digests")]
     crate::additions::digests::begin(node, &settings.raw);
-    Ok(places.handle.write(CNode::new(node, Application::new(&settings.raw))))
+    Ok(places.handle.write(CNode::new(node, new_application(&settings.raw))))
 }
 
 /// Returns the number of bytes that a start takes from its arena.
 pub fn needed_memory(settings: &Settings) -> usize {
     let mut arena = Arena::new(&mut []);
     Places::take(settings, &mut arena);
-    link::count(settings, &mut arena);
+    new_link::count(settings, &mut arena);
     arena.needed()
 }
 
 /// Returns the log of a node that does not run.
 pub fn open_store(settings: &Settings, arena: &mut Arena) -> Result<Store, Code> {
-    devices::store(settings, take_buffers(settings, arena).ok_or(Code::E_MEMORY)?)
+    new_store(settings, take_buffers(settings, arena).ok_or(Code::E_MEMORY)?)
 }
 
 impl Places {
@@ -80,8 +82,33 @@ fn place_store(
     place: &'static mut MaybeUninit<Store>,
     buffers: Slices<'static>,
 ) -> Result<&'static mut Store, Code> {
-    let store = place.write(devices::store(settings, buffers)?);
+    let store = place.write(new_store(settings, buffers)?);
     let snapshot = settings.raw.app.state_size().saturating_add(settings.sizes.snapshot_overhead());
     // Otherwise the cluster would work until its log is full.
     if store.snapshot_limit() < snapshot as u64 { Err(Code::E_SNAPSHOT_SPACE) } else { Ok(store) }
+}
+
+/// Returns the log on the caller's flash. It is not recovered yet.
+fn new_store(settings: &Settings, buffers: Slices<'static>) -> Result<Store, Code> {
+    let raw = settings.raw.flash;
+    // Without snapshots, the log would fill up for good.
+    if raw.snapshot_pages == 0 {
+        // A port gives a flash of two pages no snapshots, and more pages are the only way out.
+        return Err(if raw.log_pages <= 2 { Code::E_LOG_SPACE } else { Code::E_SNAPSHOT_SPACE });
+    }
+    let owner = Owner { cluster: settings.config.cluster, node: settings.config.id };
+    let layout = Layout { log_pages: raw.log_pages, snapshot_pages: raw.snapshot_pages };
+    let log = buffers.into_log(settings.flash(), owner, layout)?;
+    let salt = if devices::is_file(&raw) { settings.raw.random as u32 } else { 0 };
+    Ok(log.with_salt(salt).with_crc(settings.config.crc))
+}
+
+fn new_application(config: &RawConfig) -> Application {
+    Application {
+        raw: config.app,
+        after_poll: config.additions.time_code,
+        entry: Cell::new(RawEntry::NONE),
+        #[cfg(feature = "time")]
+        timer: crate::timer::Timer::new(config.additions.timer),
+    }
 }

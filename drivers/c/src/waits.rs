@@ -1,14 +1,14 @@
-//! The sentences that say what is wrong with a node.
+//! What is wrong with a node, and the sentences that say it.
 
 use core::ffi::CStr;
 use core::fmt::{self, Write as _};
 
+use quoring::parts::Symptoms;
 use quoring::{Trouble, WaitReport};
 
 use crate::application::Application;
 use crate::border::Out;
 use crate::code::{Code, text};
-use crate::diagnosis::symptoms;
 use crate::node::Node;
 
 /// A C string in the caller's buffer. What does not fit is left out.
@@ -72,4 +72,16 @@ impl fmt::Write for Sentence {
     fn write_str(&mut self, text: &str) -> fmt::Result {
         self.append(text.as_bytes()).map_err(|_| fmt::Error)
     }
+}
+
+/// Returns the symptoms of a node, with those that only its link and its callbacks have shown.
+#[inline(never)]
+#[cfg_attr(not(feature = "time"), expect(unused_variables, unused_mut))]
+pub fn symptoms<'n>(node: &'n Node, app: &Application) -> Symptoms<'n, 'static> {
+    let mut report = node.link().own_report();
+    #[cfg(feature = "time")]
+    if app.timer.is_stuck.get() {
+        report.fault = Trouble::own(quoring::Cause::STUCK_TIMER);
+    }
+    node.symptoms(report)
 }

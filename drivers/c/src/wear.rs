@@ -1,6 +1,6 @@
 //! How fast a node wears its flash out.
 
-use crate::config::RawFlash;
+use crate::border::RawFlash;
 
 const SECONDS_IN_DAY: u64 = 24 * 60 * 60;
 

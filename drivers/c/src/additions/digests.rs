@@ -1,13 +1,12 @@
 //! The comparison of states of `quoring_updates.h`.
 
 #[cfg(feature = "digests")]
-use quoring::plain::{PIECE, StateMachine};
-#[cfg(feature = "digests")]
-use quoring::{DigestWriter, OnDifference};
+use quoring::OnDifference;
 
-use super::Kind;
-use crate::border::{Addition, Extensible, In};
+use crate::border::In;
+use crate::border::config::{Addition, Extensible};
 use crate::code::{Code, require};
+use crate::config::Kind;
 
 /// The entries between two comparisons, unless the caller names a number.
 const DEFAULT_INTERVAL: u32 = 256;
@@ -42,24 +41,4 @@ pub const fn begin(node: &mut crate::node::Node, config: &crate::config::RawConf
     };
     let halts = config.additions.halts_on_difference != 0;
     node.compare_states(interval, if halts { OnDifference::Halt } else { OnDifference::Report });
-}
-
-/// Adds a state to a digest without the zeros at its end, which later firmware may have appended.
-#[cfg(feature = "digests")]
-pub fn add_state(state: &impl StateMachine, digest: &mut DigestWriter) {
-    let mut piece = [0; PIECE];
-    let mut offset = 0;
-    let mut added = 0;
-    while let len @ 1.. = state.save(offset, &mut piece).min(PIECE) {
-        let mut bytes = &piece[..len];
-        while let [before @ .., 0] = bytes {
-            bytes = before;
-        }
-        if !bytes.is_empty() {
-            (added..offset).for_each(|_| digest.add(&[0]));
-            digest.add(bytes);
-            added = offset + bytes.len();
-        }
-        offset += len;
-    }
 }

@@ -1,30 +1,42 @@
 //! `quoring_time.h`
 
-#[cfg(feature = "time")]
-mod timer;
+use quoring::UpdateError;
 
-#[cfg(feature = "time")]
-pub use self::timer::{Timer, add, local_deadline, tune};
-use crate::border::TimerFunctions;
-#[cfg(not(feature = "time"))]
-use crate::{
-    border::{Addition, Extensible, Handle, In},
-    code::Code,
-};
+use crate::application::{AfterPoll, Application};
+use crate::border::config::{Addition, Extensible};
+use crate::border::{In, RawTime};
+use crate::code::{Code, require};
+use crate::config::Kind;
+use crate::handle::NodeHandle;
+use crate::node::Node;
 
-/// `quoring_time_t`, after its size.
-#[repr(C)]
-pub struct RawTime {
-    pub functions: TimerFunctions,
-    pub without_local_deadline: u8,
+pub fn add(config: Extensible, time: In<Addition<RawTime>>) -> Result<(), Code> {
+    config.extend(Kind::Time, |additions| {
+        let time = time.get()?;
+        require(time.functions.has_both_or_none(), Code::E_CALLBACK)?;
+        let is_local = time.functions.has_deadline() && time.without_local_deadline == 0;
+        let after_poll: AfterPoll = if is_local { follow_locally } else { note_error };
+        additions.time_code = Some(after_poll);
+        additions.timer = time.functions;
+        Ok(())
+    })
 }
 
-#[cfg(not(feature = "time"))]
-pub fn add(config: Extensible, _: In<Addition<RawTime>>) -> Result<(), Code> {
-    config.extend(super::Kind::Time, |_| Err(Code::E_FEATURE))
+pub fn local_deadline(node: NodeHandle) -> u64 {
+    node.get().map_or(0, |node| node.app.timer.local_end.get().0)
 }
 
-#[cfg(not(feature = "time"))]
-pub const fn local_deadline(_: Handle) -> u64 {
-    0
+fn note_error(_: &mut Node, app: &Application, error: Option<&UpdateError>) {
+    app.timer.is_stuck.set(matches!(error, Some(UpdateError::DeadlineKept)));
+}
+
+fn follow_locally(node: &mut Node, app: &Application, error: Option<&UpdateError>) {
+    note_error(node, app, error);
+    if node.is_restoring() {
+        return;
+    }
+    let timer = &app.timer;
+    let mut local = timer.local.get();
+    timer.local_end.set(node.update_local_timer(&mut local, timer.deadline(&app.raw)));
+    timer.local.set(local);
 }

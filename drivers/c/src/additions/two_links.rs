@@ -1,27 +1,21 @@
 //! `quoring_links.h`
 
 use quoring::Config;
-use quoring::transport::redundant::{LinkStatus, Redundant, Side};
+use quoring::transport::redundant::{LinkStatus, Side};
+#[cfg(feature = "key")]
+use quoring::transport::sealed::SipMac;
 
-use super::Kind;
-use super::can::{self, RawCan};
-use super::rs485::{self, RawRs485};
+use super::{can, rs485};
 use crate::arena::Arena;
-use crate::border::{Addition, Extensible, Handle, In, Out, StoredLinks};
+use crate::border::config::{Addition, Extensible};
+use crate::border::{In, Out, RawCan, RawLink, RawRs485};
 use crate::code::{Code, require};
-use crate::config::{AddedLink, RawClock, RawLink};
-use crate::link::{self, AnyLink, LinkBelow, LinkCode};
-use crate::settings::{MAX_NODES, Settings};
-
-/// A link as a configuration has it. Without code, it consists of the caller's functions.
-#[repr(C)]
-#[derive(Clone, Copy)]
-pub struct OneLink {
-    code: Option<&'static LinkCode>,
-    link: AddedLink,
-}
-
-pub type TwoLinks = Redundant<LinkBelow, LinkBelow, RawClock, { MAX_NODES - 1 }>;
+use crate::config::{AddedLink, Kind, LinkCode, OneLink, Settings, StoredLinks};
+use crate::handle::NodeHandle;
+#[cfg(feature = "key")]
+use crate::link::sealed::{SealedLinks, read_key};
+use crate::link::{AnyLink, LinkBelow, TwoLinks};
+use crate::new_link;
 
 const CODE: LinkCode = LinkCode { create, tune: Some(tune), uses_key: false };
 
@@ -39,7 +33,7 @@ pub fn add_own(config: Extensible, links: StoredLinks, link: In<RawLink>) -> Res
 
 #[cfg(feature = "key")]
 pub fn add_sealed_can(config: Extensible, links: StoredLinks, can: In<Addition<RawCan>>) -> Result<(), Code> {
-    const SEALED: LinkCode = LinkCode { create: link::sealed::on_two_links, uses_key: true, ..CODE };
+    const SEALED: LinkCode = LinkCode { create: create_sealed, uses_key: true, ..CODE };
     add(config, links, &SEALED, Some(&can::CODE), can.get().map(AddedLink::Can))
 }
 
@@ -86,7 +80,7 @@ fn tune(added: &AddedLink, config: &mut Config) -> Result<(), Code> {
     Ok(())
 }
 
-pub fn create(settings: &Settings, added: &AddedLink, arena: &mut Arena) -> Result<&'static mut dyn AnyLink, Code> {
+fn create(settings: &Settings, added: &AddedLink, arena: &mut Arena) -> Result<&'static mut dyn AnyLink, Code> {
     let AddedLink::Two(links) = added else { return Err(Code::E_BUS) };
     let place = arena.reserve_one::<TwoLinks>();
     let [first, second] = links.get();
@@ -100,7 +94,16 @@ pub fn create(settings: &Settings, added: &AddedLink, arena: &mut Arena) -> Resu
     }
 }
 
-pub fn status(node: Handle, link: u8, status: Out<LinkStatus>) -> Result<(), Code> {
+#[cfg(feature = "key")]
+fn create_sealed(settings: &Settings, added: &AddedLink, arena: &mut Arena) -> Result<&'static mut dyn AnyLink, Code> {
+    let place = arena.reserve_one::<SealedLinks>();
+    let links = LinkBelow(create(settings, added, arena)?);
+    let (place, key) = (place.ok_or(Code::E_MEMORY)?, read_key(&settings.raw.key)?);
+    let link = SealedLinks::new_in(place, links, settings.clock()?, &settings.config, SipMac, key);
+    Ok(link.map_err(|_| Code::E_KEY)?)
+}
+
+pub fn status(node: NodeHandle, link: u8, status: Out<LinkStatus>) -> Result<(), Code> {
     let side = *[Side::First, Side::Second].get(usize::from(link)).ok_or(Code::E_ARGUMENT)?;
     node.get()?.inspect(|node| status.write(node.link().two_links().ok_or(Code::E_ARGUMENT)?.status(side)))
 }
@@ -114,7 +117,7 @@ impl OneLink {
         let own = if let AddedLink::Own(own) = &self.link { own } else { &settings.raw.link };
         let link = match self.code {
             Some(code) => (code.create)(settings, &self.link, arena)?,
-            None => link::open(own, settings, arena)?,
+            None => new_link::open(own, settings, arena)?,
         };
         require(self.code.is_some() || own.has_callbacks(), Code::E_CALLBACK)?;
         Ok(LinkBelow(link))

@@ -2,9 +2,11 @@
 
 use quoring::plain::Request;
 
-use super::Kind;
-use crate::border::{Addition, Extensible, Handle, In};
+use crate::border::In;
+use crate::border::config::{Addition, Extensible};
 use crate::code::{Code, require};
+use crate::config::Kind;
+use crate::handle::NodeHandle;
 
 /// `quoring_versions_t`, after its size.
 #[repr(C)]
@@ -24,18 +26,18 @@ pub fn add(config: Extensible, versions: In<Addition<RawVersions>>) -> Result<()
 }
 
 #[cfg(feature = "time")]
-pub fn command_version(node: Handle) -> Code {
+pub fn command_version(node: NodeHandle) -> Code {
     let version = node.get().and_then(|node| node.enter(|node| Ok(node.command_version())));
     version.map_or_else(|error| error, |version| Code(version.into()))
 }
 
 #[cfg(not(feature = "time"))]
-pub const fn command_version(_: Handle) -> Code {
+pub const fn command_version(_: NodeHandle) -> Code {
     Code::E_FEATURE
 }
 
 #[cfg(feature = "time")]
-pub fn check_firmware(node: Handle, known: u8, features: u32) -> Result<Request, Code> {
+pub fn check_firmware(node: NodeHandle, known: u8, features: u32) -> Result<Request, Code> {
     use quoring::Capabilities;
 
     /// `QUORING_FIRMWARE_TIME`
@@ -49,18 +51,6 @@ pub fn check_firmware(node: Handle, known: u8, features: u32) -> Result<Request,
 }
 
 #[cfg(not(feature = "time"))]
-pub const fn check_firmware(_: Handle, _: u8, _: u32) -> Result<Request, Code> {
+pub const fn check_firmware(_: NodeHandle, _: u8, _: u32) -> Result<Request, Code> {
     Err(Code::E_FEATURE)
-}
-
-#[cfg(feature = "time")]
-pub const fn tune(additions: &crate::config::RawAdditions, config: &mut quoring::Config) {
-    /// `QUORING_HOLD_AT_0`
-    const HOLD_AT_0: u8 = 255;
-    config.command_version = additions.known_version;
-    match additions.held_version {
-        0 => {}
-        HOLD_AT_0 => config.hold_command_version(0),
-        version => config.hold_command_version(version),
-    }
 }

@@ -1,14 +1,15 @@
 //! `quoring_witness.h` in a library without the feature.
 
 pub use self::start as start_without_key;
-pub use crate::border::Handle as WitnessHandle;
-use crate::border::{Addition, Extensible, Given, In, Out};
+use crate::border::config::{Addition, Extensible};
+use crate::border::{Given, In, Out};
 use crate::code::Code;
-use crate::config::RawConfig;
-use crate::functions::STOPPED;
+use crate::config::{Kind, RawConfig};
+pub use crate::handle::NodeHandle as WitnessHandle;
+use crate::node::STOPPED;
 
 pub fn add(config: Extensible, _: In<Addition<u8>>) -> Result<(), Code> {
-    config.extend(super::Kind::Witness, |_| Err(Code::E_FEATURE))
+    config.extend(Kind::Witness, |_| Err(Code::E_FEATURE))
 }
 
 pub const fn memory(_: In<RawConfig>) -> usize {

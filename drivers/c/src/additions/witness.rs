@@ -7,17 +7,16 @@ use quoring::plain::PlainWitness;
 use quoring::store::medium::Defect;
 use quoring::{Clock, Config, NodeId, WitnessError};
 
-use super::Kind;
 use crate::arena::Arena;
-use crate::border::{Addition, Extensible, Given, Handle, In, Out};
-use crate::busy::FlashFailed;
-use crate::code::{Code, require};
-use crate::config::{RawAdditions, RawClock, RawConfig};
-use crate::devices::{self, Flash};
-use crate::functions::STOPPED;
-use crate::link::{self, AnyLink, NewLink};
-use crate::node::Guarded;
-use crate::settings::{MAX_WORD, Settings};
+use crate::border::config::{Addition, Extensible};
+use crate::border::{Given, Handle, In, Out, RawClock};
+use crate::code::{Code, FlashFailed, require};
+use crate::config::{Kind, RawAdditions, RawConfig, Settings};
+use crate::devices::Flash;
+use crate::limits::MAX_WORD;
+use crate::link::AnyLink;
+use crate::new_link::{self, NewLink};
+use crate::node::{Guarded, STOPPED};
 use crate::waits::Sentence;
 
 type Witness = PlainWitness<'static, Flash, dyn AnyLink, RawClock>;
@@ -48,12 +47,12 @@ pub fn memory(config: In<RawConfig>) -> usize {
     let Ok(settings) = Settings::without_application(&config) else { return 0 };
     let mut arena = Arena::new(&mut []);
     take_places(&mut arena);
-    link::count(&settings, &mut arena);
+    new_link::count(&settings, &mut arena);
     arena.needed()
 }
 
 pub fn start(handle: Out<WitnessHandle>, memory: Given, size: usize, config: In<RawConfig>) -> Result<(), Code> {
-    start_with(handle, memory, size, config, link::with_any_key)
+    start_with(handle, memory, size, config, new_link::with_any_key)
 }
 
 pub fn start_without_key(
@@ -62,7 +61,7 @@ pub fn start_without_key(
     size: usize,
     config: In<RawConfig>,
 ) -> Result<(), Code> {
-    start_with(handle, memory, size, config, link::without_key)
+    start_with(handle, memory, size, config, new_link::without_key)
 }
 
 fn start_with(
@@ -74,7 +73,7 @@ fn start_with(
 ) -> Result<(), Code> {
     handle.publish(Handle::NONE)?;
     let mut settings = Settings::without_application(&config)?;
-    settings.config.seed = devices::clock(&settings)?.seed();
+    settings.config.seed = settings.clock()?.seed();
     let flash = &mut settings.raw.flash;
     require(flash.word_size.is_power_of_two() && flash.word_size <= MAX_WORD as u32, Code::E_WORD)?;
     require(flash.page_size > 0 && flash.page_size.is_multiple_of(MAX_WORD as u32), Code::E_PAGE)?;
@@ -84,7 +83,7 @@ fn start_with(
     let mut arena = Arena::new(memory.bytes(size)?);
     let (outer, inner) = take_places(&mut arena).ok_or(Code::E_MEMORY)?;
     let link = new_link(&settings, &mut arena)?;
-    let witness = inner.write(Witness::start(&settings.config, Flash::new(&settings.raw), link, settings.raw.clock)?);
+    let witness = inner.write(Witness::start(&settings.config, settings.flash(), link, settings.raw.clock)?);
     handle.publish(Handle::new(outer.write(CWitness { witness: Guarded::new(witness), halt: Cell::new(Code::OK) })))
 }
 

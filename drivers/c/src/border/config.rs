@@ -2,11 +2,9 @@
 
 use core::mem::{MaybeUninit, offset_of};
 
-use super::{In, check};
-use crate::additions::Kind;
-use crate::additions::two_links::OneLink;
+use super::{In, RawLink, check};
 use crate::code::{Code, require};
-use crate::config::{RawAdditions, RawConfig, RawCrc, RawLink};
+use crate::config::{Kind, OneLink, RawAdditions, RawConfig, RawCrc, StoredLinks};
 
 /// The size of `quoring_config_t` in version 0.1.1, which ends before the additions.
 const FIRST_SIZE: usize = offset_of!(RawConfig, additions);
@@ -29,11 +27,6 @@ pub struct Addition<T> {
     pub(super) fields: T,
 }
 
-/// A pointer to `quoring_links_t`, valid for as long as the configuration is used.
-#[repr(transparent)]
-#[derive(Clone, Copy)]
-pub struct StoredLinks(*mut [OneLink; 2]);
-
 /// Returns the first field of a configuration or an addition.
 fn stated_size(structure: *const u8) -> Result<usize, Code> {
     // SAFETY: these structures begin with their size in all versions.
@@ -49,6 +42,18 @@ const fn has_additions(size: usize) -> bool {
 pub struct KnownConfig<'c> {
     pointer: &'c In<RawConfig>,
     size: usize,
+}
+
+impl RawConfig {
+    /// Returns whether flash, link and clock have all necessary functions.
+    pub const fn has_devices(&self) -> bool {
+        let flash = &self.flash.functions;
+        flash.read.is_some()
+            && flash.write.is_some()
+            && (flash.erase.is_some() || self.flash.overwrites != 0)
+            && (self.link.has_callbacks() || self.additions.link_code.is_some())
+            && self.clock.now.0.is_some()
+    }
 }
 
 impl In<RawConfig> {

@@ -6,9 +6,9 @@ use std::mem::zeroed;
 use std::rc::Rc;
 use std::{ptr, slice};
 
-use crate::border::{AppFunctions, ClockFunction, FlashFunctions, LinkFunctions, UserData};
+use crate::border::{AppFunctions, ClockFunction, FlashFunctions, LinkFunctions, RawClock, RawLink, UserData};
 use crate::code::Code;
-use crate::config::{RawClock, RawConfig, RawLink};
+use crate::config::RawConfig;
 
 const PAGE: usize = 1024;
 
@@ -17,7 +17,7 @@ pub struct Devices {
     /// One cell: Miri would visit each of many whenever a callback borrows the devices.
     flash: Cell<[u8; 6 * PAGE]>,
     pub now: Rc<Cell<u64>>,
-    /// The frames for each node. This board is node 0.
+    /// The messages for each node. This board is node 0.
     pub inboxes: Rc<[RefCell<VecDeque<Vec<u8>>>; 2]>,
     /// The sum of the first bytes of all commands.
     pub count: Cell<u8>,
@@ -61,18 +61,18 @@ extern "C" fn erase(context: UserData, offset: u32) -> Code {
     Code::OK
 }
 
-unsafe extern "C" fn send(context: UserData, to: u8, frame: *const u8, size: usize) -> Code {
-    // SAFETY: the library passes a frame of this size.
-    let frame = unsafe { slice::from_raw_parts(frame, size) };
-    devices(context).inboxes[usize::from(to)].borrow_mut().push_back(frame.to_vec());
+unsafe extern "C" fn send(context: UserData, to: u8, message: *const u8, size: usize) -> Code {
+    // SAFETY: the library passes a message of this size.
+    let message = unsafe { slice::from_raw_parts(message, size) };
+    devices(context).inboxes[usize::from(to)].borrow_mut().push_back(message.to_vec());
     Code::OK
 }
 
 unsafe extern "C" fn receive(context: UserData, buffer: *mut u8, size: usize) -> usize {
-    let frame = devices(context).inboxes[0].borrow_mut().pop_front().unwrap_or_default();
+    let message = devices(context).inboxes[0].borrow_mut().pop_front().unwrap_or_default();
     // SAFETY: the library passes a buffer of this size.
-    unsafe { slice::from_raw_parts_mut(buffer, size)[..frame.len()].copy_from_slice(&frame) };
-    frame.len()
+    unsafe { slice::from_raw_parts_mut(buffer, size)[..message.len()].copy_from_slice(&message) };
+    message.len()
 }
 
 unsafe extern "C" fn apply(context: UserData, command: *const u8, _: usize, response: *mut u8) -> usize {

@@ -7,16 +7,16 @@ use std::process::Command;
 use quoring::transport::redundant::LinkStatus;
 use quoring::{Cause, Diagnosis, Trouble};
 
-use crate::additions::can::{EXTENDED, FD, RawCan, RawCanFrame};
 use crate::additions::digests::{NO_DIGESTS, RawDigests};
-use crate::additions::rs485::RawRs485;
-use crate::additions::time::RawTime;
-use crate::additions::two_links::OneLink;
 use crate::additions::versions::RawVersions;
 use crate::application::RawEntry;
-use crate::border::{Addition, CrcFunction};
+use crate::border::config::Addition;
+use crate::border::{
+    CrcFunction, EXTENDED, FD, NO_READ_BACK, RawApp, RawCan, RawCanFrame, RawFlash, RawHooks, RawLink, RawRs485,
+    RawTime,
+};
 use crate::code::Code;
-use crate::config::{RawAdditions, RawApp, RawConfig, RawFlash, RawHooks, RawLink};
+use crate::config::{OneLink, RawAdditions, RawConfig};
 use crate::counters::RawCounter;
 use crate::functions::VERSION;
 use crate::reports::{EVENT_TEXTS, NO_NODE, RawEvent, RawPeer, RawStatus};
@@ -51,7 +51,7 @@ fn conditions() -> Vec<String> {
     let mut all = vec![
         format!("QUORING_VERSION == {VERSION}"),
         format!("QUORING_RESPONSE_LIMIT == {}", quoring::RESPONSE_LIMIT),
-        format!("QUORING_NO_READ_BACK == {}", crate::config::NO_READ_BACK),
+        format!("QUORING_NO_READ_BACK == {NO_READ_BACK}"),
         format!("QUORING_NO_NODE == {NO_NODE}"),
     ];
     all.extend(Code::ALL.iter().map(|(name, code)| format!("QUORING_{name} == {}", code.0)));

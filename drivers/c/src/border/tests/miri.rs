@@ -5,13 +5,14 @@ use std::mem::MaybeUninit;
 use quoring::{DEFAULT_CRC32C, RESPONSE_LIMIT};
 
 use super::board::{Devices, config};
-use crate::border::{Addition, CrcFunction, Extensible, Given, Handle, In, Out};
+use crate::border::config::{Addition, Extensible};
+use crate::border::{CrcFunction, Given, Handle, In, Out, RawHooks};
 use crate::code::Code;
-use crate::config::RawHooks;
 use crate::exports::{
     quoring_add_crc, quoring_add_hooks, quoring_format, quoring_memory, quoring_poll, quoring_result,
     quoring_start_abi1, quoring_status, quoring_submit,
 };
+use crate::handle::NodeHandle;
 use crate::reports::RawStatus;
 
 extern "C" fn crc32c(sum: u32, bytes: *const u8, size: usize) -> u32 {
@@ -19,7 +20,7 @@ extern "C" fn crc32c(sum: u32, bytes: *const u8, size: usize) -> u32 {
 }
 
 /// Runs a command that adds 3, and returns its response.
-fn add_three(node: Handle, devices: &Devices) -> u8 {
+fn add_three(node: NodeHandle, devices: &Devices) -> u8 {
     let request = quoring_submit(node, In([3].as_ptr()), 1).0;
     let (mut response, mut size) = (MaybeUninit::<[u8; RESPONSE_LIMIT]>::uninit(), 0);
     for _ in 0..100 {

@@ -26,7 +26,7 @@ use crate::exports::{
     quoring_command_limit, quoring_memory, quoring_poll, quoring_start_abi1, quoring_submit, quoring_transfer,
 };
 
-const FRAME: usize = 128;
+const MESSAGE: usize = 128;
 
 /// Clock and link of node 1. The test polls it all the time, so it needs no wakers.
 #[derive(Clone)]
@@ -45,15 +45,15 @@ impl Clock for Port {
 impl Transport for Port {
     type Error = ();
 
-    async fn send(&self, _: NodeId, frame: &[u8]) -> Result<(), ()> {
-        self.1[0].borrow_mut().push_back(frame.to_vec());
+    async fn send(&self, _: NodeId, message: &[u8]) -> Result<(), ()> {
+        self.1[0].borrow_mut().push_back(message.to_vec());
         Ok(())
     }
 
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, ()> {
-        let frame = poll_fn(|_| self.1[1].borrow_mut().pop_front().map_or(Poll::Pending, Poll::Ready)).await;
-        buffer[..frame.len()].copy_from_slice(&frame);
-        Ok(frame.len())
+        let message = poll_fn(|_| self.1[1].borrow_mut().pop_front().map_or(Poll::Pending, Poll::Ready)).await;
+        buffer[..message.len()].copy_from_slice(&message);
+        Ok(message.len())
     }
 }
 
@@ -61,7 +61,7 @@ struct RustBoard<T>(PhantomData<T>);
 
 impl<T: Transport> Platform for RustBoard<T> {
     type Mutex = NoopRawMutex;
-    type Store = PagedLog<Ram<1024, 6>, 4, 4, FRAME>;
+    type Store = PagedLog<Ram<1024, 6>, 4, 4, MESSAGE>;
     type Transport = T;
     type Clock = Port;
 }
@@ -78,7 +78,7 @@ fn run_both<T: Transport + 'static>(key: *const u8, transport: impl FnOnce(Port,
     let port = Port(devices.now.clone(), devices.inboxes.clone());
     let config = Config::new(NodeId::new(1).unwrap(), ClusterId(0), NodeSet::first(2));
     let store = PagedLog::new(Ram::new(), Owner::new(config.cluster, config.id), Layout::new(4, 1)).unwrap();
-    let resources = Box::leak(Box::new(Resources::<RustBoard<T>, FRAME, 16, 1, FRAME>::new()));
+    let resources = Box::leak(Box::new(Resources::<RustBoard<T>, MESSAGE, 16, 1, MESSAGE>::new()));
     let started = quoring::new(config, store, transport(port.clone(), &config), port, resources);
     let (node, mut committed, runner) = block_on(started).unwrap();
     let sum = Cell::new(0);
@@ -99,14 +99,14 @@ fn run_both<T: Transport + 'static>(key: *const u8, transport: impl FnOnce(Port,
     run_for_ten_seconds();
     assert_eq!(node.command_limit(), limit + size_of::<quoring::RequestId>());
     let led_first = node.status().role == Role::Leader;
-    quoring_submit(c_node, In([3; FRAME].as_ptr()), limit);
+    quoring_submit(c_node, In([3; MESSAGE].as_ptr()), limit);
     run_for_ten_seconds();
     quoring_transfer(c_node, 1);
     let mut transfer = pin!(node.transfer(None));
     let _ = transfer.as_mut().poll(&mut Context::from_waker(Waker::noop()));
     run_for_ten_seconds();
     assert_ne!(node.status().role == Role::Leader, led_first);
-    quoring_submit(c_node, In([4; FRAME].as_ptr()), limit);
+    quoring_submit(c_node, In([4; MESSAGE].as_ptr()), limit);
     run_for_ten_seconds();
     assert_eq!((devices.count.get(), sum.get()), (7, 7));
 }

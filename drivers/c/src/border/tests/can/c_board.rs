@@ -14,19 +14,20 @@ use quoring_kit::can_bus::{Port, standard};
 use quoring_kit::{CLUSTER, clock, executor, leak, ms, now, until_every};
 
 use super::{BIT_RATE, DATA_BIT_RATE, DRIFT, FIRST_ID, KEY, Setup, WITNESS};
-use crate::additions::can::{FD, RawCan, RawCanFrame};
+use crate::border::config::{Addition, Extensible};
 use crate::border::tests::board::{self, Devices};
-use crate::border::{Addition, CanFunctions, ClockFunction, Extensible, Given, Handle, In, Out, UserData};
+use crate::border::{CanFunctions, ClockFunction, FD, Given, Handle, In, Out, RawCan, RawCanFrame, UserData};
 use crate::code::Code;
 use crate::config::RawConfig;
 use crate::exports;
+use crate::handle::NodeHandle;
 use crate::reports::RawStatus;
 
 const MEMORY: usize = 20_000;
 
 pub struct CBoard {
     /// Null on a witness.
-    node: Handle,
+    node: NodeHandle,
     devices: &'static Devices,
     driver: &'static Driver,
     task: usize,

@@ -1,0 +1,15 @@
+//! `quoring_time.h` in a library without the feature.
+
+use crate::border::config::{Addition, Extensible};
+use crate::border::{In, RawTime};
+use crate::code::Code;
+use crate::config::Kind;
+use crate::handle::NodeHandle;
+
+pub fn add(config: Extensible, _: In<Addition<RawTime>>) -> Result<(), Code> {
+    config.extend(Kind::Time, |_| Err(Code::E_FEATURE))
+}
+
+pub const fn local_deadline(_: NodeHandle) -> u64 {
+    0
+}

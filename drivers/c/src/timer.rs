@@ -1,0 +1,33 @@
+//! The deadline of the caller's state, in a library that has the time.
+
+use core::cell::Cell;
+
+use quoring::{Instant, LocalTimer, Timestamp};
+
+use crate::border::{RawApp, TimerFunctions};
+
+/// `QUORING_NEVER`
+const NEVER: u64 = u64::MAX;
+
+/// What a node knows about the deadline.
+pub struct Timer {
+    pub functions: TimerFunctions,
+    /// Whether `on_deadline` has left the deadline as it was, in the last poll.
+    pub is_stuck: Cell<bool>,
+    pub local: Cell<LocalTimer>,
+    pub local_end: Cell<Instant>,
+}
+
+impl Timer {
+    pub fn new(functions: TimerFunctions) -> Self {
+        Self { functions, is_stuck: Cell::new(false), local: Cell::default(), local_end: Cell::default() }
+    }
+
+    pub fn deadline(&self, app: &RawApp) -> Option<Timestamp> {
+        match self.functions.deadline(app) {
+            // A state begins with zeros.
+            0 | NEVER => None,
+            time => Some(Timestamp(time)),
+        }
+    }
+}
