@@ -12,29 +12,28 @@
 
 use core::task::Poll;
 
-use quoring::DEFAULT_CRC32C;
 use quoring::store::medium::Medium;
 use quoring::store::paged::SnapshotHeader;
+use quoring::{DEFAULT_CRC32C, LogStore};
 
 use crate::border::RawFlash;
 use crate::code::{Code, FlashFailed};
-use crate::devices::Flash;
+use crate::devices::{Flash, Store};
 use crate::limits::MAX_WORD;
 
 /// Size in bytes of the note: whole words of any medium.
 const SIZE: usize = MAX_WORD;
 
-/// Size in bytes of the header of a snapshot.
-const HEADER: usize = 64;
-
 /// Notes `board` as the owner, unless that is another one. The board 0 removes the note. Call it
 /// after the log was read.
-pub fn claim(flash: &mut Flash, raw: &RawFlash, board: u32) -> Result<(), Code> {
+pub fn claim(store: &mut Store, raw: &RawFlash, board: u32) -> Result<(), Code> {
+    let longest_beside_note = store.snapshot_limit() - SIZE as u64;
+    let flash = store.medium_mut();
     let slot = raw.page_size * u32::from(raw.snapshot_pages);
     let end = raw.page_size * u32::from(raw.log_pages) + 2 * slot;
     let at = end - SIZE as u32;
     let snapshot = SnapshotHeader::parse(&read(flash, end - slot)?, DEFAULT_CRC32C);
-    if snapshot.is_some_and(|header| header.snapshot.length > u64::from(slot) - (HEADER + SIZE) as u64) {
+    if snapshot.is_some_and(|header| header.snapshot.length > longest_beside_note) {
         return Ok(());
     }
     match decode(&read(flash, at)?) {

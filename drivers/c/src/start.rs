@@ -37,7 +37,7 @@ pub fn start(settings: &Settings, arena: &mut Arena, new_link: NewLink) -> Resul
     #[cfg(target_os = "linux")]
     if devices::is_file(&settings.raw.flash) {
         let board = quoring::Clock::board(&settings.clock()?);
-        crate::owner::claim(node.store_mut().medium_mut(), &settings.raw.flash, board)?;
+        crate::owner::claim(node.store_mut(), &settings.raw.flash, board)?;
     }
     node.store_mut().medium_mut().end_start();
     #[cfg(feature = "digests")]
