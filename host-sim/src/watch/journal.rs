@@ -18,8 +18,8 @@ pub(super) struct Journal {
     pub(super) heartbeat: Heartbeat,
     /// When the last time ended in which no device was heard for three heartbeats.
     pub(super) bus_works_since: Micros,
-    /// Whether the log has each message on two links, of which one may be behind.
-    pub(super) has_two_links: bool,
+    /// The first and the second link, if the log has each message on two. One may be behind.
+    pub(super) two_links: Option<[InterfaceName; 2]>,
     pub(super) findings: Findings,
     pub(super) sketch: Option<Sketch>,
     /// The link about which a rule speaks at present, if it is about one of two.
@@ -74,7 +74,7 @@ impl Journal {
             timeout_source,
             heartbeat,
             bus_works_since: now,
-            has_two_links: false,
+            two_links: None,
             findings: Findings::default(),
             sketch: options.draws.then(Sketch::default),
             link: None,

@@ -55,7 +55,7 @@ pub(super) fn describe(observer: &Observer) -> Vec<String> {
         );
     }
     sentences.extend(observer.output.driver.map(|driver| survival(observer, driver)));
-    if observer.health.has_link_trouble && !observer.journal.has_two_links {
+    if observer.health.has_link_trouble && observer.journal.two_links.is_none() {
         sentences.push("The nodes have another link, so a board may have driven where this bus shows a gap.".into());
     }
     if !has_health && observer.journal.heartbeat.has_rounds {

@@ -67,8 +67,7 @@ impl Observer {
         self.links.push(link);
         self.links.sort_by_key(|link| (self.options.place_of(link.name), link.name.len(), link.name));
         let [first, second] = [0, 1].map(|place| self.links[place].name);
-        self.health.links = Some([first, second]);
-        self.journal.has_two_links = true;
+        self.journal.two_links = Some([first, second]);
         self.journal.tell(format!("The cluster has two links, {first} and {second}."));
     }
 

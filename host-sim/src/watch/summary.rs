@@ -36,7 +36,7 @@ fn overview(observer: &Observer) -> String {
     let mut text =
         wrapped("", &format!("{length} on {interfaces}. The election timeout is {}{source}.", span(timeout))) + "\n";
     if let Some([first, _]) =
-        observer.health.links.filter(|_| observer.options.links.is_none() && observer.options.health_id.is_some())
+        observer.journal.two_links.filter(|_| observer.options.links.is_none() && observer.options.health_id.is_some())
     {
         let _ = writeln!(text, "In health frames, the first link is taken to be {first}. Otherwise give --links.");
     }

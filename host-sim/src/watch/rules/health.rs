@@ -7,7 +7,6 @@ use super::{Fitness, NORMAL, PerNode, Series, all_nodes};
 use crate::sim::Micros;
 use crate::watch::finding::{Finding, ReportedTrouble, Symptom};
 use crate::watch::journal::Journal;
-use crate::watch::log::InterfaceName;
 
 /// So many counts that go back cannot be restarts whose hellos the log lacks.
 const SETBACKS: u32 = 3;
@@ -20,8 +19,6 @@ const TOGETHER: u64 = 30;
 
 #[derive(Default)]
 pub(crate) struct HealthReports {
-    /// The first and the second link, if the log has both.
-    pub(crate) links: Option<[InterfaceName; 2]>,
     pub(crate) fitness: Fitness,
     /// Whether a node has lost the output, or has been unfit while it led.
     pub(crate) has_lapses: bool,
@@ -108,7 +105,8 @@ impl HealthReports {
         let is_second = cause == Cause::SECOND_LINK;
         let node = followers.iter().next().filter(|_| followers.len() == 1 && reports.len() > 2);
         let finding = Finding { node, ..Symptom::BadLink { is_second }.of_bus() };
-        journal.on(self.links.map(|links| links[usize::from(is_second)]), |journal| journal.find(finding, since));
+        let link = journal.two_links.map(|links| links[usize::from(is_second)]);
+        journal.on(link, |journal| journal.find(finding, since));
     }
 }
 

@@ -145,7 +145,9 @@ impl Leadership {
             // A late response to the last leader does not bring it back.
             Some(leader) if asked_at < leader.since => return None,
             // Neither does a late copy of its request.
-            Some(leader) if journal.has_two_links && asked_at < leader.since + journal.timeout / 2 => return None,
+            Some(leader) if journal.two_links.is_some() && asked_at < leader.since + journal.timeout / 2 => {
+                return None;
+            }
             // While the leader gets responses, no other node leads without an election.
             Some(leader) if self.elections[id] < leader.since && !journal.has_passed(1, self.last_contact()) => {
                 return None;

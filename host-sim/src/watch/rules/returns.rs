@@ -100,7 +100,7 @@ impl Returns {
 impl Incarnations {
     /// Returns whether the frame is a join. A node with two links joins both at once.
     fn count_join(&mut self, heard: &Heard, journal: &mut Journal) -> bool {
-        let is_copy = journal.has_two_links && self.joins.is_within(journal.interval(), journal);
+        let is_copy = journal.two_links.is_some() && self.joins.is_within(journal.interval(), journal);
         let is_join = matches!(heard.gist, Gist::Join { .. }) && !is_copy;
         if is_join {
             self.total_joins += 1;
