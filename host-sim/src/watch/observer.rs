@@ -8,7 +8,9 @@ use quoring::transport::can::{CanListener, Heard};
 use super::journal::{Heartbeat, Journal};
 use super::link::{Activity, LinkObserver};
 use super::log::{Identifier, InterfaceName, LoggedFrame, Payload};
-use super::rules::{BusLoad, Commands, HealthReports, Leadership, NodeSettings, Output, Recording, Returns, Standing};
+use super::rules::{
+    BusLoad, Commands, HealthReports, Leadership, NodeSettings, Output, Recording, Returns, Rounds, Standing,
+};
 use super::service::{Reason, ServiceFrame};
 use super::{BusOptions, WatchOptions, machine, words};
 use crate::sim::Micros;
@@ -159,7 +161,7 @@ impl Observer {
         match service {
             Some(ServiceFrame::Announcement(_)) => self.has_service = true,
             Some(ServiceFrame::Health(health)) => {
-                journal.heartbeat.has_rounds |= health.holds_lease;
+                Rounds::hear_health(&health, journal);
                 self.settings.hear_health(&health);
                 self.health.hear(&health, self.returns.nodes[health.id].joins, journal);
                 self.output.update(&self.health.fitness, journal);

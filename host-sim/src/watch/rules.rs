@@ -16,6 +16,7 @@ mod losses;
 mod output;
 mod recording;
 mod returns;
+mod rounds;
 mod settings;
 mod strangers;
 
@@ -36,6 +37,7 @@ pub(super) use self::losses::Losses;
 pub(super) use self::output::Output;
 pub(super) use self::recording::{Copies, Recording};
 pub(super) use self::returns::Returns;
+pub(super) use self::rounds::Rounds;
 pub(super) use self::settings::NodeSettings;
 pub(super) use self::strangers::{Standing, Strangers};
 use super::journal::Journal;

@@ -8,14 +8,11 @@ use quoring::transport::can::{Gist, Heard};
 use quoring::{NodeId, NodeSet};
 
 use super::leadership::Leader;
-use super::{Attendance, Fitness, LongestPause, NORMAL, Series};
+use super::{Attendance, Fitness, LongestPause, NORMAL, Rounds, Series};
 use crate::sim::Micros;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
 use crate::watch::words::span;
-
-/// So many rounds, each within a timeout of the last, are more likely a lease than reads.
-const ROUNDS_OF_LEASE: u32 = 12;
 
 /// After more heartbeat intervals, a renewal is later than an erase can make it.
 const LATE_RENEWAL: u64 = 3;
@@ -24,11 +21,9 @@ const LATE_RENEWAL: u64 = 3;
 pub(crate) struct Output {
     /// Since when the present leader leads, and its rounds.
     term_start: Option<Micros>,
-    rounds: Series,
+    rounds: Rounds,
     /// Whether it has yet to commit its first entry.
     awaits_commit: bool,
-    /// Whether a leader has asked for a promise.
-    is_lease_certain: bool,
     /// The followers that have responded since the last renewal.
     responders: NodeSet,
     lease: Option<Lease>,
@@ -55,15 +50,7 @@ struct Lease {
 impl Output {
     /// Takes a frame of the leader, and whether it has told of a commit.
     pub(crate) fn hear_leader(&mut self, heard: &Heard, has_committed: bool, fitness: &Fitness, journal: &mut Journal) {
-        let is_round = matches!(heard.gist, Gist::Request { round: Some(_), .. });
-        if is_round {
-            journal.heartbeat.has_rounds |= self.rounds.add(1, journal) >= ROUNDS_OF_LEASE;
-        }
-        if let Some(promise @ 1..) = heard.details.and_then(|details| details.promise).filter(|_| is_round) {
-            self.is_lease_certain = true;
-            journal.heartbeat.has_rounds = true;
-            journal.learn_timeout(promise.into());
-        }
+        self.rounds.hear_leader(heard, journal);
         if let Some(lease) = self.lease.as_mut().filter(|lease| journal.now < lease.end) {
             match heard.gist {
                 Gist::Request { .. } => lease.last_sign = journal.now + journal.interval() / 2,
@@ -164,22 +151,16 @@ impl Output {
     /// Takes a response without a round. Returns whether the cluster has a lease, which needs them.
     fn needs_rounds(&mut self, leader: Leader, journal: &mut Journal) -> bool {
         let leader_goes_on = self.lease.is_some_and(|lease| journal.now < lease.last_sign + journal.interval());
-        let has_stopped =
-            leader_goes_on && self.rounds.count > 0 && !self.rounds.is_within(journal.timeout / 2, journal);
-        if has_stopped && !self.is_lease_certain {
-            // They were those of reads.
-            self.rounds = Series::default();
-            journal.heartbeat.has_rounds = false;
+        if leader_goes_on {
+            self.rounds.check_for_end(journal);
         }
-        if journal.heartbeat.has_rounds && self.rounds.count == 0 && journal.has_passed(2 * NORMAL, leader.since) {
-            journal.find(Symptom::NoRenewal.of(leader.id), leader.since);
-        }
+        self.rounds.check_for_absence(leader, journal);
         journal.heartbeat.has_rounds
     }
 
     fn change_holder(&mut self, relies_on_witness: bool, journal: &mut Journal) {
         self.end_drive(journal);
-        self.rounds = Series::default();
+        self.rounds.forget();
         self.responders = NodeSet::EMPTY;
         self.awaits_commit = self.lease.is_some() && !relies_on_witness;
         self.lease.iter_mut().for_each(|lease| lease.end = 0);
