@@ -283,13 +283,13 @@ impl Symptom {
                 "Check its plugs and cables, and its gateway if it has one, before the other link fails, too.",
             ),
             Self::NobodyFit(reason) => {
-                return unfitness("No board was fit to drive the output", "each", reason);
+                return unfitness_of_several("No board was fit to drive the output", reason);
             }
             Self::SomeUnfit(reason) => {
-                return unfitness("One board or several were not fit for a while", "each", reason);
+                return unfitness_of_several("One board or several were not fit for a while", reason);
             }
-            Self::Unfit(reason) => return unfitness("Node # was not fit", "it", reason),
-            Self::NoNode(reason) => return unfitness("Node # did not start", "it", Some(reason)),
+            Self::Unfit(reason) => return unfitness_of_one("Node # was not fit", reason),
+            Self::NoNode(reason) => return unfitness_of_one("Node # did not start", Some(reason)),
             Self::NoLogs => (
                 "Nodes without a log wait, so there is no leader, and no board drives.",
                 "A new cluster begins when all its nodes respond, and may need a commission. If this cluster has run \
@@ -326,17 +326,23 @@ impl Symptom {
     }
 }
 
-/// Returns the texts for boards that cannot drive. `subject` is `it` for one board.
-fn unfitness(seen: &str, subject: &str, reason: Option<Reason>) -> (String, String) {
-    let remedy = match (subject, reason) {
-        ("each", None | Some(Reason::OwnCheck)) => {
-            "Check the sensor, input or actuator that they share, and its cable."
-        }
-        ("each", Some(Reason::Input { .. })) => "Check the power and the cable of the device that sends it.",
-        (_, Some(reason)) => reason.texts().1,
-        (_, None) => "Check the sensors and inputs that make it fit, and their plugs. Then check its control loop.",
+/// Returns the texts for a board that cannot drive.
+fn unfitness_of_one(seen: &str, reason: Option<Reason>) -> (String, String) {
+    let remedy = match reason {
+        Some(reason) => reason.texts().1,
+        None => "Check the sensors and inputs that make it fit, and their plugs. Then check its control loop.",
     };
-    (format!("{seen}{}.", Reason::clause(reason, subject)), remedy.into())
+    (format!("{seen}{}.", Reason::clause(reason, "it")), remedy.into())
+}
+
+/// Returns the texts for boards that cannot drive, and likely have one cause.
+fn unfitness_of_several(seen: &str, reason: Option<Reason>) -> (String, String) {
+    let remedy = match reason {
+        None | Some(Reason::OwnCheck) => "Check the sensor, input or actuator that they share, and its cable.",
+        Some(Reason::Input { .. }) => "Check the power and the cable of the device that sends it.",
+        Some(reason) => reason.texts().1,
+    };
+    (format!("{seen}{}.", Reason::clause(reason, "each")), remedy.into())
 }
 
 impl ReportedTrouble {

@@ -169,8 +169,13 @@ def watch(quoring: str, run: Run, view: View, frames: list[str]) -> Report:
     return Report(text, findings, gaps)
 
 
+def troubles_near(run: Run, gap: Span, timeouts: int) -> list[Trouble]:
+    """Returns the troubles during a gap, or within so many timeouts before it."""
+    return [it for it in run.troubles if it.time.meets(gap.start - timeouts * run.timeout, gap.end)]
+
+
 def kinds_during(run: Run, gap: Span) -> set[str]:
-    return {it.kind for it in run.troubles if it.time.meets(gap.start - 3 * run.timeout, gap.end)}
+    return {it.kind for it in troubles_near(run, gap, 3)}
 
 
 def check_blame(run: Run, report: Report) -> list[str]:
@@ -188,7 +193,7 @@ def check_clean(run: Run, view: View, report: Report, end: float) -> list[str]:
 
 
 def kind_of_gap(run: Run, gap: Span) -> str:
-    during = [it for it in run.troubles if it.time.meets(gap.start - 4 * run.timeout, gap.end)]
+    during = troubles_near(run, gap, 4)
     if len(during) == 1 and during[0].kind in OF_POWER and abs(during[0].time.start - gap.start) < 0.002:
         return GAPS[0]
     return GAPS[1] if {it.kind for it in during} & OF_FITNESS else GAPS[2]
