@@ -62,9 +62,9 @@ static int sync_chip(void *context)
     return fault == SYNC_FAILS ? -1 : 0;
 }
 
-static size_t receive(void *context, void *frame, size_t size)
+static size_t receive(void *context, void *message, size_t size)
 {
-    (void)context, (void)frame, (void)size;
+    (void)context, (void)message, (void)size;
     return fault == RECEIVE_RETURNS_ERROR ? (size_t)-1 : 0;
 }
 

@@ -24,13 +24,13 @@ static void commands_of_each_node_have_responses(void)
 }
 
 /* Two appends and two responses: the commit index travels with the next command. */
-static void a_command_of_the_leader_takes_four_frames(void)
+static void a_command_of_the_leader_takes_four_messages(void)
 {
     board_t *leader = new_cluster(2);
     run_commands(leader, 1);
-    world.frames = 0;
+    world.messages = 0;
     run_commands(leader, 40);
-    CHECK(world.frames <= 4 * 40 + 8);
+    CHECK(world.messages <= 4 * 40 + 8);
 }
 
 static void forgotten_commands_take_effect_in_order(void)
@@ -48,24 +48,24 @@ static void forgotten_commands_take_effect_in_order(void)
 
 static void the_largest_command_fits_from_each_node(void)
 {
-    static const uint8_t command[FRAME_BYTES];
-    uint16_t frame;
+    static const uint8_t command[MESSAGE_BYTES];
+    uint16_t largest;
     int has_key, id;
-    for (frame = 128; frame <= FRAME_BYTES; frame += 48) {
+    for (largest = 128; largest <= MESSAGE_BYTES; largest += 48) {
         for (has_key = 0; has_key < 2; has_key++) {
             size_t limit;
-            new_world(frame, 3);
-            CONFIGURE(frame, frame);
+            new_world(largest, 3);
+            CONFIGURE(frame, largest);
             CONFIGURE(key, has_key ? KEY : NULL);
             power_on_all();
             limit = quoring_command_limit(&boards[0].config);
-            CHECK(limit == frame - (has_key ? 96u : 80u));
+            CHECK(limit == largest - (has_key ? 96u : 80u));
             for (id = 0; id < 3; id++) {
                 EXPECT(quoring_submit(boards[id].node, command, limit + 1), QUORING_E_TOO_LARGE);
                 EXPECT(await_result(&boards[id], quoring_submit(boards[id].node, command, limit)), QUORING_OK);
                 EXPECT(await_result(&boards[id], quoring_submit(boards[id].node, NULL, 0)), QUORING_OK);
             }
-            CHECK(agreed_state().applied == 6 && world.largest_frame > frame - 16u);
+            CHECK(agreed_state().applied == 6 && world.largest_message > largest - 16u);
         }
     }
 }
@@ -429,7 +429,7 @@ static void no_done_command_is_lost_or_repeated(void)
 int main(void)
 {
     commands_of_each_node_have_responses();
-    a_command_of_the_leader_takes_four_frames();
+    a_command_of_the_leader_takes_four_messages();
     forgotten_commands_take_effect_in_order();
     the_largest_command_fits_from_each_node();
     a_read_waits_for_a_majority_and_sees_all_commands();

@@ -124,12 +124,12 @@ static void another_key_is_named_only_until_it_is_corrected(void)
     expect_of_leader(leader, QUORING_CAUSE_MISSING_MEMBERS, odd);
 }
 
-static int (*usual_send)(void *context, uint8_t to, const void *frame, size_t size);
+static int (*usual_send)(void *context, uint8_t to, const void *message, size_t size);
 
 /* As functions of Arduino do. */
-static int send_and_return_true(void *context, uint8_t to, const void *frame, size_t size)
+static int send_and_return_true(void *context, uint8_t to, const void *message, size_t size)
 {
-    return usual_send(context, to, frame, size) == QUORING_OK;
+    return usual_send(context, to, message, size) == QUORING_OK;
 }
 
 static void a_send_that_stays_busy_is_named(void)

@@ -5,10 +5,10 @@
 #include "quoring_witness.h"
 #include "world.h"
 
-enum { PAGE = 2048, LOG_PAGES = 16, SNAPSHOT_PAGES = 8, STATE_BYTES = 14000, FRAME = 256 };
+enum { PAGE = 2048, LOG_PAGES = 16, SNAPSHOT_PAGES = 8, STATE_BYTES = 14000, LARGEST_MESSAGE = 256 };
 
 /* The medium is on a bus with 1 MHz. The time of an erase is that of world.c. */
-enum { US_PER_BYTE = 8, ACCESS_US = FRAME * US_PER_BYTE, ERASE_US = 20 * MS };
+enum { US_PER_BYTE = 8, ACCESS_US = LARGEST_MESSAGE * US_PER_BYTE, ERASE_US = 20 * MS };
 
 /* As quoring.h promises. */
 enum { IDLE_US = 20 * MS, POLL_US = 10 * MS, MOST_ACCESSES = 256 };
@@ -17,7 +17,7 @@ typedef enum { BLOCKING_FLASH, BUSY_FLASH, FRAM, FILE_ON_DISK, MEDIA } medium_t;
 static const char *const MEDIUM_NAMES[] = {"flash that blocks", "flash that is busy", "FRAM", "a file"};
 
 static board_t *const board = &world.boards[0];
-static QUORING_MEMORY(memory, 3, FRAME, LOG_PAGES, 4);
+static QUORING_MEMORY(memory, 3, LARGEST_MESSAGE, LOG_PAGES, 4);
 static uint8_t states[3][STATE_BYTES];
 static quoring_flash_t fast_flash;
 
@@ -160,7 +160,7 @@ static void a_clock_that_stands_still_does_not_starve_the_watchdog(void)
     for (size_t at = 0; at < sizeof CALLS / sizeof *CALLS; at++) {
         uint32_t tag = fill_logs(BLOCKING_FLASH);
         firmware.has_clock_stopped = true;
-        board->config.frame = FRAME / 2; /* for more accesses */
+        board->config.frame = LARGEST_MESSAGE / 2; /* for more accesses */
         begin_measuring();
         EXPECT(CALLS[at].run(tag), QUORING_OK);
         CHECK(meter.longest_us <= MOST_ACCESSES * ACCESS_US / 2 + ERASE_US);

@@ -8,7 +8,7 @@ enum { LARGEST = 1500, SNAPSHOT_AFTER = 20 };
 /* In place of the size of a piece: the library copies the state itself. */
 enum { WHOLE = 0 };
 
-/* Around the pieces in which the library copies, and around a frame. */
+/* Around the pieces in which the library copies, and around a message. */
 static const size_t SIZES[] = {1, 63, 64, 65, 127, 128, 129, 255, 256, 257, LARGEST};
 static const size_t PIECES[] = {WHOLE, 1, 7, 63, LARGEST};
 

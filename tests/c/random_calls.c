@@ -1,4 +1,4 @@
-/* Valid and invalid configurations, arguments, frames and results of callbacks, in memory of the
+/* Valid and invalid configurations, arguments, messages and results of callbacks, in memory of the
  * exact size. The sanitizers and the assertions of the library are the judges. */
 #include <string.h>
 
@@ -60,20 +60,20 @@ static int erase_flash(void *context, uint32_t offset)
     return random_below(2) ? QUORING_BUSY : result();
 }
 
-static int send_frame(void *context, uint8_t to, const void *frame, size_t size)
+static int send_message(void *context, uint8_t to, const void *message, size_t size)
 {
     (void)context, (void)to;
-    memcpy(sent, frame, sent_size = size);
+    memcpy(sent, message, sent_size = size);
     return (int)random_below(3) - 1;
 }
 
-/* Returns noise, a frame of the node itself, or a size that is a lie. */
-static size_t receive_frame(void *context, void *frame, size_t size)
+/* Returns noise, a message of the node itself, or a size that is a lie. */
+static size_t receive_message(void *context, void *message, size_t size)
 {
     if ((void)context, random_below(4)) return 0;
-    memset(frame, (int)random_below(256), size);
-    memcpy(frame, sent, sent_size < size ? sent_size : size);
-    ((uint8_t *)frame)[random_below(16)] = (uint8_t)random_below(4);
+    memset(message, (int)random_below(256), size);
+    memcpy(message, sent, sent_size < size ? sent_size : size);
+    ((uint8_t *)message)[random_below(16)] = (uint8_t)random_below(4);
     return mostly((uint32_t)sent_size);
 }
 
@@ -129,8 +129,8 @@ static void configure(quoring_config_t *config, uint8_t *state)
     config->flash.read = OR_NULL(read_flash);
     config->flash.write = OR_NULL(write_flash);
     config->flash.erase = OR_NULL(erase_flash);
-    config->link.send = OR_NULL(send_frame);
-    config->link.receive = OR_NULL(receive_frame);
+    config->link.send = OR_NULL(send_message);
+    config->link.receive = OR_NULL(receive_message);
     config->app.apply = OR_NULL(apply);
     config->app.state = copies_state ? NULL : OR_NULL(state);
     config->app.state_size = 100;

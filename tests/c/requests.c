@@ -76,7 +76,7 @@ static void a_request_that_is_not_done_has_an_empty_response(void)
     CHECK(size == 0);
 }
 
-/* No frame arrives, so the node itself must ask to be polled when its flash may be ready. */
+/* No message arrives, so the node itself must ask to be polled when its flash may be ready. */
 static void a_command_waits_for_an_erase_but_not_for_a_timeout(void)
 {
     /* An erase takes 20 ms, and a snapshot may need one too. */

@@ -131,10 +131,10 @@ static void the_macro_declares_enough_memory(void)
 {
     const quoring_rs485_t line = line_of(0);
     quoring_config_t *config = &world.boards[0].config;
-    for (uint16_t frame = 128; frame <= 4096; frame *= 2) {
+    for (uint16_t largest = 128; largest <= 4096; largest *= 2) {
         new_world(1, 3);
-        config->frame = frame;
-        size_t declared = quoring_memory(config) + QUORING_RS485_BYTES(frame);
+        config->frame = largest;
+        size_t declared = quoring_memory(config) + QUORING_RS485_BYTES(largest);
         quoring_add_rs485(config, &line);
         CHECK(quoring_memory(config) <= declared);
     }

@@ -104,12 +104,12 @@ static bool is_unlucky(void) { return random_below(100) < world.loss_percent; }
 
 static void deliver(board_t *to, const void *bytes, size_t size, uint64_t arrival)
 {
-    uint8_t frame[FRAME_BYTES];
-    if (to->inbox.count == INBOX_FRAMES) return;
+    uint8_t message[MESSAGE_BYTES];
+    if (to->inbox.count == INBOX_MESSAGES) return;
     if (is_unlucky()) arrival += random_below(30 * MS);
-    memcpy(frame, bytes, size);
-    if (is_unlucky()) frame[random_below((uint32_t)size)] ^= (uint8_t)(1 << random_below(8));
-    qrig_push(&to->inbox, arrival, 0, frame, size);
+    memcpy(message, bytes, size);
+    if (is_unlucky()) message[random_below((uint32_t)size)] ^= (uint8_t)(1 << random_below(8));
+    qrig_push(&to->inbox, arrival, 0, message, size);
 }
 
 static int link_send(void *context, uint8_t id, const void *bytes, size_t size)
@@ -120,11 +120,11 @@ static int link_send(void *context, uint8_t id, const void *bytes, size_t size)
     if (board->is_cut_off) return -1;
     if (world.now < board->line_end) return QUORING_BUSY;
     board->line_end = world.now + size * world.us_per_byte;
-    world.frames++;
-    if (size > world.largest_frame) world.largest_frame = size;
+    world.messages++;
+    if (size > world.largest_message) world.largest_message = size;
     EACH_BOARD(to) {
         if (to->config.id != id || !to->node || to->is_cut_off || is_unlucky()) continue;
-        /* Later frames arrive later, so that only unlucky ones are reordered. */
+        /* Later messages arrive later, so that only unlucky ones are reordered. */
         deliver(to, bytes, size, board->line_end + 200);
         if (is_unlucky()) deliver(to, bytes, size, board->line_end + 300);
     }

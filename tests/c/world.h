@@ -16,7 +16,7 @@
 #define CONFIGURE(field, value) \
     for (int each = 0; each < BOARDS; each++) world.boards[each].config.field = (value)
 
-enum { BOARDS = 4, FLASH_BYTES = 64 * 1024, FRAME_BYTES = 512, INBOX_FRAMES = 32 };
+enum { BOARDS = 4, FLASH_BYTES = 64 * 1024, MESSAGE_BYTES = 512, INBOX_MESSAGES = 32 };
 enum { MS = 1000, SECOND = 1000 * MS };
 
 /* The replicated state. A command is the id of its board, and the number of that board's command. */
@@ -58,10 +58,10 @@ typedef struct board {
 typedef struct {
     uint64_t now;
     uint64_t seed, random;
-    unsigned loss_percent;  /* of frames; as many are doubled, and as many are damaged */
+    unsigned loss_percent;  /* of messages; as many are doubled, and as many are damaged */
     unsigned us_per_byte;   /* of the one line that each board has */
-    unsigned long frames;   /* that were sent */
-    size_t largest_frame;
+    unsigned long messages; /* that were sent */
+    size_t largest_message;
     board_t boards[BOARDS];
 } world_t;
 
@@ -81,7 +81,7 @@ void power_off(board_t *board);
 void blank(board_t *board);
 uint64_t clock_of(const board_t *board);
 
-/* Polls each board only when it has asked for it or has a frame, except for `held_up`. */
+/* Polls each board only when it has asked for it or has a message, except for `held_up`. */
 void run_except(uint64_t us, const board_t *held_up);
 void run(uint64_t us);
 

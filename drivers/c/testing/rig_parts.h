@@ -60,7 +60,7 @@ typedef struct {
     uint64_t withdrawal; /* 0 for never */
 } qrig_frame_t;
 
-/* Frames in the order of their times. */
+/* Frames of a bus or a line, or whole messages of another link, in the order of their times. */
 typedef struct {
     qrig_frame_t frames[QRIG_QUEUE_FRAMES];
     unsigned count;

@@ -140,18 +140,18 @@ const char *quoring_linux_file_open(quoring_linux_file_t *file, quoring_flash_t 
 
 /* ---- UDP ------------------------------------------------------------------------------------- */
 
-static int send_datagram(void *context, uint8_t to, const void *frame, size_t size)
+static int send_datagram(void *context, uint8_t to, const void *message, size_t size)
 {
     const quoring_linux_udp_t *udp = context;
     if (to >= sizeof udp->addresses / sizeof *udp->addresses || !udp->addresses[to].sin_port) return -EINVAL;
     const struct sockaddr *address = (const struct sockaddr *)&udp->addresses[to];
-    return result_of_send(sendto(udp->fd, frame, size, MSG_DONTWAIT, address, sizeof udp->addresses[to]));
+    return result_of_send(sendto(udp->fd, message, size, MSG_DONTWAIT, address, sizeof udp->addresses[to]));
 }
 
-static size_t receive_datagram(void *context, void *frame, size_t size)
+static size_t receive_datagram(void *context, void *message, size_t size)
 {
     const quoring_linux_udp_t *udp = context;
-    ssize_t received = recv(udp->fd, frame, size, MSG_DONTWAIT);
+    ssize_t received = recv(udp->fd, message, size, MSG_DONTWAIT);
     return received > 0 ? (size_t)received : 0;
 }
 

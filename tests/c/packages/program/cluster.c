@@ -1,13 +1,13 @@
 /* Three nodes in virtual time, with commands, snapshots, a crash, and each function of the header.
  *
- * It prints a checksum of all frames and of the flash. That must be the same with each library and
- * with quoring.c, so a wrong translation shows even where the nodes would put up with it.
+ * It prints a checksum of all messages and of the flash. That must be the same with each library
+ * and with quoring.c, so a wrong translation shows even where the nodes would put up with it.
  * The macro SMALL says that the library cannot change the members.
  */
 #include "board.h"
 #include "quoring.h"
 
-enum { NODES = 3, FRAME = 256, PAGE = 1024, LOG_PAGES = 8, PAGES = LOG_PAGES + 2, QUEUE = 64 };
+enum { NODES = 3, MESSAGE_BYTES = 256, PAGE = 1024, LOG_PAGES = 8, PAGES = LOG_PAGES + 2, QUEUE = 64 };
 
 #define CHECK(condition) ((condition) ? (void)0 : fail(__LINE__))
 
@@ -15,7 +15,7 @@ typedef struct {
     quoring_t *node;
     struct { uint32_t commands, total; } state;
     uint8_t flash[PAGES * PAGE];
-    struct { uint8_t bytes[FRAME]; size_t size; } queue[QUEUE];
+    struct { uint8_t bytes[MESSAGE_BYTES]; size_t size; } queue[QUEUE];
     unsigned head, tail;
     uint32_t events; /* one bit for each type */
     QUORING_MEMORY_OF(memory, 20000);
@@ -68,23 +68,23 @@ static int erase_flash(void *context, uint32_t offset)
     return 0;
 }
 
-static int send_frame(void *context, uint8_t to, const void *frame, size_t size)
+static int send_message(void *context, uint8_t to, const void *message, size_t size)
 {
     board_t *board = &boards[to];
     (void)context;
-    checksum = quoring_crc32c(checksum, frame, size);
+    checksum = quoring_crc32c(checksum, message, size);
     if (!board->node || board->head - board->tail == QUEUE) return -1;
-    __builtin_memcpy(board->queue[board->head % QUEUE].bytes, frame, size);
+    __builtin_memcpy(board->queue[board->head % QUEUE].bytes, message, size);
     board->queue[board->head++ % QUEUE].size = size;
     return 0;
 }
 
-static size_t receive_frame(void *context, void *frame, size_t size)
+static size_t receive_message(void *context, void *message, size_t size)
 {
     board_t *board = context;
     if (board->head == board->tail) return 0;
     size = board->queue[board->tail % QUEUE].size;
-    __builtin_memcpy(frame, board->queue[board->tail++ % QUEUE].bytes, size);
+    __builtin_memcpy(message, board->queue[board->tail++ % QUEUE].bytes, size);
     return size;
 }
 
@@ -107,7 +107,7 @@ static const quoring_config_t *configure(board_t *board)
         .key = (const uint8_t *)"0123456789abcdef", .snapshot_after = 40, .random = ++starts, .now_us = read_clock,
         .flash = {.context = board, .page_size = PAGE, .word_size = 4, .log_pages = LOG_PAGES, .snapshot_pages = 1,
                   .read = read_flash, .write = write_flash, .erase = erase_flash},
-        .link = {.context = board, .send = send_frame, .receive = receive_frame},
+        .link = {.context = board, .send = send_message, .receive = receive_message},
         .app = {.context = board, .apply = apply, .state = &board->state, .state_size = sizeof board->state},
     };
     return &config;

@@ -4,7 +4,7 @@
 #include "board.h"
 #include "quoring_controller.h"
 
-enum { NODES = 3, FRAME = 128, PAGE = 1024, LOG_PAGES = 4, PAGES = LOG_PAGES + 2, QUEUE = 16 };
+enum { NODES = 3, MESSAGE_BYTES = 128, PAGE = 1024, LOG_PAGES = 4, PAGES = LOG_PAGES + 2, QUEUE = 16 };
 enum { SENSOR_ID = 0x181, DRIVE_ID = 0x202, HEALTH_ID = 0x330, ANNOUNCEMENT_ID = HEALTH_ID - 16 };
 enum { STEP_US = 10000, SECOND = 1000000 };
 
@@ -15,9 +15,9 @@ typedef struct {
     quoring_config_t config;
     uint8_t state;
     uint8_t flash[PAGES * PAGE];
-    struct { uint8_t bytes[FRAME]; size_t size; } queue[QUEUE];
+    struct { uint8_t bytes[MESSAGE_BYTES]; size_t size; } queue[QUEUE];
     unsigned head, tail;
-    QUORING_MEMORY(memory, NODES, FRAME, LOG_PAGES, 4);
+    QUORING_MEMORY(memory, NODES, MESSAGE_BYTES, LOG_PAGES, 4);
 } board_t;
 
 static board_t boards[NODES];
@@ -122,7 +122,7 @@ static quoring_config_t *new_board(uint8_t id)
     board_t *board = &boards[id];
     __builtin_memset(board->flash, 0xFF, sizeof board->flash);
     board->config = (quoring_config_t){
-        .size = sizeof board->config, .cluster = 7, .nodes = NODES, .id = id, .frame = FRAME, .lease_drift_ppm = 200,
+        .size = sizeof board->config, .cluster = 7, .nodes = NODES, .id = id, .frame = MESSAGE_BYTES, .lease_drift_ppm = 200,
         .now_us = read_clock,
         .flash = {.context = board, .page_size = PAGE, .word_size = 4, .log_pages = LOG_PAGES, .snapshot_pages = 1,
                   .read = read_flash, .write = write_flash, .erase = erase_flash},

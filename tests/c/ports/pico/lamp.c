@@ -6,12 +6,12 @@
 #include "quoring_check_port.h"
 #include "quoring_pico.h"
 
-enum { NODES = 3, FRAME = 256, LOG_PAGES = 3, SECTOR = 4096 };
+enum { NODES = 3, MESSAGE_BYTES = 256, LOG_PAGES = 3, SECTOR = 4096 };
 enum { LOG_OFFSET = 1 << 20, WITNESS_OFFSET = LOG_OFFSET + 8 * SECTOR };
 enum { STRAP_1 = 14, STRAP_2 = 15, BUTTON = 16, OUTPUT = 17, LAMP = 25 };
 enum { CYCLE_US = 20000, DRIFT_PPM = 200, SHORTEST_ERASE_US = 20000 };
 
-static QUORING_MEMORY(memory, NODES, FRAME, LOG_PAGES, 4);
+static QUORING_MEMORY(memory, NODES, MESSAGE_BYTES, LOG_PAGES, 4);
 static bool is_lit;
 
 static size_t apply(void *context, const void *command, size_t size, uint8_t *response)
@@ -52,7 +52,7 @@ static void open_port(quoring_config_t *config)
 
 int main(void)
 {
-    quoring_config_t config = {.size = sizeof config, .cluster = 1, .nodes = NODES, .frame = FRAME, .lease_drift_ppm = DRIFT_PPM};
+    quoring_config_t config = {.size = sizeof config, .cluster = 1, .nodes = NODES, .frame = MESSAGE_BYTES, .lease_drift_ppm = DRIFT_PPM};
     config.id = is_grounded(STRAP_1) + 2 * is_grounded(STRAP_2);
     config.app = (quoring_app_t){.apply = apply, .state = &is_lit, .state_size = sizeof is_lit};
     few_pages_serve_a_witness_and_a_node_is_told_to_take_five(open_pages);
