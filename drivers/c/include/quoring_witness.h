@@ -41,7 +41,8 @@ int quoring_witness_start_without_key(quoring_witness_t **witness, void *memory,
 #endif
 
 /* Does what quoring_poll() does for a node. It returns UINT64_MAX if the witness has stopped.
- * When a node fails or comes back, it erases both pages. It waits for that, and calls `idle`. */
+ * It erases both pages for each new vote, such as when it stands in for a node. It waits for that,
+ * and calls `idle`. */
 uint64_t quoring_witness_poll(quoring_witness_t *witness);
 
 /* Returns 0, or the error that has stopped the witness. */
