@@ -171,7 +171,7 @@ pub enum Planted {
     StayAfterLapse,
     /// Never has a record, and hands over to the first of equal successors.
     ForgetLapses,
-    /// Waits as long for a clean successor as for one with a record.
+    /// Waits as long for a clean successor as for one with a penalty.
     PauseForCleanNode,
     /// Hands over to the preferred node at once, however often that has failed.
     HandBackAtOnce,

@@ -50,7 +50,7 @@ pages! {
         }
     }
 
-    /// The timeout, the firmware and the first boards of a product on an STM32.
+    /// The timeout and the firmware of a product on an STM32.
     c_ports: "guide/c-ports.md"
 
     /// A checklist, the guarantees, and each known exception.

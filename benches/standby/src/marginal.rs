@@ -13,7 +13,7 @@ pub const NAME: &str = "marginal";
 /// The titles of the columns.
 pub const HEAD: [&str; 5] = ["boards", "% driven", "% by a healthy board", "gaps", "changes of the driver"];
 
-/// The cycle of the control loops and their fitness deadline, as in the guide.
+/// The cycle of the control loops and their fitness deadline.
 const CYCLE: Duration = ms(10);
 const DEADLINE: Duration = ms(30);
 

@@ -45,7 +45,7 @@ impl Capabilities {
     /// As a leader, checks the time limits of forwarded commands.
     pub const TIME_LIMITS: Self = Self(32);
     /// In the report of a follower: it has failed at the output lately.
-    pub(crate) const RECORD: Self = Self(0x80);
+    pub(crate) const PENALTY: Self = Self(0x80);
     /// All features of this version, with any number of sessions.
     pub const ALL: Self = Self(
         Self::CLIENTS.0

@@ -6,35 +6,54 @@
 //!   leader B                                                    elected, round |--- lease ---
 //! ```
 //!
+//! In a *round*, the leader asks all nodes to confirm that it still leads. With leases, it starts
+//! one in each heartbeat interval. Reads use the same rounds, so `reads/read_index.rs` has them.
+//!
 //! # Why two boards never drive
 //! The names in brackets are those of the conditions in `tests/proof/Lease.lean`.
 //!
-//! 1. A node drives only within a lease. A quorum grants that by confirming a round, and it counts
-//!    from the start of the round: `extend_lease` (`granted`).
-//! 2. A node that confirms a round grants no vote for an election timeout, also after a restart:
-//!    `give_promise` (`waits`). Neither does the leader, until its lease has ended: `end_lease`
-//!    (`waitsItself`). Quorums overlap, so each election needs the vote of one of these nodes.
-//! 3. The lease is shorter than the promise, whatever the clocks do: `lease_length` (`short`).
-//! 4. A successor gets votes in spite of the promises, and a witness promises nothing. So a leader
-//!    that was elected in one of these ways first waits for an election timeout: `begin_output`
-//!    (`successor`, `CarefulWithWitness`).
-//! 5. It need not wait if the last leader has said that no timer drives any more: `are_outputs_off`
-//!    (`releaseWaitsForTimer`). Nor if it is that leader itself: `renew_term` (`renewal`).
+//! 1. A node drives only within a lease. A majority grants that by confirming a round, and it
+//!    counts from the start of the round: `extend_lease` (`granted`).
+//! 2. A node that confirms a round *promises* to grant no vote for an election timeout:
+//!    `give_promise` (`waits`). After a restart it waits as long again: `restore_promise`. The
+//!    leader grants none until its lease has ended: `end_lease` (`waitsItself`). Quorums overlap,
+//!    so each election needs the vote of one of these nodes.
+//! 3. The lease is shorter than the promise, however the clocks drift within their bound:
+//!    `lease_length` (`short`).
+//! 4. A new board does not know the promise of the one that it replaces, so it waits before its
+//!    first vote: `take_seat`. New voters have promised nothing, so a change of voters ends only
+//!    after the lease that the old ones have granted: `leave_joint` (`finalWaitsForLease`).
+//! 5. A successor gets votes in spite of the promises, and a witness promises nothing. So a leader
+//!    that was elected in one of these ways first waits as long as its own promise: `begin_output`
+//!    (`successor`, `CarefulWithWitness`). It grants no vote meanwhile: `begin_lease`. If the wait
+//!    of a successor might be too short, the old leader waits before it hands over:
+//!    `handover_time`.
+//! 6. A successor need not wait if the last leader has said that no timer drives any more:
+//!    `are_outputs_off` (`releaseWaitsForTimer`). Nor if it is that leader itself: `renew_term`
+//!    (`renewal`).
+//!
+//! The argument assumes that:
+//!
+//! - all nodes use leases, and their clocks never stop and keep within `Config::lease_drift`;
+//! - a timer switches the output off at the end of the lease;
+//! - stores keep the promises, and no node starts from a copy of a log;
+//! - no board is replaced while the election timeout is being shortened;
+//! - no earlier leader had a longer timeout than a leader waits that a witness has elected.
 //!
 //! # Who drives next
 //! 1. A fit holder whose lease is being extended stays, unless the program asks for a handover.
-//! 2. Only a lost output counts against a node. A leader gets a *record* when its lease or fitness
+//! 2. Only a lost output counts against a node. A leader gets a *penalty* when its lease or fitness
 //!    runs out: `note_lapse`.
 //! 3. A leader that has just lost the output offers it to a *ready* node: one that has just
 //!    responded, is fit, and has applied its log: `offer_output`.
-//! 4. A record only changes the order of successors and candidates. It costs at most a quarter of
+//! 4. A penalty only changes the order of successors and candidates. It costs at most a quarter of
 //!    an election timeout: `campaign_delay`.
 
 mod fitness;
 mod handover;
 mod lease;
+mod penalty;
 mod promise;
-mod record;
 #[cfg(feature = "witness")]
 mod renewal;
 mod successor;
@@ -42,7 +61,7 @@ mod successor;
 use self::fitness::Fitness;
 use self::handover::Handover;
 use self::lease::Lease;
-use self::record::Record;
+use self::penalty::Penalty;
 pub(crate) use self::successor::LOWEST_ID;
 use crate::base::types::{Instant, LogIndex};
 use crate::config::Config;
@@ -58,7 +77,7 @@ pub(crate) struct Output {
     /// This node grants no votes before this time, because a leader may have a lease.
     locked_until: Instant,
     fitness: Fitness,
-    record: Record,
+    penalty: Penalty,
 }
 
 impl Output {
@@ -69,17 +88,17 @@ impl Output {
             handover: Handover::default(),
             locked_until: Instant(0),
             fitness: Fitness::new(config, last),
-            record: Record::default(),
+            penalty: Penalty::default(),
         }
     }
 }
 
 impl Raft<'_> {
     /// Prepares the output for the term that this node has just won. Call it when the first index
-    /// of that term is known.
+    /// of that term is known, and before the election is forgotten.
     pub(crate) fn begin_output(&mut self) {
         let must_wait =
-            if self.state.election.is_successor() { !self.is_released() } else { self.is_elected_by_witness() };
+            if self.state.election.is_successor() { !self.may_drive_at_once() } else { self.is_elected_by_witness() };
         self.begin_lease(if must_wait { self.now + self.promise() } else { Instant(0) });
         self.forget_plan();
         self.begin_office();
@@ -92,7 +111,7 @@ impl Raft<'_> {
         }
     }
 
-    /// Checks what the argument for one driver relies on.
+    /// Checks what the argument above relies on.
     pub(crate) fn assert_output_invariants(&self) {
         let (published, lease) = (Instant(self.ring.reader().lease()), &self.state.output.lease);
         assert!(published <= lease.end(), "the output lease outlasts the lease");

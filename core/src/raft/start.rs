@@ -152,7 +152,7 @@ impl<'a> Raft<'a> {
         }
         self.reset_log();
         self.start_granting_leases();
-        self.restore_record();
+        self.restore_penalty();
         self.reset_election_timer();
         if CAN_CHANGE && has_bootstrap_id && self.state.envelope.bootstrap_id.is_multiple_of(2) {
             self.report(Event::ContinuesAfterLoss);

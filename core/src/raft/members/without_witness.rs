@@ -32,7 +32,7 @@ impl Raft<'_> {
         false
     }
 
-    pub(crate) const fn count_confirmation(&mut self, _peer: NodeId) {}
+    pub(crate) const fn count_for_adoption(&mut self, _peer: NodeId) {}
 
     pub(crate) const fn tick_witness(&mut self) {}
 

@@ -100,7 +100,7 @@ impl Raft<'_> {
     }
 
     /// Records that a peer follows this leader, for the adoption of a blank witness.
-    pub(crate) const fn count_confirmation(&mut self, peer: NodeId) {
+    pub(crate) const fn count_for_adoption(&mut self, peer: NodeId) {
         self.state.witness.confirmed.insert(peer);
     }
 

@@ -132,19 +132,20 @@ impl Raft<'_> {
         if has_lapsed {
             self.note_lapse();
         }
-        self.check_record();
+        self.check_penalty();
     }
 
-    /// Returns whether a leader asks all peers in each tick, to learn which of them are fit.
+    /// Returns whether a leader starts a round in each tick, to extend its lease or to learn which
+    /// peers are fit.
     #[inline(never)]
-    pub(crate) fn asks_for_fitness(&self) -> bool {
+    pub(crate) fn needs_regular_rounds(&self) -> bool {
         self.state.output.fitness.is_used || self.peers.iter().any(Progress::is_unfit)
     }
 
     /// Returns the capabilities that a follower reports, which include whether it is fit and clean.
     pub(crate) fn reported_capabilities(&self) -> Capabilities {
-        let record = if self.reports_record() { Capabilities::RECORD } else { Capabilities::NONE };
-        let reported = self.config.capabilities.with(record);
+        let penalty = if self.reports_penalty() { Capabilities::PENALTY } else { Capabilities::NONE };
+        let reported = self.config.capabilities.with(penalty);
         if self.can_drive() && !self.state.output.fitness.is_behind { reported } else { reported.of_unfit_node() }
     }
 

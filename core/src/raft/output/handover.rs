@@ -1,4 +1,4 @@
-//! A handover: a leadership transfer that leaves the output without a driver only for a moment.
+//! A handover: a leadership transfer that leaves the output undriven only for a moment.
 //!
 //! A successor cannot know when the timer of the old leader switches the output off. So it waits
 //! for an election timeout, unless the output was *released*:
@@ -26,8 +26,9 @@ pub(super) struct Handover {
     plan: Option<Plan>,
     /// Whether the leader's request to the successor says that it may drive outputs at once.
     releases: bool,
-    /// Whether the request that has made this node the successor has said so.
-    is_released: bool,
+    /// Whether this node need not wait as the successor: the request has released the output, or
+    /// the node renews its own term.
+    may_drive_at_once: bool,
 }
 
 /// A transfer that waits for the end of the output lease.
@@ -172,12 +173,12 @@ impl Raft<'_> {
         if self.state.output.handover.releases { request.with_release() } else { request }
     }
 
-    /// Starts an election as the successor of the leader, which may have released the output.
-    pub(crate) fn succeed_leader(&mut self, mut is_released: bool) {
+    /// Starts an election as the successor of the leader.
+    pub(crate) fn succeed_leader(&mut self, mut may_drive_at_once: bool) {
         if self.has_fault(Planted::KeepRelease) {
-            is_released |= self.is_released();
+            may_drive_at_once |= self.may_drive_at_once();
         }
-        self.state.output.handover.is_released = is_released;
+        self.state.output.handover.may_drive_at_once = may_drive_at_once;
         self.start_election_as_successor();
     }
 
@@ -188,7 +189,7 @@ impl Raft<'_> {
     }
 
     /// Returns whether this successor may drive outputs at once.
-    pub(super) const fn is_released(&self) -> bool {
-        self.state.output.handover.is_released
+    pub(super) const fn may_drive_at_once(&self) -> bool {
+        self.state.output.handover.may_drive_at_once
     }
 }

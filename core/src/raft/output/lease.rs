@@ -147,6 +147,13 @@ impl Raft<'_> {
         self.publish_output();
     }
 
+    /// Gives up the lease because the leader changes, unless this node renews its own term.
+    pub(crate) fn end_lease_unless_renewing(&mut self) {
+        if !self.has_fault(Planted::StaleLease) && !self.is_renewing_term() {
+            self.end_lease();
+        }
+    }
+
     /// Locks the votes of this leader until the present end of its lease.
     pub(crate) fn lock_votes_for_lease(&mut self) {
         self.lock_votes(self.state.output.lease.end);

@@ -31,6 +31,7 @@ impl Raft<'_> {
         self.state.output.lease.carry_over();
         self.resign();
         self.forget_waiting_batches();
+        // Only the timer of this node may be driving, so there is nothing to wait for.
         self.succeed_leader(true);
     }
 }

@@ -120,14 +120,14 @@ impl Raft<'_> {
     /// Returns the least time that this follower adds to its election timeout, so that better nodes
     /// ask for votes first.
     ///
-    /// A node that is behind or has a record adds the most that chance may add for any node. So the
-    /// bound of a takeover holds after any history. An unfit node comes after these. It must still
-    /// be able to win: it alone may have the newest log, or all nodes may be unfit.
+    /// A node that is behind or has a penalty adds the most that chance may add for any node. So
+    /// the bound of a takeover holds after any history. An unfit node comes after these. It must
+    /// still be able to win: it alone may have the newest log, or all nodes may be unfit.
     pub(crate) fn campaign_delay(&self) -> Duration {
         let longest_random = self.config.election_jitter();
         if !self.can_drive() {
             longest_random.times(2)
-        } else if self.state.output.fitness.is_behind() || self.has_record() {
+        } else if self.state.output.fitness.is_behind() || self.has_penalty() {
             longest_random
         } else {
             Duration::ZERO

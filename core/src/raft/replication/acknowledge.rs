@@ -22,7 +22,7 @@ impl Raft<'_> {
             return None;
         }
         let pipeline = self.state.following.pipeline;
-        let received = self.state.following.matched;
+        let received = self.state.following.received;
         let credit = self.receive_credit();
         let pipeline = with_generation(pipeline, self.sender_generation());
         let can_acknowledge =
@@ -43,9 +43,9 @@ impl Raft<'_> {
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn durable_match(&self) -> LogIndex {
         if self.has_fault(Planted::AcknowledgeUnflushed) {
-            return self.state.following.matched.min(self.last());
+            return self.state.following.received.min(self.last());
         }
-        self.state.following.matched.min(self.state.durable)
+        self.state.following.received.min(self.state.durable)
     }
 
     /// Marks the leader as having a response to poll, if there is one.
@@ -66,7 +66,7 @@ impl Raft<'_> {
     /// Tells the leader that this log matches up to `index`, which is committed.
     #[inline(never)]
     pub(crate) fn acknowledge_snapshot(&mut self, index: LogIndex) {
-        self.state.following.matched = self.state.following.matched.max(index);
+        self.state.following.received = self.state.following.received.max(index);
         self.respond();
     }
 

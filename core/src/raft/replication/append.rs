@@ -1,7 +1,7 @@
 //! The receiver's side of AppendEntries (Raft paper, figure 2 and section 5.3). The numbers in the
 //! comments are those of the figure; step 1 is in `check_term`.
 
-use quoring_ring::{AppendError, Expected, Kind, Record, Records};
+use quoring_ring::{AppendError, Expected, Header, Kind, Record, Records};
 
 use crate::base::members::CAN_CHANGE;
 use crate::base::types::{EntryId, Fingerprint, LogIndex, NodeId, Term};
@@ -17,7 +17,8 @@ impl Raft<'_> {
     /// Handles AppendEntries of the current term. Returns the reason if the append must be passed
     /// in again, or if the node must halt. `acknowledge.rs` responds when the entries are durable.
     pub(crate) fn handle_append(&mut self, from: NodeId, append: &Append<'_>) -> Option<Interruption> {
-        if !self.accept_pipeline(from, append.pipeline) || self.declines_entries() {
+        // The sender leads this term: follow it, and restart the election timeout.
+        if !self.accept_leader(from, append.pipeline) || self.declines_entries() {
             return None;
         }
         // 2. Refuse the append if the log lacks the entry before the new ones.
@@ -64,7 +65,7 @@ impl Raft<'_> {
         if self.has_fault(Planted::SkipConsistencyCheck) && prev <= self.last() {
             return EntryMatch::Same;
         }
-        if prev <= self.state.following.matched {
+        if prev <= self.state.following.received {
             return EntryMatch::Same;
         }
         if prev > self.last() {
@@ -72,7 +73,7 @@ impl Raft<'_> {
         }
         let found = self.compare(prev, fingerprint);
         if let EntryMatch::Same = found {
-            self.state.following.matched = prev;
+            self.state.following.received = prev;
         }
         found
     }
@@ -80,7 +81,7 @@ impl Raft<'_> {
     /// Appends the new entries as far as they fit. Each entry is matched before the next one is
     /// processed, so a second pass over the same message continues where the first one stopped.
     fn append_entries(&mut self, append: &Append<'_>) -> Option<Interruption> {
-        let before = self.state.following.matched;
+        let before = self.state.following.received;
         let mut remaining =
             Remaining { index: append.prev.next(), prev_term: append.prev_fingerprint.term, records: append.records };
         let interruption = if append.prev < self.last() { self.match_existing(&mut remaining) } else { None };
@@ -88,13 +89,16 @@ impl Raft<'_> {
             self.append_new(remaining);
         }
         // The append contained nothing new, so the response to its first copy may be lost.
-        self.state.following.respond_if(self.state.following.matched == before && !append.records.is_empty());
+        self.state.following.respond_if(self.state.following.received == before && !append.records.is_empty());
         interruption
     }
 
     /// Advances the commit index, at most to the last entry that is known to match the leader's.
+    ///
+    /// A node with an almost full log may go beyond the leader's commit index, up to an entry that
+    /// its own log shows to be committed: see `needed_for_snapshot`.
     fn commit_matched(&mut self, append: &Append<'_>) {
-        let mut known = self.state.following.matched;
+        let mut known = self.state.following.received;
         if self.has_fault(Planted::CommitUnmatched) {
             known = self.last();
         }
@@ -139,7 +143,7 @@ impl Raft<'_> {
             if self.may_differ(index) {
                 let fingerprint = Fingerprint { term, checksum: record.header.checksum };
                 match self.compare_record(index, fingerprint, remaining.prev_term) {
-                    RecordMatch::Same => self.state.following.matched = index,
+                    RecordMatch::Same => self.state.following.received = index,
                     RecordMatch::Conflict => {
                         if let Err(error) = self.write_entry(record, index) {
                             self.reject_entries(error);
@@ -169,7 +173,7 @@ impl Raft<'_> {
         if self.has_fault(Planted::AlwaysTruncate) {
             return true;
         }
-        index > self.state.following.matched
+        index > self.state.following.received
     }
 
     /// Compares a record with the entry that the log has at its index.
@@ -212,64 +216,54 @@ impl Raft<'_> {
         }
         self.state.generations.append(index, NewGeneration::of(record));
         self.state.durable = self.state.durable.min(index.previous());
-        self.state.following.matched = index;
+        self.state.following.received = index;
         Ok(())
     }
 
-    /// Appends the records that follow the last entry, as far as they are valid and fit. A record
-    /// is invalid if it is damaged, or has an earlier term than the entry before it, or a later one
-    /// than this node.
+    /// Appends the records that follow the last entry, as far as they are valid and fit.
     fn append_new(&mut self, remaining: Remaining<'_>) {
         let (mut rest, mut index) = (remaining.records, remaining.index);
-        let (newest, own) = (self.state.terms.last_term(), self.state.hard.term);
-        let mut term = remaining.prev_term.max(newest);
-        let mut has_configuration = false;
-        let mut is_invalid = false;
+        let newest = self.state.terms.last_term();
+        let mut check = HeaderCheck::new(remaining.prev_term.max(newest), self.state.hard.term);
+        // The leader sends no more than this node said it can take, so one pass is normally enough.
         while !rest.is_empty() {
-            let mut is_at_capabilities = false;
-            // The leader sends no more than this node said it can take, so one pass is normally
-            // enough.
-            let accepted = if !self.can_write(rest) {
-                Err(AppendError::Full)
-            } else {
-                self.ring.append_span(rest, index.0, |header| {
-                    is_invalid = !(term..=own).contains(&Term(header.term));
-                    if !is_invalid {
-                        term = Term(header.term);
-                        has_configuration |= CAN_CHANGE && header.kind == Kind::Configuration;
-                    }
-                    is_at_capabilities = header.kind == Kind::Capabilities;
-                    !is_invalid && !is_at_capabilities
-                })
+            check.is_at_capabilities = false;
+            let accepted = match self.can_write(rest) {
+                true => self.ring.append_span(rest, index.0, |header| check.accepts(header)),
+                false => Err(AppendError::Full),
             };
-            let span = match accepted {
-                Ok(span) => span,
-                Err(_) if is_invalid => return self.count_invalid(),
-                // It may name a new generation, so it is written by itself.
-                Err(_) if is_at_capabilities => {
-                    let Ok(record) = &Record::parse(rest) else { return };
-                    if let Err(error) = self.write_entry(record, index) {
-                        return self.reject_entries(error);
-                    }
-                    index = index.next();
-                    rest = rest.get(record.bytes.len()..).expected().unwrap_or_default();
+            let bytes = match accepted {
+                Ok(span) => span.bytes,
+                Err(_) if check.is_invalid => return self.count_invalid(),
+                Err(_) if check.is_at_capabilities => {
+                    let Some(others) = self.append_alone(rest, index) else { return };
+                    (rest, index) = (others, index.next());
                     continue;
                 }
                 Err(error) => return self.reject_entries(error),
             };
             self.state.changes.add(Changes::ACCEPTED);
-            self.state.following.matched = self.last();
-            let (appended, others) = rest.split_at_checked(span.bytes).expected().unwrap_or((rest, &[]));
-            if CAN_CHANGE && has_configuration {
+            self.state.following.received = self.last();
+            let (appended, others) = rest.split_at_checked(bytes).expected().unwrap_or((rest, &[]));
+            if CAN_CHANGE && check.has_configuration {
                 self.note_configurations(appended, index);
             }
             // Terms only rise: if the last one is not new, none is.
-            if term != newest {
+            if check.term != newest {
                 self.cache_terms(appended, index);
             }
-            index = self.last().next();
-            rest = others;
+            (rest, index) = (others, self.last().next());
         }
+    }
+
+    /// Appends the first of these records by itself. Returns the others if it was appended.
+    fn append_alone<'b>(&mut self, records: &'b [u8], index: LogIndex) -> Option<&'b [u8]> {
+        let Ok(record) = &Record::parse(records) else { return None };
+        if let Err(error) = self.write_entry(record, index) {
+            self.reject_entries(error);
+            return None;
+        }
+        records.get(record.bytes.len()..).expected()
     }
 
     /// Adds the terms of records that were appended from `first` on to the cache.
@@ -321,4 +315,36 @@ enum RecordMatch {
     CommittedConflict,
     /// The fingerprint of the own entry must be read from the store.
     Unknown,
+}
+
+/// The check of new entries, and what it has found in their headers.
+struct HeaderCheck {
+    /// The term of the last valid entry.
+    term: Term,
+    /// The current term of this node.
+    current_term: Term,
+    has_configuration: bool,
+    /// Whether the last entry has an earlier term than the one before it, or a later one than this
+    /// node. No correct leader sends it.
+    is_invalid: bool,
+    /// Whether the last entry is of the kind `Capabilities`. That kind also raises generations,
+    /// which may take the seat of this board, so such an entry is appended by itself.
+    is_at_capabilities: bool,
+}
+
+impl HeaderCheck {
+    const fn new(term: Term, current_term: Term) -> Self {
+        Self { term, current_term, has_configuration: false, is_invalid: false, is_at_capabilities: false }
+    }
+
+    /// Returns whether the next entry may be appended together with those before it.
+    fn accepts(&mut self, header: &Header) -> bool {
+        self.is_invalid = !(self.term..=self.current_term).contains(&Term(header.term));
+        if !self.is_invalid {
+            self.term = Term(header.term);
+            self.has_configuration |= CAN_CHANGE && header.kind == Kind::Configuration;
+        }
+        self.is_at_capabilities = header.kind == Kind::Capabilities;
+        !self.is_invalid && !self.is_at_capabilities
+    }
 }

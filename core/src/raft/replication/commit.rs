@@ -1,5 +1,8 @@
 //! The commit rule (Raft paper, figure 2 and section 5.4.2): a leader commits an entry of its own
 //! term that a quorum has stored, and with it all earlier entries.
+//!
+//! A full log needs two exceptions, because it has no space for an entry of the new term: see
+//! `commits_earlier_terms` for two voters, and `stored_commit.rs`.
 
 use crate::base::node_set::NodeSet;
 use crate::base::types::{LogIndex, NodeId};
@@ -17,8 +20,8 @@ impl Raft<'_> {
         let ahead = self.nodes_ahead();
         // Most responses end here, so they take the same time in a cluster of any size.
         if self.is_quorum_of_nodes(ahead) {
-            let on_quorum = if self.holders(index) == ahead { index } else { self.last_on_quorum(index) };
-            self.commit_if_of_own_term(on_quorum);
+            let on_quorum = if self.seated_with_entry(index) == ahead { index } else { self.last_on_quorum(index) };
+            self.commit_if_safe(on_quorum);
         }
     }
 
@@ -29,11 +32,11 @@ impl Raft<'_> {
     }
 
     /// Commits the entries up to one that a quorum has, if that one is of this term. An entry of an
-    /// earlier term could still be replaced (Raft paper, figure 8).
-    fn commit_if_of_own_term(&mut self, on_quorum: LogIndex) {
+    /// earlier term could still be replaced (Raft paper, figure 8), except with two voters.
+    fn commit_if_safe(&mut self, on_quorum: LogIndex) {
         let commit = self.without_provisional_no_op(on_quorum);
-        if commit > self.committed() && (on_quorum >= self.state.leading.first_index() || self.commits_earlier_terms())
-        {
+        let is_of_own_term = on_quorum >= self.state.leading.first_index();
+        if commit > self.committed() && (is_of_own_term || self.commits_earlier_terms()) {
             self.commit_as_leader(commit);
         }
     }
@@ -64,7 +67,7 @@ impl Raft<'_> {
     }
 
     /// Commits what a quorum has, after `index` became the last durable entry of a peer.
-    pub(super) fn count_acknowledgment(&mut self, peer: NodeId, index: LogIndex) {
+    pub(super) fn commit_acknowledged(&mut self, peer: NodeId, index: LogIndex) {
         if index > self.committed() {
             self.state.leading.ahead.insert(peer);
             self.advance_commit(index);
@@ -72,9 +75,9 @@ impl Raft<'_> {
     }
 
     /// Handles the response of a peer without a seat. With it, half of the voters may be a quorum.
-    pub(super) fn count_copy(&mut self) {
+    pub(super) fn commit_with_seatless(&mut self) {
         self.offer_configuration();
-        self.commit_if_of_own_term(self.last_on_quorum(self.last()));
+        self.commit_if_safe(self.last_on_quorum(self.last()));
     }
 
     /// Wakes the replicators while a configuration is not committed. When a node has stored more
@@ -85,18 +88,21 @@ impl Raft<'_> {
         }
     }
 
-    /// Returns whether this leader of two voters commits all that the other one has. That is safe
-    /// once its own first entry is durable, because only these two can lead next.
+    /// Returns whether this leader of two voters commits all that the other one has, also entries
+    /// of earlier terms. That is safe once its own first entry is durable, because only these two
+    /// can lead next, and both have the entries. `Pair.lean` proves it without generations.
     ///
-    /// If the driver supports generations, a blank board can respond in place of this one, so an
-    /// outgoing voter could lead, too. The rule is not proved for such drivers. They use it only
-    /// while the partner can take no more entries, because its log or its ring is full.
+    /// A node normally has generations, and the rule is not proved for them. It then uses the rule
+    /// only if the cluster would otherwise stop: the log or the ring of the other voter is full.
+    /// Nor does it while a change of voters ends, because an outgoing voter could still be elected
+    /// with the help of a blank board (`EarlierTerms.lean`).
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn commits_earlier_terms(&self) -> bool {
         if self.has_fault(Planted::CommitByCounting) {
             return true;
         }
         let has_own_entry = self.state.durable >= self.state.leading.first_index();
+        // A quorum of two voters is this node and the other one.
         let is_partner_full = || self.is_quorum(|peer| (peer.credit as usize) < self.state.store.largest(), true);
         let is_allowed = || !self.state.joining.knows_generations() || is_partner_full() && !self.may_be_joint();
         self.is_pair() && has_own_entry && is_allowed()

@@ -10,9 +10,9 @@ pub(crate) struct Following {
     pub(super) pipeline: u32,
     /// Whether the leader has started a pipeline.
     pub(super) has_pipeline: bool,
-    /// The last entry that is known to match the leader's log. It never decreases while the
-    /// leader is the same.
-    pub(super) matched: LogIndex,
+    /// The last entry that is known to match the leader's log. It need not be durable yet. It never
+    /// decreases while the leader is the same.
+    pub(super) received: LogIndex,
     /// The last entry that was acknowledged to the leader.
     pub(super) acknowledged: LogIndex,
     /// Whether to send a response even if no new entry is durable.
@@ -33,7 +33,7 @@ impl Following {
 
     /// Returns the entry to refuse, unless it has matched since.
     pub(super) fn take_mismatch(&mut self) -> Option<EntryId> {
-        self.mismatch.take().filter(|prev| prev.index > self.matched)
+        self.mismatch.take().filter(|prev| prev.index > self.received)
     }
 
     /// Makes a response due if `is_needed`, even if no new entry is durable.
@@ -75,6 +75,6 @@ impl Following {
     }
 
     pub(crate) fn assert_invariants(&self, last: LogIndex) {
-        assert!(self.matched <= last, "the matched index is beyond the last entry");
+        assert!(self.received <= last, "the received index is beyond the last entry");
     }
 }

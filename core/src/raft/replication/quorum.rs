@@ -26,18 +26,18 @@ impl Raft<'_> {
 
     /// Returns whether a quorum has `index`.
     fn is_on_quorum(&self, index: LogIndex) -> bool {
-        let seated = self.with_counted_witness(self.holders(index));
-        let seatless = self.seatless_holders(index);
+        let seated = self.with_counted_witness(self.seated_with_entry(index));
+        let seatless = self.seatless_with_entry(index);
         self.is_quorum_of_nodes(seated) || self.is_quorum_with(seated, seatless)
     }
 
     /// Returns the nodes with a seat on which `index` is durable.
-    pub(crate) fn holders(&self, index: LogIndex) -> NodeSet {
+    pub(crate) fn seated_with_entry(&self, index: LogIndex) -> NodeSet {
         self.nodes_where(|peer| peer.matched >= index, self.state.durable >= index)
     }
 
     /// Returns the peers without a seat on which `index` is durable.
-    pub(crate) fn seatless_holders(&self, index: LogIndex) -> NodeSet {
+    pub(crate) fn seatless_with_entry(&self, index: LogIndex) -> NodeSet {
         self.nodes_where(|peer| peer.copied() >= index, false)
     }
 
@@ -53,5 +53,20 @@ impl Raft<'_> {
             return nodes.is_quorum_of(self.members().voters);
         }
         self.members().is_quorum(nodes)
+    }
+
+    /// Returns the peers that pass `test`, and this node if `own` is true. A witness that voted for
+    /// this leader stands for the leader's own log, so it passes together with this node.
+    pub(crate) fn nodes_that(&self, test: impl Fn(&Progress) -> bool, own: bool) -> NodeSet {
+        self.with_counted_witness(self.nodes_where(test, own))
+    }
+
+    /// Returns the peers that pass `test`, and this node if `own` is true.
+    pub(crate) fn nodes_where(&self, test: impl Fn(&Progress) -> bool, own: bool) -> NodeSet {
+        let mut nodes = if own { NodeSet::EMPTY.with(self.config.id) } else { NodeSet::EMPTY };
+        for peer in self.peers.iter().filter(|peer| test(peer)) {
+            nodes = nodes.with(peer.node);
+        }
+        nodes
     }
 }

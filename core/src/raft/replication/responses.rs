@@ -1,5 +1,8 @@
 //! How a leader handles the responses to AppendEntries (Raft paper, figure 2). `Progress::next` and
 //! `Progress::matched` are the paper's `nextIndex` and `matchIndex`.
+//!
+//! A leader does not wait for each response. It sends a *pipeline* of appends without gaps, and
+//! begins another one after a refusal. Responses name their pipeline, and late ones are ignored.
 
 use super::progress::{Progress, ReplicationMode};
 use crate::base::types::{LogIndex, NodeId};
@@ -20,23 +23,27 @@ impl Raft<'_> {
         let Some(peer) = self.responding_peer(from, pipeline) else { return };
         let earlier_mode = peer.mode;
 
+        // Update `nextIndex` and `matchIndex`.
         peer.record_received(response.received, response.credit, interval);
         let needs_probe = peer.record_standing(standing);
         let has_acknowledged = peer.record_durable(response, standing);
         let (mode, follows) = (peer.mode, peer.follows());
+
+        // Send what the peer still lacks.
         if needs_probe || peer.is_behind(last, committed) {
             self.state.changes.peers.insert(from);
         }
         if mode == ReplicationMode::Snapshot {
             self.end_snapshot_if_possible(from);
         } else if follows {
-            self.count_confirmation(from);
+            self.count_for_adoption(from);
         }
 
+        // Commit what a quorum has now.
         if has_acknowledged {
-            self.count_acknowledgment(from, response.matched);
+            self.commit_acknowledged(from, response.matched);
         } else if standing == Standing::Seatless {
-            self.count_copy();
+            self.commit_with_seatless();
         }
         self.resume_transfer_or_change(earlier_mode);
     }
@@ -132,14 +139,14 @@ impl Progress {
     /// Records which entries are durable on the peer. Returns whether `matched` has moved, which it
     /// does only for a peer with a seat.
     fn record_durable(&mut self, response: &AppendResponse, standing: Standing) -> bool {
+        let has_sent_recovery_request = self.nonce > 0;
         let has_acknowledged = standing == Standing::Seated && response.matched > self.matched;
         if has_acknowledged {
             self.record_match(response.matched);
         } else if standing == Standing::Seatless {
             self.record_copy(response.matched);
-        } else if standing == Standing::Void || response.matched == LogIndex::ZERO && self.nonce > 0 {
-            // The peer is recovering. It may commit entries, although it acknowledges none. As one
-            // of two voters it may have acknowledged some before.
+        } else if standing == Standing::Void || response.matched == LogIndex::ZERO && has_sent_recovery_request {
+            // The peer is recovering. It acknowledges no entries, but may commit those it has.
             self.allow_commit(response.received);
         }
         has_acknowledged

@@ -10,7 +10,7 @@ use crate::sim::node::id_of;
 use crate::sim::world::{Micros, SimEvent};
 use crate::{Checker, FurtherFault};
 
-/// The cycle of a control loop and its fitness deadline, as in the guide.
+/// The cycle of a control loop and its fitness deadline.
 const CYCLE: Micros = 10 * MILLISECOND;
 const DEADLINE: Micros = 30 * MILLISECOND;
 /// For how long the sensor of a flickering board fails.

@@ -1,4 +1,4 @@
-//! A holder that has lost the output offers it, and nodes without such a record come first.
+//! A holder that has lost the output offers it, and nodes without such a penalty come first.
 
 use quoring_core::Role;
 use quoring_tests::{Cluster, Id, ms, node};
@@ -81,7 +81,7 @@ fn a_handover_that_is_given_up_for_an_unfit_successor_is_no_lapse() {
 }
 
 #[test]
-fn a_clean_node_is_the_successor_until_the_record_of_another_one_has_ended() {
+fn a_clean_node_is_the_successor_until_the_penalty_of_another_one_has_ended() {
     for (pause, successor) in [(55_000, 1), (61_000, 0)] {
         let mut cluster = with_control_loops();
         assert_eq!(fail_holder(&mut cluster), 1);
@@ -100,7 +100,7 @@ fn among_equal_successors_the_next_one_takes_over() {
 }
 
 #[test]
-fn a_node_with_a_record_keeps_an_output_that_it_is_given_and_leaves_it_at_once_if_it_fails() {
+fn a_node_with_a_penalty_keeps_an_output_that_it_is_given_and_leaves_it_at_once_if_it_fails() {
     let mut cluster = with_control_loops();
     assert_eq!(fail_holder(&mut cluster), 1);
     cluster.play("transfer 1 to 0; run 1500");
@@ -109,7 +109,7 @@ fn a_node_with_a_record_keeps_an_output_that_it_is_given_and_leaves_it_at_once_i
 }
 
 #[test]
-fn a_leader_whose_application_has_hung_has_a_record() {
+fn a_leader_whose_application_has_hung_has_a_penalty() {
     let mut cluster = with_control_loops();
     cluster.call(0, |raft, _| raft.set_application_timeout(ms(500)));
     cluster.play("hold application 0; propose 0 x; run 2000; release application 0; transfer 1 to 2; run 2000");
@@ -126,8 +126,8 @@ fn lose_lease(cluster: &mut Cluster) {
     cluster.play("heal");
 }
 
-/// Returns a cluster in which all nodes have a record, and node 2 drives.
-fn with_records() -> Cluster {
+/// Returns a cluster in which all nodes have a penalty, and node 2 drives.
+fn with_penalties() -> Cluster {
     let mut cluster = with_control_loops();
     assert_eq!([(); 2].map(|()| fail_holder(&mut cluster)), [1, 2]);
     flicker(&mut cluster, 2);
@@ -175,8 +175,8 @@ fn a_holder_that_has_stood_still_offers_the_output_after_its_next_round() {
 }
 
 #[test]
-fn an_old_lapse_does_not_move_the_output_when_another_record_ends() {
-    let mut cluster = with_records();
+fn an_old_lapse_does_not_move_the_output_when_another_penalty_ends() {
+    let mut cluster = with_penalties();
     cluster.run(30_000);
     flicker(&mut cluster, 2);
     let term = cluster[2].status().term;
@@ -186,7 +186,7 @@ fn an_old_lapse_does_not_move_the_output_when_another_record_ends() {
 
 #[test]
 fn only_a_leader_that_was_the_last_resort_pauses_before_it_hands_over() {
-    let mut cluster = with_records();
+    let mut cluster = with_penalties();
     // Node 0 has led for long before its lapse, and node 1 only briefly.
     assert_eq!([(); 2].map(|()| fail_holder(&mut cluster)), [0, 1]);
     set_fit_until(&mut cluster, &[1], UNFIT);
@@ -195,7 +195,7 @@ fn only_a_leader_that_was_the_last_resort_pauses_before_it_hands_over() {
 }
 
 #[test]
-fn a_node_with_a_record_lets_a_clean_one_win() {
+fn a_node_with_a_penalty_lets_a_clean_one_win() {
     for phase in 0..20 {
         let mut cluster = driven(LEASED);
         cluster.run(phase * 37);
@@ -206,7 +206,7 @@ fn a_node_with_a_record_lets_a_clean_one_win() {
 }
 
 #[test]
-fn only_a_node_that_has_restarted_while_it_led_has_a_record() {
+fn only_a_node_that_has_restarted_while_it_led_has_a_penalty() {
     for (before, successor) in [("run 1", 1), ("transfer 0 to 1; run 1500", 0)] {
         let mut cluster = driven(LEASED);
         cluster.play(&format!("{before}; restart 0; run 3000"));
@@ -218,16 +218,16 @@ fn only_a_node_that_has_restarted_while_it_led_has_a_record() {
 }
 
 #[test]
-fn records_of_all_nodes_do_not_lengthen_a_takeover_beyond_the_random_time() {
+fn penalties_of_all_nodes_do_not_lengthen_a_takeover_beyond_the_random_time() {
     for phase in 0..10 {
-        let mut cluster = with_records();
+        let mut cluster = with_penalties();
         cluster.play(&format!("run {}; crash 2", 10 * phase));
         assert!(time_without_driver(&mut cluster, 3000) <= ms(1250), "{phase}");
     }
 }
 
 #[test]
-fn a_node_with_a_record_does_not_campaign_at_a_hint() {
+fn a_node_with_a_penalty_does_not_campaign_at_a_hint() {
     let mut cluster = driven(LEASED);
     lose_lease(&mut cluster);
     cluster.play("run 1000; cut 0; run 1100");

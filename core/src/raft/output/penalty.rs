@@ -1,11 +1,11 @@
-//! The record: a node remembers that it has lost the output, and the others then come first.
+//! The penalty: a node remembers that it has lost the output, and the others then come first.
 //!
-//! Only the output is evidence. A node has a record for 60 election timeouts after a *lapse*: its
+//! Only the output is evidence. A node has a penalty for 60 election timeouts after a *lapse*: its
 //! own lease or its fitness has run out, or it has restarted, while it led. Errors on a link are no
 //! lapse, because they may all be those of another board. A follower tells its leader of its
-//! record. Other nodes are *clean*.
+//! penalty. Other nodes are *clean*.
 //!
-//! A record never moves the output. It only changes the order of successors and of candidates.
+//! A penalty never moves the output. It only changes the order of successors and of candidates.
 
 use crate::base::capabilities::Capabilities;
 use crate::base::types::Instant;
@@ -14,8 +14,8 @@ use crate::raft::Raft;
 use crate::raft::replication::progress::Progress;
 use crate::report::changes::Changes;
 
-/// For how many election timeouts a node has a record after a lapse.
-const RECORD_LENGTH: u32 = 60;
+/// For how many election timeouts a node has a penalty after a lapse.
+const PENALTY_LENGTH: u32 = 60;
 /// For how many heartbeat ticks a leader still offers the output after it has got it back. It may
 /// have stood still itself, and needs a round to learn which nodes are ready.
 const OFFER_TICKS: u8 = 2;
@@ -24,7 +24,7 @@ const EARLY: u32 = 2;
 
 /// What a node remembers of its own lapses.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
-pub(super) struct Record {
+pub(super) struct Penalty {
     /// Whether the program has a job for the leader, if it says so.
     has_job: Option<bool>,
     /// For how many more ticks with the output this leader offers it, because of a lapse.
@@ -33,7 +33,7 @@ pub(super) struct Record {
     early_lapses: u8,
     /// That number at the election, if the last leader has handed over to this one.
     pauses: u8,
-    /// When the record ends; 0 without one.
+    /// When the penalty ends; 0 without one.
     until: Instant,
 }
 
@@ -44,10 +44,10 @@ impl Raft<'_> {
         let _ = now;
     }
 
-    /// Says whether the program has a job for the leader. From now on, this node reports a record
+    /// Says whether the program has a job for the leader. From now on, this node reports a penalty
     /// exactly while it has no job, and then hands over to a node that has one.
     pub fn set_has_job(&mut self, has_job: bool) {
-        self.state.output.record.has_job = Some(has_job);
+        self.state.output.penalty.has_job = Some(has_job);
         self.use_fitness();
     }
 
@@ -55,62 +55,62 @@ impl Raft<'_> {
     #[inline(never)]
     pub(super) fn note_lapse(&mut self) {
         let is_early = !self.is_settled();
-        let record = &mut self.state.output.record;
-        if record.offer_ticks == 0 {
-            record.early_lapses = if is_early { (record.early_lapses + 1).min(2) } else { 0 };
+        let penalty = &mut self.state.output.penalty;
+        if penalty.offer_ticks == 0 {
+            penalty.early_lapses = if is_early { (penalty.early_lapses + 1).min(2) } else { 0 };
         }
-        record.offer_ticks = OFFER_TICKS;
-        self.begin_record();
+        penalty.offer_ticks = OFFER_TICKS;
+        self.begin_penalty();
     }
 
-    /// Gives a node that starts a record if it has led its last term, and so has not handed over.
-    /// The log cannot tell that from a lost election, but a needless record costs little.
-    pub(crate) fn restore_record(&mut self) {
+    /// Gives a node that starts a penalty if it has led its last term, and so has not handed over.
+    /// The log cannot tell that from a lost election, but a needless penalty costs little.
+    pub(crate) fn restore_penalty(&mut self) {
         let hard = &self.state.hard;
         let has_led = hard.vote == Some(self.config.id) && self.state.terms.last_term() == hard.term;
         if has_led && self.config.lease_drift.is_some() {
-            self.begin_record();
+            self.begin_penalty();
         }
     }
 
-    fn begin_record(&mut self) {
-        self.state.output.record.until = self.now + self.config.election_timeout.times(RECORD_LENGTH);
+    fn begin_penalty(&mut self) {
+        self.state.output.penalty.until = self.now + self.config.election_timeout.times(PENALTY_LENGTH);
     }
 
     /// Notes how this node has got the term that it has just won.
     pub(super) fn begin_office(&mut self) {
-        let is_last_resort = self.state.election.is_successor() && !self.is_renewing_term() && self.has_record();
-        let record = &mut self.state.output.record;
-        record.pauses = if is_last_resort { record.early_lapses } else { 0 };
-        record.offer_ticks = 0;
+        let is_last_resort = self.state.election.is_successor() && !self.is_renewing_term() && self.has_penalty();
+        let penalty = &mut self.state.output.penalty;
+        penalty.pauses = if is_last_resort { penalty.early_lapses } else { 0 };
+        penalty.offer_ticks = 0;
     }
 
     /// Counts a tick in which this leader has found no successor, and drives.
     pub(super) const fn count_tick_with_output(&mut self) {
-        self.state.output.record.offer_ticks = self.state.output.record.offer_ticks.saturating_sub(1);
+        self.state.output.penalty.offer_ticks = self.state.output.penalty.offer_ticks.saturating_sub(1);
     }
 
-    /// Ends a record that is old enough. The node then asks for votes earlier.
-    pub(super) fn check_record(&mut self) {
-        if self.has_record() && self.now >= self.state.output.record.until {
-            self.state.output.record.until = Instant(0);
+    /// Ends a penalty that is old enough. The node then asks for votes earlier.
+    pub(super) fn check_penalty(&mut self) {
+        if self.has_penalty() && self.now >= self.state.output.penalty.until {
+            self.state.output.penalty.until = Instant(0);
             self.state.changes.add(Changes::DEADLINE);
         }
     }
 
     /// Returns whether this node has had a lapse lately.
-    pub(super) fn has_record(&self) -> bool {
-        self.state.output.record.until > Instant(0) && !self.has_fault(Planted::ForgetLapses)
+    pub(super) fn has_penalty(&self) -> bool {
+        self.state.output.penalty.until > Instant(0) && !self.has_fault(Planted::ForgetLapses)
     }
 
-    /// Returns whether this follower tells its leader that it has a record.
-    pub(super) fn reports_record(&self) -> bool {
-        self.state.output.record.has_job.map_or(self.has_record(), |has_job| !has_job)
+    /// Returns whether this follower tells its leader that it has a penalty.
+    pub(super) fn reports_penalty(&self) -> bool {
+        self.state.output.penalty.has_job.map_or(self.has_penalty(), |has_job| !has_job)
     }
 
     /// Returns whether this leader has had a lapse just now.
     pub(crate) const fn has_just_lapsed(&self) -> bool {
-        self.state.output.record.offer_ticks > 0
+        self.state.output.penalty.offer_ticks > 0
     }
 
     /// Returns whether this leader would rather have a clean node drive, even if it could itself.
@@ -118,16 +118,16 @@ impl Raft<'_> {
         if self.has_fault(Planted::StayAfterLapse) {
             return false;
         }
-        self.state.output.record.has_job.map_or(self.has_just_lapsed(), |has_job| !has_job)
+        self.state.output.penalty.has_job.map_or(self.has_just_lapsed(), |has_job| !has_job)
     }
 
-    /// Returns whether a leader that cannot drive may hand over to a node with a record now.
+    /// Returns whether a leader that cannot drive may hand over to a node with a penalty now.
     ///
     /// All nodes may have the same fault, such as a broken actuator. Without a pause, they would
     /// pass the output around as fast as they can elect each other. The first pause is short,
     /// because the early lapse may have been chance.
     pub(super) fn has_led_long_enough(&self) -> bool {
-        self.has_led_for(EARLY * u32::from(self.state.output.record.pauses))
+        self.has_led_for(EARLY * u32::from(self.state.output.penalty.pauses))
     }
 
     /// Returns whether this node has led for so long that a lapse is not early.
@@ -142,8 +142,8 @@ impl Raft<'_> {
 }
 
 impl Progress {
-    /// Returns whether the peer has reported to this leader that it has no record.
+    /// Returns whether the peer has reported to this leader that it has no penalty.
     pub(super) fn is_clean(&self) -> bool {
-        self.capabilities.is_some_and(|reported| !reported.has_any(Capabilities::RECORD))
+        self.capabilities.is_some_and(|reported| !reported.has_any(Capabilities::PENALTY))
     }
 }
