@@ -17,7 +17,7 @@ use core::{ptr, slice};
 use quoring_core::{ClusterId, Config, Instant, NodeId, NodeSet};
 use static_cell::ConstStaticCell;
 
-use crate::driver::{Board, FRAME, Memory};
+use crate::driver::{Board, MESSAGE, Memory};
 
 /// The address and the size of the log: the flash after the program.
 const LOG: usize = 116 << 10;
@@ -39,9 +39,9 @@ impl Board for Chip {
         self.log_length <= LOG_SIZE
     }
 
-    fn send(&mut self, to: NodeId, frame: &[u8]) {
+    fn send(&mut self, to: NodeId, message: &[u8]) {
         uart::write(&[to.get()]);
-        uart::write(frame);
+        uart::write(message);
     }
 
     fn apply(&mut self, command: &[u8]) {
@@ -63,7 +63,7 @@ fn run() -> Option<()> {
     let config = Config { seed: number(), ..Config::new(id, ClusterId(7), NodeSet::first(3)) };
     let mut chip = Chip { log_length: number() as usize };
     let mut node = driver::start(MEMORY.try_take()?, &config, &chip, Instant(number())).ok()?;
-    let mut buffer = [0; FRAME];
+    let mut buffer = [0; MESSAGE];
     loop {
         let now = Instant(number());
         let bytes = buffer.get_mut(..number() as usize)?;
