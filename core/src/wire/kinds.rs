@@ -28,6 +28,7 @@ pub(super) const WITNESS_REQUEST: u8 = 21;
 #[cfg(feature = "witness")]
 pub(super) const WITNESS_RESPONSE: u8 = 22;
 pub(crate) const VOTE_FOR_LOG: u8 = 23;
+#[cfg(feature = "digests")]
 pub(crate) const STATE_DIGEST: u8 = 24;
 
 /// The size in bytes of the header that every message starts with.

@@ -148,6 +148,7 @@ impl Raft<'_> {
     }
 
     /// Gives up the lease because the leader changes, unless this node renews its own term.
+    #[inline(never)]
     pub(crate) fn end_lease_unless_renewing(&mut self) {
         if !self.has_fault(Planted::StaleLease) && !self.is_renewing_term() {
             self.end_lease();

@@ -2,8 +2,7 @@
 
 use crate::base::types::NodeId;
 use crate::raft::Raft;
-use crate::report::output::{Handled, Transmit};
-use crate::wire::FrameError;
+use crate::report::output::Transmit;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Digests {}
@@ -13,11 +12,6 @@ impl Raft<'_> {
 
     pub(crate) const fn has_digest_for(&self, _peer: NodeId) -> bool {
         false
-    }
-
-    /// Refuses the message like any other of an unknown type.
-    pub(crate) fn handle_digest_message(&mut self, bytes: &[u8]) -> Result<Handled, FrameError> {
-        self.handle_rare(bytes)
     }
 
     pub(crate) const fn poll_digest(&mut self, _to: NodeId, _buffer: &mut [u8]) -> Option<Transmit> {
