@@ -338,6 +338,7 @@ impl HeaderCheck {
     }
 
     /// Returns whether the next entry may be appended together with those before it.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn accepts(&mut self, header: &Header) -> bool {
         self.is_invalid = !(self.term..=self.current_term).contains(&Term(header.term));
         if !self.is_invalid {
