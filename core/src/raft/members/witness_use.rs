@@ -147,7 +147,7 @@ impl Raft<'_> {
         let without_commit = self.config.heartbeat_interval.times(self.state.leading.ticks_without_commit());
         without_commit.times(2) >= self.config.election_timeout
             || self.is_lease_late()
-            || !self.has_quorum_without_witness(|peer| peer.mode != ReplicationMode::Snapshot)
+            || !self.has_quorum_without_witness(&|peer| peer.mode != ReplicationMode::Snapshot)
     }
 
     /// Returns whether enough nodes are back to elect this leader without the witness.
@@ -160,7 +160,7 @@ impl Raft<'_> {
                 && peer.matched >= self.state.witness.renewal_index
         };
         let members = self.members();
-        members.voters.contains(witness) && !members.is_joint() && self.has_quorum_without_witness(has_returned)
+        members.voters.contains(witness) && !members.is_joint() && self.has_quorum_without_witness(&has_returned)
     }
 
     /// Renews the term if that is due. Clients would not learn the results of uncommitted commands,
