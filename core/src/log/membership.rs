@@ -86,7 +86,7 @@ impl Membership {
 
     /// Returns the members as of entry `index`, or `None` if two later configurations exist.
     pub(crate) fn at(&self, index: LogIndex) -> Option<Members> {
-        let found = [self.newest, self.previous].into_iter().find(|configuration| configuration.index <= index);
+        let found = [&self.newest, &self.previous].into_iter().find(|configuration| configuration.index <= index);
         found.map(|configuration| configuration.members)
     }
 }
