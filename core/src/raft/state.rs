@@ -46,7 +46,6 @@ pub struct State {
     pub(super) leader: Option<NodeId>,
     pub(super) joining: Joining,
     pub(super) snapshot_pause: SnapshotPause,
-    pub(super) fair_share: FairShare,
     /// What the driver must attend to.
     pub(super) changes: Changes,
     /// The paper's persistent state: `currentTerm` and `votedFor`.
@@ -70,6 +69,7 @@ pub struct State {
     pub(super) change: MemberChange,
     pub(super) reports: Reports,
     pub(super) witness: WitnessUse,
+    pub(super) fair_share: FairShare,
     pub(super) client_limit: ClientLimit,
     /// What the log up to the last applied entry says about itself.
     pub(super) log: LogState,

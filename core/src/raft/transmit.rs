@@ -52,22 +52,21 @@ impl Raft<'_> {
             let len = self.state.envelope.encode(to, self.state.hard.term, &message, buffer)?;
             return mark.write(buffer, len, self.config.crc).map(Transmit::Frame);
         }
-        match self.state.role {
-            Role::Leader => {
-                let message = self.poll_for_leader(to)?;
-                self.encode_message(to, &message, buffer)
-            }
+        let message = match self.state.role {
+            Role::Leader => self.poll_for_leader(to)?,
             Role::Follower if self.state.leader == Some(to) && self.hard_state_is_durable() => {
-                if let Some(message) = self.poll_for_follower(to) {
-                    return self.encode_message(to, &message, buffer);
-                }
-                if self.state.hard.is_incarnation_durable() && self.take_pending(to, Pending::FORWARD) {
-                    return self.poll_forward(to, buffer).map(Transmit::Frame);
-                }
-                None
+                let Some(message) = self.poll_for_follower(to) else { return self.poll_commands(to, buffer) };
+                message
             }
-            _ => None,
-        }
+            _ => return None,
+        };
+        self.encode_message(to, &message, buffer)
+    }
+
+    /// Returns the next message with commands that this follower forwards.
+    fn poll_commands(&mut self, to: NodeId, buffer: &mut [u8]) -> Option<Transmit> {
+        let is_due = self.state.hard.is_incarnation_durable() && self.take_pending(to, Pending::FORWARD);
+        if is_due { self.poll_forward(to, buffer).map(Transmit::Frame) } else { None }
     }
 
     /// Returns the next message of a leader on behalf of clients.
