@@ -57,6 +57,8 @@ mod promise;
 #[cfg(feature = "witness")]
 mod renewal;
 mod successor;
+#[cfg(test)]
+mod tests;
 
 use self::fitness::Fitness;
 use self::handover::Handover;

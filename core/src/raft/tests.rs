@@ -33,14 +33,30 @@ pub(super) fn id(number: u8) -> NodeId {
 
 /// Returns node 0 of three, in term 2 and with an empty log.
 pub(super) fn start() -> (&'static mut Raft<'static>, Flusher<'static>) {
+    start_with(0, stored(0))
+}
+
+/// Returns the state of a voter in term 2, with this many entries of term 1 in its store.
+pub(super) fn stored(entries: u64) -> Recovered {
     let hard = HardState { term: Term(2), vote: Some(id(0)), is_voter: true, ..HardState::default() };
-    start_with(0, Recovered { hard, bootstrap_id: 1, ..Recovered::default() })
+    let mut recovered = Recovered { hard, bootstrap_id: 1, last: LogIndex(entries), ..Recovered::default() };
+    (1..=entries).for_each(|index| recovered.terms.append(LogIndex(index), Term(1)));
+    recovered
+}
+
+/// Returns the configuration of node 0 among this many voters.
+pub(super) fn config(voters: u32) -> Config {
+    Config::new(id(0), ClusterId(7), NodeSet::first(voters))
 }
 
 pub(super) fn start_with(node: u8, recovered: Recovered) -> (&'static mut Raft<'static>, Flusher<'static>) {
+    start_as(Config { id: id(node), ..config(3) }, recovered)
+}
+
+pub(super) fn start_as(config: Config, recovered: Recovered) -> (&'static mut Raft<'static>, Flusher<'static>) {
     let storage = Box::leak(Box::new(Storage::<512, 64>::new()));
-    let ring = storage.split(Origin::default(), Checksum::new(7, DEFAULT_CRC32C));
-    let (config, peers) = (Config::new(id(node), ClusterId(7), NodeSet::first(3)), vec![Progress::EMPTY; 2].leak());
+    let ring = storage.split(recovered.origin(config.origin), Checksum::new(7, DEFAULT_CRC32C));
+    let peers = vec![Progress::EMPTY; config.peers().len() as usize].leak();
     let memory = Box::leak(Box::new(Late::Empty));
     (Raft::new(memory, config, MESSAGE, recovered, ring.writer, peers, Instant(0)).unwrap(), ring.flusher)
 }

@@ -3,10 +3,16 @@
 use super::hard::WriteState;
 use crate::raft::pending::Pending;
 use crate::raft::snapshots::install::Snapshots;
-use crate::raft::tests::{Change, NOW, follower, id, leader, poll, start};
-use crate::{Duration, Instant, Raft, Recovered, Role};
+use crate::raft::tests::{Change, NOW, config, follower, id, leader, poll, start, start_as, start_with, stored};
+use crate::wire::{Message, VoteRequest, VoteResponse};
+use crate::{Config, Duration, HardState, Instant, LogIndex, Raft, Recovered, Role, Term};
 #[cfg(feature = "membership")]
-use crate::{LogIndex, Members, NodeSet};
+use crate::{Members, NodeSet};
+
+/// Returns the request of a candidate that has this many entries of term 1.
+fn request(term: u32, entries: u64) -> VoteRequest {
+    VoteRequest { term: Term(term), last: LogIndex(entries), last_term: Term(1) }
+}
 
 #[test]
 fn the_range_of_election_timeouts_grows_with_failures_up_to_a_limit() {
@@ -102,5 +108,118 @@ fn messages_wait_for_the_record_that_they_depend_on() {
         flusher.publish(raft.ring.accepted());
         raft.handle_flushed(NOW);
         assert!(poll(raft, 1).is_some() && poll(raft, 1).is_none(), "case {case}");
+    }
+}
+
+#[test]
+fn a_record_that_waits_for_space_is_written_later_and_counts_only_when_it_is_durable() {
+    let writes: [fn(&mut Raft<'static>) -> bool; 2] = [
+        |raft| {
+            if raft.state.role == Role::Follower {
+                raft.at(NOW).start_election();
+            }
+            raft.hard_state_is_durable()
+        },
+        |raft| raft.incarnation() == Some(1),
+    ];
+    for (case, write_and_check) in writes.into_iter().enumerate() {
+        let (raft, mut flusher) = start();
+        while raft.ring.append_vote(2, 0, 0).is_ok() {}
+        let earlier_records = raft.ring.accepted();
+        assert!(!write_and_check(raft), "case {case}");
+        flusher.publish(earlier_records);
+        for _ in 0..2 {
+            raft.handle_flushed(NOW);
+            assert!(flusher.pending() && !write_and_check(raft), "case {case}");
+        }
+        flusher.publish(raft.ring.accepted());
+        raft.handle_flushed(NOW);
+        assert!(write_and_check(raft), "case {case}");
+    }
+}
+
+#[test]
+fn a_node_records_once_that_it_grants_leases_and_then_waits_after_each_restart() {
+    let with_leases = Config { lease_drift: Some(0), ..config(3) };
+    let (first, flusher) = start_as(with_leases, stored(0));
+    assert!(flusher.pending() && !first.is_vote_locked());
+    for config in [with_leases, config(3)] {
+        let (raft, flusher) = start_as(config, Recovered { hard: *first.state.hard.record(), ..stored(0) });
+        assert!(!flusher.pending() && raft.is_vote_locked());
+    }
+}
+
+#[test]
+fn only_a_follower_that_has_a_leader_and_is_free_to_vote_acts_on_a_suspicion() {
+    let promised = follower(2);
+    promised.lock_votes(NOW);
+    let nodes = [
+        (follower(2), Role::PreCandidate),
+        (promised, Role::Follower),
+        (start().0, Role::Follower),
+        (leader(), Role::Leader),
+    ];
+    for (case, (raft, role)) in nodes.into_iter().enumerate() {
+        raft.suspect_leader(Instant(2));
+        assert_eq!(raft.state.role, role, "case {case}");
+    }
+}
+
+#[test]
+fn a_node_that_asks_for_pre_votes_grants_one_to_a_better_node_and_stops_in_every_second_attempt() {
+    let raft = start_with(0, stored(1)).0;
+    // More attempts than their counter holds.
+    for attempt in 1..300 {
+        let now = NOW + raft.config.election_timeout.times(attempt);
+        raft.at(now).start_pre_vote();
+        for (entries, is_better) in [(1, false), (2, true)] {
+            raft.handle_pre_vote(id(1), &request(3, entries));
+            let (grants, stops) = (raft.peers[0].pending.has(Pending::VOTE_GRANTED), raft.state.role == Role::Follower);
+            assert_eq!((grants, stops), (is_better, is_better && attempt % 2 == 1), "attempt {attempt}");
+        }
+    }
+}
+
+/// The witness may vote for that node only.
+#[test]
+#[cfg(feature = "witness")]
+fn with_a_witness_a_node_that_keeps_failing_lets_a_worse_one_try() {
+    let raft = start_as(Config { witness: Some(id(2)), ..config(3) }, stored(1)).0;
+    for grants in [false, false, true, false, true] {
+        raft.at(NOW).start_pre_vote();
+        raft.handle_pre_vote(id(1), &request(3, 1));
+        assert!(raft.take_pending(id(1), Pending::PRE_VOTE_RESPONSE), "a voter also sends its refusals");
+        assert_eq!(raft.take_pending(id(1), Pending::VOTE_GRANTED), grants);
+    }
+}
+
+#[test]
+fn a_node_grants_no_vote_in_a_term_whose_leader_it_knows() {
+    for (leader, vote) in [(None, Some(id(2))), (Some(id(1)), None)] {
+        let raft = start_with(0, Recovered { hard: HardState { vote: None, ..stored(1).hard }, ..stored(1) }).0;
+        raft.at(NOW).become_follower(leader);
+        raft.handle_vote_unless_locked(id(2), &request(2, 1), 9);
+        assert_eq!(raft.state.hard.vote, vote);
+    }
+}
+
+#[test]
+#[cfg(feature = "witness")]
+fn a_leader_counts_the_vote_of_a_witness_only_if_that_has_its_seat() {
+    for (generation, counts) in [(0, true), (1, false), (crate::log::generations::NO_SEAT, false)] {
+        let raft = leader();
+        raft.config.witness = Some(id(2));
+        raft.handle_vote_response(id(2), &VoteResponse { term: Term(2), granted: true }, generation);
+        assert_eq!(raft.has_witness_vote(), counts, "generation {generation}");
+    }
+}
+
+#[test]
+fn a_request_of_an_earlier_term_is_answered_and_a_response_is_not() {
+    let response = VoteResponse { term: Term(1), granted: false };
+    for (message, is_answered) in [(Message::Vote(request(1, 1)), true), (Message::VoteResponse(response), false)] {
+        let raft = start().0;
+        assert!(!raft.check_term(id(1), Term(1), &message));
+        assert_eq!(poll(raft, 1).is_some(), is_answered);
     }
 }
