@@ -200,6 +200,12 @@ fn assert_flips_are_detected(title: &str, mut bytes: Vec<u8>, bits: usize, is_va
 }
 
 #[test]
+fn the_page_shows_the_bytes_of_a_probe() {
+    let hex = RequestId { client: client(1), ..RequestId::PROBE }.encode().map(|byte| format!("{byte:02x}"));
+    assert!(PAGE.contains(&format!("`{} {} {}`", hex[..8].concat(), hex[8..12].concat(), hex[12..].concat())));
+}
+
+#[test]
 fn the_vectors_of_the_page_match_the_code() {
     let (vectors, items) = (vectors(), forwarded_commands());
     let messages = messages(WITH_RECORDS.map(|place| &vectors[place].1[APPEND_HEADER..]), &items);
