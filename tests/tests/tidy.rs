@@ -208,6 +208,18 @@ fn a_name_stands_for_one_type_in_a_crate() {
     report(wrong, "names stand for several types");
 }
 
+/// All rules share the `Progress` of a peer, so that is the one exception.
+#[test]
+fn the_fields_of_a_subject_of_the_core_are_private_to_its_folder() {
+    let is_open_field = |line: &str| {
+        let name = line.trim_start().strip_prefix("pub(crate) ").and_then(|rest| rest.split_once(": "));
+        name.is_some_and(|(name, _)| !name.contains(' '))
+    };
+    let rules = sources().filter(|(file, _)| file.starts_with("core/src/raft/") && !file.ends_with("/progress.rs"));
+    let wrong = rules.filter(|(_, text)| text.lines().any(is_open_field));
+    report(wrong.map(|(file, _)| file), "files open a field to the whole crate");
+}
+
 /// The name of a type that is defined at the margin of a file.
 fn type_name(line: &str) -> Option<&str> {
     let line = line.trim_start_matches("pub(crate) ").trim_start_matches("pub(super) ").trim_start_matches("pub ");
