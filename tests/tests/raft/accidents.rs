@@ -44,6 +44,8 @@ struct Accidents {
     has_lost_joining: bool,
     /// The voters that the last change keeps.
     staying: NodeSet,
+    /// The nodes that were replaced since the last change began, or were blank then.
+    replaced: NodeSet,
 }
 
 /// Lets accidents happen to five nodes, of which two or three vote at first. Repairs everything and
@@ -96,12 +98,16 @@ impl Accidents {
         let is_joining = self.joining.contains(node(id)) && is_learner && cluster[id].disk.hard_state().is_voter;
         let has_blank_joining = ids(self.joining).any(|id| !cluster[id].disk.hard_state().is_voter);
         let stays_beside_blank = self.staying.contains(node(id)) && has_blank_joining;
+        let new_voters = self.joining.union(self.staying);
+        let are_most_replaced = self.replaced.with(node(id)).is_quorum_of(new_voters);
         match accident {
             // It is a known limit that the cluster stops if most of the new voters lose their logs.
-            Accident::Replacement if self.has_lost_joining && (is_joining || stays_beside_blank) => {}
+            Accident::Replacement
+                if are_most_replaced && self.has_lost_joining && (is_joining || stays_beside_blank) => {}
             Accident::PowerCut => cluster.play(&format!("crash {id} keeping {}; start {id}", random.below(3))),
             Accident::Replacement if may_replace(cluster, id) => {
                 self.has_lost_joining |= is_joining;
+                self.replaced.insert(node(id));
                 self.shelf.push((id, cluster.replace(id, Disk::default())))
             }
             Accident::Return if may_replace(cluster, id) => {
@@ -118,6 +124,7 @@ impl Accidents {
                     self.joining = target.voters.difference(cluster[leader].status().members.voters);
                     self.staying = target.voters.difference(self.joining);
                     self.has_lost_joining = false;
+                    self.replaced = (0..5).filter(|&id| !cluster[id].disk.hard_state().is_voter).map(node).collect();
                     _ = cluster.call(leader, |raft, now| raft.set_members(now, &target));
                 }
             }
