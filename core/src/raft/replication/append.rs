@@ -116,7 +116,7 @@ impl Raft<'_> {
             Some(term) if term != leader.term => false,
             Some(_) => match self.checksum_of(index) {
                 Some(own) => own == leader.checksum || leader.checksum == 0,
-                None if is_committed || index <= self.state.start.index || leader.checksum == 0 => true,
+                None if is_committed || leader.checksum == 0 => true,
                 None => return EntryMatch::Unknown,
             },
             // Every later leader has all committed entries (leader completeness).

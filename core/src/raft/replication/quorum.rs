@@ -17,7 +17,7 @@ impl Raft<'_> {
         let mut best = self.committed();
         for number in 0..=self.peers.len() {
             let end = self.peers.get(number).map_or(self.state.durable, |peer| peer.matched.max(peer.copied()));
-            if end < index && end > best && self.is_on_quorum(end) {
+            if end > best && self.is_on_quorum(end) {
                 best = end;
             }
         }

@@ -56,7 +56,7 @@ impl Raft<'_> {
         }
         let (prev, limit) = (first.previous(), longest.min(peer.message_share(message_space)));
         let mut span = self.ring.span(first.0, sendable_last.0, limit);
-        if limit < longest && span.is_some_and(|span| span.count == 0) {
+        if span.is_some_and(|span| span.count == 0) {
             // One entry may always be sent, however long it is.
             span = self.ring.span(first.0, first.0, longest);
         }
