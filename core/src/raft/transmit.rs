@@ -42,6 +42,7 @@ impl Raft<'_> {
     /// Returns the next message that is not part of replication: elections first, then recovery,
     /// then clients.
     #[cold]
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn poll_rare(&mut self, to: NodeId, buffer: &mut [u8]) -> Option<Transmit> {
         if let Some(message) = self.poll_vote(to) {
             return self.encode_election(to, &message, buffer);
