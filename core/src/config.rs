@@ -126,15 +126,15 @@ pub enum ConfigError {
         configured: NodeSet,
     },
     /// The largest command does not fit into half of the store's log. Enlarge the log, or use a
-    /// smaller message or ring.
+    /// smaller message size or ring.
     LogTooSmall,
     /// The record of the largest command exceeds the store's record limit. Raise that limit, or use
-    /// a smaller message or ring.
+    /// a smaller message size or ring.
     RecordTooSmall,
     /// The node has memory for fewer peers than the cluster has.
     Peers,
-    /// The message or the ring is too small for one record. If the store holds snapshots, a message
-    /// needs at least 96 bytes.
+    /// The message size or the ring is too small for one record. If the store holds snapshots, a
+    /// message needs at least 96 bytes.
     FrameTooSmall,
     /// Never returned. Only version 0.1.1 refused an election timeout of more than a day.
     TimeoutTooLong,

@@ -145,8 +145,8 @@ pub enum Event {
     /// [`Config::time_stamps`](crate::Config::time_stamps) is set and all members are on.
     #[cfg(feature = "time")]
     TimerWithoutTime,
-    /// The ring or the message is so small that no command of a session or a stream fits. Enlarge
-    /// them, or build the node without sessions.
+    /// The ring or the message size is so small that no command of a session or a stream fits.
+    /// Enlarge them, or build the node without sessions.
     NoSpaceForSessions,
     /// The node's clock has stood still during an erase. A leader then has no lease until a
     /// majority confirms it again. Read a hardware counter, not a tick that an interrupt counts.

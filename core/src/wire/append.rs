@@ -100,7 +100,7 @@ impl<'b> Append<'b> {
         Some(finish(part, envelope.crc))
     }
 
-    /// Writes the fields that depend on the receiver into the message of an append with the same
+    /// Writes the fields that depend on the receiver into an encoded append with the same
     /// entries.
     #[inline(always)]
     pub(crate) fn readdress(&self, envelope: &Envelope, to: NodeId, part: &mut [u8; APPEND_HEADER]) {

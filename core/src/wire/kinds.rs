@@ -33,11 +33,11 @@ pub(crate) const STATE_DIGEST: u8 = 24;
 
 /// The size in bytes of the header that every message starts with.
 pub const HEADER: usize = 16;
-/// The offset of the records in the message of an append.
+/// The offset of the records in an append.
 pub const APPEND_HEADER: usize = HEADER + 32;
-/// The offset of the snapshot bytes in the message of a chunk.
+/// The offset of the snapshot bytes in a message with a chunk.
 pub const CHUNK_HEADER: usize = HEADER + 64;
-/// The offset of the commands in the message of a forward.
+/// The offset of the commands in a message that forwards them.
 pub const FORWARD_HEADER: usize = HEADER + 24;
 
 pub(super) const VOTE_SIZE: usize = HEADER + 16;

@@ -94,8 +94,8 @@ impl Raft<'_> {
     ///
     /// A node normally has generations, and the rule is not proved for them. It then uses the rule
     /// only if the cluster would otherwise stop: the log or the ring of the other voter is full.
-    /// Nor does it while a change of voters ends, because an outgoing voter could still be elected
-    /// with the help of a blank board (`EarlierTerms.lean`).
+    /// It never uses it while a change of voters ends, because an outgoing voter could still be
+    /// elected with the help of a blank board (`EarlierTerms.lean`).
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn commits_earlier_terms(&self) -> bool {
         if self.has_fault(Planted::CommitByCounting) {
