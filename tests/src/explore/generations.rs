@@ -10,7 +10,7 @@
 //! | `log` | the log on the disk, so a power cut is no step |
 //! | `seat` | the generation in that log when the disk began to say that the board may count |
 //! | `candidate` | the log on the disk when the board's vote for itself is durable |
-//! | `voted`, `acknowledged` | the messages that a board has sent, with its true seat at that time |
+//! | `voted`, `acknowledged` | the messages that a board has sent, with its true seat then |
 //! | `leaderLog` | the log of the leader, with the entries that are not durable |
 //! | `raise b` | the entry of a generation that a leader appends when it gets a message of `b` |
 //!
