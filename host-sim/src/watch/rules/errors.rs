@@ -8,6 +8,7 @@ use quoring::NodeId;
 use quoring::transport::can::{Gist, Heard};
 
 use super::{Attendance, NORMAL, PerNode, Series, all_nodes};
+use crate::sim::Micros;
 use crate::watch::finding::{Finding, Symptom};
 use crate::watch::journal::Journal;
 
@@ -41,6 +42,8 @@ pub(crate) struct BusErrors {
     in_a_row: u32,
     /// The frames of each node that have come within a timeout of these errors.
     nodes: PerNode<Attempts>,
+    /// When a leader last sent a request on this link.
+    request_at: Micros,
     verdict: Option<Finding>,
 }
 
@@ -66,7 +69,11 @@ impl BusErrors {
     /// Takes the frame of a node, or of another device.
     pub(crate) fn hear(&mut self, heard: Option<&Heard>, journal: &Journal) {
         let errors = std::mem::take(&mut self.in_a_row);
-        if let Some(heard) = heard.filter(|_| !journal.has_passed(1, self.errors.last)) {
+        let Some(heard) = heard else { return };
+        if matches!(heard.gist, Gist::Request { .. }) {
+            self.request_at = journal.now;
+        }
+        if !journal.has_passed(1, self.errors.last) && !self.may_overtake_request(heard, journal) {
             let attempts = &mut self.nodes[heard.sender];
             attempts.requests += u64::from(matches!(heard.gist, Gist::Request { .. }));
             attempts.frames += 1.0;
@@ -95,6 +102,13 @@ impl BusErrors {
         withdrawn.into_iter().for_each(|finding| journal.findings.withdraw(finding, start));
         let since = if verdict.or(withdrawn).is_some() { start } else { first };
         journal.find(verdict.unwrap_or(Symptom::BusErrors.of_bus()), since);
+    }
+
+    /// Returns whether a response has come before its request. It then answers the copy on the
+    /// other link, and errors before it may be those of the leader, whose repeat it has overtaken.
+    fn may_overtake_request(&self, heard: &Heard, journal: &Journal) -> bool {
+        let is_unasked = journal.now > self.request_at + journal.interval() / 2;
+        journal.two_links.is_some() && is_unasked && matches!(heard.gist, Gist::Response { .. })
     }
 
     /// Returns whether there are more errors than frames.

@@ -158,6 +158,26 @@ fn faults_are_named_without_health_frames_and_without_a_lease() {
     assert_named(WITHOUT_HEALTH, 403);
 }
 
+/// The followers respond to the copy on the other bus. Their lower ids win the arbitration, so they
+/// overtake the repeats of the leader.
+#[test]
+fn the_errors_of_a_leader_are_not_blamed_on_the_followers_that_overtake_it() {
+    for seed in 0..4 {
+        let machine = running(WITHOUT_HEALTH, seed);
+        let [leader, followers @ ..] = machine.nodes.roles();
+        if let Some(last) = followers.into_iter().find(|node| node.number == NODES - 1) {
+            leader.hand_over(last);
+        }
+        machine.run(5);
+        machine.take_log();
+        let expected = plant(&machine, Fault::BadTransceiver, 0, NODES - 1);
+        machine.run(10 * FAULTY);
+        let output = watch(machine.take_log(), &machine.options()).output;
+        assert!(Fault::BadTransceiver.is_named(&findings(&output), NAMES[0], &expected), "{output}");
+        contains(&output, &expected[0]);
+    }
+}
+
 #[test]
 fn a_healthy_pair_of_buses_gives_no_finding_even_in_a_log_that_begins_late_and_lacks_frames() {
     let mut random = Random::new(51);
