@@ -3,8 +3,8 @@
 //! with it after every step.
 //!
 //! The model has terms, votes, vote lockouts, logs, snapshots and majorities. It has no ring
-//! buffers, messages, read rounds or timers. The test tells it what the rules leave open: when a
-//! deadline fires, whether a client is refused, and how many forwarded commands fit.
+//! buffers, encoded messages, read rounds or timers. The test tells it what the rules leave open:
+//! when a deadline fires, whether a client is refused, and how many forwarded commands fit.
 
 mod messages;
 
@@ -72,7 +72,7 @@ pub(crate) struct Model {
     lockout_end: Instant,
     /// Whether the leader has told this candidate to start an election (thesis 3.10).
     is_successor: bool,
-    /// The newest round in which the leader wants to be confirmed.
+    /// The newest round in which the leader wants to be confirmed, until the response is sent.
     confirm: Option<u32>,
     /// Whether the server has written a new incarnation since it started.
     has_incarnation: bool,

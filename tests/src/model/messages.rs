@@ -43,7 +43,7 @@ impl Model {
             Message::AppendRefusal(refusal) => _ = self.responding(now, from, refusal.pipeline, is_ignored),
             Message::SnapshotResponse(response) => _ = self.responding(now, from, response.pipeline, is_ignored),
             Message::ConfirmLeadership(confirm) if self.accept_leader(now, from) => {
-                self.confirm = Some(confirm.round);
+                self.confirm = self.confirm.max(Some(confirm.round));
                 self.lock_out(if self.has_leases { now + self.timeout } else { Instant(0) });
             }
             // Thesis 3.10: a follower with the whole log of the leader starts an election at once.
@@ -238,7 +238,7 @@ impl Model {
                 follows && Some(ok.pipeline) == self.pipeline && self.received == Some((ok.last, ok.received))
             }
             Message::ConfirmLeadership(_) => leads,
-            Message::ConfirmLeadershipResponse(response) => follows && self.confirm == Some(response.round),
+            Message::ConfirmLeadershipResponse(response) => follows && self.confirm.take() == Some(response.round),
             Message::ReadIndex(_) => follows && has_incarnation,
             Message::ReadIndexResponse(response) => knows_commit && response.index.0 <= self.committed,
             Message::TimeoutNow(request) => {
