@@ -196,7 +196,8 @@ fn comments_and_texts_end_at_column_100() {
 #[test]
 fn a_name_stands_for_one_type_in_a_crate() {
     let (mut places, mut wrong) = (BTreeMap::new(), Vec::new());
-    for (file, text) in sources() {
+    // A file that stands in for an absent feature is never compiled together with that feature.
+    for (file, text) in sources().filter(|(file, _)| !(file.starts_with("core/") && file.contains("/without_"))) {
         let (package, _) = file.split_once("/src/").expect("a source");
         let production = text.split("#[cfg(test)]\nmod ").next().unwrap_or_default();
         // A module may have an `Error` of its own, and says whose it is: `udp::Error`.
