@@ -100,10 +100,10 @@ impl Accidents {
         let stays_beside_blank = self.staying.contains(node(id)) && has_blank_joining;
         let new_voters = self.joining.union(self.staying);
         let are_most_replaced = self.replaced.with(node(id)).is_quorum_of(new_voters);
+        // It is a known limit that the cluster stops if most of the new voters lose their logs.
+        let is_known_limit = are_most_replaced && self.has_lost_joining && (is_joining || stays_beside_blank);
         match accident {
-            // It is a known limit that the cluster stops if most of the new voters lose their logs.
-            Accident::Replacement
-                if are_most_replaced && self.has_lost_joining && (is_joining || stays_beside_blank) => {}
+            Accident::Replacement | Accident::Return if is_known_limit => {}
             Accident::PowerCut => cluster.play(&format!("crash {id} keeping {}; start {id}", random.below(3))),
             Accident::Replacement if may_replace(cluster, id) => {
                 self.has_lost_joining |= is_joining;
@@ -114,6 +114,8 @@ impl Accidents {
                 if let Some((_, disk)) =
                     self.shelf.iter_mut().rev().find(|(own, disk)| *own == id && disk.hard_state().is_voter)
                 {
+                    self.has_lost_joining |= is_joining;
+                    self.replaced.insert(node(id));
                     *disk = cluster.replace(id, std::mem::take(disk));
                 }
             }
