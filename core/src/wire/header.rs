@@ -211,14 +211,14 @@ fn checksum<const N: usize>(fixed: &[u8; N], crc: Crc32c) -> u32 {
 impl fmt::Display for FrameError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Length => f.write_str("message of the wrong length"),
-            Self::Version(version) => write!(f, "message of version {version}; this node has version {VERSION}"),
-            Self::Checksum => f.write_str("message with a wrong checksum"),
+            Self::Length => f.write_str("frame of the wrong length"),
+            Self::Version(version) => write!(f, "frame of version {version}; this node has version {VERSION}"),
+            Self::Checksum => f.write_str("frame with a wrong checksum"),
             Self::Cluster(cluster) => {
-                write!(f, "message of another cluster, or of an earlier one with this id: {:#x}", cluster.0)
+                write!(f, "frame of another cluster, or of an earlier one with this id: {:#x}", cluster.0)
             }
-            Self::Address => f.write_str("message for another node"),
-            Self::Malformed => f.write_str("message of an unknown kind or with an invalid field"),
+            Self::Address => f.write_str("frame for another node"),
+            Self::Malformed => f.write_str("frame of an unknown kind or with an invalid field"),
         }
     }
 }
