@@ -78,4 +78,15 @@ uint64_t calm_start_us(void);
 /* Runs the rig through all troubles. Returns NULL, or the failure that has stopped it. */
 const char *suffer_troubles(void);
 
+/* ---- excuses.c ------------------------------------------------------------------------------- */
+
+typedef struct {
+    uint64_t seed;
+    char rule;         /* the only one that the run may break */
+    const char *limit; /* the known limit, in words */
+} excuse_t;
+
+/* Returns NULL if the seed has no excuse. */
+const excuse_t *excuse_of(uint64_t seed);
+
 #endif

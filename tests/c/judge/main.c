@@ -4,6 +4,8 @@
  *  G. The actuator gets no frame after the end of its lease, or after one with a higher token.
  *  H. The rig finds nothing else, such as states that differ.
  *
+ * A run that breaks a rule makes the exit code 1, unless excuses.c names its known limit.
+ *
  * `tests/c/check` builds and runs it, and says how to choose seeds and libraries.
  * usage: judge FOLDER FIRST COUNT, or judge FOLDER SEED trace|bus
  *
@@ -18,8 +20,9 @@
 
 enum { RULES = 8 };
 
-/* A node of a release keeps the guarantees, but may cost more time without a driver. */
-enum { RULES_OF_MIXED_VERSIONS = RULE('A') | RULE('E') | RULE('G') | RULE('H') };
+/* Nothing excuses these rules. A node of a release keeps them, too, but may cost more time without
+ * a driver. */
+enum { GUARANTEES = RULE('A') | RULE('E') | RULE('G') | RULE('H') };
 
 /* The table has a row for each kind of trouble, and then these. */
 enum { SEVERAL = KINDS, MIXED, ALL, ROWS };
@@ -58,7 +61,7 @@ static quoring_rig_verdict_t run(uint64_t seed, FILE *trace)
     quoring_rig_verdict_t verdict = quoring_rig_verdict(rig);
     if (stop && !(verdict.broken & (RULE('A') | RULE('E')))) verdict.broken |= RULE('H');
     if (machine.sends_frames && (machine.bad_frames || !machine.good_frames)) verdict.broken |= RULE('G');
-    if (machine.is_mixed) verdict.broken &= RULES_OF_MIXED_VERSIONS;
+    if (machine.is_mixed) verdict.broken &= GUARANTEES;
     verdict.failure = stop;
     return verdict;
 }
@@ -82,6 +85,16 @@ static void print_run(uint64_t seed, const quoring_rig_verdict_t *verdict)
     print_verdict(verdict);
     printf("\n");
     fflush(stdout);
+}
+
+/* Returns whether a run with this excuse, or with NULL, passes, and prints what the excuse does. */
+static bool passes(const quoring_rig_verdict_t *verdict, const excuse_t *excuse)
+{
+    if (!excuse) return !verdict->broken;
+    bool is_excused = verdict->broken == RULE(excuse->rule) && !(verdict->broken & GUARANTEES);
+    if (is_excused) printf("  This is a known limit: %s.\n", excuse->limit);
+    if (!verdict->broken) printf("  This run needs no excuse any more. Delete it from tests/c/judge/excuses.c.\n");
+    return is_excused;
 }
 
 /* ---- The table ------------------------------------------------------------------------------- */
@@ -127,12 +140,18 @@ int main(int count, char **words)
     FILE *trace = is_watched || strcmp(words[3], "trace") == 0 ? stdout : NULL;
     uint64_t first = strtoull(words[2], NULL, 10), seeds = trace ? 1 : strtoull(words[3], NULL, 10);
     bool is_like_0_1_2 = quoring_version() < 103 || getenv("LIKE_0_1_2");
+    /* With another library or with health frames, a seed gives another run. */
+    const char *library = getenv("LIBRARY");
+    bool has_excuses = !is_watched && !(library && library[0]);
+    bool has_failed = false;
     row_t rows[ROWS] = {{0}};
     for (uint64_t seed = first; seed - first < seeds; seed++) {
         draw_run(seed, is_watched);
         if (is_like_0_1_2 && needs_more_than_0_1_2()) continue;
         quoring_rig_verdict_t verdict = run(seed, trace);
-        if (verdict.broken || trace) print_run(seed, &verdict);
+        const excuse_t *excuse = has_excuses ? excuse_of(seed) : NULL;
+        if (verdict.broken || excuse || trace) print_run(seed, &verdict);
+        has_failed |= !passes(&verdict, excuse);
         add_run(&rows[machine.is_mixed ? MIXED : (int)only_trouble()], &verdict);
         add_run(&rows[ALL], &verdict);
     }
@@ -143,5 +162,5 @@ int main(int count, char **words)
     }
     if (!trace) print_table(rows);
     if (!trace && rows[ALL].failed) printf("To see a run: SEEDS='NUMBER trace' tests/c/check judge\n");
-    return rows[ALL].failed > 0;
+    return has_failed;
 }
