@@ -74,6 +74,8 @@ pub(crate) struct Simulation {
     busy_term: Option<Term>,
     /// How far the transfers of snapshots had got at the last look.
     snapshot_bytes_sent: u64,
+    /// How many committed entries the slowest member had yet to apply at the last look.
+    last_backlog: u64,
     /// Whether the holder has lost power once more, after everything was done.
     has_last_takeover: bool,
     /// The members that stay off until the end.
@@ -152,6 +154,7 @@ impl Simulation {
             longest_gap: None,
             busy_term: None,
             snapshot_bytes_sent: 0,
+            last_backlog: 0,
             has_last_takeover: false,
             dead: NodeSet::EMPTY,
             last_completion: (0, Micros::MAX),

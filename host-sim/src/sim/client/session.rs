@@ -112,12 +112,7 @@ impl Client {
                 return session.first_response.take().map_or(Verdict::Again(0), Verdict::Done);
             }
             RequestOutcome::Busy => session.kept_at = Some(self.node),
-            RequestOutcome::Refused => {
-                (session.kept_at, session.current) = (Some(self.node), None);
-                if self.prng.below(4) == 0 {
-                    self.node = other;
-                }
-            }
+            RequestOutcome::Refused => self.receive_refusal(other),
             _ => {
                 if session.current.is_some() && session.is_invalid && self.prng.below(2) == 0 {
                     // The client gives the command up. It may take effect until the next one does.
@@ -127,6 +122,21 @@ impl Client {
             }
         }
         Verdict::Again(pause)
+    }
+
+    /// Handles the refusal of the current command, which must then never take effect. The client
+    /// may go on at node `other`.
+    ///
+    /// Only a refusal that the client still waits for promises that. A call that it has given up
+    /// may run late on an old `Session`, which knows nothing of the resumed one.
+    fn receive_refusal(&mut self, other: usize) {
+        if let Some(ticket) = self.session.current.take().and_then(|command| Command::ticket(&command)) {
+            self.world.check(Checker::Sessions, self.node, |checkers| checkers.submissions.check_refusal(ticket));
+        }
+        self.session.kept_at = Some(self.node);
+        if self.prng.below(4) == 0 {
+            self.node = other;
+        }
     }
 
     /// Handles the response to the command at this position. The client may go on at node `other`.

@@ -231,7 +231,10 @@ impl World {
     pub(super) fn refuse_command(&self, id: usize, body: &RequestBody, refused: Refused) -> RequestOutcome {
         if let Some(ticket) = body.ticket() {
             self.trace(id, "refuse", format_args!("ticket {ticket}: {refused:?}"));
-            self.check(Checker::Sessions, id, |checkers| checkers.submissions.check_refusal(ticket));
+            // The client of a session checks this itself: see `receive_refusal`.
+            if !matches!(body, RequestBody::Apply(SubmitMode::Session { .. }, _)) {
+                self.check(Checker::Sessions, id, |checkers| checkers.submissions.check_refusal(ticket));
+            }
         }
         match (refused, body) {
             (Refused::Rejected(_), RequestBody::Apply(_, command)) if Command::is_forbidden(command) => {}

@@ -90,7 +90,7 @@ impl Simulation {
     }
 
     /// Returns how many committed entries the slowest member has yet to apply.
-    fn backlog(&self) -> u64 {
+    pub(super) fn backlog(&self) -> u64 {
         let last = self.world.checkers.borrow().commit.last_command;
         let applied = self.replicas().filter_map(|node| self.status(node)).map(|status| status.applied.0);
         applied.min().map_or(0, |applied| last.saturating_sub(applied))

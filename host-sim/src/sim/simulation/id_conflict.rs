@@ -63,7 +63,9 @@ impl Simulation {
         // second cluster".
         let has_log = |other: usize| other != node && self.world.checkers.borrow().logs[other].end() > 0;
         let is_known = self.options.nodes == 1 || (0..self.options.nodes).any(has_log);
-        if is_known && self.is_in_majority(node) && self.can_notice_second_board(node) {
+        // A first board that must recover again is no better than the second, and either may stop.
+        let keeps_seat = !self.world.checkers.borrow().may_lose_seat(node);
+        if is_known && keeps_seat && self.is_in_majority(node) && self.can_notice_second_board(node) {
             self.world.trace_fault(node, Injection::AddDuplicateId { tries });
             self.clear_faults();
             self.start_second_board(node);

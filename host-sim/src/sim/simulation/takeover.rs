@@ -16,7 +16,7 @@ impl Simulation {
     pub(super) fn watch_output(&mut self) {
         let (world, now) = (Rc::clone(&self.world), self.world.now());
         let is_driven = world.checkers.borrow().output.is_driven(now);
-        self.allow_for_snapshot();
+        self.allow_for_catch_up();
         if !is_driven {
             self.allow_for_application();
             self.allow_for_split_vote();
@@ -60,15 +60,37 @@ impl Simulation {
         }
     }
 
-    /// Stands for the known limit "The majority needs a follower that is far behind". Each further
-    /// chunk of a snapshot lets the waits for a driver and for a command count anew.
-    fn allow_for_snapshot(&mut self) {
-        let sent = self.world.network.borrow().snapshot_bytes_sent();
-        let has_progress = std::mem::replace(&mut self.snapshot_bytes_sent, sent) < sent;
-        if has_progress && !self.has_bound_of_guide() && !self.has_quorum_with_committed_entries() {
-            self.world.checkers.borrow_mut().output.count_from(self.world.now());
-            self.last_completion.1 = self.last_completion.1.max(self.world.now());
+    /// Stands for the known limit "The majority needs a follower that is far behind". Each step of
+    /// such a follower lets the waits for a driver and for a command count anew. On links that lose
+    /// all long messages, its own clients may wait for it even if the majority does not.
+    fn allow_for_catch_up(&mut self) {
+        let now = self.world.now();
+        let loses_long_messages = self.world.network.borrow().longest_message < self.world.size.message;
+        let has_sent_chunk = self.has_snapshot_advanced();
+        let has_applied_entries = loses_long_messages && self.has_long_backlog_fallen();
+        if !has_sent_chunk && !has_applied_entries {
+            return;
         }
+        let does_majority_wait = !self.has_bound_of_guide() && !self.has_quorum_with_committed_entries();
+        if does_majority_wait {
+            self.world.checkers.borrow_mut().output.count_from(now);
+        }
+        if does_majority_wait || loses_long_messages {
+            self.last_completion.1 = self.last_completion.1.max(now);
+        }
+    }
+
+    /// Returns whether the transfer of a snapshot has got further since the last call.
+    fn has_snapshot_advanced(&mut self) -> bool {
+        let sent = self.world.network.borrow().snapshot_bytes_sent();
+        std::mem::replace(&mut self.snapshot_bytes_sent, sent) < sent
+    }
+
+    /// Returns whether the slowest member has come nearer since the last call, and is still more
+    /// than a ring of entries behind.
+    fn has_long_backlog_fallen(&mut self) -> bool {
+        let backlog = self.backlog();
+        std::mem::replace(&mut self.last_backlog, backlog) > backlog && backlog > self.world.size.entries as u64
     }
 
     fn has_quorum_with_committed_entries(&self) -> bool {
