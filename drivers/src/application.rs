@@ -94,8 +94,10 @@ pub trait Application {
     ///
     /// # Errors
     /// Those of the reader, or [`RestoreError::Refused`] for a state that this firmware does not
-    /// know. The state may then be half replaced. The node stops with
-    /// [`Halt::StateRefused`](crate::Halt::StateRefused), unless a newer snapshot has come.
+    /// know. The state may then be half replaced. After [`RestoreError::TooShort`] or
+    /// [`RestoreError::Incomplete`], the next update restores again, 10 ms later. After `Refused`,
+    /// or 100 failures in a row, the node halts with
+    /// [`Halt::StateRefused`](crate::Halt::StateRefused).
     async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError>;
 
     /// Writes into `digest` what must be the same on all nodes: the whole state, unless you write

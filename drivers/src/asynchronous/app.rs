@@ -41,6 +41,8 @@ pub struct Committed<'a, P: Platform> {
     shared: &'a Shared<'a, P>,
     applier: Applier<'a>,
     current: Current,
+    /// The number of consecutive calls of `Application::restore` that have failed.
+    failed_restores: u8,
 }
 
 /// The step that the application is working on.
@@ -80,7 +82,7 @@ enum NextStep {
 
 impl<'a, P: Platform> Committed<'a, P> {
     pub(crate) const fn new(shared: &'a Shared<'a, P>, applier: Applier<'a>) -> Self {
-        Self { shared, applier, current: Current::None }
+        Self { shared, applier, current: Current::None, failed_restores: 0 }
     }
 
     /// Waits for the next step and returns it. After a restart, the first step restores the newest

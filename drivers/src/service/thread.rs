@@ -117,7 +117,8 @@ async fn run<A: Application>((running, mut committed, runner): Opened<A>) -> Str
             match committed.update(&mut Locked(&running.application)).await {
                 // Only further commands can make the state smaller. `waits_for` asks for them.
                 Err(UpdateError::Save(error)) if error.needs_smaller_state() => {}
-                Ok(()) => {}
+                // The node retries a failed restore, and halts if that does not help.
+                Ok(()) | Err(UpdateError::Restore(_)) => {}
                 Err(error) => return error,
             }
         }

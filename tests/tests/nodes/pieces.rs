@@ -1,6 +1,8 @@
 //! Applications that save and restore their state in several pieces.
 
 use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
+use std::iter;
 
 use quoring::{Application, Event, Halt, OnDifference, Response, RestoreError, SaveError};
 use quoring::{StateReader, StateWriter, UpdateError};
@@ -18,11 +20,18 @@ struct Table {
     bytes: Vec<u8>,
     /// The size of the pieces in which it is saved and restored.
     piece: usize,
+    /// The results of `restore` once it has read the snapshot. They repeat.
+    results: VecDeque<Result<(), RestoreError>>,
 }
 
 impl Table {
     fn new(size: usize, piece: usize) -> Self {
-        Self { bytes: vec![0; size], piece }
+        Self { bytes: vec![0; size], piece, results: [Ok(())].into() }
+    }
+
+    /// Lets `restore` fail this often before each success.
+    fn failing(self, failures: usize, error: RestoreError) -> Self {
+        Self { results: iter::repeat_n(Err(error), failures).chain([Ok(())]).collect(), ..self }
     }
 }
 
@@ -47,7 +56,9 @@ impl Application for Table {
         for piece in self.bytes.chunks_mut(self.piece) {
             snapshot.fill(piece).await?;
         }
-        Ok(())
+        let result = self.results[0];
+        self.results.rotate_left(1);
+        result
     }
 }
 
@@ -55,8 +66,9 @@ impl Application for Table {
 #[derive(Default)]
 struct View {
     bytes: RefCell<Vec<u8>>,
-    /// The error with which it has ended.
+    /// The error of the last update.
     error: Cell<Option<UpdateError>>,
+    failed_restores: Cell<usize>,
 }
 
 /// Restarts a node with this application. The nodes compare their states after each 10 entries.
@@ -65,8 +77,10 @@ fn start(node: Member, initial: Table) -> &'static View {
     node.reboot_with(async move |_, mut committed| {
         let mut table = initial.clone();
         committed.compare_states(10, OnDifference::Report);
-        while view.error.get().is_none() {
-            view.error.set(committed.update(&mut table).await.err());
+        while let None | Some(UpdateError::Restore(_)) = view.error.get() {
+            let error = committed.update(&mut table).await.err();
+            view.error.set(error);
+            view.failed_restores.update(|count| count + usize::from(matches!(error, Some(UpdateError::Restore(_)))));
             view.bytes.replace(table.bytes.clone());
         }
     });
@@ -166,11 +180,52 @@ fn a_missing_last_piece_stops_the_node_until_firmware_can_read_it() {
     let (cluster, _) = with_snapshots(&Table::new(1000, 100));
     let view = start(cluster[0], Table::new(1001, 100));
     idle();
+    assert_eq!(view.error.get(), Some(UpdateError::Restore(RestoreError::TooShort)));
+    sleep(ms(1100));
     assert_eq!(view.error.get(), Some(UpdateError::Halted(Halt::StateRefused)));
     assert_eq!(cluster[0].halted(), Some(Halt::StateRefused));
     let view = start(cluster[0], Table::new(1000, 100));
     idle();
     assert_eq!((view.error.get(), cluster[0].halted()), (None, None));
+}
+
+#[test]
+fn a_restore_that_fails_for_a_while_is_retried() {
+    let (cluster, expected) = with_snapshots(&Table::new(1000, 100));
+    let [_, node, _] = cluster.roles();
+    for error in [RestoreError::TooShort, RestoreError::Incomplete] {
+        for failures in [1, 2, 99] {
+            let view = start(node, Table::new(1000, 100).failing(failures, error));
+            catch_up(node);
+            assert_eq!(view.bytes.take(), expected, "{error:?}, {failures} times");
+        }
+    }
+}
+
+#[test]
+fn each_snapshot_gets_all_attempts_of_a_restore() {
+    let (cluster, _) = with_snapshots(&Table::new(1000, 100));
+    let [leader, node, _] = cluster.roles();
+    let view = start(node, Table::new(1000, 100).failing(99, RestoreError::TooShort));
+    catch_up(node);
+    let applied = node.status().applied;
+    node.isolate();
+    while leader.status().start <= node.status().last.next() {
+        leader.commit(&[1; 150]);
+    }
+    cluster.links.heal();
+    sleep(ms(2000));
+    catch_up(node);
+    assert!(node.status().applied > applied);
+    assert_eq!(view.failed_restores.get(), 2 * 99);
+}
+
+#[test]
+fn a_restore_that_refuses_is_not_retried() {
+    let (cluster, _) = with_snapshots(&Table::new(1000, 100));
+    let view = start(cluster[0], Table::new(1000, 100).failing(1, RestoreError::Refused));
+    idle();
+    assert_eq!(view.error.get(), Some(UpdateError::Halted(Halt::StateRefused)));
 }
 
 #[test]

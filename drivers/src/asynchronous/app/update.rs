@@ -9,6 +9,10 @@ use crate::engine::applier::admit_only;
 use crate::engine::applier::fire_timer;
 use crate::engine::applier::{RestoreError, SaveError, UpdateError};
 
+/// How often in a row `Application::restore` may fail before the node halts. With the pauses
+/// between the attempts, this takes about a second.
+const RESTORE_ATTEMPTS: u8 = 100;
+
 impl<P: Platform> Committed<'_, P> {
     /// Waits for the next step and performs it: applies the commands that are ready to
     /// `application` and responds to each, handles its deadline, saves its state, or replaces it.
@@ -84,13 +88,14 @@ impl<P: Platform> Committed<'_, P> {
                 .or_else(SaveError::or_superseded)
             }
             NextStep::Restore(restoring) => {
-                let mut shared = self.shared;
-                let mut restore = Restore::new(self, restoring);
-                match application.restore(&mut restore).await {
-                    Ok(()) => restore.skip_and_finish().await,
-                    Err(error) => Err(error),
-                }
-                .or_else(|error| error.halt_unless_superseded(&mut shared))
+                let restored = {
+                    let mut restore = Restore::new(self, restoring);
+                    match application.restore(&mut restore).await {
+                        Ok(()) => restore.skip_and_finish().await,
+                        Err(error) => Err(error),
+                    }
+                };
+                self.handle_restored(restored)
             }
             #[cfg(feature = "time")]
             NextStep::Timer(now) => fire_timer(application.next_deadline(), now, || {
@@ -98,6 +103,19 @@ impl<P: Platform> Committed<'_, P> {
                 application.next_deadline()
             })
             .inspect_err(|_| self.current = super::Current::Repeating),
+        }
+    }
+
+    /// Decides whether the application gets another attempt. A reader cannot rewind, so that is
+    /// the only way to try an older form of the state.
+    fn handle_restored(&mut self, restored: Result<(), RestoreError>) -> Result<(), UpdateError> {
+        let failures = core::mem::take(&mut self.failed_restores) + 1;
+        match restored {
+            Err(error @ (RestoreError::TooShort | RestoreError::Incomplete)) if failures < RESTORE_ATTEMPTS => {
+                self.failed_restores = failures;
+                Err(UpdateError::Restore(error))
+            }
+            _ => restored.or_else(|error| error.halt_unless_superseded(&mut self.shared)),
         }
     }
 }

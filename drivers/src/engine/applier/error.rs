@@ -15,8 +15,8 @@ pub enum UpdateError {
     Halted(Halt),
     /// The state could not be saved. The node goes on, but its log fills up.
     Save(SaveError),
-    /// No update returns this. A snapshot that the application cannot read stops the node with
-    /// [`Halt::StateRefused`].
+    /// The state could not be restored, and may be half replaced. The next update tries again, up
+    /// to [a limit](crate::Application::restore).
     Restore(RestoreError),
     /// The application has a deadline that cannot come. The next update goes on.
     #[cfg(feature = "time")]
@@ -63,7 +63,8 @@ pub enum RestoreError {
     TooShort,
     /// The node has stopped.
     Halted(Halt),
-    /// The bytes are no state that this firmware knows. Return it from your `restore`.
+    /// The bytes are no state that this firmware knows. Return it from your `restore` to halt the
+    /// node without another attempt.
     Refused,
 }
 
@@ -98,8 +99,7 @@ impl SaveError {
 }
 
 impl RestoreError {
-    /// Stops the node, unless a newer snapshot takes care of the state. Another attempt with the
-    /// same snapshot would fail in the same way.
+    /// Stops the node, unless a newer snapshot takes care of the state.
     pub(crate) fn halt_unless_superseded<'a>(self, front: &mut impl FrontEnd<'a>) -> Result<(), UpdateError> {
         match self {
             Self::Superseded => Ok(()),
