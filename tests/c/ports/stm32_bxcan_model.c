@@ -112,7 +112,7 @@ uint32_t can_get(uint32_t address)
     uint32_t at = address % SIZE;
     if (is_can_clock_off[bus]) return 0;
     if (at == MSR) return can->registers[MCR] & 3;
-    if (at == TSR) return empty_mailboxes(can) << 26;
+    if (at == TSR) return empty_mailboxes(can) << 26 | can->has_sent;
     if (at == RF0R) return can->stored - can->released;
     if (at - RX < MAILBOX) assert(are_interrupts_masked); /* a handler with a higher priority could take it too */
     if (at - RX < MAILBOX) return can->fifo[can->released % MAILBOXES][at - RX];

@@ -8,9 +8,13 @@
 #define NVIC_ICPR 0xE000E280u
 
 enum { LONGEST_FRAME_BITS = 160 };
+enum { CAN = FAMILY == H7 ? 0x4000A000 : 0x40006400, CAN_SIZE = 0x400 };
+enum { IR = 0x50, IE = 0x54, RXF0S = FAMILY == H7 ? 0xA4 : 0x90, TSR = 8, RF0R = 0x0C, IER = 0x14 };
 
 uint64_t can_silent_us[2];
 bool is_can_clock_off[2];
+condition_t can_condition;
+unsigned can_interrupts;
 
 static uint32_t enabled[3], pending[3];
 static bool is_in_handler;
@@ -40,6 +44,26 @@ static bool is_raised(int bus)
     return number != 0;
 }
 
+static bool meets_condition(int bus)
+{
+    uint32_t can = CAN + bus * CAN_SIZE;
+    bool has_frame = HAS_FDCAN ? get(can + RXF0S) & 0x7F : get(can + RF0R) & 3;
+    uint32_t flags = HAS_FDCAN ? get(can + IR) : ((get(can + TSR) & 0x010101) != 0) | (uint32_t)has_frame << 1;
+    switch (can_condition) {
+    case ANY_FLAG: return flags;
+    case ENABLED_FLAG: return flags & get(can + (HAS_FDCAN ? IE : IER));
+    case RECEIVE_FLAG: return flags & (HAS_FDCAN ? 1 : 2);
+    case RECEIVE_FIFO: return has_frame;
+    case RAISED_LINE: return is_raised(bus); /* as SYSCFG_ITLINE21 of the G0 shows it */
+    default: return true;
+    }
+}
+
+static void call_port(void)
+{
+    if (meets_condition(0) || meets_condition(BUSES - 1)) quoring_stm32_can_interrupt();
+}
+
 void run_can_handler(void)
 {
     if (are_interrupts_masked || is_in_handler) return;
@@ -47,7 +71,8 @@ void run_can_handler(void)
     for (int word = 0; word < 3; word++) pending[word] &= ~enabled[word];
     for (int runs = 0; runs == 0 || is_raised(0) || is_raised(1); runs++) {
         assert(runs < 2); /* otherwise the handler leaves a cause as it is */
-        run_handler(quoring_stm32_can_interrupt, hal_can_interrupt);
+        can_interrupts++;
+        run_handler(call_port, hal_can_interrupt);
     }
     is_in_handler = false;
 }

@@ -163,43 +163,75 @@ static void no_frame_outlives_a_start_even_if_that_is_refused(void)
     }
 }
 
-static void a_handler_that_calls_only_the_hal_is_noticed_while_interrupts_are_on(void)
+static void a_handler_may_check_the_flags_and_never_runs_without_one(void)
+{
+    handler_t before = handler;
+    handler = PORT_THEN_HAL;
+    for (can_condition = ANY_FLAG; can_condition < CONDITIONS; can_condition++) {
+        can_interrupts = 0;
+        assert(start() == QUORING_OK);
+        barrier();
+        assert(can_interrupts == 0);
+        for (int frame = 0; frame < 10; frame++) assert(does_frame_return() && can.state(NULL) == QUORING_BUS_ACTIVE);
+        can_fail_bus(bus);
+        assert(can.state(NULL) != QUORING_BUS_FAILED && does_frame_return());
+    }
+    can_condition = NOTHING;
+    handler = before;
+}
+
+static void a_frame_that_waits_while_interrupts_are_off_is_no_failure(void)
+{
+    uint32_t mask = mask_interrupts();
+    assert(start() == QUORING_OK);
+    can_deliver(bus, can.first_id);
+    assert(can.state(NULL) == QUORING_BUS_ACTIVE);
+    restore_interrupts(mask);
+    take_can_interrupts();
+    assert(can.receive(NULL, &(quoring_can_frame_t){0}) == QUORING_OK);
+}
+
+static void a_handler_that_calls_only_the_hal_fails_the_bus_until_a_task_calls_the_port(void)
 {
     handler_t before = handler;
     handler = ONLY_HAL;
-    assert(is_refusal(start(), QUORING_E_CALLBACK, "quoring_stm32_can_interrupt"));
-    handler = before;
-
-    uint32_t mask = mask_interrupts();
     assert(start() == QUORING_OK);
-    restore_interrupts(mask);
-    assert(does_frame_return());
+    assert(can.state(NULL) == QUORING_BUS_ACTIVE);
+    can_deliver(bus, can.first_id);
+    assert(is_refusal(can.state(NULL), QUORING_BUS_FAILED, "quoring_stm32_can_interrupt"));
+    for (int round = 0; round < 2; round++) {
+        quoring_stm32_can_interrupt();
+        assert(can.receive(NULL, &(quoring_can_frame_t){0}) == QUORING_OK);
+        can_deliver(bus, can.first_id);
+        assert(can.state(NULL) == QUORING_BUS_ACTIVE);
+    }
+    handler = before;
 }
 
-static void the_hal_may_run_fdcan2_of_an_h7_behind_the_ports_memory(void)
+static void fdcan2_of_an_h7_in_the_ports_memory_gets_a_warning(void)
 {
     hal_give_memory_to_fdcan2(QUORING_STM32_CAN_WORDS - 1, 1);
-    assert(is_refusal(start(), QUORING_E_BUS, "MessageRAMOffset"));
+    assert(is_warning(start(), "MessageRAMOffset") && does_frame_return());
     hal_give_memory_to_fdcan2(QUORING_STM32_CAN_WORDS, 1);
-    assert(start() == QUORING_OK);
+    assert(start() == QUORING_OK && !quoring_stm32_refusal());
     hal_give_memory_to_fdcan2(0, 0);
-    assert(start() == QUORING_OK);
+    assert(start() == QUORING_OK && !quoring_stm32_refusal());
 }
 
-static void revision_y_of_the_h743_gets_only_one_controller(void)
+static void two_controllers_on_revision_y_of_the_h743_get_a_warning(void)
 {
     reset_chip(&(chip_t){.device = 0x450});
     revision = REVISION_Y;
-    assert(bus == 0 ? start() == QUORING_OK : is_refusal(start(), QUORING_E_BUS, "revision Y"));
+    assert(is_warning(start(), "revision Y") == (bus == 1) && does_frame_return());
     if (BUSES == 1) {
         hal_give_memory_to_fdcan2(QUORING_STM32_CAN_WORDS, 1);
-        assert(is_refusal(start(), QUORING_E_BUS, "revision Y"));
+        assert(is_warning(start(), "revision Y") && does_frame_return());
     }
     reset_chip(&(chip_t){.device = 0x483}); /* the H723 counts its own revisions */
-    assert(start() == QUORING_OK);
+    assert(start() == QUORING_OK && !quoring_stm32_refusal());
     reset_chip(&(chip_t){.device = 0x450});
     revision = REVISION_V;
-    assert(start() == QUORING_OK);
+    assert(start() == QUORING_OK && !quoring_stm32_refusal());
 }
 
 void test_can(int tested)
@@ -214,7 +246,9 @@ void test_can(int tested)
     a_controller_that_the_hal_takes_back_counts_as_off_and_stays_so();
     bus_off_ends_in_the_interrupt_and_also_without_it();
     no_frame_outlives_a_start_even_if_that_is_refused();
-    a_handler_that_calls_only_the_hal_is_noticed_while_interrupts_are_on();
-    if (FAMILY == H7 && BUSES == 1) the_hal_may_run_fdcan2_of_an_h7_behind_the_ports_memory();
-    if (FAMILY == H7) revision_y_of_the_h743_gets_only_one_controller();
+    a_handler_may_check_the_flags_and_never_runs_without_one();
+    a_frame_that_waits_while_interrupts_are_off_is_no_failure();
+    if (HAS_FDCAN) a_handler_that_calls_only_the_hal_fails_the_bus_until_a_task_calls_the_port();
+    if (FAMILY == H7 && BUSES == 1) fdcan2_of_an_h7_in_the_ports_memory_gets_a_warning();
+    if (FAMILY == H7) two_controllers_on_revision_y_of_the_h743_get_a_warning();
 }

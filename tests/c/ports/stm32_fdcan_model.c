@@ -13,6 +13,7 @@ enum { SIZE = 0x400, RAM_SIZE = ON_H7(4 * QUORING_STM32_CAN_WORDS, 0x350) }; /* 
 enum { DBTP = 0x0C, CCCR = 0x18, TIMING = 0x1C, PSR = 0x44, IR = 0x50, IE = 0x54, ILS = 0x58, ILE = 0x5C, GFC = 0x80 };
 enum { RXF0S = ON_H7(0xA4, 0x90), RXF0A = RXF0S + 4, TXFQS = 0xC4, TXBRP = ON_H7(0xCC, 0xC8), TXBAR = ON_H7(0xD0, 0xCC) };
 enum { INIT = 1, CCE = 2, FDOE = 1 << 8, BUS_OFF = 1 << 7, IR_RECEIVED = 1, IR_BUS_OFF = ON_H7(1 << 25, 1 << 19) };
+enum { IR_SENT = ON_H7(1 << 9, 1 << 7), TXBTIE = ON_H7(0xE0, 0xDC) };
 enum { MON = 1 << 5, DAR = 1 << 6, SLOTS = 3, ELEMENT_WORDS = 18 };
 
 typedef struct {
@@ -75,6 +76,7 @@ unsigned can_run_bus(int bus)
     while (can->sent != can->requested) {
         const uint32_t *element = part(bus, 0xC0, 0x278) + can->sent++ % SLOTS * ELEMENT_WORDS;
         assert(!(element[1] & 1 << 21) || (can->registers[CCCR] & FDOE));
+        if (can->registers[TXBTIE]) interrupt(bus, IR_SENT);
         receive(bus, element);
     }
     return frames;

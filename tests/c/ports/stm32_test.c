@@ -35,6 +35,14 @@ static quoring_flash_t flash;
 
 bool is_refusal(int result, int error, const char *words) { return result == error && strstr(quoring_stm32_refusal(), words); }
 
+bool is_warning(int result, const char *words)
+{
+    extern uint8_t quoring_stm32_last_refusal;
+    const char *text = quoring_stm32_refusal();
+    quoring_stm32_last_refusal = 0;
+    return result == QUORING_OK && text && strstr(text, "warning") == text && strstr(text, words);
+}
+
 static uint64_t now_us(void *context)
 {
     static uint64_t time_us;

@@ -129,6 +129,12 @@ void run_can_handler(void);
 /* What the handlers of CAN and TIM2 call. STM32CubeMX leaves a place before and after the HAL. */
 typedef enum { ONLY_PORT, HAL_THEN_PORT, PORT_THEN_HAL, ONLY_HAL } handler_t;
 extern handler_t handler;
+
+/* What a handler of CAN checks before it calls the port. The HAL's function then clears the rest. */
+typedef enum { NOTHING, ANY_FLAG, ENABLED_FLAG, RECEIVE_FLAG, RECEIVE_FIFO, RAISED_LINE, CONDITIONS } condition_t;
+extern condition_t can_condition;
+extern unsigned can_interrupts; /* how often the handler has run */
+
 void run_handler(void (*of_port)(void), void (*of_hal)(void));
 
 /* These clear each flag whose interrupt is enabled. */
@@ -145,6 +151,9 @@ void hal_take_tick(uint32_t timer, bool is_taken);
 
 /* Returns whether the port has refused with this error, and with these words in its sentence. */
 bool is_refusal(int result, int error, const char *words);
+
+/* Returns whether the port has started with a warning that has these words, and forgets it. */
+bool is_warning(int result, const char *words);
 
 /* Both are in cycles of the controller's clock. */
 typedef struct {

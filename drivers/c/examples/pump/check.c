@@ -41,6 +41,11 @@ int main(void)
     if (result == QUORING_OK) result = quoring_check_port(&config, SHORTEST_ERASE_US, check_text, sizeof check_text);
     if (result == QUORING_OK) result = quoring_check_pair(&pair, check_text, sizeof check_text);
 
+    const char *finding = quoring_stm32_refusal(); /* a warning, or a handler without its call */
+    if (finding && strcmp(finding, check_text) != 0) {
+        board_print(finding);
+        board_print("\r\n");
+    }
     board_print(result == QUORING_OK ? "OK: " : "FAILED: ");
     board_print(check_text);
     board_print("\r\n");

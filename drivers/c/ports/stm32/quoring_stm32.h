@@ -20,8 +20,9 @@
 extern "C" {
 #endif
 
-/* Returns the cause and the way out if a function below has refused to start, and otherwise NULL.
- * For those errors, quoring_text() knows only the causes in the library. */
+/* Returns the cause and the fix of the last setup error that the port has found, or NULL. For those
+ * errors, quoring_text() knows only the causes in the library. A text that begins with "warning"
+ * describes a suspect setup with which the port has started anyway. */
 const char *quoring_stm32_refusal(void);
 
 /* ---- Clock, sleep and output, on TIM2 -----------------------------------------------------------
@@ -32,8 +33,8 @@ const char *quoring_stm32_refusal(void);
 
 /* Starts TIM2, and sets the clock and the chip id in `config`. `timer_hz` is the timer's input:
  * twice the clock of its bus if that is divided. Returns QUORING_E_ARGUMENT unless it is whole
- * megahertz, and QUORING_E_CLOCK_STOOD if the timer's clock is not enabled, or if the timer is the
- * time base of the HAL. */
+ * megahertz, and QUORING_E_CLOCK_STOOD if the timer's clock is not enabled. If the timer is the
+ * time base of the HAL, its tick stops, HAL_Delay() hangs, and quoring_stm32_refusal() warns. */
 int quoring_stm32_clock(quoring_config_t *config, uint32_t timer_hz);
 
 /* Returns the time. Interrupts may call it. */
@@ -99,7 +100,8 @@ int quoring_stm32_crc(quoring_config_t *config);
 
 /* The H7's controllers share one memory, of which the port takes this many words. If the HAL runs
  * FDCAN2, use this number as its `MessageRAMOffset`. With two controllers, the port takes twice as
- * many. Up to revision Y, the H74x and H75x can run only one controller (ST's ES0392). */
+ * many. Up to revision Y, the H74x and H75x can read wrong data while both controllers run (ST's
+ * ES0392). quoring_stm32_refusal() warns of that, and of overlapping memory. */
 #define QUORING_STM32_CAN_WORDS 768
 
 /* Takes a frame of another device, in the interrupt. `flags` are those of quoring_can_t. */
@@ -112,13 +114,17 @@ typedef void quoring_stm32_listener_t(const quoring_can_frame_t *frame, uint8_t 
  * takes the filter bank 0.
  *
  * Returns QUORING_E_BUS if the clock is no multiple of a bit rate or less than 8 times as high, if
- * it cannot give a sample point that you have stated, if the controller does not respond, if it has
- * no CAN FD, or if an H7 cannot run it beside the other one. */
+ * it cannot give a sample point that you have stated, if the controller does not respond, or if it
+ * has no CAN FD. */
 int quoring_stm32_can(quoring_can_t *can, uint32_t clock_hz, quoring_stm32_listener_t *listener);
 
 /* Call it in the handler of FDCAN1_IT0, or in those of CAN1_TX and CAN1_RX0 with equal priorities.
- * quoring_stm32_can() enables these interrupts, and raises each once. Without this call, the board
- * hangs in the handler or gets QUORING_E_CALLBACK. */
+ * quoring_stm32_can() enables these interrupts. The handler may check the controller's flags first,
+ * as for an interrupt that is shared with TIM16 or USB.
+ *
+ * Without this call, the board hangs in the handler at the first frame. If the HAL clears the flags
+ * of FDCAN instead, the bus reports QUORING_BUS_FAILED, and quoring_stm32_refusal() names the cause.
+ * The port cannot notice a callback of the HAL that takes the frames itself. */
 void quoring_stm32_can_interrupt(void);
 
 /* Sends a frame of your own, from any task or interrupt. Frames leave in order, and the cluster
@@ -138,7 +144,8 @@ int quoring_stm32_can_send(const quoring_can_frame_t *frame, uint8_t flags);
  * Without the next function in its handler, the board hangs there or gets QUORING_E_CALLBACK. */
 int quoring_stm32_withdrawal(quoring_config_t *config);
 
-/* Call it in the handler of TIM2, which must have the same priority as those of CAN. */
+/* Call it in the handler of TIM2, without checking the timer's flags. That interrupt must have the
+ * same priority as those of CAN. */
 void quoring_stm32_timer_interrupt(void);
 
 /* Does quoring_stm32_can_send(), and withdraws the frame if it cannot arrive by `end_us`, such as

@@ -72,14 +72,21 @@ static refusal_t start_controller(controller_t controller, uint32_t clock_hz)
     uint32_t jump = bit.after < LONGEST_JUMP ? bit.after : LONGEST_JUMP;
     put(can + BTR, (jump - 1) << 24 | (bit.after - 1) << 20 | (bit.before - 1) << 16 | (bit.prescaler - 1));
     if (!set_filter(controller)) return CAN_IS_OFF;
-    if (!connect_interrupt(IS_SECOND(controller) ? SECOND_TX_IRQ : TX_IRQ)) return NO_CAN_HANDLER;
-    if (!connect_interrupt(IS_SECOND(controller) ? SECOND_RX0_IRQ : RX0_IRQ)) return NO_CAN_HANDLER;
+    enable_interrupt(IS_SECOND(controller) ? SECOND_TX_IRQ : TX_IRQ);
+    enable_interrupt(IS_SECOND(controller) ? SECOND_RX0_IRQ : RX0_IRQ);
     put(can + IER, IER_TMEIE | IER_FMPIE0);
     put(can + MCR, MODE);
     return NO_REFUSAL;
 }
 
 static void acknowledge_interrupt(controller_t controller) { put(registers_of(controller) + TSR, TSR_ALL_RQCP); }
+
+/* The interrupt stays raised while a frame waits, so the CPU never leaves a handler that ignores it. */
+static bool has_ignored_frame(controller_t controller)
+{
+    (void)controller;
+    return false;
+}
 
 static bool take_frame(controller_t controller, quoring_can_frame_t *frame, uint8_t *flags)
 {

@@ -1,6 +1,7 @@
 /* The queues of received frames and the bit timing. The header for each kind of controller provides
  * stop_controller(), start_controller(), acknowledge_interrupt(), take_frame(), give_frame(),
- * bus_state(), encode(), full_mailboxes(), identifier_in() and empty_mailboxes(). */
+ * has_ignored_frame(), bus_state(), encode(), full_mailboxes(), identifier_in() and
+ * empty_mailboxes(). */
 #include <string.h>
 
 #include "stm32_chip.h"
@@ -60,22 +61,12 @@ typedef struct {
 } driver_t;
 
 static driver_t drivers[CONTROLLERS];
-static volatile bool has_handler;
+static volatile bool has_handler; /* quoring_stm32_can_interrupt() has run since the last start */
 
 static driver_t *driver_of(controller_t controller) { return IS_SECOND(controller) ? drivers + 1 : drivers; }
 
-/* Enables an interrupt, and raises it once. Returns false if its handler has run without calling
- * the port. While interrupts are off, as before the start of a scheduler, it cannot tell. */
-static bool connect_interrupt(uint32_t number)
-{
-    uint32_t word = number / 32 * 4;
-    uint32_t bit = 1u << number % 32;
-    has_handler = false;
-    put(NVIC_ISER + word, bit);
-    put(NVIC_ISPR + word, bit);
-    barrier();
-    return (get(NVIC_ISPR + word) & bit) || has_handler;
-}
+/* Never raise it as a test: a handler that checks the controller's flags would not call the port. */
+static void enable_interrupt(uint32_t number) { put(NVIC_ISER + number / 32 * 4, 1u << number % 32); }
 
 /* Finds the timing with the most quanta that gives exactly this rate. */
 static timing_t find_timing(uint32_t clock_hz, uint32_t bit_rate, uint32_t most_quanta, uint32_t point, bool is_stated)
@@ -209,6 +200,14 @@ static int receive_frame(controller_t controller, quoring_can_frame_t *frame)
     return QUORING_OK;
 }
 
+/* One call of the port proves the handler, which may defer that call to a task. It can run between
+ * the two tests, so `has_handler` comes last. */
+static int state_of(controller_t controller)
+{
+    int state = bus_state(controller);
+    return has_ignored_frame(controller) && !has_handler ? refuse(NO_CAN_HANDLER, QUORING_BUS_FAILED) : state;
+}
+
 static int start(controller_t controller, quoring_can_t *can, uint32_t clock_hz, quoring_stm32_listener_t *listener)
 {
     driver_t *driver = driver_of(controller);
@@ -218,9 +217,10 @@ static int start(controller_t controller, quoring_can_t *can, uint32_t clock_hz,
     driver->bus = *can;
     driver->listener = listener;
     driver->taken = driver->queued;
+    has_handler = false;
     restore_interrupts(mask);
     refusal_t refusal = is_stopped ? start_controller(controller, clock_hz) : CAN_IS_OFF;
-    if (refusal != NO_REFUSAL) return refuse(refusal, refusal == NO_CAN_HANDLER ? QUORING_E_CALLBACK : QUORING_E_BUS);
+    if (refusal != NO_REFUSAL) return refuse(refusal, QUORING_E_BUS);
     can->option.size = sizeof *can;
     can->keeps_order = true;
     return QUORING_OK;
@@ -242,7 +242,7 @@ static int receive_on_first(void *context, quoring_can_frame_t *frame)
 static int state_of_first(void *context)
 {
     (void)context;
-    return bus_state(FIRST);
+    return state_of(FIRST);
 }
 
 int quoring_stm32_can(quoring_can_t *can, uint32_t clock_hz, quoring_stm32_listener_t *listener)
@@ -274,7 +274,7 @@ static int receive_on_second(void *context, quoring_can_frame_t *frame)
 static int state_of_second(void *context)
 {
     (void)context;
-    return bus_state(SECOND);
+    return state_of(SECOND);
 }
 
 int quoring_stm32_second_can(quoring_can_t *can, uint32_t clock_hz, quoring_stm32_listener_t *listener)

@@ -97,7 +97,7 @@ static inline void stop_faulty_prefetch(void)
 static inline void stop_faulty_prefetch(void) {}
 #endif
 
-/* Why the port does not start. */
+/* Why the port does not start, or what it warns of. */
 typedef enum {
     NO_REFUSAL,
     ODD_TIMER_CLOCK,
@@ -123,6 +123,9 @@ static inline int refuse(refusal_t refusal, int error)
     quoring_stm32_last_refusal = (uint8_t)refusal;
     return error;
 }
+
+/* Does the same for a setup that is suspect, but may work. */
+static inline void warn_of(refusal_t warning) { quoring_stm32_last_refusal = (uint8_t)warning; }
 
 /* Returns whether a torn word would be caught. */
 bool quoring_stm32_is_guarded(void);

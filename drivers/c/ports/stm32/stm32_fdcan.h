@@ -24,7 +24,7 @@ enum { RXF0S = 0x90, RXF0A = 0x94, TXBRP = 0xC8, TXBAR = 0xCC, TXBTIE = 0xDC, IR
 enum { DBTP = 0x0C, CCCR = 0x18, NBTP = 0x1C, PSR = 0x44, TDCR = 0x48, IR = 0x50, IE = 0x54 };
 enum { ILS = 0x58, ILE = 0x5C, GFC = 0x80, TXBC = 0xC0, TXFQS = 0xC4 };
 enum { CCCR_INIT = 1, CCCR_CCE = 1 << 1, CCCR_FDOE = 1 << 8, CCCR_BRSE = 1 << 9, DBTP_TDC = 1 << 23 };
-enum { PSR_EP = 1 << 5, PSR_BO = 1 << 7, IR_RF0N = 1, TXFQS_FULL = 1 << 21 };
+enum { PSR_EP = 1 << 5, PSR_BO = 1 << 7, IR_RF0N = 1, RXF0S_FILL = 0x7F, TXFQS_FULL = 1 << 21 };
 enum { GFC_REJECT_REMOTE = 0x03, GFC_REJECT_OTHERS = 0x28 };
 enum { ELEMENT_XTD = 1 << 30, ELEMENT_BRS = 1 << 20, ELEMENT_FDF = 1 << 21 };
 
@@ -103,13 +103,14 @@ static bool is_other_below(uint32_t end)
 }
 
 /* The older revisions have an erratum for two controllers (ES0392), and STM32CubeMX gives both the
- * same memory unless it is told otherwise. */
-static refusal_t check_sharing(controller_t controller)
+ * same memory unless it is told otherwise. Both are only warnings, because the program may never
+ * use FDCAN2, or not at the same time. */
+static void check_sharing(controller_t controller)
 {
     uint32_t id = get(DBGMCU_IDC);
     bool is_old = (id & 0xFFF) == H74X_H75X && id >> 16 <= REVISION_Y;
-    if (is_old && (IS_SECOND(controller) || is_other_below(UINT32_MAX))) return OLD_REVISION;
-    return is_other_below(4 * QUORING_STM32_CAN_WORDS) ? CAN_MEMORY_IS_TAKEN : NO_REFUSAL;
+    if (is_old && (IS_SECOND(controller) || is_other_below(UINT32_MAX))) warn_of(OLD_REVISION);
+    if (is_other_below(4 * QUORING_STM32_CAN_WORDS)) warn_of(CAN_MEMORY_IS_TAKEN);
 }
 
 #endif
@@ -130,8 +131,7 @@ static refusal_t start_controller(controller_t controller, uint32_t clock_hz)
     uint32_t can = registers_of(controller);
     const quoring_can_t *bus = &driver_of(controller)->bus;
 #ifdef QUORING_STM32H7
-    refusal_t refusal = check_sharing(controller);
-    if (refusal != NO_REFUSAL) return refusal;
+    check_sharing(controller);
 #endif
     timing_t bit = find_timing(clock_hz, bus->bit_rate, 256, SAMPLE_POINT, IS_SAMPLE_POINT_STATED);
     if (bit.prescaler == 0 || bit.prescaler > 512) return NO_BIT_TIMING;
@@ -147,7 +147,7 @@ static refusal_t start_controller(controller_t controller, uint32_t clock_hz)
     put(can + IE, IR_RF0N | IR_TC | IR_BO);
     put(can + ILS, 0); /* all causes take the first line */
     put(can + ILE, 1);
-    if (!connect_interrupt(IS_SECOND(controller) ? SECOND_CAN_IRQ : CAN_IRQ)) return NO_CAN_HANDLER;
+    enable_interrupt(IS_SECOND(controller) ? SECOND_CAN_IRQ : CAN_IRQ);
     put(can + CCCR, mode);
     return reaches(can + CCCR, CCCR_INIT, 0) ? NO_REFUSAL : CAN_IS_OFF;
 }
@@ -172,11 +172,18 @@ static void acknowledge_interrupt(controller_t controller)
     bus_state(controller);
 }
 
+/* Returns whether a handler has cleared the flag of a frame, but has left the frame in the FIFO. */
+static bool has_ignored_frame(controller_t controller)
+{
+    uint32_t can = registers_of(controller);
+    return (get(can + RXF0S) & RXF0S_FILL) && !(get(can + IR) & IR_RF0N);
+}
+
 static bool take_frame(controller_t controller, quoring_can_frame_t *frame, uint8_t *flags)
 {
     uint32_t can = registers_of(controller);
     uint32_t status = get(can + RXF0S);
-    if ((status & 0x7F) == 0) return false;
+    if ((status & RXF0S_FILL) == 0) return false;
     uint32_t index = status >> 8 & 0x3F;
     uint32_t element = memory_of(controller) + RX_FIFO + index * ELEMENT;
     uint32_t identifier = get(element);

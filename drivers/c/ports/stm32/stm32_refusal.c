@@ -1,4 +1,4 @@
-/* The sentence for each refusal. Only a program that asks for one pays for them. */
+/* The sentence for each refusal and warning. Only a program that asks for one pays for them. */
 #include "stm32_chip.h"
 
 const char *quoring_stm32_refusal(void)
@@ -11,9 +11,9 @@ const char *quoring_stm32_refusal(void)
     case TIMER_IS_OFF:
         return "the timer does not run: enable the clock of TIM2, and on the F1 that of TIM3";
     case TIMER_IS_TAKEN:
-        return "other code takes its tick from TIM2, or on the F1 from TIM3: give the HAL another time base";
+        return "warning: the port has stopped the tick of TIM2, or on the F1 of TIM3: give the HAL another time base";
     case NO_TIMER_HANDLER:
-        return "the handler of TIM2 must call quoring_stm32_timer_interrupt(), and interrupts must be on";
+        return "the handler of TIM2 must call quoring_stm32_timer_interrupt() whatever the flags say, and interrupts must be on";
     case NO_WHOLE_PAGES:
         return "the range is not whole pages of this chip, or the port does not know the chip or its option for banks";
     case NO_NMI_HANDLER:
@@ -27,9 +27,9 @@ const char *quoring_stm32_refusal(void)
     case NO_CAN_FD:
         return "this chip has no CAN FD: leave out QUORING_CAN_FD";
     case CAN_MEMORY_IS_TAKEN:
-        return "FDCAN2 uses the memory of FDCAN1: set its `MessageRAMOffset` to QUORING_STM32_CAN_WORDS";
+        return "warning: FDCAN2 uses the memory of FDCAN1: set its `MessageRAMOffset` to QUORING_STM32_CAN_WORDS";
     case OLD_REVISION:
-        return "up to revision Y, this chip reads wrong data while both FDCAN run: use only one, or take revision V";
+        return "warning: up to revision Y, this chip can read wrong data while both FDCAN run: use only one, or take revision V";
     }
     return NULL;
 }

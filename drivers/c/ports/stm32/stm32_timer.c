@@ -92,7 +92,7 @@ int quoring_stm32_clock(quoring_config_t *config, uint32_t timer_hz)
 {
     stop_faulty_prefetch();
     if (timer_hz == 0 || timer_hz % MEGAHERTZ != 0) return refuse(ODD_TIMER_CLOCK, QUORING_E_ARGUMENT);
-    if (is_taken()) return refuse(TIMER_IS_TAKEN, QUORING_E_CLOCK_STOOD);
+    if (is_taken()) warn_of(TIMER_IS_TAKEN); /* the program may no longer need that tick */
     clear_modes(TIM2);
     put(TIM2 + CCMR1, LOW);
     put(TIM2 + CCER, CCER_CC2E);
