@@ -51,24 +51,29 @@ target_compile_definitions(esp-idf PRIVATE ESP_PLATFORM)
 foreach(driver bxcan m_can mcp2515)
   add_test(zephyr-${driver} zephyr ${driver})
 endforeach()
+add_test(zephyr-stalls zephyr stalls)
 add_test(twai esp-idf twai)
 add_test(esp-now esp-idf radio)
 
-# add_flash_test(NAME REFUSAL OPTION...) compiles Zephyr's port for another flash. REFUSAL may be "".
-function(add_flash_test name refusal)
+# add_flash_test(NAME MESSAGE OPTION...) compiles Zephyr's port for another flash, with -Werror as
+# twister does. The compiler's output must match MESSAGE, and only "error" may come with an error.
+function(add_flash_test name message)
   set(c ${CMAKE_CURRENT_SOURCE_DIR}/../../../drivers/c)
-  add_test(zephyr-${name} ${CMAKE_C_COMPILER} -fsyntax-only -I${CMAKE_CURRENT_SOURCE_DIR}/sdk -I${c}/include
-    -I${c}/ports/common ${ARGN} ${c}/ports/zephyr/zephyr_flash.c)
-  if(refusal)
-    set_tests_properties(zephyr-${name} PROPERTIES PASS_REGULAR_EXPRESSION "error: [^\n]*${refusal}")
+  add_test(zephyr-${name} ${CMAKE_C_COMPILER} -fsyntax-only -Wall -Wextra -Werror -I${CMAKE_CURRENT_SOURCE_DIR}/sdk
+    -I${c}/include -I${c}/ports/common ${ARGN} ${c}/ports/zephyr/zephyr_flash.c)
+  set_tests_properties(zephyr-${name} PROPERTIES PASS_REGULAR_EXPRESSION "${message}")
+  if(NOT message MATCHES "^error")
+    set_tests_properties(zephyr-${name} PROPERTIES FAIL_REGULAR_EXPRESSION "error:")
   endif()
 endfunction()
 
-add_flash_test(long-erase "stall this chip for longer" -DERASE_MS=101)
+set(silence "^\n*$")
+add_flash_test(long-erase "error: [^\n]*stall this chip for longer" -DERASE_MS=101)
 add_flash_test(unknown-erase "does not say how long" -DERASE_MS=0)
-add_flash_test(given-stall "" -DERASE_MS=0 -DCONFIG_QUORING_STALL_IS_GIVEN)
-add_flash_test(other-bank "" -DERASE_MS=0 -DCONFIG_QUORING_ERASE_DOES_NOT_STALL)
-add_flash_test(spi-flash "" -DERASE_MS=0 -DIS_jedec_spi_nor)
+add_flash_test(given-stall "${silence}" -DERASE_MS=0 -DCONFIG_QUORING_STALL_IS_GIVEN)
+add_flash_test(other-bank "${silence}" -DERASE_MS=0 -DCONFIG_QUORING_ERASE_DOES_NOT_STALL)
+add_flash_test(spi-flash "${silence}" -DERASE_MS=0 -DIS_jedec_spi_nor)
+add_flash_test(no-output "${silence}" -DERASE_MS=0 -DLACKS_quoring_gpios -DWITHOUT_WITHDRAWAL)
 
 add_executable(pair pair.c)
 target_link_libraries(pair check_port)

@@ -1,10 +1,12 @@
 /* A mock of Zephyr, with the port on it. The flash driver spins and needs alignment, the counter
  * has 24 bits, the CAN controller sends its newest frame first, only the first filter that fits gets
  * a frame, and a fatal error or a reboot leaves the pin as it is. The argument chooses the driver
- * for CAN: `bxcan`, which is the default, `m_can` or `mcp2515`. */
+ * for CAN: `bxcan`, which is the default, `m_can` or `mcp2515`. With `stalls`, it tests long erases
+ * without a node. */
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <zephyr/drivers/can.h>
 #include <zephyr/drivers/counter.h>
@@ -48,7 +50,33 @@ static unsigned locked_states;
 static char console[256];
 
 void pm_policy_state_lock_get(enum pm_state state, uint8_t substate) { locked_states |= 1u << state; }
-void printk(const char *text) { strncat(console, text, sizeof console - strlen(console) - 1); }
+
+void printk(const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(console + strlen(console), sizeof console - strlen(console), format, arguments);
+    va_end(arguments);
+}
+
+static struct k_timer *running_timer;
+
+/* The first period begins at the next tick. */
+void k_timer_start(struct k_timer *timer, k_timeout_t duration, k_timeout_t period)
+{
+    timer->ticks_left = duration.ticks + 1;
+    timer->period = period.ticks;
+    running_timer = timer;
+}
+
+void k_timer_stop(struct k_timer *timer) { running_timer = NULL; }
+
+static void run_timer(void)
+{
+    if (!running_timer || true_us % TICK_US != 0 || --running_timer->ticks_left > 0) return;
+    running_timer->ticks_left = running_timer->period;
+    running_timer->expire(running_timer);
+}
 
 ssize_t hwinfo_get_device_id(uint8_t *bytes, size_t size)
 {
@@ -68,6 +96,8 @@ int entropy_get_entropy(const struct device *device, uint8_t *bytes, uint16_t si
 enum { FIRST_FULL_PAGE = 4 * PAGE };
 static struct flash_area partition;
 static bool is_erasing;
+static bool tests_stalls; /* without the bench, and so without its flash */
+static uint32_t spinning_us = ERASE_US, stalling_us; /* the RP2040's driver erases with interrupts locked */
 off_t described_offset;
 size_t described_size;
 
@@ -100,9 +130,10 @@ int flash_area_write(const struct flash_area *area, off_t offset, const void *by
 int flash_area_erase(const struct flash_area *area, off_t offset, size_t size)
 {
     is_erasing = true;
-    compute(ERASE_US);
+    stall(stalling_us);
+    compute(spinning_us);
     is_erasing = false;
-    return chip_erase((size_t)offset, size) ? 0 : -EIO;
+    return tests_stalls || chip_erase((size_t)offset, size) ? 0 : -EIO;
 }
 
 /* ---- Counter and pin ------------------------------------------------------------------------- */
@@ -413,11 +444,16 @@ static void (*const crashes[])(void) = {fail_an_assertion, fail_an_assertion_aft
 
 /* ---- The program ----------------------------------------------------------------------------- */
 
+static uint64_t last_on_us, last_waiting_us; /* of the output, and of a frame in the controller */
+
 void run_hardware(void)
 {
-    bench_step();
+    if (is_output_on) last_on_us = true_us;
+    if (full_mailboxes > 0) last_waiting_us = true_us;
+    if (!tests_stalls) bench_step();
     if (is_halted) run_controller();
     if (is_stalled) return;
+    run_timer();
     if (alarm_us && true_us >= alarm_us) {
         alarm_us = 0;
         alarm.callback(NULL, 0, 0, NULL);
@@ -461,8 +497,98 @@ static void open_port(quoring_config_t *config, quoring_can_t *can)
 
 static void fail_bus(void) { fails_at_next_frame = true; }
 
+/* ---- Erases that are longer than CONFIG_QUORING_STALL_MS ------------------------------------- */
+
+enum { STALL_US = CONFIG_QUORING_STALL_MS * USEC_PER_MSEC, LONG_STALL_US = 4 * STALL_US, LEASE_US = 15 * STALL_US };
+
+static quoring_config_t own_config = {.size = sizeof own_config};
+
+static void erase(uint32_t stalls_us, uint32_t spins_us)
+{
+    stalling_us = stalls_us;
+    spinning_us = spins_us;
+    int result;
+    while ((result = own_config.flash.erase(NULL, 0)) == QUORING_BUSY) sleep_ticks(1);
+    assert(result == QUORING_OK);
+}
+
+static bool can_drive_for(uint32_t us)
+{
+    quoring_zephyr_drive_until(quoring_zephyr_now_us() + us);
+    return is_output_on;
+}
+
+static void a_slow_erase_and_one_of_the_stated_stall_change_nothing(void)
+{
+    for (uint32_t phase_us = 0; phase_us < TICK_US; phase_us += STEP_US) {
+        compute(phase_us);
+        assert(can_drive_for(STALL_US + SECOND + 10 * TICK_US));
+        erase(0, SECOND);
+        assert(is_output_on);
+        erase(STALL_US, 3 * TICK_US);
+    }
+    assert(console[0] == 0);
+}
+
+static void a_longer_stall_is_reported_once(void)
+{
+    erase(LONG_STALL_US, 0);
+    assert(strstr(console, "for 400 ms") && strstr(console, "CONFIG_QUORING_STALL_MS"));
+    console[0] = 0;
+    erase(LONG_STALL_US, 0);
+    assert(console[0] == 0);
+}
+
+/* The bus is shorted, so the frame waits. */
+static void output_and_frames_then_end_in_time_whenever_an_erase_begins(void)
+{
+    for (uint32_t early_us = 0; early_us < LEASE_US; early_us += 3 * TICK_US) {
+        while (state != CAN_STATE_ERROR_ACTIVE) {
+            can_start(&zephyr_canbus);
+            sleep_ticks(1);
+        }
+        uint64_t end_us = quoring_zephyr_now_us() + LEASE_US, true_end_us = true_us + LEASE_US;
+        is_shorted = true;
+        quoring_zephyr_drive_until(end_us);
+        assert(quoring_zephyr_can_send_until(&(quoring_can_frame_t){.id = DRIVE_ID}, 0, end_us) == QUORING_OK);
+        compute(LEASE_US - early_us);
+        erase(LONG_STALL_US + STALL_US / 2, 0);
+        assert(is_output_on || early_us < 3 * LONG_STALL_US);
+        compute(SECOND);
+        assert(last_on_us <= true_end_us && last_waiting_us <= true_end_us);
+        is_shorted = false;
+    }
+}
+
+static void a_lease_below_that_stall_still_drives_between_erases(void)
+{
+    assert(can_drive_for(2 * STALL_US));
+    erase(LONG_STALL_US, 0);
+    assert(can_drive_for(2 * STALL_US));
+}
+
+static void an_erase_does_not_bring_back_an_output_that_a_crash_has_ended(void)
+{
+    assert(can_drive_for(10 * SECOND));
+    quoring_zephyr_handle_crash();
+    erase(LONG_STALL_US, 0);
+    assert(!is_output_on);
+}
+
+static void test_stalls(void)
+{
+    open_port(&own_config, &(quoring_can_t){.first_id = FIRST_ID, .bit_rate = BIT_RATE});
+    a_slow_erase_and_one_of_the_stated_stall_change_nothing();
+    a_longer_stall_is_reported_once();
+    output_and_frames_then_end_in_time_whenever_an_erase_begins();
+    a_lease_below_that_stall_still_drives_between_erases();
+    an_erase_does_not_bring_back_an_output_that_a_crash_has_ended();
+    exit(0);
+}
+
 void quoring_main(void)
 {
+    if (tests_stalls) test_stalls();
     bench_run(&(port_t){true, open_port, quoring_zephyr_drive_until, quoring_zephyr_can_send_until, crashes, deliver,
                         fail_bus, run_own_tests, open_pages, &is_shorted, quoring_zephyr_can_with_listener});
 }
@@ -471,7 +597,8 @@ static void enter(void *thread) { ((struct k_thread *)thread)->entry(NULL, NULL,
 
 int main(int count, char **words)
 {
-    while (count > 1 && strcmp(driver->name, words[1]) != 0) assert(++driver < drivers + ARRAY_SIZE(drivers));
+    tests_stalls = count > 1 && strcmp(words[1], "stalls") == 0;
+    while (count > 1 && !tests_stalls && strcmp(driver->name, words[1]) != 0) assert(++driver < drivers + ARRAY_SIZE(drivers));
     extern struct k_thread quoring_thread, quoring_eraser, quoring_withdrawer;
     spawn(enter, &quoring_thread, -quoring_thread.priority);
     spawn(enter, &quoring_eraser, -quoring_eraser.priority);

@@ -72,7 +72,11 @@ int quoring_zephyr_output(void);
 
 /* Keeps the pin active until this time, for 30 s at most. The interrupt of the counter's first
  * alarm ends the output. An erase can delay it, so it is set CONFIG_QUORING_STALL_MS earlier.
- * A fatal error, a reboot and a power-off end the output at once, before any handler of yours. */
+ * If an erase blocks interrupts for longer, the port says so on the console, and ends the output
+ * and timed frames early enough for such a stall during each later erase.
+ *
+ * A fatal error, a reboot and a power-off end the output before any handler of yours. Zephyr prints
+ * a fault first, so CONFIG_QUORING_STALL_MS must cover that time, too. */
 void quoring_zephyr_drive_until(uint64_t end_us);
 
 /* Does what the port does at a fatal error. Only a crash recorder that comes before the port needs

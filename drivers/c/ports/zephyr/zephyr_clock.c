@@ -66,10 +66,13 @@ int quoring_zephyr_clock(quoring_config_t *config)
 static const struct gpio_dt_spec output = GPIO_DT_SPEC_GET(DT_PATH(zephyr_user), quoring_gpios);
 static struct k_spinlock output_lock;
 static bool is_used; /* until then, the driver of the pin may not be ready */
+static volatile bool is_driving;
+static uint64_t drive_end_us;
 volatile bool quoring_zephyr_is_stopping;
 
 void quoring_zephyr_end_output(void)
 {
+    is_driving = false;
     if (is_used) gpio_pin_set_dt(&output, 0);
 }
 
@@ -104,19 +107,36 @@ static void report_short_lease(uint64_t end_us, bool is_on)
            "Lengthen the election timeout and the time of fitness.\n");
 }
 
-void quoring_zephyr_drive_until(uint64_t end_us)
+/* It needs `output_lock`, so that no other thread runs while no alarm is set. */
+static bool set_output(uint64_t end_us)
 {
-    k_spinlock_key_t key = k_spin_lock(&output_lock); /* no other thread runs while no alarm is set */
     counter_cancel_channel_alarm(counter, 0);
-    uint64_t after_stall = quoring_zephyr_now_us() + CONFIG_QUORING_STALL_MS * USEC_PER_MSEC;
+    uint64_t after_stall = quoring_zephyr_now_us() + CONFIG_QUORING_STALL_MS * USEC_PER_MSEC + quoring_zephyr_extra_stall_us();
     uint32_t left = quoring_time_left(after_stall, end_us, SHORTEST_PERIOD_S / 2 * USEC_PER_SEC);
     const struct counter_alarm_cfg alarm = {.callback = end_output, .ticks = counter_us_to_ticks(counter, left)};
     /* Some counters miss an alarm that is very near. */
     bool is_on = left >= USEC_PER_MSEC && alarm.ticks > 1 && counter_set_channel_alarm(counter, 0, &alarm) == 0;
     is_used = true; /* the program may have configured the pin itself */
+    is_driving = is_on;
+    drive_end_us = after_stall + left;
     gpio_pin_set_dt(&output, is_on && !quoring_zephyr_is_stopping);
+    return is_on;
+}
+
+void quoring_zephyr_drive_until(uint64_t end_us)
+{
+    k_spinlock_key_t key = k_spin_lock(&output_lock);
+    bool is_on = set_output(end_us);
+    bool has_stated_margin = quoring_zephyr_extra_stall_us() == 0;
     k_spin_unlock(&output_lock, key);
-    report_short_lease(end_us, is_on);
+    if (has_stated_margin) report_short_lease(end_us, is_on);
+}
+
+void quoring_zephyr_shorten_output(void)
+{
+    k_spinlock_key_t key = k_spin_lock(&output_lock);
+    if (is_driving) set_output(drive_end_us);
+    k_spin_unlock(&output_lock, key);
 }
 
 #endif

@@ -24,7 +24,11 @@
 #error "On this STM32, a power cut during a write would make each start end in the NMI. Put `quoring,partition` on an external flash, or catch that NMI in the driver and set CONFIG_QUORING_OWN_ECC_GUARD."
 #endif
 
-#if (defined(QUORING_HAS_OUTPUT) || defined(CONFIG_QUORING_WITHDRAWAL)) && !defined(CONFIG_QUORING_ERASE_DOES_NOT_STALL)
+#if defined(QUORING_HAS_OUTPUT) || defined(CONFIG_QUORING_WITHDRAWAL)
+#define STALL_MATTERS
+#endif
+
+#if defined(STALL_MATTERS) && !defined(CONFIG_QUORING_ERASE_DOES_NOT_STALL)
 #ifdef CONFIG_QUORING_STM32_TWO_BANKS
 #define SECOND_BANK 0x100000
 #define IS_IN_OTHER_BANK ((DT_REG_ADDR(PARTITION) & SECOND_BANK) && CONFIG_FLASH_LOAD_OFFSET < SECOND_BANK)
@@ -36,13 +40,13 @@ BUILD_ASSERT(IS_IN_OTHER_BANK || DT_PROP_OR(FLASH_CHIP, max_erase_time, 0) <= CO
              "Set that to the max-erase-time of the flash, with a longer election timeout. Or put the partition "
              "into a bank without code, and set CONFIG_QUORING_ERASE_DOES_NOT_STALL.");
 
-/* No code runs from a flash that has the plain driver for SPI. */
+/* No code runs from a flash that has the plain driver for SPI. Unlike #warning, the pragma does not
+ * fail a build with -Werror. */
 #if !DT_NODE_HAS_PROP(FLASH_CHIP, max_erase_time) && !DT_NODE_HAS_COMPAT(FLASH_CHIP, jedec_spi_nor) && \
     !defined(CONFIG_QUORING_STALL_IS_GIVEN)
-BUILD_ASSERT(IS_IN_OTHER_BANK,
-             "The devicetree does not say how long an erase stalls this chip, and with too short a time two boards "
-             "would drive. Set CONFIG_QUORING_STALL_MS to the longest erase in the data sheet, such as 400 on an "
-             "RP2040. If the default is right, set CONFIG_QUORING_STALL_IS_GIVEN.");
+#pragma message("Quoring: the devicetree does not say how long an erase stalls this chip, and with too short a time " \
+                "two boards can drive. Set CONFIG_QUORING_STALL_MS to the longest erase in the data sheet, such as " \
+                "400 on an RP2040. If the default is right, set CONFIG_QUORING_STALL_IS_GIVEN.")
 #endif
 #endif
 
@@ -67,6 +71,80 @@ static void on_nmi(void)
 /* The numbers of errno would be taken for other errors. */
 static int translate(int error) { return error == 0 ? QUORING_OK : QUORING_E_FLASH; }
 
+#ifdef STALL_MATTERS
+
+/* A slow erase is harmless while interrupts run. So a timer interrupts each erase, and the longest
+ * gap between two of its interrupts is the stall. Without any stall, a gap is below TIMER_GAP_US.
+ * After a stall the kernel runs all missed periods at once, so they must not be very short. */
+enum { TIMER_PERIOD_MS = 5 };
+#define TIMER_GAP_US (TIMER_PERIOD_MS * USEC_PER_MSEC + k_ticks_to_us_ceil32(2))
+#define STATED_STALL_US (CONFIG_QUORING_STALL_MS * USEC_PER_MSEC)
+
+static volatile uint32_t last_interrupt_us, longest_gap_us; /* of all erases since the boot */
+static volatile uint32_t extra_stall_us;
+
+uint32_t quoring_zephyr_extra_stall_us(void) { return extra_stall_us; }
+
+static bool is_stall_exceeded(void) { return longest_gap_us > STATED_STALL_US + TIMER_GAP_US; }
+
+static void measure_gap(struct k_timer *timer)
+{
+    ARG_UNUSED(timer);
+    uint32_t now_us = (uint32_t)quoring_zephyr_now_us();
+    longest_gap_us = MAX(longest_gap_us, now_us - last_interrupt_us);
+    last_interrupt_us = now_us;
+}
+
+static K_TIMER_DEFINE(gap_timer, measure_gap, NULL);
+
+/* The longer margin holds only during erases. If it is longer than the lease, the output would
+ * otherwise stay off for good. It has a reserve of a quarter, because erase times vary. */
+static void prepare_for_stall(void)
+{
+    extra_stall_us = longest_gap_us + longest_gap_us / 4 - STATED_STALL_US;
+#ifdef QUORING_HAS_OUTPUT
+    quoring_zephyr_shorten_output();
+#endif
+#ifdef CONFIG_QUORING_WITHDRAWAL
+    quoring_zephyr_withdraw_if_due();
+#endif
+}
+
+/* The locks keep the time in which other threads run out of the first and the last gap. */
+static int erase_page(void)
+{
+    if (is_stall_exceeded()) prepare_for_stall();
+    unsigned int key = irq_lock();
+    last_interrupt_us = (uint32_t)quoring_zephyr_now_us();
+    k_timer_start(&gap_timer, K_MSEC(TIMER_PERIOD_MS), K_MSEC(TIMER_PERIOD_MS));
+    irq_unlock(key);
+    int error = flash_area_erase(area, erase_offset, page_size);
+    key = irq_lock();
+    k_timer_stop(&gap_timer);
+    measure_gap(NULL);
+    irq_unlock(key);
+    extra_stall_us = 0;
+    return error;
+}
+
+/* The node's thread calls this, because the eraser's stack may be too small for a console. */
+static void report_stall(void)
+{
+    static uint32_t reported_us;
+    if (!is_stall_exceeded() || longest_gap_us <= reported_us + reported_us / 4) return;
+    reported_us = longest_gap_us;
+    printk("quoring: an erase blocked interrupts for %u ms, so two boards could drive. "
+           "Set CONFIG_QUORING_STALL_MS to the longest erase in the data sheet.\n",
+           (unsigned int)(reported_us / USEC_PER_MSEC));
+}
+
+#else
+
+static int erase_page(void) { return flash_area_erase(area, erase_offset, page_size); }
+static void report_stall(void) {}
+
+#endif
+
 static void erase_pages(void *first, void *second, void *third)
 {
     ARG_UNUSED(first);
@@ -74,7 +152,7 @@ static void erase_pages(void *first, void *second, void *third)
     ARG_UNUSED(third);
     for (;;) {
         k_sem_take(&erase_wanted, K_FOREVER);
-        erase_result = translate(flash_area_erase(area, erase_offset, page_size));
+        erase_result = translate(erase_page());
         k_sem_give(&erase_done);
         quoring_task_wake();
     }
@@ -99,7 +177,9 @@ static int erase_flash(void *context, uint32_t offset)
         k_sem_give(&erase_wanted);
     }
     is_erasing = k_sem_take(&erase_done, K_NO_WAIT) != 0;
-    return is_erasing ? QUORING_BUSY : erase_result;
+    if (is_erasing) return QUORING_BUSY;
+    report_stall();
+    return erase_result;
 }
 
 static int read_flash(void *context, uint32_t offset, void *bytes, size_t size)

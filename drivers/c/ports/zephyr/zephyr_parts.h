@@ -17,6 +17,14 @@ enum { START_PAUSE_MS = 100 };
 int quoring_zephyr_clock(quoring_config_t *config);
 int quoring_zephyr_flash(quoring_flash_t *flash);
 
+/* Returns by how much the running erase may exceed CONFIG_QUORING_STALL_MS, as earlier ones did.
+ * It is 0 between erases. */
+uint32_t quoring_zephyr_extra_stall_us(void);
+
+/* These two apply that time to the output and to the waiting frames, before such an erase. */
+void quoring_zephyr_shorten_output(void);
+void quoring_zephyr_withdraw_if_due(void);
+
 /* A fatal error may call these two, so they take no lock. */
 void quoring_zephyr_end_output(void);
 bool quoring_zephyr_has_waiting_frames(void);

@@ -44,10 +44,12 @@ static void stop_or_reboot(void)
     sys_reboot(SYS_REBOOT_COLD);
 }
 
-static void withdraw_if_due(void)
+static bool is_due(uint64_t time_us) { return quoring_zephyr_now_us() + quoring_zephyr_extra_stall_us() >= time_us; }
+
+void quoring_zephyr_withdraw_if_due(void)
 {
     k_mutex_lock(&mutex, K_FOREVER);
-    if (quoring_zephyr_has_waiting_frames() && quoring_zephyr_now_us() >= withdrawal_us) {
+    if (quoring_zephyr_has_waiting_frames() && is_due(withdrawal_us)) {
         stop_or_reboot();
         stops++;
         atomic_set(&waiting, 0);
@@ -74,7 +76,7 @@ static void watch(void *first, void *second, void *third)
         while (quoring_zephyr_has_waiting_frames() || must_start) {
             /* A new frame ends the pause: the program may have started the controller itself. */
             k_sem_take(&has_frames, K_MSEC(must_start ? START_PAUSE_MS : 1));
-            withdraw_if_due();
+            quoring_zephyr_withdraw_if_due();
             start_if_stopped();
         }
     }
@@ -85,7 +87,7 @@ K_THREAD_DEFINE(quoring_withdrawer, CONFIG_QUORING_WITHDRAWAL_STACK_SIZE, watch,
 
 static int send_locked(const quoring_can_frame_t *frame, uint8_t flags, uint64_t time_us)
 {
-    if (quoring_zephyr_now_us() >= time_us) return QUORING_E_EXPIRED;
+    if (is_due(time_us)) return QUORING_E_EXPIRED;
     bool is_first = atomic_inc(&waiting) == 0;
     int result = quoring_zephyr_transmit(frame, flags, on_sent, (void *)stops);
     if (result != QUORING_OK) {

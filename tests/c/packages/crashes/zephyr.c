@@ -8,7 +8,7 @@
 
 const struct device quoring_clock = {true}, zephyr_user = {true};
 
-void printk(const char *text) { fputs(text, stdout); }
+void printk(const char *format, ...) { fputs(format, stdout); }
 k_spinlock_key_t k_spin_lock(struct k_spinlock *lock) { return 0; }
 void k_spin_unlock(struct k_spinlock *lock, k_spinlock_key_t key) {}
 uint32_t counter_get_top_value(const struct device *device) { return UINT32_MAX; }

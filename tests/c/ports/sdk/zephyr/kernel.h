@@ -14,7 +14,9 @@
 #define CONFIG_QUORING_CAN_FRAMES 64
 #define CONFIG_QUORING_PRIORITY 2
 #define CONFIG_QUORING_STALL_MS 100
+#ifndef WITHOUT_WITHDRAWAL
 #define CONFIG_QUORING_WITHDRAWAL 1
+#endif
 #define CONFIG_REBOOT 1
 
 #define ARG_UNUSED(argument) (void)(argument)
@@ -48,7 +50,7 @@ extern const struct device quoring_clock, zephyr_canbus, zephyr_entropy, zephyr_
 extern off_t described_offset;
 extern size_t described_size;
 
-void printk(const char *text);
+__attribute__((format(printf, 1, 2))) void printk(const char *format, ...);
 #define irq_lock() 0
 #define irq_unlock(key) (void)(key)
 
@@ -71,6 +73,12 @@ typedef struct { uint32_t ticks; } k_timeout_t;
 #define K_HIGHEST_APPLICATION_THREAD_PRIO (-16)
 struct k_thread { void (*entry)(void *, void *, void *); int priority; };
 #define K_THREAD_DEFINE(name, stack, entry, first, second, third, priority, options, delay) struct k_thread name = {entry, priority}
+
+/* Its function runs in the interrupt of the tick. */
+struct k_timer { void (*expire)(struct k_timer *timer); uint32_t ticks_left, period; };
+#define K_TIMER_DEFINE(name, on_expiry, on_stop) struct k_timer name = {.expire = on_expiry}
+void k_timer_start(struct k_timer *timer, k_timeout_t duration, k_timeout_t period);
+void k_timer_stop(struct k_timer *timer);
 
 #define k_sem queue
 #define K_SEM_DEFINE(name, initial, limit) queue_t name = {.count = initial, .capacity = limit}
