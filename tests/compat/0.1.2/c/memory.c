@@ -34,6 +34,7 @@ static void say_number(const char *name, size_t number)
     say(digit);
 }
 
+#ifndef HAS_OWN_MAIN
 static bool fits(uint8_t nodes, uint16_t frame, uint16_t pages, uint8_t requests, int link, bool has_key, bool is_witness)
 {
     static uint8_t state[8];
@@ -85,3 +86,4 @@ int main(void)
     }
     return 0;
 }
+#endif

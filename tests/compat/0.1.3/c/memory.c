@@ -1,7 +1,6 @@
 /* Checks that the macros declare enough memory for two links, on a host or on a Cortex-M3. */
-#define main main_of_one_link
+#define HAS_OWN_MAIN
 #include "../../0.1.2/c/memory.c" /* for `say`, `NEVER` and the start of the chip */
-#undef main
 #include "quoring_links.h"
 
 static bool fits_two(uint8_t nodes, uint16_t frame, int second, bool has_key, bool is_witness)
