@@ -52,9 +52,10 @@
 //! # Sizes
 //!
 //! The number after the state, `BYTES`, is the most that the encoded state or a command takes. A
-//! `u8` or a `bool` takes one byte, a `u16` up to three, a `u32` up to five, an `f32` four, and a
-//! variant or a length one more. For a list or a text, take `heapless` 0.9 with its feature
-//! `serde`: a `Vec<u32, 8>` takes up to 1 + 8 × 5 bytes.
+//! `u8` or a `bool` takes one byte, a `u16` up to three, a `u32` up to five, a `u64` up to ten, and
+//! an `f32` four. A variant or a length adds one byte below 128, and two below 16,384. For a list
+//! or a text, take `heapless` 0.9 with its feature `serde`: a `Vec<u32, 8>` takes up to 1 + 8 × 5
+//! bytes.
 //!
 //! Only a command must fit into `FRAME`, with 80 bytes more. The state must fit into the flash for
 //! one snapshot, with 600 bytes more.
@@ -63,6 +64,11 @@
 //!   [`Error`].
 //! - A longer state is not saved. The node reports that and goes on, until its log is full. Send
 //!   commands that shrink the state, or install firmware with a higher `BYTES`.
+//!
+//! # Maps and sets
+//!
+//! Use `BTreeMap` and `BTreeSet` in a state, not `HashMap` or `HashSet`. Equal hash maps are
+//! encoded in different orders, so the feature `digests` would report healthy nodes as diverged.
 //!
 //! # New firmware
 //!

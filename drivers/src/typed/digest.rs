@@ -1,4 +1,6 @@
 //! The digest of a state. It leaves out the zeros at the end, which only new firmware may have.
+//!
+//! It covers the encoded bytes, so equal states must encode equally: use `BTreeMap`, not `HashMap`.
 
 use postcard::ser_flavors::Flavor;
 
