@@ -15,7 +15,7 @@
 //!
 //! | part | measures | page |
 //! |---|---|---|
-//! | `room` | programs that must leave room on their chip; it fails if one does not | results |
+//! | `room` | programs that must fit their chip; it fails if one does not | results |
 //! | `rust` | the mps2 image, the instructions of three emulated boards, a witness | results |
 //! | `small` | a node in a chip with 128 KiB, also without CAN, and the core alone | results |
 //! | `c` | a node in C, and each addition | results, guide |

@@ -11,10 +11,11 @@ use quoring_boards::setup;
 pub(crate) const RELEASE_0_1_1: &str = "9045e4d4fdfdc5b4649ae8526bde4acb6a07bfe0";
 pub(crate) const RELEASE_0_1_2: &str = "00cd33ff61aa593ac5b246fc12b77b7dfb217e4f";
 pub(crate) const RELEASE_0_1_3: &str = "65b29887866b32c3f8ca46cafe229905ac5b959e";
+pub(crate) const RELEASE_0_1_4: &str = "599600a8419a75a7e350a09705bd8ebb83eafa27";
 
 /// The version and the commit of the last release. Today's counts are compared with its own.
-pub(crate) const LAST_VERSION: &str = "0.1.3";
-const LAST_RELEASE: &str = RELEASE_0_1_3;
+pub(crate) const LAST_VERSION: &str = "0.1.4";
+const LAST_RELEASE: &str = RELEASE_0_1_4;
 
 /// Returns the rows of a table in the results of the last release.
 pub(crate) fn last_table(name: &str) -> Result<Vec<Vec<String>>> {

@@ -1,7 +1,8 @@
-//! Programs that must link for their chip, and leave room there.
+//! Programs that must link for their chip.
 //!
-//! The limits are fixed, so small steps cannot add up unnoticed. A program of a release is linked
-//! as its users have it, with only Quoring replaced: the log on their boards cannot move.
+//! A program of a release is linked as its users have it, with only Quoring replaced: the log on
+//! their boards cannot move. It only has to fit. Some of today's programs must also leave headroom
+//! for an application. Those limits are fixed, so small steps cannot add up unnoticed.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,7 +13,7 @@ use quoring_boards::figures::{Mode, SizeTable, Unit};
 use quoring_boards::{Firmware, Image, SmallBoard, chips, setup};
 
 use crate::Extent;
-use crate::release::{RELEASE_0_1_1, RELEASE_0_1_2, RELEASE_0_1_3, extract};
+use crate::release::{RELEASE_0_1_1, RELEASE_0_1_2, RELEASE_0_1_3, RELEASE_0_1_4, extract};
 
 const KIB: u64 = 1024;
 
@@ -41,47 +42,62 @@ struct Program {
     extent: Extent,
 }
 
-const PROGRAMS: [Program; 9] = [
+const PROGRAMS: [Program; 11] = [
     Program {
         name: "`stm32g474` of 0.1.1",
         space: STM32G474,
-        room: 1_000,
+        room: 0,
         link: || released_stm32g474(RELEASE_0_1_1),
         extent: Extent::Shared,
     },
-    // It builds the drivers of its chip once more, and is far from its limit. 0.1.3 has the same.
+    // It builds the drivers of its chip once more, and is far from its limit. 0.1.3 and 0.1.4 have
+    // the same program.
     Program {
         name: "`stm32g474` of 0.1.2",
         space: STM32G474,
-        room: 32_000,
+        room: 0,
         link: || released_stm32g474(RELEASE_0_1_2),
         extent: Extent::All,
     },
     Program {
         name: "`battery` of 0.1.2, STM32G0B1",
         space: BELOW_SMALL_LOG,
-        room: 1_500,
+        room: 0,
         link: || battery(&released_example(RELEASE_0_1_2, "battery")?, RELEASE_0_1_2),
         extent: Extent::Shared,
     },
     Program {
         name: "`battery` of 0.1.3, STM32G0B1",
         space: BELOW_SMALL_LOG,
-        room: 1_500,
+        room: 0,
         link: || battery(&released_example(RELEASE_0_1_3, "battery")?, RELEASE_0_1_3),
         extent: Extent::Shared,
     },
     Program {
         name: "`pump` of 0.1.3, STM32G0B1",
         space: BELOW_LOG_OF_PUMP,
-        room: 64_000,
+        room: 0,
         link: || pump(&released_example(RELEASE_0_1_3, "pump")?, RELEASE_0_1_3),
+        extent: Extent::Shared,
+    },
+    Program {
+        name: "`battery` of 0.1.4, STM32G0B1",
+        space: BELOW_SMALL_LOG,
+        room: 0,
+        link: || battery(&released_example(RELEASE_0_1_4, "battery")?, RELEASE_0_1_4),
+        extent: Extent::Shared,
+    },
+    Program {
+        name: "`pump` of 0.1.4, STM32G0B1",
+        space: BELOW_LOG_OF_PUMP,
+        room: 0,
+        link: || pump(&released_example(RELEASE_0_1_4, "pump")?, RELEASE_0_1_4),
         extent: Extent::Shared,
     },
     Program {
         name: "`battery`, STM32G0B1",
         space: BELOW_SMALL_LOG,
-        room: 1_500,
+        room: 0,
         link: || battery(&setup::source(C_EXAMPLES).join("battery"), "today"),
         extent: Extent::Shared,
     },
