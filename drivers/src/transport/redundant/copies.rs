@@ -13,14 +13,17 @@ use quoring_ports::Sending;
 
 use super::Side;
 
+/// A deadline in the past. An `Option` would need 8 more bytes for each peer.
+const NO_DEADLINE: Instant = Instant(0);
+
 /// What the links have done with the message for one peer.
 #[derive(Clone, Copy)]
 pub(super) struct Copies {
     /// The checksum with which the message begins.
     checksum: [u8; 4],
     results: [Sending; 2],
-    /// When a busy link may lose its copy; `None` until the other link is done with it.
-    deadline: Option<Instant>,
+    /// When a busy link may lose its copy; [`NO_DEADLINE`] until the other link is done with it.
+    deadline: Instant,
 }
 
 /// How long a message waits for a busy link, after the other one has taken it.
@@ -34,13 +37,13 @@ pub(super) enum Patience {
 
 impl Copies {
     /// No message is on its way.
-    pub(super) const NONE: Self = Self { checksum: [0; 4], results: [Sending::Busy; 2], deadline: None };
+    pub(super) const NONE: Self = Self { checksum: [0; 4], results: [Sending::Busy; 2], deadline: NO_DEADLINE };
 
     /// Makes this the message of the peer, unless another one still waits. The node offers a
     /// message until it is sent, but a seal may offer a hello meanwhile.
     pub(super) fn admit(&mut self, now: Instant, message: &[u8]) -> bool {
         let checksum = message.first_chunk().copied().unwrap_or_default();
-        if checksum != self.checksum && self.deadline.is_none_or(|deadline| now >= deadline) {
+        if checksum != self.checksum && now >= self.deadline {
             *self = Self { checksum, ..Self::NONE };
         }
         checksum == self.checksum
@@ -52,8 +55,8 @@ impl Copies {
             if *result == Sending::Busy {
                 *result = send(side);
             }
-            if *result != Sending::Busy {
-                self.deadline.get_or_insert(deadline);
+            if *result != Sending::Busy && self.deadline == NO_DEADLINE {
+                self.deadline = deadline;
             }
         }
     }
@@ -69,7 +72,7 @@ impl Copies {
         };
         let waits = match wait_for(busy) {
             Patience::NotAtAll => false,
-            Patience::UntilDeadline => self.deadline.is_some_and(|deadline| now < deadline),
+            Patience::UntilDeadline => now < self.deadline,
             Patience::UntilTaken => true,
         };
         if waits { (Sending::Busy, None) } else { self.finish(Sending::Taken, Some(busy)) }

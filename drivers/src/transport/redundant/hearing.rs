@@ -18,14 +18,13 @@ pub(super) struct Times {
 
 /// The latest messages of one peer.
 #[derive(Clone, Copy)]
+#[repr(Rust, packed(4))] // Without padding, it fits the memory that released C headers declare.
 pub(super) struct Hearing {
     /// One election timeout after the latest message. From then on, the peer is silent.
     end: Instant,
     /// The link of the latest message.
     latest: Side,
-    /// Since when all messages have come on that link.
-    alone_since: Instant,
-    /// For how long they had done so at the latest one.
+    /// For how long all messages had come on that link, at the latest one.
     alone_for: Duration,
     /// The messages of each link since the last count.
     counts: [u8; 2],
@@ -39,7 +38,6 @@ impl Hearing {
     pub(super) const SILENCE: Self = Self {
         end: Instant(0),
         latest: Side::First,
-        alone_since: Instant(0),
         alone_for: Duration::ZERO,
         counts: [0; 2],
         next_count: Instant(0),
@@ -47,7 +45,7 @@ impl Hearing {
     };
 
     pub(super) fn is_silent(&self, now: Instant) -> bool {
-        now >= self.end
+        now.0 >= self.end.0
     }
 
     /// Notes a message. The messages are counted once in each election timeout.
@@ -55,12 +53,11 @@ impl Hearing {
         if self.is_silent(now) {
             *self = Self { latest: side.other(), ..Self::SILENCE };
         }
-        self.end = now + times.timeout;
-        if core::mem::replace(&mut self.latest, side) != side {
-            self.alone_since = now;
-        }
-        self.alone_for = now - self.alone_since;
-        if now >= self.next_count {
+        // `alone_for` grows by as much as `end` moves, so it never exceeds `end`.
+        let (end, start) = (now + times.timeout, Instant(self.end.0 - self.alone_for.0));
+        self.alone_for = if side == self.latest { end - start } else { Duration::ZERO };
+        (self.end, self.latest) = (end, side);
+        if now.0 >= self.next_count.0 {
             self.poor = Side::BOTH.into_iter().find(|side| self.is_poor(*side, times));
             (self.counts, self.next_count) = ([0; 2], self.end);
         }
@@ -75,7 +72,7 @@ impl Hearing {
 
     /// Returns the link that has delivered nothing for an election timeout, or too little.
     pub(super) fn failed_link(&self, times: Times) -> Option<Side> {
-        if self.alone_for >= times.timeout { Some(self.latest.other()) } else { self.poor }
+        if self.alone_for.0 >= times.timeout.0 { Some(self.latest.other()) } else { self.poor }
     }
 
     /// Returns whether a link has delivered less than half as much as the other one. With a message

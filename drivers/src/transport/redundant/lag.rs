@@ -28,6 +28,7 @@ const LONGEST_WAIT: u32 = 16;
 
 /// The lag of the links, for the messages of one peer.
 #[derive(Clone, Copy)]
+#[repr(Rust, packed(4))] // Without padding, it fits the memory that released C headers declare.
 pub(super) struct Lag {
     /// The position that one link has delivered, and the other one has not reached.
     mark: Option<Position>,
@@ -53,7 +54,7 @@ impl Lag {
     };
 
     pub(super) fn is_late(&self, side: Side, now: Instant) -> bool {
-        side == self.late && now < self.late_until
+        side == self.late && now.0 < self.late_until.0
     }
 
     /// Notes the position of a message that has arrived on `side`.
