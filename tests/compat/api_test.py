@@ -30,8 +30,12 @@ BREAKING = [
     ("pub trait T {}", "pub trait T { const N: u8 = 0; }"),
     ("pub struct S;", "pub mod m { pub struct S; }"),
     ("pub fn f(_: u8) {}", "pub mod m { pub fn f(_: u16) {} } #[doc(hidden)] pub use m::*;"),
+    ("pub struct S;", "pub mod m { pub struct T; } pub mod n { pub struct S; } #[doc(hidden)] pub use self::{m::*};"),
+    ("pub struct S;", "pub mod m { pub struct S(pub u8); } #[doc(hidden)] pub use self::{m::S};"),
+    ("pub struct S; impl S { pub fn f() {} }", "pub struct S; impl S { #[doc(hidden)] pub fn f(_: u8) {} }"),
 ]
 HARMLESS = [
+    ("pub struct S; impl S { pub fn f() {} }", "pub struct S; impl S { #[doc(hidden)] pub fn f() {} }"),
     ("pub struct S;", "pub mod m { pub struct S; } #[doc(hidden)] pub use m::S;"),
     ("pub struct S;", "pub mod m { pub struct S; } #[doc(hidden)] pub use m::*;"),
     ("#[doc(hidden)] pub fn f() {}", ""),

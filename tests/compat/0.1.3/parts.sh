@@ -59,11 +59,9 @@ ports() {
     "$ROOT/.ci/needs" target/c-tools/bin/python target/pico-sdk tests/boards/pico/node_modules
     unset RUSTUP_TOOLCHAIN # CMake then finds the libraries of the other checks
     released=$(sources 0.1.3)
-    for sdk in zephyr esp-idf; do
-        "$ROOT/target/c-tools/bin/python" "$RELEASE/options.py" {"$released","$ROOT"}/drivers/c/packages/$sdk/Kconfig
-    done
-    has_functions zephyr quoring_port -DOPTIONS="QUORING QUORING_PORT QUORING_SHELL QUORING_WITHDRAWAL CAN ARCH_POSIX 64BIT"
-    has_functions esp-idf __idf_quoring -DCONFIG_IDF_TARGET=linux -DCONFIG_{QUORING_PORT,SOC_TWAI_SUPPORTED,SOC_WIFI_SUPPORTED}=y
+    has_options "$released"
+    has_functions "$released" zephyr quoring_port -DOPTIONS="QUORING QUORING_PORT QUORING_SHELL QUORING_WITHDRAWAL CAN ARCH_POSIX 64BIT"
+    has_functions "$released" esp-idf __idf_quoring -DCONFIG_IDF_TARGET=linux -DCONFIG_{QUORING_PORT,SOC_TWAI_SUPPORTED,SOC_WIFI_SUPPORTED}=y
     run_heaters
     run_lamp
 }
@@ -82,22 +80,6 @@ update_hosts() {
     build 0.1.0/programs
     build_old 0.1.3 0.1.0/programs quoring
     python3 "$COMPAT/0.1.1/store.py" update "$WORK/serve" $((PORT + 85)) "$WORK/old_quoring" "$BIN/quoring"
-}
-
-# Builds the target `$2` of the package for the SDK `$1`, on the stand-in for its build system. With
-# the options that follow, it must have each function of the released headers.
-has_functions() {
-    local c=$ROOT/drivers/c package=$WORK/packages/$1/quoring build=$WORK/$1 files=.
-    [ "$1" = esp-idf ] || files=$1
-    mkdir -p "$package"
-    cp -rT "$c/packages/$1" "$package/$files"
-    cp -r "$c"/{include,ports,testing} "$package"
-    python3 "$COMPAT/0.1.2/names.py" calls "$released"/drivers/c/ports/{"$1"/quoring_*.h,common/quoring_task.h} >"$WORK/calls.c"
-    cmake -S "$ROOT/tests/c/packages/projects" -B "$build" -DUSE="$1" -DPACKAGES="$WORK/packages" -DSOURCES="$WORK/calls.c" \
-        -DCMAKE_C_FLAGS="-I$ROOT/tests/c/ports/sdk -DESP_PLATFORM" "${@:3}"
-    cmake --build "$build" --target "$2"
-    cc -r -nostdlib -I"$c"/{include,ports/common,ports/"$1"} "$WORK/calls.c" "$build/quoring/lib$2.a" -o "$WORK/all.o"
-    ! nm --undefined-only "$WORK/all.o" | grep -E 'quoring_(zephyr|esp|task)_'
 }
 
 run_heaters() {
