@@ -6,7 +6,7 @@
 #include "judge.h"
 #include "quoring_witness.h"
 
-const char *const LIBRARY_NAMES[LIBRARIES] = {"tested", "0.1.2", "0.1.3"};
+const char *const LIBRARY_NAMES[LIBRARIES] = {"tested", "0.1.2", "0.1.3", "0.1.4"};
 
 static void *objects[LIBRARIES];
 static struct {

@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-typedef enum { TESTED, RELEASE_0_1_2, RELEASE_0_1_3, LIBRARIES } library_t;
+typedef enum { TESTED, RELEASE_0_1_2, RELEASE_0_1_3, RELEASE_0_1_4, LIBRARIES } library_t;
 
 extern const char *const LIBRARY_NAMES[LIBRARIES];
 

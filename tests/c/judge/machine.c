@@ -168,7 +168,8 @@ void mix_libraries(uint64_t *stream)
     machine.sends_frames = true;
     for (uint8_t id = 0; id < machine.boards; id++) {
         if (!(old_boards >> id & 1)) continue;
-        machine.libraries[id] = needs_more_than_0_1_2() || one_in(stream, 2) ? RELEASE_0_1_3 : RELEASE_0_1_2;
+        library_t oldest = needs_more_than_0_1_2() ? RELEASE_0_1_3 : RELEASE_0_1_2;
+        machine.libraries[id] = (library_t)(oldest + qrig_draw(stream, LIBRARIES - oldest));
     }
 }
 
