@@ -10,15 +10,15 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::*};
 use std::task::Waker;
 use std::thread;
-use std::time::{Duration, Instant};
 
 use fastrand::Rng;
 use futures_lite::future::block_on;
 use quoring_ring::*;
 
-/// The maximum number of elections, and the length of a term.
-const TERMS: usize = if cfg!(miri) { 6 } else { 200_000 };
-const DURATION: Duration = Duration::from_millis(700);
+/// The minimum and the maximum number of terms. On a busy machine, the replicator needs more than
+/// the minimum to get its turns.
+const MIN_TERMS: u32 = 30_000;
+const MAX_TERMS: u32 = if cfg!(miri) { 6 } else { 1_000_000 };
 
 /// The term of an entry, and the term of the entry before it. A mixture of two logs breaks this
 /// chain.
@@ -32,6 +32,8 @@ struct Cluster {
     commits: Vec<AtomicU64>,
     accepted: Wake<Cell>,
     flushed: Wake<Cell>,
+    /// The replicator has often seen both a leader and a stale term.
+    has_seen_both: AtomicBool,
     done: AtomicBool,
 }
 
@@ -66,9 +68,8 @@ fn chained(bytes: &[u8], index: u64) -> Chained {
 fn core(mut writer: Writer<'_>, cluster: &Cluster) -> BTreeMap<u64, u32> {
     let mut random = Rng::with_seed(3);
     let (mut log, mut committed) = (BTreeMap::from([(0, 0_u32)]), BTreeMap::new());
-    let start = Instant::now();
-    for term in 1..TERMS as u32 {
-        if !cfg!(miri) && start.elapsed() > DURATION {
+    for term in 1..MAX_TERMS {
+        if term > MIN_TERMS && cluster.has_seen_both.load(Relaxed) {
             break;
         }
         let committed_by = &cluster.commits[term as usize];
@@ -132,8 +133,8 @@ fn log_writer(mut flusher: Flusher<'_>, cluster: &Cluster) {
     }
 }
 
-/// Builds messages while this node leads. Returns how many it could send, and how many not.
-fn replicator(reader: Reader<'_>, cluster: &Cluster) -> (u32, u32) {
+/// Builds messages while this node leads.
+fn replicator(reader: Reader<'_>, cluster: &Cluster) {
     let (mut sent, mut stale) = (0, 0);
     let mut buf = [0; 64];
     while !cluster.done.load(Acquire) {
@@ -153,9 +154,9 @@ fn replicator(reader: Reader<'_>, cluster: &Cluster) -> (u32, u32) {
             assert!(entries.iter().all(|entry| entry.0 <= term), "an entry is of a later leader");
             assert!(committed <= cluster.commits[term as usize].load(Acquire), "by a later leader");
         }
+        cluster.has_seen_both.store(sent > 20 && stale > 20, Relaxed);
         thread::yield_now();
     }
-    (sent, stale)
 }
 
 /// Applies entries that are committed and flushed. Returns them.
@@ -202,18 +203,18 @@ fn leaders_come_and_go_while_others_read() {
     let mut storage = Storage::<128, 16>::new();
     let origin = Origin { position: Position::new(u32::MAX - 999), ..Origin::default() };
     let ends = storage.split(origin, checksum());
-    let cluster = Cluster { commits: (0..TERMS).map(|_| AtomicU64::new(0)).collect(), ..Cluster::default() };
-    let (committed, applied, (sent, stale)) = thread::scope(|scope| {
+    let cluster = Cluster { commits: (0..MAX_TERMS).map(|_| AtomicU64::new(0)).collect(), ..Cluster::default() };
+    let (committed, applied) = thread::scope(|scope| {
         let log_writer = scope.spawn(|| log_writer(ends.flusher, &cluster));
-        let replicator = scope.spawn(|| replicator(ends.reader, &cluster));
+        scope.spawn(|| replicator(ends.reader, &cluster));
         let applier = scope.spawn(|| applier(ends.applier, &cluster));
         let committed = core(ends.writer, &cluster);
         log_writer.join().unwrap();
-        (committed, applier.join().unwrap(), replicator.join().unwrap())
+        (committed, applier.join().unwrap())
     });
     assert_eq!(applied, committed, "what was committed is what was applied");
     assert!(!committed.is_empty());
     let durable: BTreeMap<_, _> = cluster.store.lock().unwrap().iter().map(|(&i, e)| (i, e.0)).collect();
     assert!(committed.iter().all(|entry| durable.get(entry.0) == Some(entry.1)), "and is durable");
-    assert!(cfg!(miri) || (sent > 20 && stale > 20), "sent {sent}, stale {stale}: nothing was tried");
+    assert!(cfg!(miri) || cluster.has_seen_both.load(Relaxed), "the replicator has hardly run");
 }

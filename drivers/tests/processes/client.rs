@@ -2,7 +2,7 @@
 
 use crate::*;
 
-/// Returns the command for an example, which `cargo test` has built.
+/// Returns the command for an example, which `cargo test --workspace` has built.
 pub(crate) fn example(name: &str, arguments: &[&str]) -> Command {
     let example = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples").join(name);
     let example = example.with_extension(std::env::consts::EXE_EXTENSION);
@@ -103,6 +103,13 @@ impl Link {
         stream.read_line(&mut reply).ok().filter(|_| reply.ends_with('\n'))?;
         self.1 = Some(stream);
         Some(reply.trim_end().into())
+    }
+
+    /// Sends a line until the reply is not `retry`, and returns the reply. On a busy machine, any
+    /// request can meet an election or take too long.
+    #[track_caller]
+    pub(crate) fn execute(&mut self, line: &str) -> String {
+        await_some(line, || self.ask(line).filter(|reply| !reply.starts_with("retry ")))
     }
 }
 

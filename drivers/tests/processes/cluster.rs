@@ -164,8 +164,7 @@ impl Cluster {
 
     /// Sends a line to a node until the reply is not `retry`, and returns the reply.
     pub(crate) fn ask(&self, node: usize, line: &str) -> String {
-        let mut link = self.link(node);
-        await_some(line, || link.ask(line).filter(|reply| !reply.starts_with("retry ")))
+        self.link(node).execute(line)
     }
 
     /// Checks that each node gives this reply.

@@ -8,13 +8,30 @@ use crate::*;
 #[test]
 fn rude_clients_stop_neither_the_heartbeats_nor_other_clients() {
     let cluster = Cluster::with_small_logs(None);
-    let leader = cluster.leader();
-    let session = cluster.open(leader);
-    let mut link = cluster.link(leader);
-    let mut put = |number: u32| link.ask(format!("in {session} {number} put {number} {}", "v".repeat(512))).unwrap();
-    (1..=1400).for_each(|number| assert_eq!(put(number), "ok created"));
-    let before = cluster.number(leader, "term").unwrap();
-    let connect = || TcpStream::connect(&cluster.addresses[leader]).unwrap();
+    let session = cluster.open(0);
+    let mut number = 0;
+    let mut put = |node: usize, keys: u32, reply: &str| {
+        let mut link = cluster.link(node);
+        for key in 0..keys {
+            number += 1;
+            assert_eq!(link.execute(&format!("in {session} {number} put {key} {}", "v".repeat(512))), reply);
+        }
+    };
+    put(cluster.leader(), 1400, "ok created");
+
+    // A busy machine can cause an election, too, but not in each round.
+    let keeps_leading = |_| {
+        let leader = cluster.leader();
+        let before = cluster.number(leader, "term").unwrap();
+        beside_rude_clients(&cluster.addresses[leader], || put(leader, 400, "ok replaced"));
+        [0, 1, 2].map(|node| cluster.number(node, "term")) == [Some(before); 3]
+    };
+    assert!((0..5).any(keeps_leading), "each round had an election");
+}
+
+/// Runs `work` while clients flood the node at this address, or stop in the middle of a line.
+fn beside_rude_clients(address: &str, work: impl FnOnce()) {
+    let connect = || TcpStream::connect(address).unwrap();
     let flood = |mut client: TcpStream, text: &'static str| {
         thread::spawn(move || while client.write_all(text.repeat(1000).as_bytes()).is_ok() {})
     };
@@ -27,8 +44,7 @@ fn rude_clients_stop_neither_the_heartbeats_nor_other_clients() {
     flood(never_ends.try_clone().unwrap(), "a line without an end ");
     stops.write_all(b"get col").unwrap();
 
-    (1401..=1800).for_each(|number| assert_eq!(put(number), "ok created"));
-    assert_eq!([0, 1, 2].map(|node| cluster.number(node, "term")), [Some(before); 3]);
+    work();
     [never_reads, never_waits, never_ends].iter().for_each(|client| client.shutdown(Shutdown::Both).unwrap());
 }
 

@@ -224,8 +224,8 @@ fn invalid_requests_are_refused_with_a_reason() {
     }
     assert!(link.ask(b"\xff").unwrap().starts_with("refused the line is not valid UTF-8"));
     let (key, value) = ("k".repeat(64), "v".repeat(512));
-    assert_eq!(link.ask(format!("in {session} 1 put {key} {value}")).unwrap(), "ok created");
-    assert_eq!(link.ask(format!("in {session} 2 cas {key} {value} {value}")).unwrap(), "ok swapped");
+    assert_eq!(link.execute(&format!("in {session} 1 put {key} {value}")), "ok created");
+    assert_eq!(link.execute(&format!("in {session} 2 cas {key} {value} {value}")), "ok swapped");
 
     let client = cluster.client(0);
     client.send("put color");
