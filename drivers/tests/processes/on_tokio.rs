@@ -250,6 +250,48 @@ async fn a_state_that_has_outgrown_its_snapshots_can_be_made_smaller() {
     }
 }
 
+/// An application whose `restore` fails this many times.
+struct Failing(u32);
+
+impl Application for Failing {
+    fn apply(&mut self, _: &[u8]) -> Response {
+        Response::EMPTY
+    }
+
+    async fn save(&self, _: &mut impl StateWriter) -> Result<(), SaveError> {
+        Ok(())
+    }
+
+    async fn restore(&mut self, _: &mut impl StateReader) -> Result<(), RestoreError> {
+        let Some(failures) = self.0.checked_sub(1) else { return Ok(()) };
+        self.0 = failures;
+        Err(RestoreError::TooShort)
+    }
+}
+
+#[tokio::test]
+async fn a_service_retries_a_failed_restore_and_stops_if_that_does_not_help() {
+    let small = |name| {
+        settings(name).map(|mut settings: ServiceConfig| {
+            settings.size = SMALL;
+            settings.config.snapshot_after = 10;
+            settings
+        })
+    };
+    let [original] = small("saved");
+    let service = Service::start(original.clone(), Failing(0)).await.unwrap();
+    while service.node().status().snapshot.0 == 0 {
+        service.propose(b"add").await.unwrap();
+    }
+    let restart = async |name, failures| {
+        let [settings] = small(name);
+        copy_log(&original.folder, &settings.folder);
+        Service::start(settings, Failing(failures)).await.unwrap()
+    };
+    restart("retried", 3).await.propose(b"add").await.unwrap();
+    assert_contains(&restart("refused", u32::MAX).await.stopped().await.to_string(), &["refused a snapshot"]);
+}
+
 #[test]
 fn the_job_of_the_example_goes_on_with_its_settings_after_a_crash() {
     let folder = folder("settings");
