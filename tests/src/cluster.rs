@@ -10,7 +10,7 @@ use std::fmt;
 use std::ops::{Index, IndexMut};
 
 use quoring_core::wire::Message;
-use quoring_core::{Config, EntryId, Event, Instant, LogIndex, Raft, Refused, Term, Witness, WitnessAction};
+use quoring_core::{Config, Duration, EntryId, Event, Instant, LogIndex, Raft, Refused, Term, Witness, WitnessAction};
 use quoring_ring::DEFAULT_CRC32C;
 
 pub use self::settings::{Settings, THREE};
@@ -104,6 +104,12 @@ impl Cluster {
     pub fn start(&mut self, id: Id) {
         let settings = self.settings;
         self.input(id, |node, now| node.start(&settings, now));
+    }
+
+    /// Restarts a node with this election timeout.
+    pub fn restart_with_timeout(&mut self, id: Id, timeout: Duration) {
+        (self.settings.election_timeout, self.settings.heartbeat_interval) = (timeout, Duration(timeout.0 / 10));
+        self.play(&format!("restart {id}"));
     }
 
     /// Cuts the power of a node; see [`Node::crash`].

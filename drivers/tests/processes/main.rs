@@ -4,6 +4,7 @@ mod addresses;
 #[cfg(target_os = "linux")]
 mod as_service;
 mod client;
+mod clock;
 mod cluster;
 mod commands;
 mod event_loop;
@@ -16,6 +17,8 @@ mod outage;
 mod pointers;
 mod regulator;
 mod replacement;
+#[cfg(target_os = "linux")]
+mod socketcan;
 mod threads;
 mod three_nodes;
 mod valve_timer;

@@ -1,7 +1,7 @@
 //! Runs with many seeds: no violations, all kinds of faults, constant memory.
 //!
 //! Any change of the nodes changes what happens in a run. So no test relies on a certain seed, and
-//! a failure that a seed has shown becomes a schedule in `tests/tests/raft` or `drivers/tests`.
+//! a failure that a seed has shown becomes a schedule in `tests/suite/raft` or `drivers/tests`.
 
 use quoring_sim::{
     Action, Fault, FaultSet, FurtherFault, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload, run,

@@ -3,7 +3,7 @@
 //! Those that need more than Rust are ignored by default. `.ci/setup` installs their tools:
 //!
 //! ```text
-//! cargo test --test boards -- --include-ignored
+//! cargo test --workspace --test boards -- --include-ignored
 //! ```
 //!
 //! `QUORING_LONG=1` adds images and repetitions. The environment variable `ROUNDS` sets the number

@@ -39,6 +39,16 @@ pub fn elect() -> (Nodes, [Member; 3]) {
     Setup::new().elect()
 }
 
+/// Lets three nodes elect a leader over these transports, and commit and apply 100 commands.
+pub fn elect_and_commit<const TRAILER: usize>(transports: [Boxed; 3]) {
+    let cluster = Setup::<TRAILER>::over(move |node| transports[node]).start();
+    for number in 0..100_u32 {
+        while cluster.leader().propose(&[&number.to_le_bytes()[..], &[0; 60]].concat()).wait().is_err() {}
+    }
+    until(|| cluster[0].applied().len() >= 100);
+    cluster.agree_with(cluster[0]);
+}
+
 /// The description of a cluster whose transports have a trailer of `T` bytes.
 #[must_use]
 pub struct Setup<const T: usize = 0> {

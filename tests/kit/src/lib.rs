@@ -20,13 +20,15 @@
 //! in a [`MainLoop`]. It then keeps to the methods of [`Slot`] and [`TestSession`], which ask the
 //! same of both.
 //!
-//! [`can_bus`] and [`rs485`] are models of buses, for the real transports.
+//! [`can_bus`], [`rs485`] and [`ethernet`] are models of links, for the real transports.
 
 #![allow(missing_docs)] // Some items say everything with their names.
 
 mod application;
 pub mod can_bus;
 mod cluster;
+pub mod ethernet;
+pub mod flash;
 mod front_end;
 mod links;
 mod main_loop;
@@ -44,10 +46,11 @@ mod time;
 pub mod uart;
 mod waits;
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::{env, fs};
 
 pub use application::{TestApplication, numbers, response};
-pub use cluster::{COMPILED, Nodes, Setup, elect};
+pub use cluster::{COMPILED, Nodes, Setup, elect, elect_and_commit};
 pub use front_end::{FrontEnd, front_end, on_both_front_ends};
 pub use links::{
     Boxed, CLUSTER, Gateway, Link, Links, MIXED, Mailboxes, Plug, Polled, SEAL, SealedLink, mailboxes, seal,
@@ -79,6 +82,15 @@ pub fn leak<T>(value: T) -> &'static mut T {
 /// Returns a default value that a test shares with its tasks.
 pub fn shared<T: Default>() -> &'static T {
     leak(T::default())
+}
+
+/// Checks that a test fails with one of these causes.
+#[track_caller]
+pub fn assert_found(causes: &[&str], test: impl FnOnce()) {
+    let panic = catch_unwind(AssertUnwindSafe(test)).expect_err("the mistake is found");
+    let text =
+        panic.downcast::<String>().map_or_else(|panic| panic.downcast::<&str>().unwrap().to_string(), |text| *text);
+    assert!(causes.iter().any(|cause| text.contains(cause)), "{text}");
 }
 
 /// Checks that a file has these lines. With the variable `REWRITE`, it writes them instead.

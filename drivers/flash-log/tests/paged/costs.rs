@@ -6,7 +6,7 @@ use quoring_flash_log::mock::{Counters, MockFlash};
 use quoring_flash_log::paged::{Layout, PagedLog};
 use quoring_ports::{Geometry, LogStore, Medium};
 
-use crate::rig::{Log, RECORD, append, entry, now, owner, read, scan, vote};
+use crate::rig::{MockLog, RECORD, append, entry, now, owner, read, scan, vote};
 
 const PAGE: u64 = 8192;
 const PAGES: u64 = 4;
@@ -22,7 +22,7 @@ const BATCHES: u64 = 400;
 
 /// A log that has used all of its pages, and gets batches of equal size.
 struct Workload {
-    log: Log,
+    log: MockLog,
     entries_per_batch: u64,
     last: u64,
 }
@@ -31,7 +31,7 @@ impl Workload {
     fn new(word: u32, erased: Option<u8>, entries_per_batch: u64) -> Self {
         let geometry = Geometry { word, page: PAGE as u32, pages: PAGES as u32, erased, ordered: true };
         let layout = Layout { log_pages: PAGES as u16, snapshot_pages: 0 };
-        let mut log = Log::new(MockFlash::new(geometry), owner(), layout).unwrap();
+        let mut log = MockLog::new(MockFlash::new(geometry), owner(), layout).unwrap();
         scan(&mut log).unwrap();
         let mut workload = Self { log, entries_per_batch, last: 0 };
         workload.append_batches();

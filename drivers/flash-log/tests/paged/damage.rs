@@ -56,7 +56,7 @@ fn a_flipped_bit_is_detected() {
 }
 
 /// Returns the newest page and the end of its last batch.
-fn newest_batch(log: &mut Log) -> (u32, u32) {
+fn newest_batch(log: &mut MockLog) -> (u32, u32) {
     let (mut page, mut newest, mut end) = (0, None, (0, 0));
     let unit = log.wear_estimate().word.max(16);
     log.inspect(|finding| match finding {

@@ -186,7 +186,7 @@ fn the_last_batch_is_kept_and_written_anew_if_any_one_bit_changes() {
 }
 
 /// Returns a log with one batch from each of its starts, and the offsets of these.
-fn with_batches_of_starts(starts: u64) -> (Log, Vec<u32>) {
+fn with_batches_of_starts(starts: u64) -> (MockLog, Vec<u32>) {
     let mut log = fresh(Geometry { page: 1024, ..geometry(32, Some(0xFF)) });
     for index in 1..=starts {
         append(&mut log, &entry(1, index, b""));
@@ -258,7 +258,7 @@ fn a_first_page_with_half_a_header_may_read_differently_later() {
 fn an_interrupted_write_that_reads_as_whole_later_replaces_nothing() {
     let (flash, batch) = with_last_batch(unordered(4, Some(0xFF)));
     for offset in batch {
-        let flip = |log: &mut Log| (0..2).for_each(|bit| log.medium_mut().flip_bit(offset, bit));
+        let flip = |log: &mut MockLog| (0..2).for_each(|bit| log.medium_mut().flip_bit(offset, bit));
         let mut log = restarted(&flash);
         flip(&mut log);
         if replay(&mut log).unwrap().last == 1 {

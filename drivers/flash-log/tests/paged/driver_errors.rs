@@ -8,8 +8,8 @@ use quoring_ports::{Geometry, LogStore, SnapshotError};
 use crate::blank::{MEDIA, history};
 use crate::model::{Model, Op, OpGenerator};
 use crate::rig::{
-    LAYOUT, Log, NOR, after_restart, append, entry, fresh, geometry, now, owner, random, replay, restarted, save, scan,
-    unordered,
+    LAYOUT, MockLog, NOR, after_restart, append, entry, fresh, geometry, now, owner, random, replay, restarted, save,
+    scan, unordered,
 };
 
 const FLASHES: [Geometry; 2] = [geometry(32, Some(0xFF)), unordered(4, Some(0xFF))];
@@ -37,7 +37,7 @@ fn a_start_with_failed_reads_finds_the_whole_log_or_blames_the_medium() {
 }
 
 /// Calls `check` before each operation of a random history.
-fn for_each_op(geometry: Geometry, steps: u32, mut check: impl FnMut(&Log, &Model, &Op)) {
+fn for_each_op(geometry: Geometry, steps: u32, mut check: impl FnMut(&MockLog, &Model, &Op)) {
     let mut log = fresh(geometry);
     let mut model = Model::default();
     let mut ops = OpGenerator::new(random(11));
@@ -50,22 +50,22 @@ fn for_each_op(geometry: Geometry, steps: u32, mut check: impl FnMut(&Log, &Mode
 }
 
 /// Returns a copy of the log after an operation, and its result.
-fn after(log: &Log, op: &Op) -> (Log, Result<(), String>) {
+fn after(log: &MockLog, op: &Op) -> (MockLog, Result<(), String>) {
     let mut done = log.clone();
     let result = op.run(&mut done);
     (done, result)
 }
 
 /// Checks that a start on the medium of this log finds one of the models.
-fn check_start(log: &Log, layout: Layout, models: &[Model]) {
+fn check_start(log: &MockLog, layout: Layout, models: &[Model]) {
     assert_eq!(log.medium().counters().violations, 0);
     let flash = restarted(log.medium()).into_medium();
-    let found = replay(&mut Log::new(flash, owner(), layout).unwrap()).unwrap();
+    let found = replay(&mut MockLog::new(flash, owner(), layout).unwrap()).unwrap();
     assert!(models.iter().any(|model| model.agrees(&found).is_ok()), "{found:?}");
 }
 
 /// Runs an operation with a power cut at each word, and then without one.
-fn run_with_cuts(log: &Log, layout: Layout, model: &Model, op: &Op) -> (Log, Result<(), String>) {
+fn run_with_cuts(log: &MockLog, layout: Layout, model: &Model, op: &Op) -> (MockLog, Result<(), String>) {
     let (done, result) = after(log, op);
     let outcomes = op.outcomes(model);
     for cut in 0..done.medium().operations() - log.medium().operations() {
@@ -112,8 +112,8 @@ fn one_failed_write_or_erase_costs_no_record_and_no_page() {
     }
 }
 
-fn six_pages(flash: MockFlash) -> Log {
-    let mut log = Log::new(flash, owner(), SIX_PAGES).unwrap();
+fn six_pages(flash: MockFlash) -> MockLog {
+    let mut log = MockLog::new(flash, owner(), SIX_PAGES).unwrap();
     replay(&mut log).unwrap();
     log
 }

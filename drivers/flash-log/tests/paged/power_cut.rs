@@ -17,8 +17,8 @@ struct Tally {
 }
 
 /// Replays the log, checks that this writes nothing, and returns the index of the matching model.
-fn find(log: &mut Log, models: &[Model], context: &dyn Fn() -> String) -> usize {
-    let written = |log: &Log| (log.medium().counters().words, log.medium().counters().erases);
+fn find(log: &mut MockLog, models: &[Model], context: &dyn Fn() -> String) -> usize {
+    let written = |log: &MockLog| (log.medium().counters().words, log.medium().counters().erases);
     let before = written(log);
     let found = replay(log).unwrap_or_else(|error| panic!("{}: {error:?}", context()));
     assert_eq!(written(log), before, "recovery writes nothing");
@@ -80,7 +80,7 @@ fn sweep(geometry: Geometry, seed: u64, steps: usize, disturb: Disturb, tally: &
 }
 
 /// Continues to write after a power cut, sometimes with a second cut, and checks the log again.
-fn go_on(mut log: Log, mut model: Model, seed: u64, tally: &mut Tally, context: &dyn Fn() -> String) {
+fn go_on(mut log: MockLog, mut model: Model, seed: u64, tally: &mut Tally, context: &dyn Fn() -> String) {
     let mut generator = OpGenerator::new(random(seed ^ 0x5555));
     generator.restart(&model);
     let second = seed.is_multiple_of(3);

@@ -1,0 +1,275 @@
+//! The transport over `embassy-net`, on models of network chips. The stack runs in real time.
+
+use std::cell::Cell;
+use std::pin::Pin;
+use std::thread;
+
+use embassy_futures::join::join;
+use embassy_futures::poll_once;
+use embassy_futures::select::{Either, select, select_slice};
+use embassy_net::{ConfigV6, IpEndpoint, Ipv4Address, Ipv4Cidr, Ipv6Address, Ipv6Cidr};
+use embassy_net::{Runner, Stack, StackResources, StaticConfigV4, StaticConfigV6};
+use embassy_time::{Instant, Timer, with_timeout};
+use futures_lite::future::block_on;
+use quoring::clock::embassy::EmbassyClock;
+use quoring::mutex::NoopRawMutex;
+use quoring::transport::embassy_udp::{Buffers, EmbassyUdp, Error};
+use quoring::{Bootstrap, Config, DEFAULT_CRC32C, NodeId, NodeSet, Platform, Resources, Role, Transport};
+use quoring_kit::ethernet::{Chip, agree_on_segment};
+use quoring_kit::{Boxed, CLUSTER, Store, clock, executor, leak, log, node_id, reset_time};
+
+const PORT: u16 = 8184;
+/// The largest UDP payload in an Ethernet packet.
+const FRAME: usize = 1472;
+const DEPTH: usize = 4;
+
+/// A network chip with its stack.
+struct Board {
+    id: usize,
+    chip: &'static Chip,
+    stack: Stack<'static>,
+    runner: Runner<'static, &'static Chip>,
+}
+
+fn address(id: usize) -> Ipv4Address {
+    Ipv4Address::new(10, 81, 85, 1 + id as u8)
+}
+
+fn endpoint(id: usize) -> IpEndpoint {
+    (address(id), PORT).into()
+}
+
+fn ethernet(id: usize) -> Board {
+    Board::new(id, Chip::new(Some([2, 0, 0, 0, 0, id as u8]), true, 4))
+}
+
+fn ip(id: usize) -> Board {
+    Board::new(id, Chip::new(None, true, 4))
+}
+
+impl Board {
+    fn new(id: usize, chip: &'static Chip) -> Self {
+        let (address, dns_servers) = (Ipv4Cidr::new(address(id), 24), Default::default());
+        let config = embassy_net::Config::ipv4_static(StaticConfigV4 { address, gateway: None, dns_servers });
+        let (stack, runner) = embassy_net::new(chip, config, leak(StackResources::<12>::new()), id as u64);
+        Self { id, chip, stack, runner }
+    }
+
+    fn to<const PEERS: usize>(&self, peers: [(NodeId, IpEndpoint); PEERS]) -> EmbassyUdp<'static, PEERS> {
+        EmbassyUdp::new(self.stack, PORT, peers, leak(Buffers::<FRAME, DEPTH, PEERS>::new())).unwrap()
+    }
+
+    /// Returns a transport to the `PEERS` other nodes.
+    fn udp<const PEERS: usize>(&self) -> EmbassyUdp<'static, PEERS> {
+        let peers = std::array::from_fn(|index| index + usize::from(index >= self.id));
+        self.to(peers.map(|peer| (node_id(peer), endpoint(peer))))
+    }
+}
+
+/// Runs the stacks of boards, and carries their packets on one segment.
+async fn segment(boards: Vec<Board>) {
+    let run = |mut board: Board| (board.chip, Box::pin(async move { board.runner.run().await }));
+    let (chips, mut stacks): (Vec<_>, Vec<_>) = boards.into_iter().map(run).unzip();
+    loop {
+        for from in &chips {
+            while let Some(packet) = from.take_sent() {
+                chips.iter().filter(|to| !std::ptr::eq(*to, from)).for_each(|to| to.deliver(&packet));
+            }
+        }
+        select(Timer::after_millis(1), select_slice(Pin::new(&mut stacks[..]))).await;
+    }
+}
+
+/// Connects boards, and runs a test on them. It must end within a minute.
+fn wired<T>(boards: impl Into<Vec<Board>>, test: impl Future<Output = T>) -> T {
+    let test = with_timeout(embassy_time::Duration::from_secs(60), test);
+    let Either::First(Ok(result)) = block_on(select(test, segment(boards.into()))) else { panic!("the test hangs") };
+    result
+}
+
+/// Runs a test on the transports of nodes 0 and 1. There is no host with the address of node 2.
+fn on_pair(board: fn(usize) -> Board, test: impl AsyncFnOnce(&EmbassyUdp<'static, 2>, &EmbassyUdp<'static, 2>)) {
+    let boards = [0, 1].map(board);
+    let [a, b] = boards.each_ref().map(Board::udp);
+    wired(boards, test(&a, &b));
+}
+
+async fn next(transport: &impl Transport) -> Vec<u8> {
+    let mut buffer = [0; FRAME];
+    let len = transport.receive(&mut buffer).await.unwrap();
+    buffer[..len].to_vec()
+}
+
+#[test]
+fn messages_of_every_size_arrive() {
+    for board in [ethernet, ip] {
+        on_pair(board, async |a, b| {
+            for message in (0..100).chain([FRAME - 1, FRAME]).map(|len| vec![7; len]) {
+                a.send(node_id(1), &message).await.unwrap();
+                b.send(node_id(0), &next(b).await).await.unwrap();
+                assert_eq!(next(a).await, message);
+            }
+            a.send(node_id(1), &[1; 11]).await.unwrap();
+            a.send(node_id(1), &[2; 10]).await.unwrap();
+            let mut buffer = [0; 10];
+            assert_eq!((b.receive(&mut buffer).await, buffer, b.dropped()), (Ok(10), [2; 10], 1));
+            assert_eq!(a.send(node_id(1), &[0; FRAME * DEPTH + 1]).await, Err(Error::TooLarge(FRAME * DEPTH + 1)));
+            assert_eq!(a.send(node_id(0), b"me").await, Err(Error::UnknownPeer(node_id(0))));
+        });
+    }
+}
+
+/// The stack drops it without an error. The node must be able to count it as a failure.
+#[test]
+fn a_message_that_is_too_long_for_ipv6_is_an_error() {
+    let (boards, ips) = ([0, 1].map(ethernet), [1, 2].map(|host| Ipv6Address::new(0xFD00, 0, 0, 0, 0, 0, 0, host)));
+    let [a, b] = [0, 1].map(|id| {
+        let (address, dns_servers) = (Ipv6Cidr::new(ips[id], 64), Default::default());
+        boards[id].stack.set_config_v6(ConfigV6::Static(StaticConfigV6 { address, gateway: None, dns_servers }));
+        boards[id].to([(node_id(1 - id), (ips[1 - id], PORT).into())])
+    });
+    wired(boards, async {
+        assert_eq!(a.send(node_id(1), &[7; 1453]).await, Err(Error::TooLarge(1453)));
+        a.send(node_id(1), &[7; 1452]).await.unwrap();
+        assert_eq!(next(&b).await, [7; 1452]);
+    });
+}
+
+/// At the end, node 2 moves to the board at the address of node 1.
+#[test]
+fn a_dead_peer_does_not_block_messages_to_others_or_to_its_new_address() {
+    on_pair(ethernet, async |a, b| {
+        for round in 0..10 {
+            assert_eq!(a.send(node_id(2), &[9; 1000]).await, if round < DEPTH { Ok(()) } else { Err(Error::Busy) });
+            a.send(node_id(1), &[round as u8]).await.unwrap();
+            assert_eq!(next(b).await, [round as u8]);
+        }
+        a.set_peer(node_id(2), endpoint(1)).unwrap();
+        a.send(node_id(2), b"hello").await.unwrap();
+        assert_eq!(next(b).await, b"hello");
+        assert_eq!(a.set_peer(node_id(0), endpoint(1)), Err(Error::UnknownPeer(node_id(0))));
+    });
+}
+
+#[test]
+fn messages_wait_while_the_queue_is_full() {
+    let boards = [0, 1].map(ip);
+    let [a, b] = boards.each_ref().map(Board::udp::<2>);
+    let [from, to] = boards.each_ref().map(|board| board.chip);
+    let sends = async {
+        for round in 0..50 {
+            a.send(node_id(1), &[round]).await.unwrap();
+        }
+    };
+    let receives = async {
+        for round in 0..50 {
+            assert_eq!(next(&b).await, [round]);
+        }
+    };
+    // A wire without delay.
+    let carry = async {
+        loop {
+            from.take_sent().inspect(|packet| to.deliver(packet));
+            embassy_futures::yield_now().await;
+        }
+    };
+    wired(boards, select(join(sends, receives), carry));
+}
+
+#[test]
+fn sends_fail_without_an_address_or_a_running_stack() {
+    let udp = ip(0).to([(node_id(1), (Ipv4Address::UNSPECIFIED, PORT).into()), (node_id(2), endpoint(2))]);
+    assert_eq!(block_on(udp.send(node_id(1), b"x")), Err(Error::NoRoute));
+    for round in 0..10 {
+        assert_eq!(block_on(udp.send(node_id(2), b"x")), if round < DEPTH { Ok(()) } else { Err(Error::Busy) });
+    }
+    assert!(poll_once(udp.receive(&mut [0; 10])).is_pending());
+}
+
+#[test]
+fn a_message_from_an_unknown_address_is_received() {
+    let boards = [0, 7].map(ip);
+    let [udp, stranger] = boards.each_ref().map(Board::udp::<2>);
+    assert_eq!(wired(boards, join(stranger.send(node_id(0), b"hello"), next(&udp))), (Ok(()), b"hello".into()));
+}
+
+#[test]
+fn three_nodes_agree_over_a_network_stack() {
+    for one_of in [20, 1_000_000] {
+        reset_time();
+        let boards = [0, 1, 2].map(ip);
+        let (chips, transports) = (boards.each_ref().map(|board| board.chip), boards.each_ref().map(Board::udp::<2>));
+        for mut board in boards {
+            executor().spawn(async move { board.runner.run().await });
+        }
+        agree_on_segment(chips, transports.map(Boxed::new), one_of);
+    }
+}
+
+/// Runs a test for each set of live boards, all at the same time.
+fn in_parallel<const LIVE: usize, T: Send + 'static>(live: [[usize; LIVE]; 3], test: fn([usize; LIVE]) -> T) -> [T; 3] {
+    live.map(|live| thread::spawn(move || test(live))).map(|thread| thread.join().unwrap())
+}
+
+/// A stack asks for one hardware address per second. It must not ask only for the dead board.
+#[test]
+fn live_boards_find_each_other_if_one_is_dead() {
+    let received = in_parallel([[1, 2], [0, 2], [0, 1]], |live| {
+        let (boards, received) = (live.map(ethernet), [0, 0].map(Cell::new));
+        let transports = boards.each_ref().map(Board::udp::<2>);
+        let talk = async |index: usize| {
+            for _ in 0..50 {
+                for peer in (0..3).filter(|&peer| peer != live[index]) {
+                    _ = transports[index].send(node_id(peer), b"heartbeat").await;
+                }
+                Timer::after_millis(100).await;
+            }
+        };
+        let listen = async |index: usize| loop {
+            next(&transports[index]).await;
+            received[index].update(|count| count + 1);
+        };
+        wired(boards, select(join(talk(0), talk(1)), join(listen(0), listen(1))));
+        received.map(Cell::into_inner)
+    });
+    assert!(received.as_flattened().iter().all(|&count| count > 10), "of 50 heartbeats: {received:?}");
+}
+
+/// A node on a board.
+struct Firmware;
+
+impl Platform for Firmware {
+    type Mutex = NoopRawMutex;
+    type Store = Store;
+    type Transport = Boxed;
+    type Clock = EmbassyClock;
+}
+
+/// Returns the seconds until these nodes elect a leader while the others are dead.
+fn election<const LIVE: usize, const PEERS: usize>(live: [usize; LIVE]) -> u64 {
+    let (bootstrap, boards) = (Bootstrap { id: 1, voters: NodeSet::first(PEERS as u32 + 1) }, live.map(ethernet));
+    let start = |board: &Board| {
+        let config = Config::new(node_id(board.id), CLUSTER, bootstrap.voters);
+        let (store, link) = (Store::new(log(64 * 1024, 0), clock(), 1), Boxed::new(board.udp::<PEERS>()));
+        store.write(&bootstrap.records(CLUSTER, DEFAULT_CRC32C));
+        let memory = leak(Resources::<Firmware, 256, 64, 11, 256, 16>::new());
+        let (node, _, runner) = block_on(quoring::new(config, store, link, EmbassyClock, memory)).unwrap();
+        (node, Box::pin(runner.run()))
+    };
+    let ((nodes, mut runners), begin) = (boards.iter().map(start).unzip::<_, _, Vec<_>, Vec<_>>(), Instant::now());
+    let elected = async {
+        while !nodes.iter().any(|node| node.status().role == Role::Leader) {
+            Timer::after_millis(10).await;
+        }
+    };
+    assert!(wired(boards, select(elected, select_slice(Pin::new(&mut runners[..])))).is_first());
+    begin.elapsed().as_secs()
+}
+
+#[test]
+fn two_of_three_and_seven_of_twelve_boards_elect_a_leader() {
+    let of_three = thread::spawn(|| in_parallel([[1, 2], [0, 2], [0, 1]], election::<2, 2>));
+    in_parallel([[5, 6, 7, 8, 9, 10, 11], [0, 1, 2, 3, 4, 5, 6], [2, 3, 4, 6, 7, 8, 9]], election::<7, 11>);
+    let seconds = of_three.join().unwrap();
+    assert!(seconds.iter().all(|seconds| *seconds < 10), "without 0, 1 and 2: {seconds:?}");
+}

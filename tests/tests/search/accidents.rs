@@ -1,0 +1,193 @@
+//! Random schedules in which accidents meet: power cuts, replaced nodes, old boards that come back,
+//! changes of the voters, lost and late messages, and slow disks. The oracle checks the safety
+//! properties, and at any instant at most one node may hold the output lease.
+
+use quoring_core::{Duration, Members, NodeSet, Planted};
+use quoring_kit::{any_seed, short_or_full};
+use quoring_tests::disk::Disk;
+use quoring_tests::timed::{HASTY, TIMEOUT, TimedCluster};
+use quoring_tests::{Cluster, Id, Random, Settings, catch, ids, node};
+
+/// The delays of messages, usually and while they are late.
+const USUAL: (u64, u64) = (0, 5);
+const LATE: (u64, u64) = (0, 2 * TIMEOUT);
+
+/// An accident, or a request of a user at that time.
+#[derive(Clone, Copy, Debug)]
+enum Accident {
+    PowerCut,
+    Replacement,
+    /// A board that was replaced takes the place of the present one.
+    Return,
+    ChangeOfVoters,
+    /// All links of a node are cut or restored.
+    Isolation,
+    /// The requests to confirm a leader do not reach some nodes from now on.
+    LostConfirmations,
+    LateMessages,
+    SlowDisk,
+    Transfer,
+    Suspicion,
+    Command,
+}
+
+#[derive(Default)]
+struct Accidents {
+    timed: TimedCluster,
+    /// The boards that were taken out.
+    shelf: Vec<(Id, Disk)>,
+    isolated: u32,
+    without_confirmations: NodeSet,
+    /// The nodes that the last change makes voters.
+    joining: NodeSet,
+    /// Whether one of them has lost its log since.
+    has_lost_joining: bool,
+    /// The voters that the last change keeps.
+    staying: NodeSet,
+    /// The nodes that were replaced since the last change began, or were blank then.
+    replaced: NodeSet,
+}
+
+/// Lets accidents happen to five nodes, of which two or three vote at first. Repairs everything and
+/// waits until a node holds the lease, several times. Returns what went wrong, with the schedule.
+fn failure(seed: u64, has_generations: bool, planted: Option<Planted>) -> Option<String> {
+    let mut random = Random(seed);
+    let voters = NodeSet::first(random.pick(&[2, 3]));
+    let spares = NodeSet::first(5).difference(voters);
+    let settings = Settings { voters, spares, seed, has_generations, planted, ..HASTY };
+    let timed = TimedCluster::new(Cluster::started(settings), random.word(), USUAL);
+    let mut accidents = Accidents { timed, ..Accidents::default() };
+    // Each schedule has only some of the accidents, which meet more often then.
+    let mut weight = |usual| if random.below(3) > 0 { usual } else { 0 };
+    let weights = [
+        (Accident::PowerCut, weight(2)),
+        (Accident::Replacement, weight(2)),
+        (Accident::Return, weight(2 * u64::from(has_generations))),
+        (Accident::ChangeOfVoters, weight(2)),
+        (Accident::Isolation, weight(3)),
+        (Accident::LostConfirmations, weight(2)),
+        (Accident::LateMessages, weight(2)),
+        (Accident::SlowDisk, weight(3)),
+        (Accident::Transfer, weight(1)),
+        (Accident::Suspicion, weight(3)),
+        (Accident::Command, 4),
+    ];
+    let error = catch(|| (0..5).for_each(|_| accidents.round(&weights))).err()?;
+    Some(format!("{error}\n{}", accidents.timed.cluster.lines.join("\n")))
+}
+
+impl Accidents {
+    fn round(&mut self, weights: &[(Accident, u64)]) {
+        for _ in 0..20 {
+            let accident = self.timed.random.weighted(weights).expect("a weight");
+            self.happen(accident);
+            let longest = self.timed.random.pick(&[1, 10, TIMEOUT, 2 * TIMEOUT]);
+            let ticks = self.timed.random.below(longest);
+            self.run(ticks);
+        }
+        (self.timed.delay, self.isolated, self.without_confirmations) = (USUAL, 0, NodeSet::EMPTY);
+        self.timed.cluster.play("heal; release disk");
+        assert!((0..500).any(|_| self.run(TIMEOUT).is_some()), "no node gets the lease:{}", self.timed.cluster);
+    }
+
+    fn happen(&mut self, accident: Accident) {
+        let TimedCluster { cluster, random, delay, .. } = &mut self.timed;
+        let (id, leader) = (random.below(5) as Id, cluster.leader());
+        cluster.lines.push(format!("{}: {accident:?} {id}", cluster.now.0));
+        let is_learner = !cluster.oracle.members().voters.contains(node(id));
+        let is_joining = self.joining.contains(node(id)) && is_learner && cluster[id].disk.hard_state().is_voter;
+        let has_blank_joining = ids(self.joining).any(|id| !cluster[id].disk.hard_state().is_voter);
+        let stays_beside_blank = self.staying.contains(node(id)) && has_blank_joining;
+        let new_voters = self.joining.union(self.staying);
+        let are_most_replaced = self.replaced.with(node(id)).is_quorum_of(new_voters);
+        // It is a known limit that the cluster stops if most of the new voters lose their logs.
+        let is_known_limit = are_most_replaced && self.has_lost_joining && (is_joining || stays_beside_blank);
+        match accident {
+            Accident::Replacement | Accident::Return if is_known_limit => {}
+            Accident::PowerCut => cluster.play(&format!("crash {id} keeping {}; start {id}", random.below(3))),
+            Accident::Replacement if may_replace(cluster, id) => {
+                self.has_lost_joining |= is_joining;
+                self.replaced.insert(node(id));
+                self.shelf.push((id, cluster.replace(id, Disk::default())))
+            }
+            Accident::Return if may_replace(cluster, id) => {
+                if let Some((_, disk)) =
+                    self.shelf.iter_mut().rev().find(|(own, disk)| *own == id && disk.hard_state().is_voter)
+                {
+                    self.has_lost_joining |= is_joining;
+                    self.replaced.insert(node(id));
+                    *disk = cluster.replace(id, std::mem::take(disk));
+                }
+            }
+            Accident::Replacement | Accident::Return => {}
+            Accident::ChangeOfVoters => {
+                let target = Members::voters((0..5).map(node).filter(|_| random.below(5) < 3).collect());
+                if let Some(leader) = leader.filter(|_| target.voters.len() > 1) {
+                    self.joining = target.voters.difference(cluster[leader].status().members.voters);
+                    self.staying = target.voters.difference(self.joining);
+                    self.has_lost_joining = false;
+                    self.replaced = (0..5).filter(|&id| !cluster[id].disk.hard_state().is_voter).map(node).collect();
+                    _ = cluster.call(leader, |raft, now| raft.set_members(now, &target));
+                }
+            }
+            Accident::Isolation => {
+                self.isolated ^= 1 << id;
+                cluster.set_cut(id, false);
+                ids(NodeSet::from_bits(self.isolated)).for_each(|id| cluster.set_cut(id, true));
+            }
+            Accident::LostConfirmations => self.without_confirmations = NodeSet::from_bits(random.below(32) as u32),
+            Accident::LateMessages => *delay = if *delay == USUAL { LATE } else { USUAL },
+            Accident::SlowDisk => cluster[id].holds_disk ^= true,
+            Accident::Transfer => _ = leader.map(|leader| cluster.call(leader, |raft, now| raft.transfer(now, None))),
+            Accident::Suspicion => cluster.play("suspect"),
+            Accident::Command => _ = leader.map(|leader| cluster.propose(leader, b"x")),
+        }
+    }
+
+    /// Returns the node that holds the lease after this time.
+    fn run(&mut self, ticks: u64) -> Option<Id> {
+        let (end, deaf) = (self.timed.cluster.now + Duration(ticks), self.without_confirmations);
+        loop {
+            let TimedCluster { cluster, random, .. } = &mut self.timed;
+            for id in Vec::from_iter((0..5).filter(|&id| cluster[id].holds_disk && random.below(20) == 0)) {
+                cluster.flush(id, 1);
+            }
+            cluster
+                .network
+                .messages
+                .retain(|message| message.kind != "confirm-leadership" || !deaf.contains(node(message.to)));
+            if !self.timed.step(end) {
+                return self.timed.holder;
+            }
+        }
+    }
+}
+
+/// Returns whether a node may lose its log: all others that vote in any configuration have durably
+/// recovered. Otherwise committed entries may be lost.
+fn may_replace(cluster: &Cluster, id: Id) -> bool {
+    let mut voters = cluster.running().flat_map(|node| ids(node.status().members.electorate()));
+    voters.all(|voter| {
+        voter == id || cluster[voter].disk.hard_state().is_voter && !cluster.oracle.old_boards.contains(&voter)
+    })
+}
+
+#[test]
+fn clusters_survive_accidents_that_meet() {
+    for seed in 0..short_or_full(100, 10_000) {
+        assert_eq!(failure(seed, true, None), None, "seed {seed}");
+        assert_eq!(failure(seed, false, None), None, "seed {seed}, without generations");
+    }
+}
+
+/// Proves that the schedules are dense enough for faults of recovery, members and leases. Faults
+/// that need a rare order of messages are found by `exploration.rs`, `lost_log.rs` and
+/// `output_lease.rs`.
+#[test]
+fn planted_faults_are_found_among_accidents() {
+    use Planted::*;
+    for fault in [RecoverByMajority, RecoverBehind, VoteWhileRecovering, SkipJoint, KeepLease, ForgetLease] {
+        let shows = |seed| failure(seed, false, Some(fault)).is_some();
+        assert!(any_seed(&format!("accidents {fault:?}"), 2999, shows), "{fault:?} is not found");
+    }
+}
