@@ -52,8 +52,8 @@ pub enum Planted {
     KeepRelease,
     /// Ends a change of voters although a leader may have a lease of the outgoing ones.
     ForgetOldLease,
-    /// Drives an output as soon as the witness has elected this leader, although the witness may
-    /// have confirmed the lease of an earlier one.
+    /// Has the fault `SkipPromises`, and also drives an output as soon as the witness has elected
+    /// this leader.
     ForgetWitnessLease,
     /// Leases last one tick longer than voters have promised. Only a test with very short timeouts
     /// finds this.
@@ -185,6 +185,13 @@ pub enum Planted {
     RecoverBesideLog,
     /// Tells each candidate that it has no seat, also one whose voters are outdated.
     HelpOutdatedCandidate,
+    /// Renews its term or hands over at once while its lease depends on the witness, as versions up
+    /// to 0.1.4 do. Causes split brain if the nodes have different election timeouts.
+    SkipPromises,
+    /// The witness votes for any candidate once the node that has its vote has resigned.
+    WitnessIgnoresResignedLog,
+    /// Announces its resignation while a lease may still run.
+    ResignDuringLease,
 }
 
 impl Planted {

@@ -94,7 +94,7 @@ impl Raft<'_> {
 
     /// Returns the vote request or pre-vote request to send.
     pub(crate) fn vote_request(&self) -> VoteRequest {
-        let term = if self.state.role == Role::PreCandidate {
+        let term = if matches!(self.state.role, Role::PreCandidate | Role::Follower) {
             self.state.hard.term.next().unwrap_or(self.state.hard.term)
         } else {
             self.state.hard.term

@@ -24,13 +24,11 @@ impl Raft<'_> {
         let request = self.marked_for(to, self.vote_request());
         let peer = self.peer(to).expected()?;
         let response = VoteResponse { term: peer.vote_request.term, granted: peer.pending.has(Pending::VOTE_GRANTED) };
-        if peer.pending.has(Pending::VOTE_REQUEST)
-            // A leader asks only a witness.
-            && (role == Role::PreCandidate || role != Role::Follower && hard_state_is_durable)
-        {
+        // A leader asks only a witness, and a follower only announces its resignation.
+        if peer.pending.has(Pending::VOTE_REQUEST) && (role == Role::PreCandidate || hard_state_is_durable) {
             peer.pending.clear(Pending::VOTE_REQUEST);
             return Some(match role {
-                Role::PreCandidate => Message::PreVote(request),
+                Role::PreCandidate | Role::Follower => Message::PreVote(request),
                 _ if is_successor => Message::TransferVote(request),
                 _ => Message::Vote(request),
             });

@@ -8,7 +8,8 @@
 //! their pre-vote to one node in each heartbeat interval.
 //!
 //! But a node whose receiver has failed asks for ever. So the others do not grant their pre-vote to
-//! the same node in successive intervals, and stop asking themselves only in every second attempt.
+//! the same node in successive intervals. They stop asking themselves only in every second attempt,
+//! and only for two intervals.
 
 use crate::base::types::{Duration, EntryId, Instant, NodeId};
 use crate::raft::Raft;
@@ -22,6 +23,7 @@ impl Raft<'_> {
         self.count_attempt();
         self.reset_election_timer();
         self.state.election.end_succession();
+        self.stop_awaiting_successor();
         self.set_leader(None);
         let can_campaign = self.can_campaign();
         let Some(term) = self.state.hard.term.next().filter(|_| can_campaign) else {
@@ -58,6 +60,9 @@ impl Raft<'_> {
 
     /// Tells a node whether it would get this node's vote.
     pub(crate) fn handle_pre_vote(&mut self, from: NodeId, request: &VoteRequest) {
+        if self.is_resignation(from, request) {
+            return self.accept_resignation();
+        }
         if self.has_live_leader() || self.is_vote_locked() {
             return self.refuse_disruptive(from, request, Pending::PRE_VOTE_RESPONSE);
         }
@@ -77,7 +82,7 @@ impl Raft<'_> {
             if (is_better || may_be_refused) && !attempts.is_multiple_of(2) {
                 self.set_role(Role::Follower);
                 self.cancel(Pending::VOTE_REQUEST);
-                self.reset_election_timer();
+                self.reset_election_timer_to(self.config.heartbeat_interval.times(2));
                 return true;
             }
             if !is_better {

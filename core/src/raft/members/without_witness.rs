@@ -32,6 +32,12 @@ impl Raft<'_> {
         false
     }
 
+    pub(crate) const fn renew_with_promises(&mut self) {}
+
+    pub(crate) const fn holds_round_for_renewal(&mut self) -> bool {
+        false
+    }
+
     pub(crate) const fn count_for_adoption(&mut self, _peer: NodeId) {}
 
     pub(crate) const fn tick_witness(&mut self) {}

@@ -23,8 +23,8 @@ pub(crate) struct WitnessUse {
     /// The entry that a peer must acknowledge before a leader with the vote of the witness
     /// renews its term.
     renewal_index: LogIndex,
-    /// Whether the leader accepts no commands, because it renews its term at the next tick.
-    is_pausing: bool,
+    /// For how many ticks a renewal has been due. The leader accepts no commands meanwhile.
+    paused_ticks: u8,
     /// How often the witness has responded without a long pause.
     responses: u8,
     /// Whether the leader has asked the witness for its vote in this term.
@@ -48,7 +48,7 @@ impl WitnessUse {
     #[cfg(feature = "planted-faults")]
     pub(crate) const fn normalize(&mut self) {
         self.renewal_index = LogIndex::ZERO;
-        self.is_pausing = true;
+        self.paused_ticks = 1;
         self.responses = RESPONSES_BEFORE_VOTE;
         self.has_asked = false;
         self.steady_ticks = 0;
@@ -96,7 +96,7 @@ impl Raft<'_> {
 
     /// Returns whether this leader accepts no commands, because it is about to renew its term.
     pub(crate) const fn pauses_for_renewal(&self) -> bool {
-        self.state.witness.is_pausing
+        self.state.witness.paused_ticks > 0
     }
 
     /// Records that a peer follows this leader, for the adoption of a blank witness.
@@ -158,20 +158,49 @@ impl Raft<'_> {
             (self.now - peer.responded_at).times(2) <= self.config.heartbeat_interval.times(half_intervals)
                 && peer.has_caught_up(self.committed())
                 && peer.matched >= self.state.witness.renewal_index
+                && !self.voters_without_promise().contains(peer.node)
         };
         let members = self.members();
         members.voters.contains(witness) && !members.is_joint() && self.has_quorum_without_witness(&has_returned)
     }
 
-    /// Renews the term if that is due. Clients would not learn the results of uncommitted commands,
-    /// so these get one heartbeat interval first. And the election must not wait for the store.
+    /// Pauses commands and renews the term if that is due, or else ends the pause.
     fn tick_renewal(&mut self, is_due: bool) {
-        let has_paused = core::mem::replace(&mut self.state.witness.is_pausing, is_due);
-        let last = self.last();
-        if is_due && self.state.durable == last && (has_paused || self.committed() == last) {
-            self.renew_term();
-        } else if has_paused && !is_due {
+        if is_due {
+            self.state.witness.paused_ticks = self.state.witness.paused_ticks.saturating_add(1);
+            self.renew_if_ready();
+        } else if core::mem::take(&mut self.state.witness.paused_ticks) > 0 {
             self.notify_clients();
+        }
+    }
+
+    /// Continues a renewal after a peer has confirmed a round, when the lease is at its longest.
+    pub(crate) fn renew_with_promises(&mut self) {
+        if self.pauses_for_renewal() && self.config.lease_drift.is_some() && self.can_renew_term() {
+            self.renew_if_ready();
+        }
+    }
+
+    /// Returns whether this tick starts no new round, because a renewal waits for the promises of
+    /// the last one. On a slow link they would never arrive in time otherwise. If the lease cannot
+    /// wait any longer, the renewal is postponed instead.
+    pub(crate) fn holds_round_for_renewal(&mut self) -> bool {
+        if !self.pauses_for_renewal() || self.is_lease_promised() {
+            return false;
+        }
+        let can_wait = self.can_skip_round();
+        if !can_wait {
+            self.state.witness.steady_ticks = 0;
+        }
+        can_wait
+    }
+
+    /// Clients would not learn the results of uncommitted commands, so these get one heartbeat
+    /// interval first. And the election must not wait for the store.
+    fn renew_if_ready(&mut self) {
+        let last = self.last();
+        if self.state.durable == last && (self.state.witness.paused_ticks > 1 || self.committed() == last) {
+            self.renew_term();
         }
     }
 

@@ -29,7 +29,13 @@ pub(super) struct Handover {
     /// Whether this node need not wait as the successor: the request has released the output, or
     /// the node renews its own term.
     may_drive_at_once: bool,
+    /// How many more rounds of its successor this former leader awaits.
+    awaited_rounds: u8,
 }
+
+/// A leader starts a round only when the last one has given it a lease. But its first request may
+/// precede its first round, so a follower is sure of the lease at the third round number.
+const ROUNDS_UNTIL_LEASE: u8 = 3;
 
 /// A transfer that waits for the end of the output lease.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -120,17 +126,21 @@ impl Raft<'_> {
     }
 
     /// Returns the successor for a plan. A peer that has just failed would leave the output without
-    /// a driver, so peers that have responded very recently come first.
+    /// a driver, so peers that have responded very recently come first. At the start of a term, a
+    /// peer that has yet to report its fitness will do, because each tick chooses again.
     fn successor_for_plan(&self, wanted: Option<NodeId>) -> Option<NodeId> {
-        let candidates = self.candidates(wanted).intersection(self.peers_with_release());
-        let best = |within| self.best_successor(self.ready_peers(within).intersection(candidates), LOWEST_ID);
-        best(self.config.heartbeat_interval.times(2)).or_else(|| best(Duration(self.config.election_timeout.0 / 2)))
+        let best = |peers: NodeSet| self.best_successor(peers.intersection(self.candidates(wanted)), LOWEST_ID);
+        let ready = |within| self.ready_peers(within).intersection(self.peers_with_release());
+        let is_new_term = self.state.leading.ticks_in_office() < 2;
+        best(ready(self.config.heartbeat_interval.times(2)))
+            .or_else(|| best(ready(Duration(self.config.election_timeout.0 / 2))))
+            .or_else(|| best(self.unreported_peers()).filter(|_| is_new_term))
     }
 
     /// Returns whether a transfer should be refused until a successor is ready. It should if this
-    /// node is fit, and each possible successor supports the release of the output.
+    /// node is fit, and no possible successor has reported that it does not support the release.
     fn should_wait_for(&self, wanted: Option<NodeId>) -> bool {
-        let never_ready = self.candidates(wanted).difference(self.peers_with_release());
+        let never_ready = self.candidates(wanted).difference(self.peers_with_release().union(self.unreported_peers()));
         self.can_drive() && self.best_successor(never_ready, LOWEST_ID).is_none()
     }
 }
@@ -144,6 +154,12 @@ impl Raft<'_> {
         let supports_release = |capabilities: Capabilities| capabilities.has(Capabilities::HANDOVER);
         let can_release = self.config.lease_drift.is_some() && supports_release(self.config.capabilities);
         self.nodes_where(|peer| can_release && peer.capabilities.is_some_and(supports_release), false)
+    }
+
+    /// Returns the peers that may support the release, but have confirmed no round in this term.
+    #[inline(never)]
+    pub(crate) fn unreported_peers(&self) -> NodeSet {
+        self.nodes_where(|peer| self.config.lease_drift.is_some() && peer.capabilities.is_none(), false)
     }
 
     pub(super) fn can_release_to(&self, peer: NodeId) -> bool {
@@ -191,5 +207,33 @@ impl Raft<'_> {
     /// Returns whether this successor may drive outputs at once.
     pub(super) const fn may_drive_at_once(&self) -> bool {
         self.state.output.handover.may_drive_at_once
+    }
+}
+
+// The first lease of the successor.
+impl Raft<'_> {
+    /// Returns whether this node has begun a transfer, and its successor may still need it to get
+    /// a lease. That ends at the latest when this node hears no leader for an election timeout.
+    #[doc(hidden)]
+    pub const fn awaits_successor(&self) -> bool {
+        self.state.output.handover.awaited_rounds > 0
+    }
+
+    /// Begins to wait for the lease of the successor.
+    pub(crate) const fn await_successor(&mut self) {
+        self.state.output.handover.awaited_rounds =
+            if self.config.lease_drift.is_some() { ROUNDS_UNTIL_LEASE } else { 0 };
+    }
+
+    /// Counts a round that this follower sees for the first time.
+    pub(crate) fn count_round_of_leader(&mut self) {
+        if self.awaits_successor() {
+            self.state.output.handover.awaited_rounds -= 1;
+            self.notify_clients();
+        }
+    }
+
+    pub(crate) const fn stop_awaiting_successor(&mut self) {
+        self.state.output.handover.awaited_rounds = 0;
     }
 }

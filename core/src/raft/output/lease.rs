@@ -96,6 +96,12 @@ impl Raft<'_> {
         reserve.is_some_and(|reserve| (end - self.now).times(3) <= reserve.times(2))
     }
 
+    /// Returns whether the lease outlasts the next two heartbeat intervals.
+    #[cfg(feature = "witness")]
+    pub(crate) fn can_skip_round(&self) -> bool {
+        self.state.output.lease.end - self.now > self.config.heartbeat_interval.times(2)
+    }
+
     /// Begins a term in which no node has promised anything yet. The lease of an earlier leader may
     /// last until `outputs_from`.
     pub(super) fn begin_lease(&mut self, outputs_from: Instant) {

@@ -10,6 +10,11 @@
 //! 3. A leader that must wait for the end of earlier leases waits as long as its promise.
 //! 4. A leader hands over at once only if the successor is known to wait long enough. Otherwise it
 //!    first waits for the end of all leases itself.
+//! 5. A witness promises nothing. So a leader that counts its vote lets the next term begin early,
+//!    by a handover or a renewal, only when the other nodes have promised for the whole lease.
+//!    Otherwise the witness could elect a node with an entry of that term and a short timeout.
+//! 6. Leaders up to version 0.1.4 lack rule 5. So with a witness, a vote for a successor is a
+//!    promise, too.
 //!
 //! Versions 0.1.0 and 0.1.1 name no timeout, and promise their own. They store only that they have
 //! made a promise, but not its length. A node that starts on such a log assumes its present
@@ -82,6 +87,13 @@ impl Raft<'_> {
         }
     }
 
+    /// Makes the promise that goes with a successor's vote request.
+    pub(crate) fn promise_to_successor(&mut self) {
+        if self.config.lease_drift.is_some() && self.config.witness().is_some() {
+            self.lock_votes(self.now + self.promise());
+        }
+    }
+
     /// Changes the stored promise, unless a longer one still runs. Confirmations and vote requests
     /// leave only when it is durable.
     fn store_promise(&mut self, length: Duration) {
@@ -94,6 +106,11 @@ impl Raft<'_> {
     #[inline(never)]
     pub(crate) fn lock_votes(&mut self, until: Instant) {
         self.state.output.locked_until = self.state.output.locked_until.max(until);
+    }
+
+    /// Ends the promise, because the leader of this term has resigned: `election/resignation.rs`.
+    pub(crate) const fn end_promise(&mut self) {
+        self.state.output.locked_until = self.now;
     }
 
     /// Returns the time before which this node grants no votes.
@@ -112,17 +129,20 @@ impl Raft<'_> {
         if self.has_fault(Planted::HandOverEarly) || self.has_fault(Planted::KeepLease) {
             return Instant(0);
         }
-        // With more than three voters, the witness could elect a third node, which has promised
-        // nothing to this leader.
-        let mut has_more_candidates = self.config.witness().is_some() && self.members().electorate().len() > 3;
-        if self.has_fault(Planted::ForgetWitnessLease) {
-            has_more_candidates = false;
-        }
-        let waits_long_enough = self.state.output.lease.voters().contains(successor)
-            && self.promise() == self.config.election_timeout
-            && !has_more_candidates;
-        let is_at_once = self.config.lease_drift.is_none() || waits_long_enough;
+        let waits_long_enough =
+            self.state.output.lease.voters().contains(successor) && self.promise() == self.config.election_timeout;
+        let is_at_once = self.config.lease_drift.is_none() || waits_long_enough && self.is_lease_promised();
         if is_at_once { Instant(0) } else { self.state.output.lease.driven_until() }
+    }
+
+    /// Returns whether a majority without the witness has promised for the whole lease, by
+    /// confirming the newest round.
+    pub(crate) fn is_lease_promised(&self) -> bool {
+        if self.has_fault(Planted::SkipPromises) || self.has_fault(Planted::ForgetWitnessLease) {
+            return true;
+        }
+        let promised = self.state.output.lease.voters().intersection(self.state.read_rounds.confirmed());
+        !self.has_witness_vote() || self.members().is_quorum(self.config.without_witness(promised))
     }
 }
 

@@ -4,8 +4,9 @@
 //! leader needs another term when the silent node is back: see `raft/members/witness.rs`. No other
 //! node can drive before the lease of the old term ends, so the holder may use all of it:
 //!
-//! 1. The leader has waited for earlier leases. It locks its votes until the end of its own, and
-//!    asks for votes as its own successor.
+//! 1. The leader has waited for earlier leases, and the other nodes have promised for its own: see
+//!    `promise.rs`. It locks its votes until the end of that lease, and asks for votes as its own
+//!    successor.
 //! 2. Its output lease goes on up to that end. It serves no reads with the old lease, because a
 //!    node that the witness elects commits entries without a wait.
 //! 3. If it wins, it need not wait. Its handovers wait for the ends of both terms.
@@ -23,7 +24,11 @@ impl Raft<'_> {
     }
 
     /// Starts an election in which this leader is its own successor, and keeps its output lease.
+    /// Does nothing while that lease depends on the witness.
     pub(crate) fn renew_term(&mut self) {
+        if self.now < self.state.output.lease.end() && !self.is_lease_promised() {
+            return;
+        }
         self.lock_votes_for_lease();
         if self.has_fault(Planted::EndLeaseInRenewal) {
             return self.succeed_itself();

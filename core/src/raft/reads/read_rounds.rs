@@ -42,6 +42,11 @@ impl ReadRounds {
         self.in_progress
     }
 
+    /// Returns the nodes that have confirmed the newest round of this leader.
+    pub(crate) const fn confirmed(&self) -> NodeSet {
+        self.confirmed
+    }
+
     /// Returns the time since the current round started.
     pub(crate) fn age(&self, now: Instant) -> Duration {
         now - self.started_at

@@ -1,0 +1,41 @@
+//! Resignation: a leader that has stepped down releases the nodes that are bound to it.
+//!
+//! A follower refuses all candidates for an election timeout after it has heard its leader, and a
+//! witness votes for no node that may lack the leader's entries. Both would needlessly wait for a
+//! leader that has stepped down. So they take its pre-vote request as its resignation:
+//!
+//! 1. A node asks for pre-votes only when its votes are unlocked. By then its own lease has ended,
+//!    and so has each earlier one for which it had to wait (`resigns` in `Lease.lean`).
+//! 2. It never leads the term again, so the log that its request names has all the entries that it
+//!    has committed (`resign` in `Raft.lean`).
+//!
+//! A leader that steps down sends one such request at once, without becoming a candidate. It may
+//! be the faulty node, so its followers ask for votes first.
+
+use crate::base::types::{Duration, NodeId};
+use crate::planted::Planted;
+use crate::raft::Raft;
+use crate::raft::pending::Pending;
+use crate::wire::VoteRequest;
+
+impl Raft<'_> {
+    /// Tells the voters that this node has just stepped down, unless a lease may still run.
+    pub(crate) fn announce_resignation(&mut self) {
+        if !self.is_vote_locked() || self.has_fault(Planted::ResignDuringLease) {
+            self.schedule_all(self.members().electorate(), Pending::VOTE_REQUEST);
+        }
+    }
+
+    /// Returns whether this pre-vote request is the resignation of this node's leader. A recovering
+    /// node keeps its lock, which also stands for the promises of the board that it replaces.
+    pub(super) fn is_resignation(&self, from: NodeId, request: &VoteRequest) -> bool {
+        self.follows(from) && request.term > self.state.hard.term && self.state.hard.is_voter
+    }
+
+    /// Ends the promise to the leader, and skips the fixed part of the election timeout.
+    pub(super) fn accept_resignation(&mut self) {
+        self.set_leader(None);
+        self.end_promise();
+        self.reset_election_timer_to(Duration::ZERO);
+    }
+}
