@@ -60,8 +60,14 @@ structure Run (Voter : Type) where
   /-- `sponsor t n v`: at time `v`, voter `n` voted for a candidate of term `t`, and a witness
       followed that vote. The candidate need not have won. -/
   sponsor : Nat → Voter → Nat → Prop
+  /-- `handsOver t a`: at time `a`, the leader of term `t` told its successor to begin the next term,
+      or began it itself. -/
+  handsOver : Nat → Nat → Prop
+  /-- `resigned t a`: at time `a`, the former leader of term `t` asked for pre-votes, and had followed
+      no later leader. -/
+  resigned : Nat → Nat → Prop
   /-- `confirm t s n c`: at time `c`, voter `n` confirmed the round that the leader of term `t` had
-      started at time `s`. -/
+      started at time `s`, or a later round of that leader. -/
   confirm : Nat → Nat → Voter → Nat → Prop
   /-- `lease t s`: the leader of term `t` got a lease with the round that it had started at `s`. -/
   lease : Nat → Nat → Prop
@@ -76,6 +82,10 @@ structure Run (Voter : Type) where
 /-- At time `x`, the leader `who` of term `t` has waited, if it is careful. -/
 def HasWaited (r : Run Voter) (t : Nat) (who : Voter) (x : Nat) : Prop :=
   r.isCareful t → r.clock who (r.elected t) + r.wait t ≤ r.clock who x
+
+/-- By time `x`, the leader of a term from `t` on and before `t'` has resigned. -/
+def HasResigned (r : Run Voter) (t t' x : Nat) : Prop :=
+  ∃ u a, t ≤ u ∧ u < t' ∧ r.resigned u a ∧ a ≤ x
 
 /-- The rules, and the assumptions about clocks. -/
 structure Obeys (majority quorum : Nat → (Voter → Prop) → Prop) (witness : Nat → Prop) (c : Setup)
@@ -107,14 +117,24 @@ structure Obeys (majority quorum : Nat → (Voter → Prop) → Prop) (witness :
   /-- The same holds for a sponsor. -/
   sponsorNewest : ∀ t s n d t' v, r.confirm t s n d → r.sponsor t' n v → t < t' → d ≤ v
   /-- A node that has confirmed a leader grants no vote for that leader's election timeout, except
-      to a successor. After a restart, it waits as long. -/
+      to a successor or after a resignation. After a restart, it waits as long. -/
   waits : ∀ t s n d t' v, r.confirm t s n d → r.vote t' n v → t < t' → ¬ r.successor t' →
     r.leader t ≠ some n →
-    r.clock n d + c.timeout t ≤ r.clock n v
+    r.clock n d + c.timeout t ≤ r.clock n v ∨ HasResigned r t t' v
   /-- A leader itself grants no vote before its lease has ended. -/
   waitsItself : ∀ t s n d t' v, r.confirm t s n d → r.vote t' n v → t < t' → ¬ r.successor t' →
     r.leader t = some n →
-    r.clock n s + c.lease t ≤ r.clock n v
+    r.clock n s + c.lease t ≤ r.clock n v ∨ HasResigned r t t' v
+  /-- Nor does it sponsor a candidate, unless it has handed over or there is a later leader. -/
+  sponsorWaits : ∀ t s who u a, r.lease t s → r.leader t = some who → r.sponsor u who a → t < u →
+    r.clock who s + c.lease t ≤ r.clock who a ∨ (∃ b, r.handsOver t b ∧ b ≤ a) ∨
+    ∃ w, t < w ∧ w < u ∧ r.leader w ≠ none ∧ r.elected w ≤ a
+  /-- A leader resigns only after it has waited, also for each end that it has published. -/
+  resigns : ∀ t a, r.resigned t a → ∃ who, r.leader t = some who ∧ r.elected t ≤ a ∧
+    HasWaited r t who a ∧ r.lastEnd t ≤ r.clock who a
+  /-- A successor is elected after the leader of the term just before has handed over. -/
+  succeeds : ∀ t', r.successor t' → ∃ t b, t' = t + 1 ∧ r.leader t ≠ none ∧ r.handsOver t b ∧
+    r.elected t ≤ b ∧ b ≤ r.elected t'
   /-- A successor is careful, unless the output was released, or it has renewed its term. -/
   successor : ∀ t, r.successor t → r.isCareful t ∨ r.released t ∨ r.renewed t
   /-- A leader renews its term only after it has waited. Its timeout stays, and it remembers each
@@ -148,17 +168,18 @@ structure Obeys (majority quorum : Nat → (Voter → Prop) → Prop) (witness :
   seatsLater : ∀ t n a, r.seated t n a → ∃ who, r.leader t = some who ∧ r.elected t ≤ a ∧
     (r.wait t ≤ c.timeout t ∨ HasWaited r t who a)
   /-- A board that has taken a seat grants no vote for that leader's election timeout, except to a
-      successor. -/
+      successor or after a resignation. -/
   newBoardWaits : ∀ t n a t' v, r.seated t n a → r.vote t' n v → t < t' → ¬ r.successor t' →
-    r.clock n a + c.timeout t ≤ r.clock n v
+    r.clock n a + c.timeout t ≤ r.clock n v ∨ HasResigned r t t' v
   /-- A witness that stood for a leader elects another node only after it has left that leader. It
       leaves for a node with an entry of a later term, whose leader was elected before. Or it leaves
-      for a candidate that the leader has sponsored, which may lose and sponsor the next one. A new
-      witness begins with a vote for a leader. -/
+      for a candidate that the leader has sponsored, which may lose and sponsor the next one. Or the
+      leader has resigned. A new witness begins with a vote for a leader. -/
   witnessVotes : ∀ t t' n m v v', witness (r.id n) → r.id n = r.id m → r.vote t n v →
     r.vote t' m v' → v' ≤ r.elected t' → t < t' → r.leader t ≠ r.leader t' →
     (∃ u, t < u ∧ u < t' ∧ r.leader u ≠ none ∧ r.elected u ≤ r.elected t') ∨
-    ∃ u who a, t < u ∧ r.leader t = some who ∧ r.sponsor u who a ∧ a ≤ r.elected t'
+    (∃ u who a, t < u ∧ u ≤ t' ∧ r.leader t = some who ∧ r.sponsor u who a ∧ a ≤ r.elected t') ∨
+    HasResigned r t t' (r.elected t')
   /-- Voters that granted a lease are needed to elect each later leader, until a leader has appended
       a final configuration without them. This follows from the other rules of Raft. -/
   changes : ∀ t s t', r.lease t s → t < t' → r.leader t' ≠ none →
@@ -173,14 +194,26 @@ structure Obeys (majority quorum : Nat → (Voter → Prop) → Prop) (witness :
     ¬ r.grantedBy t s i → r.clock who s + c.lease t ≤ r.clock who a
   /-- And it waits for the end of its leases of earlier terms. -/
   finalWaitsForOldLease : ∀ t u i a s who, r.final u i a → t < u → r.leader t = some who →
-    r.leader u = some who → r.lease t s → r.clock who s + c.lease t ≤ r.clock who a
+    r.leader u = some who → r.lease t s →
+    r.clock who s + c.lease t ≤ r.clock who a ∨ HasResigned r t u a
 
-/-- A leader that was elected with the vote of a witness is careful, unless the output was released,
-    or it has renewed its term. It is an **assumption** that no earlier leader had a longer election
-    timeout than it waits. -/
-def CarefulWithWitness (witness : Nat → Prop) (c : Setup) (r : Run Voter) : Prop :=
-  ∀ t n v, witness (r.id n) → r.vote t n v → v ≤ r.elected t → ¬ r.released t → ¬ r.renewed t →
-    r.isCareful t ∧ ∀ s, s < t → c.timeout s ≤ r.wait t
+/-- Nodes alone have granted this lease: it does not depend on the vote of a witness. -/
+def Promised (majority : Nat → (Voter → Prop) → Prop) (r : Run Voter) (t s : Nat) : Prop :=
+  ∃ Q, (∀ i, r.grantedBy t s i → majority i Q) ∧ ∀ n, Q n → ∃ d, r.confirm t s n d
+
+/-- The leader of term `t` hands over or renews its term only when each of its leases is promised,
+    or has ended. This rule needs no assumption about the election timeouts. -/
+def WaitsForPromises (majority : Nat → (Voter → Prop) → Prop) (c : Setup) (r : Run Voter)
+    (t : Nat) : Prop :=
+  ∀ s b who, r.lease t s → r.handsOver t b → r.leader t = some who →
+    Promised majority r t s ∨ min (r.clock who s + c.lease t) (r.lastEnd t) ≤ r.clock who b
+
+/-- Leaders up to version 0.1.4 lack that rule. So a later leader that was elected with the vote of a
+    witness is careful, unless the output was released, or it has renewed its term. It is an
+    **assumption** that it waits for as long as the election timeout of term `t`. -/
+def CarefulWithWitness (witness : Nat → Prop) (c : Setup) (r : Run Voter) (t : Nat) : Prop :=
+  ∀ t' n v, t < t' → witness (r.id n) → r.vote t' n v → v ≤ r.elected t' → ¬ r.released t' →
+    ¬ r.renewed t' → r.isCareful t' ∧ c.timeout t ≤ r.wait t'
 
 /-- Voter `who` drives the output at time `x` as the leader of term `t`: it got a lease with a round
     that began less than the length of a lease ago, and publishes a later end. This includes a timer

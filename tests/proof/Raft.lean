@@ -38,6 +38,8 @@ structure Cluster (Node Command : Type) extends Leaders Node (Action Node Comman
   /-- `supports b t who c`: in term `t`, the witness `b` stood for node `who`, which was a candidate
       with the log `c`. Of that log, it stores only the generation of `who`. -/
   supports : Board Node → Nat → Node → Entries Node Command → Prop
+  /-- `resigned b t k`: in term `t`, board `b` asked for pre-votes with the log `k`. -/
+  resigned : Board Node → Nat → Entries Node Command → Prop
   /-- The last term in which a witness stood for a node. -/
   lastVote : Board Node → Nat
   /-- The seats that were taken for lost, because a quorum counted an answer without a seat in their
@@ -116,12 +118,14 @@ inductive Step (first : Configuration Node) (witness : Node → Prop) :
         currentTerm := update w.currentTerm b t
         followedTerm := update w.followedTerm b t }
 
-  /-- A board acknowledges what its log has in common with the leader's. The leader does so, too. -/
+  /-- A board acknowledges what its log has in common with the leader's. The leader does so, too,
+      until it resigns. -/
   | acknowledge (w b t p)
       (hasLog : ¬ witness b.id)
       (hasLeader : w.leader t ≠ none)
       (presentTerm : w.currentTerm b = t)
       (follows : w.followedTerm b = t)
+      (notResigned : w.leader t = some b.id → ∀ k, ¬ w.resigned b t k)
       (isDurable : p <+: w.log b)
       (matchesLeader : p <+: w.leaderLog t) :
       Step first witness w { w with
@@ -142,6 +146,17 @@ inductive Step (first : Configuration Node) (witness : Node → Prop) :
           (s = t ∧ p = q ++ [e] ∧ k = upToConfiguration (w.leaderLog t))
         lost := fun a g => w.lost a g ∨
           ∃ blank, Q blank none ∧ blank.id = a.id ∧ blank ≠ a ∧ g ≤ generation (q ++ [e]) a.id }
+
+  /-- A board asks for pre-votes in term `t`, and so *resigns* if it has led that term. The log `k`
+      that it names may include entries that are not durable yet, as in `appendEntries`. -/
+  | resign (w b t k)
+      (hasLog : ¬ witness b.id)
+      (hasSeat : w.seat b = some (generation k b.id))
+      (presentTerm : w.currentTerm b = t)
+      (ownLog : k = w.log b ∨ w.leader t ≠ none ∧ k <+: w.leaderLog t ∧
+        ∀ p, p <+: w.log b → p <+: w.leaderLog t → p <+: k) :
+      Step first witness w { w with
+        resigned := fun a s l => w.resigned a s l ∨ (a = b ∧ s = t ∧ l = k) }
 
   /-- The power of a board is cut, and its log is then `l`. -/
   | powerCut (w b l)
@@ -200,6 +215,23 @@ inductive Step (first : Configuration Node) (witness : Node → Prop) :
         supports := fun m s n l => w.supports m s n l ∨ (m = b ∧ s = t ∧ n = a.id ∧ l = c)
         lastVote := update w.lastVote b t }
 
+  /-- The witness `b` also votes for the candidate `a` if the node `n` that it stands for has
+      resigned since, in the same generation and with a log `k` that is no newer. -/
+  | witnessFollowsResignation (w) (b a former : Board Node) (t s c n) (l k : Entries Node Command)
+      (isAsked : w.candidate a t = some c)
+      (isSupported : w.supports b (w.lastVote b) n l)
+      (hasResigned : w.resigned former s k)
+      (sameNode : former.id = n)
+      (sameGeneration : generation k n = generation l n)
+      (afterVote : w.lastVote b ≤ s)
+      (laterTerm : s < t)
+      (upToDate : UpToDate k c) :
+      Step first witness w { w with
+        voted := fun m x s n l => w.voted m x s n l ∨
+          (m = b ∧ x = w.seat b ∧ s = t ∧ n = a.id ∧ l = c)
+        supports := fun m s n l => w.supports m s n l ∨ (m = b ∧ s = t ∧ n = a.id ∧ l = c)
+        lastVote := update w.lastVote b t }
+
   /-- A witness votes for a leader that was elected without it. -/
   | witnessJoins (w b who t)
       (isWitness : witness b.id)
@@ -251,6 +283,7 @@ def start : Cluster Node Command where
   leaderLog := fun _ => []
   committed := fun _ _ _ => False
   supports := fun _ _ _ _ => False
+  resigned := fun _ _ _ => False
   lastVote := fun _ => 0
   lost := fun _ _ => False
 

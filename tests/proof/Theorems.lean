@@ -147,10 +147,12 @@ theorem snapshot_appends {leader log l p : Log Node Command} (isSent : p <+: lea
 
 namespace Lease
 
-/-- At any instant, at most one board drives the output. -/
+/-- At any instant, at most one board drives the output. Each leader may be of the present version,
+    or of an older one. -/
 theorem one_holder {Voter : Type} {majority quorum : Nat → (Voter → Prop) → Prop}
     {witness : Nat → Prop} {c : Setup} {r : Run Voter}
-    (h : Obeys majority quorum witness c r) (w : CarefulWithWitness witness c r)
+    (h : Obeys majority quorum witness c r)
+    (w : ∀ t, WaitsForPromises majority c r t ∨ CarefulWithWitness witness c r t)
     {t u now : Nat} {a b : Voter} :
     Drives c r t a now → Drives c r u b now → a = b := by
   intro x y

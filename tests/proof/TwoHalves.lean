@@ -60,9 +60,9 @@ theorem entry_after_return : ∃ w w' : Cluster Bool Unit, Reachable pair (fun _
   have r := r.step (.appendEntries _ newB 1 [raise] (by holds) (by holds) (by holds) (by holds)
     (by holds))
   have r := r.step (.acknowledge _ a 1 [raise] id (by holds) (by holds) (by holds) (by holds)
-    (by holds))
+    (by holds) (by holds))
   have r := r.step (.acknowledge _ newB 1 [raise] id (by holds) (by holds) (by holds) (by holds)
-    (by holds))
+    (by holds) (by holds))
   have r := r.step (.commit _ 1 [] raise (half a newB) (by holds) (by holds) rfl
     (is_quorum _ _ (by holds) rfl (by holds)) (by holds))
   have r := r.step (.takeSeat _ newB 1 [] raise id (by holds) rfl rfl (by holds) (by holds))

@@ -36,10 +36,74 @@ theorem lease_is_shorter (h : Obeys majority quorum witness c r) {holder other :
   have e₄ : k * p ≤ k * q := Nat.mul_le_mul_left k pq
   omega
 
+/-- If a leader hands over only after its lease has ended, no later leader is elected before. -/
+theorem ended_before (h : Obeys majority quorum witness c r) {t s x : Nat} {who : Voter} (lead : r.leader t = some who) (hs : r.lease t s)
+    (lease : r.clock who x < r.clock who s + c.lease t) (published : r.clock who x < r.lastEnd t)
+    (stays : ∀ b, r.handsOver t b → r.clock who x < r.clock who b) :
+    ∀ t', t < t' → r.leader t' ≠ none → r.clock who x < r.clock who (r.elected t') := by
+  have later : ∀ {a b}, r.clock who x < r.clock who a → a ≤ b → r.clock who x < r.clock who b :=
+    fun done ab => Nat.lt_of_lt_of_le done (h.forward who _ _ ab)
+  have over : ∀ {n a b}, s ≤ a → a ≤ b → r.clock n a + c.timeout t ≤ r.clock n b → r.clock who x < r.clock who b := fun sa ab timeout =>
+    Nat.lt_of_lt_of_le lease <| Nat.le_of_not_lt fun e => lease_is_shorter h (Nat.le_trans sa ab) sa ab (Nat.le_refl _) e timeout
+  intro t'
+  induction t' using Nat.strongRecOn with
+  | _ t' ih =>
+  intro lt lead'
+  have resigned : ∀ {a}, HasResigned r t t' a → r.clock who x < r.clock who a := by
+    rintro b ⟨u, a, tu, ut, res, ab⟩
+    obtain ⟨n, leadU, ea, _, timer⟩ := h.resigns u a res
+    rcases Nat.lt_or_eq_of_le tu with tu | rfl
+    · exact later (ih u ut tu (by simp [leadU])) (by omega)
+    · rw [lead] at leadU; cases leadU; exact later (Nat.lt_of_lt_of_le published timer) ab
+  by_cases su : r.successor t'
+  · obtain ⟨u, b, rfl, leadU, hands, eb, be⟩ := h.succeeds t' su
+    rcases Nat.lt_or_eq_of_le (Nat.le_of_lt_succ lt) with tu | rfl
+    · exact later (ih u (by omega) tu leadU) (by omega)
+    · exact later (stays b hands) be
+  obtain ⟨Q, granted, own, confirmed⟩ := h.granted t s who hs lead
+  obtain ⟨who', hw⟩ := Option.ne_none_iff_exists'.mp lead'
+  obtain ⟨Q', own', elected, votes⟩ := h.won t' who' hw
+  have node : ∀ n d m, r.confirm t s n d → Q' m → r.id n = r.id m → r.clock who x < r.clock who (r.elected t') := by
+    intro n d m hd hm sameId
+    obtain ⟨v, ve, hv⟩ := votes m hm
+    refine later ?_ ve
+    by_cases same : n = m
+    · subst same
+      by_cases e : r.leader t = some n
+      · rw [lead] at e; cases e
+        exact (h.waitsItself t s who d t' v hd hv lt su lead).elim (Nat.lt_of_lt_of_le lease) resigned
+      · exact (h.waits t s n d t' v hd hv lt su e).elim (over (h.after t s n d hd) (h.newest t s n d t' v hd hv lt)) resigned
+    obtain ⟨u, a, seated, tu, ut, av, own⟩ := h.replaces t s n d t' m v hd hv lt sameId same
+    rcases Nat.lt_or_eq_of_le tu with tu | rfl
+    · obtain ⟨_, leadU, ea, _⟩ := h.seatsLater u m a seated
+      exact later (ih u ut tu (by simp [leadU])) (by omega)
+    · exact (h.newBoardWaits t m a t' v seated hv ut su).elim (over (own rfl) av) resigned
+  rcases h.changes t s t' hs lt lead' with ⟨i, gi, ei⟩ | ⟨u, i, a, tu, ut, leadU, fin, ng, ae⟩
+  · by_cases same : r.leader t = r.leader t'
+    · rw [lead, hw] at same; cases same
+      exact own.elim fun d hd => node who d who hd own' rfl
+    obtain ⟨n, m, hn, hm, sameId⟩ := h.meet i Q Q' (granted i gi) (elected i ei)
+    rcases confirmed n hn with ⟨d, hd⟩ | ⟨wn, v, hv⟩
+    · exact node n d m hd hm sameId
+    obtain ⟨v', ve, hv'⟩ := votes m hm
+    rcases h.witnessVotes t t' n m v v' wn sameId hv hv' ve lt same with ⟨u, tu, ut, leadU, eu⟩ | ⟨u, _, a, tu, ut, led, sponsored, ae⟩ | gone
+    · exact later (ih u ut tu leadU) eu
+    · rw [lead] at led; cases led
+      refine later ?_ ae
+      rcases h.sponsorWaits t s who u a hs lead sponsored tu with done | ⟨b, hands, ba⟩ | ⟨w, tw, wu, leadW, ew⟩
+      · omega
+      · exact later (stays b hands) ba
+      · exact later (ih w (by omega) tw leadW) ew
+    · exact resigned gone
+  · obtain ⟨whoU, hu⟩ := Option.ne_none_iff_exists'.mp leadU
+    rcases Nat.lt_or_eq_of_le tu with tu | rfl
+    · exact later (ih u ut tu leadU) (Nat.le_trans (h.finalWaits u i a whoU fin hu).1 ae)
+    · exact later (Nat.lt_of_lt_of_le lease (h.finalWaitsForLease t i a s who fin lead hs ng)) ae
+
 /-- When a later leader is elected, the lease has ended on its holder, or the new leader waits long enough.
     Or the holder has only renewed its term, and remembers the end that it has published. -/
-theorem ended (h : Obeys majority quorum witness c r) (w : CarefulWithWitness witness c r)
-    {t s x : Nat} {who : Voter} (lead : r.leader t = some who) (hs : r.lease t s) (sx : s ≤ x) (lease : r.clock who x < r.clock who s + c.lease t)
+theorem ended (h : Obeys majority quorum witness c r) {t s x : Nat} {who : Voter}
+    (w : Promised majority r t s ∨ CarefulWithWitness witness c r t) (lead : r.leader t = some who) (hs : r.lease t s) (sx : s ≤ x) (lease : r.clock who x < r.clock who s + c.lease t)
     (published : r.clock who x < r.lastEnd t) :
     ∀ t', t < t' → r.leader t' ≠ none → s ≤ r.elected t' ∧
       ((r.isCareful t' ∧ c.timeout t ≤ r.wait t' ∨ r.clock who x < r.clock who (r.elected t')) ∨
@@ -70,6 +134,11 @@ theorem ended (h : Obeys majority quorum witness c r) (w : CarefulWithWitness wi
     rcases waited tu ut leadU ea done with x | ⟨rfl, _, x⟩
     · exact x
     · exact Nat.lt_of_lt_of_le x timer
+  have resigned : ∀ {t₁ t₂ b}, t ≤ t₁ → t₂ ≤ t' → HasResigned r t₁ t₂ b → r.clock who x < r.clock who b := by
+    rintro t₁ t₂ b _ _ ⟨u, a, tu, ut, res, ab⟩
+    obtain ⟨n, leadU, ea, done, timer⟩ := h.resigns u a res
+    exact Nat.lt_of_lt_of_le (off (by omega) (by omega) leadU ea done timer) (h.forward who _ _ ab)
+  have gone := fun {b} => resigned (b := b) (Nat.le_refl _) (Nat.le_refl _)
   by_cases renewed : r.renewed t'
   · obtain ⟨u, n, rfl, leadU, leadNext, eu, done, timeout, ends⟩ := h.renewal t' renewed
     rcases waited (Nat.le_of_lt_succ lt) (Nat.lt_succ_self u) leadU eu done with x | ⟨rfl, longer, x⟩
@@ -97,7 +166,10 @@ theorem ended (h : Obeys majority quorum witness c r) (w : CarefulWithWitness wi
     · exact Or.inr (off (Nat.le_of_lt_succ lt) (Nat.lt_succ_self u) leadU eu done timer)
   suffices H : s ≤ r.elected t' ∧ (¬ r.successor t' → r.isCareful t' ∧ c.timeout t ≤ r.wait t' ∨ r.clock who x < r.clock who (r.elected t')) from
     ⟨H.1, Classical.byCases successor H.2⟩
-  obtain ⟨Q, granted, own, confirmed⟩ := h.granted t s who hs lead
+  obtain ⟨Q₀, granted₀, own, confirmed₀⟩ := h.granted t s who hs lead
+  obtain ⟨Q, granted, confirmed⟩ : ∃ Q, (∀ i, r.grantedBy t s i → majority i Q) ∧
+      ∀ n, Q n → (∃ d, r.confirm t s n d) ∨ CarefulWithWitness witness c r t ∧ witness (r.id n) ∧ ∃ v, r.vote t n v :=
+    w.elim (fun ⟨Q, a, b⟩ => ⟨Q, a, fun n q => Or.inl (b n q)⟩) fun w => ⟨Q₀, granted₀, fun n q => (confirmed₀ n q).imp id (⟨w, ·⟩)⟩
   obtain ⟨who', hw⟩ := Option.ne_none_iff_exists'.mp lead'
   obtain ⟨Q', own', elected, votes⟩ := h.won t' who' hw
   rcases h.changes t s t' hs lt lead' with ⟨i, gi, ei⟩ | ⟨u, i, a, tu, ut, leadU, fin, ng, ae⟩
@@ -112,15 +184,16 @@ theorem ended (h : Obeys majority quorum witness c r) (w : CarefulWithWitness wi
         obtain ⟨d, hd⟩ := own
         exact (node who d who hd own' rfl).imp id (Or.inr ∘ ·)
       obtain ⟨n, m, hn, hm, sameId⟩ := h.meet i Q Q' (granted i gi) (elected i ei)
-      rcases confirmed n hn with ⟨d, hd⟩ | ⟨wn, v, hv⟩
+      rcases confirmed n hn with ⟨d, hd⟩ | ⟨w, wn, v, hv⟩
       · exact (node n d m hd hm sameId).imp id (Or.inr ∘ ·)
       · obtain ⟨v', ve, hv'⟩ := votes m hm
-        refine ⟨?_, fun _ => Or.inl ((w t' m v' (sameId ▸ wn) hv' ve released renewed).imp id (· t lt))⟩
-        rcases h.witnessVotes t t' n m v v' wn sameId hv hv' ve lt same with ⟨u, tu, ut, leadU, eu⟩ | ⟨u, _, a, tu, led, sponsored, ae⟩
+        refine ⟨?_, fun _ => Or.inl (w t' m v' lt (sameId ▸ wn) hv' ve released renewed)⟩
+        rcases h.witnessVotes t t' n m v v' wn sameId hv hv' ve lt same with ⟨u, tu, ut, leadU, eu⟩ | ⟨u, _, a, tu, _, led, sponsored, ae⟩ | left
         · exact Nat.le_trans (ih u ut tu leadU).1 eu
         · rw [lead] at led; cases led
           obtain ⟨d, hd⟩ := own
           have := h.after t s who d hd; have := h.sponsorNewest t s who d u a hd sponsored tu; omega
+        · exact began (gone left)
     intro n d m v hd hv sameId
     by_cases same : n = m
     · subst same
@@ -129,42 +202,49 @@ theorem ended (h : Obeys majority quorum witness c r) (w : CarefulWithWitness wi
       refine ⟨Nat.le_trans sd dv, fun su => ?_⟩
       by_cases e : r.leader t = some n
       · rw [lead] at e; cases e
-        exact Nat.lt_of_lt_of_le lease <| h.waitsItself t s who d t' v hd hv lt su lead
-      · exact over sd dv (h.waits t s n d t' v hd hv lt su e)
+        exact (h.waitsItself t s who d t' v hd hv lt su lead).elim (Nat.lt_of_lt_of_le lease) gone
+      · exact (h.waits t s n d t' v hd hv lt su e).elim (over sd dv) gone
     -- Another board votes than the one that has confirmed.
     obtain ⟨u, a, seated, tu, ut, av, own⟩ := h.replaces t s n d t' m v hd hv lt sameId same
     have waits := h.newBoardWaits u m a t' v seated hv ut
     rcases Nat.lt_or_eq_of_le tu with tu | rfl
     · obtain ⟨giver, leadU, ea, rule⟩ := h.seatsLater u m a seated
-      obtain ⟨se, x⟩ := ih u ut tu (by simp [leadU])
+      obtain ⟨se, before⟩ := ih u ut tu (by simp [leadU])
       refine ⟨by omega, fun su => ?_⟩
-      have long : c.timeout t ≤ c.timeout u → _ := fun longer => over (n := m) (Nat.le_trans se ea) av (by have := waits su; omega)
+      have long : c.timeout t ≤ c.timeout u → r.clock who x < r.clock who v := fun longer =>
+        (waits su).elim (fun _ => over (n := m) (Nat.le_trans se ea) av (by omega)) (resigned (Nat.le_of_lt tu) (Nat.le_refl _))
       rcases rule with short | done
-      · rcases x with (⟨_, enough⟩ | x) | ⟨_, longer, _⟩
+      · rcases before with (⟨_, enough⟩ | x) | ⟨_, longer, _⟩
         · exact long (by omega)
         · exact Nat.le_trans x (h.forward who _ _ (by omega))
         · exact long longer
       · rcases waited (Nat.le_of_lt tu) ut leadU ea done with x | ⟨_, longer, _⟩
         · exact Nat.le_trans x (h.forward who _ _ av)
         · exact long longer
-    · exact ⟨Nat.le_trans (own rfl) av, fun su => over (own rfl) av (waits su)⟩
+    · exact ⟨Nat.le_trans (own rfl) av, fun su => (waits su).elim (over (own rfl) av) gone⟩
   · obtain ⟨whoU, hu⟩ := Option.ne_none_iff_exists'.mp leadU
     obtain ⟨ea, careful⟩ := h.finalWaits u i a whoU fin hu
     have done : r.clock who x < r.clock who a := by
       rcases Nat.lt_or_eq_of_le tu with tu | rfl
       · rcases waited (Nat.le_of_lt tu) ut hu ea careful with x | ⟨rfl, _⟩
         · exact x
-        · exact Nat.lt_of_lt_of_le lease <| h.finalWaitsForOldLease t u i a s whoU fin tu lead hu hs
+        · exact (h.finalWaitsForOldLease t u i a s whoU fin tu lead hu hs).elim (Nat.lt_of_lt_of_le lease) (resigned (Nat.le_refl _) (Nat.le_of_lt ut))
       · exact Nat.lt_of_lt_of_le lease <| h.finalWaitsForLease t i a s who fin lead hs ng
     exact ⟨Nat.le_trans (began done) ae, fun _ => Or.inr (Nat.le_trans done (h.forward who a _ ae))⟩
 
 theorem same_later (h : Obeys majority quorum witness c r)
-    (w : CarefulWithWitness witness c r) {t t' x : Nat} {who who' : Voter}
+    (w : ∀ t, WaitsForPromises majority c r t ∨ CarefulWithWitness witness c r t) {t t' x : Nat} {who who' : Voter}
     (a : Drives c r t who x) (b : Drives c r t' who' x) (lt : t < t') : who = who' := by
   obtain ⟨lead, s, hs, _, sx, lease, _, published⟩ := a
   obtain ⟨lead', s', _, es', sx', _, careful, _⟩ := b
   have ex := Nat.le_trans es' sx'
-  obtain ⟨se, y⟩ := ended h w lead hs sx lease published t' lt (by rw [lead']; simp)
+  by_cases covered : Promised majority r t s ∨ CarefulWithWitness witness c r t
+  case neg =>
+    have stays : ∀ b, r.handsOver t b → r.clock who x < r.clock who b := fun b hands => by
+      have := ((w t).resolve_right (covered ∘ Or.inr) s b who hs hands lead).resolve_left (covered ∘ Or.inl); omega
+    have := ended_before h lead hs lease published stays t' lt (by simp [lead'])
+    have := h.forward who _ _ ex; omega
+  obtain ⟨se, y⟩ := ended h covered lead hs sx lease published t' lt (by rw [lead']; simp)
   rcases y with (y | y) | ⟨same, _⟩
   · exact (lease_is_shorter (other := who') h sx se ex (Nat.le_refl x) lease (by have := careful y.1; omega)).elim
   · have := h.forward who _ _ ex; omega

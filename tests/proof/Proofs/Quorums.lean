@@ -19,11 +19,16 @@ def Promised (w : Cluster Node Command) (b : Board Node) (t : Nat) (p : Entries 
   (∃ x, w.acknowledged b x t p) ∨ ∃ c, w.candidate b (t + 1) = some c ∧ p <+: c
 
 /-- The vote of a witness in term `t` was allowed after the one before it. -/
-def Linked (voted : Board Node → Seat → Nat → Node → Entries Node Command → Prop)
+def Linked (resigned : Board Node → Nat → Entries Node Command → Prop) (voted : Board Node → Seat → Nat → Node → Entries Node Command → Prop)
     (supports : Nat → Node → Entries Node Command → Prop) (t : Nat) (who : Node) (c : Entries Node Command) : Prop :=
   ∀ s₀ n₀ l₀, supports s₀ n₀ l₀ → s₀ < t → ∃ s n l, supports s n l ∧ s < t ∧ (s₀ < s ∨ s = s₀ ∧ n = n₀ ∧ l = l₀) ∧
     (s < lastTerm c ∨ n = who ∧ generation l who = generation c who ∨
-      ∃ v : Board Node, v.id = n ∧ voted v (some (generation l n)) t who c)
+      ∃ v : Board Node, v.id = n ∧ (voted v (some (generation l n)) t who c ∨
+        ∃ r k, resigned v r k ∧ generation k n = generation l n ∧ s ≤ r ∧ r < t ∧ UpToDate k c))
+
+/-- What board `b` had promised when it resigned in term `r`. It may still acknowledge another leader of that term. -/
+def Owed (L : Leaders Node (Action Node Command)) (w : Cluster Node Command) (b : Board Node) (r s : Nat) (p : Entries Node Command) : Prop :=
+  s < r ∧ Promised w b s p ∨ s = r ∧ L.leader s = some b.id ∧ ∃ x, w.acknowledged b x s p
 
 /-- What is true of each board. `L` is what the leaders did. -/
 structure Boards (first : Configuration Node) (witness : Node → Prop) (L : Leaders Node (Action Node Command))
@@ -44,6 +49,9 @@ structure Boards (first : Configuration Node) (witness : Node → Prop) (L : Lea
   votes : ∀ b g t who c, ¬ witness b.id → w.voted b (some g) t who c → t ≤ w.currentTerm b ∧
     ∃ l, FromLeaders first L l ∧ UpToDate l c ∧ (∃ s r, Entitled L.committed b g s r ∧ s < t ∧ r <+: l) ∧
       ∀ s p, s < t → Promised w b s p → p <+: l ∨ Lacked L s p t
+  /-- And a board that resigned. -/
+  resignations : ∀ b r k, w.resigned b r k → r ≤ w.currentTerm b ∧ ¬ witness b.id ∧ FromLeaders first L k ∧
+    (∃ s q, Entitled L.committed b (generation k b.id) s q) ∧ ∀ s p, Owed L w b r s p → p <+: k ∨ Lacked L s p (r + 1)
   oneVote : ∀ b x y t n m c d, w.voted b x t n c → w.voted b y t m d → n = m
   /-- A witness has stood for the leader that gave it its seat, and for nobody before. -/
   witnessSeats : ∀ b g, witness b.id → w.seat b = some g → ∃ s r, Entitled L.committed b g s r ∧ s ≤ w.lastVote b ∧
@@ -51,9 +59,9 @@ structure Boards (first : Configuration Node) (witness : Node → Prop) (L : Lea
     (∀ t n c, w.supports b t n c → s ≤ t) ∧ ∀ x t n c, w.voted b x t n c → s < t
   supported : ∀ b t who c, w.supports b t who c → witness b.id ∧ w.seat b ≠ none ∧ t ≤ w.lastVote b ∧
     (∃ n l, w.supports b (w.lastVote b) n l) ∧ (∃ a : Board Node, a.id = who ∧ w.candidate a t = some c) ∧
-    (L.leader t ≠ none ∧ c = L.electedLog t ∨ Linked w.voted (w.supports b) t who c)
+    (L.leader t ≠ none ∧ c = L.electedLog t ∨ Linked w.resigned w.voted (w.supports b) t who c)
   oneSupport : ∀ b t n m c d, w.supports b t n c → w.supports b t m d → n = m ∧ c = d
-  witnessVotes : ∀ b x t who c, witness b.id → w.voted b x t who c → w.seat b = x ∧ w.supports b t who c ∧ Linked w.voted (w.supports b) t who c
+  witnessVotes : ∀ b x t who c, witness b.id → w.voted b x t who c → w.seat b = x ∧ w.supports b t who c ∧ Linked w.resigned w.voted (w.supports b) t who c
   witnessAcks : ∀ b x t p, witness b.id → w.acknowledged b x t p → ∃ g a y, x = some g ∧ w.seat b = some g ∧
     generation (L.electedLog t) b.id ≤ g ∧ L.leader t = some a.id ∧ w.candidate a t = some (L.electedLog t) ∧
     w.supports b t a.id (L.electedLog t) ∧ w.acknowledged a y t p
@@ -161,7 +169,7 @@ theorem Between.voter (x : Between w T p u a c) (h : Invariant first witness w) 
 theorem Between.stoodFor (x : Between w T p u a c) (h : Invariant first witness w) {b leader : Board Node} {y : Seat} {s₀ : Nat} {who : Node}
     (isLeader : w.leader T = some leader.id) (led : w.candidate leader T = some (w.electedLog T)) (ack : w.acknowledged leader y T p)
     (after : T ≤ s₀) (isLeader₀ : w.leader s₀ = some who) (stood : w.supports b s₀ who (w.electedLog s₀)) :
-    ∀ t (m : Board Node) d, t ≤ u → s₀ < t → w.candidate m t = some d → Linked w.voted (w.supports b) t m.id d → p <+: d := by
+    ∀ t (m : Board Node) d, t ≤ u → s₀ < t → w.candidate m t = some d → Linked w.resigned w.voted (w.supports b) t m.id d → p <+: d := by
   intro t
   induction t using Nat.strongRecOn with
   | _ t ih =>
@@ -174,8 +182,11 @@ theorem Between.stoodFor (x : Between w T p u a c) (h : Invariant first witness 
     exact ((x.leaders f.term (by omega) (by omega) g1).trans g3).trans (List.prefix_append _ _)
   obtain ⟨_, _, _, _, ⟨m', rfl, was⟩, kind⟩ := h.boards.supported _ _ _ _ last
   -- The board that the witness stood for has promised `p`. It is the candidate or its sponsor.
-  suffices promised : ∃ s, T ≤ s ∧ s < t ∧ Promised w m' s p by
-    rcases link with ⟨same, named⟩ | ⟨v, same, vote⟩
+  suffices owed : ∃ s', T ≤ s' ∧ Owed w.toLeaders w m' s s' p by
+    obtain ⟨s', after', owed⟩ := owed
+    have promised : ∃ s, T ≤ s ∧ s < t ∧ Promised w m' s p :=
+      owed.elim (fun y => ⟨s', after', by omega, y.2⟩) fun y => ⟨s', after', by omega, Or.inl y.2.2⟩
+    rcases link with ⟨same, named⟩ | ⟨v, same, vote | ⟨r, k, resigned, named, sr, rt, up⟩⟩
     · obtain rfl := h.sameCandidate was isCandidate same named
       obtain ⟨s, after, before, promised⟩ := promised
       exact x.has (h.boards.candidateKept _ _ _ _ _ isCandidate before promised) after tu
@@ -184,12 +195,24 @@ theorem Between.stoodFor (x : Between w T p u a c) (h : Invariant first witness 
       obtain rfl := j.unique h.complete h.orderly i same
       exact Between.voter ⟨x.hasLeader, x.inLog, x.ownTerm, by omega, fun s _ => x.leaders s (by omega), isCandidate⟩
         h hasLog vote (Or.inr promised)
+    · obtain ⟨_, _, _, _, _, _, i, _⟩ := h.boards.candidates _ _ _ was
+      obtain ⟨_, _, gk, ⟨_, _, j⟩, kept⟩ := h.boards.resignations _ _ _ resigned
+      rw [same, named] at j
+      obtain rfl := j.unique h.complete h.orderly i same
+      have still : Owed w.toLeaders w v r s' p := by
+        rcases owed with ⟨lt, y⟩ | ⟨rfl, y⟩
+        · exact Or.inl ⟨by omega, y⟩
+        · exact (Nat.lt_or_eq_of_le sr).imp (⟨·, Or.inl y.2⟩) (⟨·, y⟩)
+      have has := x.has (kept s' p still) after' (by omega)
+      obtain ⟨_, _, gd, td, _⟩ := h.boards.candidates _ _ _ isCandidate
+      obtain ⟨q, e, rfl, he⟩ := x.ownTerm
+      exact carried first w.toLeaders T t q k d e he gk gd td up has fun s _ => x.leaders s (by omega)
   by_cases first : s = T
   · obtain ⟨_, rfl, rfl⟩ := order.resolve_left (by omega)
     obtain rfl : s₀ = T := by omega
     subst first
     obtain rfl := h.sameCandidate led was (by rw [isLeader] at isLeader₀; exact Option.some.inj isLeader₀) rfl
-    exact ⟨_, Nat.le_refl _, before, Or.inl ⟨y, ack⟩⟩
+    exact ⟨_, Nat.le_refl _, Or.inr ⟨rfl, isLeader, y, ack⟩⟩
   have had : p <+: l := by
     rcases order with lt | ⟨rfl, _, rfl⟩
     · rcases kind with ⟨ls, rfl⟩ | linked
@@ -197,7 +220,7 @@ theorem Between.stoodFor (x : Between w T p u a c) (h : Invariant first witness 
       · exact ih s before m' l (by omega) lt was linked
     · exact x.leaders s (by omega) (by omega) (by simp [isLeader₀])
   obtain ⟨s, rfl⟩ : ∃ v, s = v + 1 := ⟨s - 1, by omega⟩
-  exact ⟨s, by omega, by omega, Or.inr ⟨l, was, had⟩⟩
+  exact ⟨s, by omega, Or.inl ⟨by omega, Or.inr ⟨l, was, had⟩⟩⟩
 
 /-- One board has acknowledged `p`, and the same or a later one with its id has voted. Then the candidate has `p`. -/
 theorem Between.common (x : Between w T p u a c) (h : Invariant first witness w) {b v : Board Node} {g g' : Nat}

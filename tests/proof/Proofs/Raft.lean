@@ -16,7 +16,7 @@ theorem Boards.mono {L L' : Leaders Node (Action Node Command)} {w : Cluster Nod
     fun {t _} e => have y := x.1 t (by simp [e]); ⟨y.1.trans e, y.2.1⟩
   refine { h with logs := fun b => (h.logs b).mono x, kept := fun b t p i j => lacked (h.kept b t p i j),
                   candidateKept := fun b t c s p i j k => lacked (h.candidateKept b t c s p i j k),
-                  seats := ?_, candidates := ?_, acks := ?_, votes := ?_, witnessSeats := ?_, supported := ?_, witnessAcks := ?_ }
+                  seats := ?_, candidates := ?_, acks := ?_, votes := ?_, resignations := ?_, witnessSeats := ?_, supported := ?_, witnessAcks := ?_ }
   · intro b g i j
     obtain ⟨a, s, r, e, d⟩ := h.seats b g i j
     exact ⟨a, s, r, e.mono x.2, d⟩
@@ -29,6 +29,10 @@ theorem Boards.mono {L L' : Leaders Node (Action Node Command)} {w : Cluster Nod
   · intro b g t who c i j
     obtain ⟨a, l, f, u, ⟨s, r, e, d⟩, k⟩ := h.votes b g t who c i j
     exact ⟨a, l, f.mono x, u, ⟨s, r, e.mono x.2, d⟩, fun s p m n => lacked (k s p m n)⟩
+  · intro b r k i
+    obtain ⟨a, v, f, ⟨s, q, e⟩, kept⟩ := h.resignations b r k i
+    refine ⟨a, v, f.mono x, ⟨s, q, e.mono x.2⟩, fun s p owed => lacked (kept s p (owed.imp id fun ⟨e, l, y, ack⟩ => ⟨e, ?_, y, ack⟩))⟩
+    exact (x.1 s (h.acks b y s p v ack).2.1).1 ▸ l
   · intro b g i j
     obtain ⟨s, r, e, a, k, d⟩ := h.witnessSeats b g i j
     exact ⟨s, r, e.mono x.2, a, k.imp id fun ⟨who, l, m⟩ => ⟨who, (same l).1, (same l).2 ▸ m⟩, d⟩
@@ -55,12 +59,21 @@ theorem Invariant.board {w w' : Cluster Node Command} (h : Invariant first witne
 
 /-- A witness stands for a node in a later term than before. This changes nothing about the earlier ones. -/
 theorem Linked.more {before after : Nat → Node → Entries Node Command → Prop} {t : Nat} {who : Node} {c : Entries Node Command}
-    {voted voted' : Board Node → Seat → Nat → Node → Entries Node Command → Prop} (h : Linked voted before t who c)
+    {voted voted' : Board Node → Seat → Nat → Node → Entries Node Command → Prop}
+    {resigned : Board Node → Nat → Entries Node Command → Prop} (h : Linked resigned voted before t who c)
     (votes : ∀ v x, voted v x t who c → voted' v x t who c) (same : ∀ s n l, s < t → (after s n l ↔ before s n l)) :
-    Linked voted' after t who c := by
+    Linked resigned voted' after t who c := by
   intro s₀ n₀ l₀ x y
   obtain ⟨s, n, l, a, b, order, link⟩ := h s₀ n₀ l₀ ((same _ _ _ y).1 x) y
-  exact ⟨s, n, l, (same _ _ _ b).2 a, b, order, link.imp id (.imp id (.imp fun _ => .imp id (votes _ _)))⟩
+  exact ⟨s, n, l, (same _ _ _ b).2 a, b, order, link.imp id (.imp id (.imp fun _ => .imp id (.imp (votes _ _) id)))⟩
+
+/-- Another board resigns. -/
+theorem Linked.resign {supports : Nat → Node → Entries Node Command → Prop} {t : Nat} {who : Node} {c : Entries Node Command}
+    {voted : Board Node → Seat → Nat → Node → Entries Node Command → Prop} {before after : Board Node → Nat → Entries Node Command → Prop}
+    (h : Linked before voted supports t who c) (more : ∀ b r k, before b r k → after b r k) : Linked after voted supports t who c := by
+  intro s₀ n₀ l₀ x y
+  obtain ⟨s, n, l, a, b, order, link⟩ := h s₀ n₀ l₀ x y
+  exact ⟨s, n, l, a, b, order, link.imp id (.imp id (.imp fun _ => .imp id (.imp id fun ⟨r, k, i, j⟩ => ⟨r, k, more _ _ _ i, j⟩)))⟩
 
 /-- The witness `b` stands for the candidate `a` in term `t`, with the seat `g`. If it `votes`, that counts in the
     election. Otherwise the candidate is the leader already. -/
@@ -69,7 +82,7 @@ theorem Boards.support {w : Cluster Node Command} (h : Boards first witness w.to
     (votes : Prop) (isWitness : witness b.id) (isCandidate : w.candidate a t = some c)
     (hasSeat : seat b = some g) (others : ∀ m, m ≠ b → seat m = w.seat m)
     (hasVoted : ∀ m x s n l, voted m x s n l ↔ w.voted m x s n l ∨ votes ∧ m = b ∧ x = some g ∧ s = t ∧ n = a.id ∧ l = c)
-    (linked : votes → Linked w.voted (w.supports b) t a.id c) (leads : ¬ votes → w.leader t = some a.id ∧ c = w.electedLog t)
+    (linked : votes → Linked w.resigned w.voted (w.supports b) t a.id c) (leads : ¬ votes → w.leader t = some a.id ∧ c = w.electedLog t)
     (entitled : w.seat b = some g ∧ w.lastVote b < t ∨ w.seat b = none ∧ ¬ votes ∧ ∃ r, Entitled w.committed b g t r) :
     Boards first witness w.toLeaders { w with
       seat, voted, lastVote := update w.lastVote b t
@@ -77,10 +90,10 @@ theorem Boards.support {w : Cluster Node Command} (h : Boards first witness w.to
   have earlier : ∀ s n l, w.supports b s n l → s < t ∧ w.seat b = some g := by
     intro s n l x; have := h.supported b s n l x; grind
   have stays : ∀ m s n l, w.supports m s n l → seat m = w.seat m := by grind
-  have still : ∀ {m s n l}, w.supports m s n l → Linked w.voted (w.supports m) s n l →
-      Linked voted (fun s n l => w.supports m s n l ∨ (m = b ∧ s = t ∧ n = a.id ∧ l = c)) s n l :=
+  have still : ∀ {m s n l}, w.supports m s n l → Linked w.resigned w.voted (w.supports m) s n l →
+      Linked w.resigned voted (fun s n l => w.supports m s n l ∨ (m = b ∧ s = t ∧ n = a.id ∧ l = c)) s n l :=
     fun x y => y.more (fun _ _ v => (hasVoted ..).2 (Or.inl v)) (by grind)
-  have new : votes → Linked voted (fun s n l => w.supports b s n l ∨ (b = b ∧ s = t ∧ n = a.id ∧ l = c)) t a.id c :=
+  have new : votes → Linked w.resigned voted (fun s n l => w.supports b s n l ∨ (b = b ∧ s = t ∧ n = a.id ∧ l = c)) t a.id c :=
     fun v => (linked v).more (fun _ _ v => (hasVoted ..).2 (Or.inl v)) (by grind)
   have old := fun x s n l v => (earlier _ _ _ (h.witnessVotes b x s n l isWitness v).2.1).1
   refine { h with seats := ?_, votes := ?_, oneVote := ?_, witnessSeats := ?_, supported := ?_, oneSupport := ?_, witnessVotes := ?_, witnessAcks := ?_ }
@@ -147,7 +160,8 @@ theorem Boards.enter {w : Cluster Node Command} (h : Boards first witness w.toLe
   have ge := update_ge w.currentTerm b t later
   { h with followed := fun m => Nat.le_trans (h.followed m) (ge m)
            candidates := fun m s c i => (h.candidates m s c i).imp (Nat.le_trans · (ge m)) id
-           votes := fun m g s n c i j => (h.votes m g s n c i j).imp (Nat.le_trans · (ge m)) id }
+           votes := fun m g s n c i j => (h.votes m g s n c i j).imp (Nat.le_trans · (ge m)) id
+           resignations := fun m r k i => (h.resignations m r k i).imp (Nat.le_trans · (ge m)) id }
 
 theorem preserve (w w' : Cluster Node Command) (h : Invariant first witness w) (s : Step first witness w w') :
     Invariant first witness w' := by
@@ -162,7 +176,7 @@ theorem preserve (w w' : Cluster Node Command) (h : Invariant first witness w) (
       intro m s c; unfold update2; split <;> simp_all
     have E := B.enter (Nat.le_of_lt newTerm)
     have before := B.followed b
-    refine h.board (candidates := keep) { E with candidates := ?_, kept := ?_, candidateKept := ?_, votes := ?_, supported := ?_, witnessAcks := ?_ }
+    refine h.board (candidates := keep) { E with candidates := ?_, kept := ?_, candidateKept := ?_, votes := ?_, resignations := ?_, supported := ?_, witnessAcks := ?_ }
     · intro m s c i
       rcases split i with i | ⟨rfl, rfl, rfl⟩
       · exact E.candidates m s c i
@@ -189,6 +203,11 @@ theorem preserve (w w' : Cluster Node Command) (h : Invariant first witness w) (
       have := (B.votes m g u n c i j).1
       exact ⟨le, l, d, e, f, fun s p lt promised => k s p lt (promised.imp id fun ⟨c, x, y⟩ =>
         ⟨c, (split x).resolve_right (by rintro ⟨rfl, _, _⟩; omega), y⟩)⟩
+    · intro m r k i
+      obtain ⟨le, v, f, e, kept⟩ := E.resignations m r k i
+      have := (B.resignations m r k i).1
+      exact ⟨le, v, f, e, fun s p owed => kept s p (owed.imp (fun ⟨lt, promised⟩ => ⟨lt, promised.imp id fun ⟨c, x, y⟩ =>
+        ⟨c, (split x).resolve_right (by rintro ⟨rfl, _, _⟩; omega), y⟩⟩) id)⟩
     · intro m s n c i
       obtain ⟨d, e, f, g, ⟨a, j, k⟩, l⟩ := B.supported m s n c i
       exact ⟨d, e, f, g, ⟨a, j, keep _ _ _ k⟩, l⟩
@@ -292,8 +311,8 @@ theorem preserve (w w' : Cluster Node Command) (h : Invariant first witness w) (
         · have := (B.candidates _ _ _ j).1; omega
       · exact Or.inr (k.mono (Grows.refl _) (by omega))
     · exact B.kept m
-  | acknowledge b t p hasLog hasLeader presentTerm follows isDurable matchesLeader =>
-    refine h.board { B with acks := ?_, kept := ?_, candidateKept := ?_, votes := ?_, witnessAcks := ?_ }
+  | acknowledge b t p hasLog hasLeader presentTerm follows notResigned isDurable matchesLeader =>
+    refine h.board { B with acks := ?_, kept := ?_, candidateKept := ?_, votes := ?_, resignations := ?_, witnessAcks := ?_ }
     · rintro m x s q i (j | ⟨rfl, rfl, rfl, rfl⟩)
       · exact B.acks m x s q i j
       refine ⟨Nat.le_of_eq follows.symm, hasLeader, matchesLeader, fun g seat => ?_⟩
@@ -311,6 +330,11 @@ theorem preserve (w w' : Cluster Node Command) (h : Invariant first witness w) (
       obtain ⟨le, l, d, e, f, k⟩ := B.votes m g u n c i j
       exact ⟨le, l, d, e, f, fun s q lt promised =>
         k s q lt (promised.imp (.imp fun _ ack => ack.resolve_right (by rintro ⟨rfl, _, rfl, _⟩; omega)) id)⟩
+    · intro m r k i
+      obtain ⟨le, v, f, e, kept⟩ := B.resignations m r k i
+      refine ⟨le, v, f, e, fun s q owed => kept s q (owed.imp (fun ⟨lt, promised⟩ => ⟨lt, ?_⟩) fun ⟨eq, l, x, ack⟩ => ⟨eq, l, x, ?_⟩)⟩
+      · exact promised.imp (.imp fun _ ack => ack.resolve_right (by rintro ⟨rfl, _, rfl, _⟩; omega)) id
+      · exact ack.resolve_right (by rintro ⟨rfl, _, rfl, _⟩; exact notResigned l k (eq ▸ i))
     · intro m x s q i j
       obtain ⟨g, a, y, d, e, f, k, l, n, o⟩ := B.witnessAcks m x s q i (j.resolve_right fun y => hasLog (y.1 ▸ i))
       exact ⟨g, a, y, d, e, f, k, l, n, Or.inl o⟩
@@ -331,6 +355,26 @@ theorem preserve (w w' : Cluster Node Command) (h : Invariant first witness w) (
       · exact h.leadersHave o isQuorum acknowledgements s
     · obtain ⟨a, V, before, i, j, k, m, n, o⟩ := h.won s who l
       exact ⟨a, V, before, i, j, k, m, n, fun _ _ _ p q r => Or.inl (o _ _ _ p q r)⟩
+  | resign b t k hasLog hasSeat presentTerm ownLog =>
+    refine h.board { B with resignations := ?_, supported := fun m s n l i => ?_, witnessVotes := fun m x s n l i j => ?_ }
+    · rintro m r l (i | ⟨rfl, rfl, rfl⟩)
+      · exact B.resignations m r l i
+      obtain ⟨_, s, q, e, _⟩ := B.seats m _ hasLog hasSeat
+      refine ⟨Nat.le_of_eq presentTerm.symm, hasLog, ownLog.elim (· ▸ B.logs m) fun y => (h.orderly.leaderLogs r y.1).pre y.2.1, ⟨s, q, e⟩, fun s p owed => ?_⟩
+      have followed := B.followed m
+      rcases B.kept m s p hasLog (owed.elim (·.2) fun y => Or.inl y.2.2) with has | lacked
+      · rcases ownLog with rfl | ⟨hasLeader, _, keeps⟩
+        · exact Or.inl has
+        by_cases x : p <+: w.leaderLog r
+        · exact Or.inl (keeps p has x)
+        rcases owed with ⟨lt, _⟩ | ⟨rfl, _, y, ack⟩
+        · exact Or.inr ⟨r, lt, by omega, hasLeader, fun y => x (y.trans (h.orderly.appendOnly r hasLeader))⟩
+        · exact (x (B.acks m y s p hasLog ack).2.2.1).elim
+      · exact Or.inr (lacked.mono (Grows.refl _) (by omega))
+    · obtain ⟨d, e, f, g, j, k⟩ := B.supported m s n l i
+      exact ⟨d, e, f, g, j, k.imp id (·.resign fun _ _ _ => Or.inl)⟩
+    · obtain ⟨d, e, k⟩ := B.witnessVotes m x s n l i j
+      exact ⟨d, e, k.resign fun _ _ _ => Or.inl⟩
   | powerCut b l isBeginning keepsAcknowledged keepsCandidate keepsGeneration =>
     refine h.board { B with logs := fun m => ?_, logTerms := fun m => ?_, seats := fun m => ?_, kept := fun m => ?_ }
     all_goals by_cases e : m = b <;> first | (subst e; simp only [update_eq]) | simp only [update_ne _ _ e]
@@ -365,7 +409,14 @@ theorem preserve (w w' : Cluster Node Command) (h : Invariant first witness w) (
     obtain ⟨isWitness, hasSeat, _⟩ := B.supported _ _ _ _ isSupported
     obtain ⟨_, seat⟩ := Option.ne_none_iff_exists'.mp hasSeat
     refine h.board (B.support True isWitness isAsked seat (fun _ _ => rfl) (by simp [seat]) (fun _ s _ _ x _ => ?_) (absurd trivial) (Or.inl ⟨seat, laterTerm⟩))
-    refine ⟨_, n, l, isSupported, laterTerm, ?_, Or.inr (Or.inr ⟨sponsor, sameNode, sameGeneration ▸ hasVoted⟩)⟩
+    refine ⟨_, n, l, isSupported, laterTerm, ?_, Or.inr (Or.inr ⟨sponsor, sameNode, Or.inl (sameGeneration ▸ hasVoted)⟩)⟩
+    exact (Nat.lt_or_eq_of_le (B.supported _ _ _ _ x).2.2.1).imp id fun (e : s = _) => ⟨e.symm, B.oneSupport _ _ _ _ _ _ isSupported (e ▸ x)⟩
+  | witnessFollowsResignation b a former t r c n l k isAsked isSupported hasResigned sameNode sameGeneration afterVote laterTerm upToDate =>
+    obtain ⟨isWitness, hasSeat, _⟩ := B.supported _ _ _ _ isSupported
+    obtain ⟨_, seat⟩ := Option.ne_none_iff_exists'.mp hasSeat
+    have later := Nat.lt_of_le_of_lt afterVote laterTerm
+    refine h.board (B.support True isWitness isAsked seat (fun _ _ => rfl) (by simp [seat]) (fun _ s _ _ x _ => ?_) (absurd trivial) (Or.inl ⟨seat, later⟩))
+    refine ⟨_, n, l, isSupported, later, ?_, Or.inr (Or.inr ⟨former, sameNode, Or.inr ⟨r, k, hasResigned, sameGeneration, afterVote, laterTerm, upToDate⟩⟩)⟩
     exact (Nat.lt_or_eq_of_le (B.supported _ _ _ _ x).2.2.1).imp id fun (e : s = _) => ⟨e.symm, B.oneSupport _ _ _ _ _ _ isSupported (e ▸ x)⟩
   | witnessJoins b who t isWitness hasSeat isLeader laterTerm =>
     obtain ⟨g, seat⟩ := Option.ne_none_iff_exists'.mp hasSeat
@@ -379,12 +430,15 @@ theorem preserve (w w' : Cluster Node Command) (h : Invariant first witness w) (
   | witnessAcknowledges b a t p g isLeader isSupported hasSeat sameGeneration hasAcknowledged =>
     have isWitness := (B.supported _ _ _ _ isSupported).1
     have old : ∀ {m : Board Node} {A C : Prop}, ¬ witness m.id → A ∨ m = b ∧ C → A := fun v x => x.resolve_right fun y => v (y.1 ▸ isWitness)
-    refine h.board { B with acks := fun m x s q i j => B.acks m x s q i (old i j), votes := ?_, witnessAcks := ?_,
+    refine h.board { B with acks := fun m x s q i j => B.acks m x s q i (old i j), votes := ?_, resignations := ?_, witnessAcks := ?_,
                             kept := fun m s q i j => B.kept m s q i (j.imp (.imp fun _ => old i) id),
                             candidateKept := fun m u c s q i lt j => B.candidateKept m u c s q i lt (j.imp (.imp fun _ => old (B.candidates _ _ _ i).2.1) id) }
     · intro m g u n c i j
       obtain ⟨le, l, d, e, f, k⟩ := B.votes m g u n c i j
       exact ⟨le, l, d, e, f, fun s q lt promised => k s q lt (promised.imp (.imp fun _ => old i) id)⟩
+    · intro m r k i
+      obtain ⟨le, v, f, e, kept⟩ := B.resignations m r k i
+      exact ⟨le, v, f, e, fun s q owed => kept s q (owed.imp (.imp id (.imp (.imp fun _ => old v) id)) (.imp id (.imp id (.imp fun _ => old v))))⟩
     · rintro m x s q i (j | ⟨rfl, rfl, rfl, rfl⟩)
       · obtain ⟨g, a, y, d, e, f, k, l, n, o⟩ := B.witnessAcks m x s q i j
         exact ⟨g, a, y, d, e, f, k, l, n, Or.inl o⟩
