@@ -72,6 +72,8 @@ pub(crate) struct Model {
     lockout_end: Instant,
     /// Whether the leader has told this candidate to start an election (thesis 3.10).
     is_successor: bool,
+    /// Whether this follower has stepped down as the leader of its term, and may announce that.
+    has_resigned: bool,
     /// The newest round in which the leader wants to be confirmed, until the response is sent.
     confirm: Option<u32>,
     /// Whether the server has written a new incarnation since it started.
@@ -246,7 +248,7 @@ impl Model {
     /// for pre-votes. `transfers` tells whether it is still handing over.
     pub(crate) fn time_out(&mut self, now: Instant, core: &Status, asks: bool, transfers: bool) {
         match self.role {
-            Role::Leader => self.leader_tick(now, transfers),
+            Role::Leader => self.leader_tick(now, transfers, core.role),
             Role::Follower if core.leader.is_some() => {}
             role if role == Role::Follower || asks || core.role == Role::Follower => self.election_timeout(now),
             _ => {}
@@ -265,8 +267,9 @@ impl Model {
     }
 
     /// Steps down if no quorum has responded for an election timeout, or if the disk has stalled
-    /// while a peer's has not. Ends a transfer that has timed out.
-    fn leader_tick(&mut self, now: Instant, transfers: bool) {
+    /// while a peer's has not. Ends a transfer that has timed out. What follows that depends on
+    /// whether the lease has run out, which the core shows by its new `role`.
+    fn leader_tick(&mut self, now: Instant, transfers: bool, role: Role) {
         if self.durable.len() != self.flush_seen.0 || self.written.is_empty() {
             self.flush_seen = (self.durable.len(), now);
         }
@@ -274,16 +277,23 @@ impl Model {
         let heard = heard.collect::<NodeSet>().with(self.id);
         let is_slower = self.peers.values().any(|peer| peer.matched > self.durable());
         if now - self.flush_seen.1 > self.timeout.max(Config::LONGEST_ERASE) && is_slower || !self.is_quorum(heard) {
-            return self.become_follower(now, None);
+            return self.step_down(now);
         }
         // A transfer may first wait for the end of a lease.
         let delay = if self.has_leases && transfers { self.timeout } else { Duration::ZERO };
         let has_failed = self.successor.take_if(|(_, deadline)| now >= *deadline + delay).is_some();
         // Without a new term, this server would get no lease any more.
         if has_failed && self.has_leases && self.vote_is_durable() {
-            self.become_follower(now, None);
-            self.become_candidate(true);
+            self.step_down(now);
+            if role != Role::Follower {
+                self.become_candidate(true);
+            }
         }
+    }
+
+    fn step_down(&mut self, now: Instant) {
+        self.become_follower(now, None);
+        self.has_resigned = now >= self.lockout_end;
     }
 
     /// Sections 5.3 and 5.4.2: a majority of matchIndex >= N, and entry N is of currentTerm.
@@ -322,6 +332,7 @@ impl Model {
         (self.role, self.leader, self.matched, self.heard_at) = (Role::Follower, leader, 0, now);
         self.attempts = if leader.is_some() { 0 } else { self.attempts };
         (self.received, self.pipeline, self.confirm, self.is_successor) = (None, None, None, false);
+        self.has_resigned = false;
     }
 
     /// Notes that the log equals the leader's up to `index`, and that this part is committed.

@@ -26,10 +26,15 @@ impl Model {
             }
         }
         let (role, next_term) = (self.role, self.term.next());
+        let is_bound = hears_leader || now < self.lockout_end;
         let grants = |vote: &VoteResponse, asker, term| role == asker && vote.granted && Some(vote.term) == term;
         match message {
+            // The leader has resigned.
+            Message::PreVote(request) if is_bound && self.leader == Some(from) && Some(request.term) == next_term => {
+                (self.leader, self.lockout_end) = (None, now);
+            }
             Message::PreVote(request) => {
-                let is_free = !hears_leader && now >= self.lockout_end && request.term > self.term;
+                let is_free = !is_bound && request.term > self.term;
                 let granted = is_free && self.compare_log(request).is_ge() && self.gives_way(now, from, request);
                 self.pre_votes.insert(from, (request.term, granted));
             }
@@ -213,7 +218,7 @@ impl Model {
         let is_valid = match message {
             Message::PreVote(request) => {
                 let is_own = self.compare_log(request).is_eq() && Some(request.term) == term.next();
-                self.role == Role::PreCandidate && is_own
+                (self.role == Role::PreCandidate || self.role == Role::Follower && self.has_resigned) && is_own
             }
             Message::Vote(request) | Message::TransferVote(request) => {
                 let is_own = self.compare_log(request).is_eq() && request.term == term;

@@ -38,12 +38,46 @@ fn a_transfer_returns_the_node_that_drives_when_the_lease_has_run_out() {
             let successor = nodes[3 - fails];
             let end = nodes[0].output_lease().end();
             nodes[fails].kill();
-            assert_eq!(nodes[0].request_transfer(None).wait(), Ok(successor.as_successor()));
-            assert_eq!(now(), end);
-            sleep(ms(1));
+            let transfer = nodes[0].request_transfer(None).start_waiting();
+            sleep(end + ms(1) - now());
             assert!(drives(successor));
+            until(|| transfer.is_done());
+            assert_eq!(transfer.outcome(), Ok(successor.as_successor()));
+            assert!(now() <= end + ms(210));
             assert_eq!(nodes[0].lease_drops(), 0);
         }
+    });
+}
+
+/// The successor is elected at once, but its first entry is committed late.
+#[test]
+fn a_transfer_is_complete_only_when_the_successor_has_a_lease() {
+    on_both_front_ends(|| {
+        let [first, successor, third] = driven();
+        third.kill();
+        let end = first.output_lease().end();
+        first.misses(|message| matches!(message, Message::Append(_)));
+        let transfer = first.request_transfer(Some(successor.id)).start_waiting();
+        sleep(end + ms(500) - now());
+        assert!(successor.status().role == Role::Leader && !drives(successor) && !transfer.is_done());
+        first.misses(|_| false);
+        until(|| transfer.is_done());
+        assert_eq!(transfer.outcome(), Ok(successor.as_successor()));
+        assert!(drives(successor));
+    });
+}
+
+#[test]
+fn a_transfer_ends_if_the_successor_dies_before_its_first_lease() {
+    on_both_front_ends(|| {
+        let [first, successor, third] = driven();
+        third.kill();
+        first.misses(|message| matches!(message, Message::Append(_)));
+        let transfer = first.request_transfer(Some(successor.id)).start_waiting();
+        until(|| successor.status().role == Role::Leader);
+        successor.kill();
+        sleep(ms(2600));
+        assert!(transfer.is_done());
     });
 }
 

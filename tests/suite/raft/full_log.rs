@@ -72,7 +72,8 @@ fn elections_do_not_fill_the_log_while_nothing_is_applied() {
                 (0..5000).find(|_| (cluster.step(), cluster.leader().is_some()).1).expect("a leader");
                 (0..steps).for_each(|_| cluster.step());
             }
-            assert!(longest_log(&cluster) <= before + 8, "{steps} steps:{cluster}");
+            // Eight ordinary no-ops after the commit index, and a provisional one.
+            assert!(longest_log(&cluster) <= before + 9, "{steps} steps:{cluster}");
             assert_way_out(&mut cluster);
         }
     }
@@ -247,4 +248,16 @@ fn provisional_no_ops_lose_nothing_in_random_schedules() {
         cluster.assert_works();
     }
     assert!(replaced >= 20, "only {replaced} no-ops were replaced");
+}
+
+/// The no-op of the leader is provisional, so it can start no round until it has applied its log.
+#[test]
+fn a_leader_with_a_full_log_and_a_slow_application_hands_the_output_over() {
+    let mut cluster = with_commands(Settings { lease_drift: Some(0), ..THREE }, &[]);
+    reset(&mut cluster, 0, LEAST);
+    while cluster.leader() != Some(0) {
+        cluster.run_losing(10, |message| message.from != 0 && message.is("request-pre-vote"));
+    }
+    cluster.run(500);
+    assert!(cluster.running().any(|node| node.lease_end() > cluster.now), "{cluster}");
 }

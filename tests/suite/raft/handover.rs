@@ -244,3 +244,35 @@ fn a_leader_that_gives_up_its_plan_extends_the_output_at_once() {
     }
     assert!(cluster[0].lease_end() > end);
 }
+
+#[test]
+fn a_leader_that_is_removed_releases_the_output() {
+    for (spares, voters) in [(0, "1 2"), (1, "1 2 3"), (2, "3 4")] {
+        let mut cluster = driven(Settings { lease_drift: Some(100), ..Settings::of(3, spares) });
+        for _ in 0..10 {
+            if cluster[0].is_leader() {
+                cluster.play(&format!("ask-for {voters}"));
+            }
+            assert_eq!(time_without_driver(&mut cluster, 1000), ms(0), "{voters}");
+        }
+        let members = cluster[cluster.leader().expect("a leader")].status().members;
+        assert!(!members.is_joint() && !members.voters.contains(node(0)), "{cluster}");
+    }
+}
+
+/// The second leader has no report of any peer yet, and drives or still waits for the first one.
+#[test]
+fn a_transfer_at_the_start_of_a_term_releases_the_output() {
+    for first in ["transfer 0 to 1", "transfer 0 at-once to 1"] {
+        let mut cluster = driven(LEASED);
+        cluster.play(first);
+        while !cluster[1].is_leader() {
+            cluster.run_losing(1, |message| message.is("confirm-leadership"));
+        }
+        let earliest = cluster.now + if first.contains("at-once") { LEASED.election_timeout } else { ms(0) };
+        cluster.play("transfer 1 to 2");
+        let gap = (earliest - cluster.now).0 + LEASED.heartbeat_interval.times(2).0;
+        assert!(time_without_driver(&mut cluster, 3000).0 <= gap, "{first}");
+        assert_eq!(cluster.leader(), Some(2));
+    }
+}

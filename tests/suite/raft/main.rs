@@ -28,6 +28,7 @@ mod recovery;
 mod renewal;
 mod replication;
 mod replicator_tasks;
+mod resignation;
 mod rules;
 mod scenarios;
 mod sealed_links;

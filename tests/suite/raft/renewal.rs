@@ -1,12 +1,14 @@
 //! A witness, node 2, stands in without a gap when the standby dies, returns or keeps resetting.
 
-use quoring_core::Role;
-use quoring_tests::{Cluster, Settings, ms};
+use quoring_core::{Planted, Role};
+use quoring_tests::timed::TimedCluster;
+use quoring_tests::{Cluster, Settings, assert_finds, ms};
 
 use crate::fitness::{FIT, UNFIT, driver, set_fit_until};
 use crate::handover::{LEASED, driven, drops, time_without_driver};
+use crate::output_lease::assert_next_lease_after;
 
-const PAIR: Settings = Settings { witness: Some(2), ..LEASED };
+pub(crate) const PAIR: Settings = Settings { witness: Some(2), ..LEASED };
 
 /// Returns a pair whose leader has just asked the standby for its vote in a renewal.
 fn renewing() -> Cluster {
@@ -135,4 +137,66 @@ fn commands_that_are_on_their_way_are_committed_before_the_renewal() {
     let term = cluster[0].status().term;
     cluster.play("release disk 0; run 200; work");
     assert_eq!(Some(cluster[0].status().term), term.next());
+}
+
+/// Returns a pair whose leader has a timeout of 1 s and depends on the witness. The standby has
+/// just returned with a timeout of 100 ms. Each node has its own planted fault.
+fn with_quick_standby(planted: [Option<Planted>; 2], has_promised_before: bool) -> Cluster {
+    let first_timeout = if has_promised_before { ms(1000) } else { ms(100) };
+    let timeouts = Settings { election_timeout: first_timeout, heartbeat_interval: ms(10), ..PAIR };
+    let mut cluster = driven(timeouts);
+    cluster.play("crash 1; run 3000");
+    for (id, timeout) in [(0, ms(1000)), (1, ms(100))] {
+        cluster.settings.planted = planted[usize::from(id)];
+        cluster.restart_with_timeout(id, timeout);
+        cluster.run(if id == 0 { 5000 } else { 0 });
+    }
+    assert_eq!(driver(&cluster), Some(0));
+    cluster
+}
+
+/// The standby gets no lease requests, and the leader is cut off as soon as it has renewed its
+/// term. If it does not renew it, it must go on working.
+fn cut_after_renewal(mut cluster: Cluster) {
+    let term = cluster[0].status().term;
+    for _ in 0..100 {
+        // The responses to commands show the leader that the standby is back.
+        _ = cluster.propose(0, b"x");
+        cluster.run_losing(50, |message| message.is("confirm-leadership"));
+        if cluster[0].is_leader() && cluster[0].status().term > term {
+            let end = cluster[0].lease_end();
+            cluster.play("cut 0");
+            return assert_next_lease_after(end, &mut cluster, &[1]);
+        }
+        assert_eq!(driver(&cluster), Some(0));
+    }
+    assert!(cluster[0].status().committed.0 > 75, "the leader pauses commands only briefly:{cluster}");
+    cluster.run(2000);
+    assert!(cluster[0].status().term > term, "the renewal follows the promise");
+}
+
+#[test]
+fn a_renewal_waits_for_the_promise_of_a_standby_of_any_version() {
+    for has_promised_before in [true, false] {
+        assert_finds(Planted::SkipPromises, "two outputs are on", |planted| {
+            cut_after_renewal(with_quick_standby([planted, Some(Planted::SkipPromises)], has_promised_before));
+        });
+    }
+}
+
+#[test]
+fn a_vote_in_the_renewal_of_an_older_leader_is_a_promise() {
+    assert_finds(Planted::SkipPromises, "two outputs are on", |planted| {
+        cut_after_renewal(with_quick_standby([Some(Planted::SkipPromises), planted], true));
+    });
+}
+
+#[test]
+fn a_renewal_succeeds_although_a_round_trip_is_longer_than_a_heartbeat_interval() {
+    let mut cluster = driven(PAIR);
+    cluster.play("crash 1; run 3000; start 1");
+    let (term, delay) = (cluster[0].status().term, ms(65).0);
+    let mut timed = TimedCluster::new(cluster, 1, (delay, delay));
+    timed.run(ms(10_000).0);
+    assert_eq!((Some(timed.cluster[0].status().term), timed.holder), (term.next(), Some(0)));
 }

@@ -89,3 +89,26 @@ fn the_shorter_timeout_counts_when_all_nodes_have_it() {
     cluster.play(&format!("transfer {}; run 3000; restart; run 500", cluster.leader().expect("a leader")));
     assert!(cluster.running().any(|node| node.lease_end() > cluster.now), "{cluster}");
 }
+
+/// One of four nodes leads with the vote of a witness, and hands over at once when two nodes are
+/// back with a short timeout. These two lose the successor, and elect a leader with the witness.
+#[test]
+fn a_handover_at_once_waits_for_a_lease_that_depends_on_the_witness() {
+    assert_finds(Planted::SkipPromises, "two outputs are on", |planted| {
+        let mut cluster =
+            Cluster::started(Settings { witness: Some(4), lease_drift: Some(0), planted, ..Settings::of(5, 0) });
+        cluster.run(10_000);
+        let [first, successor, one, other] = [0, 1, 2, 3].map(|step| (cluster.leader().expect("a leader") + step) % 4);
+        cluster.play(&format!("cut {one} {other}"));
+        [one, other].into_iter().for_each(|id| cluster.restart_with_timeout(id, ms(100)));
+        cluster.play("run 3000; heal");
+        let end = cluster[first].lease_end();
+        while cluster.leader() != Some(successor) {
+            assert!(cluster.now < end + ms(200), "the leader hands over late");
+            cluster.command(&format!("transfer {first} at-once to {successor}"));
+            cluster.run_losing(10, |message| [one, other].contains(&message.to) && message.is("confirm-leadership"));
+        }
+        cluster.play(&format!("cut {first} {successor}"));
+        assert_next_lease_after(end, &mut cluster, &[one, other]);
+    });
+}

@@ -23,7 +23,9 @@ impl Raft<'_> {
         self.count_attempt();
         self.reset_election_timer();
         self.state.election.end_succession();
-        self.stop_awaiting_successor();
+        if self.state.timers.attempts != 1 {
+            self.stop_awaiting_successor();
+        }
         self.set_leader(None);
         let can_campaign = self.can_campaign();
         let Some(term) = self.state.hard.term.next().filter(|_| can_campaign) else {
@@ -60,10 +62,10 @@ impl Raft<'_> {
 
     /// Tells a node whether it would get this node's vote.
     pub(crate) fn handle_pre_vote(&mut self, from: NodeId, request: &VoteRequest) {
-        if self.is_resignation(from, request) {
-            return self.accept_resignation();
-        }
         if self.has_live_leader() || self.is_vote_locked() {
+            if self.is_resignation(from, request) {
+                return self.accept_resignation();
+            }
             return self.refuse_disruptive(from, request, Pending::PRE_VOTE_RESPONSE);
         }
         let is_granted =
@@ -81,7 +83,6 @@ impl Raft<'_> {
             let may_be_refused = self.config.witness().is_some() && attempts > 2;
             if (is_better || may_be_refused) && !attempts.is_multiple_of(2) {
                 self.set_role(Role::Follower);
-                self.cancel(Pending::VOTE_REQUEST);
                 self.reset_election_timer_to(self.config.heartbeat_interval.times(2));
                 return true;
             }

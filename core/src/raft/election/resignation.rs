@@ -29,7 +29,7 @@ impl Raft<'_> {
     /// Returns whether this pre-vote request is the resignation of this node's leader. A recovering
     /// node keeps its lock, which also stands for the promises of the board that it replaces.
     pub(super) fn is_resignation(&self, from: NodeId, request: &VoteRequest) -> bool {
-        self.follows(from) && request.term > self.state.hard.term && self.state.hard.is_voter
+        self.follows(from) && Some(request.term) == self.state.hard.term.next() && self.state.hard.is_voter
     }
 
     /// Ends the promise to the leader, and skips the fixed part of the election timeout.

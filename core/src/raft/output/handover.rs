@@ -213,7 +213,7 @@ impl Raft<'_> {
 // The first lease of the successor.
 impl Raft<'_> {
     /// Returns whether this node has begun a transfer, and its successor may still need it to get
-    /// a lease. That ends at the latest when this node hears no leader for an election timeout.
+    /// a lease. That ends at the latest after two election timeouts without a leader.
     #[doc(hidden)]
     pub const fn awaits_successor(&self) -> bool {
         self.state.output.handover.awaited_rounds > 0

@@ -13,8 +13,8 @@
 //! 5. A witness promises nothing. So a leader that counts its vote lets the next term begin early,
 //!    by a handover or a renewal, only when the other nodes have promised for the whole lease.
 //!    Otherwise the witness could elect a node with an entry of that term and a short timeout.
-//! 6. Leaders up to version 0.1.4 lack rule 5. So with a witness, a vote for a successor is a
-//!    promise, too.
+//! 6. Leaders up to version 0.1.4 renew their term without that wait. So with a witness, a vote for
+//!    a successor is a promise, too.
 //!
 //! Versions 0.1.0 and 0.1.1 name no timeout, and promise their own. They store only that they have
 //! made a promise, but not its length. A node that starts on such a log assumes its present
@@ -89,7 +89,7 @@ impl Raft<'_> {
 
     /// Makes the promise that goes with a successor's vote request.
     pub(crate) fn promise_to_successor(&mut self) {
-        if self.config.lease_drift.is_some() && self.config.witness().is_some() {
+        if self.config.lease_drift.is_some() && self.config.witness().is_some() && !self.skips_promises() {
             self.lock_votes(self.now + self.promise());
         }
     }
@@ -138,11 +138,16 @@ impl Raft<'_> {
     /// Returns whether a majority without the witness has promised for the whole lease, by
     /// confirming the newest round.
     pub(crate) fn is_lease_promised(&self) -> bool {
-        if self.has_fault(Planted::SkipPromises) || self.has_fault(Planted::ForgetWitnessLease) {
+        if self.skips_promises() {
             return true;
         }
         let promised = self.state.output.lease.voters().intersection(self.state.read_rounds.confirmed());
         !self.has_witness_vote() || self.members().is_quorum(self.config.without_witness(promised))
+    }
+
+    /// Returns whether a planted fault disables rules 5 and 6.
+    fn skips_promises(&self) -> bool {
+        self.has_fault(Planted::SkipPromises) || self.has_fault(Planted::ForgetWitnessLease)
     }
 }
 

@@ -24,7 +24,7 @@ impl Transfer {
     }
 
     /// Returns the successor when this node no longer leads, or the reason for a failure. After a
-    /// planned transfer this node may be switched off, so that also waits for the successor's lease.
+    /// planned transfer users switch this node off, so it also waits for the successor's lease.
     pub(crate) fn poll(&mut self, raft: &mut Core<'_>, now: Instant) -> Option<Result<NodeId, TransferError>> {
         let successor = match self.successor {
             // The core may choose again.
@@ -39,7 +39,7 @@ impl Transfer {
             // The successor did not take over, so this node begins another term.
             Role::Candidate => None,
             Role::Halted => Some(Err(TransferError::Refused(Refused::Halted))),
-            Role::Follower if !self.is_at_once && raft.awaits_successor() => None,
+            Role::Follower | Role::PreCandidate if !self.is_at_once && raft.awaits_successor() => None,
             Role::Follower | Role::PreCandidate => Some(Ok(successor)),
         }
     }
