@@ -124,10 +124,11 @@ impl Raft<'_> {
     /// Returns whether a leader that cannot drive may hand over to a node with a penalty now.
     ///
     /// All nodes may have the same fault, such as a broken actuator. Without a pause, they would
-    /// pass the output around as fast as they can elect each other. The first pause is short,
-    /// because the early lapse may have been chance.
+    /// pass the output around as fast as they can elect each other. One early lapse may be chance,
+    /// so the first pause is one election timeout, no longer than a failover. Later ones are four.
     pub(super) fn has_led_long_enough(&self) -> bool {
-        self.has_led_for(EARLY * u32::from(self.state.output.penalty.pauses))
+        let pauses = u32::from(self.state.output.penalty.pauses);
+        self.has_led_for(pauses * pauses)
     }
 
     /// Returns whether this node has led for so long that a lapse is not early.
