@@ -17,20 +17,23 @@
 //! 2. A node that confirms a round *promises* to grant no vote for an election timeout:
 //!    `give_promise` (`waits`). After a restart it waits as long again: `restore_promise`. The
 //!    leader grants none until its lease has ended: `end_lease` (`waitsItself`). Quorums overlap,
-//!    so each election needs the vote of one of these nodes.
+//!    so each election needs the vote of one of these nodes. A promise ends early if the leader
+//!    resigns, which it does only after its lease: `election/resignation.rs` (`resigns`).
 //! 3. The lease is shorter than the promise, however the clocks drift within their bound:
 //!    `lease_length` (`short`).
 //! 4. A new board does not know the promise of the one that it replaces, so it waits before its
 //!    first vote: `take_seat`. New voters have promised nothing, so a change of voters ends only
 //!    after the lease that the old ones have granted: `leave_joint` (`finalWaitsForLease`).
-//! 5. A successor gets votes in spite of the promises, and a witness promises nothing. So a leader
-//!    that was elected in one of these ways first waits as long as its own promise: `begin_output`
-//!    (`successor`, `CarefulWithWitness`). It grants no vote meanwhile: `begin_lease`. If the wait
-//!    of a successor might be too short, the old leader waits before it hands over:
-//!    `handover_time`.
+//! 5. A successor gets votes in spite of the promises. So it first waits as long as its own
+//!    promise: `begin_output` (`successor`). It grants no vote meanwhile: `begin_lease`. If that
+//!    wait might be too short, the old leader waits before it hands over: `handover_time`.
 //! 6. A successor need not wait if the last leader has said that no timer drives any more:
 //!    `are_outputs_off` (`releaseWaitsForTimer`). Nor if it is that leader itself: `renew_term`
 //!    (`renewal`).
+//! 7. A witness promises nothing, but it stays with its leader until a later term has begun. So a
+//!    leader lets that happen early only when the other nodes have promised for its lease:
+//!    `is_lease_promised` (`WaitsForPromises`). Older versions lack this rule, so a leader that the
+//!    witness has elected waits like a successor (`CarefulWithWitness`).
 //!
 //! The argument assumes that:
 //!
@@ -38,7 +41,7 @@
 //! - a timer switches the output off at the end of the lease;
 //! - stores keep the promises, and no node starts from a copy of a log;
 //! - no board is replaced while the election timeout is being shortened;
-//! - no earlier leader had a longer timeout than a leader waits that a witness has elected.
+//! - with a witness, no leader of an older version has a longer timeout than a later leader.
 //!
 //! # Who drives next
 //! 1. A fit holder whose lease is being extended stays, unless the program asks for a handover.

@@ -91,8 +91,8 @@ fn the_witness_leaves_a_deaf_leader_for_a_node_with_its_whole_log() {
     let mut cluster = deaf_beside_witness("run 0", None);
     run_until_step_down(&mut cluster, "");
     assert_eq!(cluster[0].status().role, Role::Follower);
-    // Its lease still runs, so it resigns only with its first ordinary pre-vote, which is late because
-    // it is unfit. The standby gives way once, and as the leader waits for another timeout.
+    // Its lease still runs, so it resigns only with its first ordinary pre-vote, which is late
+    // because it is unfit. The standby gives way once, and as the leader waits for another timeout.
     cluster.run((1000 + 2 * JITTER + 100) + (200 + JITTER + 200) + 1000 + 100);
     assert_eq!(driver(&cluster), Some(1));
 }

@@ -181,7 +181,10 @@ impl<'a, P: Platform> Node<'a, P> {
     /// for the id of the node that takes over.
     ///
     /// With an [output lease](OutputLease), this node first leads and drives on until that has run
-    /// out, for up to an election timeout. The successor then drives after a few round trips.
+    /// out, for up to an election timeout. The successor then drives after a few round trips. The
+    /// result follows the successor's first lease by about two heartbeat intervals, so this node
+    /// can then be switched off without an output gap. If no node gets a lease, the result comes
+    /// after two election timeouts without a leader.
     ///
     /// A peer that lags, or has been silent for half an election timeout, is then no successor. If
     /// the successor fails while the lease runs out, this node chooses another one, unless `to`
@@ -200,7 +203,7 @@ impl<'a, P: Platform> Node<'a, P> {
     ///
     /// If this node cannot be sure that its successor waits that long, it first waits for the end
     /// of its lease, and takes no commands meanwhile. That is the case while the election timeouts
-    /// differ, and in a cluster with a witness and more than two other voters.
+    /// differ, and while the lease depends on the vote of a witness.
     ///
     /// # Errors
     /// Those of [`transfer`](Self::transfer).

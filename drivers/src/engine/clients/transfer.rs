@@ -40,7 +40,8 @@ impl Transfer {
             Role::Candidate => None,
             Role::Halted => Some(Err(TransferError::Refused(Refused::Halted))),
             Role::Follower | Role::PreCandidate if !self.is_at_once && raft.awaits_successor() => None,
-            Role::Follower | Role::PreCandidate => Some(Ok(successor)),
+            // Another node leads if the successor has failed meanwhile.
+            Role::Follower | Role::PreCandidate => Some(Ok(raft.leader().unwrap_or(successor))),
         }
     }
 
