@@ -60,11 +60,11 @@ structure Run (Voter : Type) where
   /-- `sponsor t n v`: at time `v`, voter `n` voted for a candidate of term `t`, and a witness
       followed that vote. The candidate need not have won. -/
   sponsor : Nat → Voter → Nat → Prop
-  /-- `handsOver t a`: at time `a`, the leader of term `t` told its successor to begin the next term,
-      or began it itself. -/
+  /-- `handsOver t a`: at time `a`, the leader of term `t` told its successor to begin the next
+      term, or began it itself. -/
   handsOver : Nat → Nat → Prop
-  /-- `resigned t a`: at time `a`, the former leader of term `t` asked for pre-votes, and had followed
-      no later leader. -/
+  /-- `resigned t a`: at time `a`, the former leader of term `t` asked for pre-votes, and had
+      followed no later leader. -/
   resigned : Nat → Nat → Prop
   /-- `confirm t s n c`: at time `c`, voter `n` confirmed the round that the leader of term `t` had
       started at time `s`, or a later round of that leader. -/
@@ -208,8 +208,8 @@ def WaitsForPromises (majority : Nat → (Voter → Prop) → Prop) (c : Setup) 
   ∀ s b who, r.lease t s → r.handsOver t b → r.leader t = some who →
     Promised majority r t s ∨ min (r.clock who s + c.lease t) (r.lastEnd t) ≤ r.clock who b
 
-/-- Leaders up to version 0.1.4 lack that rule. So a later leader that was elected with the vote of a
-    witness is careful, unless the output was released, or it has renewed its term. It is an
+/-- Leaders up to version 0.1.4 lack that rule. So a later leader that was elected with the vote of
+    a witness is careful, unless the output was released, or it has renewed its term. It is an
     **assumption** that it waits for as long as the election timeout of term `t`. -/
 def CarefulWithWitness (witness : Nat → Prop) (c : Setup) (r : Run Voter) (t : Nat) : Prop :=
   ∀ t' n v, t < t' → witness (r.id n) → r.vote t' n v → v ≤ r.elected t' → ¬ r.released t' →

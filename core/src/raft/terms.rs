@@ -3,7 +3,7 @@
 use super::Raft;
 use super::pending::Pending;
 use crate::base::types::{NodeId, Term};
-use crate::report::event::count;
+use crate::report::event::{Role, count};
 use crate::wire::{Message, VoteResponse};
 
 impl Raft<'_> {
@@ -63,7 +63,12 @@ impl Raft<'_> {
         self.state.hard.enter_term(term);
         // Votes of an earlier term must not be sent any more.
         self.cancel(Pending::VOTE_RESPONSE);
+        let was_pre_candidate = self.state.role == Role::PreCandidate;
         self.become_follower(None);
+        if was_pre_candidate {
+            // The term may be that of a candidate that cannot win.
+            self.retry_pre_vote_soon();
+        }
     }
 }
 

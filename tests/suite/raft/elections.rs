@@ -305,3 +305,13 @@ fn a_pre_vote_is_refused_and_counted_while_the_leader_is_alive() {
     cluster.play("suspect 1; deliver request-pre-vote");
     assert_eq!((cluster.count("pre-vote-refused 2>1"), cluster[2].raft().refusals().disruptive), (1, 1));
 }
+
+#[test]
+fn a_pre_candidate_that_only_learns_a_later_term_asks_again_soon() {
+    let mut cluster = Cluster::scripted("cluster 1..3; log 1: 1 1; log 2: 1, term 5; start 1 2; timeout 1");
+    cluster.play("settle");
+    assert_eq!((cluster[1].status().role, cluster[1].status().term.0), (Role::Follower, 5));
+    // Two heartbeat intervals, and the random quarter of a timeout.
+    cluster.run_losing(451, |message| message.is("2>1 request-pre-vote"));
+    assert!(cluster[1].is_leader(), "{cluster}");
+}

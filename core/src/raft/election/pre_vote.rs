@@ -83,7 +83,7 @@ impl Raft<'_> {
             let may_be_refused = self.config.witness().is_some() && attempts > 2;
             if (is_better || may_be_refused) && !attempts.is_multiple_of(2) {
                 self.set_role(Role::Follower);
-                self.reset_election_timer_to(self.config.heartbeat_interval.times(2));
+                self.retry_pre_vote_soon();
                 return true;
             }
             if !is_better {
@@ -91,6 +91,12 @@ impl Raft<'_> {
             }
         }
         self.state.timers.grant_pre_vote(self.now, from, self.config.heartbeat_interval)
+    }
+
+    /// Lets a node that has broken off its pre-vote ask again after two heartbeat intervals, unless
+    /// it votes or hears a leader before.
+    pub(crate) fn retry_pre_vote_soon(&mut self) {
+        self.reset_election_timer_to(self.config.heartbeat_interval.times(2));
     }
 
     /// Counts a pre-vote for the next term.
