@@ -276,3 +276,13 @@ fn a_transfer_at_the_start_of_a_term_releases_the_output() {
         assert_eq!(cluster.leader(), Some(2));
     }
 }
+
+#[test]
+fn a_peer_that_misses_a_round_while_the_lease_runs_out_is_not_the_successor() {
+    for lossy_from in [0, 200, 400] {
+        let mut cluster = driven(LEASED);
+        cluster.play(&format!("transfer 0; run {lossy_from}; run 100 losing 0>1"));
+        assert_eq!(time_without_driver(&mut cluster, 2000), ms(0));
+        assert_eq!(cluster.leader(), Some(2), "{lossy_from}");
+    }
+}

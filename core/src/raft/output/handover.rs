@@ -125,16 +125,26 @@ impl Raft<'_> {
         self.publish_output();
     }
 
-    /// Returns the successor for a plan. A peer that has just failed would leave the output without
-    /// a driver, so peers that have responded very recently come first. At the start of a term, a
-    /// peer that has yet to report its fitness will do, because each tick chooses again.
+    /// Returns the successor for a plan, which each tick chooses again.
+    ///
+    /// A peer that fails or loses messages would leave the output without a driver. So peers that
+    /// have confirmed the last round come first, and the last choice stands among equals: a peer
+    /// that misses one round of the plan is not chosen again. At the start of a term, a peer that
+    /// has yet to report its fitness will do.
     fn successor_for_plan(&self, wanted: Option<NodeId>) -> Option<NodeId> {
-        let best = |peers: NodeSet| self.best_successor(peers.intersection(self.candidates(wanted)), LOWEST_ID);
         let ready = |within| self.ready_peers(within).intersection(self.peers_with_release());
+        let recent = ready(self.config.heartbeat_interval.times(2));
         let is_new_term = self.state.leading.ticks_in_office() < 2;
-        best(ready(self.config.heartbeat_interval.times(2)))
-            .or_else(|| best(ready(Duration(self.config.election_timeout.0 / 2))))
-            .or_else(|| best(self.unreported_peers()).filter(|_| is_new_term))
+        let choices = [
+            recent.intersection(self.state.read_rounds.confirmed()),
+            recent,
+            ready(Duration(self.config.election_timeout.0 / 2)),
+            if is_new_term { self.unreported_peers() } else { NodeSet::EMPTY },
+        ];
+        choices.iter().find_map(|peers| {
+            let best = |wanted| self.best_successor(peers.intersection(self.candidates(wanted)), LOWEST_ID);
+            best(wanted.or(self.planned_successor())).or_else(|| best(wanted))
+        })
     }
 
     /// Returns whether a transfer should be refused until a successor is ready. It should if this
