@@ -24,8 +24,10 @@ pub struct Setup {
     /// Whether the cluster states the bit rate for the data of CAN FD.
     pub states_data_rate: bool,
     pub lease: bool,
-    /// The election timeout in milliseconds, if it is not the default. It has five heartbeats.
+    /// The election timeout in milliseconds, if it is not the default.
     pub timeout: Option<u64>,
+    /// The number of heartbeat intervals in `timeout`.
+    pub heartbeats: u64,
     pub snapshot_after: Option<u32>,
     /// The bytes of each log. A peer gets a snapshot only if its entries had to make room.
     pub log: usize,
@@ -51,6 +53,7 @@ pub const CLASSIC: Setup = Setup {
     states_data_rate: true,
     lease: false,
     timeout: None,
+    heartbeats: 5,
     snapshot_after: None,
     log: 256 * 1024,
     has_witness: false,
@@ -103,7 +106,7 @@ impl Setup {
         config.seed = self.seed * 8 + node as u64;
         config.witness = self.has_witness.then_some(node_id(2));
         if let Some(timeout) = self.timeout {
-            (config.election_timeout, config.heartbeat_interval) = (ms(timeout), ms(timeout / 5));
+            (config.election_timeout, config.heartbeat_interval) = (ms(timeout), ms(timeout / self.heartbeats));
         }
         config.snapshot_after = self.snapshot_after.unwrap_or(config.snapshot_after);
         if self.fault == Some(CanFault::OldNumbers) {

@@ -11,6 +11,7 @@ mod bench;
 mod bus_off;
 #[path = "fdcan.rs"]
 pub mod can;
+mod catch_up;
 mod faults;
 mod foreign;
 mod format;

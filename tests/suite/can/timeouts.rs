@@ -41,7 +41,7 @@ fn elections_end_on_a_busy_bus() {
 }
 
 /// Returns the least time that is left of the leader's lease during some work.
-fn shortest_lease(bench: &Bench, work: impl FnOnce(&Bench)) -> Duration {
+pub fn shortest_lease(bench: &Bench, work: impl FnOnce(&Bench)) -> Duration {
     let leader = bench.leader();
     sleep(ms(3000));
     let shortest = &*leak(Cell::new(Duration(u64::MAX)));

@@ -207,7 +207,7 @@ impl CanLink<'_> {
         if self.receivers != 0 {
             return None;
         }
-        let kind = MessageKind::of(self.waiting(index, 0)?.message);
+        let kind = self.waiting_kind(index, 0);
         let outgoing = core::mem::take(&mut self.outgoing);
         // No more than the receivers have space for.
         let space = MESSAGE_OFFSET..MESSAGE_OFFSET + self.bytes.longest();

@@ -4,7 +4,7 @@
 use quoring_core::{Duration, Instant};
 
 use super::config::{self, Priority};
-use super::outbox::Payload;
+use super::outbox::{DEPTH, Payload};
 use super::peer::CanPeer;
 use super::status::count;
 use super::{CanLink, NextHello};
@@ -103,14 +103,25 @@ impl CanLink<'_> {
         let mut pause = Pause::UNTIL_WOKEN;
         let waits = |index: &usize| self.peers.get(*index).is_some_and(|peer| peer.outbox.len() > 0);
         for index in (self.turn..self.peers.len()).chain(0..self.turn).filter(waits) {
+            if self.yields_to_lease(now, index) {
+                continue;
+            }
             match self.delayed_until(index).filter(|end| now < *end) {
                 Some(end) => pause = Pause::Until(end),
                 // A peer that misses frames may never get in step, and would hold the renewal up.
                 None if self.pace.is_renewal_overdue(now) => return Ok(index),
-                None => return Ok(self.peer_out_of_step(index).or_else(|| self.peer_behind(index)).unwrap_or(index)),
+                None => return Ok(self.peer_to_go_before(index).unwrap_or(index)),
             }
         }
         Err(pause)
+    }
+
+    /// Returns a peer whose messages go first, so that later ones can serve both. A round never
+    /// waits for a peer that confirms none.
+    fn peer_to_go_before(&self, index: usize) -> Option<usize> {
+        let other = self.peer_out_of_step(index).or_else(|| self.peer_behind(index))?;
+        let has_round = || (0..DEPTH).any(|position| self.waiting_kind(index, position) == MessageKind::Confirm);
+        (self.peers.get(other)?.confirms || !has_round()).then_some(other)
     }
 
     /// Returns until when the only message for a peer can wait: it is a commit index, and another
