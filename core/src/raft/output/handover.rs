@@ -58,6 +58,7 @@ impl Raft<'_> {
     /// See [`TransferError`].
     pub fn transfer(&mut self, now: Instant, to: Option<NodeId>) -> Result<NodeId, TransferError> {
         self.check_transfer(now)?;
+        self.state.output.handover.awaited_rounds = self.config.lease_drift.map_or(0, |_| ROUNDS_UNTIL_LEASE);
         let may_plan = self.state.leading.successor().is_none() && !self.are_outputs_off();
         match self.successor_for_plan(to) {
             Some(successor) if may_plan => {
@@ -167,8 +168,7 @@ impl Raft<'_> {
     }
 
     /// Returns the peers that may support the release, but have confirmed no round in this term.
-    #[inline(never)]
-    pub(crate) fn unreported_peers(&self) -> NodeSet {
+    fn unreported_peers(&self) -> NodeSet {
         self.nodes_where(|peer| self.config.lease_drift.is_some() && peer.capabilities.is_none(), false)
     }
 
@@ -222,17 +222,11 @@ impl Raft<'_> {
 
 // The first lease of the successor.
 impl Raft<'_> {
-    /// Returns whether this node has begun a transfer, and its successor may still need it to get
+    /// Returns whether this node has planned a transfer, and its successor may still need it to get
     /// a lease. That ends at the latest after two election timeouts without a leader.
     #[doc(hidden)]
     pub const fn awaits_successor(&self) -> bool {
         self.state.output.handover.awaited_rounds > 0
-    }
-
-    /// Begins to wait for the lease of the successor.
-    pub(crate) const fn await_successor(&mut self) {
-        self.state.output.handover.awaited_rounds =
-            if self.config.lease_drift.is_some() { ROUNDS_UNTIL_LEASE } else { 0 };
     }
 
     /// Counts a round that this follower sees for the first time.

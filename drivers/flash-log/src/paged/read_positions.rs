@@ -44,7 +44,8 @@ impl ReadPositions {
         let priority = |other: &ReadPosition| if other.next == from { LogIndex::ZERO } else { other.next.next() };
         // Replace the position of the same reader, else an unused one, else the one that is
         // furthest behind.
-        if let Some(reader) = self.positions.iter_mut().min_by_key(|other| priority(other)) {
+        let readers = self.positions.iter_mut();
+        if let Some(reader) = readers.reduce(|best, other| if priority(other) < priority(best) { other } else { best }) {
             *reader = position;
         }
     }
