@@ -5,7 +5,7 @@ use core::cell::Cell;
 use crate::transport::copy;
 
 /// How many messages may wait. While the node waits for space, it gathers entries for the next one.
-pub(super) const DEPTH: usize = 3;
+const DEPTH: usize = 3;
 
 /// The lengths of the waiting messages. Their bytes follow each other in a buffer.
 #[derive(Clone, Copy)]

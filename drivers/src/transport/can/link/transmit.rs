@@ -4,7 +4,7 @@
 use quoring_core::{Duration, Instant};
 
 use super::config::{self, Priority};
-use super::outbox::{DEPTH, Payload};
+use super::outbox::Payload;
 use super::peer::CanPeer;
 use super::status::count;
 use super::{CanLink, NextHello};
@@ -120,8 +120,9 @@ impl CanLink<'_> {
     /// waits for a peer that confirms none.
     fn peer_to_go_before(&self, index: usize) -> Option<usize> {
         let other = self.peer_out_of_step(index).or_else(|| self.peer_behind(index))?;
-        let has_round = || (0..DEPTH).any(|position| self.waiting_kind(index, position) == MessageKind::Confirm);
-        (self.peers.get(other)?.confirms || !has_round()).then_some(other)
+        let mut positions = 0..self.peers.get(index)?.outbox.len();
+        let has_round = positions.any(|position| self.waiting_kind(index, position) == MessageKind::Confirm);
+        (self.peers.get(other)?.confirms || !has_round).then_some(other)
     }
 
     /// Returns until when the only message for a peer can wait: it is a commit index, and another
