@@ -205,8 +205,13 @@ impl<'a> SessionTable<'a> {
 
     /// Returns the index of the least recently used session.
     fn least_recently_used(&self) -> Option<usize> {
-        let sessions = self.sessions().iter().enumerate();
-        sessions.min_by_key(|&(_, session)| &session.last_used).map(|(slot, _)| slot)
+        let mut oldest: Option<(usize, &Session)> = None;
+        for (slot, session) in self.sessions().iter().enumerate() {
+            if oldest.is_none_or(|(_, other)| session.last_used < other.last_used) {
+                oldest = Some((slot, session));
+            }
+        }
+        oldest.map(|(slot, _)| slot)
     }
 
     fn sessions(&self) -> &[Session] {

@@ -6,7 +6,9 @@ use core::cell::Cell;
 pub(crate) fn shift_by_one<T: Copy>(elements: &mut [T]) {
     if let [others @ .., last] = elements {
         let mut moved = *last;
-        others.iter_mut().rev().for_each(|element| core::mem::swap(element, &mut moved));
+        for element in others.iter_mut().rev() {
+            (*element, moved) = (moved, *element);
+        }
     }
 }
 

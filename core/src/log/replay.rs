@@ -276,7 +276,7 @@ impl Recovery {
     /// Returns whether the log starts right after the snapshot, without a known term. It continues
     /// the snapshot, because the purged entries were covered.
     fn starts_at_snapshot(&self) -> bool {
-        self.state.start == EntryId { term: Term::ZERO, index: self.state.covered().index }
+        self.state.start.equals(&EntryId { term: Term::ZERO, index: self.state.covered().index })
     }
 
     /// Returns whether the log ends before the snapshot or conflicts with it.

@@ -163,7 +163,8 @@ impl TermCache {
     /// was forgotten.
     pub(crate) fn last_at_most(&self, index: LogIndex, term: Term) -> Option<LogIndex> {
         let mut end = index;
-        for run in core::iter::once(&self.newest).chain(self.older.iter().rev()) {
+        for place in (0..self.older.len() + 1).rev() {
+            let run = self.older.get(place).unwrap_or(&self.newest);
             if run.first <= end {
                 if run.term <= term {
                     return Some(end);

@@ -126,9 +126,12 @@ impl<'a> Raft<'a> {
 
     /// Gives each peer its element of `peers`.
     fn assign_peers(&mut self) {
-        for (number, (node, peer)) in (1..).zip(self.config.peers().iter().zip(self.peers.iter_mut())) {
+        let mut number = 0;
+        for node in self.config.peers().iter() {
+            let Some(peer) = self.peers.get_mut(usize::from(number)) else { return };
             // Discard what was scheduled before a restart.
             peer.reset(node);
+            number += 1;
             if let Some(entry) = self.peer_indices.get_mut(usize::from(node.get())) {
                 *entry = number;
             }

@@ -95,9 +95,8 @@ impl Raft<'_> {
 
     /// Lets a node that has broken off its pre-vote ask again after two heartbeat intervals, unless
     /// it votes or hears a leader before.
-    #[inline(never)]
     pub(crate) fn retry_pre_vote_soon(&mut self) {
-        self.reset_election_timer_to(self.config.heartbeat_interval.times(2));
+        self.shorten_election_timer(2);
     }
 
     /// Counts a pre-vote for the next term.

@@ -119,7 +119,6 @@ impl Raft<'_> {
     }
 
     /// Returns whether a leader may rely on this node not to elect another one.
-    #[inline(never)]
     pub(crate) fn is_vote_locked(&self) -> bool {
         self.now < self.state.output.locked_until
     }

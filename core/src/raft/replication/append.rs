@@ -268,8 +268,10 @@ impl Raft<'_> {
 
     /// Adds the terms of records that were appended from `first` on to the cache.
     fn cache_terms(&mut self, records: &[u8], first: LogIndex) {
-        for (index, record) in (first.0..).zip(Records::new(records).map_while(Result::ok)) {
-            self.state.terms.append_header(LogIndex(index), &record.header);
+        let (mut records, mut index) = (Records::new(records), first);
+        while let Some(Ok(record)) = records.next() {
+            self.state.terms.append_header(index, &record.header);
+            index = index.next();
         }
     }
 

@@ -15,7 +15,7 @@ impl Raft<'_> {
             return index;
         }
         let mut best = self.committed();
-        for number in 0..=self.peers.len() {
+        for number in 0..self.peers.len() + 1 {
             let end = self.peers.get(number).map_or(self.state.durable, |peer| peer.matched.max(peer.copied()));
             if end > best && self.is_on_quorum(end) {
                 best = end;
@@ -64,8 +64,10 @@ impl Raft<'_> {
     /// Returns the peers that pass `test`, and this node if `own` is true.
     pub(crate) fn nodes_where(&self, test: impl Fn(&Progress) -> bool, own: bool) -> NodeSet {
         let mut nodes = if own { NodeSet::EMPTY.with(self.config.id) } else { NodeSet::EMPTY };
-        for peer in self.peers.iter().filter(|peer| test(peer)) {
-            nodes = nodes.with(peer.node);
+        for peer in self.peers.iter() {
+            if test(peer) {
+                nodes = nodes.with(peer.node);
+            }
         }
         nodes
     }

@@ -45,7 +45,8 @@ impl ReadPositions {
         // Replace the position of the same reader, else an unused one, else the one that is
         // furthest behind.
         let readers = self.positions.iter_mut();
-        if let Some(reader) = readers.reduce(|best, other| if priority(other) < priority(best) { other } else { best }) {
+        if let Some(reader) = readers.reduce(|best, other| if priority(other) < priority(best) { other } else { best })
+        {
             *reader = position;
         }
     }

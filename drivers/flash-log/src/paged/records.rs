@@ -30,6 +30,7 @@ pub(super) struct RecordCursor {
 impl RecordCursor {
     /// Begins with the first of `batches` batches of a page. With none, the caller scans the page
     /// and [enters](Self::enter_batch) each batch.
+    #[inline(never)]
     pub(super) const fn new(scan: PageScan, batches: u16) -> Self {
         let header = Header { checksum: 0, term: 0, index_low: 0, len: 0, kind: Kind::NoOp, flags: 0 };
         Self { scan, batches, at: 0, end: 0, found_at: 0, header }

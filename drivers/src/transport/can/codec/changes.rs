@@ -11,10 +11,14 @@ pub(crate) fn write(last: &[u8], message: &[u8], changes: &mut Cursor<'_>) -> Op
     let is_equal = |at| kind.is_checksum(at) || message.get(at).is_none_or(|byte| byte == last.get(at).unwrap_or(&0));
     let mut start = 0;
     while start < message.len() {
-        let equal = (start..message.len()).take(255).take_while(|at| is_equal(*at)).count();
-        start += equal;
+        let (mut equal, mut other) = (0, 0);
+        while equal < 255 && start < message.len() && is_equal(start) {
+            (start, equal) = (start + 1, equal + 1);
+        }
         // One or two equal bytes cost no more than a new pair of numbers.
-        let other = (start..message.len()).take(255).take_while(|at| !(*at..at + 3).all(is_equal)).count();
+        while other < 255 && !(start + other..start + other + 3).all(is_equal) {
+            other += 1;
+        }
         changes.push(&[equal as u8, other as u8])?;
         changes.push(message.get(start..start + other)?)?;
         start += other;

@@ -33,7 +33,8 @@ impl LogEnd {
 
     /// Moves the end past these records.
     pub(crate) fn advance(&mut self, records: &[u8]) {
-        for record in Records::new(records).flatten() {
+        let mut records = Records::new(records);
+        while let Some(Ok(record)) = records.next() {
             self.add(&record.header, record.payload);
         }
     }

@@ -139,7 +139,7 @@ impl CanLink<'_> {
             let is_heartbeat = matches!(form, ShortForm::Append { flags, .. } if flags & RESPOND != 0);
             let last = self.peers.get(index)?.sent.last_append().filter(|_| is_heartbeat);
             let own = waiting.or(last.map(|message| Unsealed { message, ..Unsealed::default() }))?;
-            let is_common = CommonPart::of(own.message) == CommonPart::of(self.waiting(model, position)?.message);
+            let is_common = CommonPart::is_equal(own.message, self.waiting(model, position)?.message);
             if !is_common || !self.arrives(trial, index, form, own) {
                 return None;
             }
@@ -278,7 +278,7 @@ impl CanLink<'_> {
     /// Returns whether the first message for a peer is the same as `message`, except for what
     /// differs between followers.
     fn is_common(&self, index: usize, message: &[u8]) -> bool {
-        self.waiting(index, 0).is_some_and(|own| CommonPart::of(own.message) == CommonPart::of(message))
+        self.waiting(index, 0).is_some_and(|own| CommonPart::is_equal(own.message, message))
     }
 
     /// Removes the first message for each of these peers, which has left in a short form.

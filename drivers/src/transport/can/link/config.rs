@@ -132,6 +132,7 @@ impl CanConfig {
     }
 
     /// Returns about the time that a classic frame takes.
+    #[inline(never)]
     pub(crate) fn frame_time(&self) -> Duration {
         Duration(micros(FRAME_BITS, self.bit_rate).max(2).into())
     }

@@ -5,7 +5,7 @@ use core::cell::Cell;
 use crate::transport::copy;
 
 /// How many messages may wait. While the node waits for space, it gathers entries for the next one.
-const DEPTH: usize = 3;
+pub(super) const DEPTH: usize = 3;
 
 /// The lengths of the waiting messages. Their bytes follow each other in a buffer.
 #[derive(Clone, Copy)]
@@ -62,6 +62,7 @@ impl Outbox {
         self.count
     }
 
+    #[inline(never)]
     fn offset(&self, position: usize) -> usize {
         self.lengths.iter().take(position).map(|len| usize::from(*len)).sum()
     }

@@ -11,6 +11,7 @@ use quoring_core::{Duration, Instant};
 
 use super::CanLink;
 use super::config::Priority;
+use super::outbox::DEPTH;
 use crate::transport::can::codec::layout::{MessageKind, repeated_part};
 use crate::transport::can::codec::tags::is_sealed_hello;
 
@@ -31,7 +32,7 @@ impl Unanswered {
 impl CanLink<'_> {
     /// Returns whether this message for a peer is a repeat that comes too early.
     pub(super) fn is_early_repeat(&self, now: Instant, index: usize, bytes: &[u8]) -> bool {
-        let mut waiting = (0..).map_while(|position| self.waiting_bytes(index, position));
+        let mut waiting = (0..DEPTH).filter_map(|position| self.waiting_bytes(index, position));
         if cfg!(feature = "sealed") && is_sealed_hello(bytes) {
             return waiting.any(|other| other == bytes);
         }

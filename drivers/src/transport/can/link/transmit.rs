@@ -4,7 +4,7 @@
 use quoring_core::{Duration, Instant};
 
 use super::config::{self, Priority};
-use super::outbox::Payload;
+use super::outbox::{DEPTH, Payload};
 use super::peer::CanPeer;
 use super::status::count;
 use super::{CanLink, NextHello};
@@ -101,9 +101,10 @@ impl CanLink<'_> {
             }
         }
         let mut pause = Pause::UNTIL_WOKEN;
-        let waits = |index: &usize| self.peers.get(*index).is_some_and(|peer| peer.outbox.len() > 0);
-        for index in (self.turn..self.peers.len()).chain(0..self.turn).filter(waits) {
-            if self.yields_to_lease(now, index) {
+        let count = self.peers.len();
+        for step in self.turn..self.turn + count {
+            let index = if step < count { step } else { step - count };
+            if self.peers.get(index).is_none_or(|peer| peer.outbox.len() == 0) || self.yields_to_lease(now, index) {
                 continue;
             }
             match self.delayed_until(index).filter(|end| now < *end) {
@@ -120,8 +121,7 @@ impl CanLink<'_> {
     /// waits for a peer that confirms none.
     fn peer_to_go_before(&self, index: usize) -> Option<usize> {
         let other = self.peer_out_of_step(index).or_else(|| self.peer_behind(index))?;
-        let mut positions = 0..self.peers.get(index)?.outbox.len();
-        let has_round = positions.any(|position| self.waiting_kind(index, position) == MessageKind::Confirm);
+        let has_round = (0..DEPTH).any(|position| self.waiting_kind(index, position) == MessageKind::Confirm);
         (self.peers.get(other)?.confirms || !has_round).then_some(other)
     }
 
@@ -137,9 +137,9 @@ impl CanLink<'_> {
     /// Returns a follower that is a little behind one whose entries are next. Once it is in step
     /// again, one message serves both.
     fn peer_out_of_step(&self, index: usize) -> Option<usize> {
-        let progress = |index| {
-            let has_entries = MessageKind::of(self.waiting(index, 0)?.message) == MessageKind::Entries;
-            Some((self.peers.get(index)?.sent.end().index as u32, has_entries))
+        let progress = |index: usize| {
+            let peer = self.peers.get(index).filter(|peer| peer.outbox.len() > 0)?;
+            Some((peer.sent.end().index as u32, self.waiting_kind(index, 0) == MessageKind::Entries))
         };
         let (end, true) = progress(index)? else { return None };
         let is_behind = |(other_end, has_entries): (u32, bool)| match end.wrapping_sub(other_end) {
@@ -151,12 +151,18 @@ impl CanLink<'_> {
 
     /// Returns another peer that will get the first message of this one too, but after others.
     fn peer_behind(&self, index: usize) -> Option<usize> {
-        let first = self.waiting(index, 0)?.message;
-        let common = MessageKind::of(first).is_of_leader().then(|| CommonPart::of(first))?;
-        (0..self.peers.len()).find(|other| {
-            let mut messages = (0..).map_while(|position| self.waiting(*other, position));
-            messages.position(|waiting| CommonPart::of(waiting.message) == common).is_some_and(|position| position > 0)
-        })
+        let first = self.waiting(index, 0).filter(|_| self.waiting_kind(index, 0).is_of_leader())?.message;
+        for other in 0..self.peers.len() {
+            let mut position = 0;
+            while let Some(waiting) = self.waiting(other, position) {
+                match CommonPart::is_equal(waiting.message, first) {
+                    true if position > 0 => return Some(other),
+                    true => break,
+                    false => position += 1,
+                }
+            }
+        }
+        None
     }
 
     /// Sends the first message for a peer in full, or its first fragment.
