@@ -27,10 +27,11 @@ impl Model {
         }
         let (role, next_term) = (self.role, self.term.next());
         let is_bound = hears_leader || now < self.lockout_end;
+        let has_led = |request: &VoteRequest| request.last_term == self.term && Some(request.term) == next_term;
         let grants = |vote: &VoteResponse, asker, term| role == asker && vote.granted && Some(vote.term) == term;
         match message {
             // The leader has resigned.
-            Message::PreVote(request) if is_bound && self.leader == Some(from) && Some(request.term) == next_term => {
+            Message::PreVote(request) if is_bound && self.leader == Some(from) && has_led(request) => {
                 (self.leader, self.lockout_end) = (None, now);
             }
             Message::PreVote(request) => {

@@ -1,6 +1,7 @@
 //! A leader that steps down releases its followers and the witness.
 
-use quoring_core::{Planted, Role};
+use quoring_core::wire::{Message, VoteRequest};
+use quoring_core::{LogIndex, Planted, Role, Term};
 use quoring_tests::{Cluster, Settings, THREE, assert_finds, ms};
 
 use crate::fitness::{FIT, UNFIT, driver, set_fit_until};
@@ -51,6 +52,25 @@ fn a_leader_does_not_resign_while_its_lease_runs() {
         run_until_step_down(&mut cluster, "");
         assert_next_lease_after(end, &mut cluster, &[1, 2]);
     });
+}
+
+/// The board that the leader has replaced is back, or its request is late. It has learned the term,
+/// but has no entry of it.
+#[test]
+fn another_board_with_the_id_of_the_leader_cannot_resign_for_it() {
+    for (settings, script, receivers) in [(LEASED, "run 0", [1, 2]), (PAIR, "cut 1; run 3000", [2, 2])] {
+        let mut cluster = driven(settings);
+        cluster.play("transfer 0 to 1; run 2000; transfer 1 to 0; run 2000");
+        cluster.play(script);
+        let (term, end) = (cluster[0].status().term, cluster[0].lease_end());
+        let request = VoteRequest { term: Term(term.0 + 1), last: LogIndex(1), last_term: Term(1) };
+        receivers.into_iter().for_each(|to| cluster.forge((0, to), request.term.0, &Message::PreVote(request)));
+        cluster.play("heal; cut 0");
+        cluster.run((end - cluster.now).0 / 1000);
+        assert!(cluster.running().all(|node| node.id == 0 || !node.is_leader()), "{cluster}");
+        cluster.run(5000);
+        assert_eq!(driver(&cluster).is_some_and(|active| active != 0), settings.witness.is_none());
+    }
 }
 
 /// The leader hears its followers, but they get only its appends. So it loses its lease, and its

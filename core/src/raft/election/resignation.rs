@@ -8,6 +8,8 @@
 //!    and so has each earlier one for which it had to wait (`resigns` in `Lease.lean`).
 //! 2. It never leads the term again, so the log that its request names has all the entries that it
 //!    has committed (`resign` in `Raft.lean`).
+//! 3. A replaced board may ask with the same id. But a request counts only if its log ends in the
+//!    leader's term, and no other board with that id has an entry of that term.
 //!
 //! A leader that steps down sends one such request at once, without becoming a candidate. It may
 //! be the faulty node, so its followers ask for votes first.
@@ -29,7 +31,9 @@ impl Raft<'_> {
     /// Returns whether this pre-vote request is the resignation of this node's leader. A recovering
     /// node keeps its lock, which also stands for the promises of the board that it replaces.
     pub(super) fn is_resignation(&self, from: NodeId, request: &VoteRequest) -> bool {
-        self.follows(from) && Some(request.term) == self.state.hard.term.next() && self.state.hard.is_voter
+        let term = self.state.hard.term;
+        let has_led = request.last_term == term && request.term.0 == term.0.wrapping_add(1);
+        has_led && self.state.leader == Some(from) && self.state.hard.is_voter
     }
 
     /// Ends the promise to the leader, and skips the fixed part of the election timeout.
