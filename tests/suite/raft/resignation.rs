@@ -1,8 +1,8 @@
 //! A leader that steps down releases its followers and the witness.
 
-use quoring_core::wire::{Message, VoteRequest};
+use quoring_core::wire::{Envelope, Message, VoteRequest};
 use quoring_core::{LogIndex, Planted, Role, Term};
-use quoring_tests::{Cluster, Settings, THREE, assert_finds, ms};
+use quoring_tests::{Cluster, Settings, THREE, assert_finds, encode, envelope, ms};
 
 use crate::fitness::{FIT, UNFIT, driver, set_fit_until};
 use crate::handover::{LEASED, driven, time_without_driver};
@@ -64,7 +64,13 @@ fn another_board_with_the_id_of_the_leader_cannot_resign_for_it() {
         cluster.play(script);
         let (term, end) = (cluster[0].status().term, cluster[0].lease_end());
         let request = VoteRequest { term: Term(term.0 + 1), last: LogIndex(1), last_term: Term(1) };
-        receivers.into_iter().for_each(|to| cluster.forge((0, to), request.term.0, &Message::PreVote(request)));
+        let sender = Envelope {
+            instance: cluster.sent.iter().rfind(|it| it.from == 0).expect("one").bytes[5] ^ 2,
+            ..envelope(0)
+        };
+        for to in receivers {
+            cluster.receive(to, &encode(sender, to, request.term.0, &Message::PreVote(request)));
+        }
         cluster.play("heal; cut 0");
         cluster.run((end - cluster.now).0 / 1000);
         assert!(cluster.running().all(|node| node.id == 0 || !node.is_leader()), "{cluster}");
@@ -131,4 +137,16 @@ fn a_deaf_leader_with_the_vote_of_the_witness_keeps_the_output_while_it_is_fit()
     let mut cluster = driven(PAIR);
     cluster.play("cut 1>0; run 3000; cut *>0");
     assert_eq!(time_without_driver(&mut cluster, 5000), ms(0));
+}
+
+/// The leader goes deaf in a renewal, so it does not learn that the witness has voted for it again.
+#[test]
+fn the_witness_leaves_a_deaf_candidate() {
+    let mut cluster = driven(PAIR);
+    cluster.play("crash 1; run 3000; start 1");
+    while cluster[0].is_leader() {
+        cluster.play("run 1 losing *>0 vote-granted");
+    }
+    cluster.play("cut *>0; run 6000");
+    assert_eq!(driver(&cluster), Some(1));
 }

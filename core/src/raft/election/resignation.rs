@@ -8,8 +8,8 @@
 //!    and so has each earlier one for which it had to wait (`resigns` in `Lease.lean`).
 //! 2. It never leads the term again, so the log that its request names has all the entries that it
 //!    has committed (`resign` in `Raft.lean`).
-//! 3. A replaced board may ask with the same id. But a request counts only if its log ends in the
-//!    leader's term, and no other board with that id has an entry of that term.
+//! 3. A replaced board may ask with the same id. But a follower accepts the request only if that
+//!    log ends in the leader's term, of which no other board with that id has an entry.
 //!
 //! A leader that steps down sends one such request at once, without becoming a candidate. It may
 //! be the faulty node, so its followers ask for votes first.
