@@ -120,8 +120,8 @@ pub(super) fn add(name: &str, total: &mut Value, result: Value) -> Result<()> {
 }
 
 /// The fields of a result that are counts, or objects of counts.
-const COUNTS: &str =
-    "first_seed last_seed runs committed elections witness_commits virtual_ms allocations clients faults";
+const COUNTS: &str = "first_seed last_seed runs committed elections witness_commits virtual_ms allocations clients \
+                      faults liveness known_limits";
 
 /// Finds the results in the content of a file. A part of one is an error, because the sum would
 /// lack its seeds.

@@ -2,7 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::{Action, Fault, FaultSet, FrontEnds, FurtherFault, NodeRole, NodeState, Options, Outcome, Violation};
+use crate::{
+    Action, Fault, FaultSet, FrontEnds, FurtherFault, KnownLimit, NodeRole, NodeState, Options, Outcome, Violation,
+};
 
 fn replay_command(options: &Options, front_ends: FrontEnds) -> String {
     format!("quoring replay {options}{} --trace", front_ends.argument())
@@ -22,8 +24,6 @@ pub(crate) fn run_text(outcome: &Outcome, front_ends: FrontEnds) -> String {
         &format!("FAILED; to see all events: {}", replay_command(options, front_ends))
     } else if counts.total() == 0 && options.faults != FaultSet::None {
         "OK, but no fault took effect"
-    } else if counts.further(FurtherFault::DeadNodes) > 0 {
-        "OK: every node that is not dead has applied every command once, and no check failed"
     } else {
         "OK: every node has applied every command once, and no check failed"
     };
@@ -33,9 +33,10 @@ pub(crate) fn run_text(outcome: &Outcome, front_ends: FrontEnds) -> String {
          {elections} elections in {seconds:.3} simulated seconds\n{witness}\
          memory    {ram} bytes per node; {allocations} allocations after the start, {bytes} bytes\n\
          flash     {snapshots_saved} snapshots saved; {purged_pages} log pages purged; \
-         {erases} erases, at most {most_erases} of one page\n{}{violations}\
+         {erases} erases, at most {most_erases} of one page\n{}{}{violations}\
          result    {result}",
-        counts_text(&json)
+        counts_text(&json),
+        liveness_text(&json, "failures")
     )
 }
 
@@ -63,12 +64,41 @@ pub(super) fn counts_text(result: &Value) -> String {
     list("clients", &Action::ALL.map(Action::name)) + &list("faults", &Vec::from_iter(faults))
 }
 
+/// Says how busy the cluster was during the faults, and for how long liveness was checked. `unit`
+/// is what the counts of the known limits count.
+fn liveness_text(result: &Value, unit: &str) -> String {
+    let liveness = &result["liveness"];
+    let share = |part: &str, whole: &Value| {
+        let whole = whole.as_f64().filter(|&whole| whole > 0.0)?;
+        Some(format!("{:.1} %", 100.0 * liveness[part].as_f64()? / whole))
+    };
+    let commands = share("commands_checked_ms", &result["virtual_ms"]).unwrap_or_else(|| "0.0 %".into());
+    let output = share("output_checked_ms", &liveness["lease_ms"]);
+    let output = output.map_or(String::new(), |share| format!(", the output for {share} of the time with a lease"));
+    let limits = KnownLimit::all().map(|limit| format!("{} {}", limit.name(), result["known_limits"][limit.name()]));
+    format!(
+        "load      {} commands completed in fault storms, {} between them\n\
+         liveness  commands checked for {commands} of the time{output}\n\
+         limits    {unit} classified by a known limit: {}\n",
+        liveness["commands_in_storms"],
+        liveness["commands_between_storms"],
+        Vec::from_iter(limits).join(", ")
+    )
+}
+
 pub(crate) fn run_json(outcome: &Outcome, front_ends: FrontEnds) -> Value {
     let Outcome { options, counts, .. } = outcome;
     let (mut clients, mut faults) = (json!({}), json!({}));
     Action::ALL.iter().for_each(|&action| clients[action.name()] = counts.action(action).into());
     Fault::ALL.iter().for_each(|&fault| faults[fault.name()] = counts.fault(fault).into());
     FurtherFault::all().for_each(|fault| faults[fault.name()] = counts.further(fault).into());
+    let (liveness, mut limits) = (counts.liveness(), json!({}));
+    KnownLimit::all().for_each(|limit| limits[limit.name()] = counts.known_limit(limit).into());
+    let liveness = json!({
+        "commands_in_storms": liveness.commands_in_storms, "commands_between_storms": liveness.commands_between_storms,
+        "commands_checked_ms": liveness.commands_checked_micros / 1000,
+        "output_checked_ms": liveness.output_checked_micros / 1000, "lease_ms": liveness.lease_micros / 1000,
+    });
     json!({
         "seed": options.seed, "nodes": options.nodes, "entries": options.workload.entries(),
         "fault_set": options.faults.name(), "ring": options.ring.name(),
@@ -81,7 +111,7 @@ pub(crate) fn run_json(outcome: &Outcome, front_ends: FrontEnds) -> Value {
         "virtual_ms": outcome.virtual_micros / 1000, "steps": outcome.steps,
         "ram_bytes_per_node": outcome.ram_bytes_per_node,
         "allocations": outcome.allocations, "allocated_bytes": outcome.allocated_bytes,
-        "clients": clients, "faults": faults,
+        "clients": clients, "faults": faults, "liveness": liveness, "known_limits": limits,
         "violations": outcome.violations.iter().map(violation).collect::<Vec<_>>(),
     })
 }
@@ -96,7 +126,7 @@ pub(crate) fn sweep_text(sum: &Value, failed: &[Outcome], front_ends: FrontEnds)
     let minutes = sum["virtual_ms"].as_f64().unwrap_or(0.0) / 60e3;
     let mut text = format!("runs      {runs}: {entries} commands committed, {elections} elections in {minutes:.1} ");
     text += &format!("simulated minutes; {allocated} allocations after the start\n");
-    text += &(witness_text(sum) + &counts_text(sum));
+    text += &(witness_text(sum) + &counts_text(sum) + &liveness_text(sum, "runs"));
     for outcome in failed {
         text += &format!("failed    seed {}: {}\n", outcome.options.seed, outcome.first_violation());
         text += &format!("          to see all events: {}\n", replay_command(&outcome.options, front_ends));
@@ -115,6 +145,11 @@ pub(crate) fn sweep_json(outcome: &Outcome, front_ends: FrontEnds) -> Value {
     let mut sweep = json!({ "first_seed": seed, "last_seed": seed, "runs": 1 });
     for key in ["committed", "elections", "witness_commits", "virtual_ms", "allocations", "clients", "faults"] {
         sweep[key] = run[key].take();
+    }
+    sweep["liveness"] = run["liveness"].take();
+    // A sweep counts the runs, not their failures.
+    for limit in KnownLimit::all() {
+        sweep["known_limits"][limit.name()] = outcome.counts.known_limit(limit).min(1).into();
     }
     sweep
 }

@@ -6,8 +6,11 @@ mod boards;
 mod catch_up;
 mod commit;
 mod election;
+mod health;
 mod linearizability;
+mod liveness;
 mod log_matching;
+mod marginal;
 mod messages;
 mod output;
 mod recovery;
@@ -32,11 +35,13 @@ pub(crate) use self::boards::RemovedBoard;
 use self::catch_up::CatchUpChecker;
 use self::commit::CommitChecker;
 use self::election::ElectionChecker;
+pub(crate) use self::health::{Erases, Health};
 use self::linearizability::LinearizabilityChecker;
+pub(crate) use self::liveness::{Guarantee, Wait};
 pub(crate) use self::log_matching::{DurableLog, DurableLogs, EntryDigest, VOTER, vote_for};
+pub(crate) use self::marginal::MarginalBoards;
 pub(crate) use self::messages::check_sender;
 use self::output::OutputChecker;
-pub(crate) use self::output::{GapPromise, MarginalBoards};
 pub(crate) use self::recovery::Corruption;
 use self::session::SessionChecker;
 use self::state_machine::StateMachineChecker;
@@ -94,8 +99,8 @@ named_enum! {
         /// A node with sealed links receives only what another node has sent to this start of it,
         /// and nothing twice. Nobody else ends a session.
         Seals = "seals",
-        /// After the last fault, everything gets done in time. The output is driven as the guide
-        /// promises.
+        /// A healthy majority keeps its output and answers its clients, whatever the minority does.
+        /// After the last fault, everything gets done in time.
         Liveness = "liveness",
         /// No code panics.
         NoPanic = "no panic",
@@ -460,6 +465,11 @@ impl Checkers {
         let has_log = self.logs[node].is_voter && self.logs.lost_log(node).is_none() && !self.nodes[node].is_damaged;
         let has_seat = if self.witness.is(node) { self.witness.last.is_some() } else { has_log };
         has_seat && !self.is_outdated(node, self.generation(node))
+    }
+
+    /// Whether the medium of the node holds the committed entries up to this one.
+    pub(crate) fn has_committed(&self, node: usize, index: u64) -> bool {
+        self.logs[node].holds(index, self.commit.get(index))
     }
 
     /// Whether the node believes that it has a seat.

@@ -26,6 +26,7 @@ use self::stream::ClientStream;
 pub use self::workload::Workload;
 pub(crate) use self::workload::line_limit;
 use self::workload::start_time;
+use crate::sim::faults::StormSchedule;
 use crate::sim::node::{Command, Effect, ITEM_SIZE, Op, Proviso, Query, REGISTERS, Reply, Route, TICKET_SIZE, id_of};
 use crate::sim::node::{Request, RequestBody, RequestKey, RequestKind, RequestOutcome, Response, SubmitMode};
 use crate::sim::prng::Prng;
@@ -48,8 +49,8 @@ pub(crate) struct Clients {
 /// What all clients share.
 struct ClientContext {
     workload: Workload,
-    /// The time over which commands are spread, and the number of them that begin together.
-    span_and_burst: (Micros, u64),
+    /// The schedule over which commands are spread, and the number of them that begin together.
+    pace: (StormSchedule, u64),
     /// The number of clients.
     count: u64,
     /// The number of commands that a client may have in flight.
@@ -142,13 +143,13 @@ impl Clients {
     pub(crate) fn new(
         world: &Rc<World>,
         options: &Options,
-        span_and_burst: (Micros, u64),
+        pace: (StormSchedule, u64),
         history: HistoryWriter,
     ) -> Self {
         let Options { seed, nodes, ref workload, .. } = *options;
         let (count, window) = workload.clients(&mut Prng::new(seed, "clients"));
         let (workload, history, (serving, done, streams)) = (workload.clone(), history.into(), Default::default());
-        let shared = ClientContext { workload, span_and_burst, count, window, serving, done, streams, history };
+        let shared = ClientContext { workload, pace, count, window, serving, done, streams, history };
         let (shared, mut kinds) = (Rc::new(shared), Prng::new(seed, "ways"));
         let client = |id: u64| {
             let mut prng = Prng::new(seed ^ id << 56, "client");
@@ -182,11 +183,6 @@ impl Clients {
     /// Whether all commands and reads are complete.
     pub(crate) fn are_done(&self) -> bool {
         self.done() == self.shared.workload.entries() && self.each.iter().all(|client| client.reads.is_empty())
-    }
-
-    /// Whether a client has begun a command that is not complete.
-    pub(crate) fn are_waiting(&self) -> bool {
-        self.each.iter().any(|client| !client.window.is_empty())
     }
 
     /// Returns the number of completed commands.
@@ -262,7 +258,7 @@ impl Client {
         while self.window.len() < if self.usual_kind == ClientKind::Session { 1 } else { shared.window } {
             let (sequence, number) = (self.next, u64::from(self.next) * shared.count + u64::from(id));
             let entries = shared.workload.entries();
-            let start = (number < entries).then(|| start_time(number, entries, shared.span_and_burst))?;
+            let start = (number < entries).then(|| start_time(number, entries, shared.pace))?;
             if start > world.now() {
                 return Some(start);
             }

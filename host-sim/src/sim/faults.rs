@@ -16,16 +16,19 @@ mod dead_ends;
 mod fitness;
 mod injection;
 mod membership;
+mod minority;
 mod script;
 mod second_leader;
 mod standby;
 
 pub(crate) use self::boards::{BoardFaults, FirmwarePlan, NEW};
-pub use self::counts::{Action, Counts, Fault, FurtherFault};
+pub use self::counts::{Action, Counts, Fault, FurtherFault, KnownLimit, LivenessCounts};
 use self::dead_ends::DeadEnds;
 use self::fitness::UnfitNodes;
 pub(crate) use self::injection::Injection;
 pub(crate) use self::membership::MembershipPlan;
+use self::minority::MinorityFaults;
+pub(crate) use self::minority::{MinorityFault, StormSchedule};
 pub(crate) use self::script::Scene;
 pub(crate) use self::second_leader::LeaseAttacks;
 pub(crate) use self::standby::{Defect, StandbyPlan, Trouble};
@@ -64,6 +67,7 @@ pub(crate) struct FaultPlan {
     lease_attacks: Option<LeaseAttacks>,
     pub(crate) boards: BoardFaults,
     pub(crate) dead_ends: DeadEnds,
+    pub(crate) minority: MinorityFaults,
     unfit_nodes: UnfitNodes,
     pub(crate) standby: Option<StandbyPlan>,
     pub(crate) firmware: FirmwarePlan,
@@ -157,8 +161,18 @@ impl FaultPlan {
         let (delay, store_latency) = (prng.octaves(50, 2 * MILLISECOND), prng.octaves(20, 2 * MILLISECOND));
         let boards = BoardFaults::new(seed, set, nodes);
         let (jitter, long_delays) = (delay, boards.long_delay_rate);
-        let worst_links =
-            LinkProfile { delay, jitter, loss, duplication, corruption, reorder, io_errors, congestion, long_delays };
+        let worst_links = LinkProfile {
+            delay,
+            jitter,
+            loss,
+            duplication,
+            corruption,
+            reorder,
+            io_errors,
+            congestion,
+            long_delays,
+            ..LinkProfile::default()
+        };
         let is_late = all && nodes > 2 && prng.below(4) == 0;
         let late_start = is_late.then(|| (prng.below(nodes as u64) as usize, prng.octaves(SECOND, 15 * SECOND)));
         Self {
@@ -178,6 +192,7 @@ impl FaultPlan {
             lease_attacks: (all && nodes > 2 && lease_drift.is_some()).then(|| LeaseAttacks::new(seed, nodes)),
             boards,
             dead_ends: DeadEnds::new(seed, set, nodes),
+            minority: MinorityFaults::new(seed, set, nodes, store_latency),
             unfit_nodes: UnfitNodes::new(seed, set, nodes),
             standby: None,
             firmware: FirmwarePlan::new(seed, set, nodes),
@@ -194,6 +209,11 @@ impl FaultPlan {
             self.weights[STOP_CLOCK] = 0;
         }
         self
+    }
+
+    /// Returns the largest deviation of a clock's rate in parts per million.
+    pub(crate) fn clock_drift(&self) -> u32 {
+        if self.set == FaultSet::All { self.lease_drift.unwrap_or(MAX_DRIFT) } else { 0 }
     }
 
     /// Whether the boards renew fitness deadlines.
@@ -313,7 +333,7 @@ impl FaultPlan {
     fn draw_injection(&mut self, leader: Option<usize>) -> Option<(usize, Injection)> {
         let kind = self.prng.weighted(&self.weights)?;
         let node = self.pick_node(leader);
-        let prng = &mut self.prng;
+        let (most, prng) = (self.clock_drift(), &mut self.prng);
         let steps = prng.octaves(1, 300) as u32 - 1;
         let injection = match kind {
             0 => Injection::Crash { steps, outage: outage(prng) },
@@ -325,10 +345,7 @@ impl FaultPlan {
             6 => Injection::HangStore { span: prng.octaves(200 * MILLISECOND, 3 * SECOND) },
             7 => Injection::FlipBits { tail: prng.below(2) == 0, outage: outage(prng) },
             STOP_CLOCK => Injection::StopClock { span: prng.octaves(MILLISECOND, SECOND) },
-            9 => {
-                let most = self.lease_drift.unwrap_or(MAX_DRIFT);
-                Injection::ChangeClockRate { ppm: prng.between(0, 2 * u64::from(most)) as i32 - most as i32 }
-            }
+            9 => Injection::ChangeClockRate { ppm: prng.between(0, 2 * u64::from(most)) as i32 - most as i32 },
             10 => Injection::Pause { span: prng.octaves(100, SECOND) },
             _ => {
                 let to = (prng.below(2) == 0).then(|| prng.below(self.nodes as u64) as usize);

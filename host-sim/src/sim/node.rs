@@ -60,7 +60,7 @@ use self::variant::Scheduler;
 pub(crate) use self::variant::{FrontEnd, Variant};
 pub(crate) use self::witness::*;
 use crate::log_memory::LogMemory;
-use crate::sim::client::{OPERATOR, REQUEST_TIMEOUT};
+use crate::sim::client::OPERATOR;
 use crate::sim::faults::LONGEST_TASK_DELAY;
 use crate::sim::faults::NEW;
 use crate::sim::prng::Prng;
@@ -284,11 +284,7 @@ impl NodeSpec {
 
     /// Lets the firmware send a command before its node has heard any other.
     fn greet(&self) {
-        let ticket = self.world.new_ticket();
-        let command = Command::with_route(&Command::proposal(0, u32::MAX, Op::Greeting), Route::Ticket(ticket));
-        let key = RequestKey { client: OPERATOR, kind: RequestKind::Unawaited, sequence: ticket, attempt: 0 };
-        let body = RequestBody::Apply(SubmitMode::AtStart, command.into());
-        self.world.receive_request(Request::new(key, self.node, body, Some(REQUEST_TIMEOUT)));
+        self.world.receive_request(Request::greeting(OPERATOR, self.node, self.world.new_ticket()));
     }
 
     fn show_event(&self, event: Event) {

@@ -2,47 +2,46 @@
 //! everything is done or a checker has found a violation.
 //!
 //! ```text
-//!   epochs of faults, while clients work ---> healing: no more faults ---> done, or a violation
+//!   fault storms and minority faults, under load ---> no more faults ---> done, or a violation
 //! ```
 
 mod boards;
 mod end;
 mod id_conflict;
+mod known_limits;
+mod liveness;
 mod members;
 mod minority;
 mod old_boards;
 mod power;
+mod probe;
 mod rescue;
 mod resets;
 mod spares;
 mod standby;
-mod takeover;
 
 use std::rc::Rc;
 use std::task::{Context, Waker};
 
-use quoring::{NodeSet, Role, Status, Term};
+use quoring::{NodeSet, Role, Status};
 
 use self::boards::{Backup, Rollback};
 use self::end::Failover;
 pub(crate) use self::id_conflict::IdConflict;
+use self::liveness::Liveness;
 use self::old_boards::OldBoard;
+use self::probe::PROBE;
 use self::resets::ResetLoop;
 use crate::sim::client::{Client, Clients, HistoryWriter, OPERATOR, Operator};
-use crate::sim::faults::{FaultPlan, Injection, MembershipPlan, StandbyPlan, Trouble, choose_witness};
-use crate::sim::node::{Chip, NodeFuture, ReadySet};
+use crate::sim::faults::{FaultPlan, Injection, MembershipPlan, StandbyPlan, StormSchedule, Trouble, choose_witness};
+use crate::sim::node::{Chip, NodeFuture, ReadySet, Response};
 use crate::sim::prng::Prng;
 use crate::sim::world::{Micros, SimEvent, SlowLink, Source, Trace, World};
 use crate::{Fault, FaultSet, FrontEnds, Options, Workload};
 
-/// The duration of the faults, for each command and within these bounds.
-const FAULT_SPAN_PER_ENTRY: Micros = 10_000;
-const FAULT_SPAN: (Micros, Micros) = (10_000_000, 30_000_000);
 /// The time in which everything must be done after the last fault, plus a time for each command.
 const HEALING_SPAN: Micros = 15_000_000;
 const HEALING_SPAN_PER_ENTRY: Micros = 40_000;
-/// With a dead minority, the clients go on for this long after the faults.
-const SPAN_WITH_MAJORITY: Micros = 4_000_000;
 /// More steps than this within one microsecond are an endless loop.
 const MAX_STEPS_AT_ONCE: u64 = 200_000;
 /// After the faults, a node is off for at most this long.
@@ -60,7 +59,10 @@ pub(crate) struct Simulation {
     operator: Operator,
     pub(crate) plan: FaultPlan,
     prng: Prng,
+    schedule: StormSchedule,
     phase: Phase,
+    period: Period,
+    liveness: Liveness,
     /// All nodes lose power after this many steps, for this long.
     power_loss: Option<(u32, Micros)>,
     /// A medium that was rolled back, until its node has noticed it.
@@ -68,20 +70,6 @@ pub(crate) struct Simulation {
     /// No fault begins before this time, because a second board has just stopped.
     quiet_until: Micros,
     failover: Option<Failover>,
-    /// The longest time without a driver that is promised, until the first one drives.
-    longest_gap: Option<Micros>,
-    /// The last term whose leader has waited for its application while nobody drove.
-    busy_term: Option<Term>,
-    /// How far the transfers of snapshots had got at the last look.
-    snapshot_bytes_sent: u64,
-    /// How many committed entries the slowest member had yet to apply at the last look.
-    last_backlog: u64,
-    /// Whether the holder has lost power once more, after everything was done.
-    has_last_takeover: bool,
-    /// The members that stay off until the end.
-    dead: NodeSet,
-    /// The number of complete commands, and since when a client has waited for the next one.
-    last_completion: (u64, Micros),
     next_epoch: Micros,
     steps: u64,
     /// The time when it last advanced, and the number of steps until then.
@@ -94,6 +82,7 @@ struct NodeSlot {
     /// The node while it has power, its ready tasks, and the waker for its start.
     running: Option<(NodeFuture, ReadySet, Waker)>,
     starts: u64,
+    started_at: Micros,
     command_version: u8,
     /// The node loses power after this many steps, for this long.
     crash: Option<(u32, Micros)>,
@@ -121,24 +110,30 @@ enum Phase {
     Healing(Micros),
 }
 
+/// The kind of the current epoch, until the faults end.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Period {
+    Storm,
+    /// No fault, after a storm or a minority fault.
+    Rest,
+    MinorityFault,
+}
+
 impl Simulation {
     pub(crate) fn new(options: Options, front_ends: FrontEnds, trace: Trace, history: HistoryWriter) -> Self {
-        let Options { seed, nodes, faults, ref workload, .. } = options;
+        let Options { seed, nodes, faults, .. } = options;
         let standby = StandbyPlan::new(&options);
-        let other_faults = if standby.is_some_and(|standby| standby.is_calm) { FaultSet::None } else { faults };
-        let mut plan = FaultPlan::new(seed, other_faults, nodes).with_standby(standby);
-        // Every node must get the whole text.
-        plan.dead_ends.has_dead_minority &= matches!(workload, Workload::Registers(_));
+        let is_calm = standby.is_some_and(|standby| standby.is_calm);
+        let other_faults = if is_calm { FaultSet::None } else { faults };
+        let plan = FaultPlan::new(seed, other_faults, nodes).with_standby(standby);
         let membership = match standby {
             Some(StandbyPlan { trouble: Trouble::Changes, .. }) => MembershipPlan::routine(seed, nodes),
             _ => MembershipPlan::new(seed, other_faults, nodes, choose_witness(&options)),
         };
         let world = Rc::new(World::new(&options, front_ends, &plan, membership.first_voters, trace));
         let mut prng = Prng::new(seed, "cluster");
-        let span = (workload.entries() * FAULT_SPAN_PER_ENTRY).clamp(FAULT_SPAN.0, FAULT_SPAN.1);
-        let span = if faults == FaultSet::None { 0 } else { span };
-        let clients_span = if plan.dead_ends.has_dead_minority { span + SPAN_WITH_MAJORITY } else { span };
-        let clients = Clients::new(&world, &options, (clients_span, prng.octaves(1, 64)), history);
+        let schedule = if is_calm { StormSchedule::continuous(&options) } else { StormSchedule::alternating(&options) };
+        let clients = Clients::new(&world, &options, (schedule, prng.octaves(1, 64)), history);
         Self {
             world,
             slots: (0..=nodes).map(|_| NodeSlot::default()).collect(),
@@ -146,18 +141,14 @@ impl Simulation {
             operator: Operator::new(seed, membership),
             plan,
             prng,
-            phase: Phase::Faults(span),
+            schedule,
+            phase: Phase::Faults(schedule.end()),
+            period: Period::Storm,
+            liveness: Liveness::new(nodes),
             power_loss: None,
             rollback: None,
             quiet_until: 0,
             failover: None,
-            longest_gap: None,
-            busy_term: None,
-            snapshot_bytes_sent: 0,
-            last_backlog: 0,
-            has_last_takeover: false,
-            dead: NodeSet::EMPTY,
-            last_completion: (0, Micros::MAX),
             next_epoch: 0,
             steps: 0,
             last_progress: (0, 0),
@@ -190,7 +181,7 @@ impl Simulation {
         if self.world.has_control_loops || self.plan.standby.is_some() {
             self.world.schedule(0, SimEvent::ControlCycle);
         }
-        self.promise_output();
+        self.watch_marginal_boards();
         self.clients.use_nodes(self.with_log(NodeSet::first(self.options.nodes as u32)));
         self.note_lasting_members();
         self.clients.each.iter_mut().for_each(Client::act);
@@ -226,7 +217,7 @@ impl Simulation {
         let now = self.world.now();
         if self.last_progress.0 != now {
             self.last_progress = (now, self.steps);
-            self.watch_output();
+            self.check_liveness();
         }
         if self.steps - self.last_progress.1 > MAX_STEPS_AT_ONCE {
             self.stuck(&format!("these tasks wake each other endlessly: {}", self.world.recent_polls()));
@@ -235,12 +226,9 @@ impl Simulation {
             Phase::Faults(_) if self.clients.are_done() => self.heal(),
             Phase::Faults(_) => {}
             Phase::Healing(deadline) => match self.unfinished() {
-                None => return !self.fail_last_holder(),
+                None => return true,
                 Some(what) if now > deadline => self.stuck(&format!("not everything was done in time; {what}")),
-                Some(_) => {
-                    self.follow_late_change();
-                    self.watch_commands();
-                }
+                Some(_) => self.follow_late_change(),
             },
         }
         false
@@ -341,18 +329,17 @@ impl Simulation {
             SimEvent::MessageArrival(delivery) => world.arrive(delivery),
             SimEvent::ClientTimer(client) => self.clients.each[client].act(),
             SimEvent::RequestArrival(request) => world.receive_request(request),
-            SimEvent::ResponseArrival(response) if response.key.client == OPERATOR => self.inform_operator(&response),
-            SimEvent::ResponseArrival(response) => self.clients.receive(&response),
+            SimEvent::ResponseArrival(response) => self.deliver(&response),
+            SimEvent::Injection(_, injection) if injection.needs_storm() && self.is_between_storms() => {
+                world.schedule_after(self.schedule.between, event)
+            }
             SimEvent::Injection(node, injection) => self.inject(node, injection),
             SimEvent::PowerLoss(..) | SimEvent::EpochStart | SimEvent::OperatorTimer(_) if self.are_faults_paused() => {
                 world.schedule_after(10_000, event)
             }
             SimEvent::OperatorTimer(timer) => self.on_operator_timer(timer),
             SimEvent::EpochStart if self.next_epoch > world.now() => world.schedule(self.next_epoch, event),
-            SimEvent::PowerLoss(node, outage) => {
-                world.disturbed_until.update(|until| until.max(world.now()));
-                self.crash(node, outage);
-            }
+            SimEvent::PowerLoss(node, outage) => self.crash(node, outage),
             SimEvent::EpochStart => self.begin_epoch(),
             // A board that starts now could be taken for the second board that has just stopped.
             SimEvent::NodeStart(_) if world.now() < self.quiet_until => world.schedule(self.quiet_until, event),
@@ -363,14 +350,41 @@ impl Simulation {
         }
     }
 
+    fn deliver(&mut self, response: &Response) {
+        self.liveness.probe.on_response(response, self.liveness.core, self.world.now());
+        let before = self.clients.done();
+        match response.key.client {
+            OPERATOR => self.inform_operator(response),
+            PROBE => {}
+            _ => self.clients.receive(response),
+        }
+        let (completed, counts) = (self.clients.done() - before, &mut self.world.counts.borrow_mut().liveness);
+        match (self.phase, self.period) {
+            (Phase::Healing(_), _) => {}
+            (Phase::Faults(_), Period::Storm) => counts.commands_in_storms += completed,
+            (Phase::Faults(_), _) => counts.commands_between_storms += completed,
+        }
+    }
+
+    fn is_between_storms(&self) -> bool {
+        matches!(self.phase, Phase::Faults(_)) && self.period != Period::Storm
+    }
+
     fn begin_epoch(&mut self) {
-        let (world, now) = (&self.world, self.world.now());
+        let (world, now) = (Rc::clone(&self.world), self.world.now());
         match self.phase {
             Phase::Healing(_) => return,
             Phase::Faults(end) if now >= end => return self.heal(),
             Phase::Faults(_) => {}
         }
-        let epoch = self.plan.epoch(self.first_leader());
+        let epoch = match self.schedule.until_storm(now) {
+            0 => {
+                self.period = Period::Storm;
+                self.plan.epoch(self.first_leader())
+            }
+            until_storm => self.minority_epoch(until_storm),
+        };
+        world.network.borrow_mut().loses_long_messages = self.period == Period::Storm;
         let what = format_args!("{} us, {:?}, cut {:x?}", epoch.length, epoch.links, epoch.blocked);
         world.trace(Source::Simulator, "epoch", what);
         world.network.borrow_mut().profile = epoch.links;
@@ -435,9 +449,13 @@ impl Simulation {
                 self.slots[node].is_misconfigured = true;
             }
             Injection::AddDuplicateId { tries } => self.add_second_board(node, tries),
-            Injection::ShortLink { span } => self.short_link(span),
+            Injection::ShortLink { span } => (0..self.options.nodes).for_each(|node| world.unplug(node, now + span)),
+            Injection::Unplug { span } => world.unplug(node, now + span),
             Injection::MakeUnfit { span } => self.make_unfit(node, span),
-            Injection::TransferLeadership { to } => self.operator.transfer(&world, node, to),
+            Injection::TransferLeadership { to } => {
+                self.liveness.handover_asked_at = now;
+                self.operator.transfer(&world, node, to);
+            }
             Injection::FaultingCommand { span } => self.begin_faulting_command(span),
             Injection::ResetLoop { uptime, span, all } => self.begin_reset_loop((!all).then_some(node), uptime, span),
             Injection::SlowLink { frame_time, span } => {
@@ -460,13 +478,20 @@ impl Simulation {
         self.phase = Phase::Healing(deadline);
         world.have_faults_ended.set(true);
         self.clear_faults();
-        self.begin_faulting_command(faulting_span);
+        if faulting_span > 0 {
+            self.begin_faulting_command(faulting_span);
+        }
         // Every node must get the whole text.
         self.operator.finish(&world, matches!(self.options.workload, Workload::Lines(_)), self.unfit_voters());
         self.note_lasting_members();
+        self.restart_soon(|_| true);
+    }
+
+    /// Schedules a start for each node that is off, if it `is_due`.
+    fn restart_soon(&mut self, is_due: fn(&NodeSlot) -> bool) {
         for (node, slot) in self.slots.iter().enumerate().take(self.options.nodes) {
-            if slot.running.is_none() {
-                world.schedule(now + self.prng.octaves(1, LAST_OUTAGE), SimEvent::NodeStart(node));
+            if slot.running.is_none() && is_due(slot) {
+                self.world.schedule_after(self.prng.octaves(1, LAST_OUTAGE), SimEvent::NodeStart(node));
             }
         }
     }
@@ -481,16 +506,14 @@ impl Simulation {
         let (world, now) = (&self.world, self.world.now());
         self.power_loss = None;
         world.faulting.set(None);
-        world.network.borrow_mut().profile = self.plan.fair_links();
-        world.network.borrow_mut().slow_link = None;
+        world.network.borrow_mut().repair(self.plan.fair_links(), now);
         world.set_blocked(vec![0; self.slots.len()]);
-        (0..self.options.nodes).for_each(|node| world.unplug(node, now));
         for (slot, chip) in self.slots.iter_mut().zip(&world.chips) {
-            (slot.crash, slot.crash_in_write, slot.paused_until) = (None, None, now);
+            (slot.crash, slot.crash_in_write, slot.paused_until) = (None, None, slot.paused_until.min(now));
             slot.reset_loop = None;
-            slot.unfit_until = now;
+            slot.unfit_until = slot.unfit_until.min(now);
             let chip = &mut *chip.borrow_mut();
-            (chip.slowness, chip.stalled_until, chip.fails_next) = (1, now, false);
+            (chip.slowness, chip.stalled_until, chip.fails_next) = (1, chip.stalled_until.min(now), false);
         }
     }
 }

@@ -65,9 +65,6 @@ pub(crate) struct World {
     /// Clients send only reads before this time.
     pub(crate) writes_paused_until: Cell<Micros>,
     pub(crate) have_faults_ended: Cell<bool>,
-    /// When the last late message arrives, or the last loss of power came. Both are faults, and can
-    /// come seconds after the end of the others.
-    pub(crate) disturbed_until: Cell<Micros>,
     /// When the last late message arrives whose sender had only the first entry.
     pub(crate) first_election_until: Cell<Micros>,
     /// The nodes that are members from now on. There are none while the members may change.
@@ -136,9 +133,13 @@ impl World {
         let longest = plan.longest_message(size.message).filter(|_| !matches!(options.workload, Workload::Lines(_)));
         // A cluster starts only with all its nodes, unless the media hold the bootstrap record.
         let is_provisioned = plan.boards.is_provisioned || plan.late_start.is_some();
+        let mut network = Network::new(slots, seed, plan.fair_links(), longest.unwrap_or(usize::MAX));
+        if plan.boards.disturbs_bootstrap {
+            network.delay_bootstrap();
+        }
         Self {
             timeline: RefCell::default(),
-            network: Network::new(slots, seed, plan.fair_links(), longest.unwrap_or(usize::MAX)).into(),
+            network: network.into(),
             attacker: Attacker::new(options).map(RefCell::new),
             hardware,
             variant: Variant::of(options, front_ends),
@@ -154,7 +155,6 @@ impl World {
             subjects: options.subject.clone().map(|source| Subjects::new(source, slots)).into(),
             writes_paused_until: Cell::new(0),
             have_faults_ended: Cell::new(false),
-            disturbed_until: Cell::new(0),
             first_election_until: Cell::new(0),
             lasting_members: Cell::default(),
             faulting: Cell::new(None),
@@ -277,7 +277,7 @@ impl World {
         let Some((token, end)) = lease.filter(|&(_, end)| now < end) else {
             return self.checkers.borrow_mut().output.on_output_off(node, now);
         };
-        self.check(Checker::Liveness, node, |all| all.output.check_gap(now).and(all.output.check_successor(node, now)));
+        self.check(Checker::Liveness, node, |all| all.output.check_successor(node, now));
         self.check(Checker::Leases, node, |all| all.output.check_token(node, token, now, end));
     }
 

@@ -11,7 +11,7 @@ impl Checkers {
     /// Whether the node has a seat and all committed entries, of which there are some.
     pub(crate) fn has_all_committed(&self, node: usize) -> bool {
         let last = self.commit.last();
-        last > 0 && self.has_full_log(node) && self.logs[node].holds(last, self.commit.get(last))
+        last > 0 && self.has_full_log(node) && self.has_committed(node, last)
     }
 
     /// Whether the node recovers, and has copied only entries from before the last rescue. It

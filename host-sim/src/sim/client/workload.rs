@@ -3,6 +3,7 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
+use crate::sim::faults::StormSchedule;
 use crate::sim::node::{COMMAND_HEADER, Command, MAX_CLIENTS, Op, REGISTERS};
 use crate::sim::prng::Prng;
 use crate::sim::world::Micros;
@@ -70,10 +71,10 @@ pub(crate) const fn line_limit(limit: usize) -> usize {
     limit.saturating_sub(COMMAND_HEADER)
 }
 
-/// Returns the time at which a command may begin, if `entries` of them are spread over `span` in
-/// bursts of this length. Commands are numbered over all clients.
-pub(super) const fn start_time(number: u64, entries: u64, (span, burst): (Micros, u64)) -> Micros {
-    number / burst * burst * span / entries
+/// Returns the time at which a command may begin, if `entries` of them are spread over the schedule
+/// in bursts of this length. Commands are numbered over all clients.
+pub(super) fn start_time(number: u64, entries: u64, (schedule, burst): (StormSchedule, u64)) -> Micros {
+    schedule.time_of(number / burst * burst, entries)
 }
 
 #[cfg(test)]
@@ -90,7 +91,8 @@ mod tests {
 
     #[test]
     fn commands_begin_in_bursts() {
-        assert_eq!([0, 4, 5, 9].map(|number| start_time(number, 10, (1000, 5))), [0, 0, 500, 500]);
-        assert_eq!(start_time(9, 10, (0, 5)), 0);
+        let schedule = StormSchedule::continuous(&crate::Options::new(1, 3, Workload::Registers(10)));
+        let half = schedule.end() / 2;
+        assert_eq!([0, 4, 5, 9].map(|number| start_time(number, 10, (schedule, 5))), [0, 0, half, half]);
     }
 }

@@ -50,8 +50,6 @@ impl BoardFaults {
         let in_ram = all && nodes > 1 && prng.below(6) == 0;
         let is_provisioned = all && prng.below(4) == 0;
         let disturbs_bootstrap = all && nodes > 2 && prng.below(2) == 0;
-        // Responses to the first nodes arrive long after the bootstrap.
-        let long_delay_rate = if disturbs_bootstrap { 400_000 } else { long_delay_rate };
         let duplicate_id = (all && (2..32).contains(&nodes) && prng.below(2) == 0)
             .then(|| (prng.below(nodes as u64) as usize, prng.octaves(SECOND, 10 * SECOND)));
         let start_alike = Prng::new(seed, "starts").below(2) == 0;

@@ -118,14 +118,16 @@ named_enum! {
         WornPages = "worn_pages",
         /// A node started with a longer election timeout than the usual one.
         LongerTimeouts = "longer_timeouts",
-        /// A member stayed off when the faults had ended.
+        /// A node of a minority stayed off for seconds, between two fault storms.
         DeadNodes = "dead_nodes",
         /// All logs but one were lost, and the cluster was rescued from that one.
         Rescues = "rescues",
         /// A marginal board flickered, overheated, reset under load, or lost its link.
         Defects = "defects",
+        /// A minority had a fault between two fault storms.
+        MinorityFaults = "minority_faults",
     }
-    const ALL: [Self; 15];
+    const ALL: [Self; 16];
 }
 
 impl FurtherFault {
@@ -186,17 +188,66 @@ named_enum! {
     pub const ALL: [Self; 20];
 }
 
+named_enum! {
+    /// A known limit that classifies a failure of the liveness rule. Such a failure is counted, and
+    /// does not fail the run.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    #[repr(usize)]
+    #[non_exhaustive]
+    pub enum KnownLimit {
+        /// The healthy majority needs the witness, which has voted for a faulty node. Only that
+        /// node is known to have all committed entries.
+        WitnessVote = "witness_vote",
+        /// An application was saving a snapshot, or applying a backlog.
+        BusyApplication = "busy_application",
+    }
+    const ALL: [Self; 2];
+}
+
+impl KnownLimit {
+    /// Returns all known limits, in the order of reports.
+    pub fn all() -> impl Iterator<Item = Self> {
+        Self::ALL.into_iter()
+    }
+}
+
+/// The load during the faults of a run, and for how long its liveness was checked. A wait that ends
+/// in a failure of the liveness rule does not count as checked.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct LivenessCounts {
+    /// The commands of the workload that were completed during fault storms. In a run that has
+    /// only one kind of fault, all the time until the last fault counts.
+    pub commands_in_storms: u64,
+    /// Those that were completed between two storms, when at most a minority was faulty.
+    pub commands_between_storms: u64,
+    /// The virtual time in microseconds in which a healthy majority had to answer its clients.
+    pub commands_checked_micros: u64,
+    /// The virtual time in microseconds in which output gaps had a bound.
+    pub output_checked_micros: u64,
+    /// The virtual time in microseconds of a run with a lease; otherwise 0.
+    pub lease_micros: u64,
+}
+
 /// The count of each kind of fault and action.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Counts {
     pub(crate) faults: [u64; Fault::ALL.len()],
     pub(crate) further: [u64; FurtherFault::ALL.len()],
     pub(crate) actions: [u64; Action::ALL.len()],
+    pub(crate) limits: [u64; KnownLimit::ALL.len()],
+    pub(crate) liveness: LivenessCounts,
 }
 
 impl Default for Counts {
     fn default() -> Self {
-        Self { faults: [0; Fault::ALL.len()], further: [0; FurtherFault::ALL.len()], actions: [0; Action::ALL.len()] }
+        Self {
+            faults: [0; Fault::ALL.len()],
+            further: [0; FurtherFault::ALL.len()],
+            actions: [0; Action::ALL.len()],
+            limits: [0; KnownLimit::ALL.len()],
+            liveness: LivenessCounts::default(),
+        }
     }
 }
 
@@ -214,6 +265,16 @@ impl Counts {
     /// Returns how often an action happened.
     pub const fn action(&self, action: Action) -> u64 {
         self.actions[action as usize]
+    }
+
+    /// Returns how many failures of the liveness rule a known limit has classified.
+    pub const fn known_limit(&self, limit: KnownLimit) -> u64 {
+        self.limits[limit as usize]
+    }
+
+    /// Returns the load during the faults, and for how long liveness was checked.
+    pub const fn liveness(&self) -> LivenessCounts {
+        self.liveness
     }
 
     /// Returns the number of all faults. Of the messages that a partition stopped, one counts.

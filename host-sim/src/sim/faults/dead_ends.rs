@@ -1,6 +1,5 @@
 //! Faults that last for seconds, and may lead a cluster into a state without a way out: boards that
-//! reset again and again, a command that makes each of them reset, a slow link, and a minority
-//! that never returns.
+//! reset again and again, a command that makes each of them reset, and a slow link.
 
 use super::{Injection, MILLISECOND, SECOND};
 use crate::FaultSet;
@@ -14,8 +13,6 @@ pub(crate) struct DeadEnds {
     /// The epochs, per million, in which a command faults, a reset loop begins, and a link becomes
     /// slow.
     rates: [u32; 3],
-    /// Whether a minority is dead when the other faults have ended.
-    pub(crate) has_dead_minority: bool,
     prng: Prng,
 }
 
@@ -26,8 +23,7 @@ impl DeadEnds {
             0 if set == FaultSet::All => prng.octaves(most / 4, most) as u32,
             _ => 0,
         });
-        let has_dead_minority = set == FaultSet::All && Prng::new(seed, "minority").below(4) == 0;
-        Self { nodes, rates, has_dead_minority, prng }
+        Self { nodes, rates, prng }
     }
 
     /// Returns for how long a command faults after all other faults have ended: until the no-ops of

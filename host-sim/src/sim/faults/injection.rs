@@ -37,6 +37,8 @@ pub(crate) enum Injection {
     Pause { span: Micros },
     /// All nodes are off the link for a while, as in a short circuit of a bus.
     ShortLink { span: Micros },
+    /// The node is off the link for a while.
+    Unplug { span: Micros },
     /// The control loop says for a while that the node is not fit.
     MakeUnfit { span: Micros },
     /// The leader is told to transfer leadership. If there is none, another node refuses.
@@ -69,6 +71,12 @@ pub(crate) enum Injection {
 }
 
 impl Injection {
+    /// Whether the fault is scheduled long in advance, and waits if its time is between two storms.
+    pub(crate) const fn needs_storm(self) -> bool {
+        matches!(self, Self::ReplaceBoard { .. } | Self::ReturnBoard { .. } | Self::Rescue { .. })
+            || matches!(self, Self::RollBackMedium { .. } | Self::AddDuplicateId { .. })
+    }
+
     /// Whether the fault makes no sense for a witness, which has no clock and no log.
     pub(crate) const fn spares_witness(self) -> bool {
         matches!(self, Self::StopClock { .. } | Self::ChangeClockRate { .. } | Self::TransferLeadership { .. })
@@ -112,6 +120,7 @@ impl fmt::Display for Injection {
             Self::ResetLoop { span, all: true, .. } => format!("all nodes reset again and again for {}", time(span)),
             Self::ResetLoop { span, all: false, .. } => format!("the node resets again and again for {}", time(span)),
             Self::ShortLink { span } => format!("all nodes are off the link for {}", time(span)),
+            Self::Unplug { span } => format!("off the link for {}", time(span)),
             Self::MakeUnfit { span } => format!("not fit for {}", time(span)),
             Self::SlowLink { span, .. } => format!("power loss, then a slow link for {}", time(span)),
         })

@@ -1,8 +1,8 @@
 //! Hot standby: marginal boards, trouble of the whole link, and routine work that must not switch
 //! the output off.
 //!
-//! The guide promises how long nobody drives only if nothing else fails. So half of the runs with a
-//! marginal board are *calm*, and so are all with other trouble: they have no further fault.
+//! Half of the runs with a marginal board are *calm*, and so are all with other trouble: they have
+//! no fault storms, so that the trouble meets a cluster that is otherwise healthy.
 
 use quoring::NodeSet;
 
@@ -118,7 +118,21 @@ impl Defect {
         }
     }
 
-    const fn needs_control_loop(self) -> bool {
+    /// Returns how often a board with this defect may fail at the output before a healthy board
+    /// drives.
+    pub(crate) const fn allowed_failures(self) -> u32 {
+        match self {
+            // A board that has reset may win the election.
+            Self::BrownsOut { .. } => u32::MAX,
+            // A board keeps its lease through a short loss.
+            Self::LosesLink { span, .. } if span < ELECTION_TIMEOUT.0 => u32::MAX,
+            // The next failure may come before the handover.
+            Self::LosesLink { .. } | Self::Flickers { .. } => 2,
+            Self::Overheats { .. } => 1,
+        }
+    }
+
+    pub(crate) const fn needs_control_loop(self) -> bool {
         matches!(self, Self::Flickers { .. } | Self::Overheats { .. })
     }
 }

@@ -177,9 +177,9 @@ impl Chip {
         self.stalled_until > now
     }
 
-    /// Whether it is still slow, or hangs until a loss of power that is yet to come.
-    pub(crate) fn has_lasting_fault(&self, now: Micros) -> bool {
-        now < self.slow_until || self.is_stuck && !self.is_idle()
+    /// Whether it has been slow since this time, is about to fail, or hangs until a loss of power.
+    pub(crate) const fn is_faulty(&self, since: Micros) -> bool {
+        self.slowness > 1 || self.slow_until > since || self.is_stuck || self.fails_next || self.has_failed
     }
 
     /// Ends the hang. Returns whether it had kept a write or an erase from finishing.

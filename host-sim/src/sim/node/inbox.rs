@@ -9,7 +9,8 @@ use std::task::{Poll, Waker};
 
 use quoring::{Members, SessionId, Term};
 
-use super::{Command, Query, Reply};
+use super::{Command, Op, Query, Reply, Route};
+use crate::sim::client::REQUEST_TIMEOUT;
 use crate::sim::world::{Micros, SimEvent, World, uncounted};
 
 /// The time that a request or a response takes between a client and a node.
@@ -60,6 +61,13 @@ impl Request {
     pub(crate) const fn new(key: RequestKey, node: usize, body: RequestBody, cancel_after: Option<Micros>) -> Self {
         Self { key, node, body, cancel_after, proviso: None }
     }
+
+    /// Returns a request for a command without effect, which each node with a log accepts.
+    pub(crate) fn greeting(client: usize, node: usize, ticket: u32) -> Self {
+        let command = Command::with_route(&Command::proposal(0, u32::MAX, Op::Greeting), Route::Ticket(ticket));
+        let key = RequestKey { client, kind: RequestKind::Unawaited, sequence: ticket, attempt: 0 };
+        Self::new(key, node, RequestBody::Apply(SubmitMode::AtStart, command.into()), Some(REQUEST_TIMEOUT))
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -100,7 +108,7 @@ pub(crate) enum SubmitMode {
     },
     /// To a plain node.
     Submission,
-    /// By the firmware itself, at its start. An asynchronous node opens a session for it.
+    /// By the firmware at its start, or by the probe. An asynchronous node opens a session for it.
     AtStart,
 }
 

@@ -63,7 +63,8 @@ impl Simulation {
     /// entry.
     pub(super) fn disturb_bootstrap(&mut self) {
         const SPLIT: Micros = 1_500_000;
-        let can_inject = self.plan.boards.disturbs_bootstrap && matches!(self.phase, Phase::Faults(_));
+        let can_inject =
+            self.plan.boards.disturbs_bootstrap && matches!(self.phase, Phase::Faults(_)) && !self.is_between_storms();
         if !can_inject || self.world.checkers.borrow().election.count() == 0 {
             return;
         }

@@ -5,15 +5,8 @@ use std::rc::Rc;
 use quoring_core::Status;
 
 use super::Simulation;
-use crate::sim::checker::GapPromise;
-use crate::sim::client::REQUEST_TIMEOUT;
-use crate::sim::node::ELECTION_TIMEOUT;
 use crate::sim::world::Micros;
 use crate::{Action, Checker, NodeOutcome, Options, Outcome, Workload};
-
-/// After the faults, clients wait at most this long for the next complete command, plus the time
-/// for a few snapshots. The last call that has a timeout ends first, and then elections may fail.
-const MAX_STALL: Micros = REQUEST_TIMEOUT + 10 * ELECTION_TIMEOUT.0;
 
 /// A leader has failed, and no other one has committed an entry yet. This is watched in runs in
 /// which nothing else fails.
@@ -59,43 +52,6 @@ impl Simulation {
         }
     }
 
-    /// Checks that commands keep being completed and that the output is driven, once the faults
-    /// have ended and the members last.
-    pub(super) fn watch_commands(&mut self) {
-        let (world, done) = (&self.world, self.clients.done());
-        let is_calm = !self.has_fault_in_effect() && !world.lasting_members.get().is_empty();
-        let (before, since) = self.last_completion;
-        let saving_span = world.hardware.saving_span(32, self.plan.store_latency);
-        if self.plan.lease_drift.is_some() && !self.has_bound_of_guide() {
-            let promise = &mut world.checkers.borrow_mut().output.promise;
-            let from_now = GapPromise { from: world.now(), longest: MAX_STALL };
-            *promise = promise.or(Some(from_now)).filter(|_| is_calm);
-        }
-        if done > before || !is_calm || !self.clients.are_waiting() {
-            self.last_completion = (done, Micros::MAX);
-        } else if since == Micros::MAX {
-            // A client may wait on a node that saves snapshots while it catches up.
-            self.last_completion.1 = world.now() + world.hardware.saving_span(self.backlog(), self.plan.store_latency);
-        } else if world.now() > since + MAX_STALL + saving_span {
-            self.stuck(&format!("no command was completed for {} us", world.now() - since));
-        }
-    }
-
-    /// Returns whether a fault that was injected earlier can still disturb the cluster.
-    pub(super) fn has_fault_in_effect(&self) -> bool {
-        let (world, now) = (&self.world, self.world.now());
-        let is_faulting = world.faulting.get().is_some_and(|(_, until)| now < until);
-        let is_slow = world.chips.iter().any(|chip| chip.borrow().has_lasting_fault(now));
-        is_faulting || is_slow || now <= world.disturbed_until.get() || self.are_faults_paused()
-    }
-
-    /// Returns how many committed entries the slowest member has yet to apply.
-    pub(super) fn backlog(&self) -> u64 {
-        let last = self.world.checkers.borrow().commit.last_command;
-        let applied = self.replicas().filter_map(|node| self.status(node)).map(|status| status.applied.0);
-        applied.min().map_or(0, |applied| last.saturating_sub(applied))
-    }
-
     /// Reports that the cluster does not get on.
     pub(super) fn stuck(&self, why: &str) {
         let describe = |Status { role, term, last, durable, committed, applied, .. }| {
@@ -109,9 +65,9 @@ impl Simulation {
         self.world.report(Checker::Liveness, None, what);
     }
 
-    /// Returns the members that have a log and are not dead.
+    /// Returns the members that have a log.
     fn replicas(&self) -> impl Iterator<Item = usize> {
-        self.with_log(self.members().all().difference(self.dead)).iter().map(|node| node.get().into())
+        self.with_log(self.members().all()).iter().map(|node| node.get().into())
     }
 
     /// Returns the first thing that must still happen before the run ends.
@@ -130,7 +86,7 @@ impl Simulation {
             "a member has not recovered"
         } else if self.replicas().any(has_alarm) {
             "a timer has not fired"
-        } else if self.dead.is_empty() && !self.is_witness_ready() {
+        } else if !self.is_witness_ready() {
             "the witness is blank, or the leader still needs its vote"
         } else if self.world.slots.iter().any(|slot| !slot.inbox.borrow().is_idle()) {
             "a node has not answered a request"

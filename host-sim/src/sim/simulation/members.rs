@@ -33,7 +33,7 @@ impl Simulation {
         let has_other_spare = nodes.clone().any(|other| other != node && self.has_prepared_spare(other));
         // Known limit: "The timeout is shortened without a stored promise".
         let needs_promise = self.plan.firmware.has_unequal_timeouts && self.plan.lease_drift.is_some();
-        if has_other_spare || needs_promise || !self.dead.is_empty() {
+        if has_other_spare || needs_promise {
             return false;
         }
         let lost = self.lost_logs_with(NodeSet::EMPTY.with(id_of(node)));
@@ -129,16 +129,12 @@ impl Simulation {
         self.clients.use_nodes(self.with_log(self.members().all()));
     }
 
-    /// Tells the clients who the members are, if these cannot change any more. If the faults have
-    /// ended, too, it is time for the minority that dies.
-    pub(super) fn note_lasting_members(&mut self) {
+    /// Tells the clients who the members are, if these cannot change any more.
+    pub(super) fn note_lasting_members(&self) {
         if !self.operator.is_done || self.operator.targets().next().is_some() {
             return;
         }
         self.world.lasting_members.set(self.members().all());
-        if self.world.have_faults_ended.get() && std::mem::take(&mut self.plan.dead_ends.has_dead_minority) {
-            self.kill_minority();
-        }
     }
 
     /// Returns a random one of these nodes.

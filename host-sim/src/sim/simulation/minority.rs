@@ -1,41 +1,49 @@
-//! Runs that end with a dead minority. The other nodes must complete all commands.
+//! The periods between two fault storms, in which only a minority is faulty.
 
 use quoring::NodeSet;
 
-use super::Simulation;
+use super::{Period, Simulation};
 use crate::FurtherFault;
+use crate::sim::faults::{Epoch, MinorityFault};
 use crate::sim::node::id_of;
+use crate::sim::world::{Micros, Source};
 
 impl Simulation {
-    /// Switches as many members off for ever as the cluster tolerates. Those that are off already,
-    /// or lack their logs, come first.
-    pub(super) fn kill_minority(&mut self) {
-        let (members, lost) = (self.members(), self.lost_logs());
-        let mut candidates = Vec::from_iter(members.all().iter().map(|id| usize::from(id.get())));
-        let first = self.prng.below(candidates.len() as u64) as usize;
-        candidates.rotate_left(first);
-        candidates.sort_by_key(|&node| !lost.contains(id_of(node)) && self.slots[node].running.is_some());
-        let add = |dead: NodeSet, node| Some(dead.with(id_of(node))).filter(|&more| self.goes_on_without(more));
-        let dead = candidates.into_iter().fold(NodeSet::EMPTY, |dead, node| add(dead, node).unwrap_or(dead));
-        // The first start needs all nodes, and so does a recovery without generations.
-        let has_begun = self.world.checkers.borrow().commit.last() > 1;
-        let stay_blank = lost.difference(dead).iter().any(|node| members.all().contains(node));
-        if !has_begun || stay_blank && self.options.holds_generations() || self.are_faults_paused() {
-            return;
+    /// Returns the next epoch between two storms, of at most `longest`. Rests and faults alternate.
+    pub(super) fn minority_epoch(&mut self, longest: Micros) -> Epoch {
+        let links = self.plan.fair_links();
+        if self.period != Period::Rest {
+            self.period = Period::Rest;
+            self.clear_faults();
+            // A node that is to start late stays off.
+            self.restart_soon(|slot| slot.starts > 0);
+            return self.plan.minority.rest(links);
         }
-        self.dead = dead;
-        for node in dead.iter().map(|id| usize::from(id.get())) {
-            self.world.count_further(FurtherFault::DeadNodes);
-            self.world.trace(node, "dead", "until the end");
-            self.switch_off(node);
+        self.period = Period::MinorityFault;
+        let faulty = self.choose_minority();
+        let (kind, epoch) = self.plan.minority.fault(faulty, links, longest);
+        if !faulty.is_empty() {
+            self.world.trace(Source::Simulator, "minority", format_args!("{kind:?}: nodes {faulty}"));
+            self.world.count_further(FurtherFault::MinorityFaults);
         }
+        if kind == MinorityFault::Dead {
+            faulty.iter().for_each(|_| self.world.count_further(FurtherFault::DeadNodes));
+        }
+        epoch
     }
 
-    /// Whether a majority of the voters has its logs without these nodes.
-    fn goes_on_without(&self, dead: NodeSet) -> bool {
-        // Known limit: "The node for which a witness has voted fails". The witness is then among
-        // the lost ones.
-        let members = self.members();
-        members.is_quorum(members.all().difference(self.lost_logs_with(dead)))
+    /// Chooses nodes without which the others are a quorum with their logs: one node, or as many as
+    /// the cluster tolerates. Half of the time, the leader comes first.
+    fn choose_minority(&mut self) -> NodeSet {
+        let (nodes, members) = (self.options.nodes, self.members());
+        let any = self.prng.below(nodes as u64) as usize;
+        let first = self.first_leader().filter(|_| self.prng.below(2) == 0).unwrap_or(any);
+        let most = if self.prng.below(2) == 0 { 1 } else { nodes as u32 };
+        let sound = members.all().difference(self.lost_logs());
+        let add = |faulty: NodeSet, node: usize| {
+            let more = faulty.with(id_of(node));
+            if more.len() <= most && members.is_quorum(sound.difference(more)) { more } else { faulty }
+        };
+        [first].into_iter().chain((any..nodes).chain(0..any)).fold(NodeSet::EMPTY, add)
     }
 }

@@ -17,12 +17,11 @@ use crate::{Checker, Fault, FurtherFault, NodeRole};
 impl Simulation {
     pub(super) fn start(&mut self, node: usize) {
         let slot = &mut self.slots[node];
-        let is_dead = node < self.options.nodes && self.dead.contains(id_of(node));
-        if slot.running.is_some() || is_dead {
+        if slot.running.is_some() {
             return;
         }
         let (world, now, ready) = (Rc::clone(&self.world), self.world.now(), ReadySet::default());
-        slot.starts += 1;
+        (slot.starts, slot.started_at) = (slot.starts + 1, now);
         (slot.is_repair_planned, slot.paused_until) = (false, 0);
         let is_witness = world.witness == Some(world.node_id(node));
         let front_end = if is_witness { FrontEnd::Asynchronous } else { world.variant.draw_front_end(&mut self.prng) };
@@ -55,6 +54,7 @@ impl Simulation {
             world.count_fault(Fault::FirmwareUpdates);
         }
         let (start_count, is_misconfigured) = (slot.starts, self.configure_members(node, &mut config));
+        self.note_timeout(config.election_timeout);
         let is_quarantined = node == world.nodes() || self.rollback.is_some_and(|rollback| rollback.node == node);
         let (waker, prng) = (ready.waker(ReadySet::START), Prng::new(self.prng.next(), "schedule"));
         waker.wake_by_ref();

@@ -2,10 +2,11 @@
 
 use std::rc::Rc;
 
-use quoring::{Instant, Role, Status};
+use quoring::Instant;
 
 use super::Simulation;
-use crate::sim::faults::{Defect, MILLISECOND};
+use crate::sim::checker::MarginalBoards;
+use crate::sim::faults::{Defect, MILLISECOND, StandbyPlan, Trouble};
 use crate::sim::node::id_of;
 use crate::sim::world::{Micros, SimEvent};
 use crate::{Checker, FurtherFault};
@@ -17,6 +18,14 @@ const DEADLINE: Micros = 30 * MILLISECOND;
 const FLICKER: Micros = DEADLINE + CYCLE;
 
 impl Simulation {
+    /// Begins to count the failures of marginal boards, in a run without other faults.
+    pub(super) fn watch_marginal_boards(&self) {
+        if let Some(StandbyPlan { trouble: Trouble::Marginal(boards, defect), is_calm: true, .. }) = self.plan.standby {
+            let failures = defect.allowed_failures().saturating_mul(boards.len());
+            self.world.checkers.borrow_mut().output.marginal = Some(MarginalBoards::new(boards, failures));
+        }
+    }
+
     /// Runs one cycle of each board: its defect may strike, and it says until when it is fit.
     pub(super) fn run_control_cycle(&mut self) {
         let (world, now) = (Rc::clone(&self.world), self.world.now());
@@ -40,18 +49,22 @@ impl Simulation {
         (0..self.options.nodes).filter(move |&node| Some(node) != witness)
     }
 
-    /// Returns whether a healthy board could get the output from the holder. Otherwise a marginal
-    /// one rightly gets or keeps it. This stands for the known limits "A takeover waits for the
-    /// application" and "With authentication, a board has just started".
-    fn has_healthy_successor(&self, holder: usize) -> bool {
-        let is_healthy = |&node: &usize| self.plan.standby.is_none_or(|standby| standby.defect(node).is_none());
-        let lacks_session = |status: &Status| self.world.attacker.is_some() && status.leader != Some(id_of(holder));
-        let is_prevented = |status: Status| status.applied < status.committed || lacks_session(&status);
-        self.boards().filter(is_healthy).any(|node| !self.status(node).is_some_and(is_prevented))
+    /// Checks the failure of a marginal board that drives.
+    fn check_marginal_failure(&self, node: usize) {
+        let follows = |other| self.status(other).is_none_or(|status| status.leader == Some(id_of(node)));
+        let is_seen_by_all = self.boards().all(follows);
+        let has_successor = !self.liveness.core.intersection(self.fit_voters()).without(id_of(node)).is_empty();
+        self.world.check(Checker::Liveness, node, |checkers| {
+            let Some(marginal) = &mut checkers.output.marginal else { return Ok(()) };
+            if !is_seen_by_all {
+                marginal.on_unseen_failure();
+            }
+            if has_successor { marginal.check_failure() } else { Ok(()) }
+        });
     }
 
     /// Returns whether the checks of a node's control loop pass.
-    pub(super) fn is_fit(&self, node: usize) -> bool {
+    fn is_fit(&self, node: usize) -> bool {
         self.world.now() >= self.slots[node].paused_until.max(self.slots[node].unfit_until)
     }
 
@@ -72,18 +85,13 @@ impl Simulation {
             Defect::Overheats { after, .. } | Defect::BrownsOut { after } => driven >= Some(after),
         };
         let is_sound = self.slots[node].running.is_some() && now >= self.slots[node].unfit_until;
-        // This stands for the known limit "The node for which a witness has voted fails".
-        let leads = self.status(node).is_some_and(|status| status.role != Role::Follower);
-        let is_needed = self.has_few_faults() && (leads || self.longest_gap.is_some()) && !self.is_witness_ready();
-        if !is_due || !is_sound || is_needed || world.have_faults_ended.get() || self.are_faults_paused() {
+        if !is_due || !is_sound || world.have_faults_ended.get() || self.are_faults_paused() {
             return;
         }
         world.trace(node, "defect", format_args!("{defect:?}"));
         world.count_further(FurtherFault::Defects);
-        if driven.is_some() && self.has_healthy_successor(node) {
-            let follows = |other| self.status(other).is_none_or(|status| status.leader == Some(id_of(node)));
-            let is_seen_by_all = self.boards().all(follows);
-            world.check(Checker::Liveness, node, |checkers| checkers.output.check_failure(is_seen_by_all));
+        if driven.is_some() {
+            self.check_marginal_failure(node);
         }
         match defect {
             Defect::Flickers { .. } => self.make_unfit(node, FLICKER),
@@ -94,12 +102,5 @@ impl Simulation {
             }
             Defect::LosesLink { span, .. } => world.unplug(node, now + span),
         }
-    }
-
-    /// Takes all boards off the link for this time. A gap counts from its end.
-    pub(super) fn short_link(&mut self, span: Micros) {
-        let end = self.world.now() + span;
-        (0..self.options.nodes).for_each(|node| self.world.unplug(node, end));
-        self.world.checkers.borrow_mut().output.count_from(end);
     }
 }

@@ -6,11 +6,12 @@ use std::future::poll_fn;
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 
-use quoring::{ClusterId, DEFAULT_CRC32C, LogIndex, NodeId, Role, Term, Transport};
+use quoring::{ClusterId, DEFAULT_CRC32C, LogIndex, NodeId, NodeSet, Role, Term, Transport};
 use quoring_core::wire::{Envelope, InstallSnapshot, Message};
 
 use super::{CLUSTER, Micros, SimEvent, Source, World, decode_message, uncounted, unsealed};
 use crate::sim::checker::check_sender;
+use crate::sim::node::id_of;
 use crate::sim::prng::Prng;
 use crate::{Checker, Fault, FurtherFault, Happening, SentFrame};
 
@@ -19,6 +20,8 @@ const BACKLOG: usize = 64;
 /// The longest time for which a message waits for a slow link. Later ones are lost, as in a
 /// gateway.
 const SLOW_QUEUE: Micros = 150_000;
+/// In a disturbed bootstrap, this many messages per million take seconds, until this time.
+const BOOTSTRAP_DELAYS: (u32, Micros) = (400_000, 1_500_000);
 /// The place of version and kind in a message, and their value in a digest, which is no `Message`.
 const KIND_OFFSET: usize = 4;
 const STATE_DIGEST: u8 = 0x58;
@@ -40,6 +43,8 @@ pub(crate) struct LinkProfile {
     pub(crate) congestion: u32,
     /// Messages that take seconds. Their receiver may restart in the meantime.
     pub(crate) long_delays: u32,
+    /// Senders and receivers with bad links, and the share of their messages that is lost.
+    pub(crate) lossy: (NodeSet, NodeSet, u32),
 }
 
 /// A link that carries the messages to one node slowly, one after the other.
@@ -63,8 +68,11 @@ pub(crate) struct Delivery {
 
 pub(crate) struct Network {
     pub(crate) profile: LinkProfile,
-    /// Longer messages are always lost.
+    /// Longer messages are lost, while `loses_long_messages` is set.
     pub(crate) longest_message: usize,
+    pub(crate) loses_long_messages: bool,
+    /// Until when the bootstrap is disturbed by long delays.
+    bootstrap_until: Micros,
     pub(crate) slow_link: Option<SlowLink>,
     /// Bit `to` of `blocked[from]` is set if that link loses all messages.
     blocked: Vec<u32>,
@@ -106,6 +114,8 @@ impl Network {
         Self {
             profile,
             longest_message,
+            loses_long_messages: true,
+            bootstrap_until: 0,
             slow_link: None,
             blocked,
             unplugged_until: vec![0; nodes],
@@ -131,9 +141,31 @@ impl Network {
         self.prng.chance(self.profile.io_errors)
     }
 
-    /// Returns how many bytes have been sent of the snapshots that are under way.
-    pub(crate) fn snapshot_bytes_sent(&self) -> u64 {
-        self.ports.iter().filter_map(|port| port.chunk).map(|(_, _, offset)| offset).sum()
+    /// Lets many of the first messages arrive long after the bootstrap.
+    pub(super) const fn delay_bootstrap(&mut self) {
+        self.bootstrap_until = BOOTSTRAP_DELAYS.1;
+    }
+
+    /// Ends the faults of all links, except for a partition and the loss of long messages.
+    pub(crate) fn repair(&mut self, profile: LinkProfile, now: Micros) {
+        (self.profile, self.slow_link, self.bootstrap_until) = (profile, None, 0);
+        self.unplugged_until.iter_mut().for_each(|until| *until = now.min(*until));
+    }
+
+    /// Whether the links of a node have lost or delayed messages since this time, partitions aside.
+    /// Duplicates do no harm.
+    pub(crate) fn is_faulty(&self, node: usize, since: Micros) -> bool {
+        let LinkProfile { loss, corruption, reorder, io_errors, congestion, long_delays, lossy, .. } = self.profile;
+        let are_all_faulty = loss | corruption | reorder | io_errors | congestion | long_delays != 0
+            || self.bootstrap_until > since
+            || self.loses_long_messages && self.longest_message < usize::MAX;
+        let is_slow = self.slow_link.is_some_and(|link| link.node == node && link.until.max(link.free_at) > since);
+        are_all_faulty || is_slow || self.unplugged_until[node] > since || lossy.0.union(lossy.1).contains(id_of(node))
+    }
+
+    /// Returns the nodes that the partition keeps this node from reaching.
+    pub(crate) fn unreached(&self, from: usize) -> NodeSet {
+        NodeSet::from_bits(self.blocked[from])
     }
 
     /// Decides how long a message waits until its link takes it.
@@ -144,15 +176,16 @@ impl Network {
     /// Sends a message. Returns the copies that will arrive, up to two, with their times of
     /// arrival.
     fn send(&mut self, now: Micros, link: (usize, usize), message: &[u8]) -> Vec<(Micros, Delivery)> {
-        let mut copies = Vec::new();
+        let (mut copies, (senders, receivers, rate)) = (Vec::new(), self.profile.lossy);
+        let is_lossy = senders.contains(id_of(link.0)) || receivers.contains(id_of(link.1));
         if self.blocked[link.0] & (1 << link.1) != 0 {
             self.faults.push(Fault::PartitionDrops);
             self.faults.extend((!std::mem::replace(&mut self.is_partition_counted, true)).then_some(Fault::Partitions));
         } else if now < self.unplugged_until[link.0].max(self.unplugged_until[link.1]) {
             self.faults.push(Fault::Dropped);
-        } else if message.len() > self.longest_message {
+        } else if self.loses_long_messages && message.len() > self.longest_message {
             self.faults.push(Fault::TooLong);
-        } else if self.prng.chance(self.profile.loss) {
+        } else if self.prng.chance(if is_lossy { rate } else { self.profile.loss }) {
             self.faults.push(Fault::Dropped);
         } else {
             copies.push(self.dispatch(now, link, message));
@@ -168,7 +201,8 @@ impl Network {
         let ((from, to), prng, profile) = (ends, &mut self.prng, &self.profile);
         let link = &mut self.links[from * self.ports.len() + to];
         let usual = now + profile.delay + prng.below(profile.jitter + 1);
-        let at = if prng.chance(profile.long_delays) {
+        let long_delays = if now < self.bootstrap_until { BOOTSTRAP_DELAYS.0 } else { profile.long_delays };
+        let at = if prng.chance(long_delays) {
             self.faults.push(Fault::LongDelays);
             now + prng.octaves(100_000, 4_000_000)
         } else if prng.chance(profile.reorder) {
@@ -322,7 +356,6 @@ impl World {
     }
 
     fn note_late_message(&self, from: usize, arrival: Micros) {
-        self.disturbed_until.update(|until| until.max(arrival));
         if from < self.nodes() && self.checkers.borrow().logs[from].end() == 1 {
             self.first_election_until.update(|until| until.max(arrival));
         }
@@ -399,7 +432,6 @@ impl World {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::node::id_of;
 
     /// Sends 100 messages from node 0 to node 1, one in each microsecond. Returns those that
     /// arrive, in their order, and all faults.

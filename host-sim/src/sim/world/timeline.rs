@@ -67,10 +67,6 @@ impl World {
         self.schedule(self.now() + pause, event);
     }
 
-    pub(crate) fn is_power_loss_scheduled(&self) -> bool {
-        self.timeline.borrow().upcoming.values().any(|event| matches!(event, SimEvent::PowerLoss(..)))
-    }
-
     /// Drops the messages on their way that are lost.
     pub(crate) fn drop_messages(&self, is_lost: impl Fn(&Delivery) -> bool) {
         let upcoming = &mut self.timeline.borrow_mut().upcoming;
