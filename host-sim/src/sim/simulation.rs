@@ -379,7 +379,7 @@ impl Simulation {
         }
         let epoch = match self.schedule.until_storm(now) {
             0 => {
-                self.period = Period::Storm;
+                (self.period, self.operator.faulty) = (Period::Storm, None);
                 self.plan.epoch(self.first_leader())
             }
             until_storm => self.minority_epoch(until_storm),

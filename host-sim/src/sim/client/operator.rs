@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use quoring::{Members, NodeSet};
 
 use crate::Action;
-use crate::sim::faults::MembershipPlan;
+use crate::sim::faults::{MembershipPlan, SECOND};
 use crate::sim::node::{Request, RequestBody, RequestKey, RequestKind, RequestOutcome, Response};
 use crate::sim::prng::Prng;
 use crate::sim::world::{Micros, SimEvent, Source, World};
@@ -34,6 +34,9 @@ pub(crate) struct Operator {
     timer: u32,
     /// Whether the operator asks for nothing more, because the last members are in force.
     pub(crate) is_done: bool,
+    /// The faulty nodes, between two fault storms. The operator then asks for fewer changes, and for
+    /// none that needs these nodes for a quorum.
+    pub(crate) faulty: Option<NodeSet>,
     prng: Prng,
 }
 
@@ -59,6 +62,7 @@ impl Operator {
             transfers: 0,
             timer: 0,
             is_done,
+            faulty: None,
             prng,
         }
     }
@@ -66,7 +70,7 @@ impl Operator {
     /// Schedules the next change.
     pub(crate) fn pause(&mut self, world: &World) {
         self.change = None;
-        let pause = self.plan.pause();
+        let pause = self.plan.pause().max(if self.faulty.is_some() { SECOND } else { 0 });
         self.act_after(world, pause);
     }
 
@@ -101,7 +105,8 @@ impl Operator {
         }
         if self.change.is_none_or(|change| change.until <= world.now()) {
             let target = self.plan.next_members(&world.checkers.borrow().commit.configuration().1, leader);
-            if lost.is_quorum_of(target.voters) {
+            let needs_faulty = self.faulty.is_some_and(|faulty| !target.is_quorum(target.voters.difference(faulty)));
+            if needs_faulty || lost.is_quorum_of(target.voters) {
                 return self.pause(world);
             }
             let timeout = self.plan.timeout();

@@ -109,6 +109,7 @@ impl Simulation {
         let core = self.core(Erases::Count);
         if std::mem::replace(&mut self.liveness.core, core) != core {
             self.world.trace_line(Source::Simulator, "core", &core);
+            self.liveness.probe.on_core_change();
         }
         self.sample_applications(before);
         if self.plan.lease_drift.is_some() {

@@ -12,8 +12,10 @@ impl Simulation {
     /// Returns the next epoch between two storms, of at most `longest`. Rests and faults alternate.
     pub(super) fn minority_epoch(&mut self, longest: Micros) -> Epoch {
         let links = self.plan.fair_links();
-        if self.period != Period::Rest {
+        // Without a core, one more fault would only keep the rule from applying.
+        if self.period != Period::Rest || self.liveness.core.is_empty() {
             self.period = Period::Rest;
+            self.operator.faulty = Some(NodeSet::EMPTY);
             self.clear_faults();
             // A node that is to start late stays off.
             self.restart_soon(|slot| slot.starts > 0);
@@ -21,6 +23,7 @@ impl Simulation {
         }
         self.period = Period::MinorityFault;
         let faulty = self.choose_minority();
+        self.operator.faulty = Some(faulty);
         let (kind, epoch) = self.plan.minority.fault(faulty, links, longest);
         if !faulty.is_empty() {
             self.world.trace(Source::Simulator, "minority", format_args!("{kind:?}: nodes {faulty}"));
@@ -32,17 +35,22 @@ impl Simulation {
         epoch
     }
 
-    /// Chooses nodes without which the others are a quorum with their logs: one node, or as many as
+    /// Chooses nodes without which the core is still a quorum: one node, or as many as
     /// the cluster tolerates. Half of the time, the leader comes first.
     fn choose_minority(&mut self) -> NodeSet {
         let (nodes, members) = (self.options.nodes, self.members());
         let any = self.prng.below(nodes as u64) as usize;
         let first = self.first_leader().filter(|_| self.prng.below(2) == 0).unwrap_or(any);
         let most = if self.prng.below(2) == 0 { 1 } else { nodes as u32 };
-        let sound = members.all().difference(self.lost_logs());
+        let is_marginal =
+            |node: usize| self.plan.standby.and_then(|it| it.defect(node)).is_some_and(|it| !it.needs_control_loop());
+        // Nodes that are no members catch up when they are added.
+        let lagging = members.all().difference(self.liveness.core);
+        let sound: NodeSet = (0..nodes).filter(|&node| !is_marginal(node)).map(id_of).collect();
+        let is_quorum = |nodes| self.operator.targets().chain([members]).all(|members| members.is_quorum(nodes));
         let add = |faulty: NodeSet, node: usize| {
             let more = faulty.with(id_of(node));
-            if more.len() <= most && members.is_quorum(sound.difference(more)) { more } else { faulty }
+            if more.len() <= most && is_quorum(sound.difference(lagging.union(more))) { more } else { faulty }
         };
         [first].into_iter().chain((any..nodes).chain(0..any)).fold(NodeSet::EMPTY, add)
     }

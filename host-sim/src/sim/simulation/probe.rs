@@ -1,5 +1,6 @@
-//! A client that sends commands to the nodes of the core in turn, whenever the core has answered no
-//! other client for an election timeout. So an idle workload cannot hide a stalled cluster.
+//! A client that sends commands to the nodes of the core in turn: when the core has changed, and
+//! when it has answered no client for two election timeouts. So an idle workload cannot hide a
+//! stalled cluster.
 
 use quoring::NodeSet;
 
@@ -22,6 +23,10 @@ pub(super) struct Probe {
 }
 
 impl Probe {
+    pub(super) const fn on_core_change(&mut self) {
+        self.idle_until = 0;
+    }
+
     /// Sends a command to one of the `servers` if one is due. Returns the node and the wait if an
     /// answer is overdue.
     pub(super) fn act(
@@ -53,7 +58,7 @@ impl Probe {
     pub(super) fn on_response(&mut self, &Response { key, node, outcome }: &Response, core: NodeSet, now: Micros) {
         let is_answer = matches!(outcome, RequestOutcome::Applied(_));
         if is_answer && core.contains(id_of(node)) && (self.wait.is_none() || node == self.node) {
-            (self.wait, self.idle_until) = (None, now + ELECTION_TIMEOUT.0);
+            (self.wait, self.idle_until) = (None, now + 2 * ELECTION_TIMEOUT.0);
         } else if key.client == PROBE && self.open == Some(key.sequence) {
             (self.open, self.idle_until) = (None, now + HEARTBEAT.0 / 2);
         }
