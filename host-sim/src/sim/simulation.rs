@@ -512,8 +512,7 @@ impl Simulation {
             (slot.crash, slot.crash_in_write, slot.paused_until) = (None, None, slot.paused_until.min(now));
             slot.reset_loop = None;
             slot.unfit_until = slot.unfit_until.min(now);
-            let chip = &mut *chip.borrow_mut();
-            (chip.slowness, chip.stalled_until, chip.fails_next) = (1, chip.stalled_until.min(now), false);
+            chip.borrow_mut().repair(now);
         }
     }
 }

@@ -144,7 +144,7 @@ impl MinorityFaults {
             MinorityFault::Paused => return self.repeat(span, |span| Injection::Pause { span }),
             MinorityFault::Dead => Injection::Crash { steps: 0, outage: span },
             MinorityFault::Resetting => {
-                let uptime = prng.octaves(10 * MILLISECOND, SECOND);
+                let uptime = prng.octaves(80 * MILLISECOND, SECOND);
                 Injection::ResetLoop { uptime, span: span.saturating_sub(uptime), all: false }
             }
             MinorityFault::Slow => {

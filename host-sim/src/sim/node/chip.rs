@@ -33,7 +33,7 @@ pub(crate) struct Chip {
     pub(crate) latency: Micros,
     /// All durations are multiplied by this factor.
     pub(crate) slowness: u64,
-    /// When the last operation ends that has met such a factor.
+    /// When the last operation ends that has met such a factor, or a stall that was ended.
     pub(crate) slow_until: Micros,
     /// The chip does not finish any operation before this time.
     pub(crate) stalled_until: Micros,
@@ -175,6 +175,14 @@ impl Chip {
 
     pub(crate) const fn is_hanging(&self, now: Micros) -> bool {
         self.stalled_until > now
+    }
+
+    /// Ends its faults for later operations. One that waits already takes its time.
+    pub(crate) fn repair(&mut self, now: Micros) {
+        if !self.is_idle() {
+            self.slow_until = self.slow_until.max(self.stalled_until);
+        }
+        (self.slowness, self.stalled_until, self.fails_next) = (1, self.stalled_until.min(now), false);
     }
 
     /// Whether it has been slow since this time, is about to fail, or hangs until a loss of power.

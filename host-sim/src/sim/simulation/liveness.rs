@@ -177,9 +177,11 @@ impl Simulation {
     /// Returns the core. It is a quorum of the committed members, and of those in its own logs.
     fn core(&self, erases: Erases) -> NodeSet {
         let (members, active) = (self.members(), self.world.checkers.borrow().output.last_holder());
+        // The first start needs all nodes.
+        let needed = if self.world.checkers.borrow().commit.last() == 0 { self.options.nodes as u32 } else { 0 };
         let is_quorum = |nodes: NodeSet| {
             let mut statuses = nodes.intersection(members.all()).iter().filter_map(|id| self.status(id.get().into()));
-            members.is_quorum(nodes) && statuses.all(|status| status.members.is_quorum(nodes))
+            nodes.len() >= needed && members.is_quorum(nodes) && statuses.all(|status| status.members.is_quorum(nodes))
         };
         let first = active.filter(|&node| node < self.options.nodes).unwrap_or(0);
         self.liveness.health.core(self.world.now(), erases, first, is_quorum).intersection(members.all())

@@ -53,7 +53,9 @@ impl Simulation {
     fn check_marginal_failure(&self, node: usize) {
         let follows = |other| self.status(other).is_none_or(|status| status.leader == Some(id_of(node)));
         let is_seen_by_all = self.boards().all(follows);
-        let has_successor = !self.liveness.core.intersection(self.fit_voters()).without(id_of(node)).is_empty();
+        // While the leader needs the vote of the witness, no other node may lead.
+        let has_successor = self.is_witness_ready()
+            && !self.liveness.core.intersection(self.fit_voters()).without(id_of(node)).is_empty();
         self.world.check(Checker::Liveness, node, |checkers| {
             let Some(marginal) = &mut checkers.output.marginal else { return Ok(()) };
             if !is_seen_by_all {
