@@ -63,6 +63,13 @@ fn run_and_sweep_print_their_reports_as_json() {
     let report = quoring("sweep --seeds 1..6 --nodes 3 --entries 100 --jobs 2 --json").json(0);
     has(&report, json!({ "runs": 6, "committed": 600, "failed": [] }));
     assert!(report["faults"]["dropped"].as_u64() > Some(0));
+    let liveness = "commands_in_storms commands_between_storms commands_checked_ms output_checked_ms lease_ms";
+    liveness.split(' ').for_each(|key| assert!(report["liveness"][key].as_u64() > Some(0), "{key}"));
+    quoring_sim::KnownLimit::all().for_each(|limit| assert!(report["known_limits"][limit.name()].is_u64()));
+    let text = quoring("sweep --seeds 1..1 --nodes 3 --entries 100").text(0);
+    for line in ["commands completed in fault storms", "commands checked for", "runs classified by a known limit"] {
+        contains(&text, line);
+    }
 }
 
 #[test]

@@ -140,7 +140,16 @@ fn is_found(planted: PlantedFault, checkers: &[Checker], seed: u64) -> bool {
 
 #[test]
 fn every_planted_fault_is_found_by_its_checker() {
-    for &(planted, checkers) in FAULTS {
+    assert_found(|checkers| checkers != [Checker::Liveness]);
+}
+
+#[test]
+fn bugs_that_only_stop_progress_are_found_by_a_liveness_check() {
+    assert_found(|checkers| checkers == [Checker::Liveness]);
+}
+
+fn assert_found(has_checkers: fn(&[Checker]) -> bool) {
+    for &(planted, checkers) in FAULTS.iter().filter(|(_, checkers)| has_checkers(checkers)) {
         let is_found = |seed| is_found(planted, checkers, seed);
         assert!(any_seed(&format!("simulator {planted:?}"), SEEDS, is_found), "{checkers:?} do not find {planted:?}");
     }

@@ -4,7 +4,8 @@
 //! a failure that a seed has shown becomes a schedule in `tests/suite/raft` or `drivers/tests`.
 
 use quoring_sim::{
-    Action, Fault, FaultSet, FurtherFault, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload, run,
+    Action, Fault, FaultSet, FurtherFault, LivenessCounts, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload,
+    run,
 };
 
 fn options(nodes: usize, entries: u32) -> Options {
@@ -101,6 +102,16 @@ fn another_leader_commits_in_the_promised_time() {
     let runs = (1..=10).flat_map(|seed| clean([seed], failing_leaders(3 + 2 * (seed as usize % 2), 500)));
     let failovers: u64 = runs.map(|run| run.counts.action(Action::Failovers)).sum();
     assert!(failovers > 10, "{failovers}");
+}
+
+#[test]
+fn the_cluster_is_busy_in_storms_and_liveness_is_checked_for_most_of_the_time() {
+    let runs = clean(1..=40, options(5, 300));
+    let sum = |count: fn(LivenessCounts) -> u64| runs.iter().map(|run| count(run.counts.liveness())).sum::<u64>();
+    let time: u64 = runs.iter().map(|run| run.virtual_micros).sum();
+    assert!(sum(|counts| counts.commands_in_storms) > 40 * 300 / 2);
+    assert!(sum(|counts| counts.commands_checked_micros) > time / 2);
+    assert!(sum(|counts| counts.output_checked_micros) > sum(|counts| counts.lease_micros) / 2);
 }
 
 /// Scenario 46

@@ -200,8 +200,13 @@ named_enum! {
         WitnessVote = "witness_vote",
         /// An application was saving a snapshot, or applying a backlog.
         BusyApplication = "busy_application",
+        /// The store of the leader stalls. For `Config::LONGEST_ERASE`, that may be an erase.
+        LeaderErase = "leader_erase",
+        /// The leader loses many messages, but not enough for a timeout. It cannot tell that from
+        /// noise on all links, where another leader would do no better.
+        LossyLeader = "lossy_leader",
     }
-    const ALL: [Self; 2];
+    const ALL: [Self; 4];
 }
 
 impl KnownLimit {

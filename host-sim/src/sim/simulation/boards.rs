@@ -63,14 +63,13 @@ impl Simulation {
     /// entry.
     pub(super) fn disturb_bootstrap(&mut self) {
         const SPLIT: Micros = 1_500_000;
-        let can_inject =
-            self.plan.boards.disturbs_bootstrap && matches!(self.phase, Phase::Faults(_)) && !self.is_between_storms();
+        let can_inject = self.plan.boards.disturbs_bootstrap && matches!(self.phase, Phase::Faults(_));
         if !can_inject || self.world.checkers.borrow().election.count() == 0 {
             return;
         }
         self.plan.boards.disturbs_bootstrap = false;
         let (world, now, nodes) = (&self.world, self.world.now(), self.options.nodes);
-        let Some(leader) = self.first_leader() else { return };
+        let Some(leader) = self.first_leader().filter(|_| !self.is_between_storms()) else { return };
         let side = (0..=nodes / 2).fold(0, |side, next| side | 1 << ((leader + next) % nodes));
         world.trace(Source::Simulator, "partition", format_args!("the nodes {side:#b} against all others"));
         world.set_blocked(self.plan.split(side));

@@ -3,8 +3,9 @@
 
 use std::rc::Rc;
 
-use quoring::{Duration, NodeId, NodeSet, Status};
+use quoring::{Duration, NodeId, NodeSet};
 
+use super::known_limits::Evidence;
 use super::probe::Probe;
 use super::{Phase, Simulation};
 use crate::sim::checker::{Erases, Guarantee, Health, Wait};
@@ -33,8 +34,7 @@ pub(super) struct Liveness {
     pub(super) probe: Probe,
     /// Whether the clients of the core were guaranteed answers at the last sample.
     are_commands_checked: bool,
-    /// The periods in which an application of the core was busy, the newest last.
-    pub(super) busy: Vec<(Micros, Micros)>,
+    pub(super) evidence: Evidence,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -66,7 +66,7 @@ impl Liveness {
             output: None,
             probe: Probe::default(),
             are_commands_checked: false,
-            busy: Vec::new(),
+            evidence: Evidence::default(),
         }
     }
 }
@@ -111,7 +111,7 @@ impl Simulation {
             self.world.trace_line(Source::Simulator, "core", &core);
             self.liveness.probe.on_core_change();
         }
-        self.sample_applications(before);
+        self.gather_evidence(before);
         if self.plan.lease_drift.is_some() {
             self.check_output();
         }
@@ -199,20 +199,9 @@ impl Simulation {
         self.with_log(self.members().voters).iter().filter(is_fit).collect()
     }
 
-    /// Notes whether an application in the core has been busy since the time `before`. This only
-    /// serves to classify failures.
-    fn sample_applications(&mut self, before: Micros) {
-        let is_busy = |id: NodeId| {
-            let node = usize::from(id.get());
-            self.status(node).is_some_and(|Status { applied, committed, durable, snapshot, .. }| {
-                let is_saving = self.world.slots[node].saving_up_to.get() > Some(snapshot.0);
-                applied < committed.min(durable) || is_saving && self.world.chips[node].borrow().is_writing
-            })
-        };
-        if self.liveness.core.iter().any(is_busy) {
-            let since = self.liveness.busy.pop_if(|(_, end)| *end == before).map_or(before, |(since, _)| since);
-            self.liveness.busy.push((since, self.world.now()));
-        }
+    /// Returns since when the store of a node stalls.
+    pub(super) fn stalled_since(&self, node: usize) -> Option<Micros> {
+        self.liveness.nodes[node].stalled_since
     }
 
     // The rule.

@@ -163,6 +163,11 @@ impl Network {
         are_all_faulty || is_slow || self.unplugged_until[node] > since || lossy.0.union(lossy.1).contains(id_of(node))
     }
 
+    /// Whether the partition blocks a link from or to this node.
+    pub(crate) fn is_partitioned(&self, node: usize) -> bool {
+        self.blocked[node] != 0 || self.blocked.iter().any(|blocked| blocked >> node & 1 != 0)
+    }
+
     /// Returns the nodes that the partition keeps this node from reaching.
     pub(crate) fn unreached(&self, from: usize) -> NodeSet {
         NodeSet::from_bits(self.blocked[from])

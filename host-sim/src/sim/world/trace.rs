@@ -24,6 +24,7 @@ const LEGEND: &str = "\
 #         apply: the application has applied an entry
 #         status: role, term, and the indices accepted / flushed / committed / applied
 #         witness: the vote of a node without a log
+#         core: the healthy majority that must keep the output and answer its clients
 #         other words name a fault or an event
 #
 #       time  who  what         detail
