@@ -79,7 +79,7 @@ impl CommitChecker {
     /// Adds the entries that a node is the first to commit.
     fn advance(&mut self, node: usize, status: &Status, logs: &DurableLogs) -> CheckResult {
         let (committed, term) = (status.committed.0, status.term.0);
-        let (log, needs_witness) = find_on_quorum(committed, &status.members, logs)?;
+        let (log, needs_witness) = find_on_quorum(committed, node, &status.members, logs)?;
         self.with_witness += if needs_witness { committed - self.last() } else { 0 };
         // The entries before it are in all logs that hold it.
         self.add_entries(log, committed, term);
@@ -88,8 +88,9 @@ impl CommitChecker {
         let has_own_entry = logs[node].get(logs[node].last()).is_some_and(|entry| entry.term == term);
         let end = self.get(committed).map_or(0, |entry| entry.term);
         // A provisional no-op on a quorum commits only the entries before it.
-        let next =
-            || find_on_quorum(committed + 1, &status.members, logs).ok().and_then(|(log, _)| log.get(committed + 1));
+        let next = || {
+            find_on_quorum(committed + 1, node, &status.members, logs).ok().and_then(|(log, _)| log.get(committed + 1))
+        };
         let is_safe = end == term
             || next().is_some_and(|next| (next.term, next.kind) == (term, Kind::NoOp))
             || status.members.electorate().len() <= 2 && has_own_entry;
@@ -150,7 +151,15 @@ pub(super) fn is_quorum_with(members: &Members, seated: NodeSet, seatless: NodeS
 /// Returns a log whose entry `index` is durable on a quorum, and whether this quorum needs the
 /// witness. Either the members at this entry count or the newest ones of the node that commits it:
 /// after a joint configuration, the new voters may commit the entries before the final one.
-fn find_on_quorum<'l>(index: u64, newest: &Members, logs: &'l DurableLogs) -> Result<(&'l DurableLog, bool), String> {
+///
+/// Lost logs count, so an entry that nobody has committed can seem to be on a quorum, too. So
+/// the entry that `node` itself holds comes first.
+fn find_on_quorum<'l>(
+    index: u64,
+    node: usize,
+    newest: &Members,
+    logs: &'l DurableLogs,
+) -> Result<(&'l DurableLog, bool), String> {
     let members = |log: &DurableLog| [*newest, log.configuration_at(index).map_or(*newest, |(_, members)| members)];
     let is_quorum = |log, nodes| members(log).iter().any(|members| members.is_quorum(nodes));
     let holders = |log: &DurableLog| {
@@ -162,7 +171,9 @@ fn find_on_quorum<'l>(index: u64, newest: &Members, logs: &'l DurableLogs) -> Re
         if is_pair || has_half { holders.union(copies) } else { holders }
     };
     let counted = || logs.counted().map(|(_, log)| (log, holders(log)));
-    let Some((log, nodes)) = counted().find(|&(log, nodes)| is_quorum(log, nodes)) else {
+    let on_quorum = || counted().filter(|&(log, nodes)| is_quorum(log, nodes));
+    let own = on_quorum().find(|(log, _)| log.get(index) == logs[node].get(index));
+    let Some((log, nodes)) = own.or_else(|| on_quorum().next()) else {
         let most = counted().map(|(_, nodes)| nodes).max_by_key(|nodes| nodes.len()).unwrap_or_default();
         let holders = format!("of the members ({newest}) only nodes {most} hold it");
         return Err(format!("considers entry {index} committed, but {holders}"));
