@@ -36,7 +36,7 @@ const SCRIPT: &[Scene] = &[
 const RANDOM_SEEDS: RangeInclusive<u64> = 1..=60;
 const RANDOM_CLUSTER: ClusterOptions = ClusterOptions {
     nodes: 5,
-    entries: 2000,
+    entries: 1000,
     faults: FaultSet::All,
     ring: RingSize::Medium,
     witness: WitnessRuns::Some,

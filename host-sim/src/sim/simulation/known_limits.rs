@@ -6,7 +6,7 @@ use quoring::{Config, NodeId, Status, Term};
 use super::Simulation;
 use crate::KnownLimit;
 use crate::sim::checker::Wait;
-use crate::sim::node::{HEARTBEAT, id_of};
+use crate::sim::node::HEARTBEAT;
 use crate::sim::world::Micros;
 
 /// A delay that is shorter than this explains no failure.
@@ -43,9 +43,9 @@ impl Simulation {
     /// Whether the core needs the witness, whose vote counts for the log of a node outside it.
     fn is_witness_bound_to_minority(&self, Wait { guarantee, .. }: Wait) -> bool {
         let checkers = self.world.checkers.borrow();
-        let mut minority = (0..self.options.nodes).filter(|&node| !guarantee.core.contains(id_of(node)));
+        let voted = checkers.witness.last.map(|(_, id)| id).filter(|&id| !guarantee.core.contains(id));
         let needs_witness = !self.members().is_quorum(self.with_log(guarantee.core));
-        needs_witness && minority.any(|node| checkers.may_have_only_log(node))
+        needs_witness && voted.is_some_and(|id| checkers.may_have_only_log(id.get().into()))
     }
 
     /// Notes what has happened since the sample at the time `before`.
