@@ -34,8 +34,8 @@ pub(crate) struct Operator {
     timer: u32,
     /// Whether the operator asks for nothing more, because the last members are in force.
     pub(crate) is_done: bool,
-    /// The faulty nodes, between two fault storms. The operator then asks for fewer changes, and for
-    /// none that needs these nodes for a quorum.
+    /// The faulty nodes, between two fault storms. The operator then asks for fewer changes, and
+    /// for none that needs these nodes for a quorum.
     pub(crate) faulty: Option<NodeSet>,
     prng: Prng,
 }
