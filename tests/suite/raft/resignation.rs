@@ -150,3 +150,11 @@ fn the_witness_leaves_a_deaf_candidate() {
     cluster.play("cut *>0; run 6000");
     assert_eq!(driver(&cluster), Some(1));
 }
+
+#[test]
+fn a_leader_that_is_removed_and_cannot_hand_over_does_not_elect_itself() {
+    let mut cluster = driven(LEASED);
+    cluster.play("ask-for 1 2; run 4000 losing timeout-now");
+    assert!(driver(&cluster).is_some_and(|active| active != 0), "{cluster}");
+    assert_eq!(cluster[1].status().term.0, 2, "one election is enough");
+}

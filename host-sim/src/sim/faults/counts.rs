@@ -205,8 +205,14 @@ named_enum! {
         /// The leader loses many messages, but not enough for a timeout. It cannot tell that from
         /// noise on all links, where another leader would do no better.
         LossyLeader = "lossy_leader",
+        /// A node that loses many messages has won an election, or was handed the output. Its
+        /// voters cannot foresee that.
+        LossySuccessor = "lossy_successor",
+        /// An unfit leader has failed early in several terms in a row, and the fit nodes have lost
+        /// the output lately, too. It pauses as if all had the same fault.
+        RepeatedLapses = "repeated_lapses",
     }
-    const ALL: [Self; 4];
+    const ALL: [Self; 6];
 }
 
 impl KnownLimit {

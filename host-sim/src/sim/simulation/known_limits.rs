@@ -1,16 +1,20 @@
 //! The known limits. Each is one predicate that classifies a failure of the liveness rule after it
 //! has happened. None moves a deadline.
 
-use quoring::{Config, NodeId, Status, Term};
+use quoring::{Config, NodeId, Role, Status, Term};
 
 use super::Simulation;
 use crate::KnownLimit;
 use crate::sim::checker::Wait;
-use crate::sim::node::HEARTBEAT;
+use crate::sim::node::{ELECTION_TIMEOUT, HEARTBEAT};
 use crate::sim::world::Micros;
 
 /// A delay that is shorter than this explains no failure.
 const NOTICEABLE: Micros = 2 * HEARTBEAT.0;
+/// A leader that becomes unfit within this time has an early lapse.
+const EARLY: Micros = 2 * ELECTION_TIMEOUT.0;
+/// How long a node has a penalty after a lapse.
+const PENALTY: Micros = 60 * ELECTION_TIMEOUT.0;
 
 /// What the predicates need to know of the past. The rule itself never reads it.
 #[derive(Default)]
@@ -19,24 +23,43 @@ pub(super) struct Evidence {
     busy: Vec<(Micros, Micros)>,
     /// When a leader last waited for its store, for no longer than an erase may take.
     leader_erased_at: Micros,
-    /// The newest term with a leader, and since when it has one.
-    office: (Term, Micros),
-    /// When the last lossy leader took office, and when it last led with lossy links.
-    lossy_leader: (Micros, Micros),
+    /// The office of the newest leader.
+    office: Office,
+    /// The last office with lossy links, and when it last had them.
+    lossy_leader: (Office, Micros),
+    /// For each node, its early lapses in a row, and when it last led.
+    history: [(u32, Option<Micros>); NodeId::COUNT],
+    /// When an unfit leader last had a reason to pause its handover.
+    paused_at: Micros,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Office {
+    node: usize,
+    term: Term,
+    since: Micros,
+    /// Whether its node has begun this term as the leader of the last one, without a pre-vote.
+    is_self_elected: bool,
+    has_stepped_down: bool,
+    has_lapsed: bool,
 }
 
 impl Simulation {
     /// Returns the known limit that explains an overdue wait. None explains a gap of an active node
     /// in the core, whose bound is 0.
     pub(super) fn classify(&self, wait: Wait) -> Option<KnownLimit> {
-        let Evidence { busy, leader_erased_at, lossy_leader, .. } = &self.liveness.evidence;
+        let Evidence { busy, leader_erased_at, lossy_leader: (lossy, lossy_at), paused_at, .. } =
+            &self.liveness.evidence;
+        let noticeable = wait.since + NOTICEABLE;
         let in_wait = busy.iter().rev().take_while(|&&(_, end)| end > wait.since);
         let busy_time: Micros = in_wait.map(|&(begin, end)| end - begin.max(wait.since)).sum();
         KnownLimit::all().filter(|_| wait.guarantee.bound > 0).find(|limit| match limit {
             KnownLimit::WitnessVote => self.is_witness_bound_to_minority(wait),
             KnownLimit::BusyApplication => busy_time >= NOTICEABLE,
-            KnownLimit::LeaderErase => *leader_erased_at >= wait.since + NOTICEABLE,
-            KnownLimit::LossyLeader => lossy_leader.0 <= wait.since && lossy_leader.1 >= wait.since + NOTICEABLE,
+            KnownLimit::LeaderErase => *leader_erased_at >= noticeable,
+            KnownLimit::LossyLeader => lossy.since <= wait.since && *lossy_at >= noticeable,
+            KnownLimit::LossySuccessor => lossy.since > wait.since && !lossy.is_self_elected,
+            KnownLimit::RepeatedLapses => *paused_at >= noticeable,
         })
     }
 
@@ -56,20 +79,41 @@ impl Simulation {
             let since = busy.pop_if(|(_, end)| *end == before).map_or(before, |(since, _)| since);
             busy.push((since, now));
         }
+        let last_leader = self.status(self.liveness.evidence.office.node).map(|status| status.role);
+        self.liveness.evidence.office.has_stepped_down |= !matches!(last_leader, Some(Role::Leader | Role::Candidate));
         let Some(Status { id, term, .. }) = self.newest_leader() else { return };
-        let (node, network) = (usize::from(id.get()), self.world.network.borrow());
+        let node = usize::from(id.get());
+        self.note_office(node, term);
+        let network = self.world.network.borrow();
         let may_erase = self.stalled_since(node).is_some_and(|since| now <= since + Config::LONGEST_ERASE.0);
         // An attacker passes on some of the messages that a partition stops.
         let is_relayed = self.world.attacker.is_some() && network.is_partitioned(node);
         let evidence = &mut self.liveness.evidence;
-        if evidence.office.0 != term {
-            evidence.office = (term, now);
-        }
         if may_erase {
             evidence.leader_erased_at = now;
         }
         if is_relayed || network.is_faulty(node, before) {
-            evidence.lossy_leader = (evidence.office.1, now);
+            evidence.lossy_leader = (evidence.office, now);
+        }
+    }
+
+    /// Notes how the newest leader has got its term, and whether it lapses early.
+    fn note_office(&mut self, node: usize, term: Term) {
+        let (now, is_fit, successors) = (self.world.now(), self.is_fit(node), self.fit_voters());
+        let successors = successors.intersection(self.liveness.core);
+        let Evidence { office, history, paused_at, .. } = &mut self.liveness.evidence;
+        if office.term != term {
+            let is_self_elected = office.node == node && !office.has_stepped_down;
+            *office = Office { node, term, since: now, is_self_elected, ..Office::default() };
+        }
+        let (lapses, led_at) = &mut history[node];
+        *led_at = Some(now);
+        if !is_fit && !std::mem::replace(&mut office.has_lapsed, true) {
+            *lapses = if now <= office.since + EARLY { *lapses + 1 } else { 0 };
+        }
+        let has_led_lately = |id: NodeId| history[usize::from(id.get())].1.is_some_and(|at| now <= at + PENALTY);
+        if !is_fit && history[node].0 > 1 && successors.iter().all(has_led_lately) {
+            *paused_at = now;
         }
     }
 

@@ -66,7 +66,7 @@ impl Simulation {
     }
 
     /// Returns whether the checks of a node's control loop pass.
-    fn is_fit(&self, node: usize) -> bool {
+    pub(super) fn is_fit(&self, node: usize) -> bool {
         self.world.now() >= self.slots[node].paused_until.max(self.slots[node].unfit_until)
     }
 
