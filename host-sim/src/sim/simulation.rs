@@ -413,7 +413,7 @@ impl Simulation {
             Injection::FailLeader { outage } => self.fail_leader(outage),
             Injection::CrashInWrite { outage } => self.slots[node].crash_in_write = Some(outage),
             Injection::PowerLoss { steps, outage } => self.power_loss = Some((steps, outage)),
-            Injection::StallStore { span } => world.chips[node].borrow_mut().stalled_until = now + span,
+            Injection::StallStore { span } => world.chips[node].borrow_mut().stall(now + span),
             Injection::SlowStore { slowness } => world.chips[node].borrow_mut().slowness = slowness,
             Injection::FailStore => world.chips[node].borrow_mut().fails_next = true,
             Injection::HangStore { span } => {

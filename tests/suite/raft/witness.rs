@@ -277,3 +277,10 @@ fn a_spare_from_the_factory_does_not_win_with_the_vote_that_its_predecessor_had(
         assert!(cluster[leader].status().is_recovering, "{cluster}");
     }
 }
+
+#[test]
+fn a_leader_whose_store_hangs_does_not_bind_the_witness() {
+    let mut cluster = pair("hold disk 0; propose 0 x; run 6000");
+    assert_eq!(cluster.leader(), Some(1));
+    cluster.play("release disk 0; work");
+}

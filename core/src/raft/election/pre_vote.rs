@@ -83,6 +83,7 @@ impl Raft<'_> {
             let may_be_refused = self.config.witness().is_some() && attempts > 2;
             if (is_better || may_be_refused) && !attempts.is_multiple_of(2) {
                 self.set_role(Role::Follower);
+                self.reset_election_timer();
                 self.retry_pre_vote_soon();
                 return true;
             }

@@ -145,7 +145,8 @@ impl Raft<'_> {
         // The other nodes may respond and acknowledge nothing: they recover, they are far behind,
         // or their stores hang. A late lease leaves the witness the time to erase two pages.
         let without_commit = self.config.heartbeat_interval.times(self.state.leading.ticks_without_commit());
-        without_commit.times(2) >= self.config.election_timeout
+        // If this node's own store hangs, the vote would not help, but would block a failover.
+        without_commit.times(2) >= self.config.election_timeout && self.state.durable > self.committed()
             || self.is_lease_late()
             || !self.has_quorum_without_witness(&|peer| peer.mode != ReplicationMode::Snapshot)
     }

@@ -70,12 +70,15 @@ fn a_recovering_node_waits_once_for_a_longer_promise_that_the_old_board_may_have
 
 #[test]
 #[cfg(feature = "witness")]
-fn a_handover_waits_for_all_leases_if_the_witness_could_elect_a_third_node() {
-    for (voters, time) in [(3, Instant(0)), (4, NOW), (5, NOW)] {
-        let raft = start_as(Config { witness: Some(id(2)), lease_drift: Some(0), ..config(voters) }, stored(0)).0;
+fn a_handover_waits_for_all_leases_if_they_depend_on_the_witness() {
+    for (has_witness_vote, time) in [(false, Instant(0)), (true, NOW)] {
+        let raft = start_as(Config { witness: Some(id(2)), lease_drift: Some(0), ..config(5) }, stored(0)).0;
         raft.at(Instant(1)).become_leader();
         raft.begin_lease(NOW);
-        assert_eq!(grant_lease(raft).handover_time(id(1)), time, "{voters} voters");
+        if has_witness_vote {
+            raft.state.election.add_vote(id(2));
+        }
+        assert_eq!(grant_lease(raft).handover_time(id(1)), time);
     }
 }
 

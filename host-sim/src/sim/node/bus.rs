@@ -20,12 +20,12 @@ pub(crate) struct Bus {
     is_instant: bool,
     /// Whether the log spins until a polled operation is done. No time can pass then.
     pub(super) is_blocking: Cell<bool>,
-    wait: Cell<Option<Wait>>,
+    wait: Cell<Option<ChipWait>>,
 }
 
 /// What a polled operation waits for.
 #[derive(Clone, Copy)]
-enum Wait {
+enum ChipWait {
     /// The end of the time that the chip needs.
     Until(Micros),
     EndOfHang,
@@ -77,14 +77,14 @@ impl Bus {
             return Poll::Ready(self.finish_now());
         }
         let now = self.world.now();
-        let wait = match self.wait.take().unwrap_or_else(|| Wait::Until(self.begin_wait())) {
-            Wait::Until(end) if now < end => Wait::Until(end),
+        let wait = match self.wait.take().unwrap_or_else(|| ChipWait::Until(self.begin_wait())) {
+            ChipWait::Until(end) if now < end => ChipWait::Until(end),
             _ if !chip.borrow().is_hanging(now) => return Poll::Ready(self.finish_now()),
-            Wait::Until(_) => {
+            ChipWait::Until(_) => {
                 self.count_hang();
-                Wait::EndOfHang
+                ChipWait::EndOfHang
             }
-            Wait::EndOfHang => Wait::EndOfHang,
+            ChipWait::EndOfHang => ChipWait::EndOfHang,
         };
         self.wait.set(Some(wait));
         Poll::Pending

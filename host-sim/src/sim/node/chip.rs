@@ -169,8 +169,17 @@ impl Chip {
     }
 
     /// Lets the chip hang until its power is cut, which must happen soon after this time.
-    pub(crate) const fn hang(&mut self, until: Micros) {
-        (self.stalled_until, self.is_stuck) = (until + 1, true);
+    pub(crate) fn hang(&mut self, until: Micros) {
+        self.stall(until + 1);
+        self.is_stuck = true;
+    }
+
+    /// Delays later operations until this time. One that waits for an earlier stall takes its time.
+    pub(crate) fn stall(&mut self, until: Micros) {
+        if !self.is_idle() {
+            self.slow_until = self.slow_until.max(self.stalled_until);
+        }
+        self.stalled_until = until;
     }
 
     pub(crate) const fn is_hanging(&self, now: Micros) -> bool {
@@ -179,10 +188,8 @@ impl Chip {
 
     /// Ends its faults for later operations. One that waits already takes its time.
     pub(crate) fn repair(&mut self, now: Micros) {
-        if !self.is_idle() {
-            self.slow_until = self.slow_until.max(self.stalled_until);
-        }
-        (self.slowness, self.stalled_until, self.fails_next) = (1, self.stalled_until.min(now), false);
+        self.stall(self.stalled_until.min(now));
+        (self.slowness, self.fails_next) = (1, false);
     }
 
     /// Whether it has been slow since this time, is about to fail, or hangs until a loss of power.

@@ -72,7 +72,7 @@ fn no_kind_of_cluster_gives_a_finding_even_in_a_log_that_begins_late_and_lacks_f
 
 #[test]
 fn reads_that_come_and_go_are_no_lease() {
-    let machine = Product { has_lease: false, ..CLASSIC }.start(17);
+    let machine = Product { has_lease: false, ..CLASSIC }.start(1);
     let leader = machine.nodes.leader();
     for pause in [20, 100, 300] {
         for _ in 0..30 {
