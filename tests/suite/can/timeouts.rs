@@ -79,7 +79,9 @@ fn the_lease_lasts_with_long_commands_and_the_shortest_timeouts_of_the_guide() {
             let bench = setup.start();
             while bench.leader().number != leader {
                 sleep(ms(500));
-                _ = bench.leader().transfer(Some(node_id(leader))).wait();
+                let old = bench.leader();
+                let transfer = old.transfer(Some(node_id(leader))).start();
+                until_every(Duration(100), || transfer.is_done() || old.status().role != quoring::Role::Leader);
             }
             assert!(shortest_lease(&bench, flood) > Duration(0), "node {leader} leads: {setup:?}");
         }
