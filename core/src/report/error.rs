@@ -93,7 +93,8 @@ pub enum TransferError {
     /// lags, so that nobody would drive the output for a while.
     NoSuccessor,
     /// The successor did not take over within an election timeout. This node still leads and takes
-    /// commands again. It refuses another transfer for one more election timeout.
+    /// commands again. It refuses another transfer for one more election timeout. With the output
+    /// lease, this is also the result if this node has stepped down and no other node leads.
     TimedOut,
 }
 

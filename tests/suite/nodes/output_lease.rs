@@ -68,7 +68,7 @@ fn a_transfer_is_complete_only_when_the_successor_has_a_lease() {
 }
 
 #[test]
-fn a_transfer_ends_if_the_successor_dies_before_its_first_lease() {
+fn a_transfer_fails_if_the_successor_dies_before_its_first_lease() {
     on_both_front_ends(|| {
         let [first, successor, third] = driven();
         third.kill();
@@ -77,7 +77,7 @@ fn a_transfer_ends_if_the_successor_dies_before_its_first_lease() {
         until(|| successor.status().role == Role::Leader);
         successor.kill();
         sleep(ms(2600));
-        assert!(transfer.is_done());
+        assert_eq!(transfer.outcome(), Err(TransferError::TimedOut));
     });
 }
 

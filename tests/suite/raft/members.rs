@@ -135,7 +135,7 @@ fn the_next_leader_completes_a_change_also_after_a_restart_of_all_nodes() {
 }
 
 #[test]
-fn a_leader_that_is_removed_hands_over_at_once() {
+fn a_leader_that_is_removed_hands_over() {
     let mut cluster = played(3, 0, "run 500; ask-for 1 2; settle");
     let next = cluster.leader().expect("a leader");
     assert!(!cluster[0].is_leader() && cluster.propose(next, b"x").is_ok());

@@ -21,7 +21,7 @@ const PENALTY_LENGTH: u32 = 60;
 const OFFER_TICKS: u8 = 2;
 /// A lapse is *early* if it comes within this many election timeouts after the election.
 const EARLY: u32 = 2;
-/// So many early lapses in a row are no chance.
+/// This many early lapses in a row are not a coincidence.
 const MANY_LAPSES: u8 = 4;
 
 /// What a node remembers of its own lapses.

@@ -183,8 +183,8 @@ impl<'a, P: Platform> Node<'a, P> {
     /// With an [output lease](OutputLease), this node first leads and drives on until that has run
     /// out, for up to an election timeout. The successor then drives after a few round trips. The
     /// result follows the successor's first lease by about two heartbeat intervals, so this node
-    /// can then be switched off without an output gap. If no node gets a lease, the result comes
-    /// after two election timeouts without a leader.
+    /// can then be switched off without an output gap. If no node takes over, the transfer fails
+    /// with `TimedOut` after two election timeouts without a leader.
     ///
     /// A peer that lags, or has been silent for half an election timeout, is then no successor. If
     /// the successor fails while the lease runs out, this node chooses another one, unless `to`
@@ -192,7 +192,7 @@ impl<'a, P: Platform> Node<'a, P> {
     ///
     /// # Errors
     /// See [`TransferError`](crate::TransferError). If this node was the leader, it stays the
-    /// leader.
+    /// leader, unless the successor fails after it was told to take over.
     pub const fn transfer(&self, to: Option<NodeId>) -> LeadershipTransfer<'a, P> {
         LeadershipTransfer::new(self.shared, Transfer::planned(to))
     }

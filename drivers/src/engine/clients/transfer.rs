@@ -39,9 +39,10 @@ impl Transfer {
             // The successor did not take over, so this node begins another term.
             Role::Candidate => None,
             Role::Halted => Some(Err(TransferError::Refused(Refused::Halted))),
-            Role::Follower | Role::PreCandidate if !self.is_at_once && raft.awaits_successor() => None,
-            // Another node leads if the successor has failed meanwhile.
-            Role::Follower | Role::PreCandidate => Some(Ok(raft.leader().unwrap_or(successor))),
+            _ if self.is_at_once || raft.config().lease_drift.is_none() => Some(Ok(successor)),
+            _ if raft.awaits_successor() => None,
+            // Another node leads, or none, if the successor has failed meanwhile.
+            Role::Follower | Role::PreCandidate => Some(raft.leader().ok_or(TransferError::TimedOut)),
         }
     }
 
