@@ -131,8 +131,7 @@ fn a_fault_that_moves_with_the_output_does_not_chase_it_around() {
         cluster.run(50);
     }
     let handovers = cluster[0].status().term.0 - 1;
-    let most = 3 + 3 * 3 + 21_u32.div_ceil(4);
-    assert!(handovers <= most, "each node pauses not at all, three times for 1 s, and then for 4 s: {handovers}");
+    assert!(handovers <= 3 + 3 + 24 / 4, "the pauses are none, 2 s, and then 4 s for each node: {handovers}");
 }
 
 #[test]

@@ -190,7 +190,7 @@ fn only_a_leader_that_was_the_last_resort_pauses_before_it_hands_over() {
     // Node 0 has led for long before its lapse, and node 1 only briefly.
     assert_eq!([(); 2].map(|()| fail_holder(&mut cluster)), [0, 1]);
     set_fit_until(&mut cluster, &[1], UNFIT);
-    assert!((ms(300)..ms(1000)).contains(&time_without_driver(&mut cluster, 4000)));
+    assert!((ms(1300)..ms(2000)).contains(&time_without_driver(&mut cluster, 4000)));
     assert_eq!(driver(&cluster), Some(2));
 }
 

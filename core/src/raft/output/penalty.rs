@@ -21,8 +21,6 @@ const PENALTY_LENGTH: u32 = 60;
 const OFFER_TICKS: u8 = 2;
 /// A lapse is *early* if it comes within this many election timeouts after the election.
 const EARLY: u32 = 2;
-/// This many early lapses in a row are not a coincidence.
-const MANY_LAPSES: u8 = 4;
 
 /// What a node remembers of its own lapses.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
@@ -31,7 +29,7 @@ pub(super) struct Penalty {
     has_job: Option<bool>,
     /// For how many more ticks with the output this leader offers it, because of a lapse.
     offer_ticks: u8,
-    /// The number of early lapses in a row, at most `MANY_LAPSES`.
+    /// The number of early lapses in a row, at most 2.
     early_lapses: u8,
     /// That number at the election, if the last leader has handed over to this one.
     pauses: u8,
@@ -59,7 +57,7 @@ impl Raft<'_> {
         let is_early = !self.is_settled();
         let penalty = &mut self.state.output.penalty;
         if penalty.offer_ticks == 0 {
-            penalty.early_lapses = if is_early { (penalty.early_lapses + 1).min(MANY_LAPSES) } else { 0 };
+            penalty.early_lapses = if is_early { (penalty.early_lapses + 1).min(2) } else { 0 };
         }
         penalty.offer_ticks = OFFER_TICKS;
         self.begin_penalty();
@@ -126,12 +124,10 @@ impl Raft<'_> {
     /// Returns whether a leader that cannot drive may hand over to a node with a penalty now.
     ///
     /// All nodes may have the same fault, such as a broken actuator. Without a pause, they would
-    /// pass the output around as fast as they can elect each other. A few early lapses may be
-    /// chance, so the pause is first one election timeout, no longer than a failover. Then it is
-    /// four.
+    /// pass the output around as fast as they can elect each other. The first pause is short,
+    /// because the early lapse may have been chance.
     pub(super) fn has_led_long_enough(&self) -> bool {
-        let lapses = self.state.output.penalty.pauses;
-        self.has_led_for(if lapses < MANY_LAPSES { (lapses > 0).into() } else { 4 })
+        self.has_led_for(EARLY * u32::from(self.state.output.penalty.pauses))
     }
 
     /// Returns whether this node has led for so long that a lapse is not early.
