@@ -103,7 +103,7 @@ impl fmt::Display for TransferError {
         match self {
             Self::Refused(refused) => refused.fmt(f),
             Self::NoSuccessor => f.write_str("there is no such peer, or it is unfit, lags or has not responded lately"),
-            Self::TimedOut => f.write_str("the successor did not take over in time; this node still leads"),
+            Self::TimedOut => f.write_str("the successor did not take over in time; keep this node running"),
         }
     }
 }
