@@ -211,8 +211,11 @@ named_enum! {
         /// An unfit leader has failed early in several terms in a row, and the fit nodes have lost
         /// the output lately, too. It pauses as if all had the same fault.
         RepeatedLapses = "repeated_lapses",
+        /// So many nodes ask for pre-votes that they split them for several rounds. A voter grants
+        /// one per heartbeat interval, and a bare quorum needs every one.
+        SplitPreVote = "split_pre_vote",
     }
-    const ALL: [Self; 6];
+    const ALL: [Self; 7];
 }
 
 impl KnownLimit {

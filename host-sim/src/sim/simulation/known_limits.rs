@@ -5,7 +5,7 @@ use quoring::{Config, NodeId, Role, Status, Term};
 
 use super::Simulation;
 use crate::KnownLimit;
-use crate::sim::checker::Wait;
+use crate::sim::checker::{Guarantee, Wait};
 use crate::sim::node::{ELECTION_TIMEOUT, HEARTBEAT};
 use crate::sim::world::Micros;
 
@@ -15,6 +15,8 @@ const NOTICEABLE: Micros = 2 * HEARTBEAT.0;
 const EARLY: Micros = 2 * ELECTION_TIMEOUT.0;
 /// How long a node has a penalty after a lapse.
 const PENALTY: Micros = 60 * ELECTION_TIMEOUT.0;
+/// Smaller cores must elect a leader in time.
+const LARGE_CORE: u32 = 8;
 
 /// What the predicates need to know of the past. The rule itself never reads it.
 #[derive(Default)]
@@ -60,7 +62,15 @@ impl Simulation {
             KnownLimit::LossyLeader => lossy.since <= wait.since && *lossy_at >= noticeable,
             KnownLimit::LossySuccessor => lossy.since > wait.since && !lossy.is_self_elected,
             KnownLimit::RepeatedLapses => *paused_at >= noticeable,
+            KnownLimit::SplitPreVote => self.has_large_election(wait),
         })
+    }
+
+    /// Whether a large core without a spare voter had to elect a leader during the wait.
+    fn has_large_election(&self, Wait { since, guarantee: Guarantee { core, .. } }: Wait) -> bool {
+        let office = self.liveness.evidence.office;
+        let is_bare_quorum = core.len() == self.members().electorate().len() / 2 + 1;
+        core.len() >= LARGE_CORE && is_bare_quorum && (office.has_stepped_down || office.since > since)
     }
 
     /// Whether the core needs the witness, whose vote counts for the log of a node outside it.
