@@ -1,6 +1,7 @@
 //! The edges of these rules that a whole cluster rarely reaches, on single nodes.
 
 use super::hard::WriteState;
+use super::timeouts::Timers;
 use crate::raft::pending::Pending;
 use crate::raft::snapshots::install::Snapshots;
 use crate::raft::tests::{Change, NOW, config, follower, id, leader, poll, start, start_as, start_with, stored};
@@ -177,6 +178,36 @@ fn a_node_that_asks_for_pre_votes_grants_one_to_a_better_node_and_stops_in_every
             let (grants, stops) = (raft.peers[0].pending.has(Pending::VOTE_GRANTED), raft.state.role == Role::Follower);
             assert_eq!((grants, stops), (is_better, is_better && attempt % 2 == 1), "attempt {attempt}");
         }
+    }
+}
+
+/// Otherwise two nodes could become candidates after the first one has failed.
+#[test]
+fn each_new_reservation_of_the_pre_vote_excludes_the_other_nodes() {
+    let mut timers = Timers::default();
+    let requests = [(0, 1, true), (5, 2, false), (15, 2, true), (16, 3, false), (500, 2, true), (501, 1, false)];
+    for (now, node, is_granted) in requests {
+        assert_eq!(timers.grant_pre_vote(Instant(now), id(node), Duration(10)), is_granted, "at {now}");
+    }
+}
+
+/// Nodes 1 to 5 hear nothing, so they ask in each heartbeat interval for ever.
+#[test]
+fn deaf_nodes_delay_the_pre_vote_for_a_healthy_node_by_at_most_one_retry() {
+    const INTERVAL: u64 = 10;
+    for first_request in 0..4 * INTERVAL {
+        let (mut timers, mut grants) = (Timers::default(), [false; 2]);
+        for now in 0..=first_request + INTERVAL {
+            let mut asks = |node| timers.grant_pre_vote(Instant(now), id(node), Duration(INTERVAL));
+            if now % 2 == 0 {
+                asks(1 + (now % INTERVAL / 2) as u8);
+            }
+            if now >= first_request && (now - first_request) % INTERVAL == 0 {
+                grants[usize::from(now > first_request)] = asks(6);
+            }
+        }
+        let is_reserved = first_request / INTERVAL % 2 == 0;
+        assert_eq!(grants, [!is_reserved, is_reserved], "first request at {first_request}");
     }
 }
 
