@@ -205,6 +205,7 @@ impl<'a> SessionTable<'a> {
 
     /// Returns the index of the least recently used session.
     fn least_recently_used(&self) -> Option<usize> {
+        // A plain loop takes less flash than `min_by_key`.
         let mut oldest: Option<(usize, &Session)> = None;
         for (slot, session) in self.sessions().iter().enumerate() {
             if oldest.is_none_or(|(_, other)| session.last_used < other.last_used) {

@@ -126,6 +126,7 @@ impl<'a> Raft<'a> {
 
     /// Gives each peer its element of `peers`.
     fn assign_peers(&mut self) {
+        // A plain loop takes less flash than two `zip`s.
         let mut number = 0;
         for node in self.config.peers().iter() {
             let Some(peer) = self.peers.get_mut(usize::from(number)) else { return };

@@ -58,17 +58,18 @@ impl Raft<'_> {
     /// See [`TransferError`].
     pub fn transfer(&mut self, now: Instant, to: Option<NodeId>) -> Result<NodeId, TransferError> {
         self.check_transfer(now)?;
-        self.state.output.handover.awaited_rounds = self.config.lease_drift.map_or(0, |_| ROUNDS_UNTIL_LEASE);
         let may_plan = self.state.leading.successor().is_none() && !self.are_outputs_off();
-        match self.successor_for_plan(to) {
+        let successor = match self.successor_for_plan(to) {
             Some(successor) if may_plan => {
                 self.use_plans();
                 self.plan_transfer(Plan { successor, wanted: to });
-                Ok(successor)
+                successor
             }
-            None if may_plan && self.should_wait_for(to) => Err(TransferError::NoSuccessor),
-            ready => self.transfer_at_once(now, ready.or(to)),
-        }
+            None if may_plan && self.should_wait_for(to) => return Err(TransferError::NoSuccessor),
+            ready => self.transfer_at_once(now, ready.or(to))?,
+        };
+        self.state.output.handover.awaited_rounds = self.config.lease_drift.map_or(0, |_| ROUNDS_UNTIL_LEASE);
+        Ok(successor)
     }
 
     /// Returns the successor of the handover that is planned.
@@ -128,10 +129,10 @@ impl Raft<'_> {
 
     /// Returns the successor for a plan, which each tick chooses again.
     ///
-    /// A peer that fails or loses messages would leave the output without a driver. So peers that
-    /// have confirmed the last round come first, and the last choice stands among equals: a peer
-    /// that misses one round of the plan is not chosen again. At the start of a term, a peer that
-    /// has yet to report its fitness will do.
+    /// A peer that fails or loses messages would leave no active node. So peers that have
+    /// confirmed the last round come first, and the last choice stands among equals: a peer that
+    /// misses one round of the plan is not chosen again. At the start of a term, a peer that has
+    /// yet to report its fitness will do.
     fn successor_for_plan(&self, wanted: Option<NodeId>) -> Option<NodeId> {
         let ready = |within| self.ready_peers(within).intersection(self.peers_with_release());
         let recent = ready(self.config.heartbeat_interval.times(2));

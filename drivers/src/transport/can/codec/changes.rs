@@ -11,6 +11,7 @@ pub(crate) fn write(last: &[u8], message: &[u8], changes: &mut Cursor<'_>) -> Op
     let is_equal = |at| kind.is_checksum(at) || message.get(at).is_none_or(|byte| byte == last.get(at).unwrap_or(&0));
     let mut start = 0;
     while start < message.len() {
+        // Plain loops take less flash than `take_while`.
         let (mut equal, mut other) = (0, 0);
         while equal < 255 && start < message.len() && is_equal(start) {
             (start, equal) = (start + 1, equal + 1);
