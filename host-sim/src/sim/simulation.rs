@@ -452,10 +452,7 @@ impl Simulation {
             Injection::ShortLink { span } => (0..self.options.nodes).for_each(|node| world.unplug(node, now + span)),
             Injection::Unplug { span } => world.unplug(node, now + span),
             Injection::MakeUnfit { span } => self.make_unfit(node, span),
-            Injection::TransferLeadership { to } => {
-                self.liveness.handover_asked_at = now;
-                self.operator.transfer(&world, node, to);
-            }
+            Injection::TransferLeadership { to } => self.operator.transfer(&world, node, to),
             Injection::FaultingCommand { span } => self.begin_faulting_command(span),
             Injection::ResetLoop { uptime, span, all } => self.begin_reset_loop((!all).then_some(node), uptime, span),
             Injection::SlowLink { frame_time, span } => {
@@ -477,6 +474,7 @@ impl Simulation {
         world.trace(Source::Simulator, "faults end", format_args!("everything must be done before {deadline} us"));
         self.phase = Phase::Healing(deadline);
         world.have_faults_ended.set(true);
+        world.network.borrow_mut().loses_long_messages = false;
         self.clear_faults();
         if faulting_span > 0 {
             self.begin_faulting_command(faulting_span);

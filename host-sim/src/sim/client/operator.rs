@@ -4,7 +4,7 @@
 //! they are in force, and sometimes gives up half-way to ask for others. After the faults have
 //! ended, there is a last change, which must be complete before the run ends.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quoring::{Members, NodeSet};
 
@@ -30,6 +30,10 @@ pub(crate) struct Operator {
     /// The numbers of requests for members and for leadership transfers so far.
     requests: u32,
     transfers: u32,
+    /// The numbers of the transfers without a response. One can wait behind a change of members.
+    open_transfers: BTreeSet<u32>,
+    /// When a transfer was last answered.
+    transferred_at: Micros,
     /// The number of the newest timer event. Earlier ones have no effect.
     timer: u32,
     /// Whether the operator asks for nothing more, because the last members are in force.
@@ -60,6 +64,8 @@ impl Operator {
             node: 0,
             requests: 0,
             transfers: 0,
+            open_transfers: BTreeSet::new(),
+            transferred_at: 0,
             timer: 0,
             is_done,
             faulty: None,
@@ -74,11 +80,17 @@ impl Operator {
         self.act_after(world, pause);
     }
 
-    /// Tells a node to transfer leadership, and ignores its response.
+    /// Tells a node to transfer leadership, and ignores the result.
     pub(crate) fn transfer(&mut self, world: &World, node: usize, to: Option<usize>) {
         self.transfers += 1;
+        self.open_transfers.insert(self.transfers);
         let key = RequestKey { client: OPERATOR, kind: RequestKind::Unawaited, sequence: 0, attempt: self.transfers };
         world.send_request(Request::new(key, node, RequestBody::Transfer(to), None));
+    }
+
+    /// Returns the last time at which a transfer was open.
+    pub(crate) fn transferring_at(&self, now: Micros) -> Micros {
+        if self.open_transfers.is_empty() { self.transferred_at } else { now }
     }
 
     /// The faults have ended: begins the last change. `all` says whether all nodes must vote after
@@ -118,6 +130,9 @@ impl Operator {
     /// Handles a response. Only that to the newest request for members decides what follows.
     pub(crate) fn receive(&mut self, world: &World, &Response { key, node, outcome }: &Response) {
         if key.kind != RequestKind::Command {
+            if self.open_transfers.remove(&key.attempt) {
+                self.transferred_at = world.now();
+            }
             return;
         }
         let target = self.unanswered.remove(&key.attempt);

@@ -198,10 +198,14 @@ named_enum! {
         /// The healthy majority needs the witness, which has voted for a faulty node. Only that
         /// node is known to have all committed entries.
         WitnessVote = "witness_vote",
+        /// A faulty node has granted its pre-vote, but its vote is late or lost. The candidate asks
+        /// the witness only after half an election timeout, or the election is repeated.
+        MissingVote = "missing_vote",
         /// An application was saving a snapshot, or applying a backlog.
         BusyApplication = "busy_application",
-        /// The store of the leader stalls. For `Config::LONGEST_ERASE`, that may be an erase.
-        LeaderErase = "leader_erase",
+        /// The store of the leader is slow, or stalls. The leader stays while it makes progress,
+        /// and for `Config::LONGEST_ERASE` a stall may be an erase.
+        SlowLeader = "slow_leader",
         /// The leader loses many messages, but not enough for a timeout. It cannot tell that from
         /// noise on all links, where another leader would do no better.
         LossyLeader = "lossy_leader",
@@ -211,11 +215,11 @@ named_enum! {
         /// An unfit leader has failed early in several terms in a row, and the fit nodes have lost
         /// the output lately, too. It pauses as if all had the same fault.
         RepeatedLapses = "repeated_lapses",
-        /// So many nodes ask for pre-votes that they split them for several rounds. A voter grants
-        /// one per heartbeat interval, and a bare quorum needs every one.
-        SplitPreVote = "split_pre_vote",
+        /// A faulty node has won an election, or was handed the output, and has lost power before
+        /// it could drive. That is a second failure, which no node can foresee.
+        CrashedSuccessor = "crashed_successor",
     }
-    const ALL: [Self; 7];
+    const ALL: [Self; 8];
 }
 
 impl KnownLimit {

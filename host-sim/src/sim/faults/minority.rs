@@ -95,7 +95,7 @@ pub(crate) struct MinorityFaults {
 
 impl MinorityFaults {
     pub(super) fn new(seed: u64, set: FaultSet, nodes: usize, store_latency: Micros) -> Self {
-        use MinorityFault::*;
+        use MinorityFault::{Cut, Dead, Deaf, Flapping, Hanging, Lossy, Mute, Paused, Resetting, Slow};
         const ALL: &[MinorityFault] = &[Deaf, Mute, Cut, Lossy, Flapping, Dead, Resetting, Paused, Slow, Hanging];
         let kinds = match set {
             FaultSet::Net => &ALL[..5],

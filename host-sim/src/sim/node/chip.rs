@@ -192,9 +192,10 @@ impl Chip {
         (self.slowness, self.fails_next) = (1, false);
     }
 
-    /// Whether it has been slow since this time, is about to fail, or hangs until a loss of power.
+    /// Whether it has been slow since this time, is about to fail, or hangs until a loss of power. An
+    /// earlier failure does not count, because a node that has retried the operation is healthy.
     pub(crate) const fn is_faulty(&self, since: Micros) -> bool {
-        self.slowness > 1 || self.slow_until > since || self.is_stuck || self.fails_next || self.has_failed
+        self.slowness > 1 || self.slow_until > since || self.is_stuck || self.fails_next
     }
 
     /// Ends the hang. Returns whether it had kept a write or an erase from finishing.

@@ -5,8 +5,8 @@ use quoring::{Config, NodeId, Role, Status, Term};
 
 use super::Simulation;
 use crate::KnownLimit;
-use crate::sim::checker::{Guarantee, Wait};
-use crate::sim::node::{ELECTION_TIMEOUT, HEARTBEAT};
+use crate::sim::checker::Wait;
+use crate::sim::node::{ELECTION_TIMEOUT, HEARTBEAT, id_of};
 use crate::sim::world::Micros;
 
 /// A delay that is shorter than this explains no failure.
@@ -15,20 +15,22 @@ const NOTICEABLE: Micros = 2 * HEARTBEAT.0;
 const EARLY: Micros = 2 * ELECTION_TIMEOUT.0;
 /// How long a node has a penalty after a lapse.
 const PENALTY: Micros = 60 * ELECTION_TIMEOUT.0;
-/// Smaller cores must elect a leader in time.
-const LARGE_CORE: u32 = 8;
 
 /// What the predicates need to know of the past. The rule itself never reads it.
 #[derive(Default)]
 pub(super) struct Evidence {
     /// The periods in which an application of the core was busy, the newest last.
     busy: Vec<(Micros, Micros)>,
-    /// When a leader last waited for its store, for no longer than an erase may take.
-    leader_erased_at: Micros,
+    /// When a leader last waited for a slow store, or for no longer than an erase may take.
+    slow_leader_at: Micros,
+    /// The last period in which the core had one candidate, and a faulty voter was running.
+    lone_candidate: (Micros, Micros),
     /// The office of the newest leader.
     office: Office,
     /// The last office with lossy links, and when it last had them.
     lossy_leader: (Office, Micros),
+    /// The last office that has ended with a loss of power.
+    crashed: Office,
     /// For each node, its early lapses in a row, and when it last led.
     history: [(u32, Option<Micros>); NodeId::COUNT],
     /// When an unfit leader last had a reason to pause its handover.
@@ -50,27 +52,22 @@ impl Simulation {
     /// Returns the known limit that explains an overdue wait. None explains a gap of an active node
     /// in the core, whose bound is 0.
     pub(super) fn classify(&self, wait: Wait) -> Option<KnownLimit> {
-        let Evidence { busy, leader_erased_at, lossy_leader: (lossy, lossy_at), paused_at, .. } =
-            &self.liveness.evidence;
+        let Evidence {
+            busy, slow_leader_at, lossy_leader: (lossy, lossy_at), crashed, paused_at, lone_candidate, ..
+        } = &self.liveness.evidence;
         let noticeable = wait.since + NOTICEABLE;
         let in_wait = busy.iter().rev().take_while(|&&(_, end)| end > wait.since);
         let busy_time: Micros = in_wait.map(|&(begin, end)| end - begin.max(wait.since)).sum();
         KnownLimit::all().filter(|_| wait.guarantee.bound > 0).find(|limit| match limit {
             KnownLimit::WitnessVote => self.is_witness_bound_to_minority(wait),
+            KnownLimit::MissingVote => lone_candidate.1 >= noticeable.max(lone_candidate.0 + NOTICEABLE),
             KnownLimit::BusyApplication => busy_time >= NOTICEABLE,
-            KnownLimit::LeaderErase => *leader_erased_at >= noticeable,
-            KnownLimit::LossyLeader => lossy.since <= wait.since && *lossy_at >= noticeable,
+            KnownLimit::SlowLeader => *slow_leader_at >= noticeable,
+            KnownLimit::LossyLeader => lossy.since <= wait.since && *lossy_at >= wait.since + wait.guarantee.bound / 2,
             KnownLimit::LossySuccessor => lossy.since > wait.since && !lossy.is_self_elected,
             KnownLimit::RepeatedLapses => *paused_at >= noticeable,
-            KnownLimit::SplitPreVote => self.has_large_election(wait),
+            KnownLimit::CrashedSuccessor => crashed.since > wait.since && !crashed.is_self_elected,
         })
-    }
-
-    /// Whether a large core without a spare voter had to elect a leader during the wait.
-    fn has_large_election(&self, Wait { since, guarantee: Guarantee { core, .. } }: Wait) -> bool {
-        let office = self.liveness.evidence.office;
-        let is_bare_quorum = core.len() == self.members().electorate().len() / 2 + 1;
-        core.len() >= LARGE_CORE && is_bare_quorum && (office.has_stepped_down || office.since > since)
     }
 
     /// Whether the core needs the witness, whose vote counts for the log of a node outside it.
@@ -89,21 +86,45 @@ impl Simulation {
             let since = busy.pop_if(|(_, end)| *end == before).map_or(before, |(since, _)| since);
             busy.push((since, now));
         }
+        self.note_lone_candidate(before);
         let last_leader = self.status(self.liveness.evidence.office.node).map(|status| status.role);
-        self.liveness.evidence.office.has_stepped_down |= !matches!(last_leader, Some(Role::Leader | Role::Candidate));
-        let Some(Status { id, term, .. }) = self.newest_leader() else { return };
-        let node = usize::from(id.get());
-        self.note_office(node, term);
-        let network = self.world.network.borrow();
-        let may_erase = self.stalled_since(node).is_some_and(|since| now <= since + Config::LONGEST_ERASE.0);
-        // An attacker passes on some of the messages that a partition stops.
-        let is_relayed = self.world.attacker.is_some() && network.is_partitioned(node);
-        let evidence = &mut self.liveness.evidence;
-        if may_erase {
-            evidence.leader_erased_at = now;
+        let Evidence { office, crashed, .. } = &mut self.liveness.evidence;
+        if last_leader.is_none() && !office.has_stepped_down {
+            *crashed = *office;
         }
-        if is_relayed || network.is_faulty(node, before) {
-            evidence.lossy_leader = (evidence.office, now);
+        office.has_stepped_down |= !matches!(last_leader, Some(Role::Leader | Role::Candidate));
+        if let Some(Status { id, term, .. }) = self.newest_leader() {
+            let node = usize::from(id.get());
+            self.note_office(node, term);
+            let may_erase = self.stalled_since(node).is_some_and(|since| now <= since + Config::LONGEST_ERASE.0);
+            if may_erase || self.world.chips[node].borrow().slow_until > before {
+                self.liveness.evidence.slow_leader_at = now;
+            }
+        }
+        self.note_lossy_leader(before);
+    }
+
+    /// Notes whether the core is bound to a leader whose messages arrive only in part, or late.
+    fn note_lossy_leader(&mut self, before: Micros) {
+        let (office, core, network) = (self.liveness.evidence.office, self.liveness.core, self.world.network.borrow());
+        let follows = |id: NodeId| self.status(id.get().into()).is_some_and(|it| it.leader == Some(id_of(office.node)));
+        // An attacker passes on some of the messages that a partition stops.
+        let is_relayed = self.world.attacker.is_some() && network.is_partitioned(office.node);
+        let reached = core.difference(network.unreached(office.node));
+        let is_lossy = is_relayed || !reached.is_empty() && reached != core || network.is_faulty(office.node, before);
+        if is_lossy && (!office.has_stepped_down || core.iter().any(follows)) {
+            self.liveness.evidence.lossy_leader = (office, self.world.now());
+        }
+    }
+
+    /// Notes whether a candidate waits for a faulty voter. Two candidates in the core would be a
+    /// split vote, which no limit explains.
+    fn note_lone_candidate(&mut self, before: Micros) {
+        let (core, role) = (self.liveness.core, |id: NodeId| self.status(id.get().into()).map(|status| status.role));
+        let candidates = core.iter().filter(|&id| role(id) == Some(Role::Candidate)).count();
+        if candidates == 1 && self.members().electorate().difference(core).iter().any(|id| role(id).is_some()) {
+            let (since, until) = self.liveness.evidence.lone_candidate;
+            self.liveness.evidence.lone_candidate = (if until == before { since } else { before }, self.world.now());
         }
     }
 

@@ -3,7 +3,7 @@
 
 use std::rc::Rc;
 
-use quoring::{Duration, NodeId, NodeSet};
+use quoring::{Duration, Members, NodeId, NodeSet};
 
 use super::known_limits::Evidence;
 use super::probe::Probe;
@@ -27,9 +27,9 @@ pub(super) struct Liveness {
     bounds: Bounds,
     sampled_at: Micros,
     was_driven: bool,
-    /// When the operator last asked for a handover.
-    pub(super) handover_asked_at: Micros,
     pub(super) core: NodeSet,
+    /// The committed members, and when they last changed while there was no core.
+    members: (Option<Members>, Micros),
     output: Option<Wait>,
     pub(super) probe: Probe,
     /// Whether the clients of the core were guaranteed answers at the last sample.
@@ -43,6 +43,8 @@ struct WatchedNode {
     due: (u64, Micros),
     /// Since when its store stalls.
     stalled_since: Option<Micros>,
+    /// When it last had power.
+    ran_at: Micros,
 }
 
 /// The bounds for the longest election timeout that a node has had.
@@ -61,8 +63,8 @@ impl Liveness {
             bounds: Bounds::default(),
             sampled_at: 0,
             was_driven: false,
-            handover_asked_at: 0,
             core: NodeSet::EMPTY,
+            members: (None, 0),
             output: None,
             probe: Probe::default(),
             are_commands_checked: false,
@@ -106,6 +108,10 @@ impl Simulation {
         (self.liveness.sampled_at, self.liveness.was_driven) = (now, is_driven);
         self.count_checked_time(now - before);
         self.sample_health(before);
+        let members = Some(self.members());
+        if std::mem::replace(&mut self.liveness.members.0, members) != members && self.liveness.core.is_empty() {
+            self.liveness.members.1 = now;
+        }
         let core = self.core(Erases::Count);
         if std::mem::replace(&mut self.liveness.core, core) != core {
             self.world.trace_line(Source::Simulator, "core", &core);
@@ -131,6 +137,9 @@ impl Simulation {
     fn sample_health(&mut self, before: Micros) {
         let (world, now) = (Rc::clone(&self.world), self.world.now());
         for node in 0..self.options.nodes {
+            if self.slots[node].running.is_some() {
+                self.liveness.nodes[node].ran_at = now;
+            }
             let is_stalled = world.chips[node].borrow().is_hanging(before);
             let stalled_since = &mut self.liveness.nodes[node].stalled_since;
             *stalled_since = stalled_since.or(Some(now)).filter(|_| is_stalled);
@@ -177,11 +186,13 @@ impl Simulation {
     /// Returns the core. It is a quorum of the committed members, and of those in its own logs.
     fn core(&self, erases: Erases) -> NodeSet {
         let (members, active) = (self.members(), self.world.checkers.borrow().output.last_holder());
-        // The first start needs all nodes.
-        let needed = if self.world.checkers.borrow().commit.last() == 0 { self.options.nodes as u32 } else { 0 };
+        if self.world.checkers.borrow().commit.last() == 0 {
+            // The first start is no failover: it needs all nodes, and rounds of its own.
+            return NodeSet::EMPTY;
+        }
         let is_quorum = |nodes: NodeSet| {
             let mut statuses = nodes.intersection(members.all()).iter().filter_map(|id| self.status(id.get().into()));
-            nodes.len() >= needed && members.is_quorum(nodes) && statuses.all(|status| status.members.is_quorum(nodes))
+            members.is_quorum(nodes) && statuses.all(|status| status.members.is_quorum(nodes))
         };
         let first = active.filter(|&node| node < self.options.nodes).unwrap_or(0);
         self.liveness.health.core(self.world.now(), erases, first, is_quorum).intersection(members.all())
@@ -222,9 +233,12 @@ impl Simulation {
     fn guarantee_of_active_node(&self, fit: NodeSet) -> Option<Guarantee> {
         let node = self.world.checkers.borrow().output.last_holder()?;
         let (id, members, Liveness { health, bounds, core, .. }) = (id_of(node), self.members(), &self.liveness);
-        let is_asked = !health.has_settled(self.liveness.handover_asked_at, self.world.now());
+        let is_asked = !health.has_settled(self.operator.transferring_at(self.world.now()), self.world.now());
         let is_removed = !self.status(node)?.members.voters.contains(id);
-        if is_asked || is_removed || !fit.contains(id) || self.world.preferred.is_some_and(|other| other != id) {
+        let has_run =
+            |id: NodeId| !health.has_settled(self.liveness.nodes[usize::from(id.get())].ran_at, self.world.now());
+        let prefers_other = self.world.preferred.is_some_and(|other| other != id && has_run(other));
+        if is_asked || is_removed || !fit.contains(id) || prefers_other {
             // A successor outside the core can fail, and each unfit one passes the output on.
             let has_only_healthy_successors = members.electorate().difference(*core).is_empty();
             let unfit = self.with_log(members.voters).difference(fit);
@@ -234,7 +248,9 @@ impl Simulation {
         }
         // A leader that turns to the witness needs writes for its new term.
         let core = if self.world.witness.is_some() { *core } else { self.core(Erases::Ignore) };
-        core.contains(id).then_some(Guarantee { core, bound: 0 })
+        // The former members may have had no healthy quorum with which to renew the lease.
+        let has_had_quorum = health.has_settled(self.liveness.members.1, self.world.now());
+        (core.contains(id) && has_had_quorum).then_some(Guarantee { core, bound: 0 })
     }
 
     fn check_commands(&mut self) {

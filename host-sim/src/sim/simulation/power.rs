@@ -96,11 +96,12 @@ impl Simulation {
     pub(super) fn cut_power(&mut self, node: usize) -> bool {
         let (world, slot) = (&self.world, &mut self.slots[node]);
         (slot.crash, slot.crash_in_write) = (None, None);
+        let has_hung = world.chips[node].borrow_mut().end_hang();
         if slot.running.take().is_none() {
             return false;
         }
         world.count_fault(Fault::Crashes);
-        if world.chips[node].borrow_mut().end_hang() {
+        if has_hung {
             world.count_fault(Fault::FlashFailures);
         }
         let torn = world.chips[node].borrow_mut().lose_power();
