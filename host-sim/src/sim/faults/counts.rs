@@ -198,6 +198,9 @@ named_enum! {
         /// The healthy majority needs the witness, which has voted for a faulty node. Only that
         /// node is known to have all committed entries.
         WitnessVote = "witness_vote",
+        /// A node that loses many messages has voted for the leader, whose lease then ends before
+        /// the witness has voted, too. The leader first checks its own receiver with the witness.
+        LateWitness = "late_witness",
         /// A faulty node has granted its pre-vote, but its vote is late or lost. The candidate asks
         /// the witness only after half an election timeout, or the election is repeated.
         MissingVote = "missing_vote",
@@ -209,8 +212,8 @@ named_enum! {
         /// The leader loses many messages, but not enough for a timeout. It cannot tell that from
         /// noise on all links, where another leader would do no better.
         LossyLeader = "lossy_leader",
-        /// A node that loses many messages has won an election, or was handed the output. Its
-        /// voters cannot foresee that.
+        /// A node that loses many messages has won a pre-vote or an election, or was handed the
+        /// output. Its voters cannot foresee that.
         LossySuccessor = "lossy_successor",
         /// An unfit leader has failed early in several terms in a row, and the fit nodes have lost
         /// the output lately, too. It pauses as if all had the same fault.
@@ -219,7 +222,7 @@ named_enum! {
         /// it could drive. That is a second failure, which no node can foresee.
         CrashedSuccessor = "crashed_successor",
     }
-    const ALL: [Self; 8];
+    const ALL: [Self; 9];
 }
 
 impl KnownLimit {

@@ -1,7 +1,7 @@
 //! The known limits. Each is one predicate that classifies a failure of the liveness rule after it
 //! has happened. None moves a deadline.
 
-use quoring::{Config, NodeId, Role, Status, Term};
+use quoring::{Config, NodeId, NodeSet, Role, Status, Term};
 
 use super::Simulation;
 use crate::KnownLimit;
@@ -29,6 +29,8 @@ pub(super) struct Evidence {
     office: Office,
     /// The last office with lossy links, and when it last had them.
     lossy_leader: (Office, Micros),
+    /// When a node with lossy links, other than the last leader, was last a candidate.
+    lossy_candidate_at: Micros,
     /// The last office that has ended with a loss of power.
     crashed: Office,
     /// For each node, its early lapses in a row, and when it last led.
@@ -49,8 +51,8 @@ struct Office {
 }
 
 impl Simulation {
-    /// Returns the known limit that explains an overdue wait. None explains a gap of an active node
-    /// in the core, whose bound is 0.
+    /// Returns the known limit that explains an overdue wait. Only one explains a gap of an active
+    /// node in the core, whose bound is 0.
     pub(super) fn classify(&self, wait: Wait) -> Option<KnownLimit> {
         let Evidence {
             busy, slow_leader_at, lossy_leader: (lossy, lossy_at), crashed, paused_at, lone_candidate, ..
@@ -58,24 +60,40 @@ impl Simulation {
         let noticeable = wait.since + NOTICEABLE;
         let in_wait = busy.iter().rev().take_while(|&&(_, end)| end > wait.since);
         let busy_time: Micros = in_wait.map(|&(begin, end)| end - begin.max(wait.since)).sum();
-        KnownLimit::all().filter(|_| wait.guarantee.bound > 0).find(|limit| match limit {
+        KnownLimit::all().find(|limit| match limit {
+            KnownLimit::LateWitness => self.has_new_term_with_lossy_voter(wait),
+            _ if wait.guarantee.bound == 0 => false,
             KnownLimit::WitnessVote => self.is_witness_bound_to_minority(wait),
             KnownLimit::MissingVote => lone_candidate.1 >= noticeable.max(lone_candidate.0 + NOTICEABLE),
             KnownLimit::BusyApplication => busy_time >= NOTICEABLE,
             KnownLimit::SlowLeader => *slow_leader_at >= noticeable,
             KnownLimit::LossyLeader => lossy.since <= wait.since && *lossy_at >= wait.since + wait.guarantee.bound / 2,
-            KnownLimit::LossySuccessor => lossy.since > wait.since && !lossy.is_self_elected,
+            KnownLimit::LossySuccessor => {
+                lossy.since > wait.since && !lossy.is_self_elected
+                    || self.liveness.evidence.lossy_candidate_at >= noticeable
+            }
             KnownLimit::RepeatedLapses => *paused_at >= noticeable,
             KnownLimit::CrashedSuccessor => crashed.since > wait.since && !crashed.is_self_elected,
         })
+    }
+
+    /// Whether the active node needs the witness early in its term, because a voter loses messages.
+    fn has_new_term_with_lossy_voter(&self, Wait { since, guarantee }: Wait) -> bool {
+        let (senders, receivers, _) = self.world.network.borrow().profile.lossy;
+        let has_lossy_voter = !senders.union(receivers).intersection(self.members().voters).is_empty();
+        let is_new_term = since <= self.liveness.evidence.office.since + ELECTION_TIMEOUT.0;
+        guarantee.bound == 0 && self.needs_witness(guarantee.core) && has_lossy_voter && is_new_term
+    }
+
+    fn needs_witness(&self, core: NodeSet) -> bool {
+        !self.members().is_quorum(self.with_log(core))
     }
 
     /// Whether the core needs the witness, whose vote counts for the log of a node outside it.
     fn is_witness_bound_to_minority(&self, Wait { guarantee, .. }: Wait) -> bool {
         let checkers = self.world.checkers.borrow();
         let voted = checkers.witness.last.map(|(_, id)| id).filter(|&id| !guarantee.core.contains(id));
-        let needs_witness = !self.members().is_quorum(self.with_log(guarantee.core));
-        needs_witness && voted.is_some_and(|id| checkers.may_have_only_log(id.get().into()))
+        self.needs_witness(guarantee.core) && voted.is_some_and(|id| checkers.may_have_only_log(id.get().into()))
     }
 
     /// Notes what has happened since the sample at the time `before`.
@@ -87,6 +105,13 @@ impl Simulation {
             busy.push((since, now));
         }
         self.note_lone_candidate(before);
+        let is_lossy_candidate = |node: usize| {
+            let is_candidate = self.status(node).is_some_and(|status| status.role == Role::Candidate);
+            is_candidate && self.world.network.borrow().is_faulty(node, before)
+        };
+        if (0..self.options.nodes).filter(|&node| node != self.liveness.evidence.office.node).any(is_lossy_candidate) {
+            self.liveness.evidence.lossy_candidate_at = now;
+        }
         let last_leader = self.status(self.liveness.evidence.office.node).map(|status| status.role);
         let Evidence { office, crashed, .. } = &mut self.liveness.evidence;
         if last_leader.is_none() && !office.has_stepped_down {

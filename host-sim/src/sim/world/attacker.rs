@@ -144,8 +144,9 @@ impl Attacker {
         // Soon after that, a late hello of the peer's earlier start may have begun the last one.
         let has_restarted = begun.is_none_or(|begun| begun <= renewed_at + LATE);
         // The peer was in the same session when it sent the last message, and has begun no other.
+        // After a pause, it may send a message and then begin a session within one microsecond.
         let is_fresh = heard.is_some_and(|(sent, received)| {
-            received + FRESH > now && Some(received) > *begun && Some(sent) >= begun_there
+            received + FRESH > now && Some(received) > *begun && Some(sent) > begun_there
         });
         *begun = Some(now);
         require!(!is_fresh || has_restarted, "began another session with {from} although the last one works")
