@@ -88,7 +88,7 @@ pub(crate) struct Model {
     received: Option<(LogIndex, u64)>,
     /// The newest response to each pre-candidate.
     pre_votes: BTreeMap<NodeId, (Term, bool)>,
-    /// The pre-candidate that got the last pre-vote, and until when no other gets one.
+    /// The pre-candidate that has reserved the pre-vote, or `None` if all get it, and until when.
     preferred: (Option<NodeId>, Instant),
     /// The number of elections since this server last knew a leader.
     attempts: u32,

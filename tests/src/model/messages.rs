@@ -100,11 +100,13 @@ impl Model {
                 return true;
             }
         }
-        let (is_same, until) = (self.preferred.0 == Some(from), self.preferred.1);
-        if now < until || is_same && now < until + self.interval {
-            return is_same && now < until;
+        match self.preferred {
+            (Some(node), until) if node == from && now < until + self.interval => {
+                self.preferred = (None, now + self.interval)
+            }
+            (node, until) if now < until => return node.is_none(),
+            _ => self.preferred = (Some(from), now + self.interval),
         }
-        self.preferred = (Some(from), now + self.interval);
         true
     }
 
