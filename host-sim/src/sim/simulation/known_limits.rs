@@ -81,7 +81,8 @@ impl Simulation {
     fn has_new_term_with_lossy_voter(&self, Wait { since, guarantee }: Wait) -> bool {
         let (senders, receivers, _) = self.world.network.borrow().profile.lossy;
         let has_lossy_voter = !senders.union(receivers).intersection(self.members().voters).is_empty();
-        let is_new_term = since <= self.liveness.evidence.office.since + ELECTION_TIMEOUT.0;
+        // The first lease of a term may begin after one election timeout, and lasts for up to one.
+        let is_new_term = since <= self.liveness.evidence.office.since + 2 * ELECTION_TIMEOUT.0;
         guarantee.bound == 0 && self.needs_witness(guarantee.core) && has_lossy_voter && is_new_term
     }
 
