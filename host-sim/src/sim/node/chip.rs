@@ -192,8 +192,8 @@ impl Chip {
         (self.slowness, self.fails_next) = (1, false);
     }
 
-    /// Whether it has been slow since this time, is about to fail, or hangs until a loss of power. An
-    /// earlier failure does not count, because a node that has retried the operation is healthy.
+    /// Whether it has been slow since this time, is about to fail, or hangs until a loss of power.
+    /// An earlier failure does not count, because a node that has retried the operation is healthy.
     pub(crate) const fn is_faulty(&self, since: Micros) -> bool {
         self.slowness > 1 || self.slow_until > since || self.is_stuck || self.fails_next
     }
