@@ -206,7 +206,7 @@ fn deaf_nodes_delay_the_pre_vote_for_a_healthy_node_by_at_most_one_retry() {
                 grants[usize::from(now > first_request)] = asks(6);
             }
         }
-        let is_reserved = first_request / INTERVAL % 2 == 0;
+        let is_reserved = (first_request / INTERVAL).is_multiple_of(2);
         assert_eq!(grants, [!is_reserved, is_reserved], "first request at {first_request}");
     }
 }
