@@ -73,6 +73,8 @@ pub const COMMISSION: u8 = 13;
 pub const LINK_LOSS: u8 = 14;
 /// The first byte of a part that contains the argument of [`Raft::set_has_job`].
 pub const HAS_JOB: u8 = 15;
+/// The only byte of a part that declares a typed state.
+pub const TYPED_STATE: u8 = 16;
 
 /// An item of a recording.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

@@ -9,6 +9,8 @@ use crate::Committed;
 #[cfg(feature = "digests")]
 use crate::engine::applier::DigestWriter;
 use crate::engine::applier::{CommandContext, RestoreError, SaveError};
+#[cfg(feature = "typed")]
+use crate::engine::applier::{StoredFingerprint, TypedContext};
 
 /// A replicated state machine: the state of an application, and what a command does to it.
 ///
@@ -167,6 +169,13 @@ pub trait StateWriter {
     /// # Errors
     /// See [`SaveError`].
     async fn write(&mut self, bytes: &[u8]) -> Result<(), SaveError>;
+
+    /// Returns what a typed state must know, if this is the snapshot of a node.
+    #[doc(hidden)]
+    #[cfg(feature = "typed")]
+    fn typed_context(&self) -> Option<TypedContext> {
+        None
+    }
 }
 
 /// The source of a saved state: a snapshot, or a slice in tests.
@@ -205,6 +214,20 @@ pub trait StateReader {
             rest.extend(buffer.iter().take(len));
         }
         Ok(rest)
+    }
+
+    /// Returns what a typed state must know, if this is the snapshot of a node.
+    #[doc(hidden)]
+    #[cfg(feature = "typed")]
+    fn typed_context(&self) -> Option<TypedContext> {
+        None
+    }
+
+    /// Takes what a typed state has found in the snapshot.
+    #[doc(hidden)]
+    #[cfg(feature = "typed")]
+    fn handle_fingerprint(&mut self, stored: StoredFingerprint) {
+        let _ = stored;
     }
 }
 

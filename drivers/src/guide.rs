@@ -101,6 +101,9 @@ pages! {
     /// How the log stays small.
     snapshots: "guide/snapshots.md"
 
+    /// How new firmware changes the types of a typed state and its commands.
+    typed_updates: "guide/typed-updates.md"
+
     /// How to add, remove and exchange nodes while the cluster runs, and how to use a witness.
     members: "guide/members.md"
 

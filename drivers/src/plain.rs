@@ -40,6 +40,8 @@ pub use self::memory::PlainResources;
 pub use self::node::PlainNode;
 pub use self::requests::Request;
 #[cfg(feature = "typed")]
+pub use self::state_machine::RestoreOutcome;
+#[cfg(feature = "typed")]
 pub(crate) use self::state_machine::copy;
 pub use self::state_machine::{PIECE, PlainEntry, SnapshotContext, StateMachine, StateRefused};
 #[cfg(feature = "witness")]

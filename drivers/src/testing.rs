@@ -31,6 +31,7 @@
 //! |---|---|
 //! | an application, with faults that you choose | [`Cluster`] |
 //! | an application, with thousands of random faults | `quoring_sim::check` |
+//! | a firmware update that changes a typed state | `check_typed_update` |
 //! | a [`LogStore`](crate::LogStore) | [`check_store`], [`check_vote_payload`] |
 //! | a [`Transport`](crate::Transport) | [`check_transport`] |
 //! | a [`Clock`](crate::Clock) | [`check_clock`], [`check_clock_over_time`] |
@@ -45,6 +46,8 @@ mod cluster;
 mod executor;
 mod flash;
 
+#[cfg(feature = "typed")]
+pub use crate::typed::update_test::check_typed_update;
 pub use check_clock::{check_clock, check_clock_over_time};
 pub use check_store::{check_store, check_vote_payload};
 pub use check_transport::check_transport;

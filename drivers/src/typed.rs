@@ -58,39 +58,61 @@
 //! bytes.
 //!
 //! Only a command must fit into `FRAME`, with 80 bytes more. The state must fit into the flash for
-//! one snapshot, with 600 bytes more.
+//! one snapshot, with 950 bytes more. Saving and restoring need
+//! [stack for four times its size](crate::guide::snapshots#a-typed-state).
 //!
 //! - A longer command is not sent, and a reply of more than 32 bytes is not delivered: see
 //!   [`Error`].
 //! - A longer state is not saved. The node reports that and goes on, until its log is full. Send
 //!   commands that shrink the state, or install firmware with a higher `BYTES`.
 //!
-//! # Maps and sets
+//! # Determinism
 //!
-//! Use `BTreeMap` and `BTreeSet` in a state, not `HashMap` or `HashSet`. Equal hash maps are
-//! encoded in different orders, so the feature `digests` would report healthy nodes as diverged.
+//! Healthy nodes differ if a state or a command has one of these:
+//!
+//! - **`HashMap` or `HashSet`:** each node iterates and encodes in another order. Use `BTreeMap`
+//!   and `BTreeSet`. `check_typed` finds it.
+//! - **`#[serde(skip)]` on a field:** a restore resets the field. `check_typed` finds it.
+//! - **`#[serde(other)]`:** old firmware applies a new variant as that one instead of halting.
+//!   `check_typed_update` finds it.
+//!
+//! Each command, reply and snapshot is decoded once before it is used. If that fails or yields
+//! another value, it is refused with an error. The usual causes are `#[serde(skip)]` on a variant
+//! that is not the last one, and `tag`, `untagged`, `flatten` or `skip_serializing_if`.
 //!
 //! # New firmware
 //!
-//! Add variants only at the end of an enum, and fields only at the end of the outermost struct.
-//! [Snapshots](crate::guide::snapshots#a-typed-state) has the steps for an update node by node.
+//! You can append variants to any enum, and fields to the outermost struct. Other changes of the
+//! state need a `Migration`, and other changes of a command need a new variant. Without one, the
+//! updated node halts and keeps its log. [Changing a typed state](crate::guide::typed_updates) has
+//! the rules, and a test for an update.
 //!
 //! Bytes that are no command are refused before they reach the log. That check takes the place of
 //! `Config::admit`. A node that finds a command of newer firmware in its log never skips it, but
 //! halts with [`Halt::UnknownCommand`](crate::Halt::UnknownCommand).
 
+mod codec;
 mod command;
-#[cfg(feature = "digests")]
-mod digest;
 mod error;
+mod fingerprint;
 #[cfg(any(feature = "service", feature = "testing"))]
 mod host;
+mod meaning;
+#[cfg(feature = "versions")]
+mod migration;
+mod probe;
 mod replica;
+mod shape;
 mod shared;
 mod snapshot;
 mod state;
+mod stored;
+#[cfg(feature = "testing")]
+pub(crate) mod update_test;
 
 pub use self::error::Error;
+#[cfg(feature = "versions")]
+pub use self::migration::Migration;
 pub use self::replica::Replica;
 pub use self::shared::SharedReplica;
 pub use self::state::TypedState;

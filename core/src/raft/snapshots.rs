@@ -4,3 +4,5 @@ mod catch_up;
 pub(super) mod install;
 #[cfg(test)]
 mod tests;
+#[cfg(feature = "typed")]
+mod typed;

@@ -4,7 +4,8 @@ use quoring_ring::Kind;
 
 use super::{
     APPLICATION_TIMEOUT, CLOCK_STOP, COMMISSION, DIGEST, FIT_UNTIL, GENERATIONS, HAS_JOB, Input, LINK_LOSS, PROMISE,
-    REQUIRE_COMMISSION, RecordedRaft, SNAPSHOT_GENERATIONS, STORED_COMMIT, TRANSFER_AT_ONCE, UNLISTED_NODE, write,
+    REQUIRE_COMMISSION, RecordedRaft, SNAPSHOT_GENERATIONS, STORED_COMMIT, TRANSFER_AT_ONCE, TYPED_STATE,
+    UNLISTED_NODE, write,
 };
 use crate::wire::{FrameError, StateDigest};
 use crate::{
@@ -99,6 +100,10 @@ impl<'a> RecordedRaft<'a> {
     /// A recording has the rejections themselves.
     pub const fn set_admit(&mut self, admit: crate::Admit) {
         self.raft.set_admit(admit);
+    }
+
+    pub fn use_typed_state(&mut self) {
+        self.part(TYPED_STATE, &(), Raft::use_typed_state);
     }
 
     pub fn set_has_job(&mut self, has_job: bool) {

@@ -68,10 +68,18 @@ pub enum Halt {
     /// The application cannot read a snapshot, which other firmware has probably saved. Install
     /// firmware that can read it. The medium is intact.
     StateRefused,
-    /// The application cannot decode the command in this entry, which other firmware has admitted.
-    /// Install firmware that knows it. The medium is intact.
+    /// The application cannot decode the command in this entry, which firmware with another command
+    /// type has sent. Install firmware that knows it. The medium is intact.
     #[cfg(feature = "typed")]
     UnknownCommand(LogIndex),
+    /// The type of the typed state has changed, so this firmware would misread a snapshot. The
+    /// medium is intact. Undo the change, or [add a migration](crate::guide::typed_updates).
+    #[cfg(feature = "typed")]
+    StateTypeChanged,
+    /// The type of the typed state's commands has changed, so this firmware would misread the log.
+    /// The medium is intact. Undo the change, and [append a variant](crate::guide::typed_updates).
+    #[cfg(feature = "typed")]
+    CommandTypeChanged,
 }
 
 /// The error of a task whose node has halted. The front end keeps the reason, so the tasks need no
@@ -141,11 +149,29 @@ impl fmt::Display for Halt {
             Self::WornOut => f.write_str(Defect::WornOut.text()),
             Self::WriteProtected => f.write_str(Defect::WriteProtected.text()),
             Self::PageSize => f.write_str(Defect::PageSize.text()),
+            #[cfg(not(feature = "typed"))]
             Self::StateRefused => f.write_str("the application has refused a snapshot: install firmware that reads it"),
             #[cfg(feature = "typed")]
-            Self::UnknownCommand(index) => {
-                write!(f, "the application cannot decode the command in entry {index}: install firmware that knows it")
-            }
+            Self::StateRefused => f.write_str(
+                "the application has refused a snapshot: install firmware that reads it (a typed state refuses one \
+                 that exceeds BYTES, or if a field that only one firmware has is not zero)",
+            ),
+            #[cfg(feature = "typed")]
+            Self::UnknownCommand(index) => write!(
+                f,
+                "the application cannot decode the command in entry {index}, because the command type has changed: \
+                 the sender has another variant, field or capacity; install firmware that knows it"
+            ),
+            #[cfg(feature = "typed")]
+            Self::StateTypeChanged => f.write_str(
+                "the state type has changed since the snapshot was saved: a field or a variant was added, removed, \
+                 moved, renamed or retyped (the log is intact); undo the change, or add a TypedState::MIGRATION",
+            ),
+            #[cfg(feature = "typed")]
+            Self::CommandTypeChanged => f.write_str(
+                "the command type has changed since the log was written: a variant or a field was inserted, removed, \
+                 moved, renamed or retyped (the log is intact); undo the change, and append a new variant instead",
+            ),
             Self::DuplicateId => f.write_str("another node has the same id: give each node an id of its own"),
             #[cfg(feature = "versions")]
             Self::Firmware { command_version } => {

@@ -8,8 +8,7 @@ use quoring_ring::Expected;
 
 use super::store::StoreUser;
 use super::{PIECE, PlainEntry, PlainNode, SnapshotContext, StateMachine};
-#[cfg(feature = "typed")]
-use crate::engine::applier::admit_only;
+use crate::engine::FrontEnd;
 #[cfg(feature = "time")]
 use crate::engine::applier::fire_timer;
 use crate::engine::applier::{Applier, ApplierNeed, RestoreError, Restoring, SaveError, Saving, UpdateError};
@@ -33,7 +32,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     /// Applies commands, and saves and restores snapshots.
     pub(super) fn apply(&mut self, state: &mut impl StateMachine) -> Result<(), UpdateError> {
         #[cfg(feature = "typed")]
-        admit_only(&mut self.front, state.known_commands());
+        self.applier.admit_only(&mut self.front, state.known_commands());
         while self.front.due.applier {
             #[cfg(feature = "time")]
             self.applier.follow_deadline(&mut self.front, || state.next_deadline())?;
@@ -78,7 +77,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
                 applier.handle_read(front, index, read).map_err(UpdateError::Halted)?;
             }
             Some(ApplierNeed::Save(snapshot)) => {
-                state.begin_save(&context(applier, &snapshot));
+                state.begin_save(&context(front, applier, &snapshot));
                 self.copying = Copying::Save { saving: Saving::new(front, applier, snapshot), offset: 0, len: 0 };
             }
             Some(ApplierNeed::Restore(snapshot)) => {
@@ -145,14 +144,21 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
         if *offset == 0 {
             // It stays set if a newer snapshot supersedes this one: the state is half replaced.
             self.is_restoring = true;
-            state.begin_restore(&context(applier, restoring.snapshot()));
+            state.begin_restore(&context(front, applier, restoring.snapshot()));
         }
         let len = match restoring.limit(piece_space(applier)) {
             [] => 0,
             space => read(front, restoring, space)?,
         };
         let piece = applier.buffer.get(..len).expected().unwrap_or_default();
-        state.restore(*offset, piece).map_err(|_| RestoreError::Refused)?;
+        let restored = state.restore(*offset, piece);
+        #[cfg(feature = "typed")]
+        if (len == 0 || restored.is_err())
+            && let Some(stored) = state.check_restore().0?
+        {
+            applier.handle_fingerprint(front, stored);
+        }
+        restored.map_err(|_| RestoreError::Refused)?;
         *offset += len;
         if len == 0 {
             applier.jump_to(front, restoring.snapshot().last);
@@ -168,11 +174,13 @@ fn piece_space<'b>(applier: &'b mut Applier<'_>) -> &'b mut [u8] {
     applier.buffer.get_mut(..PIECE).expected().unwrap_or_default()
 }
 
-#[cfg_attr(not(feature = "versions"), expect(unused_variables))]
-const fn context(applier: &Applier<'_>, snapshot: &Snapshot) -> SnapshotContext {
+#[cfg_attr(not(feature = "typed"), expect(unused_variables))]
+fn context<'a>(front: &mut impl FrontEnd<'a>, applier: &Applier<'a>, snapshot: &Snapshot) -> SnapshotContext {
     SnapshotContext {
         last: snapshot.last,
         #[cfg(feature = "versions")]
         command_version: applier.command_version(),
+        #[cfg(feature = "typed")]
+        typed: applier.typed_context(Saving::new(front, applier, *snapshot).limit()),
     }
 }

@@ -9,6 +9,8 @@ use quoring_core::{EntryId, RequestId, Response, Term};
 #[cfg(feature = "digests")]
 use crate::engine::applier::DigestWriter;
 use crate::engine::applier::{Applier, CommandContext};
+#[cfg(feature = "typed")]
+use crate::engine::applier::{StoredFingerprint, TypedContext};
 use crate::{Application, ByteState};
 
 /// The size in bytes of the pieces in which a state is saved and restored.
@@ -86,6 +88,14 @@ pub trait StateMachine {
         let _ = snapshot;
     }
 
+    /// Returns why [`restore`](Self::restore) has refused the snapshot, or else what a typed state
+    /// has found in it. Implement it only in a type that wraps a replica, as
+    /// `fn check_restore(&self) -> RestoreOutcome { self.replica.check_restore() }`.
+    #[cfg(feature = "typed")]
+    fn check_restore(&self) -> RestoreOutcome {
+        RestoreOutcome(Ok(None))
+    }
+
     /// See [`Application::next_deadline`].
     #[cfg(feature = "time")]
     fn next_deadline(&self) -> Option<Timestamp> {
@@ -130,7 +140,14 @@ pub struct SnapshotContext {
     /// snapshot in the form of this version.
     #[cfg(feature = "versions")]
     pub command_version: u8,
+    #[cfg(feature = "typed")]
+    pub(crate) typed: TypedContext,
 }
+
+/// The result of [`StateMachine::check_restore`].
+#[cfg(feature = "typed")]
+#[derive(Clone, Copy, Debug)]
+pub struct RestoreOutcome(pub(crate) Result<Option<StoredFingerprint>, crate::RestoreError>);
 
 /// The error for a snapshot that the application cannot read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -6,6 +6,8 @@ use std::vec::Vec;
 
 use embassy_futures::block_on;
 
+#[cfg(feature = "typed")]
+use crate::engine::applier::{StoredFingerprint, TypedContext};
 use crate::{Application, CommandContext, Response, RestoreError, SaveError, StateReader, StateWriter};
 
 pub(super) struct Locked<'a, A>(pub(super) &'a Mutex<A>);
@@ -42,13 +44,47 @@ impl<A: Application> Application for Locked<'_, A> {
     }
 
     async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
-        let mut state = Vec::new();
+        let mut state = Buffered { bytes: Vec::new(), snapshot };
         block_on(self.lock().save(&mut state))?;
-        snapshot.write(&state).await
+        state.snapshot.write(&state.bytes).await
     }
 
     async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError> {
         let state = snapshot.read_rest().await?;
-        block_on(self.lock().restore(&mut state.as_slice()))
+        block_on(self.lock().restore(&mut Buffered { bytes: state.as_slice(), snapshot }))
+    }
+}
+
+/// The bytes of a snapshot in memory. A typed state also needs the snapshot's context.
+#[cfg_attr(not(feature = "typed"), allow(dead_code))]
+struct Buffered<'s, B, S> {
+    bytes: B,
+    snapshot: &'s mut S,
+}
+
+impl<S: StateWriter> StateWriter for Buffered<'_, Vec<u8>, S> {
+    async fn write(&mut self, bytes: &[u8]) -> Result<(), SaveError> {
+        StateWriter::write(&mut self.bytes, bytes).await
+    }
+
+    #[cfg(feature = "typed")]
+    fn typed_context(&self) -> Option<TypedContext> {
+        self.snapshot.typed_context()
+    }
+}
+
+impl<S: StateReader> StateReader for Buffered<'_, &[u8], S> {
+    async fn read(&mut self, buffer: &mut [u8]) -> Result<usize, RestoreError> {
+        self.bytes.read(buffer).await
+    }
+
+    #[cfg(feature = "typed")]
+    fn typed_context(&self) -> Option<TypedContext> {
+        self.snapshot.typed_context()
+    }
+
+    #[cfg(feature = "typed")]
+    fn handle_fingerprint(&mut self, stored: StoredFingerprint) {
+        self.snapshot.handle_fingerprint(stored);
     }
 }

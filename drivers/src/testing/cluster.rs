@@ -149,20 +149,7 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
     /// The states differ: [`Application::apply`] is not deterministic, or a snapshot lacks a field
     /// on which the saved ones depend.
     pub fn state(&self) -> A {
-        self.run(async {
-            for node in self.reachable() {
-                while self.node(node).read().await.is_err() {
-                    self.executor.sleep(Duration::from_millis(10)).await;
-                }
-            }
-            // The leader may have appended an entry for a timer meanwhile.
-            let applied = || self.reachable().map(|node| self.node(node).status().applied);
-            while applied().min() != applied().max() {
-                self.executor.sleep(Duration::from_millis(1)).await;
-            }
-        });
-        let states = self.reachable().map(|node| (node, saved(&*self.members[node].state.borrow())));
-        let states: Vec<_> = states.collect();
+        let states: Vec<_> = self.states().iter().map(|(node, state)| (*node, saved(state))).collect();
         let (first, expected) = states.first().expect("a node runs");
         if self.session.get().is_some() && saved(&(self.create)()) == *expected {
             // Only a test that fails shows this.
@@ -175,6 +162,23 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
             panic!("node {first} has the state {}, and node {other} has {}", Readable(expected), Readable(state));
         }
         self.members[*first].state.borrow().clone()
+    }
+
+    /// Returns each node that runs and is not isolated, and its state after all commands so far.
+    pub(crate) fn states(&self) -> Vec<(usize, A)> {
+        self.run(async {
+            for node in self.reachable() {
+                while self.node(node).read().await.is_err() {
+                    self.executor.sleep(Duration::from_millis(10)).await;
+                }
+            }
+            // The leader may have appended an entry for a timer meanwhile.
+            let applied = || self.reachable().map(|node| self.node(node).status().applied);
+            while applied().min() != applied().max() {
+                self.executor.sleep(Duration::from_millis(1)).await;
+            }
+        });
+        self.reachable().map(|node| (node, self.members[node].state.borrow().clone())).collect()
     }
 
     /// Waits until all nodes that run and are not isolated follow the same leader, and returns it.

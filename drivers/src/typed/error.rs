@@ -34,6 +34,9 @@ pub enum Error {
     UnknownReply,
     /// A plain node has no such request. Its result was fetched, or it was forgotten.
     NotFound,
+    /// No effect: the bytes of the command would be decoded as another command. The usual cause is
+    /// `#[serde(skip)]` on a variant that is not the last one.
+    CommandAltered,
 }
 
 impl From<Refused> for Error {
@@ -81,12 +84,19 @@ impl fmt::Display for Error {
             ),
             Self::UnknownCommand => f.write_str(
                 "the command has no effect, because this node or the leader cannot decode it; update all nodes, and use \
-                 no attribute of serde that postcard lacks, such as tag, untagged or flatten",
+                 no attribute of serde that postcard lacks, such as tag, untagged or flatten, and skip only last variants",
+            ),
+            Self::CommandAltered => f.write_str(
+                "the command was not sent, because its bytes would be decoded as another command; move variants with \
+                 #[serde(skip)] to the end of their enum, and let Deserialize undo what Serialize does",
             ),
             Self::ReplyTooLong => {
                 write!(f, "the command has taken effect, but its reply has more than {RESPONSE_LIMIT} bytes; read the state")
             }
-            Self::UnknownReply => f.write_str("the command has taken effect, but its reply cannot be decoded; read the state"),
+            Self::UnknownReply => f.write_str(
+                "the command has taken effect, but its reply cannot be decoded as it was meant; read the state, and \
+                 check the reply type for a skipped variant or another attribute of serde that postcard lacks",
+            ),
             Self::NotFound => RequestError::NotFound.fmt(f),
         }
     }

@@ -4,13 +4,16 @@ use core::fmt;
 use core::ops::Deref;
 use core::task::Poll;
 
-use super::snapshot::StateBytes;
+use super::snapshot::{StateBytes, read_pieces};
 use super::{Error, TypedState, command};
 #[cfg(feature = "digests")]
 use crate::DigestWriter;
 #[cfg(feature = "time")]
 use crate::Timestamp;
-use crate::plain::{Link, PlainEntry, PlainNode, PolledStore, Request, SnapshotContext, StateMachine, StateRefused};
+use crate::engine::applier::TypedContext;
+use crate::plain::{
+    Link, PlainEntry, PlainNode, PolledStore, Request, RestoreOutcome, SnapshotContext, StateMachine, StateRefused,
+};
 use crate::{Admit, Application, Clock, CommandContext, Duration, LogIndex, Response};
 use crate::{RestoreError, SaveError, StateReader, StateWriter};
 
@@ -49,7 +52,9 @@ use crate::{RestoreError, SaveError, StateReader, StateWriter};
 /// }
 /// ```
 ///
-/// A type of your own that wraps a replica must pass on all methods of its traits.
+/// A type of your own that wraps a replica must pass on all methods of its traits, also the
+/// provided ones, and the writer and the reader of a snapshot themselves. Otherwise a node may not
+/// detect a changed type, and halts instead of migrating.
 #[derive(Clone)]
 pub struct Replica<S, const BYTES: usize> {
     state: S,
@@ -57,12 +62,21 @@ pub struct Replica<S, const BYTES: usize> {
     snapshot: StateBytes<BYTES>,
     /// The outcome of encoding it.
     encoded: Result<(), SaveError>,
+    /// The context of the snapshot that a plain node is restoring, and the outcome.
+    restoring: Option<TypedContext>,
+    restored: RestoreOutcome,
 }
 
 impl<S: TypedState, const BYTES: usize> Replica<S, BYTES> {
     /// Creates the copy from the initial state, which is the same on all nodes and at each start.
     pub const fn new(state: S) -> Self {
-        Self { state, snapshot: StateBytes::new(), encoded: Ok(()) }
+        Self {
+            state,
+            snapshot: StateBytes::new(),
+            encoded: Ok(()),
+            restoring: None,
+            restored: RestoreOutcome(Ok(None)),
+        }
     }
 
     /// Sends a command, as [`PlainNode::submit`] does. Ask for its [`result`](Self::result), or let
@@ -77,7 +91,7 @@ impl<S: TypedState, const BYTES: usize> Replica<S, BYTES> {
     ) -> Result<Request, Error> {
         #[cfg(feature = "versions")]
         command::check_version::<S>(command, node.command_version())?;
-        Ok(node.submit(&Self::encode(command)?)?)
+        Ok(node.submit(command::encode_into::<S>(command, &mut [0; BYTES])?)?)
     }
 
     /// Sends a command that expires, as [`PlainNode::submit_within`] does.
@@ -92,7 +106,7 @@ impl<S: TypedState, const BYTES: usize> Replica<S, BYTES> {
     ) -> Result<Request, Error> {
         #[cfg(feature = "versions")]
         command::check_version::<S>(command, node.command_version())?;
-        Ok(node.submit_within(&Self::encode(command)?, within)?)
+        Ok(node.submit_within(command::encode_into::<S>(command, &mut [0; BYTES])?, within)?)
     }
 
     /// Returns the reply to a command, which then ends.
@@ -110,7 +124,7 @@ impl<S: TypedState, const BYTES: usize> Replica<S, BYTES> {
     /// Returns the bytes of a command, for a method that takes bytes. Its version is not checked.
     ///
     /// # Errors
-    /// [`Error::CommandTooLong`] and [`Error::UnknownCommand`].
+    /// [`Error::CommandTooLong`], [`Error::CommandAltered`] and [`Error::UnknownCommand`].
     pub fn encode(command: &S::Command) -> Result<heapless::Vec<u8, BYTES>, Error> {
         command::encode::<S, BYTES>(command)
     }
@@ -133,8 +147,8 @@ impl<S: TypedState, const BYTES: usize> StateMachine for Replica<S, BYTES> {
         Some(command::admit::<S>)
     }
 
-    fn begin_save(&mut self, _: &SnapshotContext) {
-        self.encoded = self.snapshot.encode(&self.state);
+    fn begin_save(&mut self, snapshot: &SnapshotContext) {
+        self.encoded = self.snapshot.encode(&self.state, Some(snapshot.typed));
     }
 
     fn check_save(&self) -> Result<(), SaveError> {
@@ -142,14 +156,26 @@ impl<S: TypedState, const BYTES: usize> StateMachine for Replica<S, BYTES> {
     }
 
     fn save(&self, offset: usize, piece: &mut [u8]) -> usize {
-        crate::plain::copy(self.snapshot.as_slice().get(offset..).unwrap_or_default(), piece)
+        self.snapshot.copy(offset, piece)
+    }
+
+    fn begin_restore(&mut self, snapshot: &SnapshotContext) {
+        self.restoring = Some(snapshot.typed);
     }
 
     fn restore(&mut self, offset: usize, piece: &[u8]) -> Result<(), StateRefused> {
         if offset == 0 {
             self.snapshot.clear();
         }
-        if piece.is_empty() { self.snapshot.restore(&mut self.state) } else { self.snapshot.append(piece) }
+        self.restored.0 = match piece {
+            [] => self.snapshot.restore(&mut self.state, self.restoring).map(Some),
+            _ => self.snapshot.append(piece).map(|()| None),
+        };
+        self.restored.0.map(drop).map_err(|_| StateRefused)
+    }
+
+    fn check_restore(&self) -> RestoreOutcome {
+        self.restored
     }
 
     #[cfg(feature = "time")]
@@ -164,7 +190,7 @@ impl<S: TypedState, const BYTES: usize> StateMachine for Replica<S, BYTES> {
 
     #[cfg(feature = "digests")]
     fn digest(&self, digest: &mut DigestWriter) {
-        super::digest::add(&self.state, digest);
+        super::stored::digest(&self.state, digest);
     }
 }
 
@@ -183,14 +209,16 @@ impl<S: TypedState, const BYTES: usize> Application for Replica<S, BYTES> {
 
     async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
         let mut bytes = StateBytes::<BYTES>::new();
-        bytes.encode(&self.state)?;
-        snapshot.write(bytes.as_slice()).await
+        bytes.encode(&self.state, snapshot.typed_context())?;
+        bytes.write(snapshot).await
     }
 
     async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError> {
         self.snapshot.clear();
-        self.snapshot.read(snapshot).await?;
-        self.snapshot.restore(&mut self.state).map_err(|_| RestoreError::Refused)
+        read_pieces(snapshot, |piece| self.snapshot.append(piece)).await?;
+        let stored = self.snapshot.restore(&mut self.state, snapshot.typed_context())?;
+        snapshot.handle_fingerprint(stored);
+        Ok(())
     }
 
     #[cfg(feature = "time")]
@@ -205,7 +233,7 @@ impl<S: TypedState, const BYTES: usize> Application for Replica<S, BYTES> {
 
     #[cfg(feature = "digests")]
     async fn digest(&self, digest: &mut DigestWriter) -> Result<(), SaveError> {
-        super::digest::add(&self.state, digest);
+        super::stored::digest(&self.state, digest);
         Ok(())
     }
 }

@@ -5,13 +5,14 @@ use core::fmt;
 
 use embassy_sync::blocking_mutex::Mutex;
 
-use super::snapshot::StateBytes;
+use super::snapshot::{StateBytes, read_pieces};
 use super::{Error, TypedState, command};
 #[cfg(feature = "digests")]
 use crate::DigestWriter;
 #[cfg(feature = "time")]
 use crate::Timestamp;
 use crate::mutex::RawMutex;
+use crate::plain::PIECE;
 use crate::{Admit, Application, CommandContext, Committed, Halt, Instant, LogIndex, Node, Platform, Response};
 use crate::{RestoreError, SaveError, Session, StateReader, StateWriter, Stream, UpdateError};
 
@@ -20,13 +21,25 @@ use crate::{RestoreError, SaveError, Session, StateReader, StateWriter, Stream, 
 ///
 /// The [mutex](crate::mutex) `M` is never held across an `.await`. With `ThreadModeRawMutex` or
 /// `CriticalSectionRawMutex`, the replica can be a `static`. The latter holds up interrupts while
-/// the state is read, changed or encoded.
-pub struct SharedReplica<M: RawMutex, S, const BYTES: usize>(Mutex<M, RefCell<S>>);
+/// the state is read, changed, saved or restored.
+pub struct SharedReplica<M: RawMutex, S, const BYTES: usize> {
+    state: Mutex<M, RefCell<S>>,
+    /// The snapshot that is being copied. In the future of `follow`, it would also take stack,
+    /// because a task builds a future there before it polls it.
+    snapshot: Mutex<M, RefCell<SnapshotBuffer<BYTES>>>,
+}
+
+struct SnapshotBuffer<const BYTES: usize> {
+    bytes: StateBytes<BYTES>,
+    /// Counts the saves and restores, so that each notices if another has taken the buffer.
+    turn: u32,
+}
 
 impl<M: RawMutex, S: TypedState, const BYTES: usize> SharedReplica<M, S, BYTES> {
     /// Creates the copy from the initial state, which is the same on all nodes and at each start.
     pub const fn new(state: S) -> Self {
-        Self(Mutex::new(RefCell::new(state)))
+        let buffer = SnapshotBuffer { bytes: StateBytes::new(), turn: 0 };
+        Self { state: Mutex::new(RefCell::new(state)), snapshot: Mutex::new(RefCell::new(buffer)) }
     }
 
     /// Keeps the state up to date until the node halts, and returns the reason. Run it in a task.
@@ -59,8 +72,9 @@ impl<M: RawMutex, S: TypedState, const BYTES: usize> SharedReplica<M, S, BYTES> 
         session: &mut Session<'_, P>,
         command: &S::Command,
     ) -> Result<S::Reply, Error> {
-        let bytes = Self::encode(session.node(), command)?;
-        command::decode_reply::<S>(&session.propose(&bytes).await?)
+        let mut buffer = [0; BYTES];
+        let bytes = Self::encode(session.node(), command, &mut buffer)?;
+        command::decode_reply::<S>(&session.propose(bytes).await?)
     }
 
     /// Sends a command that a leader accepts before the `deadline` on this node's clock, or never.
@@ -73,8 +87,9 @@ impl<M: RawMutex, S: TypedState, const BYTES: usize> SharedReplica<M, S, BYTES> 
         command: &S::Command,
         deadline: Instant,
     ) -> Result<S::Reply, Error> {
-        let bytes = Self::encode(session.node(), command)?;
-        command::decode_reply::<S>(&session.propose_before(&bytes, deadline).await?)
+        let mut buffer = [0; BYTES];
+        let bytes = Self::encode(session.node(), command, &mut buffer)?;
+        command::decode_reply::<S>(&session.propose_before(bytes, deadline).await?)
     }
 
     /// Sends a command in a stream as soon as there is space. It returns a future for the reply,
@@ -87,8 +102,9 @@ impl<M: RawMutex, S: TypedState, const BYTES: usize> SharedReplica<M, S, BYTES> 
         stream: &mut Stream<'a, P>,
         command: &S::Command,
     ) -> Result<impl Future<Output = Result<S::Reply, Error>> + use<'a, M, S, P, BYTES>, Error> {
-        let bytes = Self::encode(stream.node(), command)?;
-        let sent = stream.send(&bytes).await.map_err(Error::Closed)?;
+        let mut buffer = [0; BYTES];
+        let bytes = Self::encode(stream.node(), command, &mut buffer)?;
+        let sent = stream.send(bytes).await.map_err(Error::Closed)?;
         Ok(async move { command::decode_reply::<S>(&sent.await.map_err(Error::Lost)?) })
     }
 
@@ -106,18 +122,40 @@ impl<M: RawMutex, S: TypedState, const BYTES: usize> SharedReplica<M, S, BYTES> 
     /// # Panics
     /// It is called from `apply`, which has the state already.
     pub fn read_local<T>(&self, look: impl FnOnce(&S) -> T) -> T {
-        self.0.lock(|state| look(&state.borrow()))
+        self.state.lock(|state| look(&state.borrow()))
     }
 
     fn change<T>(&self, change: impl FnOnce(&mut S) -> T) -> T {
-        self.0.lock(|state| change(&mut state.borrow_mut()))
+        self.state.lock(|state| change(&mut state.borrow_mut()))
+    }
+
+    /// Takes the empty buffer for a snapshot, and returns the turn for [`Self::with_snapshot`].
+    fn begin_snapshot(&self) -> u32 {
+        self.snapshot.lock(|buffer| {
+            let mut buffer = buffer.borrow_mut();
+            buffer.bytes.clear();
+            buffer.turn = buffer.turn.wrapping_add(1);
+            buffer.turn
+        })
+    }
+
+    /// Returns `None` if a later save or restore has taken the buffer.
+    fn with_snapshot<T>(&self, turn: u32, access: impl FnOnce(&mut StateBytes<BYTES>) -> T) -> Option<T> {
+        self.snapshot.lock(|buffer| {
+            let mut buffer = buffer.borrow_mut();
+            (buffer.turn == turn).then(|| access(&mut buffer.bytes))
+        })
     }
 
     #[cfg_attr(not(feature = "versions"), expect(unused_variables))]
-    fn encode<P: Platform>(node: Node<'_, P>, command: &S::Command) -> Result<heapless::Vec<u8, BYTES>, Error> {
+    fn encode<'b, P: Platform>(
+        node: Node<'_, P>,
+        command: &S::Command,
+        buffer: &'b mut [u8],
+    ) -> Result<&'b [u8], Error> {
         #[cfg(feature = "versions")]
         command::check_version::<S>(command, node.command_version())?;
-        command::encode::<S, BYTES>(command)
+        command::encode_into::<S>(command, buffer)
     }
 }
 
@@ -136,15 +174,30 @@ impl<M: RawMutex, S: TypedState, const BYTES: usize> Application for &SharedRepl
     }
 
     async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
-        let mut bytes = StateBytes::<BYTES>::new();
-        self.read_local(|state| bytes.encode(state))?;
-        snapshot.write(bytes.as_slice()).await
+        let (turn, context) = (self.begin_snapshot(), snapshot.typed_context());
+        let encoded = self.with_snapshot(turn, |bytes| self.read_local(|state| bytes.encode(state, context)));
+        encoded.ok_or(SaveError::Superseded)??;
+        let (mut piece, mut offset) = ([0; PIECE], 0);
+        loop {
+            match self.with_snapshot(turn, |bytes| bytes.copy(offset, &mut piece)).ok_or(SaveError::Superseded)? {
+                0 => return Ok(()),
+                len => {
+                    snapshot.write(piece.get(..len).unwrap_or(&piece)).await?;
+                    offset += len;
+                }
+            }
+        }
     }
 
     async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError> {
-        let mut bytes = StateBytes::<BYTES>::new();
-        bytes.read(snapshot).await?;
-        self.change(|state| bytes.restore(state)).map_err(|_| RestoreError::Refused)
+        let turn = self.begin_snapshot();
+        let append = |piece: &[u8]| self.with_snapshot(turn, |bytes| bytes.append(piece));
+        read_pieces(snapshot, |piece| append(piece).ok_or(RestoreError::Incomplete)?).await?;
+        let context = snapshot.typed_context();
+        let stored = self.with_snapshot(turn, |bytes| self.change(|state| bytes.restore(state, context)));
+        let stored = stored.ok_or(RestoreError::Incomplete)??;
+        snapshot.handle_fingerprint(stored);
+        Ok(())
     }
 
     #[cfg(feature = "time")]
@@ -159,7 +212,7 @@ impl<M: RawMutex, S: TypedState, const BYTES: usize> Application for &SharedRepl
 
     #[cfg(feature = "digests")]
     async fn digest(&self, digest: &mut DigestWriter) -> Result<(), SaveError> {
-        self.read_local(|state| super::digest::add(state, digest));
+        self.read_local(|state| super::stored::digest(state, digest));
         Ok(())
     }
 }

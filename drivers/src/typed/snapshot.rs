@@ -1,4 +1,4 @@
-//! The bytes of a state.
+//! The bytes of a state: its postcard encoding, and then a trailer with its fingerprint.
 //!
 //! New firmware may append fields, and leaves them at zero until all nodes know them. In postcard,
 //! such a field is a few zero bytes. So a snapshot may lack zeros at its end, or have more.
@@ -6,72 +6,129 @@
 use heapless::Vec;
 
 use super::TypedState;
-use super::command::{decode, encode_into};
-use crate::plain::{PIECE, StateRefused};
-use crate::{RestoreError, SaveError, StateReader};
+use super::fingerprint::{TRAILER_LIMIT, Tail};
+use super::stored::{self, Stored};
+use crate::engine::applier::{StoredFingerprint, TypedContext};
+use crate::plain::{PIECE, copy};
+use crate::{RestoreError, SaveError, StateReader, StateWriter};
 
-/// A state that is being saved or restored.
+/// A snapshot that is being saved or restored.
 #[derive(Clone)]
-pub(super) struct StateBytes<const BYTES: usize>(Vec<u8, BYTES>);
+pub(super) struct StateBytes<const BYTES: usize> {
+    /// Its first bytes.
+    head: Vec<u8, BYTES>,
+    /// When it is saved, its trailer. When it is restored, its last bytes, which may be one.
+    tail: Tail,
+    /// The number of bytes that were restored.
+    len: usize,
+    /// The position of the first of them after `head` that is not zero.
+    overflow: Option<usize>,
+}
 
 impl<const BYTES: usize> StateBytes<BYTES> {
     pub(super) const fn new() -> Self {
-        Self(Vec::new())
-    }
-
-    pub(super) fn as_slice(&self) -> &[u8] {
-        &self.0
+        Self { head: Vec::new(), tail: Tail::new(), len: 0, overflow: None }
     }
 
     pub(super) fn clear(&mut self) {
-        self.0.clear();
+        self.head.clear();
+        self.tail.clear();
+        (self.len, self.overflow) = (0, None);
     }
 
-    /// Encodes a state that can be decoded again, because the log is purged after a snapshot.
-    pub(super) fn encode<S: TypedState>(&mut self, state: &S) -> Result<(), SaveError> {
-        match encode_into(state, &mut self.0) {
-            Ok(()) if decode::<S>(&self.0).is_some() => Ok(()),
-            Err(postcard::Error::SerializeBufferFull) => Err(SaveError::StateTooLong(BYTES as u64)),
-            _ => Err(SaveError::Undecodable),
-        }
+    /// Encodes a state that can be restored, because the log is purged after a snapshot. Only a
+    /// node has a `context`.
+    pub(super) fn encode<S: TypedState>(&mut self, state: &S, context: Option<TypedContext>) -> Result<(), SaveError> {
+        self.clear();
+        _ = self.head.resize(BYTES, 0);
+        let encoded = stored::encode(state, context, &mut self.head);
+        self.head.truncate(encoded.map_or(0, |(len, _)| len));
+        let (len, shape) = encoded?;
+        let space =
+            context.map_or(if needs_fingerprint::<S>(context) { usize::MAX } else { 0 }, |context| context.space);
+        let is_initial = context.is_some_and(|context| context.is_initial);
+        self.tail.write::<S::Command>(&shape, is_initial, space.saturating_sub(len));
+        Ok(())
     }
 
-    /// Appends a piece of a snapshot. Only zeros may follow when the buffer is full.
-    pub(super) fn append(&mut self, piece: &[u8]) -> Result<(), StateRefused> {
-        let is_kept = |&byte: &u8| self.0.push(byte).is_ok() || byte == 0;
-        piece.iter().all(is_kept).then_some(()).ok_or(StateRefused)
+    /// Copies the encoded bytes from `offset` on into `piece`, and returns their number.
+    pub(super) fn copy(&self, offset: usize, piece: &mut [u8]) -> usize {
+        let bytes = match offset.checked_sub(self.head.len()) {
+            None => self.head.get(offset..),
+            Some(offset) => self.tail.written().get(offset..),
+        };
+        copy(bytes.unwrap_or_default(), piece)
     }
 
-    /// Appends all that is left of a snapshot.
-    pub(super) async fn read(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError> {
-        let mut piece = [0; PIECE];
-        while let len @ 1.. = snapshot.read(&mut piece).await? {
-            self.append(piece.get(..len).unwrap_or(&piece)).map_err(|_| RestoreError::Refused)?;
+    /// Writes the encoded bytes.
+    pub(super) async fn write(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
+        for bytes in [&self.head[..], self.tail.written()] {
+            if !bytes.is_empty() {
+                snapshot.write(bytes).await?;
+            }
         }
         Ok(())
+    }
+
+    /// Appends a piece of a snapshot. Only zeros and a trailer may follow the first `BYTES` bytes.
+    pub(super) fn append(&mut self, piece: &[u8]) -> Result<(), RestoreError> {
+        for &byte in piece {
+            if self.head.push(byte).is_err() && byte != 0 {
+                self.overflow.get_or_insert(self.len);
+            }
+            self.tail.push(byte);
+            self.len += 1;
+        }
+        self.check_overflow(TRAILER_LIMIT)
+    }
+
+    fn check_overflow(&self, trailer: usize) -> Result<(), RestoreError> {
+        if self.overflow.is_some_and(|at| at + trailer < self.len) { Err(RestoreError::Refused) } else { Ok(()) }
     }
 
     /// Replaces `state` by that of the snapshot, in one step.
-    pub(super) fn restore<S: TypedState>(&mut self, state: &mut S) -> Result<(), StateRefused> {
-        let saved = self.0.len();
-        _ = self.0.resize(BYTES, 0);
-        let (restored, rest) = postcard::take_from_bytes(&self.0).map_err(|_| StateRefused)?;
-        // A field that this firmware lacks is in use.
-        if rest.iter().any(|&byte| byte != 0) {
-            return Err(StateRefused);
+    pub(super) fn restore<S: TypedState>(
+        &self,
+        state: &mut S,
+        context: Option<TypedContext>,
+    ) -> Result<StoredFingerprint, RestoreError> {
+        let (trailer, fingerprint) = self.tail.read();
+        let stored = fingerprint.as_ref().map(|fingerprint| self.tail.check_commands::<S::Command>(fingerprint));
+        let stored = stored.unwrap_or(Ok(StoredFingerprint::Missing))?;
+        if fingerprint.is_none() && needs_fingerprint::<S>(context) {
+            return Err(RestoreError::StateTypeChanged);
         }
-        // A field that the snapshot lacks must be zero here, too. Otherwise this node would differ
-        // from one that has applied the commands instead.
-        let missing = (BYTES - rest.len()).saturating_sub(saved);
-        if missing > 0 && self.zeros_at_the_end(state) < missing {
-            return Err(StateRefused);
+        let bytes = self.head.get(..self.len.saturating_sub(trailer)).unwrap_or(&self.head);
+        let shape = fingerprint.as_ref().map(|fingerprint| &fingerprint.state);
+        let restored = self
+            .check_overflow(trailer)
+            .and_then(|()| stored::restore(state, context, &Stored { bytes, shape, capacity: BYTES }));
+        // If the type of an initial state has changed, the node replays the whole log on its own.
+        if !fingerprint.is_some_and(|fingerprint| fingerprint.is_initial) {
+            restored?;
         }
-        *state = restored;
-        Ok(())
+        Ok(stored)
     }
+}
 
-    fn zeros_at_the_end<S: TypedState>(&mut self, state: &S) -> usize {
-        _ = encode_into(state, &mut self.0);
-        self.0.iter().rev().take_while(|&&byte| byte == 0).count()
+/// Returns whether only a fingerprint can show that a snapshot does not store the previous type.
+/// Without a context, its command version is unknown.
+#[cfg_attr(not(feature = "versions"), expect(unused_variables, clippy::extra_unused_type_parameters))]
+const fn needs_fingerprint<S: TypedState>(context: Option<TypedContext>) -> bool {
+    #[cfg(feature = "versions")]
+    return S::MIGRATION.is_some() && context.is_none();
+    #[cfg(not(feature = "versions"))]
+    false
+}
+
+/// Passes all that is left of a snapshot to `append`.
+pub(super) async fn read_pieces(
+    snapshot: &mut impl StateReader,
+    mut append: impl FnMut(&[u8]) -> Result<(), RestoreError>,
+) -> Result<(), RestoreError> {
+    let mut piece = [0; PIECE];
+    while let len @ 1.. = snapshot.read(&mut piece).await? {
+        append(piece.get(..len).unwrap_or(&piece))?;
     }
+    Ok(())
 }

@@ -21,8 +21,31 @@ pub trait TypedState: Serialize + DeserializeOwned {
     /// What the sender of a command gets back. It has up to 32 bytes.
     type Reply: Serialize + DeserializeOwned;
 
+    /// The conversion from the type that the state had in the previous firmware; by default, none.
+    #[cfg(feature = "versions")]
+    const MIGRATION: Option<super::Migration<Self>> = None;
+
     /// Applies a command, and returns the reply to its sender.
-    fn apply(&mut self, command: Self::Command) -> Self::Reply;
+    ///
+    /// Implement either this or [`apply_with_context`](Self::apply_with_context). A program that
+    /// implements neither, or calls this without implementing it, does not build:
+    ///
+    /// ```compile_fail,E0080
+    /// # use quoring::typed::{Replica, TypedState};
+    /// #[derive(Clone, serde::Serialize, serde::Deserialize)]
+    /// struct Lamp(bool);
+    ///
+    /// impl TypedState for Lamp {
+    ///     type Command = bool;
+    ///     type Reply = ();
+    /// }
+    ///
+    /// quoring::testing::Cluster::<3>::new(Replica::<Lamp, 1>::new(Lamp(false)));
+    /// ```
+    fn apply(&mut self, command: Self::Command) -> Self::Reply {
+        let _ = command;
+        const { panic!("implement `apply` or `apply_with_context` of `TypedState`, and call only what you implement") }
+    }
 
     /// Applies a command whose effect depends on its index, time or version. A node calls this for
     /// each command; by default, it calls [`apply`](Self::apply).
@@ -32,7 +55,7 @@ pub trait TypedState: Serialize + DeserializeOwned {
     }
 
     /// Returns the version that has introduced a command; by default, 0. The command is not sent
-    /// until [all nodes know that version](crate::guide::snapshots#a-typed-state).
+    /// until [all nodes know that version](crate::guide::typed_updates).
     #[cfg(feature = "versions")]
     fn version_of(command: &Self::Command) -> u8 {
         let _ = command;

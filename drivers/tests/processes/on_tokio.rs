@@ -80,6 +80,29 @@ async fn a_typed_state_gets_only_the_commands_that_it_knows() {
     assert_eq!(service.read(|sum| sum.0).await.unwrap(), 301);
 }
 
+#[tokio::test]
+async fn a_service_refuses_a_log_whose_commands_had_another_type() {
+    #[derive(serde::Serialize, serde::Deserialize)]
+    struct SignedSum(u32);
+
+    impl TypedState for SignedSum {
+        type Command = i32;
+        type Reply = ();
+
+        fn apply(&mut self, more: i32) {
+            self.0 = self.0.saturating_add_signed(more);
+        }
+    }
+
+    let ([old], [new]) = (settings("unsigned"), settings("signed"));
+    let service = Service::start(old.clone(), Replica::<_, 8>::new(Sum(1))).await.unwrap();
+    assert_eq!(service.propose_typed(&300).await, Ok(301));
+    copy_log(&old.folder, &new.folder);
+    let service = Service::start(new, Replica::<_, 8>::new(SignedSum(1))).await.unwrap();
+    assert!(service.read(|sum| sum.0).await.is_err());
+    assert_eq!(service.node().halted(), Some(quoring::Halt::CommandTypeChanged));
+}
+
 /// Sends `None` when the job that owns it is dropped.
 struct Turn(UnboundedSender<Option<usize>>);
 

@@ -73,8 +73,8 @@ where
 /// [`quoring::typed`] has an example.
 ///
 /// # Panics
-/// See [`check`]. It also panics if a command or the state is longer than `BYTES`, or if `Debug`
-/// shows a field that a snapshot lacks.
+/// See [`check`]. It also panics if a command or the state is longer than `BYTES`, if `Debug`
+/// shows a field that a snapshot lacks, or if the state has the random order of a `HashMap`.
 pub fn check_typed<S: TypedState + Clone + fmt::Debug + Send + Sync + 'static, const BYTES: usize>(
     replica: Replica<S, BYTES>,
     command: impl Fn(u64) -> S::Command,
@@ -98,7 +98,13 @@ fn check_snapshots<A: Application + Clone + fmt::Debug>(initial: &A, commands: &
         let (mut bytes, mut restored) = (Vec::new(), initial.clone());
         block_on(application.save(&mut bytes)).unwrap_or_else(|error| panic!("{error}"));
         block_on(restored.restore(&mut bytes.as_slice())).unwrap_or_else(|error| panic!("{error}"));
+        let is_ordered = saved(&restored).is_some_and(|again| again == bytes);
         let (saved, restored) = (format!("{application:?}"), format!("{restored:?}"));
+        assert!(
+            is_ordered,
+            "equal states {saved} have different bytes, so healthy nodes would differ: replace each HashMap and \
+             HashSet by a BTreeMap and a BTreeSet"
+        );
         assert!(saved == restored, "a snapshot of {saved} is restored as {restored}: let serde skip no field");
     }
 }

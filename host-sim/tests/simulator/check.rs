@@ -240,3 +240,21 @@ impl TypedState for Forgetful {
 fn a_field_that_a_typed_state_skips_is_found() {
     check_typed(Replica::<_, 4>::new(Forgetful::default()), |random| random as u8, [1]);
 }
+
+#[derive(Clone, Default, Debug, serde::Serialize, serde::Deserialize)]
+struct Unordered(HashMap<u8, ()>);
+
+impl TypedState for Unordered {
+    type Command = u8;
+    type Reply = ();
+
+    fn apply(&mut self, key: u8) {
+        self.0.insert(key, ());
+    }
+}
+
+#[test]
+#[should_panic(expected = "replace each HashMap")]
+fn a_hash_map_in_a_typed_state_is_found() {
+    check_typed(Replica::<_, 300>::new(Unordered::default()), |random| random as u8, [1]);
+}

@@ -198,6 +198,10 @@ impl StateMachine for Observed<'_> {
         self.state.known_commands()
     }
 
+    fn check_restore(&self) -> quoring::plain::RestoreOutcome {
+        self.state.check_restore()
+    }
+
     fn begin_restore(&mut self, snapshot: &SnapshotContext) {
         self.state.begin_restore(snapshot);
     }

@@ -1,6 +1,10 @@
 //! Typed states on both front ends: commands, replies and their limits.
 
 mod board;
+mod changes;
+mod format;
+mod migration;
+mod round_trip;
 mod updates;
 
 use quoring::typed::{Error, Replica, TypedState};

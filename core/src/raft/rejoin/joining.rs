@@ -20,6 +20,11 @@ impl Joining {
         self.holds_generations = is_held;
     }
 
+    #[cfg(feature = "typed")]
+    pub(crate) const fn holds_generations(&self) -> bool {
+        self.holds_generations
+    }
+
     pub(crate) const fn is_recovering(&self) -> bool {
         self.is_recovering
     }

@@ -19,7 +19,7 @@ use crate::store::LogStore;
 /// answer reads from the application's state. If this firmware cannot read the snapshot,
 /// [`refuse`](Self::refuse) it.
 pub struct Restore<'s, 'a, P: Platform> {
-    committed: &'s mut Committed<'a, P>,
+    pub(super) committed: &'s mut Committed<'a, P>,
     restoring: Restoring,
     /// The size of the application's state in bytes.
     length: u64,

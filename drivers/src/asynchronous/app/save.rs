@@ -26,7 +26,7 @@ use crate::store::LogStore;
 /// snapshot that the last leader began to send.
 pub struct Save<'s, 'a, P: Platform> {
     /// The application's handle; `None` if the snapshot is detached from it.
-    committed: Option<&'s mut Committed<'a, P>>,
+    pub(super) committed: Option<&'s mut Committed<'a, P>>,
     shared: &'a Shared<'a, P>,
     saving: Saving,
     /// The size in bytes of the largest piece that is written at once.

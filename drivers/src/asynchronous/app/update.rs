@@ -3,11 +3,11 @@
 use super::{Committed, NextStep, Restore, Save};
 use crate::application::{Application, StateReader, StateWriter};
 use crate::asynchronous::Platform;
-#[cfg(feature = "typed")]
-use crate::engine::applier::admit_only;
 #[cfg(feature = "time")]
 use crate::engine::applier::fire_timer;
 use crate::engine::applier::{RestoreError, SaveError, UpdateError};
+#[cfg(feature = "typed")]
+use crate::engine::applier::{StoredFingerprint, TypedContext};
 
 /// How often in a row `Application::restore` may fail before the node halts. With the pauses
 /// between the attempts, this takes about a second.
@@ -51,7 +51,7 @@ impl<P: Platform> Committed<'_, P> {
         #[cfg(feature = "typed")]
         let known = application.known_commands();
         #[cfg(feature = "typed")]
-        admit_only(&mut self.shared, known);
+        self.applier.admit_only(&mut self.shared, known);
         #[cfg(feature = "time")]
         if let Err(error) = self.applier.follow_deadline(&mut self.shared, || application.next_deadline()) {
             // The next update fails here again if the deadline differs in each call.
@@ -132,10 +132,25 @@ impl<P: Platform> StateWriter for Save<'_, '_, P> {
     async fn write(&mut self, bytes: &[u8]) -> Result<(), SaveError> {
         Save::write(self, bytes).await
     }
+
+    #[cfg(feature = "typed")]
+    fn typed_context(&self) -> Option<TypedContext> {
+        self.committed.as_ref().map(|committed| committed.applier.typed_context(self.limit()))
+    }
 }
 
 impl<P: Platform> StateReader for Restore<'_, '_, P> {
     async fn read(&mut self, buffer: &mut [u8]) -> Result<usize, RestoreError> {
         Restore::read(self, buffer).await
+    }
+
+    #[cfg(feature = "typed")]
+    fn typed_context(&self) -> Option<TypedContext> {
+        Some(self.committed.applier.typed_context(0))
+    }
+
+    #[cfg(feature = "typed")]
+    fn handle_fingerprint(&mut self, stored: StoredFingerprint) {
+        self.committed.applier.handle_fingerprint(&mut self.committed.shared, stored);
     }
 }

@@ -45,9 +45,14 @@ pub enum SaveError {
     #[cfg(feature = "typed")]
     StateTooLong(u64),
     /// A typed state could not be restored from its own bytes, so the node keeps its log. Use no
-    /// attribute of `serde` that `postcard` lacks, such as `tag`, `untagged` or `flatten`.
+    /// attribute of `serde` that `postcard` lacks, such as `tag`, `untagged` or `flatten`, and
+    /// `skip` only the last variants of an enum.
     #[cfg(feature = "typed")]
     Undecodable,
+    /// A typed state holds data that the previous type of its
+    /// [`MIGRATION`](crate::typed::TypedState::MIGRATION) cannot, so the node keeps its log.
+    #[cfg(all(feature = "typed", feature = "versions"))]
+    LossyMigration,
 }
 
 /// The reason why a snapshot was not restored.
@@ -66,6 +71,12 @@ pub enum RestoreError {
     /// The bytes are no state that this firmware knows. Return it from your `restore` to halt the
     /// node without another attempt.
     Refused,
+    /// The node halts with [`Halt::StateTypeChanged`].
+    #[cfg(feature = "typed")]
+    StateTypeChanged,
+    /// The node halts with [`Halt::CommandTypeChanged`].
+    #[cfg(feature = "typed")]
+    CommandTypeChanged,
 }
 
 impl SaveError {
@@ -107,6 +118,10 @@ impl RestoreError {
             Self::Incomplete | Self::TooShort | Self::Refused => {
                 Err(UpdateError::Halted(front.halt(Halt::StateRefused)))
             }
+            #[cfg(feature = "typed")]
+            Self::StateTypeChanged => Err(UpdateError::Halted(front.halt(Halt::StateTypeChanged))),
+            #[cfg(feature = "typed")]
+            Self::CommandTypeChanged => Err(UpdateError::Halted(front.halt(Halt::CommandTypeChanged))),
         }
     }
 }
@@ -139,8 +154,13 @@ impl fmt::Display for SaveError {
             }
             #[cfg(feature = "typed")]
             Self::Undecodable => f.write_str(
-                "the state cannot be decoded again; use no attribute of serde that postcard lacks, such as tag, \
-                 untagged, flatten or skip_serializing_if",
+                "the state cannot be decoded as the same value; use no attribute of serde that postcard lacks, such as \
+                 tag, untagged, flatten or skip_serializing_if, and skip only the last variants of an enum",
+            ),
+            #[cfg(all(feature = "typed", feature = "versions"))]
+            Self::LossyMigration => f.write_str(
+                "the conversion to the previous type and back changes the state; until the cluster uses the version \
+                 of the migration, keep new data at the value that the conversion gives it",
             ),
         }
     }
@@ -156,6 +176,10 @@ impl fmt::Display for RestoreError {
             Self::TooShort => f.write_str("the snapshot holds less than the application expected"),
             Self::Halted(halt) => halt.fmt(f),
             Self::Refused => f.write_str("the snapshot holds no state that the application knows"),
+            #[cfg(feature = "typed")]
+            Self::StateTypeChanged => Halt::StateTypeChanged.fmt(f),
+            #[cfg(feature = "typed")]
+            Self::CommandTypeChanged => Halt::CommandTypeChanged.fmt(f),
         }
     }
 }

@@ -6,14 +6,15 @@ use quoring_core::Admit;
 use super::Applier;
 use crate::engine::{FrontEnd, Halt};
 
-/// Lets the node admit only the known commands.
-pub(crate) fn admit_only<'a>(front: &mut impl FrontEnd<'a>, known: Option<Admit>) {
-    if let Some(known) = known {
-        front.with_core(|raft| raft.set_admit(known));
-    }
-}
-
 impl<'a> Applier<'a> {
+    /// Lets the node admit only the known commands.
+    pub(crate) fn admit_only(&mut self, front: &mut impl FrontEnd<'a>, known: Option<Admit>) {
+        if let Some(known) = known {
+            front.with_core(|raft| raft.set_admit(known));
+            self.use_typed_state(front);
+        }
+    }
+
     /// Stops the node unless the current command is a known one.
     pub(crate) fn check_command(&self, front: &mut impl FrontEnd<'a>, known: Option<Admit>) -> Result<(), Halt> {
         match known.map(|known| known(self.command())) {

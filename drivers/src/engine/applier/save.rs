@@ -32,8 +32,15 @@ impl<'a> Applier<'a> {
             return None;
         }
         front.with_core(|raft| {
+            let is_wanted = || {
+                #[cfg(feature = "typed")]
+                if self.fingerprinting.wants_snapshot() && raft.allows_snapshot() {
+                    return true;
+                }
+                raft.wants_snapshot()
+            };
             // Now, because later the core may not remember the members as of this entry.
-            let members = raft.members_at(self.applied.index).filter(|_| raft.wants_snapshot())?;
+            let members = raft.members_at(self.applied.index).filter(|_| is_wanted())?;
             Some(Snapshot { last: self.applied, length: 0, checksum: 0, bootstrap_id: raft.bootstrap_id(), members })
         })
     }

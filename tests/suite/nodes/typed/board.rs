@@ -51,6 +51,10 @@ impl<S: TypedState + Clone, const BYTES: usize> Board<S, BYTES> {
         self.shared
     }
 
+    pub(super) fn owned(&self) -> std::cell::Ref<'static, Replica<S, BYTES>> {
+        self.owned.borrow()
+    }
+
     pub(super) fn propose(&self, command: &S::Command) -> Result<S::Reply, Error> {
         match front_end() {
             FrontEnd::Asynchronous => self.shared.propose(&mut self.session(), command).wait(),

@@ -1,0 +1,99 @@
+//! When the snapshots of a typed state get a fingerprint.
+//!
+//! Only a fingerprint tells later firmware how the commands in the log were meant. So a node saves
+//! a snapshot at its next entry if its newest one has no current fingerprint.
+
+use super::Applier;
+use crate::engine::FrontEnd;
+
+/// What a typed state knows about a snapshot of a node, apart from its bytes.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+pub struct TypedContext {
+    #[cfg(feature = "versions")]
+    pub(crate) command_version: u8,
+    /// The most bytes that state and fingerprint may take together; 0 for no fingerprint.
+    pub(crate) space: usize,
+    /// Whether no command, deadline or snapshot has changed the state yet.
+    pub(crate) is_initial: bool,
+}
+
+/// The fingerprint that a typed state has found in a snapshot.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum StoredFingerprint {
+    Missing,
+    /// It lacks variants or fields that the commands of this firmware have.
+    Outdated,
+    Current,
+}
+
+pub(super) struct Fingerprinting {
+    /// Whether the application is typed, and this node writes fingerprints.
+    is_on: bool,
+    /// Whether the newest snapshot needs a successor as soon as possible.
+    needs_snapshot: bool,
+    is_initial: bool,
+}
+
+impl Fingerprinting {
+    pub(super) const NEW: Self = Self { is_on: false, needs_snapshot: true, is_initial: true };
+
+    pub(super) const fn wants_snapshot(&self) -> bool {
+        self.is_on && self.needs_snapshot
+    }
+
+    /// Notes that a command or a deadline changes the state.
+    pub(super) const fn handle_change(&mut self) {
+        self.is_initial = false;
+    }
+
+    /// Notes that a snapshot is being saved. If that fails, the next regular one must do.
+    pub(super) const fn handle_save(&mut self) {
+        self.needs_snapshot = false;
+    }
+
+    pub(super) const fn handle_restore(&mut self) {
+        (self.needs_snapshot, self.is_initial) = (false, false);
+    }
+
+    /// Notes a new command version. A snapshot then ends a migration, so that later firmware needs
+    /// no conversion from the previous type.
+    #[cfg(feature = "versions")]
+    pub(super) const fn handle_new_version(&mut self) {
+        self.needs_snapshot = true;
+    }
+}
+
+impl<'a> Applier<'a> {
+    /// Prepares the node for a typed state. A node that holds the generations must be able to go
+    /// back to 0.1.4, so it writes fingerprints only once it has restored one.
+    pub(super) fn use_typed_state(&mut self, front: &mut impl FrontEnd<'a>) {
+        let is_held = front.with_core(|raft| {
+            if !raft.has_typed_state() {
+                raft.use_typed_state();
+            }
+            raft.holds_generations()
+        });
+        self.fingerprinting.is_on |= !is_held && front.common().snapshot_limit > 0;
+    }
+
+    /// Returns the context of a snapshot in which the state may take `limit` bytes.
+    pub(crate) fn typed_context(&self, limit: u64) -> TypedContext {
+        TypedContext {
+            #[cfg(feature = "versions")]
+            command_version: self.command_version(),
+            space: if self.fingerprinting.is_on { limit.try_into().unwrap_or(usize::MAX) } else { 0 },
+            is_initial: self.fingerprinting.is_initial,
+        }
+    }
+
+    /// Takes what the application has found in the snapshot that it restores.
+    pub(crate) fn handle_fingerprint(&mut self, front: &mut impl FrontEnd<'a>, stored: StoredFingerprint) {
+        // Without `known_commands`, a leader would not hide the trailer from 0.1.4.
+        self.fingerprinting.is_on |=
+            stored != StoredFingerprint::Missing && front.with_core(|raft| raft.has_typed_state());
+        self.fingerprinting.needs_snapshot = stored != StoredFingerprint::Current;
+    }
+}
