@@ -70,6 +70,13 @@ update() {
     boards update "$WORK/old" "$WORK/new"
 }
 
+# Cargo links both versions into one program, because their version numbers differ.
+update_typed() {
+    sources 0.1.4 >/dev/null
+    build 0.1.4/mixed
+    RUST_BACKTRACE=1 timeout 600 "$BIN/mixed"
+}
+
 update_hosts() {
     build 0.1.0/programs
     build_old 0.1.4 0.1.0/programs quoring
