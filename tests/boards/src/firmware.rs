@@ -44,6 +44,9 @@ impl Firmware {
     /// The core and the ring with the smallest driver, built in the same way.
     pub const CORE_ALONE: Self = Self { binary: "core-alone", ..Self::SMALL };
 
+    /// A program that prints the stack and the RAM of a large typed state, built in the same way.
+    pub const TYPED_STACK: Self = Self { binary: "typed-stack", ..Self::SMALL.with("typed").for_cortex_m3() };
+
     /// Returns the image of a package without features.
     pub const fn new(package: &'static str, target: &'static str) -> Self {
         Self { package, binary: package, target, features: "", directory: "tests/firmware", is_unmerged: false }

@@ -2,7 +2,7 @@
 
 use cortex_m::register::msp;
 
-const PATTERN: u32 = 0xCCCC_CCCC;
+pub(crate) const PATTERN: u32 = 0xCCCC_CCCC;
 
 /// Fills the RAM between the statics and the stack pointer.
 pub(crate) fn paint() {

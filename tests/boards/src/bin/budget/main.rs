@@ -18,6 +18,7 @@
 //! | `room` | programs that must fit their chip; it fails if one does not | results |
 //! | `rust` | the mps2 image, the instructions of three emulated boards, a witness | results |
 //! | `small` | a node in a chip with 128 KiB, also without CAN, and the core alone | results |
+//! | `typed` | the flash, RAM and stack of a typed state | results |
 //! | `c` | a node in C, and each addition | results, guide |
 //! | `can` | the transports for CAN | guide |
 //! | `chips` | the programs for boards that you can buy | their README |
@@ -44,6 +45,8 @@ mod rust;
 mod small;
 #[cfg(unix)]
 mod table;
+#[cfg(unix)]
+mod typed;
 
 #[cfg(unix)]
 use {
@@ -62,11 +65,11 @@ fn main() -> anyhow::Result<()> {
 }
 
 #[cfg(unix)]
-const PARTS: [&str; 6] = ["room", "rust", "small", "c", "can", "chips"];
+const PARTS: [&str; 7] = ["room", "rust", "small", "typed", "c", "can", "chips"];
 
 #[cfg(unix)]
 const USAGE: &str =
-    "usage: budget [--check | --write] [room | rust | small | c | can | chips]..., or budget --functions";
+    "usage: budget [--check | --write] [room | rust | small | typed | c | can | chips]..., or budget --functions";
 
 #[cfg(unix)]
 fn main() -> Result<()> {
@@ -88,6 +91,7 @@ fn measure(part: &str, mode: Mode) -> Result<()> {
         "room" => room::measure(mode),
         "rust" => publish("budget", rust::rows, mode),
         "small" => publish("budget small", small::rows, mode),
+        "typed" => publish("budget typed", typed::rows, mode),
         "c" => publish("budget c", c::rows, mode).and_then(|()| c_manual::measure(mode)),
         "can" => transports::publish(mode),
         "chips" => chips::publish(&chips::names()?, mode),

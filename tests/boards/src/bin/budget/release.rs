@@ -17,9 +17,13 @@ pub(crate) const RELEASE_0_1_4: &str = "599600a8419a75a7e350a09705bd8ebb83eafa27
 pub(crate) const LAST_VERSION: &str = "0.1.4";
 const LAST_RELEASE: &str = RELEASE_0_1_4;
 
-/// Returns the rows of a table in the results of the last release.
+/// The tables that the last release lacks.
+const NEW_TABLES: [&str; 1] = ["budget typed"];
+
+/// Returns the rows of a table in the results of the last release; none if the table is newer.
 pub(crate) fn last_table(name: &str) -> Result<Vec<Vec<String>>> {
-    quoring_results::rows(&fs::read_to_string(extract(LAST_RELEASE, "benches/RESULTS.md")?)?, name)
+    let page = fs::read_to_string(extract(LAST_RELEASE, "benches/RESULTS.md")?)?;
+    if NEW_TABLES.contains(&name) { Ok(Vec::new()) } else { quoring_results::rows(&page, name) }
 }
 
 /// Copies a file or a folder of a release, and returns the path of the copy.
