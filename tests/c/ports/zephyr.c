@@ -17,6 +17,7 @@
 #include <zephyr/pm/policy.h>
 #include <zephyr/shell/shell.h>
 #include <zephyr/storage/flash_map.h>
+#include <zephyr/sys/printk.h>
 
 #include "bench.h"
 #include "quoring_zephyr.h"

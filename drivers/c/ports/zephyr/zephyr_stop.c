@@ -6,6 +6,7 @@
  * A crash recorder has a `__wrap_f` too. The module renames it to `quoring_own_f` with a macro, and
  * it runs after the one here. If the macro has not reached it, it replaces the one here. */
 #include <zephyr/kernel.h>
+#include <zephyr/sys/printk.h>
 #include <zephyr/sys/reboot.h>
 
 #include "zephyr_parts.h"

@@ -50,7 +50,6 @@ extern const struct device quoring_clock, zephyr_canbus, zephyr_entropy, zephyr_
 extern off_t described_offset;
 extern size_t described_size;
 
-__attribute__((format(printf, 1, 2))) void printk(const char *format, ...);
 #define irq_lock() 0
 #define irq_unlock(key) (void)(key)
 
