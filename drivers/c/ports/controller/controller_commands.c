@@ -1,9 +1,12 @@
 /* Commands. A place is in the list from its submission until `control` has seen how it ended. */
 #include "controller_parts.h"
 
+/* The product may have cleared `has_ended`, so only the list tells whether the place is in it. */
 void qctl_await(quoring_command_t *command, quoring_request_t request)
 {
-    if (!command->has_ended) {
+    const quoring_command_t *listed = qctl.commands;
+    while (listed && listed != command) listed = listed->own.next;
+    if (!listed) {
         command->own.next = qctl.commands;
         qctl.commands = command;
     }
