@@ -3,6 +3,7 @@
 
 pub use quoring_ring::Memory;
 
+pub use crate::engine::controller;
 pub use crate::engine::diagnosis::Symptoms;
 pub use crate::plain::memory::{Parts, Sizes};
 #[cfg(feature = "std")]

@@ -421,6 +421,21 @@ static void a_place_takes_the_next_command_in_the_cycle_of_the_last_result(void)
     CHECK(test.endings[0] == 100 && board->state.applied == 100 && board->state.misordered == 0 && !qctl.commands);
 }
 
+static void clear_the_flag_and_submit(void)
+{
+    test.places[0].has_ended = false;
+    submit_until_100();
+}
+
+static void a_product_may_clear_has_ended(void)
+{
+    new_board(1);
+    start();
+    test.control = clear_the_flag_and_submit;
+    cycles(5 * SECOND);
+    CHECK(test.endings[0] == 100 && board->state.applied == 100 && !qctl.commands);
+}
+
 static void more_places_than_requests_are_told_so(void)
 {
     new_board(1);
@@ -577,11 +592,12 @@ static void a_blank_board_waits_while_the_others_disagree(void)
     CHECK(board->config.cluster == 8);
 }
 
-static void a_torn_id_counts_as_none(void)
+static void a_torn_id_without_a_log_counts_as_none(void)
 {
     start_blank(3);
     announce(1, 0x00C0FFEE);
     cycles(4 * SECOND);
+    qrig_blank_chip(&board->chip, 0, ID_OFFSET);
     board->flash[ID_OFFSET] |= 1;
     restart();
     CHECK(quoring_controller_reason().kind == QUORING_REASON_NO_ID);
@@ -618,6 +634,81 @@ static void a_node_that_has_halted_is_not_rescued(void)
     quoring_controller_press(QUORING_BEGIN);
     cycles(SECOND);
     CHECK(test.resets == 0);
+}
+
+static void a_board_with_a_damaged_id_takes_that_of_its_log(void)
+{
+    begin_single_board();
+    uint32_t cluster = board->config.cluster;
+    CHECK(submit_in(0));
+    cycles(SECOND);
+    board->flash[ID_OFFSET] ^= 1;
+    restart();
+    CHECK(board->config.cluster == cluster && board->state.applied == 1 && quoring_controller_drives());
+}
+
+static int (*working_read)(void *context, uint32_t offset, void *bytes, size_t size);
+static unsigned failing_reads;
+
+static int read_after_failures(void *context, uint32_t offset, void *bytes, size_t size)
+{
+    if (!failing_reads) return working_read(context, offset, bytes, size);
+    failing_reads--;
+    return QUORING_E_FLASH;
+}
+
+/* However many reads fail, BEGIN must not give the board another id. */
+static void failed_reads_cost_no_log(void)
+{
+    for (unsigned failures = 1; failures < 40; failures++) {
+        begin_single_board();
+        uint32_t cluster = board->config.cluster;
+        CHECK(submit_in(0));
+        cycles(SECOND);
+        working_read = board->config.flash.read;
+        board->config.flash.read = read_after_failures;
+        failing_reads = failures;
+        restart();
+        if (failures == 1) CHECK(quoring_controller_drives());
+        quoring_controller_press(QUORING_BEGIN);
+        cycles(5 * SECOND);
+        failing_reads = 0;
+        restart();
+        CHECK(board->config.cluster == cluster && board->state.applied == 1);
+    }
+}
+
+static int start_too_old(quoring_t **node, void *given, size_t size, const quoring_config_t *config)
+{
+    (void)node, (void)given, (void)size, (void)config;
+    return QUORING_E_FIRMWARE;
+}
+
+static void a_log_that_needs_newer_firmware_is_erased_only_in_another_machine(void)
+{
+    new_board(3);
+    uint32_t own = board->config.cluster;
+    quoring_add_service(HEALTH_ID, 0);
+    EXPECT(quoring_controller_open_with(start_too_old, &parts, &board->config, control), QUORING_OK);
+    const uint32_t announced[] = {0, own, own + 1};
+    for (size_t turn = 0; turn < 3; turn++) {
+        CHECK(test.resets == 0);
+        announce(1, announced[turn]);
+        quoring_controller_press(QUORING_ERASE);
+        cycles(SECOND);
+    }
+    CHECK(test.resets == 1);
+}
+
+/* A port refuses a frame that ends before a stall of its flash could. */
+static void the_frames_of_the_service_last_for_an_election_timeout(void)
+{
+    new_board(3);
+    board->config.cluster = 0;
+    board->config.election_timeout_us = 20 * SECOND;
+    quoring_add_service(HEALTH_ID, 0);
+    start();
+    CHECK(test.sent[0][CLUSTER_ID].end_us > world.now + 18 * SECOND);
 }
 
 static int erase_only_the_id(void *context, uint32_t offset)
@@ -670,14 +761,19 @@ int main(void)
     a_board_is_fit_while_it_has_no_reason();
     a_command_ends_once();
     a_place_takes_the_next_command_in_the_cycle_of_the_last_result();
+    a_product_may_clear_has_ended();
     more_places_than_requests_are_told_so();
     a_command_without_a_leader_expires();
     wrong_settings_are_named();
     the_bytes_of_the_service_are_those_of_the_manual();
     a_blank_board_takes_only_a_true_announcement();
     a_blank_board_waits_while_the_others_disagree();
-    a_torn_id_counts_as_none();
+    a_torn_id_without_a_log_counts_as_none();
     a_node_that_has_halted_is_not_rescued();
+    a_board_with_a_damaged_id_takes_that_of_its_log();
+    failed_reads_cost_no_log();
+    a_log_that_needs_newer_firmware_is_erased_only_in_another_machine();
+    the_frames_of_the_service_last_for_an_election_timeout();
     a_log_that_cannot_be_erased_keeps_its_id();
     an_id_that_the_flash_drops_starts_no_node();
     a_single_board_begins_and_is_erased_with_a_fed_watchdog();

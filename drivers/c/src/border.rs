@@ -15,6 +15,7 @@ use core::mem::MaybeUninit;
 use core::{ptr, slice};
 
 use quoring::Diagnosis;
+use quoring::parts::controller::MachineService;
 
 pub use self::callbacks::Action;
 pub use self::crc::CrcFunction;
@@ -66,6 +67,14 @@ impl In<u8> {
     }
 }
 
+impl<T> In<T> {
+    /// Returns the structure, which must be aligned.
+    pub fn aligned(&self) -> Result<&T, Code> {
+        // SAFETY: the caller has a valid one there, and does not change it meanwhile.
+        check(self.0).map(|()| unsafe { &*self.0 })
+    }
+}
+
 impl<T> Out<T> {
     pub fn check(&self) -> Result<(), Code> {
         check(self.0.cast::<u8>())
@@ -105,6 +114,13 @@ impl Kept<Diagnosis> {
         let mut diagnosis = unsafe { self.0.read_unaligned() };
         let result = change(&mut diagnosis);
         Out(self.0).write(diagnosis).map(|()| result)
+    }
+}
+
+impl Kept<MachineService> {
+    pub fn get(&mut self) -> Result<&mut MachineService, Code> {
+        // SAFETY: the caller has a service there. It consists of integers, so any are valid.
+        check(self.0).map(|()| unsafe { &mut *self.0 })
     }
 }
 

@@ -5,7 +5,7 @@ mod explanation;
 use quoring::{Cause, NodeId, NodeSet, Trouble};
 
 use super::log::{Identifier, InterfaceName};
-use super::service::Reason;
+use super::service::{Reason, ReasonText};
 use super::words::capitalized;
 
 const SENDER_REMEDY: &str =

@@ -5,7 +5,7 @@ use quoring::{Cause, NodeId, NodeSet, Role};
 
 use super::observer::Observer;
 use super::rules::{LongestPause, NORMAL};
-use super::service::Reason;
+use super::service::{Reason, ReasonText};
 use super::words::{moment, nodes, span};
 
 pub(super) struct BoardState {

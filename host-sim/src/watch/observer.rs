@@ -11,7 +11,7 @@ use super::log::{Identifier, InterfaceName, LoggedFrame, Payload};
 use super::rules::{
     BusLoad, Commands, HealthReports, Leadership, NodeSettings, Output, Recording, Returns, Rounds, Standing,
 };
-use super::service::{Reason, ServiceFrame};
+use super::service::{Reason, ServiceFrame, decode_service_frame};
 use super::{BusOptions, WatchOptions, machine, words};
 use crate::sim::Micros;
 
@@ -155,11 +155,11 @@ impl Observer {
 
     fn follow_other(&mut self, place: usize, frame: &LoggedFrame) {
         self.add_other(place, frame);
-        let service = ServiceFrame::decode(frame, self.options.health_id);
+        let service = decode_service_frame(frame, self.options.health_id);
         self.show(place, frame, || words::other_frame(frame, service));
         let (link, journal) = (&mut self.links[place], &mut self.journal);
         match service {
-            Some(ServiceFrame::Announcement(_)) => self.has_service = true,
+            Some(ServiceFrame::Announcement(..)) => self.has_service = true,
             Some(ServiceFrame::Health(health)) => {
                 Rounds::hear_health(&health, journal);
                 self.settings.hear_health(&health);

@@ -12,7 +12,7 @@ pub(super) use self::candidate::Candidate;
 use super::WatchOptions;
 use super::log::{Identifier, InterfaceName, LoggedFrame};
 use super::rules::Stretch;
-use super::service::ServiceFrame;
+use super::service::{ServiceFrame, decode_service_frame};
 use super::words::{listed, nodes};
 use crate::sim::Micros;
 
@@ -59,7 +59,7 @@ impl BlockSearch {
         }
         self.frames.push_back(*frame);
         self.all.add(frame);
-        if let Some(ServiceFrame::Health(health)) = ServiceFrame::decode(frame, self.health_id) {
+        if let Some(ServiceFrame::Health(health)) = decode_service_frame(frame, self.health_id) {
             self.reporters.insert(health.id);
         }
         self.candidate_for(frame).is_some_and(|candidate| candidate.hear(frame))

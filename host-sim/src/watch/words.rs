@@ -6,7 +6,7 @@ use quoring::transport::can::{Gist, Heard};
 use quoring::{Health, NodeSet};
 
 use super::log::LoggedFrame;
-use super::service::ServiceFrame;
+use super::service::{ReasonText, ServiceFrame};
 use crate::sim::Micros;
 
 /// The width of a paragraph.
@@ -89,7 +89,7 @@ pub(super) fn frame(heard: &Heard) -> String {
 /// Describes a frame that is not the cluster's.
 pub(super) fn other_frame(frame: &LoggedFrame, service: Option<ServiceFrame>) -> String {
     match service {
-        Some(ServiceFrame::Announcement(node)) => format!("node {node} announces its machine"),
+        Some(ServiceFrame::Announcement(node, _)) => format!("node {node} announces its machine"),
         Some(ServiceFrame::Health(report)) => health(&report),
         Some(ServiceFrame::Reason(node, reason)) => format!("node {node} {}", reason.texts().0),
         None => if frame.is_from_bus() { "another device" } else { "an error frame" }.into(),

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "judge.h"
+#include "quoring_service.h"
 #include "quoring_witness.h"
 
 const char *const LIBRARY_NAMES[LIBRARIES] = {"tested", "0.1.2", "0.1.3", "0.1.4"};
@@ -137,3 +138,10 @@ PASS_BY_NODE(quoring_request_t, quoring_submit_within, (quoring_t *node, const v
 PASS_BY_NODE(quoring_request_t, quoring_set_members, (quoring_t *node, uint32_t voters, uint32_t learners), node, voters, learners)
 PASS_BY_NODE(int, quoring_peer, (quoring_t *node, uint8_t id, quoring_peer_t *peer), node, id, peer)
 PASS_BY_NODE(int, quoring_link_status, (quoring_t *node, uint8_t link, quoring_link_status_t *status), node, link, status)
+PASS(TESTED, int, quoring_service_step,
+     (quoring_service_t *service, quoring_t *node, const quoring_service_facts_t *facts, quoring_service_orders_t *orders),
+     service, node, facts, orders)
+PASS(TESTED, int, quoring_service_hear, (uint32_t health_id, const quoring_can_frame_t *frame, uint32_t *announced),
+     health_id, frame, announced)
+PASS(TESTED, int, quoring_service_load_id, (const quoring_flash_t *flash, uint32_t *id), flash, id)
+PASS(TESTED, int, quoring_service_id_page, (uint32_t id, uint8_t *bytes), id, bytes)

@@ -10,6 +10,7 @@
 #include "quoring_diagnosis.h"
 #include "quoring_links.h"
 #include "quoring_rs485.h"
+#include "quoring_service.h"
 #include "quoring_time.h"
 #include "quoring_updates.h"
 #include "quoring_witness.h"

@@ -19,13 +19,6 @@ void qctl_idle(void *context)
     if (qctl.earlier_idle) qctl.earlier_idle(context);
 }
 
-quoring_status_t qctl_status(void)
-{
-    quoring_status_t status = {.leader = QUORING_NO_NODE};
-    if (qctl.node) quoring_status(qctl.node, &status);
-    return status;
-}
-
 quoring_t *quoring_controller_node(void) { return qctl.node; }
 
 quoring_reason_t quoring_controller_reason(void) { return qctl.reason; }
@@ -104,7 +97,8 @@ static uint64_t run_node(void)
     judge_fitness();
     qctl.has_request = false;
     uint64_t next_us = quoring_poll(qctl.node);
-    quoring_status_t status = qctl_status();
+    quoring_status_t status = {0};
+    quoring_status(qctl.node, &status);
     qctl.error = status.halt;
     if (status.halt || status.is_restoring) return next_us;
 

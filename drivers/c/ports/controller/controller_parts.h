@@ -3,9 +3,10 @@
 #define QUORING_CONTROLLER_PARTS_H
 
 #include "quoring_controller.h"
+#include "quoring_service.h"
 
 enum { QCTL_MS = 1000, QCTL_SECOND = 1000 * QCTL_MS };
-enum { QCTL_BUSES = 2, QCTL_BOARDS = 8 };
+enum { QCTL_BUSES = 2 };
 
 /* The service is reached only through these, so that a program without it does not link it. */
 typedef struct {
@@ -42,18 +43,11 @@ typedef struct {
     uint64_t pin_end_us;
 } qctl_t;
 
-/* What a board has last heard of another one. */
+/* The last announcement of another board, as the interrupt leaves it. */
 typedef struct {
-    volatile uint32_t cluster; /* 0 if that board has no log */
+    volatile uint32_t announced;
     volatile bool is_new;
-    uint64_t heard_until_us;
 } qctl_peer_t;
-
-typedef struct {
-    uint8_t level, sample; /* the buttons after debouncing, and before */
-    bool follows_release;
-    uint64_t level_us, sample_us;
-} qctl_buttons_t;
 
 enum { QCTL_ANNOUNCEMENT, QCTL_HEALTH, QCTL_REASON, QCTL_SERVICE_FRAMES };
 
@@ -62,17 +56,12 @@ typedef struct {
     uint8_t flags;
     uint8_t pressed; /* by quoring_controller_press() */
     bool has_id_page, is_id_loaded;
-    qctl_buttons_t buttons;
-
-    uint32_t heard_cluster; /* the last id that was announced, and since when no other was */
-    uint64_t heard_cluster_us;
-    uint64_t founding_until_us;
-    uint64_t leader_until_us; /* a leader was known shortly before this time */
     quoring_command_t adding;
 
     uint64_t due_us[QCTL_SERVICE_FRAMES][QCTL_BUSES];
     quoring_diagnosis_t diagnosis;
-    qctl_peer_t peers[QCTL_BOARDS];
+    qctl_peer_t peers[QUORING_SERVICE_BOARDS];
+    quoring_service_t rules;
 } qctl_service_t;
 
 /* These are all variables of the controller. The rig gives each board its own copies. */
@@ -86,8 +75,6 @@ static inline uint64_t qctl_earlier(uint64_t one, uint64_t other) { return one <
 uint64_t qctl_read_clock(void);
 uint32_t qctl_election_timeout(void);
 void qctl_idle(void *context);
-/* Returns the status of the node; without a node, that of one without a log and a leader. */
-quoring_status_t qctl_status(void);
 
 /* controller_frames.c */
 int qctl_check_frames(void);
@@ -107,20 +94,17 @@ void qctl_await(quoring_command_t *command, quoring_request_t request);
 void qctl_collect_results(void);
 
 /* service_buttons.c */
-/* Returns the button that has just been released after it was held, or 0. */
-uint8_t qctl_held_button(void);
+void qctl_take_buttons(quoring_service_facts_t *facts);
 
 /* service_frames.c */
 void qctl_hear_announcement(const quoring_can_frame_t *frame, uint8_t flags);
-void qctl_take_announcements(void);
-bool qctl_hears_a_board(void);
-bool qctl_others_have_no_log(void);
-/* Announces the id of the cluster, or 0 for a board without a log. */
-void qctl_announce(uint32_t cluster);
-void qctl_send_health(void);
+void qctl_take_announcements(quoring_service_facts_t *facts);
+void qctl_send_service_frames(const quoring_service_orders_t *orders);
 
 /* service_id.c */
 int qctl_find_cluster(void);
+/* Gives a blank board this id. */
+int qctl_adopt_cluster(uint32_t cluster);
 int qctl_store_cluster(uint32_t cluster);
 
 #endif

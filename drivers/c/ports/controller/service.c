@@ -1,25 +1,12 @@
-/* What the buttons do: the first start, the rescue, and the erasing of a used board. */
+/* Tells the library what the board sees in each cycle, and carries out its orders. */
 #include "controller_parts.h"
 
 /* Only some ports define it: see common/quoring_port.h. */
 __attribute__((weak)) void quoring_port_tend_bus(void);
 
-enum { NO_LEADER_US = 10 * QCTL_SECOND }; /* a repair needs this long without a leader */
-
-/* The others take the id of a new machine within this time, and answer within these timeouts. */
-enum { FOUNDING_US = 10 * QCTL_SECOND, FOUNDING_TIMEOUTS = 5 };
-
 qctl_service_t qctl_service;
 
 static uint32_t all_boards(void) { return (1u << qctl.config->nodes) - 1; }
-
-static bool has_log(const quoring_status_t *status) { return status->last > 0 && !status->is_recovering; }
-
-static bool is_only_voter(const quoring_status_t *status) { return status->voters == 1u << qctl.config->id; }
-
-/* ---- A new machine --------------------------------------------------------------------------- */
-
-static bool is_founding(void) { return qctl.now_us < qctl_service.founding_until_us; }
 
 /* The time differs between machines even if the chip has no UID and no RNG. */
 static uint32_t new_cluster(void)
@@ -29,24 +16,6 @@ static uint32_t new_cluster(void)
     if (qctl.config->chip_id) cluster = quoring_crc32c(cluster, qctl.config->chip_id, qctl.config->chip_id_size);
     return cluster ? cluster : 1;
 }
-
-/* Board 0 announces an id until the others have started with it, and then confirms the cluster. */
-static void begin_machine(void)
-{
-    if (qctl.node && quoring_commission(qctl.node) == QUORING_OK) return;
-    if (qctl.config->id != 0 || !qctl_others_have_no_log()) return;
-    if (!qctl.config->cluster) qctl.error = qctl_store_cluster(new_cluster());
-    qctl_service.founding_until_us = qctl.now_us + FOUNDING_US + (uint64_t)FOUNDING_TIMEOUTS * qctl_election_timeout();
-}
-
-static void go_on_founding(const quoring_status_t *status)
-{
-    if (!is_founding() || !qctl.node) return;
-    if (status->last > 0) qctl_service.founding_until_us = 0;
-    else quoring_commission(qctl.node);
-}
-
-/* ---- Repairs --------------------------------------------------------------------------------- */
 
 static void stop_node(void)
 {
@@ -66,58 +35,45 @@ static void erase(void)
     restart();
 }
 
-/* Spares in all other places show that the old cluster is gone, and not merely unplugged. */
 static void rescue(void)
 {
-    if (!qctl_others_have_no_log()) return;
     uint32_t tag = quoring_log_tag(qctl.node);
     stop_node();
     quoring_continue_log(qctl.board->memory, qctl.board->memory_size, qctl.config, 1u << qctl.config->id, tag);
     restart();
 }
 
-/* After a rescue, this board is the only voter. The request waits for the spares, and is
- * repeated if it fails. */
-static void add_spares(const quoring_status_t *status)
-{
-    bool leads_alone = status->role == QUORING_LEADER && is_only_voter(status);
-    if (!leads_alone || status->voters == all_boards() || qctl_service.adding.own.request) return;
-    qctl_await(&qctl_service.adding, quoring_set_members(qctl.node, all_boards(), 0));
-}
-
-/* ---- The buttons ----------------------------------------------------------------------------- */
-
-void quoring_controller_press(uint8_t button) { qctl_service.pressed = button; }
-
-static void handle_button(uint8_t button, const quoring_status_t *status)
-{
-    bool runs = qctl_runs();
-    /* The only voter always leads, so it could never be erased. */
-    bool may_lead = button == QUORING_ERASE && is_only_voter(status);
-    if (runs && !may_lead && qctl.now_us < qctl_service.leader_until_us) return;
-    /* Beside other boards, this one may have the last log. */
-    if (button == QUORING_ERASE && (!runs || !qctl_hears_a_board())) erase();
-    if (button != QUORING_BEGIN || qctl.error) return;
-    if (has_log(status)) rescue();
-    else begin_machine();
-}
-
 static void step(void)
 {
-    quoring_status_t status = qctl_status();
+    const quoring_config_t *config = qctl.config;
+    quoring_service_facts_t facts = {
+        .now_us = qctl.now_us,
+        .health_id = qctl_service.health_id,
+        .cluster = config->cluster,
+        .election_timeout_us = qctl_election_timeout(),
+        .error = qctl.error,
+        .reason_id = qctl.reason.id,
+        .reason_kind = qctl.reason.kind,
+        .reason_bus = qctl.reason.bus,
+        .id = config->id,
+        .nodes = config->nodes,
+    };
+    quoring_service_orders_t orders;
     if (quoring_port_tend_bus && !qctl_runs()) quoring_port_tend_bus();
-    qctl_take_announcements();
-    qctl_send_health();
-    if (!qctl.error) {
-        go_on_founding(&status);
-        qctl_announce(has_log(&status) || is_founding() ? qctl.config->cluster : 0);
-        add_spares(&status);
-    }
-    if (status.leader != QUORING_NO_NODE) qctl_service.leader_until_us = qctl.now_us + NO_LEADER_US;
+    qctl_take_announcements(&facts);
+    qctl_take_buttons(&facts);
+    if (quoring_service_step(&qctl_service.rules, qctl.node, &facts, &orders) != QUORING_OK) return;
 
-    uint8_t button = qctl_held_button() | qctl_service.pressed;
-    qctl_service.pressed = 0;
-    if (button) handle_button(button, &status);
+    qctl_send_service_frames(&orders);
+    if (orders.join) qctl.error = qctl_adopt_cluster(orders.join);
+    if (orders.commission) quoring_commission(qctl.node);
+    /* The request waits for the spares, and is repeated if it fails. */
+    if (orders.add_spares && !qctl_service.adding.own.request) {
+        qctl_await(&qctl_service.adding, quoring_set_members(qctl.node, all_boards(), 0));
+    }
+    if (orders.action == QUORING_SERVICE_CREATE) qctl.error = qctl_adopt_cluster(new_cluster());
+    if (orders.action == QUORING_SERVICE_RESCUE) rescue();
+    if (orders.action == QUORING_SERVICE_ERASE) erase();
 }
 
 /* ---- The start ------------------------------------------------------------------------------- */
@@ -129,7 +85,7 @@ static int open_service(void)
     uint32_t health_id = qctl_service.health_id;
     if (health_id % 16 || health_id == 0 || health_id > last_id || qctl_service.flags > QUORING_CAN_EXTENDED) return QUORING_E_BUS;
     if (!qctl.board->send_until[0] || !qctl.board->reset) return QUORING_E_CALLBACK;
-    if (config->nodes > QCTL_BOARDS || config->id >= config->nodes) return QUORING_E_NODES;
+    if (config->nodes > QUORING_SERVICE_BOARDS || config->id >= config->nodes) return QUORING_E_NODES;
     if (config->first_voters && config->first_voters != all_boards()) return QUORING_E_NODES;
     qctl_service.has_id_page = config->cluster == 0;
     return qctl_service.has_id_page && config->additions.witness_code ? QUORING_E_WITNESS : QUORING_OK;

@@ -1,100 +1,53 @@
-/* The frames of the service, which each board sends once a second on all its buses. LINKS.md
- * describes them. */
+/* The frames of the service, which each board sends once a second on all its buses. */
 #include "controller_parts.h"
 
-enum { PERIOD_US = QCTL_SECOND, SILENCE_US = 5 * PERIOD_US / 2 };
-
-/* The first identifier of each kind, from that of the health frames on. A board adds its id. */
-enum { ANNOUNCEMENT_OFFSET = -16, HEALTH_OFFSET = 0, REASON_OFFSET = 8 };
-
-enum { REASON_VERSION = 1 };
-
-static void put_word(uint8_t *bytes, uint32_t word)
-{
-    for (int at = 0; at < 4; at++) bytes[at] = (uint8_t)(word >> 8 * at);
-}
-
-static uint32_t get_word(const uint8_t *bytes)
-{
-    return bytes[0] | (uint32_t)bytes[1] << 8 | (uint32_t)bytes[2] << 16 | (uint32_t)bytes[3] << 24;
-}
-
-static void repeat_on_all_buses(int kind, int offset, quoring_can_frame_t *frame)
-{
-    frame->id = qctl_service.health_id + (uint32_t)offset + qctl.config->id;
-    for (uint8_t bus = 0; bus < QCTL_BUSES; bus++) {
-        qctl_repeat(bus, frame, qctl_service.flags, qctl.now_us + PERIOD_US, PERIOD_US, &qctl_service.due_us[kind][bus]);
-    }
-}
-
-/* ---- Announcements --------------------------------------------------------------------------- */
-
-void qctl_announce(uint32_t cluster)
-{
-    quoring_can_frame_t frame = {.size = 4};
-    put_word(frame.data, cluster);
-    repeat_on_all_buses(QCTL_ANNOUNCEMENT, ANNOUNCEMENT_OFFSET, &frame);
-}
+enum { PERIOD_US = QCTL_SECOND };
 
 void qctl_hear_announcement(const quoring_can_frame_t *frame, uint8_t flags)
 {
-    uint32_t board = frame->id - (qctl_service.health_id + (uint32_t)ANNOUNCEMENT_OFFSET);
-    if (board >= QCTL_BOARDS || flags != qctl_service.flags || frame->size != 4) return;
-    qctl_service.peers[board].cluster = get_word(frame->data);
+    uint32_t announced;
+    int board = flags == qctl_service.flags ? quoring_service_hear(qctl_service.health_id, frame, &announced) : -1;
+    if (board < 0) return;
+    qctl_service.peers[board].announced = announced;
     qctl_service.peers[board].is_new = true;
 }
 
-void qctl_take_announcements(void)
-{
-    for (qctl_peer_t *peer = qctl_service.peers; peer < qctl_service.peers + qctl.config->nodes; peer++) {
-        if (!peer->is_new) continue;
-        peer->is_new = false;
-        peer->heard_until_us = qctl.now_us + SILENCE_US;
-        uint32_t cluster = peer->cluster;
-        if (cluster == 0 || cluster == qctl_service.heard_cluster) continue;
-        qctl_service.heard_cluster = cluster;
-        qctl_service.heard_cluster_us = qctl.now_us;
-    }
-}
-
-static bool is_heard(uint8_t id) { return qctl.now_us < qctl_service.peers[id].heard_until_us; }
-
-bool qctl_hears_a_board(void)
+void qctl_take_announcements(quoring_service_facts_t *facts)
 {
     for (uint8_t id = 0; id < qctl.config->nodes; id++) {
-        if (is_heard(id)) return true;
+        if (!qctl_service.peers[id].is_new) continue;
+        qctl_service.peers[id].is_new = false;
+        facts->announced[id] = qctl_service.peers[id].announced;
+        facts->heard |= (uint8_t)(1u << id);
     }
-    return false;
 }
-
-bool qctl_others_have_no_log(void)
-{
-    for (uint8_t id = 0; id < qctl.config->nodes; id++) {
-        if (id != qctl.config->id && (!is_heard(id) || qctl_service.peers[id].cluster != 0)) return false;
-    }
-    return true;
-}
-
-/* ---- Health ---------------------------------------------------------------------------------- */
 
 static bool is_due(int kind)
 {
     return qctl.now_us >= qctl_earlier(qctl_service.due_us[kind][0], qctl_service.due_us[kind][1]);
 }
 
-static void send_reason(quoring_reason_t reason)
+/* A port refuses a frame that it cannot withdraw in time, as during an erase of several seconds. The
+ * election timeout is longer than any such stall. */
+static void repeat_on_all_buses(int kind, const quoring_service_frame_t *content)
 {
-    quoring_can_frame_t frame = {.size = 8, .data = {REASON_VERSION, reason.kind, reason.bus, (uint8_t)-reason.error}};
-    put_word(frame.data + 4, reason.id);
-    repeat_on_all_buses(QCTL_REASON, REASON_OFFSET, &frame);
+    if (!content->size || !is_due(kind)) return;
+    quoring_can_frame_t frame = {.id = content->id, .size = content->size};
+    for (uint8_t at = 0; at < content->size; at++) frame.data[at] = content->data[at];
+    uint32_t timeout_us = qctl_election_timeout();
+    uint64_t end_us = qctl.now_us + (timeout_us > PERIOD_US ? timeout_us : PERIOD_US);
+    for (uint8_t bus = 0; bus < QCTL_BUSES; bus++) {
+        qctl_repeat(bus, &frame, qctl_service.flags, end_us, PERIOD_US, &qctl_service.due_us[kind][bus]);
+    }
 }
 
-void qctl_send_health(void)
+void qctl_send_service_frames(const quoring_service_orders_t *orders)
 {
     if (qctl.node && is_due(QCTL_HEALTH)) {
-        quoring_can_frame_t frame = {.size = 8};
-        quoring_health(qctl.node, &qctl_service.diagnosis, frame.data);
-        repeat_on_all_buses(QCTL_HEALTH, HEALTH_OFFSET, &frame);
+        quoring_service_frame_t health = {.id = qctl_service.health_id + qctl.config->id, .size = 8};
+        quoring_health(qctl.node, &qctl_service.diagnosis, health.data);
+        repeat_on_all_buses(QCTL_HEALTH, &health);
     }
-    if (qctl.reason.kind) send_reason(qctl.reason);
+    repeat_on_all_buses(QCTL_REASON, &orders->reason);
+    repeat_on_all_buses(QCTL_ANNOUNCEMENT, &orders->announcement);
 }

@@ -8,7 +8,7 @@ use super::{NORMAL, PerNode, Returns, Series, all_nodes};
 use crate::sim::Micros;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
-use crate::watch::service::Reason;
+use crate::watch::service::{Reason, ReasonText};
 
 /// For how many timeouts after its start a board may still wait for its inputs.
 const WARM_UP: u64 = 2 * NORMAL;

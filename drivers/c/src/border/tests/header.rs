@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::mem::offset_of;
 use std::process::Command;
 
+use quoring::parts::controller::{BOARDS, ButtonAction, MachineService};
 use quoring::transport::redundant::LinkStatus;
 use quoring::{Cause, Diagnosis, Trouble};
 
@@ -20,6 +21,7 @@ use crate::config::{OneLink, RawAdditions, RawConfig};
 use crate::counters::RawCounter;
 use crate::functions::VERSION;
 use crate::reports::{EVENT_TEXTS, NO_NODE, RawEvent, RawPeer, RawStatus};
+use crate::service::{RawFacts, RawOrders, RawServiceFrame, action_number};
 
 const HEADERS: &str = concat!(
     include_str!("../../../include/quoring.h"),
@@ -27,6 +29,7 @@ const HEADERS: &str = concat!(
     include_str!("../../../include/quoring_diagnosis.h"),
     include_str!("../../../include/quoring_rs485.h"),
     include_str!("../../../include/quoring_links.h"),
+    include_str!("../../../include/quoring_service.h"),
     include_str!("../../../include/quoring_time.h"),
     include_str!("../../../include/quoring_updates.h"),
     include_str!("../../../include/quoring_witness.h"),
@@ -111,11 +114,28 @@ fn conditions_of_additions() -> Vec<String> {
     all
 }
 
+fn conditions_of_service() -> Vec<String> {
+    let mut all = vec![
+        format!("QUORING_SERVICE_BOARDS == {BOARDS}"),
+        format!("QUORING_SERVICE_CREATE == {}", action_number(ButtonAction::CreateMachine)),
+        format!("QUORING_SERVICE_RESCUE == {}", action_number(ButtonAction::Rescue)),
+        format!("QUORING_SERVICE_ERASE == {}", action_number(ButtonAction::Erase)),
+        format!("sizeof(quoring_service_t) >= {}", size_of::<MachineService>()),
+    ];
+    layout!(all, RawFacts, quoring_service_facts_t: now_us, health_id, cluster, election_timeout_us, announced, error,
+        reason_id, reason_kind, reason_bus, heard, id, nodes, buttons, pressed);
+    layout!(all, RawServiceFrame, quoring_service_frame_t: id, size, data);
+    layout!(all, RawOrders, quoring_service_orders_t: announcement, reason, join, commission, add_spares, action);
+    all
+}
+
 #[test]
 #[cfg_attr(miri, ignore = "runs a compiler")]
 fn the_header_compiles_as_c_and_cpp_and_has_the_same_numbers() {
     let mut source = format!("{HEADERS}#include \"quoring_serial.h\"\n");
-    for (number, condition) in conditions().iter().chain(&conditions_of_additions()).enumerate() {
+    for (number, condition) in
+        [conditions(), conditions_of_additions(), conditions_of_service()].concat().iter().enumerate()
+    {
         source += &format!("typedef char holds_{number}[{condition} ? 1 : -1];\n");
     }
     let path = std::env::temp_dir().join(format!("quoring-header-{}.c", std::process::id()));

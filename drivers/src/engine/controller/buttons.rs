@@ -1,0 +1,42 @@
+//! A button acts when it is released. So one that sticks never acts, whenever it starts to.
+
+use quoring_core::{Duration, Instant};
+
+pub(super) const BEGIN: u8 = 1;
+pub(super) const ERASE: u8 = 2;
+/// Each sample has this bit, so a button that is down at the start follows no release.
+const KNOWN: u8 = 0x80;
+
+/// A shorter change does not count.
+const BOUNCE: Duration = Duration::from_millis(100);
+const SHORTEST_HOLD: Duration = Duration::from_millis(3000);
+const LONGEST_HOLD: Duration = Duration::from_millis(15_000);
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Buttons {
+    /// The buttons that are down, after debouncing, and since when.
+    level: u8,
+    level_since: Instant,
+    /// The level before that.
+    previous: u8,
+    /// The last sample, and since when it has not changed.
+    sample: u8,
+    sample_since: Instant,
+}
+
+impl Buttons {
+    /// Takes the buttons that are down. Returns those that were just released after a hold, or 0.
+    pub(super) fn update(&mut self, now: Instant, down: u8) -> u8 {
+        let sample = KNOWN | down;
+        if sample != self.sample {
+            (self.sample, self.sample_since) = (sample, now);
+        }
+        if sample == self.level || now - self.sample_since < BOUNCE {
+            return 0;
+        }
+        let held = self.sample_since - self.level_since;
+        let was_held = self.previous == KNOWN && held >= SHORTEST_HOLD && held <= LONGEST_HOLD;
+        (self.previous, self.level, self.level_since) = (self.level, sample, self.sample_since);
+        if was_held && sample == KNOWN { self.previous & !KNOWN } else { 0 }
+    }
+}

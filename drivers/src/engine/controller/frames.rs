@@ -1,0 +1,116 @@
+//! The frames in which boards report on themselves. `LINKS.md` describes their bytes.
+
+use quoring_core::NodeId;
+
+use super::BOARDS;
+use crate::Health;
+
+/// The first identifier of each kind, from 16 below that of the health frames. A board adds its id.
+const ANNOUNCEMENT: u32 = 0;
+const HEALTH: u32 = 16;
+const REASON: u32 = 24;
+
+const REASON_VERSION: u8 = 1;
+
+/// A frame of the service.
+#[derive(Clone, Copy, Debug)]
+pub enum ServiceFrame {
+    /// A board, and the id of its machine; 0 if it has no log.
+    Announcement(NodeId, u32),
+    /// The health of a node.
+    Health(Health),
+    /// A board, and why it cannot drive.
+    Reason(NodeId, ServiceReason),
+}
+
+/// Why a board cannot drive.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum ServiceReason {
+    /// It does not receive an input.
+    Input {
+        /// The CAN identifier.
+        id: u32,
+        /// 0, or 1 for the second bus.
+        bus: u8,
+    },
+    /// It cannot send an output.
+    Output {
+        /// The CAN identifier.
+        id: u32,
+        /// 0, or 1 for the second bus.
+        bus: u8,
+    },
+    /// A check of the product has failed.
+    OwnCheck,
+    /// It is blank, and waits for the id of its machine.
+    NoId,
+    /// Its node has not started or has halted, with this error of `quoring.h`, without its sign.
+    Error(u8),
+    /// A kind of a later version.
+    Unknown(u8),
+}
+
+impl ServiceReason {
+    /// Returns the reason with these fields of its frame.
+    pub const fn new(kind: u8, bus: u8, error: u8, id: u32) -> Self {
+        match kind {
+            1 => Self::Input { id, bus },
+            2 => Self::Output { id, bus },
+            3 => Self::OwnCheck,
+            4 => Self::NoId,
+            5 => Self::Error(error),
+            _ => Self::Unknown(kind),
+        }
+    }
+
+    const fn encode(self) -> [u8; 8] {
+        let (kind, bus, error, id) = match self {
+            Self::Input { id, bus } => (1, bus, 0, id),
+            Self::Output { id, bus } => (2, bus, 0, id),
+            Self::OwnCheck => (3, 0, 0, 0),
+            Self::NoId => (4, 0, 0, 0),
+            Self::Error(error) => (5, 0, error, 0),
+            Self::Unknown(kind) => (kind, 0, 0, 0),
+        };
+        let [a, b, c, d] = id.to_le_bytes();
+        [REASON_VERSION, kind, bus, error, a, b, c, d]
+    }
+}
+
+/// Returns the board that sends a frame, if that is of this kind.
+fn sender(health_id: u32, kind: u32, id: u32) -> Option<NodeId> {
+    let board = id.wrapping_sub(identifier(health_id, kind, 0));
+    if board < BOARDS as u32 { NodeId::new(board as u8) } else { None }
+}
+
+const fn identifier(health_id: u32, kind: u32, board: u8) -> u32 {
+    health_id.wrapping_sub(HEALTH).wrapping_add(kind + board as u32)
+}
+
+impl ServiceFrame {
+    /// Decodes the frame with the identifier `id`. `health_id` is that of board 0's health frames.
+    pub fn decode(health_id: u32, id: u32, data: &[u8]) -> Option<Self> {
+        if let Some(board) = sender(health_id, HEALTH, id) {
+            return Health::decode(data).filter(|health| health.id == board).map(Self::Health);
+        }
+        if let (Some(board), &[REASON_VERSION, kind, bus, error, a, b, c, d]) = (sender(health_id, REASON, id), data) {
+            return Some(Self::Reason(board, ServiceReason::new(kind, bus, error, u32::from_le_bytes([a, b, c, d]))));
+        }
+        Self::decode_announcement(health_id, id, data).map(|(board, machine)| Self::Announcement(board, machine))
+    }
+
+    /// Decodes only an announcement, which is all that a board needs to receive.
+    pub fn decode_announcement(health_id: u32, id: u32, data: &[u8]) -> Option<(NodeId, u32)> {
+        Some((sender(health_id, ANNOUNCEMENT, id)?, u32::from_le_bytes(data.try_into().ok()?)))
+    }
+
+    /// Returns the identifier and the data of an announcement.
+    pub const fn encode_announcement(health_id: u32, board: NodeId, machine: u32) -> (u32, [u8; 4]) {
+        (identifier(health_id, ANNOUNCEMENT, board.get()), machine.to_le_bytes())
+    }
+
+    /// Returns the identifier and the data of a reason.
+    pub const fn encode_reason(health_id: u32, board: NodeId, reason: ServiceReason) -> (u32, [u8; 8]) {
+        (identifier(health_id, REASON, board.get()), reason.encode())
+    }
+}

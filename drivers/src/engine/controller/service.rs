@@ -1,0 +1,191 @@
+//! What the buttons do: the first start of a machine, the rescue, and the erasing of a used board.
+
+use quoring_core::{Duration, Instant, NodeId, NodeSet};
+
+use super::BOARDS;
+use super::buttons::{BEGIN, Buttons, ERASE};
+
+/// A board announces itself once a second, and counts as absent after this time.
+const SILENCE: Duration = Duration::from_millis(2500);
+/// A blank board joins a machine when it has heard no other one for this time.
+const LISTENING: Duration = Duration::from_millis(3000);
+/// A repair needs this long without a leader.
+const NO_LEADER: Duration = Duration::from_millis(10_000);
+/// The others take the id of a new machine within this time, and respond within these timeouts.
+const FOUNDING: Duration = Duration::from_millis(10_000);
+const FOUNDING_TIMEOUTS: u32 = 5;
+
+/// The state of a board's service. It consists of integers, and starts as zeros.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct MachineService {
+    buttons: Buttons,
+    /// What each board has last announced, and until when that counts.
+    announced: [u32; BOARDS],
+    heard_until: [Instant; BOARDS],
+    /// The last id that was announced, and since when no other one was.
+    heard_machine: u32,
+    heard_machine_since: Instant,
+    founding_until: Instant,
+    /// No repair is allowed before this time, because a leader was known.
+    repairs_from: Instant,
+}
+
+/// The board in one cycle.
+#[derive(Clone, Copy, Debug)]
+pub struct BoardFacts {
+    /// The time of its clock.
+    pub now: Instant,
+    /// Its node id.
+    pub id: NodeId,
+    /// All boards of the machine, at most [`BOARDS`].
+    pub boards: NodeSet,
+    /// That of its node.
+    pub election_timeout: Duration,
+    /// The id of its machine; 0 while it has none.
+    pub machine: u32,
+    /// The buttons that are down: 1 for BEGIN, 2 for ERASE.
+    pub buttons: u8,
+    /// The button that a service tool has pressed, or 0.
+    pub pressed: u8,
+    /// Whether its node has failed to start, or has halted.
+    pub has_error: bool,
+    /// Whether that is only because the log needs newer firmware.
+    pub is_firmware_too_old: bool,
+    /// Its node, once that has started.
+    pub node: Option<NodeFacts>,
+}
+
+/// The node of a board in one cycle.
+#[derive(Clone, Copy, Debug)]
+pub struct NodeFacts {
+    /// Whether its log has an entry.
+    pub has_entries: bool,
+    /// Whether it recovers its log from the others.
+    pub is_recovering: bool,
+    /// The leader that it knows.
+    pub leader: Option<NodeId>,
+    /// The voters in its log.
+    pub voters: NodeSet,
+}
+
+/// What a board must do in this cycle, in this order.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ServiceOrders {
+    /// Store this machine id, and then start the node with it.
+    pub join: Option<u32>,
+    /// Confirm a new cluster, if the node finds one.
+    pub commission: bool,
+    /// Announce this machine id, or 0 for a board without a log.
+    pub announce: Option<u32>,
+    /// Make all boards voters, unless that request is pending.
+    pub add_spares: bool,
+    /// The effect of a button.
+    pub action: Option<ButtonAction>,
+}
+
+/// The effect of a button.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ButtonAction {
+    /// Choose a random id for a new machine, and store it.
+    CreateMachine,
+    /// Stop the node, make it the only voter of its log, and reset the board.
+    Rescue,
+    /// Stop the node, erase its log and then the machine id, and reset the board.
+    Erase,
+}
+
+impl BoardFacts {
+    const fn runs(&self) -> bool {
+        self.node.is_some() && !self.has_error
+    }
+
+    fn has_log(&self) -> bool {
+        self.node.is_some_and(|node| node.has_entries && !node.is_recovering)
+    }
+
+    fn is_only_voter(&self) -> bool {
+        self.node.is_some_and(|node| node.voters == NodeSet::EMPTY.with(self.id))
+    }
+}
+
+impl MachineService {
+    /// Takes the announcement of a board: the id of its machine, or 0 if it has no log.
+    pub fn hear(&mut self, now: Instant, board: usize, machine: u32) {
+        if let (Some(announced), Some(until)) = (self.announced.get_mut(board), self.heard_until.get_mut(board)) {
+            (*announced, *until) = (machine, now + SILENCE);
+        }
+        if machine != 0 && machine != self.heard_machine {
+            (self.heard_machine, self.heard_machine_since) = (machine, now);
+        }
+    }
+
+    /// Runs one cycle.
+    pub fn step(&mut self, board: &BoardFacts) -> ServiceOrders {
+        let mut orders = ServiceOrders::default();
+        let leader = board.node.and_then(|node| node.leader);
+        if !board.has_error {
+            orders.join = self.machine_to_join(board);
+            if board.node.is_some_and(|node| node.has_entries) {
+                self.founding_until = Instant(0);
+            }
+            // Board 0 announces a new id until the others have started with it.
+            let is_founding = board.now < self.founding_until;
+            orders.commission = is_founding && board.node.is_some();
+            orders.announce = Some(if is_founding || board.has_log() { board.machine } else { 0 });
+            // After a rescue, this board is the only voter.
+            let has_spares = board.boards != NodeSet::EMPTY.with(board.id);
+            orders.add_spares = leader == Some(board.id) && board.is_only_voter() && has_spares;
+        }
+        if leader.is_some() {
+            self.repairs_from = board.now + NO_LEADER;
+        }
+        let is_quiet = !board.runs() || board.now >= self.repairs_from;
+        match self.buttons.update(board.now, board.buttons) | board.pressed {
+            // The only voter always leads, so it could never be erased.
+            ERASE if (is_quiet || board.is_only_voter()) && self.may_erase(board) => {
+                orders.action = Some(ButtonAction::Erase)
+            }
+            BEGIN if is_quiet && !board.has_error => self.begin(board, &mut orders),
+            _ => {}
+        }
+        orders
+    }
+
+    /// A blank board joins the boards that have a log. It waits while they disagree, because one of
+    /// them is from another machine.
+    fn machine_to_join(&self, board: &BoardFacts) -> Option<u32> {
+        let is_agreed = self.heard_machine != 0 && board.now - self.heard_machine_since >= LISTENING;
+        (board.machine == 0 && is_agreed).then_some(self.heard_machine)
+    }
+
+    fn may_erase(&self, board: &BoardFacts) -> bool {
+        let mut heard = board.boards.iter().filter_map(|other| self.announcement(board.now, other));
+        if board.is_firmware_too_old {
+            // The log is intact, and worthless only if the board has moved to another machine.
+            return heard.any(|machine| machine != 0 && machine != board.machine);
+        }
+        // Beside other boards, a running one may have the last log.
+        !board.runs() || heard.next().is_none()
+    }
+
+    fn begin(&mut self, board: &BoardFacts, orders: &mut ServiceOrders) {
+        // Spares in all other places show that the old cluster is gone, and not merely unplugged.
+        let mut others = board.boards.iter().filter(|&other| other != board.id);
+        let are_others_blank = others.all(|other| self.announcement(board.now, other) == Some(0));
+        if board.has_log() {
+            orders.action = are_others_blank.then_some(ButtonAction::Rescue);
+            return;
+        }
+        orders.commission = board.node.is_some();
+        if board.id.get() == 0 && are_others_blank {
+            orders.action = (board.machine == 0 && orders.join.is_none()).then_some(ButtonAction::CreateMachine);
+            self.founding_until = board.now + FOUNDING + board.election_timeout.times(FOUNDING_TIMEOUTS);
+        }
+    }
+
+    /// Returns what a board announces, unless it is silent.
+    fn announcement(&self, now: Instant, board: NodeId) -> Option<u32> {
+        let board = usize::from(board.get());
+        self.announced.get(board).copied().filter(|_| self.heard_until.get(board).is_some_and(|&until| now < until))
+    }
+}
