@@ -660,7 +660,7 @@ static int read_after_failures(void *context, uint32_t offset, void *bytes, size
 /* However many reads fail, BEGIN must not give the board another id. */
 static void failed_reads_cost_no_log(void)
 {
-    for (unsigned failures = 1; failures < 40; failures++) {
+    for (unsigned failures = 1; failures < 70; failures++) {
         begin_single_board();
         uint32_t cluster = board->config.cluster;
         CHECK(submit_in(0));
@@ -684,20 +684,46 @@ static int start_too_old(quoring_t **node, void *given, size_t size, const quori
     return QUORING_E_FIRMWARE;
 }
 
-static void a_log_that_needs_newer_firmware_is_erased_only_in_another_machine(void)
+/* Returns whether ERASE acts on a log that needs newer firmware, while board 1 sends this frame. */
+static bool erases_beside(uint32_t id, uint8_t size, uint8_t value)
 {
     new_board(3);
-    uint32_t own = board->config.cluster;
+    board->config.cluster = 0x01010101;
     quoring_add_service(HEALTH_ID, 0);
     EXPECT(quoring_controller_open_with(start_too_old, &parts, &board->config, control), QUORING_OK);
-    const uint32_t announced[] = {0, own, own + 1};
-    for (size_t turn = 0; turn < 3; turn++) {
-        CHECK(test.resets == 0);
-        announce(1, announced[turn]);
-        quoring_controller_press(QUORING_ERASE);
-        cycles(SECOND);
-    }
-    CHECK(test.resets == 1);
+    hear(id + 1, size, value, 0);
+    cycles(SECOND);
+    quoring_controller_press(QUORING_ERASE);
+    cycles(SECOND);
+    return test.resets == 1;
+}
+
+static void a_log_that_needs_newer_firmware_is_not_erased_in_its_machine(void)
+{
+    CHECK(!erases_beside(CLUSTER_ID, 4, 1)); /* a board of its machine */
+    CHECK(!erases_beside(CLUSTER_ID, 4, 0)); /* a blank spare */
+    CHECK(!erases_beside(REASON_ID, 8, 1));  /* a board that has halted too */
+    CHECK(erases_beside(CLUSTER_ID, 4, 2));  /* a board of another machine */
+    CHECK(erases_beside(INPUT_ID, 8, 1));    /* no board */
+}
+
+static int read_slowly(void *context, uint32_t offset, void *bytes, size_t size)
+{
+    world.now += 10 * MS;
+    return working_read(context, offset, bytes, size);
+}
+
+static void the_search_for_the_id_feeds_the_watchdog(void)
+{
+    new_board(3);
+    working_read = board->config.flash.read;
+    board->config.flash.read = read_slowly;
+    board->config.cluster = 0;
+    quoring_add_service(HEALTH_ID, 0);
+    EXPECT(open_board(), QUORING_OK);
+    uint64_t begin_us = world.now;
+    quoring_controller_step();
+    CHECK(world.now > begin_us + 100 * MS && test.longest_hunger_us <= 2 * QUORING_CYCLE_US);
 }
 
 /* A port refuses a frame that ends before a stall of its flash could. */
@@ -772,7 +798,8 @@ int main(void)
     a_node_that_has_halted_is_not_rescued();
     a_board_with_a_damaged_id_takes_that_of_its_log();
     failed_reads_cost_no_log();
-    a_log_that_needs_newer_firmware_is_erased_only_in_another_machine();
+    a_log_that_needs_newer_firmware_is_not_erased_in_its_machine();
+    the_search_for_the_id_feeds_the_watchdog();
     the_frames_of_the_service_last_for_an_election_timeout();
     a_log_that_cannot_be_erased_keeps_its_id();
     an_id_that_the_flash_drops_starts_no_node();

@@ -27,7 +27,8 @@ typedef struct {
     uint8_t heard; /* a bit for each board whose `announced` is new */
     uint8_t id, nodes;
     uint8_t buttons, pressed;
-    uint8_t reserved[13]; /* zeros */
+    bool heard_reason;
+    uint8_t reserved[12]; /* zeros */
 } quoring_service_facts_t;
 
 /* A frame to repeat once a second; none if `size` is 0. */
@@ -51,8 +52,8 @@ typedef struct {
 int quoring_service_step(quoring_service_t *service, quoring_t *node, const quoring_service_facts_t *facts,
                          quoring_service_orders_t *orders);
 
-/* Returns the board whose announcement this frame is, and writes what it announces; otherwise a
- * negative number. An interrupt may call it. */
+/* Returns the board whose announcement this frame is, and writes what it announces. Returns
+ * QUORING_SERVICE_BOARDS for a reason, and else a negative number. An interrupt may call it. */
 int quoring_service_hear(uint32_t health_id, const quoring_can_frame_t *frame, uint32_t *announced);
 
 /* Writes the id of the machine, or 0 for a blank board. Its page follows those of `flash`. */

@@ -27,7 +27,8 @@ pub struct RawFacts {
     pub nodes: u8,
     pub buttons: u8,
     pub pressed: u8,
-    pub reserved: [u8; 13],
+    pub heard_reason: u8,
+    pub reserved: [u8; 12],
 }
 
 /// `quoring_service_frame_t`
@@ -99,6 +100,9 @@ pub fn step(
     for (other, &machine) in facts.announced.iter().enumerate().filter(|(other, _)| facts.heard >> other & 1 == 1) {
         service.hear(board.now, other, machine);
     }
+    if facts.heard_reason != 0 {
+        service.hear_reason(board.now);
+    }
     let orders = service.step(&board);
     let mut raw = RawOrders {
         join: orders.join.unwrap_or(0),
@@ -122,6 +126,9 @@ pub fn step(
 
 pub fn hear(health_id: u32, frame: In<RawCanFrame>, announced: Out<u32>) -> Code {
     let heard = frame.aligned().and_then(|frame| {
+        if ServiceFrame::is_reason(health_id, frame.id) {
+            return Ok(Code(BOARDS as i32));
+        }
         let data = frame.data.get(..frame.size.into()).unwrap_or_default();
         let (board, machine) = ServiceFrame::decode_announcement(health_id, frame.id, data).ok_or(Code::E_ARGUMENT)?;
         announced.write(machine).map(|()| Code(board.get().into()))

@@ -56,9 +56,11 @@ typedef struct {
     uint8_t flags;
     uint8_t pressed; /* by quoring_controller_press() */
     bool has_id_page, is_id_loaded;
+    volatile bool heard_reason;
     quoring_command_t adding;
 
     uint64_t due_us[QCTL_SERVICE_FRAMES][QCTL_BUSES];
+    uint64_t idle_us; /* the last call of the hook while the id is searched */
     quoring_diagnosis_t diagnosis;
     qctl_peer_t peers[QUORING_SERVICE_BOARDS];
     quoring_service_t rules;

@@ -76,7 +76,7 @@ void quoring_add_output(quoring_output_t *output);
  *    rescue: the board then only restarts, with its log as it was.
  *  - ERASE makes a board blank, if it hears no other board or its node does not run. It also acts
  *    on a leader that is the only voter. After QUORING_E_FIRMWARE, the log is intact, so it acts
- *    only beside the boards of another machine.
+ *    only on a board that is alone, or in another machine.
  *
  * If `cluster` is 0, each new machine gets its own id, and a blank spare takes it from the other
  * boards. The id has the last page of the flash, so give the node one more page. */

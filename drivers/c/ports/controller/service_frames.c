@@ -7,13 +7,16 @@ void qctl_hear_announcement(const quoring_can_frame_t *frame, uint8_t flags)
 {
     uint32_t announced;
     int board = flags == qctl_service.flags ? quoring_service_hear(qctl_service.health_id, frame, &announced) : -1;
-    if (board < 0) return;
+    if (board == QUORING_SERVICE_BOARDS) qctl_service.heard_reason = true;
+    if (board < 0 || board == QUORING_SERVICE_BOARDS) return;
     qctl_service.peers[board].announced = announced;
     qctl_service.peers[board].is_new = true;
 }
 
 void qctl_take_announcements(quoring_service_facts_t *facts)
 {
+    facts->heard_reason = qctl_service.heard_reason;
+    if (facts->heard_reason) qctl_service.heard_reason = false;
     for (uint8_t id = 0; id < qctl.config->nodes; id++) {
         if (!qctl_service.peers[id].is_new) continue;
         qctl_service.peers[id].is_new = false;
@@ -27,8 +30,8 @@ static bool is_due(int kind)
     return qctl.now_us >= qctl_earlier(qctl_service.due_us[kind][0], qctl_service.due_us[kind][1]);
 }
 
-/* A port refuses a frame that it cannot withdraw in time, as during an erase of several seconds. The
- * election timeout is longer than any such stall. */
+/* A port refuses a frame that it cannot withdraw in time, as during an erase of several seconds.
+ * The election timeout is longer than any such stall. */
 static void repeat_on_all_buses(int kind, const quoring_service_frame_t *content)
 {
     if (!content->size || !is_due(kind)) return;

@@ -99,7 +99,12 @@ impl ServiceFrame {
         Self::decode_announcement(health_id, id, data).map(|(board, machine)| Self::Announcement(board, machine))
     }
 
-    /// Decodes only an announcement, which is all that a board needs to receive.
+    /// Returns whether this identifier is that of a board's reason.
+    pub fn is_reason(health_id: u32, id: u32) -> bool {
+        sender(health_id, REASON, id).is_some()
+    }
+
+    /// Decodes only an announcement. A board needs the content of no other frame.
     pub fn decode_announcement(health_id: u32, id: u32, data: &[u8]) -> Option<(NodeId, u32)> {
         Some((sender(health_id, ANNOUNCEMENT, id)?, u32::from_le_bytes(data.try_into().ok()?)))
     }

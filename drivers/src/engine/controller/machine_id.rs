@@ -10,7 +10,7 @@ use quoring_ring::DEFAULT_CRC32C;
 /// How often the flash is searched while reads fail.
 const PASSES: u8 = 3;
 
-/// No page of the flash can be read, so it is unknown whether the board is blank.
+/// No page of the flash can be read, or the log has a later format, so the machine is unknown.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct UnreadableFlash;
 
@@ -24,8 +24,8 @@ pub const fn id_page(id: u32) -> [u8; 8] {
     [a, b, c, d, e, f, g, h]
 }
 
-/// Returns the id of the board's machine; 0 if the board is blank. The id page follows `pages` pages
-/// of `page_size` bytes. `read` fills a buffer from an offset, and returns whether it could.
+/// Returns the id of the board's machine; 0 if the board is blank. The id page follows `pages`
+/// pages of `page_size` bytes. `read` fills a buffer from an offset, and returns whether it could.
 ///
 /// # Errors
 /// See [`UnreadableFlash`].
@@ -34,17 +34,21 @@ pub fn load_machine_id(
     page_size: u32,
     read: &mut dyn FnMut(u32, &mut [u8]) -> bool,
 ) -> Result<u32, UnreadableFlash> {
+    let PageStart(bytes) = &mut PageStart([0; _]);
     let mut failures = 0;
     for _ in 0..PASSES {
-        failures = 0;
-        for page in (0..=pages).rev() {
-            let PageStart(bytes) = &mut PageStart([0; _]);
-            // With ECC, the words after the id can be unreadable although the id is not.
-            let len = if page == pages { size_of_val(&id_page(0)) } else { bytes.len() };
-            if !read(page.wrapping_mul(page_size), &mut bytes[..len]) {
+        // With ECC, the words after the id can be unreadable although the id is not.
+        let is_read = read(pages.wrapping_mul(page_size), &mut bytes[..size_of_val(&id_page(0))]);
+        if let Some(id) = stored_id(bytes).filter(|_| is_read) {
+            return Ok(id);
+        }
+        failures = u32::from(!is_read);
+        // Each page starts with two copies of its header.
+        for (page, copy) in (0..2 * pages).map(|header| (header / 2, header % 2)) {
+            if !read(page.wrapping_mul(page_size) + copy * bytes.len() as u32, bytes) {
                 failures += 1;
-            } else if let Some(id) = if page == pages { stored_id(bytes) } else { cluster_of_log(bytes) } {
-                return Ok(id);
+            } else if let Some(header) = PageHeader::parse(bytes, DEFAULT_CRC32C) {
+                return header.map(|header| header.owner.cluster.0).map_err(|_| UnreadableFlash);
             }
         }
         if failures == 0 {
@@ -52,14 +56,10 @@ pub fn load_machine_id(
         }
     }
     // With ECC, a page whose erase or write was cut stays unreadable, also on a blank board.
-    if failures > pages { Err(UnreadableFlash) } else { Ok(0) }
+    if failures > 2 * pages { Err(UnreadableFlash) } else { Ok(0) }
 }
 
 fn stored_id(bytes: &[u8]) -> Option<u32> {
     let id = u32::from_le_bytes(*bytes.first_chunk()?);
     bytes.starts_with(&id_page(id)).then_some(id)
-}
-
-fn cluster_of_log(bytes: &[u8; 64]) -> Option<u32> {
-    Some(PageHeader::parse(bytes, DEFAULT_CRC32C)?.ok()?.owner.cluster.0)
 }

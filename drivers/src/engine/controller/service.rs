@@ -25,6 +25,8 @@ pub struct MachineService {
     /// The last id that was announced, and since when no other one was.
     heard_machine: u32,
     heard_machine_since: Instant,
+    /// Until when a reason frame shows another board. One with an error announces nothing.
+    reason_heard_until: Instant,
     founding_until: Instant,
     /// No repair is allowed before this time, because a leader was known.
     repairs_from: Instant,
@@ -119,6 +121,11 @@ impl MachineService {
         }
     }
 
+    /// Notes a reason frame of another board.
+    pub fn hear_reason(&mut self, now: Instant) {
+        self.reason_heard_until = now + SILENCE;
+    }
+
     /// Runs one cycle.
     pub fn step(&mut self, board: &BoardFacts) -> ServiceOrders {
         let mut orders = ServiceOrders::default();
@@ -159,13 +166,15 @@ impl MachineService {
     }
 
     fn may_erase(&self, board: &BoardFacts) -> bool {
-        let mut heard = board.boards.iter().filter_map(|other| self.announcement(board.now, other));
+        let heard = || board.boards.iter().filter_map(|other| self.announcement(board.now, other));
+        // Beside other boards, this one may have the last log.
+        let hears_none = heard().next().is_none();
         if board.is_firmware_too_old {
-            // The log is intact, and worthless only if the board has moved to another machine.
-            return heard.any(|machine| machine != 0 && machine != board.machine);
+            // Its log is intact. The other boards may have halted for the same reason.
+            let has_moved = heard().any(|machine| machine != 0 && machine != board.machine);
+            return has_moved || hears_none && board.now >= self.reason_heard_until;
         }
-        // Beside other boards, a running one may have the last log.
-        !board.runs() || heard.next().is_none()
+        hears_none || !board.runs()
     }
 
     fn begin(&mut self, board: &BoardFacts, orders: &mut ServiceOrders) {

@@ -123,7 +123,7 @@ fn conditions_of_service() -> Vec<String> {
         format!("sizeof(quoring_service_t) >= {}", size_of::<MachineService>()),
     ];
     layout!(all, RawFacts, quoring_service_facts_t: now_us, health_id, cluster, election_timeout_us, announced, error,
-        reason_id, reason_kind, reason_bus, heard, id, nodes, buttons, pressed);
+        reason_id, reason_kind, reason_bus, heard, id, nodes, buttons, pressed, heard_reason);
     layout!(all, RawServiceFrame, quoring_service_frame_t: id, size, data);
     layout!(all, RawOrders, quoring_service_orders_t: announcement, reason, join, commission, add_spares, action);
     all
