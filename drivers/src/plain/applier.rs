@@ -8,7 +8,6 @@ use quoring_ring::Expected;
 
 use super::store::StoreUser;
 use super::{PIECE, PlainEntry, PlainNode, SnapshotContext, StateMachine};
-use crate::engine::FrontEnd;
 #[cfg(feature = "time")]
 use crate::engine::applier::fire_timer;
 use crate::engine::applier::{Applier, ApplierNeed, RestoreError, Restoring, SaveError, Saving, UpdateError};
@@ -77,8 +76,9 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
                 applier.handle_read(front, index, read).map_err(UpdateError::Halted)?;
             }
             Some(ApplierNeed::Save(snapshot)) => {
-                state.begin_save(&context(front, applier, &snapshot));
-                self.copying = Copying::Save { saving: Saving::new(front, applier, snapshot), offset: 0, len: 0 };
+                let saving = Saving::new(front, applier, snapshot);
+                state.begin_save(&context(applier, &snapshot, saving.limit()));
+                self.copying = Copying::Save { saving, offset: 0, len: 0 };
             }
             Some(ApplierNeed::Restore(snapshot)) => {
                 self.copying = Copying::Restore { restoring: Restoring::new(snapshot), offset: 0 };
@@ -144,7 +144,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
         if *offset == 0 {
             // It stays set if a newer snapshot supersedes this one: the state is half replaced.
             self.is_restoring = true;
-            state.begin_restore(&context(front, applier, restoring.snapshot()));
+            state.begin_restore(&context(applier, restoring.snapshot(), 0));
         }
         let len = match restoring.limit(piece_space(applier)) {
             [] => 0,
@@ -174,13 +174,14 @@ fn piece_space<'b>(applier: &'b mut Applier<'_>) -> &'b mut [u8] {
     applier.buffer.get_mut(..PIECE).expected().unwrap_or_default()
 }
 
+/// `limit` is the space for a state that is saved.
 #[cfg_attr(not(feature = "typed"), expect(unused_variables))]
-fn context<'a>(front: &mut impl FrontEnd<'a>, applier: &Applier<'a>, snapshot: &Snapshot) -> SnapshotContext {
+fn context(applier: &Applier<'_>, snapshot: &Snapshot, limit: u64) -> SnapshotContext {
     SnapshotContext {
         last: snapshot.last,
         #[cfg(feature = "versions")]
         command_version: applier.command_version(),
         #[cfg(feature = "typed")]
-        typed: applier.typed_context(Saving::new(front, applier, *snapshot).limit()),
+        typed: applier.typed_context(limit),
     }
 }

@@ -6,7 +6,7 @@ use core::ops::Range;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::meaning::mix;
+use super::meaning::mix_bytes;
 use super::probe;
 use super::shape::{FIELD_HASHES, Shape};
 use crate::RestoreError;
@@ -116,7 +116,7 @@ impl Tail {
     }
 
     fn check_byte(&self, numbers: Range<usize>) -> u8 {
-        let hash = self.cells(numbers).flatten().fold(0, |hash, byte| mix(hash, byte.into()));
+        let hash = self.cells(numbers).fold(0, |hash, payload| mix_bytes(hash, &payload));
         (hash >> 24) as u8
     }
 

@@ -55,7 +55,7 @@ pub(super) const fn mix(hash: u32, word: u32) -> u32 {
     (mixed ^ mixed >> 15).wrapping_mul(0x85EB_CA6B)
 }
 
-fn mix_bytes(hash: u32, bytes: &[u8]) -> u32 {
+pub(super) fn mix_bytes(hash: u32, bytes: &[u8]) -> u32 {
     bytes.iter().fold(hash, |hash, &byte| mix(hash, byte.into()))
 }
 

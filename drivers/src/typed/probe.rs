@@ -193,7 +193,7 @@ pub(super) fn agrees_with<C: Serialize + DeserializeOwned>(records: &mut dyn Ite
             // It lacks a variant that the probe has set, or the second one of an enum after that.
             Err(rejected) => rejected <= prefix.last.into() || prefix.clone().accepts::<C>((rejected as u8, 0)),
             Ok(command) => {
-                let common = Shape::of(&command).count.min(count);
+                let common = Shape::count_fields(&command).min(count);
                 let hash = Shape::up_to(&command, common).folded().to_le_bytes();
                 [[a, b], [c, d]].get(usize::from(count - common)) == Some(&hash)
             }

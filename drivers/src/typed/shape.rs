@@ -32,7 +32,11 @@ fn slot(field: u8, count: u8) -> usize {
 
 impl Shape {
     pub(super) fn of(value: &impl Serialize) -> Self {
-        Self::up_to(value, Self::up_to(value, 0).count)
+        Self::up_to(value, Self::count_fields(value))
+    }
+
+    pub(super) fn count_fields(value: &impl Serialize) -> u8 {
+        Self::up_to(value, 0).count
     }
 
     /// Returns the shape of a value, in which only the first `limit` fields have hashes.

@@ -44,6 +44,10 @@ impl Fingerprinting {
         self.is_on && self.needs_snapshot
     }
 
+    pub(super) const fn switch_on(&mut self) {
+        self.is_on = true;
+    }
+
     /// Notes that a command or a deadline changes the state.
     pub(super) const fn handle_change(&mut self) {
         self.is_initial = false;
@@ -67,18 +71,6 @@ impl Fingerprinting {
 }
 
 impl<'a> Applier<'a> {
-    /// Prepares the node for a typed state. A node that holds the generations must be able to go
-    /// back to 0.1.4, so it writes fingerprints only once it has restored one.
-    pub(super) fn use_typed_state(&mut self, front: &mut impl FrontEnd<'a>) {
-        let is_held = front.with_core(|raft| {
-            if !raft.has_typed_state() {
-                raft.use_typed_state();
-            }
-            raft.holds_generations()
-        });
-        self.fingerprinting.is_on |= !is_held && front.common().snapshot_limit > 0;
-    }
-
     /// Returns the context of a snapshot in which the state may take `limit` bytes.
     pub(crate) fn typed_context(&self, limit: u64) -> TypedContext {
         TypedContext {

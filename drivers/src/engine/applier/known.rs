@@ -7,11 +7,21 @@ use super::Applier;
 use crate::engine::{FrontEnd, Halt};
 
 impl<'a> Applier<'a> {
-    /// Lets the node admit only the known commands.
+    /// Lets the node admit only the known commands, and treats the application as a typed state.
     pub(crate) fn admit_only(&mut self, front: &mut impl FrontEnd<'a>, known: Option<Admit>) {
-        if let Some(known) = known {
-            front.with_core(|raft| raft.set_admit(known));
-            self.use_typed_state(front);
+        let Some(known) = known else { return };
+        let is_held = front.with_core(|raft| {
+            raft.set_admit(known);
+            // A recording gets this call only once.
+            if !raft.has_typed_state() {
+                raft.use_typed_state();
+            }
+            raft.holds_generations()
+        });
+        // A node that holds the generations must be able to go back to 0.1.4, so it writes
+        // fingerprints only once it has restored one.
+        if !is_held && front.common().snapshot_limit > 0 {
+            self.fingerprinting.switch_on();
         }
     }
 
