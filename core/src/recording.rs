@@ -75,6 +75,8 @@ pub const LINK_LOSS: u8 = 14;
 pub const HAS_JOB: u8 = 15;
 /// The only byte of a part that declares a typed state.
 pub const TYPED_STATE: u8 = 16;
+/// The first byte of a part that says whether the program is degraded.
+pub const DEGRADED: u8 = 17;
 
 /// An item of a recording.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

@@ -15,6 +15,7 @@ mod node;
 
 mod applier;
 mod clock;
+mod controller;
 mod diagnosis;
 mod front_end;
 mod log_writer;

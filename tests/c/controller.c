@@ -74,6 +74,7 @@ static void control(uint64_t now_us)
 static void reset_ram(void)
 {
     memset(&qctl, 0, sizeof qctl);
+    memset(&qctl_queue, 0, sizeof qctl_queue);
     memset(&qctl_service, 0, sizeof qctl_service);
     memset(&test, 0, sizeof test);
     memset(&board->state, 0, sizeof board->state);

@@ -5,7 +5,7 @@ use quoring_ring::Position;
 use super::Raft;
 use crate::base::node_set::NodeSet;
 use crate::base::request::RequestId;
-use crate::base::types::{Instant, LogIndex, NodeId, Term};
+use crate::base::types::{EntryId, Instant, LogIndex, NodeId, Term};
 use crate::config::Config;
 use crate::raft::state::State;
 use crate::report::event::{PeerStatus, Refusals, Role, Status};
@@ -72,6 +72,16 @@ impl Raft<'_> {
     /// Returns the last entry that the application has applied.
     pub fn applied(&self) -> LogIndex {
         LogIndex(self.ring.applied())
+    }
+
+    /// Returns the last entry of the log that this node has not appended as the present leader.
+    #[doc(hidden)]
+    pub fn last_inherited(&self) -> EntryId {
+        if self.state.role != Role::Leader {
+            return self.last_entry();
+        }
+        let index = self.state.leading.first_index().previous();
+        EntryId { term: self.term_of(index).unwrap_or_default(), index }
     }
 
     /// Returns the entry that the application must have applied before its state is complete. After

@@ -3,8 +3,8 @@
 use quoring_ring::Kind;
 
 use super::{
-    APPLICATION_TIMEOUT, CLOCK_STOP, COMMISSION, DIGEST, FIT_UNTIL, GENERATIONS, HAS_JOB, Input, LINK_LOSS, PROMISE,
-    REQUIRE_COMMISSION, RecordedRaft, SNAPSHOT_GENERATIONS, STORED_COMMIT, TRANSFER_AT_ONCE, TYPED_STATE,
+    APPLICATION_TIMEOUT, CLOCK_STOP, COMMISSION, DEGRADED, DIGEST, FIT_UNTIL, GENERATIONS, HAS_JOB, Input, LINK_LOSS,
+    PROMISE, REQUIRE_COMMISSION, RecordedRaft, SNAPSHOT_GENERATIONS, STORED_COMMIT, TRANSFER_AT_ONCE, TYPED_STATE,
     UNLISTED_NODE, write,
 };
 use crate::wire::{FrameError, StateDigest};
@@ -108,6 +108,10 @@ impl<'a> RecordedRaft<'a> {
 
     pub fn set_has_job(&mut self, has_job: bool) {
         self.part(HAS_JOB, &has_job, |raft| raft.set_has_job(has_job));
+    }
+
+    pub fn set_degraded(&mut self, is_degraded: bool) {
+        self.part(DEGRADED, &is_degraded, |raft| raft.set_degraded(is_degraded));
     }
 
     pub fn set_fit_until(&mut self, now: Instant, deadline: Instant) {

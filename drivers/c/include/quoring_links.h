@@ -39,7 +39,7 @@ int quoring_add_second_sealed_can(quoring_config_t *config, quoring_links_t *lin
 
 enum { QUORING_FIRST_LINK, QUORING_SECOND_LINK };
 
-/* A fault stays here for up to two election timeouts after its end. */
+/* `fault` clears within two heartbeat intervals, and the other fields within two election timeouts. */
 typedef struct {
     uint32_t missing; /* one bit for each node of which it delivers much less or later than the other */
     uint8_t fault;    /* QUORING_CAUSE_...: what keeps this node from sending on the link */

@@ -28,7 +28,8 @@ typedef struct {
     uint8_t id, nodes;
     uint8_t buttons, pressed;
     bool heard_reason;
-    uint8_t reserved[12]; /* zeros */
+    uint8_t reason_cause;
+    uint8_t reserved[11]; /* zeros */
 } quoring_service_facts_t;
 
 /* A frame to repeat once a second; none if `size` is 0. */
@@ -56,8 +57,8 @@ int quoring_service_step(quoring_service_t *service, quoring_t *node, const quor
  * QUORING_SERVICE_BOARDS for a reason, and else a negative number. An interrupt may call it. */
 int quoring_service_hear(uint32_t health_id, const quoring_can_frame_t *frame, uint32_t *announced);
 
-/* Writes the id of the machine, or 0 for a blank board. Its page follows those of `flash`. */
-int quoring_service_load_id(const quoring_flash_t *flash, uint32_t *id);
+/* Writes the id of the machine, or 0 for a blank board. Its page follows those of the node. */
+int quoring_service_load_id(const quoring_config_t *config, uint32_t *id);
 
 /* Writes the first eight bytes of the page for this id. */
 int quoring_service_id_page(uint32_t id, uint8_t *bytes);

@@ -15,7 +15,7 @@ use core::mem::MaybeUninit;
 use core::{ptr, slice};
 
 use quoring::Diagnosis;
-use quoring::parts::controller::MachineService;
+use quoring::parts::controller::{CommandSlot, ControlCycle, FrameGate, InputHistory, MachineService};
 
 pub use self::callbacks::Action;
 pub use self::crc::CrcFunction;
@@ -117,9 +117,18 @@ impl Kept<Diagnosis> {
     }
 }
 
-impl Kept<MachineService> {
-    pub fn get(&mut self) -> Result<&mut MachineService, Code> {
-        // SAFETY: the caller has a service there. It consists of integers, so any are valid.
+/// A state that consists of integers, so that any bits are valid.
+pub trait Integers {}
+
+impl Integers for CommandSlot<i32> {}
+impl Integers for ControlCycle {}
+impl Integers for FrameGate {}
+impl Integers for InputHistory {}
+impl Integers for MachineService {}
+
+impl<T: Integers> Kept<T> {
+    pub fn get(&mut self) -> Result<&mut T, Code> {
+        // SAFETY: the caller has such a state there, and any bits are valid for it.
         check(self.0).map(|()| unsafe { &mut *self.0 })
     }
 }

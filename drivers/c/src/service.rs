@@ -3,10 +3,13 @@
 use quoring::parts::controller::{
     self, BOARDS, BoardFacts, ButtonAction, MachineService, NodeFacts, ServiceFrame, ServiceReason,
 };
+use quoring::store::medium::{Geometry, Medium};
 use quoring::{Duration, Instant, NodeId, NodeSet, Role};
 
-use crate::border::{In, Kept, Out, RawCanFrame, RawFlash};
+use crate::border::{In, Kept, Out, RawCanFrame};
 use crate::code::Code;
+use crate::config::RawConfig;
+use crate::devices::Flash;
 use crate::handle::NodeHandle;
 use crate::node::Node;
 
@@ -28,7 +31,8 @@ pub struct RawFacts {
     pub buttons: u8,
     pub pressed: u8,
     pub heard_reason: u8,
-    pub reserved: [u8; 12],
+    pub reason_cause: u8,
+    pub reserved: [u8; 11],
 }
 
 /// `quoring_service_frame_t`
@@ -116,8 +120,8 @@ pub fn step(
         raw.announcement = RawServiceFrame { id, size: 4, data: [a, b, c, d, 0, 0, 0, 0] };
     }
     if facts.reason_kind != 0 {
-        let error = facts.error.0.unsigned_abs() as u8;
-        let reason = ServiceReason::new(facts.reason_kind, facts.reason_bus, error, facts.reason_id);
+        let detail = if board.has_error { facts.error.0.unsigned_abs() as u8 } else { facts.reason_cause };
+        let reason = ServiceReason::new(facts.reason_kind, facts.reason_bus, detail, facts.reason_id);
         let (id, data) = ServiceFrame::encode_reason(facts.health_id, board.id, reason);
         raw.reason = RawServiceFrame { id, size: 8, data };
     }
@@ -136,11 +140,11 @@ pub fn hear(health_id: u32, frame: In<RawCanFrame>, announced: Out<u32>) -> Code
     heard.unwrap_or_else(|error| error)
 }
 
-pub fn load_id(flash: In<RawFlash>, id: Out<u32>) -> Result<(), Code> {
-    let flash = flash.aligned()?;
-    let pages = u32::from(flash.log_pages) + 2 * u32::from(flash.snapshot_pages);
-    let loaded =
-        controller::load_machine_id(pages, flash.page_size, &mut |offset, bytes| flash.read(offset, bytes) == Code::OK);
+pub fn load_id(config: In<RawConfig>, id: Out<u32>) -> Result<(), Code> {
+    let config = config.check()?.get();
+    let mut flash = Flash::new(&config.flash, &config.clock, config.additions.hooks);
+    let Geometry { pages, page, .. } = flash.geometry();
+    let loaded = controller::load_machine_id(pages, page, &mut |offset, bytes| flash.read(offset, bytes).is_ok());
     id.write(loaded.map_err(|_| Code::E_FLASH)?)
 }
 

@@ -1,21 +1,34 @@
-//! The decisions of a controller's service, without I/O. The controller in C is an adapter around
-//! them.
+//! The decisions of a controller, without I/O. The controller in C is an adapter around them.
 //!
 //! | module | decides |
 //! |---|---|
+//! | `cycle` | whether the board is fit, and when its output ends |
+//! | `input` | when an input is missing |
+//! | `identifiers`, `warning` | which mistakes of a product are reported |
+//! | `commands` | when a slot takes a command, and which frames of a tool become commands |
 //! | `service` | what the buttons do, when a new machine starts, and which machine a spare joins |
 //! | `buttons` | when a button counts as held |
 //! | `machine_id` | which machine a board belongs to, from its flash |
 //! | `frames` | the identifiers and bytes of the service's CAN frames |
 
 mod buttons;
+mod commands;
+mod cycle;
 mod frames;
+mod identifiers;
+mod input;
 mod machine_id;
 mod service;
+mod warning;
 
+pub use self::commands::{CommandSlot, FrameGate, QueuedFrame};
+pub use self::cycle::{BoardFitness, CYCLE, ControlCycle, CycleSettings, OutputFacts};
 pub use self::frames::{ServiceFrame, ServiceReason};
+pub use self::identifiers::{FrameAddress, ReservedIds};
+pub use self::input::{InputFacts, InputHistory};
 pub use self::machine_id::{UnreadableFlash, id_page, load_machine_id};
 pub use self::service::{BoardFacts, ButtonAction, MachineService, NodeFacts, ServiceOrders};
+pub use self::warning::{CycleWarning, WarningKind};
 
 /// The most boards in a machine.
 pub const BOARDS: usize = 8;

@@ -113,6 +113,7 @@ pub(crate) enum RecordedItem<'i> {
     UnlistedNode(Instant, NodeId),
     LinkLoss(Instant),
     HasJob(bool),
+    Degraded(bool),
     TypedState,
     TransferAtOnce(Instant, Option<NodeId>),
     FitUntil(Instant, Instant),
@@ -146,6 +147,9 @@ impl<'i> RecordedItem<'i> {
             }
             (&quoring_core::recording::HAS_JOB, bytes) => {
                 postcard::take_from_bytes(bytes).ok().map(|(has_job, rest)| (0, Self::HasJob(has_job), rest))
+            }
+            (&quoring_core::recording::DEGRADED, bytes) => {
+                postcard::take_from_bytes(bytes).ok().map(|(is_degraded, rest)| (0, Self::Degraded(is_degraded), rest))
             }
             (&quoring_core::recording::TYPED_STATE, rest) => Some((0, Self::TypedState, rest)),
             (&UNLISTED_NODE, bytes) => postcard::take_from_bytes(bytes)
@@ -261,6 +265,7 @@ impl Board {
                 #[allow(deprecated)]
                 RecordedItem::LinkLoss(now) => core.raft.handle_link_loss(now),
                 RecordedItem::HasJob(has_job) => core.raft.set_has_job(has_job),
+                RecordedItem::Degraded(is_degraded) => core.raft.set_degraded(is_degraded),
                 RecordedItem::TypedState => core.raft.use_typed_state(),
                 RecordedItem::TransferAtOnce(now, to) => _ = core.raft.transfer_at_once(now, to),
                 RecordedItem::FitUntil(now, deadline) => core.raft.set_fit_until(now, deadline),

@@ -5,7 +5,7 @@ mod explanation;
 use quoring::{Cause, NodeId, NodeSet, Trouble};
 
 use super::log::{Identifier, InterfaceName};
-use super::service::{Reason, ReasonText};
+use super::service::{Reason, ReasonText, WarningKind};
 use super::words::capitalized;
 
 const SENDER_REMEDY: &str =
@@ -339,7 +339,9 @@ fn unfitness_of_one(seen: &str, reason: Option<Reason>) -> (String, String) {
 fn unfitness_of_several(seen: &str, reason: Option<Reason>) -> (String, String) {
     let remedy = match reason {
         None | Some(Reason::OwnCheck) => "Check the sensor, input or actuator that they share, and its cable.",
-        Some(Reason::Input { .. }) => "Check the power and the cable of the device that sends it.",
+        Some(Reason::Input { cause: WarningKind::NONE, .. }) => {
+            "Check the power and the cable of the device that sends it."
+        }
         Some(reason) => reason.texts().1,
     };
     (format!("{seen}{}.", Reason::clause(reason, "each")), remedy.into())

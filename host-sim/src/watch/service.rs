@@ -1,7 +1,7 @@
 //! The frames in which boards tell about themselves: health frames, and the announcements and
 //! reasons of a controller. The engine decodes them.
 
-pub(super) use quoring::parts::controller::{ServiceFrame, ServiceReason as Reason};
+pub(super) use quoring::parts::controller::{ServiceFrame, ServiceReason as Reason, WarningKind};
 
 use super::log::LoggedFrame;
 
@@ -25,10 +25,7 @@ impl ReasonText for Reason {
     fn texts(self) -> (String, &'static str) {
         let frame = |id: u32, bus: u8| format!("{id:#05X} on the {} bus", if bus == 0 { "first" } else { "second" });
         match self {
-            Self::Input { id, bus } => (
-                format!("misses the input {}", frame(id, bus)),
-                "Check its plug and its receiver for that bus, and then the device that sends the input.",
-            ),
+            Self::Input { id, bus, cause } => (format!("misses the input {}", frame(id, bus)), input_remedy(cause)),
             Self::Output { id, bus } => {
                 (format!("cannot send the output {}", frame(id, bus)), "Check the plug and the cable for that bus.")
             }
@@ -44,5 +41,17 @@ impl ReasonText for Reason {
             }
             Self::Unknown(kind) => (format!("gives the reason {kind}"), "A later version of this program knows it."),
         }
+    }
+}
+
+const fn input_remedy(cause: WarningKind) -> &'static str {
+    match cause {
+        WarningKind::CLUSTER_ID => "The cluster uses that identifier. Change `first_id` in the firmware.",
+        WarningKind::SLOW_CONTROL => "`control` takes longer than a cycle. Shorten it in the firmware.",
+        WarningKind::SHORT_FRAME => "The frames are shorter than the input. Correct its `size` in the firmware.",
+        WarningKind::SHORT_TIMEOUT => {
+            "The frames keep arriving too late. Check `timeout_us`, which is in microseconds."
+        }
+        _ => "Check its plug and its receiver for that bus, and then the device that sends the input.",
     }
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "judge.h"
+#include "quoring_cycle.h"
 #include "quoring_service.h"
 #include "quoring_witness.h"
 
@@ -143,5 +144,34 @@ PASS(TESTED, int, quoring_service_step,
      service, node, facts, orders)
 PASS(TESTED, int, quoring_service_hear, (uint32_t health_id, const quoring_can_frame_t *frame, uint32_t *announced),
      health_id, frame, announced)
-PASS(TESTED, int, quoring_service_load_id, (const quoring_flash_t *flash, uint32_t *id), flash, id)
+PASS(TESTED, int, quoring_service_load_id, (const quoring_config_t *config, uint32_t *id), config, id)
 PASS(TESTED, int, quoring_service_id_page, (uint32_t id, uint8_t *bytes), id, bytes)
+PASS(TESTED, int, quoring_cycle_configure,
+     (quoring_cycle_t *cycle, const quoring_config_t *config, uint32_t election_timeout_us, uint32_t release_us, uint32_t health_id, uint8_t flags),
+     cycle, config, election_timeout_us, release_us, health_id, flags)
+PASS(TESTED, int, quoring_cycle_begin, (quoring_cycle_t *cycle, uint64_t now_us), cycle, now_us)
+PASS(TESTED, int, quoring_cycle_output,
+     (quoring_cycle_t *cycle, quoring_t *node, const quoring_frame_facts_t *output),
+     cycle, node, output)
+PASS(TESTED, int, quoring_cycle_input,
+     (quoring_cycle_t *cycle, const quoring_frame_facts_t *input, quoring_input_history_t *history, uint64_t *age_us),
+     cycle, input, history, age_us)
+PASS(TESTED, int, quoring_cycle_fitness,
+     (quoring_cycle_t *cycle, quoring_t *node, bool has_passed, quoring_reason_t *reason, quoring_warning_t *warning),
+     cycle, node, has_passed, reason, warning)
+PASS(TESTED, int, quoring_cycle_end, (quoring_cycle_t *cycle, uint64_t poll_us, uint64_t control_us), cycle, poll_us, control_us)
+PASS(TESTED, uint64_t, quoring_cycle_pin_end,
+     (quoring_cycle_t *cycle, quoring_t *node, uint64_t wanted_us),
+     cycle, node, wanted_us)
+PASS(TESTED, int, quoring_cycle_submit,
+     (quoring_cycle_t *cycle, quoring_t *node, quoring_request_t *slot, const void *command, size_t size, uint32_t within_us),
+     cycle, node, slot, command, size, within_us)
+PASS(TESTED, int, quoring_cycle_read, (quoring_t *node, quoring_request_t *slot), node, slot)
+PASS(TESTED, int, quoring_cycle_result,
+     (quoring_t *node, quoring_request_t *slot, void *response, size_t *size),
+     node, slot, response, size)
+PASS(TESTED, int, quoring_cycle_update_gate, (quoring_t *node, quoring_frame_gate_t *gate), node, gate)
+PASS(TESTED, int, quoring_cycle_forward,
+     (quoring_cycle_t *cycle, quoring_t *node, quoring_frame_gate_t *gate, const quoring_frame_facts_t *frame, const void *command),
+     cycle, node, gate, frame, command)
+PASS(TESTED, int, quoring_cycle_drop, (quoring_cycle_t *cycle, const quoring_frame_facts_t *frame), cycle, frame)

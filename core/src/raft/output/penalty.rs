@@ -51,6 +51,13 @@ impl Raft<'_> {
         self.use_fitness();
     }
 
+    /// Says whether the program could drive, but a node without its fault would do better. A
+    /// degraded node acts like one without a job. Otherwise, its lapses count as usual.
+    #[doc(hidden)]
+    pub const fn set_degraded(&mut self, is_degraded: bool) {
+        self.state.output.penalty.has_job = if is_degraded { Some(false) } else { None };
+    }
+
     /// Notes that the lease or the fitness of this leader has run out.
     #[inline(never)]
     pub(super) fn note_lapse(&mut self) {

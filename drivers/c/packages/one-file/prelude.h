@@ -7,6 +7,7 @@
 #undef QUORING_NO_KEY /* it renames functions that this file defines */
 #include "quoring.h"
 #include "quoring_can.h"
+#include "quoring_cycle.h"
 #include "quoring_diagnosis.h"
 #include "quoring_links.h"
 #include "quoring_rs485.h"

@@ -23,6 +23,8 @@ quoring_t *quoring_controller_node(void) { return qctl.node; }
 
 quoring_reason_t quoring_controller_reason(void) { return qctl.reason; }
 
+quoring_warning_t quoring_controller_warning(void) { return qctl.warning; }
+
 /* ---- The start ------------------------------------------------------------------------------- */
 
 static int check_settings(void)
@@ -32,6 +34,7 @@ static int check_settings(void)
     if (qctl.config->additions.idle != qctl_idle) qctl.earlier_idle = qctl.config->additions.idle;
     int result = quoring_add_hooks(qctl.config, &hooks);
     if (result == QUORING_OK) result = qctl_check_frames();
+    if (result == QUORING_OK && qctl.queue) result = qctl.queue->open();
     if (result == QUORING_OK && qctl.service) result = qctl.service->open();
     return result;
 }
@@ -62,63 +65,59 @@ static void start_node(void)
 
 /* ---- Fitness and the pin --------------------------------------------------------------------- */
 
-/* A loop that hangs polls no more, so the lease ends without a deadline for the fitness. */
-static void judge_fitness(void)
-{
-    qctl.reason = qctl_missing_frame();
-    if (!qctl.reason.kind && !qctl.is_control_fit) qctl.reason.kind = QUORING_REASON_CONTROL;
-    quoring_fit_until(qctl.node, qctl.reason.kind ? 0 : UINT64_MAX);
-}
+static void set_fitness(void) { quoring_cycle_fitness(&qctl.rules, qctl.node, qctl.is_control_fit, &qctl.reason, &qctl.warning); }
 
 void quoring_controller_unfit(void)
 {
     qctl.is_control_fit = false;
-    judge_fitness();
+    set_fitness();
 }
 
 bool quoring_controller_drives(void) { return qctl.node && quoring_may_drive(qctl.node, qctl_read_clock()); }
 
 void quoring_controller_drive_pin(uint64_t until_us) { qctl.pin_end_us = until_us; }
 
-static void drive_pin(void)
-{
-    if (!qctl.board->drive_until) return;
-    uint64_t lease_end_us = quoring_drive_end(qctl.node);
-    uint64_t latest_us = lease_end_us > qctl.board->release_us ? lease_end_us - qctl.board->release_us : 0;
-    qctl.board->drive_until(qctl_earlier(qctl.pin_end_us, latest_us));
-}
-
 /* ---- A cycle --------------------------------------------------------------------------------- */
 
-/* The fitness comes before the poll, so that no lease is renewed without the inputs. */
 static uint64_t run_node(void)
 {
-    qctl_take_inputs();
-    judge_fitness();
+    uint64_t begin_us = qctl.now_us;
     qctl.has_request = false;
     uint64_t next_us = quoring_poll(qctl.node);
     quoring_status_t status = {0};
     quoring_status(qctl.node, &status);
     qctl.error = status.halt;
-    if (status.halt || status.is_restoring) return next_us;
+    if (status.halt) return next_us;
 
     qctl.now_us = qctl_read_clock();
-    qctl_collect_results();
-    qctl.is_control_fit = true;
-    qctl.control(qctl.now_us);
-    qctl_clear_counts();
-    return qctl_earlier(next_us, qctl_send_outputs());
+    if (qctl.queue) qctl.queue->forward();
+    if (!status.is_restoring) {
+        qctl_collect_results();
+        qctl.is_control_fit = true;
+        qctl.control(qctl.now_us);
+        qctl_clear_counts();
+    }
+    quoring_cycle_end(&qctl.rules, qctl.now_us - begin_us, qctl_read_clock() - qctl.now_us);
+    return status.is_restoring ? next_us : qctl_earlier(next_us, qctl_send_outputs());
 }
 
 uint64_t quoring_controller_step(void)
 {
-    if (!qctl.board) return UINT64_MAX;
+    const quoring_board_t *board = qctl.board;
+    if (!board) return UINT64_MAX;
     qctl.now_us = qctl_read_clock();
     qctl.pin_end_us = 0;
+    if (!qctl.node) {
+        quoring_cycle_configure(&qctl.rules, qctl.config, qctl_election_timeout(), board->release_us, qctl.health_id, qctl.service_flags);
+    }
+    quoring_cycle_begin(&qctl.rules, qctl.now_us);
+    qctl_take_inputs();
+    set_fitness();
+
     uint64_t next_us = 0;
     if (qctl_runs()) next_us = run_node();
     else if (!qctl.error) start_node();
-    drive_pin();
+    if (board->drive_until) board->drive_until(quoring_cycle_pin_end(&qctl.rules, qctl.node, qctl.pin_end_us));
 
     if (qctl.error) qctl.reason = (quoring_reason_t){.kind = QUORING_REASON_ERROR, .error = qctl.error};
     else if (!qctl.node) qctl.reason = (quoring_reason_t){.kind = QUORING_REASON_NO_ID};

@@ -15,6 +15,12 @@ void quoring_add_input(quoring_input_t *input)
     qctl.inputs = input;
 }
 
+void quoring_add_monitored_input(quoring_input_t *input)
+{
+    input->own.is_monitored = true;
+    quoring_add_input(input);
+}
+
 void quoring_add_output(quoring_output_t *output)
 {
     quoring_output_t **place = &qctl.outputs;
@@ -45,11 +51,14 @@ static void hear(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags)
 {
     for (quoring_input_t *input = qctl.inputs; input; input = input->own.next) {
         if (input->id != frame->id || input->bus != bus || input->flags != flags) continue;
+        input->own.last_size = (uint8_t)(frame->size + 1);
         if (frame->size < input->size || input->size > QUORING_DATA_BYTES) continue;
         input->own.writes++;
         for (uint8_t at = 0; at < input->size; at++) input->own.data[at] = frame->data[at];
         input->own.writes++;
     }
+    const qctl_queue_calls_t *queue = qctl.queue;
+    if (queue) queue->hear(bus, frame, flags);
     const qctl_service_calls_t *service = qctl.service;
     if (service) service->hear(frame, flags);
 }
@@ -58,30 +67,36 @@ void quoring_controller_hear(const quoring_can_frame_t *frame, uint8_t flags) { 
 
 void quoring_controller_hear_second(const quoring_can_frame_t *frame, uint8_t flags) { hear(1, frame, flags); }
 
-/* A frame that is being written waits for the next cycle. */
-static void take_frame(quoring_input_t *input)
+/* Returns whether there is a new frame. One that is being written waits for the next cycle. */
+static bool take_frame(quoring_input_t *input)
 {
     uint8_t data[QUORING_DATA_BYTES];
     uint32_t writes = input->own.writes;
-    if (writes == input->own.taken || writes % 2) return;
+    if (writes == input->own.taken || writes % 2) return false;
     for (uint8_t at = 0; at < input->size; at++) data[at] = input->own.data[at];
-    if (writes != input->own.writes) return;
+    if (writes != input->own.writes) return false;
     for (uint8_t at = 0; at < input->size; at++) input->data[at] = data[at];
     input->count += (writes - input->own.taken) / 2;
     input->own.taken = writes;
-    input->age_us = 0;
+    return true;
 }
 
-/* A frame counts as having come just after the last cycle. So one that has waited through a stall
- * is as old as the stall. */
 void qctl_take_inputs(void)
 {
-    uint64_t passed_us = qctl.now_us - qctl.inputs_us;
-    qctl.inputs_us = qctl.now_us;
-    for (quoring_input_t *input = qctl.inputs; input; input = input->own.next) {
-        take_frame(input);
-        if (input->age_us != UINT64_MAX) input->age_us += passed_us;
+    for (const quoring_output_t *output = qctl.outputs; output; output = output->own.next) {
+        quoring_frame_facts_t facts = {.id = output->id, .size = output->size, .flags = output->flags, .bus = output->bus};
+        facts.has_data = qctl_has_data(output, QUORING_DATA_BYTES);
+        quoring_cycle_output(&qctl.rules, qctl.node, &facts);
     }
+    for (quoring_input_t *input = qctl.inputs; input; input = input->own.next) {
+        quoring_frame_facts_t facts = {.id = input->id, .size = input->size, .flags = input->flags, .bus = input->bus};
+        facts.timeout_us = input->timeout_us;
+        facts.is_monitored = input->own.is_monitored;
+        facts.has_data = take_frame(input);
+        facts.last_size = input->own.last_size;
+        quoring_cycle_input(&qctl.rules, &facts, &input->own.history, &input->age_us);
+    }
+    if (qctl.queue) qctl.queue->check();
 }
 
 void qctl_clear_counts(void)
@@ -89,28 +104,13 @@ void qctl_clear_counts(void)
     for (quoring_input_t *input = qctl.inputs; input; input = input->own.next) input->count = 0;
 }
 
-/* With one bus, a board that cannot send also loses the lease. With two, it would keep the lease
- * through the other one. */
-static bool can_send_on(uint8_t bus)
-{
-    quoring_link_status_t link;
-    return quoring_link_status(qctl.node, bus, &link) != QUORING_OK || link.fault == QUORING_CAUSE_NONE;
-}
-
-quoring_reason_t qctl_missing_frame(void)
-{
-    for (const quoring_output_t *output = qctl.outputs; output; output = output->own.next) {
-        if (can_send_on(output->bus)) continue;
-        return (quoring_reason_t){.kind = QUORING_REASON_OUTPUT, .id = output->id, .bus = output->bus};
-    }
-    for (const quoring_input_t *input = qctl.inputs; input; input = input->own.next) {
-        if (!input->timeout_us || input->age_us <= input->timeout_us) continue;
-        return (quoring_reason_t){.kind = QUORING_REASON_INPUT, .id = input->id, .bus = input->bus};
-    }
-    return (quoring_reason_t){.kind = QUORING_REASON_NONE};
-}
-
 /* ---- Outputs --------------------------------------------------------------------------------- */
+
+bool qctl_has_data(const quoring_output_t *output, uint8_t size)
+{
+    while (size && !output->data[size - 1]) size--;
+    return size > 0;
+}
 
 int quoring_controller_send(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
 {

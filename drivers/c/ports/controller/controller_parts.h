@@ -17,12 +17,23 @@ typedef struct {
     void (*step)(void);
 } qctl_service_calls_t;
 
+/* So are the command inputs. */
+typedef struct {
+    int (*open)(void);
+    void (*hear)(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags);
+    void (*check)(void);
+    void (*forward)(void);
+} qctl_queue_calls_t;
+
 /* Single bytes come first, where a Cortex-M0 reaches them with one instruction. */
 typedef struct {
     bool has_wrong_setting;
     bool is_control_fit;
     bool has_request; /* that the node has not been polled for */
+    uint8_t service_flags;
+    uint32_t health_id; /* 0 without the service */
     quoring_reason_t reason;
+    quoring_warning_t warning;
 
     const quoring_board_t *board;
     quoring_config_t *config;
@@ -30,6 +41,7 @@ typedef struct {
     int (*start)(quoring_t **, void *, size_t, const quoring_config_t *);
     void (*earlier_idle)(void *context); /* the hook that the configuration had, or NULL */
     const qctl_service_calls_t *volatile service; /* or NULL */
+    const qctl_queue_calls_t *volatile queue;     /* or NULL */
 
     quoring_input_t *volatile inputs;
     quoring_output_t *outputs;
@@ -39,9 +51,25 @@ typedef struct {
     int error;       /* why the node has not started, or has halted */
 
     uint64_t now_us;
-    uint64_t inputs_us; /* when the inputs were last taken */
     uint64_t pin_end_us;
+    quoring_cycle_t rules;
 } qctl_t;
+
+typedef struct {
+    const quoring_command_input_t *volatile input;
+    uint32_t heard_us; /* the low half of the earliest time at which it can have arrived */
+    volatile uint8_t command[1 + QUORING_DATA_BYTES];
+} qctl_queued_t;
+
+/* The frames of the command inputs. The interrupt raises `heard`, and the loop the other counts. */
+typedef struct {
+    quoring_command_input_t *volatile inputs;
+    const quoring_command_input_t *volatile overflowed; /* or NULL */
+    volatile uint32_t heard, forwarded;
+    uint32_t stamped, stamped_us;
+    quoring_frame_gate_t gate;
+    qctl_queued_t frames[QUORING_QUEUED_FRAMES];
+} qctl_queue_t;
 
 /* The last announcement of another board, as the interrupt leaves it. */
 typedef struct {
@@ -52,15 +80,12 @@ typedef struct {
 enum { QCTL_ANNOUNCEMENT, QCTL_HEALTH, QCTL_REASON, QCTL_SERVICE_FRAMES };
 
 typedef struct {
-    uint32_t health_id;
-    uint8_t flags;
     uint8_t pressed; /* by quoring_controller_press() */
     bool has_id_page, is_id_loaded;
     volatile bool heard_reason;
     quoring_command_t adding;
 
     uint64_t due_us[QCTL_SERVICE_FRAMES][QCTL_BUSES];
-    uint64_t idle_us; /* the last call of the hook while the id is searched */
     quoring_diagnosis_t diagnosis;
     qctl_peer_t peers[QUORING_SERVICE_BOARDS];
     quoring_service_t rules;
@@ -68,6 +93,7 @@ typedef struct {
 
 /* These are all variables of the controller. The rig gives each board its own copies. */
 extern qctl_t qctl;
+extern qctl_queue_t qctl_queue;
 extern qctl_service_t qctl_service;
 
 static inline bool qctl_runs(void) { return qctl.node && !qctl.error; }
@@ -80,10 +106,11 @@ void qctl_idle(void *context);
 
 /* controller_frames.c */
 int qctl_check_frames(void);
+/* Takes the new frames, and tells the library of all inputs and outputs. */
 void qctl_take_inputs(void);
 void qctl_clear_counts(void);
-/* Returns the first input that is missing, or the first output that cannot be sent. */
-quoring_reason_t qctl_missing_frame(void);
+/* Returns whether one of the first `size` bytes is not 0. */
+bool qctl_has_data(const quoring_output_t *output, uint8_t size);
 /* Sends a frame if `*due_us` has come, and then moves that time on. */
 void qctl_repeat(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us, uint32_t period_us,
                  uint64_t *due_us);
@@ -91,9 +118,12 @@ void qctl_repeat(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags, u
 uint64_t qctl_send_outputs(void);
 
 /* controller_commands.c */
-/* Lets a place that is free wait for a request. */
-void qctl_await(quoring_command_t *command, quoring_request_t request);
+/* Waits for the request that a slot has just got. */
+void qctl_await(quoring_command_t *command);
 void qctl_collect_results(void);
+
+/* controller_text.c */
+void qctl_write_warning(char *text, size_t size);
 
 /* service_buttons.c */
 void qctl_take_buttons(quoring_service_facts_t *facts);

@@ -1,4 +1,4 @@
-/* The sentences for the reasons. They need no printf, which a small chip may lack. */
+/* The sentences for the reasons and the warnings. They need no printf, which a small chip may lack. */
 #include "controller_parts.h"
 
 typedef struct {
@@ -12,14 +12,46 @@ static void append(qctl_sentence_t *sentence, const char *words)
     *sentence->at = 0;
 }
 
-static void append_frame(qctl_sentence_t *sentence, quoring_reason_t reason)
+static void append_frame(qctl_sentence_t *sentence, uint32_t id, uint8_t bus)
 {
     append(sentence, "0x");
-    for (int shift = reason.id > 0xFFF ? 28 : 8; shift >= 0; shift -= 4) {
-        const char digit[] = {"0123456789ABCDEF"[reason.id >> shift & 15], 0};
+    for (int shift = id > 0xFFF ? 28 : 8; shift >= 0; shift -= 4) {
+        const char digit[] = {"0123456789ABCDEF"[id >> shift & 15], 0};
         append(sentence, digit);
     }
-    append(sentence, reason.bus ? " on the second bus" : " on the first bus");
+    append(sentence, bus ? " on the second bus" : " on the first bus");
+}
+
+static void append_number(qctl_sentence_t *sentence, uint32_t number)
+{
+    char digits[11] = {0}, *first = digits + 10;
+    do *--first = (char)('0' + number % 10);
+    while (number /= 10);
+    append(sentence, first);
+}
+
+/* `@` stands for the frame, and `#` for the value. */
+static const char *const WARNINGS[] = {
+    [QUORING_WARNING_CLUSTER_ID] = "the identifier @ overlaps the 32 of the cluster: change it, or `first_id`",
+    [QUORING_WARNING_SERVICE_ID] = "the identifier @ overlaps the 32 of the service: change it, or `health_id`",
+    [QUORING_WARNING_SLOW_CONTROL] = "`control` is too slow, with # us for a cycle of 20 ms: do not wait in it, and split long work",
+    [QUORING_WARNING_SHORT_FRAME] = "the frames @ are too short, with # bytes: lower `size` of that input",
+    [QUORING_WARNING_SHORT_TIMEOUT] = "the frames @ arrive every # us: raise `timeout_us`, in microseconds, to three periods",
+    [QUORING_WARNING_NO_SIZE] = "the data of the frame @ is ignored, because its `size` is 0: set that",
+    [QUORING_WARNING_DROPPED_COMMAND] = "a frame @ has found no leader in time, or no space in the queue: repeat that command",
+    [QUORING_WARNING_SILENT_DEVICE] = "the monitored input @ is missing: check that device, and the cable to it",
+};
+
+void qctl_write_warning(char *text, size_t size)
+{
+    qctl_sentence_t *sentence = &(qctl_sentence_t){text, size};
+    *text = 0;
+    if (!qctl.warning.kind || qctl.warning.kind >= sizeof WARNINGS / sizeof *WARNINGS) return;
+    for (const char *at = WARNINGS[qctl.warning.kind]; *at; at++) {
+        if (*at == '@') append_frame(sentence, qctl.warning.id, qctl.warning.bus);
+        else if (*at == '#') append_number(sentence, qctl.warning.value);
+        else append(sentence, (const char[]){*at, 0});
+    }
 }
 
 /* The sentences of the library for these errors are about the settings of the node. */
@@ -29,8 +61,8 @@ static const char *wrong_setting(int error)
     case QUORING_E_TOO_LARGE:
         return "`size` of an input or an output is above QUORING_DATA_BYTES, or above 8 without QUORING_CAN_FD";
     case QUORING_E_BUS:
-        return "`bus` of an input or an output must be 0 or 1, and the service needs a `health_id` that is a multiple "
-               "of 16 above 0, and no flag but QUORING_CAN_EXTENDED";
+        return "`bus` of an input or an output must be 0 or 1, and the same for all command inputs. The service needs "
+               "a `health_id` that is a multiple of 16 above 0, and no flag but QUORING_CAN_EXTENDED";
     case QUORING_E_CALLBACK:
         return "the board needs `send_until` for the bus of each output, and for the service `send_until[0]` and `reset`";
     case QUORING_E_TIMEOUTS:
@@ -52,12 +84,12 @@ void quoring_controller_waits_for(char *text, size_t size)
     switch (qctl.reason.kind) {
     case QUORING_REASON_INPUT:
         append(&sentence, "this board does not hear the input ");
-        append_frame(&sentence, qctl.reason);
-        append(&sentence, ": check that device, and the cable to it");
+        append_frame(&sentence, qctl.reason.id, qctl.reason.bus);
+        if (!qctl.reason.cause) append(&sentence, ": check that device, and the cable to it");
         break;
     case QUORING_REASON_OUTPUT:
         append(&sentence, "this board cannot send the output ");
-        append_frame(&sentence, qctl.reason);
+        append_frame(&sentence, qctl.reason.id, qctl.reason.bus);
         append(&sentence, ": check its plug, the cable and its transceiver");
         break;
     case QUORING_REASON_CONTROL:
@@ -72,5 +104,8 @@ void quoring_controller_waits_for(char *text, size_t size)
         break;
     default:
         if (qctl.node) quoring_waits_for(qctl.node, text, size);
+        while (*sentence.at) sentence.at++, sentence.left--;
     }
+    if (*text && qctl.warning.kind) append(&sentence, "; ");
+    qctl_write_warning(sentence.at, sentence.left);
 }

@@ -11,6 +11,7 @@
 #ifndef QUORING_CONTROLLER_H
 #define QUORING_CONTROLLER_H
 
+#include "quoring_cycle.h"
 #include "quoring_links.h"
 
 #ifdef __cplusplus
@@ -27,7 +28,10 @@ extern "C" {
 
 /* ---- Inputs and outputs ----------------------------------------------------------------------
  * Add them before quoring_controller_open(). A board is fit to drive while it hears all inputs that
- * have a timeout, and can send on the buses of all outputs. */
+ * have a timeout, and can send on the buses of all outputs.
+ *
+ * Give a timeout at least three periods of its frame. A board can lose frames while it erases its
+ * flash, so the controller extends the timeout by such stalls, up to an election timeout. */
 
 /* The last frame with one identifier. It changes only between two calls of `control`. */
 typedef struct quoring_input {
@@ -45,7 +49,10 @@ typedef struct quoring_input {
         struct quoring_input *next;
         volatile uint32_t writes;
         volatile uint8_t data[QUORING_DATA_BYTES];
+        volatile uint8_t last_size;
+        bool is_monitored;
         uint32_t taken;
+        quoring_input_history_t history;
     } own;
 } quoring_input_t;
 
@@ -63,8 +70,40 @@ typedef struct quoring_output {
     } own;
 } quoring_output_t;
 
+/* Give such an input a timeout only if no output may run without it. */
 void quoring_add_input(quoring_input_t *input);
+
+/* Adds an input without which the board stays fit, such as the status of a drive. After its
+ * timeout, the output moves to a board that still hears it, if there is one. Compare `age_us` with
+ * the timeout before you use its data. */
+void quoring_add_monitored_input(quoring_input_t *input);
+
 void quoring_add_output(quoring_output_t *output);
+
+/* ---- Commands from a tool --------------------------------------------------------------------
+ * The leader turns each frame of a command input into a command, also while no board is fit. Each
+ * frame takes effect at most once, and all of them in the order of the bus. The next leader takes
+ * over the frames of a failover. A frame is lost if the leader misses it or fails just then, so let
+ * the tool check the effect. Each command wears the flash: a periodic frame is a plain input. */
+
+/* How many frames can wait for the leader. To change it, define a power of two for all sources. */
+#ifndef QUORING_QUEUED_FRAMES
+#define QUORING_QUEUED_FRAMES 16
+#endif
+
+typedef struct quoring_command_input {
+    uint32_t id;
+    uint8_t size, flags, bus; /* as for an input. All command inputs must be on the same bus */
+    uint8_t tag;              /* `apply` gets this byte unless it is 0, and then `size` bytes of data */
+    uint32_t within_us;       /* a leader accepts it within this time, or never; 0 for three election timeouts */
+
+    struct {
+        struct quoring_command_input *next;
+        volatile uint8_t last_size;
+    } own;
+} quoring_command_input_t;
+
+void quoring_add_command_input(quoring_command_input_t *input);
 
 /* ---- The service -----------------------------------------------------------------------------
  * It sends the health frame, and gives the board two buttons. A button acts when it is released
@@ -126,7 +165,8 @@ typedef struct quoring_command {
 
 /* Submits these bytes, unless the last command of this place is still on its way. Returns whether
  * it has. So call it in each cycle for as long as the state is not what you want. A command that
- * has failed is not repeated. `requests` of the configuration, by default 4, can be on their way. */
+ * has failed is not repeated. `requests` of the configuration, by default 4, can be on their way.
+ * Do not submit a frame that all boards hear: their copies arrive in any order. Use a command input. */
 bool quoring_controller_submit(quoring_command_t *command, const void *bytes, size_t size);
 
 /* Does the same for quoring_read(): if it ends with QUORING_OK, the state is up to date. */
@@ -196,17 +236,30 @@ enum {
     QUORING_REASON_ERROR    /* its node has not started or has halted, with `error` */
 };
 
-typedef struct {
-    uint32_t id;
-    int error;
-    uint8_t kind, bus;
-} quoring_reason_t;
-
-/* Returns the reason as of the last cycle. The service also sends it on the bus. */
+/* Returns the reason as of the last cycle: its `kind`, and the fields named above. For an input,
+ * `cause` is the QUORING_WARNING_... that explains it, if any. The service also sends the reason. */
 quoring_reason_t quoring_controller_reason(void);
 
-/* Writes a sentence about that reason, or else what quoring_waits_for() writes, with the way out.
- * It ends with a zero, and is cut to `size` bytes; 256 are enough. Only this links the texts. */
+/* Mistakes and faults that do not stop the controller. A number keeps its meaning. */
+enum {
+    QUORING_WARNING_NONE,
+    QUORING_WARNING_CLUSTER_ID,      /* the product or the service uses `id`, which the cluster has */
+    QUORING_WARNING_SERVICE_ID,      /* the product uses `id`, which the service has */
+    QUORING_WARNING_SLOW_CONTROL,    /* `control` has taken `value` microseconds, more than a cycle */
+    QUORING_WARNING_SHORT_FRAME,     /* the frames of the input `id` have only `value` bytes */
+    QUORING_WARNING_SHORT_TIMEOUT,   /* they arrive every `value` microseconds, after their timeout */
+    QUORING_WARNING_NO_SIZE,         /* the frame `id` has data, but its `size` is 0 */
+    QUORING_WARNING_DROPPED_COMMAND, /* a frame of the command input `id` has expired or found no space */
+    QUORING_WARNING_SILENT_DEVICE    /* the monitored input `id` is older than its timeout */
+};
+
+/* Returns the first of these warnings that applies, with `kind`, `id`, `bus` and `value`. One about
+ * a single event lasts for 10 seconds. */
+quoring_warning_t quoring_controller_warning(void);
+
+/* Writes a sentence about the reason, or else what quoring_waits_for() writes, with the way out, and
+ * then one about the warning. It ends with a zero, and is cut to `size` bytes; 256 are enough for
+ * each sentence. Only this links the texts. */
 void quoring_controller_waits_for(char *text, size_t size);
 
 #ifdef __cplusplus

@@ -48,13 +48,14 @@ static void step(void)
     const quoring_config_t *config = qctl.config;
     quoring_service_facts_t facts = {
         .now_us = qctl.now_us,
-        .health_id = qctl_service.health_id,
+        .health_id = qctl.health_id,
         .cluster = config->cluster,
         .election_timeout_us = qctl_election_timeout(),
         .error = qctl.error,
         .reason_id = qctl.reason.id,
         .reason_kind = qctl.reason.kind,
         .reason_bus = qctl.reason.bus,
+        .reason_cause = qctl.reason.cause,
         .id = config->id,
         .nodes = config->nodes,
     };
@@ -69,7 +70,8 @@ static void step(void)
     if (orders.commission) quoring_commission(qctl.node);
     /* The request waits for the spares, and is repeated if it fails. */
     if (orders.add_spares && !qctl_service.adding.own.request) {
-        qctl_await(&qctl_service.adding, quoring_set_members(qctl.node, all_boards(), 0));
+        qctl_service.adding.own.request = quoring_set_members(qctl.node, all_boards(), 0);
+        qctl_await(&qctl_service.adding);
     }
     if (orders.action == QUORING_SERVICE_CREATE) qctl.error = qctl_adopt_cluster(new_cluster());
     if (orders.action == QUORING_SERVICE_RESCUE) rescue();
@@ -81,9 +83,9 @@ static void step(void)
 static int open_service(void)
 {
     const quoring_config_t *config = qctl.config;
-    uint32_t last_id = qctl_service.flags & QUORING_CAN_EXTENDED ? 0x1FFFFFF0 : 0x7F0;
-    uint32_t health_id = qctl_service.health_id;
-    if (health_id % 16 || health_id == 0 || health_id > last_id || qctl_service.flags > QUORING_CAN_EXTENDED) return QUORING_E_BUS;
+    uint32_t last_id = qctl.service_flags & QUORING_CAN_EXTENDED ? 0x1FFFFFF0 : 0x7F0;
+    uint32_t health_id = qctl.health_id;
+    if (health_id % 16 || health_id == 0 || health_id > last_id || qctl.service_flags > QUORING_CAN_EXTENDED) return QUORING_E_BUS;
     if (!qctl.board->send_until[0] || !qctl.board->reset) return QUORING_E_CALLBACK;
     if (config->nodes > QUORING_SERVICE_BOARDS || config->id >= config->nodes) return QUORING_E_NODES;
     if (config->first_voters && config->first_voters != all_boards()) return QUORING_E_NODES;
@@ -94,7 +96,7 @@ static int open_service(void)
 void quoring_add_service(uint32_t health_id, uint8_t flags)
 {
     static const qctl_service_calls_t calls = {open_service, qctl_find_cluster, qctl_hear_announcement, step};
-    qctl_service.health_id = health_id;
-    qctl_service.flags = flags;
+    qctl.health_id = health_id;
+    qctl.service_flags = flags;
     qctl.service = &calls;
 }

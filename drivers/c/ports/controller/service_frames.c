@@ -6,7 +6,7 @@ enum { PERIOD_US = QCTL_SECOND };
 void qctl_hear_announcement(const quoring_can_frame_t *frame, uint8_t flags)
 {
     uint32_t announced;
-    int board = flags == qctl_service.flags ? quoring_service_hear(qctl_service.health_id, frame, &announced) : -1;
+    int board = flags == qctl.service_flags ? quoring_service_hear(qctl.health_id, frame, &announced) : -1;
     if (board == QUORING_SERVICE_BOARDS) qctl_service.heard_reason = true;
     if (board < 0 || board == QUORING_SERVICE_BOARDS) return;
     qctl_service.peers[board].announced = announced;
@@ -40,14 +40,14 @@ static void repeat_on_all_buses(int kind, const quoring_service_frame_t *content
     uint32_t timeout_us = qctl_election_timeout();
     uint64_t end_us = qctl.now_us + (timeout_us > PERIOD_US ? timeout_us : PERIOD_US);
     for (uint8_t bus = 0; bus < QCTL_BUSES; bus++) {
-        qctl_repeat(bus, &frame, qctl_service.flags, end_us, PERIOD_US, &qctl_service.due_us[kind][bus]);
+        qctl_repeat(bus, &frame, qctl.service_flags, end_us, PERIOD_US, &qctl_service.due_us[kind][bus]);
     }
 }
 
 void qctl_send_service_frames(const quoring_service_orders_t *orders)
 {
     if (qctl.node && is_due(QCTL_HEALTH)) {
-        quoring_service_frame_t health = {.id = qctl_service.health_id + qctl.config->id, .size = 8};
+        quoring_service_frame_t health = {.id = qctl.health_id + qctl.config->id, .size = 8};
         quoring_health(qctl.node, &qctl_service.diagnosis, health.data);
         repeat_on_all_buses(QCTL_HEALTH, &health);
     }

@@ -5,24 +5,6 @@ enum { LONGEST_WAIT_US = 30 * QCTL_SECOND };
 
 static uint32_t page_of_id(const quoring_flash_t *flash) { return (flash->log_pages + 2u * flash->snapshot_pages) * flash->page_size; }
 
-/* A blank board reads each page, which can take long on a bus. */
-static int read_with_idle(void *context, uint32_t offset, void *bytes, size_t size)
-{
-    if (qctl_read_clock() - qctl_service.idle_us >= QUORING_CYCLE_US) {
-        qctl_idle(qctl.config->additions.idle_context);
-        qctl_service.idle_us = qctl_read_clock();
-    }
-    return qctl.config->flash.read(context, offset, bytes, size);
-}
-
-static int load_id(uint32_t *id)
-{
-    quoring_flash_t flash = qctl.config->flash;
-    flash.read = read_with_idle;
-    qctl_service.idle_us = qctl_read_clock();
-    return quoring_service_load_id(&flash, id);
-}
-
 /* Returns whether to call a function of the flash again. */
 static bool is_busy(int result, uint64_t begin_us)
 {
@@ -46,7 +28,7 @@ int qctl_store_cluster(uint32_t cluster)
         do result = flash->sync(flash->context);
         while (is_busy(result, begin_us));
     }
-    if (result == QUORING_OK) result = load_id(&stored);
+    if (result == QUORING_OK) result = quoring_service_load_id(qctl.config, &stored);
     if (result != QUORING_OK || stored != cluster) return QUORING_E_FLASH;
     qctl.config->cluster = cluster;
     return QUORING_OK;
@@ -55,7 +37,7 @@ int qctl_store_cluster(uint32_t cluster)
 /* The flash is read once more, because it may have failed at the start. */
 int qctl_adopt_cluster(uint32_t cluster)
 {
-    int result = load_id(&qctl.config->cluster);
+    int result = quoring_service_load_id(qctl.config, &qctl.config->cluster);
     return result != QUORING_OK || qctl.config->cluster ? result : qctl_store_cluster(cluster);
 }
 
@@ -67,7 +49,7 @@ static int open_page(void)
     if (flash->log_pages == 0) return QUORING_E_LOG_SPACE;
     flash->log_pages--;
     qctl_service.is_id_loaded = true;
-    return load_id(&qctl.config->cluster);
+    return quoring_service_load_id(qctl.config, &qctl.config->cluster);
 }
 
 int qctl_find_cluster(void)

@@ -57,6 +57,23 @@ static void check_names(quoring_rig_t *rig)
 {
     for (const quoring_input_t *input = qctl.inputs; input; input = input->own.next) require_name(rig, input, "an input");
     for (const quoring_output_t *output = qctl.outputs; output; output = output->own.next) require_name(rig, output, "an output");
+    for (const quoring_command_input_t *input = qctl_queue.inputs; input; input = input->own.next) {
+        require_name(rig, input, "a command input");
+    }
+}
+
+/* A product can work with such a mistake, so the run goes on. A process prints each kind once. */
+static void print_mistake(const board_t *board)
+{
+    static uint32_t printed;
+    uint8_t kind = qctl.warning.kind;
+    /* Faults of the bus can cause the others. */
+    bool is_mistake = kind && kind <= QUORING_WARNING_NO_SIZE;
+    if (!is_mistake || printed >> kind & 1) return;
+    printed |= 1u << kind;
+    char text[256];
+    qctl_write_warning(text, sizeof text);
+    fprintf(stderr, "warning: board %u: %s.\n", board->id, text);
 }
 
 static void check_cycle(board_t *board)
@@ -64,6 +81,7 @@ static void check_cycle(board_t *board)
     for (const quoring_command_t *command = qctl.commands; command; command = command->own.next) {
         require_name(board->rig, command, "a command");
     }
+    print_mistake(board);
     if (qctl.pin_end_us && !firmware.board.drive_until) qrig_fail(board->rig, "a pin needs `lease_drift_ppm`.");
     if (!qctl.error || board->node || board->must_restart) return;
     char cause[256];
@@ -94,9 +112,7 @@ static void open_controller(board_t *board)
 static bool has_active_output(void)
 {
     for (const quoring_output_t *output = qctl.outputs; output; output = output->own.next) {
-        for (uint8_t at = 0; at < output->size; at++) {
-            if (output->data[at]) return true;
-        }
+        if (qctl_has_data(output, output->size)) return true;
     }
     return false;
 }
@@ -135,6 +151,7 @@ quoring_rig_t *quoring_rig_new_controllers(const quoring_rig_config_t *config, v
     rig->controller = &calls;
     rig->control = control_of_product;
     QUORING_RIG_VARIABLE(rig, qctl);
+    QUORING_RIG_VARIABLE(rig, qctl_queue);
     QUORING_RIG_VARIABLE(rig, qctl_service);
     QUORING_RIG_VARIABLE(rig, firmware);
     return rig;

@@ -3,6 +3,7 @@
 use quoring_core::NodeId;
 
 use super::BOARDS;
+use super::warning::WarningKind;
 use crate::Health;
 
 /// The first identifier of each kind, from 16 below that of the health frames. A board adds its id.
@@ -32,6 +33,8 @@ pub enum ServiceReason {
         id: u32,
         /// 0, or 1 for the second bus.
         bus: u8,
+        /// The mistake in the product that explains it, if any.
+        cause: WarningKind,
     },
     /// It cannot send an output.
     Output {
@@ -52,28 +55,33 @@ pub enum ServiceReason {
 
 impl ServiceReason {
     /// Returns the reason with these fields of its frame.
-    pub const fn new(kind: u8, bus: u8, error: u8, id: u32) -> Self {
+    pub const fn new(kind: u8, bus: u8, detail: u8, id: u32) -> Self {
         match kind {
-            1 => Self::Input { id, bus },
+            1 => Self::Input { id, bus, cause: WarningKind(detail) },
             2 => Self::Output { id, bus },
             3 => Self::OwnCheck,
             4 => Self::NoId,
-            5 => Self::Error(error),
+            5 => Self::Error(detail),
             _ => Self::Unknown(kind),
         }
     }
 
-    const fn encode(self) -> [u8; 8] {
-        let (kind, bus, error, id) = match self {
-            Self::Input { id, bus } => (1, bus, 0, id),
+    /// Returns the arguments of [`new`](Self::new).
+    pub const fn fields(self) -> (u8, u8, u8, u32) {
+        match self {
+            Self::Input { id, bus, cause } => (1, bus, cause.0, id),
             Self::Output { id, bus } => (2, bus, 0, id),
             Self::OwnCheck => (3, 0, 0, 0),
             Self::NoId => (4, 0, 0, 0),
             Self::Error(error) => (5, 0, error, 0),
             Self::Unknown(kind) => (kind, 0, 0, 0),
-        };
+        }
+    }
+
+    const fn encode(self) -> [u8; 8] {
+        let (kind, bus, detail, id) = self.fields();
         let [a, b, c, d] = id.to_le_bytes();
-        [REASON_VERSION, kind, bus, error, a, b, c, d]
+        [REASON_VERSION, kind, bus, detail, a, b, c, d]
     }
 }
 
@@ -93,8 +101,8 @@ impl ServiceFrame {
         if let Some(board) = sender(health_id, HEALTH, id) {
             return Health::decode(data).filter(|health| health.id == board).map(Self::Health);
         }
-        if let (Some(board), &[REASON_VERSION, kind, bus, error, a, b, c, d]) = (sender(health_id, REASON, id), data) {
-            return Some(Self::Reason(board, ServiceReason::new(kind, bus, error, u32::from_le_bytes([a, b, c, d]))));
+        if let (Some(board), &[REASON_VERSION, kind, bus, detail, a, b, c, d]) = (sender(health_id, REASON, id), data) {
+            return Some(Self::Reason(board, ServiceReason::new(kind, bus, detail, u32::from_le_bytes([a, b, c, d]))));
         }
         Self::decode_announcement(health_id, id, data).map(|(board, machine)| Self::Announcement(board, machine))
     }

@@ -11,7 +11,8 @@ use super::hearing::{Hearing, Times};
 use super::lag::Lag;
 use super::position::{Position, Scale};
 
-/// How one of two links works. A fault stays here for up to two election timeouts after its end.
+/// How one of two links works. `fault` clears within two heartbeat intervals, and the other fields
+/// within two election timeouts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
@@ -136,7 +137,7 @@ impl<const PEERS: usize> Watch<PEERS> {
         self.next_reports = now + self.times.heartbeat;
         let mut sum = LinkReport::NONE;
         for (link, report) in self.links.iter_mut().zip(&reports) {
-            link.handle_report(report, now + self.times.timeout);
+            link.handle_report(report, now, self.times);
             sum.foreign_frames = sum.foreign_frames.wrapping_add(report.foreign_frames);
             sum.bus_offs = sum.bus_offs.wrapping_add(report.bus_offs);
             sum.bus_errors = sum.bus_errors.wrapping_add(report.bus_errors);
@@ -184,16 +185,17 @@ impl<const PEERS: usize> Watch<PEERS> {
 }
 
 impl Findings {
-    /// Keeps what a report says until `end`.
-    fn handle_report(&mut self, report: &LinkReport, end: Instant) {
+    /// Keeps the errors of a report for an election timeout. A fault makes a controller unfit, so
+    /// it ends with the second report that lacks it.
+    fn handle_report(&mut self, report: &LinkReport, now: Instant, times: Times) {
         self.hears_own_id = report.fault.cause == Cause::OWN_IDENTIFIERS;
         if !report.fault.is_none() {
-            (self.fault, self.faulty_until) = (report.fault.cause, end);
+            (self.fault, self.faulty_until) = (report.fault.cause, now + times.heartbeat.times(2));
         }
         let counts = [report.foreign_frames, report.bus_offs, report.bus_errors, report.lost_messages];
         let errors = counts.into_iter().fold(0, u32::wrapping_add);
         if core::mem::replace(&mut self.errors, errors) != errors {
-            self.has_errors_until = end;
+            self.has_errors_until = now + times.timeout;
         }
     }
 }

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::mem::offset_of;
 use std::process::Command;
 
-use quoring::parts::controller::{BOARDS, ButtonAction, MachineService};
+use quoring::parts::controller::{
+    BOARDS, ButtonAction, ControlCycle, CycleWarning, FrameGate, InputHistory, MachineService,
+};
 use quoring::transport::redundant::LinkStatus;
 use quoring::{Cause, Diagnosis, Trouble};
 
@@ -19,6 +21,7 @@ use crate::border::{
 use crate::code::Code;
 use crate::config::{OneLink, RawAdditions, RawConfig};
 use crate::counters::RawCounter;
+use crate::cycle::{RawFrameFacts, RawReason};
 use crate::functions::VERSION;
 use crate::reports::{EVENT_TEXTS, NO_NODE, RawEvent, RawPeer, RawStatus};
 use crate::service::{RawFacts, RawOrders, RawServiceFrame, action_number};
@@ -26,6 +29,7 @@ use crate::service::{RawFacts, RawOrders, RawServiceFrame, action_number};
 const HEADERS: &str = concat!(
     include_str!("../../../include/quoring.h"),
     include_str!("../../../include/quoring_can.h"),
+    include_str!("../../../include/quoring_cycle.h"),
     include_str!("../../../include/quoring_diagnosis.h"),
     include_str!("../../../include/quoring_rs485.h"),
     include_str!("../../../include/quoring_links.h"),
@@ -114,16 +118,23 @@ fn conditions_of_additions() -> Vec<String> {
     all
 }
 
-fn conditions_of_service() -> Vec<String> {
+fn conditions_of_controller() -> Vec<String> {
     let mut all = vec![
         format!("QUORING_SERVICE_BOARDS == {BOARDS}"),
         format!("QUORING_SERVICE_CREATE == {}", action_number(ButtonAction::CreateMachine)),
         format!("QUORING_SERVICE_RESCUE == {}", action_number(ButtonAction::Rescue)),
         format!("QUORING_SERVICE_ERASE == {}", action_number(ButtonAction::Erase)),
         format!("sizeof(quoring_service_t) >= {}", size_of::<MachineService>()),
+        format!("sizeof(quoring_cycle_t) >= {}", size_of::<ControlCycle>()),
+        format!("sizeof(quoring_input_history_t) >= {}", size_of::<InputHistory>()),
+        format!("sizeof(quoring_frame_gate_t) >= {}", size_of::<FrameGate>()),
     ];
+    layout!(all, RawReason, quoring_reason_t: id, error, kind, bus, cause);
+    layout!(all, CycleWarning, quoring_warning_t: id, value, kind, bus);
+    layout!(all, RawFrameFacts, quoring_frame_facts_t: id, timeout_us, age_us, size, flags, bus, last_size, has_data,
+        is_monitored);
     layout!(all, RawFacts, quoring_service_facts_t: now_us, health_id, cluster, election_timeout_us, announced, error,
-        reason_id, reason_kind, reason_bus, heard, id, nodes, buttons, pressed, heard_reason);
+        reason_id, reason_kind, reason_bus, heard, id, nodes, buttons, pressed, heard_reason, reason_cause);
     layout!(all, RawServiceFrame, quoring_service_frame_t: id, size, data);
     layout!(all, RawOrders, quoring_service_orders_t: announcement, reason, join, commission, add_spares, action);
     all
@@ -134,7 +145,7 @@ fn conditions_of_service() -> Vec<String> {
 fn the_header_compiles_as_c_and_cpp_and_has_the_same_numbers() {
     let mut source = format!("{HEADERS}#include \"quoring_serial.h\"\n");
     for (number, condition) in
-        [conditions(), conditions_of_additions(), conditions_of_service()].concat().iter().enumerate()
+        [conditions(), conditions_of_additions(), conditions_of_controller()].concat().iter().enumerate()
     {
         source += &format!("typedef char holds_{number}[{condition} ? 1 : -1];\n");
     }

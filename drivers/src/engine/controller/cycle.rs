@@ -1,0 +1,182 @@
+//! The decisions of one cycle: whether the board is fit, and when its output ends.
+//!
+//! ```text
+//! begin -> check_output -> check_input -> fitness -> poll the node -> control -> end -> pin_end
+//! ```
+//!
+//! The fitness comes before the poll, so that no lease is extended without the inputs.
+
+use quoring_core::{Duration, Instant};
+
+use super::frames::ServiceReason;
+use super::identifiers::{FrameAddress, ReservedIds};
+use super::input::{InputFacts, InputHistory, micros};
+use super::warning::{CycleWarning, WarningKind};
+
+/// The longest time between two cycles.
+pub const CYCLE: Duration = Duration::from_millis(20);
+/// For how long a single event stays a warning.
+const EVENT_WARNING: Duration = Duration::from_millis(10_000);
+
+const NEVER: Instant = Instant(u64::MAX);
+
+/// What does not change between cycles.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct CycleSettings {
+    /// That of the node.
+    pub election_timeout: Duration,
+    /// The time that the output pin takes to go off.
+    pub release: Duration,
+    /// The identifiers that the product must not use.
+    pub reserved: ReservedIds,
+}
+
+/// An output in one cycle.
+#[derive(Clone, Copy, Debug)]
+pub struct OutputFacts {
+    /// Its identifier.
+    pub frame: FrameAddress,
+    /// Whether the product sets data, although the size is 0.
+    pub loses_data: bool,
+    /// Whether its bus is one of two, and has a fault. With one bus, a board that cannot send loses
+    /// its lease anyway.
+    pub has_bus_fault: bool,
+}
+
+/// What a board must tell its node.
+#[derive(Clone, Copy, Debug)]
+pub struct BoardFitness {
+    /// Why the board cannot drive.
+    pub reason: Option<ServiceReason>,
+    /// The argument of `set_fit_until`.
+    pub until: Instant,
+    /// Whether another board should drive if one receives all its monitored inputs.
+    pub is_degraded: bool,
+}
+
+/// The state of a board's cycles. It consists of integers, and starts as zeros.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ControlCycle {
+    /// Set them before the first cycle.
+    pub settings: CycleSettings,
+    now: Instant,
+    previous: Instant,
+    /// For how long the node has stalled the board in the last cycle.
+    stall: Duration,
+    /// In microseconds.
+    longest_cycle: u32,
+    /// The warning about a recent event, and when it ends.
+    event: CycleWarning,
+    event_end: Instant,
+
+    // The results of this cycle's checks.
+    warning: CycleWarning,
+    /// The [fields](ServiceReason::fields) of the first missing output or input; zeros for none.
+    missing: (u8, u8, u8, u32),
+    /// When the first required input and the first monitored one will be missing.
+    required_end: Instant,
+    monitored_end: Instant,
+}
+
+impl ControlCycle {
+    /// Begins the checks of a cycle.
+    pub fn begin(&mut self, now: Instant) {
+        (self.previous, self.now) = (self.now, now);
+        (self.required_end, self.monitored_end) = (NEVER, NEVER);
+        self.missing = Default::default();
+        if now >= self.event_end {
+            self.event = CycleWarning::default();
+        }
+        self.warning = self.settings.reserved.check_service();
+        self.warning.add(self.event);
+    }
+
+    /// Checks an output.
+    pub fn check_output(&mut self, output: &OutputFacts) {
+        self.warning.add(self.settings.reserved.check(output.frame));
+        if output.loses_data {
+            self.warning.add(output.frame.warning(WarningKind::NO_SIZE, 0));
+        }
+        if output.has_bus_fault {
+            self.miss(ServiceReason::Output { id: output.frame.id, bus: output.frame.bus });
+        }
+    }
+
+    /// Checks an input. Returns the age of its last frame, which is up to one cycle too high.
+    pub fn check_input(&mut self, input: &InputFacts, history: &mut InputHistory) -> Option<Duration> {
+        if input.has_frame {
+            history.hear(self.previous);
+        }
+        let most_stalls = self.settings.election_timeout;
+        let end = input.timeout.map_or(NEVER, |timeout| history.deadline(self.now, timeout, self.stall, most_stalls));
+        let mut mistake = self.settings.reserved.check(input.frame);
+        mistake.add(history.mistake(self.now, input));
+        self.warning.add(mistake);
+        let first_end = if input.is_monitored { &mut self.monitored_end } else { &mut self.required_end };
+        *first_end = end.min(*first_end);
+        if self.now >= end && input.is_monitored {
+            self.warning.add(input.frame.warning(WarningKind::SILENT_DEVICE, 0));
+        } else if self.now >= end {
+            mistake.add(self.event);
+            // The later kinds do not keep an input from arriving.
+            let cause = if mistake.kind < WarningKind::NO_SIZE { mistake.kind } else { WarningKind::NONE };
+            self.miss(ServiceReason::Input { id: input.frame.id, bus: input.frame.bus, cause });
+        }
+        history.age(self.now)
+    }
+
+    const fn miss(&mut self, reason: ServiceReason) {
+        if self.missing.0 == 0 {
+            self.missing = reason.fields();
+        }
+    }
+
+    /// Returns the fitness after the checks. `has_passed` is the result of the product's own ones.
+    pub fn fitness(&self, has_passed: bool, is_leader: bool) -> BoardFitness {
+        let reason = match self.missing {
+            (0, ..) => (!has_passed).then_some(ServiceReason::OwnCheck),
+            (kind, bus, cause, id) => Some(ServiceReason::new(kind, bus, cause, id)),
+        };
+        // If a device fails for all boards, the followers say so first, and the leader stays.
+        let patience = Duration(if is_leader { self.settings.election_timeout.0 / 2 } else { 0 });
+        BoardFitness {
+            reason,
+            until: if reason.is_some() { Instant(0) } else { self.required_end + self.grace() + self.settings.release },
+            is_degraded: self.now >= self.monitored_end + patience,
+        }
+    }
+
+    /// Returns by how much a lease may outlast the inputs.
+    ///
+    /// A successor waits for the end of the lease, so that should come soon after an input is lost.
+    /// But the lease must outlast the next stall. And if a shared sensor is late, the other boards
+    /// need two heartbeat intervals to say that they miss it too.
+    fn grace(&self) -> Duration {
+        let two_heartbeats = micros(self.settings.election_timeout) / 5;
+        Duration(two_heartbeats.max(self.longest_cycle.saturating_add(micros(CYCLE))).into())
+    }
+
+    /// Returns the most important warning.
+    pub const fn warning(&self) -> CycleWarning {
+        self.warning
+    }
+
+    /// Notes how long the poll of the node and the product's `control` have taken.
+    pub fn end(&mut self, poll: Duration, control: Duration) {
+        self.stall = if poll >= CYCLE { poll } else { Duration::ZERO };
+        self.longest_cycle = self.longest_cycle.max(micros(poll).saturating_add(micros(control)));
+        if control > CYCLE {
+            self.note(CycleWarning { value: micros(control), kind: WarningKind::SLOW_CONTROL, id: 0, bus: 0 });
+        }
+    }
+
+    pub(super) fn note(&mut self, event: CycleWarning) {
+        (self.event, self.event_end) = (event, self.now + EVENT_WARNING);
+    }
+
+    /// Returns when the pin must go off: when the product wants that, but early enough for the
+    /// output to be off at the end of the lease.
+    pub fn pin_end(&self, wanted: Instant, lease_end: Instant) -> Instant {
+        wanted.min(Instant(lease_end.0.saturating_sub(self.settings.release.0)))
+    }
+}

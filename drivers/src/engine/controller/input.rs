@@ -1,0 +1,89 @@
+//! When an input counts as missing, and which mistake explains that.
+
+use quoring_core::{Duration, Instant};
+
+use super::identifiers::FrameAddress;
+use super::warning::{CycleWarning, WarningKind};
+
+/// After this many late frames in a row, the timeout is too short for the device.
+const LATE_FRAMES: u8 = 3;
+
+/// An input in one cycle.
+#[derive(Clone, Copy, Debug)]
+pub struct InputFacts {
+    /// Its identifier.
+    pub frame: FrameAddress,
+    /// The bytes that the product reads. A shorter frame is ignored.
+    pub size: u8,
+    /// The input is missing after this time without a frame.
+    pub timeout: Option<Duration>,
+    /// Whether the board stays fit while the input is missing.
+    pub is_monitored: bool,
+    /// Whether a frame has arrived since the last cycle.
+    pub has_frame: bool,
+    /// The size of the last frame with its identifier, even if that was ignored.
+    pub last_size: Option<u8>,
+}
+
+/// The past of an input. It consists of integers, and starts as zeros.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct InputHistory {
+    /// The earliest time at which the last frame can have arrived.
+    heard_at: Instant,
+    /// The microseconds since then in which the node has stalled the board.
+    stalled: u32,
+    /// The microseconds between the last two frames.
+    interval: u32,
+    /// 0 until the first frame. Then 1, plus the number of late frames in a row.
+    lateness: u8,
+    was_missing: u8,
+}
+
+pub(super) fn micros(duration: Duration) -> u32 {
+    duration.0.try_into().unwrap_or(u32::MAX)
+}
+
+impl InputHistory {
+    pub(super) fn age(&self, now: Instant) -> Option<Duration> {
+        (self.lateness > 0).then(|| now - self.heard_at)
+    }
+
+    /// Notes a frame that has arrived after `earliest`.
+    pub(super) fn hear(&mut self, earliest: Instant) {
+        let is_late = self.lateness > 0 && self.was_missing != 0;
+        self.lateness = if is_late { self.lateness.saturating_add(1) } else { 1 };
+        self.interval = micros(earliest - self.heard_at);
+        (self.heard_at, self.stalled) = (earliest, 0);
+    }
+
+    /// Adds the stall of the last cycle, and returns the first time at which the input is missing.
+    ///
+    /// A board loses frames while an erase keeps its interrupts off. So stalls do not count against
+    /// the timeout, up to `most_stalls` in all.
+    pub(super) fn deadline(
+        &mut self,
+        now: Instant,
+        timeout: Duration,
+        stall: Duration,
+        most_stalls: Duration,
+    ) -> Instant {
+        self.stalled = self.stalled.saturating_add(micros(stall)).min(micros(most_stalls));
+        let excused = Duration(u64::from(self.stalled) + 1);
+        let deadline = if self.lateness > 0 { self.heard_at + timeout + excused } else { Instant(0) };
+        self.was_missing = (now >= deadline).into();
+        deadline
+    }
+
+    /// Returns the mistake in the settings of the input that its frames show.
+    pub(super) fn mistake(&self, now: Instant, input: &InputFacts) -> CycleWarning {
+        let is_missing = self.lateness == 0 || self.was_missing != 0;
+        let still_arrives = now - self.heard_at <= Duration(self.interval.into()).times(2);
+        let (kind, value) = match input.last_size {
+            Some(size) if size < input.size && is_missing => (WarningKind::SHORT_FRAME, size.into()),
+            _ if self.lateness > LATE_FRAMES && still_arrives => (WarningKind::SHORT_TIMEOUT, self.interval),
+            Some(size @ 1..) if input.size == 0 => (WarningKind::NO_SIZE, size.into()),
+            _ => (WarningKind::NONE, 0),
+        };
+        input.frame.warning(kind, value)
+    }
+}

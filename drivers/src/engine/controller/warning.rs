@@ -1,0 +1,50 @@
+//! What a controller reports without stopping: ordinary mistakes in a product, and silent devices.
+
+/// The kind of a warning. The numbers are those of `quoring_controller.h` and of the reason frame.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+#[repr(transparent)]
+pub struct WarningKind(pub u8);
+
+impl WarningKind {
+    /// No warning.
+    pub const NONE: Self = Self(0);
+    /// A frame has an identifier of the cluster.
+    pub const CLUSTER_ID: Self = Self(1);
+    /// A frame has an identifier of the service.
+    pub const SERVICE_ID: Self = Self(2);
+    /// The product's `control` has taken longer than a cycle. The value is that time.
+    pub const SLOW_CONTROL: Self = Self(3);
+    /// The frames of an input are shorter than its size. The value is their size.
+    pub const SHORT_FRAME: Self = Self(4);
+    /// The frames of an input keep arriving after its timeout. The value is their interval.
+    pub const SHORT_TIMEOUT: Self = Self(5);
+    /// An input or an output has the size 0, so its data is ignored.
+    pub const NO_SIZE: Self = Self(6);
+    /// A frame of a command input has found no leader in time, or no space.
+    pub const DROPPED_COMMAND: Self = Self(7);
+    /// A monitored input is older than its timeout.
+    pub const SILENT_DEVICE: Self = Self(8);
+}
+
+/// A warning. Of several, a controller reports the one with the lowest kind.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[repr(C)] // It is `quoring_warning_t`.
+pub struct CycleWarning {
+    /// The CAN identifier, if it concerns a frame.
+    pub id: u32,
+    /// Bytes or microseconds, as the kind says.
+    pub value: u32,
+    /// What is wrong.
+    pub kind: WarningKind,
+    /// The bus of that frame.
+    pub bus: u8,
+}
+
+impl CycleWarning {
+    /// Replaces this warning if `other` is more important.
+    pub(super) fn add(&mut self, other: Self) {
+        if other.kind.0.wrapping_sub(1) < self.kind.0.wrapping_sub(1) {
+            *self = other;
+        }
+    }
+}

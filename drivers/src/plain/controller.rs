@@ -1,0 +1,29 @@
+//! What a controller tells its node in each cycle.
+
+use quoring_core::Role;
+use quoring_ports::{Clock, Link, PolledStore};
+
+use super::PlainNode;
+use crate::engine::controller::{ControlCycle, FrameGate, QueuedFrame, ServiceReason};
+
+#[doc(hidden)]
+impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
+    /// Sets the fitness from the checks of a cycle. Returns why the board cannot drive.
+    pub fn set_fitness(&mut self, cycle: &ControlCycle, has_passed: bool) -> Option<ServiceReason> {
+        let fitness = cycle.fitness(has_passed, self.front.raft.role() == Role::Leader);
+        self.front.raft.set_degraded(fitness.is_degraded);
+        self.set_fit_until(fitness.until);
+        fitness.reason
+    }
+
+    /// See [`FrameGate::follow_log`].
+    pub fn update_gate(&self, gate: &mut FrameGate) {
+        gate.follow_log(self.front.raft.last_inherited());
+    }
+
+    /// See [`FrameGate::forward`]. Poll afterwards.
+    pub fn forward(&mut self, cycle: &mut ControlCycle, gate: &FrameGate, queued: &QueuedFrame, bytes: &[u8]) -> bool {
+        let term = self.front.raft.leads();
+        gate.forward(cycle, queued, || term.is_some_and(|term| self.try_propose_in_term(term, bytes).is_ok()))
+    }
+}
