@@ -297,6 +297,11 @@ void quoring_rig_expect_handover(quoring_rig_t *rig, uint8_t id);
 /* Tells the oracle that this board is marginal: these QUORING_FAULT_... bits keep coming back. */
 void quoring_rig_expect_faults(quoring_rig_t *rig, uint8_t id, uint32_t faults);
 
+/* Tells the oracle whether this board, or with QUORING_NO_NODE each, has a reason to be unfit that
+ * the rig does not see, such as a device that omits a frame. That counts as a failed sensor, but a
+ * controller must notice it by itself. */
+void quoring_rig_expect_unfit(quoring_rig_t *rig, uint8_t id, bool is_unfit);
+
 typedef struct {
     const char *failure;      /* as quoring_rig_run() returns it */
     uint32_t broken;          /* one bit for each rule, beginning with A */

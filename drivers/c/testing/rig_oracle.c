@@ -244,6 +244,13 @@ void quoring_rig_expect_faults(quoring_rig_t *rig, uint8_t id, uint32_t faults)
     oracle->allowed_gaps += GAPS_OF_A_MARGINAL_BOARD + (is_wanted_back ? GAPS_OF_ITS_RETURNS : 0);
 }
 
+void quoring_rig_expect_unfit(quoring_rig_t *rig, uint8_t id, bool is_unfit)
+{
+    if (!has_oracle_for(rig, id == QUORING_NO_NODE ? 0 : id)) return;
+    if (id == QUORING_NO_NODE) rig->oracle->truth.are_all_unfit = is_unfit;
+    else rig->oracle->truth.boards[id].is_unfit = is_unfit;
+}
+
 quoring_rig_verdict_t quoring_rig_verdict(quoring_rig_t *rig)
 {
     quoring_rig_verdict_t verdict = {0};

@@ -18,6 +18,7 @@ typedef struct {
     uint32_t expected;    /* the faults that keep coming back */
     unsigned starts;
     bool is_marginal;
+    bool is_unfit;        /* as the test has said */
     bool may_lead_alone;  /* beside a witness: it lacks no command that only the other node has */
 } board_truth_t;
 
@@ -25,6 +26,7 @@ typedef struct {
     quoring_rig_t *rig;
     board_truth_t boards[MAX_BOARDS];
     uint32_t shared_harm, new_shared_harm; /* the same as above, for faults of the whole machine */
+    bool are_all_unfit;                    /* as the test has said */
     bool has_witness;
     bool has_lagged; /* a gateway that has fallen behind once is no substitute for the first link */
 } truth_t;

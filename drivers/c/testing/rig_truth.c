@@ -65,7 +65,7 @@ static uint32_t faults_of_machine(quoring_rig_t *rig)
 
 static void learn_harm(board_truth_t *own, const board_t *board, uint32_t harmful)
 {
-    uint32_t harm = qrig_own_faults(board) & harmful;
+    uint32_t harm = (qrig_own_faults(board) & harmful) | (own->is_unfit ? QUORING_FAULT_SENSOR : 0);
     bool has_restarted = own->starts != board->starts;
     if (!runs_node(board)) harm |= QUORING_FAULT_POWER;
     own->new_harm = (harm | (has_restarted ? QUORING_FAULT_POWER : 0)) & ~own->harm;
@@ -126,7 +126,7 @@ void qrig_learn_truth(truth_t *truth)
     quoring_rig_t *rig = truth->rig;
     truth->has_lagged |= rig->now < rig->lag_end;
     uint32_t harmful = ~(uint32_t)(HARMLESS | (has_spare_link(truth) ? OF_A_LINK : 0));
-    uint32_t shared_harm = faults_of_machine(rig) & harmful;
+    uint32_t shared_harm = (faults_of_machine(rig) & harmful) | (truth->are_all_unfit ? QUORING_FAULT_SENSOR : 0);
     truth->new_shared_harm = shared_harm & ~truth->shared_harm;
     truth->shared_harm = shared_harm;
     EACH_BOARD(board, rig) {

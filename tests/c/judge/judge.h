@@ -9,6 +9,8 @@
 
 enum { MS = 1000, SECOND = 1000 * MS };
 enum { MAX_BOARDS = 5, WITNESS = 2 };
+enum { ACTUATOR_ID = 0x202, HEALTH_ID = 0x330 };
+enum { BETWEEN_FRAMES_US = 100 * MS }; /* scaled */
 
 /* ---- machine.c ------------------------------------------------------------------------------- */
 
@@ -37,12 +39,21 @@ typedef struct {
     library_t libraries[MAX_BOARDS]; /* until each board is updated */
     bool is_watched;                 /* the boards send health frames, and the trace has the bus */
 
+    /* What it also draws for the controller. */
+    bool has_pin, has_service;
+    bool has_own_inputs; /* each board gets a status frame of its own */
+    uint8_t device_bus;
+    uint32_t input_timeout_us;
+    uint64_t commissioning_us; /* before the calm start */
+
     /* What happens in a run. */
     quoring_rig_t *rig;
     FILE *trace;         /* or NULL */
     uint8_t last_driver; /* or QUORING_NO_NODE */
     bool sees_failed_sensor[MAX_BOARDS];
     bool is_actuator_broken;
+    bool lacks_input[MAX_BOARDS];
+    bool is_input_slow, is_input_late;
     bool is_updated[MAX_BOARDS];
     unsigned long good_frames, bad_frames;
 } machine_t;
@@ -50,24 +61,58 @@ typedef struct {
 extern machine_t machine;
 
 void draw_machine(uint64_t *stream);
-/* Lets some boards run releases, but not all. */
-void mix_libraries(uint64_t *stream);
-bool needs_more_than_0_1_2(void);
 void build_machine(uint64_t seed, FILE *trace);
 void print_machine(void);
 /* Converts a time for a timeout of 0.5 s, so that each chip meets the same troubles in timeouts. */
 uint64_t scaled(uint64_t us);
 uint64_t cycle_us(void);
+bool one_in(uint64_t *stream, unsigned count);
+bool passes_checks(uint8_t id);
+/* Returns true once for each command that the holder should submit. */
+bool is_command_due(void);
+void trace_events(uint8_t id, quoring_t *node);
+void hear_in_actuator(void *context, const quoring_can_frame_t *frame, uint8_t flags, uint64_t now_us);
+
+/* ---- The firmware: a program links own_loop.c or controller/product.c ------------------------ */
+
+/* Returns a rig with the variables and devices of the firmware. */
+quoring_rig_t *new_rig(quoring_rig_config_t *config);
+void boot_firmware(uint8_t id, quoring_config_t *config);
+/* Runs the rig until calm_start_us(). Returns NULL, or the failure that has stopped it. */
+const char *start_machine(void);
+void print_firmware(void);
+
+/* ---- own_loop.c ------------------------------------------------------------------------------ */
+
+/* Lets some boards run releases, but not all. */
+void mix_libraries(uint64_t *stream);
+bool needs_more_than_0_1_2(void);
+
+/* ---- controller/product.c -------------------------------------------------------------------- */
+
+/* What the actuator sees of the output after the calm start. */
+typedef struct {
+    unsigned gaps;
+    uint64_t us;
+} downtime_t;
+
+extern downtime_t downtime;
+
+/* Draws the machine, its product and its troubles. */
+void draw_product(uint64_t seed);
 
 /* ---- troubles.c ------------------------------------------------------------------------------ */
 
 typedef enum {
     NONE, DIES, RESETS, BROWNS_OUT, STALLS, OWN_SENSOR, LOOSE_PLUG, BAD_SENDER, BAD_RECEIVER, SPARKS, SHORTED_BUS,
-    SHARED_SENSOR, BROKEN_ACTUATOR, LAGGING_GATEWAY, UPDATES, KINDS
+    SHARED_SENSOR, BROKEN_ACTUATOR, LAGGING_GATEWAY, UPDATES,
+    /* Only the controller meets these. */
+    OWN_INPUT, SHARED_INPUT, SLOW_INPUT, LATE_INPUT, CUT_BUS, KINDS,
+    KINDS_OF_OWN_LOOP = OWN_INPUT
 } kind_t;
 
-/* Draws the troubles of a run, and adds to the machine what they need. */
-void draw_troubles(uint64_t *stream);
+/* Draws the troubles of a run from the first `kinds`, and adds to the machine what they need. */
+void draw_troubles(uint64_t *stream, kind_t kinds);
 /* Returns the only trouble of the run, or KINDS if it has several. */
 kind_t only_trouble(void);
 bool has_trouble(kind_t kind);
@@ -77,6 +122,21 @@ void print_troubles(void);
 uint64_t calm_start_us(void);
 /* Runs the rig through all troubles. Returns NULL, or the failure that has stopped it. */
 const char *suffer_troubles(void);
+
+/* ---- run.c ----------------------------------------------------------------------------------- */
+
+#define RULE(letter) (1u << ((letter) - 'A'))
+
+enum { RULES = 8 };
+
+/* Nothing excuses these rules. A node of a release keeps them, too, but may cost more time without
+ * a driver. */
+enum { GUARANTEES = RULE('A') | RULE('E') | RULE('G') | RULE('H') };
+
+uint64_t stream_of(uint64_t seed);
+/* Builds the machine that was drawn, and runs it through its troubles. */
+quoring_rig_verdict_t run(uint64_t seed, FILE *trace);
+void print_run(uint64_t seed, const quoring_rig_verdict_t *verdict);
 
 /* ---- excuses.c ------------------------------------------------------------------------------- */
 

@@ -1,13 +1,12 @@
-/* The machine that the judge tries: its boards with their firmware, and an actuator. */
+/* The machine that the judge tries: its boards, what all firmware shares, and an actuator. */
 #include "judge.h"
 #include "quoring_witness.h"
 #include "rig_parts.h"
 
 /* These times are scaled. */
-enum { USUAL_TIMEOUT_US = 500 * MS, CYCLE_US = 20 * MS, FIT_US = 200 * MS, SLOW_APPLY_US = 5 * MS };
-enum { BETWEEN_COMMANDS_US = 200 * MS, BETWEEN_FRAMES_US = 100 * MS, BETWEEN_HEALTH_FRAMES_US = SECOND };
+enum { USUAL_TIMEOUT_US = 500 * MS, CYCLE_US = 20 * MS, SLOW_APPLY_US = 5 * MS, BETWEEN_COMMANDS_US = 200 * MS };
 
-enum { ACTUATOR_ID = 0x202, HEALTH_ID = 0x330, GATEWAY_US = 2 * MS };
+enum { GATEWAY_US = 2 * MS };
 
 /* The timeouts and takeovers are those of `quoring bound --lease --round-trip 20ms --write 2ms`,
  * rounded up. The first chip has those of the guide for 250 kbit/s, which allow a tenth more. */
@@ -22,11 +21,10 @@ enum { CHIP_COUNT = sizeof CHIPS / sizeof *CHIPS };
 
 machine_t machine;
 
-/* Each board has its own copy of these four. The first is the replicated state. */
-static uint64_t commands, next_check_us, next_health_us;
-static quoring_diagnosis_t diagnosis;
+/* The replicated state. Each board has its own copy. */
+static uint64_t commands;
 
-static uint64_t next_command_us, next_frame_us;
+static uint64_t next_command_us;
 static uint32_t highest_token;
 
 uint64_t scaled(uint64_t us) { return us * machine.chip->timeout_us / USUAL_TIMEOUT_US; }
@@ -46,8 +44,7 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
 {
     (void)context, (void)firmware;
     const chip_t *chip = machine.chip;
-    use_library(id, machine.is_updated[id] ? TESTED : machine.libraries[id]);
-    config->size = offsetof(quoring_config_t, crc32c); /* where it ends in the releases */
+    boot_firmware(id, config);
     config->frame = 128;
     config->election_timeout_us = chip->timeout_us;
     config->lease_drift_ppm = 200;
@@ -70,34 +67,21 @@ static void started(void *context, uint8_t id, quoring_t *node)
 }
 
 /* A board sees a broken actuator from the moment at which it drives until another board does. */
-static bool passes_checks(uint8_t id)
+bool passes_checks(uint8_t id)
 {
     bool sees_broken_actuator = machine.is_actuator_broken && id == machine.last_driver;
     return !sees_broken_actuator && !machine.sees_failed_sensor[id];
 }
 
-static void drive(quoring_t *node)
+bool is_command_due(void)
 {
     uint64_t now = quoring_rig_time_us(machine.rig);
-    if (now >= next_command_us) {
-        next_command_us = now + scaled(BETWEEN_COMMANDS_US);
-        quoring_forget(node, quoring_submit(node, &now, sizeof now));
-    }
-    if (!machine.sends_frames || now < next_frame_us) return;
-    const quoring_can_frame_t frame = {.id = ACTUATOR_ID, .size = 2};
-    if (quoring_rig_send_until(&frame, 0, quoring_drive_end(node)) == QUORING_OK) next_frame_us = now + scaled(BETWEEN_FRAMES_US);
+    if (now < next_command_us) return false;
+    next_command_us = now + scaled(BETWEEN_COMMANDS_US);
+    return true;
 }
 
-static void send_health(uint8_t id, quoring_t *node, uint64_t now_us)
-{
-    quoring_can_frame_t frame = {.id = HEALTH_ID + id, .size = 8};
-    next_health_us = now_us + scaled(BETWEEN_HEALTH_FRAMES_US);
-    quoring_health(node, &diagnosis, frame.data);
-    quoring_rig_send_on(0, &frame, 0, next_health_us);
-    if (machine.links == TWO_BUSES) quoring_rig_send_on(1, &frame, 0, next_health_us);
-}
-
-static void trace_events(uint8_t id, quoring_t *node)
+void trace_events(uint8_t id, quoring_t *node)
 {
     double seconds = (double)quoring_rig_time_us(machine.rig) / SECOND;
     quoring_event_t event;
@@ -107,24 +91,8 @@ static void trace_events(uint8_t id, quoring_t *node)
     }
 }
 
-static uint64_t step(void *context, uint8_t id, quoring_t *node, uint64_t now_us)
-{
-    (void)context;
-    if (machine.trace) trace_events(id, node);
-    if (quoring_may_drive(node, now_us)) {
-        machine.last_driver = id;
-        drive(node);
-    }
-    if (machine.sets_fitness && now_us >= next_check_us && passes_checks(id)) {
-        quoring_fit_until(node, now_us + scaled(FIT_US));
-        next_check_us = now_us + cycle_us() / 4;
-    }
-    if (machine.is_watched && now_us >= next_health_us) send_health(id, node, now_us);
-    return quoring_drive_end(node);
-}
-
 /* The actuator obeys each frame, so none may come late, or after one of a later holder. */
-static void hear_in_actuator(void *context, const quoring_can_frame_t *frame, uint8_t flags, uint64_t now_us)
+void hear_in_actuator(void *context, const quoring_can_frame_t *frame, uint8_t flags, uint64_t now_us)
 {
     (void)context, (void)flags;
     if (frame->id != ACTUATOR_ID) return;
@@ -142,7 +110,7 @@ static void hear_in_actuator(void *context, const quoring_can_frame_t *frame, ui
 
 /* ---- The machine ----------------------------------------------------------------------------- */
 
-static bool one_in(uint64_t *stream, unsigned count) { return qrig_draw(stream, count) == 0; }
+bool one_in(uint64_t *stream, unsigned count) { return qrig_draw(stream, count) == 0; }
 
 void draw_machine(uint64_t *stream)
 {
@@ -159,40 +127,20 @@ void draw_machine(uint64_t *stream)
     machine.sends_frames = one_in(stream, 2);
 }
 
-bool needs_more_than_0_1_2(void) { return machine.links != ONE_BUS || machine.preferred != QUORING_NO_NODE; }
-
-void mix_libraries(uint64_t *stream)
-{
-    unsigned old_boards = 1 + qrig_draw(stream, (1u << machine.boards) - 2);
-    machine.is_mixed = true;
-    machine.sends_frames = true;
-    for (uint8_t id = 0; id < machine.boards; id++) {
-        if (!(old_boards >> id & 1)) continue;
-        library_t oldest = needs_more_than_0_1_2() ? RELEASE_0_1_3 : RELEASE_0_1_2;
-        machine.libraries[id] = (library_t)(oldest + qrig_draw(stream, LIBRARIES - oldest));
-    }
-}
-
 void build_machine(uint64_t seed, FILE *trace)
 {
     quoring_rig_config_t config = {
         .size = sizeof config, .seed = seed, .nodes = machine.boards,
         .can = {.first_id = 0x680, .bit_rate = 500000, .keeps_order = true},
         .erase_us = machine.chip->erase_us, .cycle_us = (uint32_t)cycle_us(),
-        .boot = boot, .started = started, .step = step,
+        .boot = boot, .started = started,
     };
     if (machine.links == TWO_BUSES) config.second_can = config.can;
     if (machine.links == BUS_AND_GATEWAY) config.second_gateway_us = GATEWAY_US;
-    machine.rig = quoring_rig_new(&config);
     machine.trace = trace;
-    next_command_us = next_frame_us = highest_token = 0;
+    machine.rig = new_rig(&config);
+    next_command_us = highest_token = 0;
     QUORING_RIG_VARIABLE(machine.rig, commands);
-    QUORING_RIG_VARIABLE(machine.rig, next_check_us);
-    QUORING_RIG_VARIABLE(machine.rig, next_health_us);
-    QUORING_RIG_VARIABLE(machine.rig, diagnosis);
-    if (machine.is_watched) quoring_rig_log_bus(machine.rig, trace);
-    quoring_rig_device_t actuator = {.cycle_us = 60 * SECOND, .hear = hear_in_actuator};
-    if (machine.sends_frames) quoring_rig_add_device(machine.rig, &actuator);
 }
 
 void print_machine(void)
@@ -200,11 +148,8 @@ void print_machine(void)
     printf("%s, %s", machine.has_witness ? "witness" : machine.boards == 5 ? "five" : "three", machine.chip->name);
     if (machine.links != ONE_BUS) printf(machine.links == TWO_BUSES ? ", two buses" : ", gateway");
     if (machine.preferred != QUORING_NO_NODE) printf(", prefers %u", machine.preferred);
-    if (!machine.sets_fitness) printf(", no fit_until");
     if (machine.applies_slowly) printf(", slow apply");
     if (machine.has_key) printf(", key");
     if (machine.sends_frames) printf(", frames");
-    for (uint8_t id = 0; id < machine.boards; id++) {
-        if (machine.libraries[id] != TESTED) printf(", board %u has %s", id, LIBRARY_NAMES[machine.libraries[id]]);
-    }
+    print_firmware();
 }

@@ -1,8 +1,4 @@
-/* The judge of the output. Each seed draws a machine and its troubles, and the oracle of the rig
- * judges the run by the rules A to F of quoring_test.h. The judge adds two rules:
- *
- *  G. The actuator gets no frame after the end of its lease, or after one with a higher token.
- *  H. The rig finds nothing else, such as states that differ.
+/* The availability test of firmware with a loop of its own. run.c has the rules.
  *
  * A run that breaks a rule makes the exit code 1, unless excuses.c names its known limit.
  *
@@ -16,14 +12,6 @@
 #include "judge.h"
 #include "rig_parts.h"
 
-#define RULE(letter) (1u << ((letter) - 'A'))
-
-enum { RULES = 8 };
-
-/* Nothing excuses these rules. A node of a release keeps them, too, but may cost more time without
- * a driver. */
-enum { GUARANTEES = RULE('A') | RULE('E') | RULE('G') | RULE('H') };
-
 /* The table has a row for each kind of trouble, and then these. */
 enum { SEVERAL = KINDS, MIXED, ALL, ROWS };
 
@@ -36,55 +24,14 @@ typedef struct {
 
 static void draw_run(uint64_t seed, bool is_watched)
 {
-    uint64_t stream = seed * 0x2545F4914F6CDD1Du;
+    uint64_t stream = stream_of(seed);
     draw_machine(&stream);
-    draw_troubles(&stream);
+    draw_troubles(&stream, KINDS_OF_OWN_LOOP);
     /* A node of 0.1.2 has no health frames. */
     machine.is_watched = is_watched;
     if (is_watched) return;
     /* A restarted node of 0.1.3 halts at its own late messages, whatever its peers do. */
     if (qrig_draw(&stream, 10) == 0 && !has_trouble(LAGGING_GATEWAY)) mix_libraries(&stream);
-}
-
-static quoring_rig_verdict_t run(uint64_t seed, FILE *trace)
-{
-    build_machine(seed, trace);
-    quoring_rig_t *rig = machine.rig;
-    const char *stop = quoring_rig_run(rig, calm_start_us(), 0);
-    if (!stop && machine.last_driver == QUORING_NO_NODE) {
-        return (quoring_rig_verdict_t){.failure = "nobody drives after the first start", .broken = RULE('H')};
-    }
-    uint64_t takeover_us = machine.has_witness ? machine.chip->takeover_with_witness_us : machine.chip->takeover_us;
-    if (trace) fprintf(trace, "%8.3f  the timeout is %lu us\n", (double)calm_start_us() / SECOND, (unsigned long)machine.chip->timeout_us);
-    quoring_rig_judge(rig, takeover_us, machine.preferred, trace);
-    stop = suffer_troubles();
-    quoring_rig_verdict_t verdict = quoring_rig_verdict(rig);
-    if (stop && !(verdict.broken & (RULE('A') | RULE('E')))) verdict.broken |= RULE('H');
-    if (machine.sends_frames && (machine.bad_frames || !machine.good_frames)) verdict.broken |= RULE('G');
-    if (machine.is_mixed) verdict.broken &= GUARANTEES;
-    verdict.failure = stop;
-    return verdict;
-}
-
-static void print_verdict(const quoring_rig_verdict_t *verdict)
-{
-    printf("%u gaps, %.1f s off; %s", verdict->gaps, (double)verdict->needless_off_us / SECOND, verdict->broken ? "fails " : "holds");
-    for (char rule = 'A'; rule < 'A' + RULES; rule++) {
-        if (verdict->broken & RULE(rule)) putchar(rule);
-    }
-    if (verdict->failure) printf("\n  %s", verdict->failure);
-}
-
-static void print_run(uint64_t seed, const quoring_rig_verdict_t *verdict)
-{
-    printf("seed %llu: ", (unsigned long long)seed);
-    print_machine();
-    printf("; ");
-    print_troubles();
-    printf("; ");
-    print_verdict(verdict);
-    printf("\n");
-    fflush(stdout);
 }
 
 /* Returns whether a run with this excuse, or with NULL, passes, and prints what the excuse does. */

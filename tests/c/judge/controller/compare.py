@@ -1,0 +1,85 @@
+#!/usr/bin/env python3
+"""Runs the availability test on two builds of the controller, and compares them seed by seed.
+
+usage: compare.py RELEASED TESTED FIRST COUNT
+
+Below 200 seeds, TESTED must break no rule. So few seeds cannot rank the builds, because a small
+change gives each seed another course. From 200 on, some runs meet a known limit. TESTED must then
+break no guarantee, fail no more seeds than RELEASED, and have no more downtime.
+"""
+
+import subprocess
+import sys
+from collections import namedtuple
+from concurrent.futures import ThreadPoolExecutor
+
+SEEDS_TO_RANK = 200
+WORST_SEEDS = 5
+
+Run = namedtuple("Run", "trouble failed broke_guarantee gaps downtime_us text")
+
+
+def runs_of(program, first, count):
+    printed = subprocess.run([program, first, count], check=True, stdout=subprocess.PIPE, text=True).stdout
+    # The sentence of a failure is on an indented line of its own.
+    lines = [line.split("\t") for line in printed.replace("\n  ", " ").splitlines()]
+    return [Run(trouble, *map(int, figures), text) for trouble, *figures, text in lines]
+
+
+def totals(runs):
+    return sum(run.downtime_us for run in runs) / 1e6, sum(run.gaps for run in runs), sum(run.failed for run in runs)
+
+
+def print_row(name, released, tested):
+    (old_s, old_gaps, old_failed), (new_s, new_gaps, new_failed) = totals(released), totals(tested)
+    print(
+        f"| {name:15} | {len(tested):4} | {old_s:12.1f} | {new_s:7.1f} | {old_gaps:11} | {new_gaps:6} "
+        f"| {old_failed:13} | {new_failed:6} |"
+    )
+
+
+def print_table(released, tested):
+    print("| trouble         | runs | s off: 0.1.4 |  tested | gaps: 0.1.4 | tested | failed: 0.1.4 | tested |")
+    print("|-----------------|-----:|-------------:|--------:|------------:|-------:|--------------:|-------:|")
+    for trouble in sorted({run.trouble for run in tested}):
+        print_row(trouble, *([run for run in runs if run.trouble == trouble] for runs in (released, tested)))
+    print_row("all", released, tested)
+
+
+def print_seeds(released, tested):
+    for name, runs in ("0.1.4", released), ("tested", tested):
+        for run in runs:
+            if run.failed:
+                print(f"{name}: {run.text}")
+    losses = sorted(((new.downtime_us - old.downtime_us, new.text) for old, new in zip(released, tested)), reverse=True)
+    for lost_us, text in losses[:WORST_SEEDS]:
+        if lost_us > 0:
+            print(f"{lost_us / 1e6:.2f} s more downtime than 0.1.4: {text}")
+
+
+def complaint(released, tested):
+    (old_s, _, old_failed), (new_s, _, new_failed) = totals(released), totals(tested)
+    if not tested:
+        return "Nothing has run."
+    if len(tested) < SEEDS_TO_RANK:
+        return "A run breaks a rule." if new_failed else None
+    if any(run.broke_guarantee for run in tested):
+        return "A run breaks one of the rules A, E, G and H."
+    if new_failed > old_failed:
+        return "More seeds fail than with 0.1.4."
+    return "The downtime is longer than with 0.1.4." if new_s > old_s else None
+
+
+def main():
+    if len(sys.argv) != 5:
+        sys.exit(__doc__)
+    with ThreadPoolExecutor() as pool:
+        released, tested = pool.map(lambda program: runs_of(program, *sys.argv[3:]), sys.argv[1:3])
+    print_seeds(released, tested)
+    print_table(released, tested)
+    if sentence := complaint(released, tested):
+        sys.exit(f"{sentence} To see a run: SEEDS='NUMBER trace' tests/c/check controller_judge")
+
+
+if __name__ == "__main__":
+    main()
