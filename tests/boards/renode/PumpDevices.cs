@@ -1,5 +1,4 @@
 // The sensor, the drive and the panel of the example `pump`. The frames are those of its frames.h.
-using System.Linq;
 using Antmicro.Renode.Core;
 using Antmicro.Renode.Core.CAN;
 using Antmicro.Renode.Peripherals.Timers;
@@ -69,28 +68,31 @@ namespace Antmicro.Renode.Peripherals.CAN
             }
         }
 
+        // A press can be lost, so it is repeated if the status has not counted it in time.
         private void Press()
         {
             if(status == null || Key == 0) return;
-            if(status[3] == number && status[4] == Key)
+            if(presses != null && status[0] != presses)
             {
                 Key = 0;
-                number = null;
+                presses = null;
                 return;
             }
-            number = (byte)(status[3] + 1);
-            FrameSent(new CANMessageFrame(0x301, new byte[] { 1 }.Concat(status.Take(3)).Append(number.Value).Append((byte)Key).ToArray()));
+            if(presses != null && Now - pressedAt < Patience) return;
+            presses = status[0];
+            pressedAt = Now;
+            FrameSent(new CANMessageFrame(0x302, new byte[] { (byte)Key }));
         }
 
         // The timer counts down.
         private int Now => (turns + 1) * Cycle - (int)cycle.Value;
 
-        private const int Cycle = 25;
+        private const int Cycle = 25, Patience = 350;
 
         private readonly LimitTimer cycle;
         private readonly byte[][] health = new byte[3][];
         private byte[] status;
-        private byte? number; // of the press that waits for its answer
-        private int turns, lastFrame, longestGap;
+        private byte? presses; // in the status, before the press that waits for its answer
+        private int turns, pressedAt, lastFrame, longestGap;
     }
 }

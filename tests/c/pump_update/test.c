@@ -1,5 +1,6 @@
-/* A pump of 0.1.3, with the library of that release, gets today's firmware board by board. The
- * machine is that of the example. The argument is the folder of the libraries, as for the judge. */
+/* A pump of 0.1.3, with the library of that release, is updated board by board to the pump of
+ * 0.1.4 on today's controller, whose machine this is.
+ * The argument is the folder of the libraries, as for the judge. */
 #include <stdlib.h>
 #include <string.h>
 

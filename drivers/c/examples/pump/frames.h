@@ -6,7 +6,7 @@ enum {
     LEVEL_ID = 0x181,        /* sensor: the level in the tank, in percent */
     DRIVE_STATUS_ID = 0x182, /* drive: one bit for each pump with a fault */
     DRIVE_ID = 0x202,        /* holder: one bit for each pump that runs */
-    KEY_ID = 0x301,          /* panel: see KEY_... */
+    KEY_ID = 0x302,          /* panel: the key of a press */
     STATUS_ID = 0x310,       /* leader, plus its id: see STATUS_... */
     HEALTH_ID = 0x330        /* for `quoring watch`. The service has those from 0x320 to 0x33F */
 };
@@ -14,10 +14,7 @@ enum {
 /* The keys of the panel. SWAP exchanges the duty pump and the standby pump. */
 enum { START = 1, STOP, SWAP };
 
-/* The bytes of a press. It begins with the header of a guard. */
-enum { KEY_NUMBER = 4, KEY_KEY, KEY_SIZE };
-
-/* The bytes of the status. It begins with the time of that guard, and repeats the last press. */
-enum { STATUS_NUMBER = 3, STATUS_KEY, STATUS_IS_ON, STATUS_DUTY, STATUS_IS_DRIVEN, STATUS_SIZE };
+/* The bytes of the status. The first one counts the presses that have taken effect. */
+enum { STATUS_PRESSES, STATUS_IS_ON, STATUS_DUTY, STATUS_IS_DRIVEN, STATUS_SIZE };
 
 #endif

@@ -1,6 +1,8 @@
 #include "machine.h"
 
-enum { DEVICE_CYCLE_US = 100 * MS };
+#include <string.h>
+
+enum { DEVICE_CYCLE_US = 100 * MS, OLDEST_KEY_US = 300 * MS };
 
 machine_t machine;
 
@@ -39,23 +41,21 @@ static void hear_in_drive(void *context, const quoring_can_frame_t *frame, uint8
     machine.drive_timeout_us = now_us + DRIVE_TIMEOUT_US;
 }
 
-static void start_panel(void *context, uint32_t random)
-{
-    (void)context, (void)random;
-    machine.panel = (panel_t){0};
-}
-
+/* A press can be lost, so the panel repeats STOP while the pump is on. It withdraws a frame that
+ * waits behind a loose plug, because nobody expects a pump to start later. */
 static void step_panel(void *context, uint64_t now_us)
 {
     (void)context;
-    quoring_can_frame_t press = {.id = KEY_ID, .size = KEY_SIZE};
-    if (panel_frame(&machine.panel, (uint32_t)(now_us / MS), press.data)) quoring_rig_send(&press, 0);
+    if (!machine.is_key_new && !(machine.key == STOP && machine.status[STATUS_IS_ON])) return;
+    machine.is_key_new = false;
+    machine.sent_keys++;
+    quoring_rig_send_until(&(quoring_can_frame_t){.id = KEY_ID, .size = 1, .data = {machine.key}}, 0, now_us + OLDEST_KEY_US);
 }
 
 static void hear_in_panel(void *context, const quoring_can_frame_t *frame, uint8_t flags, uint64_t now_us)
 {
-    (void)context, (void)flags;
-    if (frame->id - STATUS_ID < NODES) machine.confirmed += panel_hear(&machine.panel, frame->data, (uint32_t)(now_us / MS));
+    (void)context, (void)flags, (void)now_us;
+    if (frame->id - STATUS_ID < NODES) memcpy(machine.status, frame->data, STATUS_SIZE);
 }
 
 /* ---- The machine ----------------------------------------------------------------------------- */
@@ -80,6 +80,6 @@ quoring_rig_t *machine_new(uint64_t seed)
     QUORING_RIG_VARIABLE(rig, pump);
     quoring_rig_add_device(rig, &(quoring_rig_device_t){.cycle_us = DEVICE_CYCLE_US, .step = step_sensor});
     quoring_rig_add_device(rig, &(quoring_rig_device_t){NULL, DEVICE_CYCLE_US, start_drive, step_drive, hear_in_drive});
-    quoring_rig_add_device(rig, &(quoring_rig_device_t){NULL, DEVICE_CYCLE_US, start_panel, step_panel, hear_in_panel});
+    quoring_rig_add_device(rig, &(quoring_rig_device_t){NULL, DEVICE_CYCLE_US, NULL, step_panel, hear_in_panel});
     return rig;
 }

@@ -3,7 +3,6 @@
 #define MACHINE_H
 
 #include "pump.h"
-#include "panel.h"
 #include "quoring_test.h"
 
 /* The ids on the rig. The boards have those from 0. */
@@ -20,8 +19,10 @@ typedef struct {
     unsigned starts; /* of a pump, while none ran */
     uint64_t drive_timeout_us;
 
-    panel_t panel;
-    unsigned confirmed; /* presses */
+    uint8_t key;                 /* that was pressed last */
+    bool is_key_new;             /* the panel has not sent it yet */
+    unsigned sent_keys;          /* frames */
+    uint8_t status[STATUS_SIZE]; /* on the display */
 
     unsigned power_ons; /* of boards */
 } machine_t;

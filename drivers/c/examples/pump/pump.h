@@ -6,7 +6,6 @@
 #define QUORING_NO_KEY
 #include "frames.h"
 #include "quoring_controller.h"
-#include "quoring_guard.h"
 
 enum { NODES = 3, FRAME = 128, FIRST_ID = 0x680, BIT_RATE = 250000 };
 enum { MS = 1000, SECOND = 1000 * MS };
@@ -16,7 +15,6 @@ enum { LOW_LEVEL = 30, HIGH_LEVEL = 80 };
 /* The same on all boards. The level is no part of it: it would wear out the flash. */
 typedef struct {
     uint32_t presses;
-    uint8_t last_key;
     uint8_t is_on;
     uint8_t duty;       /* pump 0 or 1 */
     uint8_t is_filling; /* from the low level until the high one */
@@ -25,11 +23,10 @@ typedef struct {
 typedef struct {
     state_t state;
     uint8_t id;
-    quoring_input_t level, drive_faults, key;
+    quoring_input_t level, drive_faults;
+    quoring_command_input_t key;
     quoring_output_t drive;
-    quoring_command_t switching, pressing, reading;
-    quoring_guard_t panel_guard;
-    uint32_t guard_term;
+    quoring_command_t switching;
     uint64_t next_status_us;
 } pump_t;
 

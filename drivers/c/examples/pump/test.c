@@ -21,9 +21,15 @@ static void expect(bool holds, const char *rule)
 
 static void run(uint64_t us) { check(quoring_rig_run(rig, us, 0)); }
 
+static void touch(uint8_t key)
+{
+    machine.key = key;
+    machine.is_key_new = true;
+}
+
 static void press(uint8_t key)
 {
-    panel_press(&machine.panel, key);
+    touch(key);
     run(SECOND);
 }
 
@@ -130,15 +136,13 @@ static void test_the_panel(void)
     commission(2);
     power(SENSOR, false);
     run(DRIVE_TIMEOUT_US + 2 * SECOND);
-    expect(!machine.running && !machine.panel.status[STATUS_IS_DRIVEN], "without the sensor, no board drives");
+    expect(!machine.running && !machine.status[STATUS_IS_DRIVEN], "without the sensor, no board drives");
     press(STOP);
-    expect(!machine.panel.key && !machine.panel.status[STATUS_IS_ON], "the panel still works then");
+    expect(!machine.status[STATUS_IS_ON], "the panel still works then");
     power(SENSOR, true);
 
-    panel_press(&machine.panel, START);
-    while (!machine.panel.has_number) run(MS);
     quoring_rig_plug(rig, PANEL, false);
-    run(6 * SECOND);
+    press(START);
     quoring_rig_plug(rig, PANEL, true);
     run(4 * SECOND);
     expect(!machine.running, "a START that has waited behind a loose plug does not count");
@@ -151,6 +155,13 @@ static void test_the_panel(void)
     quoring_rig_plug(rig, PANEL, true);
     run(2 * SECOND);
     expect(!machine.running, "a STOP counts however late it comes");
+
+    uint32_t presses = presses_on(0);
+    uint8_t holder = quoring_rig_holder(rig);
+    power(holder, false);
+    press(START);
+    run(3 * SECOND);
+    expect(machine.running && presses_on((holder + 1) % NODES) == presses + 1, "a press during a failover counts once");
 }
 
 /* Returns this board of another machine. */
@@ -250,27 +261,32 @@ static void test_two_links(void)
 }
 #endif
 
-/* The operator presses SWAP whenever the panel is free. It gives no press up here, so that each one
- * must count. */
-static void operate(uint64_t us, uint32_t faults)
+/* The operator presses SWAP four times a second. Returns the most presses that a board has shown. */
+static uint32_t operate(uint64_t us, uint32_t faults)
 {
+    uint32_t most = 0;
     for (uint64_t end = quoring_rig_time_us(rig) + us; quoring_rig_time_us(rig) < end;) {
-        if (!machine.panel.key) panel_press(&machine.panel, SWAP);
-        machine.panel.tries = UINT32_MAX;
+        touch(SWAP);
         check(quoring_rig_run(rig, SECOND / 4, faults));
+        for (uint8_t id = 0; id < NODES; id++) most = presses_on(id) > most ? presses_on(id) : most;
     }
+    return most;
 }
 
 static void test_power_cuts(unsigned cuts)
 {
     commission(5);
-    while (machine.power_ons < NODES + cuts) operate(SECOND, QUORING_FAULT_POWER);
+    uint32_t shown = 0;
+    while (machine.power_ons < NODES + cuts) {
+        uint32_t most = operate(SECOND, QUORING_FAULT_POWER);
+        shown = most > shown ? most : shown;
+    }
     check(quoring_rig_finish(rig));
-    check(machine.confirmed > cuts / 2 ? NULL : "presses count between the power cuts, if there are ten or more");
-    bool agree = !machine.panel.key;
-    for (uint8_t id = 0; id < NODES; id++) agree = agree && presses_on(id) == machine.confirmed;
-    check(agree && machine.running == (machine.confirmed % 2 ? 1 : 2) ? NULL : "each press counts once");
-    printf("each of %u presses has counted once, through %u power cuts\n", machine.confirmed, machine.power_ons - 2 * NODES);
+    uint32_t presses = presses_on(0);
+    check(shown > cuts / 2 ? NULL : "presses count between the power cuts, if there are ten or more");
+    check(presses >= shown && presses <= machine.sent_keys ? NULL : "no press is undone, and none counts twice");
+    check(machine.running == (presses % 2 ? 1 : 2) ? NULL : "each SWAP changes the duty pump");
+    printf("%u of %u presses have counted, through %u power cuts\n", (unsigned)presses, machine.sent_keys, machine.power_ons - 2 * NODES);
 }
 
 static void test_with_faults(uint64_t seed)
