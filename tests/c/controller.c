@@ -28,6 +28,7 @@ typedef struct {
 static struct test {
     quoring_input_t input, other_input;
     quoring_output_t output;
+    quoring_command_input_t keys[2];
     quoring_command_t places[PLACES];
     void (*control)(void);
     quoring_input_t seen; /* `input` in the last call of `control` */
@@ -476,6 +477,12 @@ static void prepare_settings(void)
     quoring_add_service(HEALTH_ID, 0);
 }
 
+static void add_keys(uint8_t size, uint8_t bus)
+{
+    test.keys[1] = (quoring_command_input_t){.id = INPUT_ID, .size = size, .bus = bus};
+    for (int key = 0; key < 2; key++) quoring_add_command_input(&test.keys[key]);
+}
+
 static void check_refusal(int line, int error, const char *words)
 {
     expect(__FILE__, line, words, open_board(), error);
@@ -497,6 +504,8 @@ static void wrong_settings_are_named(void)
     REFUSES(test.output.size = 9, QUORING_E_TOO_LARGE, "or an output");
     REFUSES(test.input.bus = 2, QUORING_E_BUS, "`bus` of an input");
     REFUSES(test.output.bus = 2, QUORING_E_BUS, "or an output");
+    REFUSES(add_keys(9, 0), QUORING_E_TOO_LARGE, "`size` of an input");
+    REFUSES(add_keys(1, 1), QUORING_E_BUS, "the same for all command inputs");
     REFUSES(parts.send_until[1] = NULL, QUORING_E_CALLBACK, "the bus of each output");
     REFUSES(test.output.period_us = 0, QUORING_E_TIMEOUTS, "`period_us`");
     REFUSES((parts.drive_until = NULL, board->config.lease_drift_ppm = 0), QUORING_E_TIMEOUTS, "`lease_drift_ppm`");
@@ -517,6 +526,86 @@ static void wrong_settings_are_named(void)
     CHECK(quoring_controller_step() == UINT64_MAX);
     start();
     EXPECT(open_board(), QUORING_E_ARGUMENT);
+}
+
+/* ---- Mistakes with which a product can work --------------------------------------------------- */
+
+static void check_warning(int line, uint8_t kind, uint32_t id, const char *words)
+{
+    quoring_warning_t warning = quoring_controller_warning();
+    expect(__FILE__, line, "the kind", warning.kind, kind);
+    expect(__FILE__, line, "the identifier", (int)warning.id, (int)id);
+    says(__FILE__, line, reason_text(), words);
+    CHECK(!strstr(reason_text(), "cable"));
+}
+
+#define WARNS(kind, id, words) check_warning(__LINE__, QUORING_WARNING_##kind, id, words)
+
+static void wrong_inputs_are_named(void)
+{
+    new_board(1);
+    test.input = (quoring_input_t){.id = INPUT_ID, .size = 2, .timeout_us = SECOND};
+    quoring_add_input(&test.input);
+    start_with_service();
+    hear_input_for(2 * SECOND);
+    WARNS(SHORT_FRAME, INPUT_ID, "0x181 on the first bus are too short, with 1 bytes");
+    check_frame("reason: the frames of the input 0x181 are too short", REASON_ID);
+
+    start_with_input((quoring_input_t){.id = INPUT_ID});
+    hear(INPUT_ID, 0, 0, 0);
+    cycle();
+    CHECK(!quoring_controller_warning().kind && !reason_text()[0]);
+    hear_input_for(SECOND);
+    WARNS(NO_SIZE, INPUT_ID, "its `size` is 0");
+    CHECK(quoring_controller_drives());
+
+    start_with_input((quoring_input_t){.id = INPUT_ID, .size = 1, .timeout_us = 500});
+    for (int frame = 0; frame < 6; frame++) {
+        hear(INPUT_ID, 1, 1, 0);
+        cycles(100 * MS);
+    }
+    WARNS(SHORT_TIMEOUT, INPUT_ID, "in microseconds");
+    CHECK(quoring_controller_warning().value >= 80 * MS && quoring_controller_warning().value <= 120 * MS);
+    cycles(SECOND);
+    SAYS(reason_text(), "the cable");
+}
+
+static void wrong_outputs_are_named(void)
+{
+    new_board(1);
+    test.output = (quoring_output_t){.id = OUTPUT_ID, .period_us = SECOND};
+    quoring_add_output(&test.output);
+    start_with_service();
+    CHECK(!quoring_controller_warning().kind);
+    test.output.data[0] = 1;
+    cycle();
+    WARNS(NO_SIZE, OUTPUT_ID, "0x202");
+
+    test.output.size = 1;
+    for (uint32_t id = CLUSTER_ID - 1; id <= CLUSTER_ID + 32; id++) {
+        test.output.id = id;
+        test.output.flags = QUORING_CAN_EXTENDED;
+        cycle();
+        CHECK(!quoring_controller_warning().kind);
+        test.output.flags = 0;
+        cycle();
+        if (id - CLUSTER_ID < 32) WARNS(SERVICE_ID, id, "overlaps the 32 of the service");
+        else CHECK(!quoring_controller_warning().kind);
+    }
+    CHECK(quoring_controller_drives());
+}
+
+static void take_30_ms(void) { world.now += 30 * MS; }
+
+static void a_slow_control_is_not_blamed_on_the_cable(void)
+{
+    start_with_input((quoring_input_t){.id = INPUT_ID, .size = 1, .timeout_us = SECOND});
+    test.control = take_30_ms;
+    for (int call = 0; call < 3; call++) quoring_controller_step();
+    WARNS(SLOW_CONTROL, 0, "`control` is too slow, with 30000 us");
+    test.control = NULL;
+    cycles(11 * SECOND);
+    SAYS(reason_text(), "the cable");
 }
 
 /* ---- The service ----------------------------------------------------------------------------- */
@@ -792,6 +881,9 @@ int main(void)
     more_places_than_requests_are_told_so();
     a_command_without_a_leader_expires();
     wrong_settings_are_named();
+    wrong_inputs_are_named();
+    wrong_outputs_are_named();
+    a_slow_control_is_not_blamed_on_the_cable();
     the_bytes_of_the_service_are_those_of_the_manual();
     a_blank_board_takes_only_a_true_announcement();
     a_blank_board_waits_while_the_others_disagree();

@@ -90,9 +90,9 @@ void qctl_take_inputs(void)
     }
     for (quoring_input_t *input = qctl.inputs; input; input = input->own.next) {
         quoring_frame_facts_t facts = {.id = input->id, .size = input->size, .flags = input->flags, .bus = input->bus};
+        facts.has_data = take_frame(input);
         facts.timeout_us = input->timeout_us;
         facts.is_monitored = input->own.is_monitored;
-        facts.has_data = take_frame(input);
         facts.last_size = input->own.last_size;
         quoring_cycle_input(&qctl.rules, &facts, &input->own.history, &input->age_us);
     }

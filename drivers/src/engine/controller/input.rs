@@ -5,7 +5,7 @@ use quoring_core::{Duration, Instant};
 use super::identifiers::FrameAddress;
 use super::warning::{CycleWarning, WarningKind};
 
-/// After this many late frames in a row, the timeout is too short for the device.
+/// After this many late frames in a row, at similar intervals, the timeout is too short for the device.
 const LATE_FRAMES: u8 = 3;
 
 /// An input in one cycle.
@@ -50,10 +50,11 @@ impl InputHistory {
 
     /// Notes a frame that has arrived after `earliest`.
     pub(super) fn hear(&mut self, earliest: Instant) {
-        let is_late = self.lateness > 0 && self.was_missing != 0;
+        let interval = micros(earliest - self.heard_at);
+        // A loose contact also delays frames, but not by the same time.
+        let is_late = self.was_missing != 0 && interval.abs_diff(self.interval) <= interval / 2;
         self.lateness = if is_late { self.lateness.saturating_add(1) } else { 1 };
-        self.interval = micros(earliest - self.heard_at);
-        (self.heard_at, self.stalled) = (earliest, 0);
+        (self.heard_at, self.stalled, self.interval) = (earliest, 0, interval);
     }
 
     /// Adds the stall of the last cycle, and returns the first time at which the input is missing.

@@ -1,0 +1,198 @@
+/* Controllers beside real devices: a drive that sends its status only while it is commanded, and a
+ * horn on the pin. */
+#include <string.h>
+
+#include "quoring_controller.h"
+#include "quoring_test.h"
+#include "world.h"
+
+enum { NODES = 3, DRIVE = NODES, STATUS_ID = 0x182, SPEED_ID = 0x202, FIRST_ID = 0x680 };
+
+typedef struct {
+    uint32_t input_timeout_us, erase_us, timeout_us, status_id, health_id;
+    bool is_monitored, only_answers, has_own_bus;
+} product_t;
+
+static const product_t FAN = {500 * MS, 40 * MS, 500 * MS, STATUS_ID, 0, false, false, false};
+
+static quoring_rig_t *rig;
+static product_t product;
+static uint64_t commanded_until_us;
+static unsigned speeds;
+
+static struct {
+    uint32_t state;
+    quoring_input_t status;
+    quoring_output_t speed;
+    quoring_command_t counting;
+    uint64_t next_command_us;
+} ram;
+
+static size_t apply(void *context, const void *command, size_t size, uint8_t *response)
+{
+    (void)context, (void)command, (void)size, (void)response;
+    ram.state++;
+    return 0;
+}
+
+/* With a bus of its own, the drive gets no output, so that only the input shows a broken stub. */
+static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *config)
+{
+    (void)context, (void)id, (void)firmware;
+    config->cluster = 1;
+    config->frame = 128;
+    config->election_timeout_us = product.timeout_us;
+    config->lease_drift_ppm = 200;
+    config->app = (quoring_app_t){.apply = apply, .state = &ram.state, .state_size = sizeof ram.state};
+    ram.status = (quoring_input_t){.id = product.status_id, .size = 1, .bus = product.has_own_bus, .timeout_us = product.input_timeout_us};
+    ram.speed = (quoring_output_t){.id = SPEED_ID, .size = 1, .period_us = 50 * MS};
+    (product.is_monitored ? quoring_add_monitored_input : quoring_add_input)(&ram.status);
+    quoring_add_output(&ram.speed);
+    if (product.health_id) quoring_add_service(product.health_id, 0);
+}
+
+static void control(uint64_t now_us)
+{
+    static const uint8_t command[32];
+    quoring_controller_drive_pin(UINT64_MAX);
+    if (!quoring_controller_drives() || now_us < ram.next_command_us) return;
+    if (quoring_controller_submit(&ram.counting, command, sizeof command)) ram.next_command_us = now_us + 200 * MS;
+}
+
+static void step_drive(void *context, uint64_t now_us)
+{
+    (void)context;
+    if (!product.only_answers || now_us < commanded_until_us) quoring_rig_send(&(quoring_can_frame_t){product.status_id, 1, {0}}, 0);
+}
+
+static void hear_in_drive(void *context, const quoring_can_frame_t *frame, uint8_t flags, uint64_t now_us)
+{
+    (void)context, (void)flags;
+    if (frame->id != SPEED_ID) return;
+    commanded_until_us = now_us + 100 * MS;
+    speeds++;
+}
+
+static void advance(uint64_t us) { SAYS(quoring_rig_run(rig, us, 0), NULL); }
+
+/* Runs for this long, and returns the time in which the horn is off. */
+static uint64_t off_within(uint64_t us)
+{
+    uint64_t off_us = 0;
+    for (uint64_t passed_us = 0; passed_us < us; passed_us += 2 * MS) {
+        advance(2 * MS);
+        off_us += quoring_rig_driver(rig) == QUORING_NO_NODE ? 2 * MS : 0;
+    }
+    return off_us;
+}
+
+static uint8_t start(product_t tested, uint64_t seed)
+{
+    product = tested;
+    quoring_rig_config_t config = {.size = sizeof config, .seed = seed, .nodes = NODES, .erase_us = product.erase_us, .boot = boot};
+    config.can = config.second_can = (quoring_can_t){.first_id = FIRST_ID, .bit_rate = 250000, .keeps_order = true};
+    quoring_rig_free(rig);
+    rig = quoring_rig_new_controllers(&config, control);
+    QUORING_RIG_VARIABLE(rig, ram);
+    quoring_rig_add_device_on(rig, product.has_own_bus, &(quoring_rig_device_t){NULL, 100 * MS, NULL, step_drive, hear_in_drive});
+    commanded_until_us = 0;
+    advance(20 * product.timeout_us + seed * 7 * MS);
+    return quoring_rig_holder(rig);
+}
+
+static const char *text_on(uint8_t id)
+{
+    static char text[512];
+    quoring_rig_node(rig, id);
+    quoring_controller_waits_for(text, sizeof text);
+    return text;
+}
+
+static void power(uint8_t id, bool is_on) { quoring_rig_power(rig, id, is_on, QUORING_OLD_FIRMWARE); }
+
+/* A failover would take more than 400 ms. */
+static void a_lost_input_costs_only_a_handover(bool is_monitored, uint64_t seed)
+{
+    product_t tested = FAN;
+    tested.has_own_bus = true;
+    tested.is_monitored = is_monitored;
+    uint8_t holder = start(tested, seed);
+    quoring_rig_link(rig, QUORING_SECOND_LINK, holder, QUORING_LINK_CUT);
+    CHECK(off_within(3 * SECOND) <= (is_monitored ? 100 : 200) * MS);
+    CHECK(quoring_rig_driver(rig) != holder && quoring_rig_driver(rig) != QUORING_NO_NODE);
+}
+
+static void a_board_is_fit_as_soon_as_its_bus_works(uint64_t seed)
+{
+    start(FAN, seed);
+    quoring_rig_link(rig, QUORING_FIRST_LINK, QUORING_NO_NODE, QUORING_LINK_SHORTED);
+    advance(1500 * MS + seed * 37 * MS);
+    quoring_rig_link(rig, QUORING_FIRST_LINK, QUORING_NO_NODE, QUORING_LINK_WORKS);
+    advance(250 * MS);
+    for (uint8_t id = 0; id < NODES; id++) CHECK(!strstr(text_on(id), "this board"));
+}
+
+static void an_erase_longer_than_the_timeout_of_an_input_costs_no_gap(uint64_t seed)
+{
+    product_t tested = FAN;
+    tested.input_timeout_us = 300 * MS;
+    tested.erase_us = 400 * MS;
+    tested.timeout_us = 2300 * MS;
+    start(tested, seed);
+    CHECK(off_within(60 * SECOND) == 0);
+    power(DRIVE, false);
+    advance(tested.input_timeout_us + tested.erase_us + QUORING_CYCLE_US);
+    CHECK(quoring_rig_driver(rig) == QUORING_NO_NODE);
+}
+
+static void a_drive_that_only_answers_runs_again_and_never_silences_the_horn(uint64_t seed)
+{
+    product_t tested = FAN;
+    tested.is_monitored = tested.only_answers = true;
+    start(tested, seed);
+    power(0, false);
+    power(1, false);
+    advance(3 * SECOND);
+    power(0, true);
+    power(1, true);
+    advance(3 * SECOND);
+    speeds = 0;
+    CHECK(off_within(SECOND) == 0 && speeds > 15 && !text_on(2)[0]);
+
+    power(DRIVE, false);
+    CHECK(off_within(5 * SECOND) == 0);
+    for (uint8_t id = 0; id < NODES; id++) SAYS(text_on(id), "the monitored input 0x182 on the first bus is missing");
+    power(DRIVE, true);
+    CHECK(off_within(5 * SECOND) == 0 && !text_on(2)[0]);
+}
+
+static void identifiers_of_the_cluster_are_named(void)
+{
+    product_t tested = FAN;
+    tested.status_id = FIRST_ID + 31;
+    tested.has_own_bus = true;
+    start(tested, 1);
+    SAYS(text_on(0), "the identifier 0x69F on the second bus overlaps the 32 of the cluster");
+    tested.status_id = FIRST_ID + 32;
+    CHECK(start(tested, 1) != QUORING_NO_NODE && !text_on(0)[0]);
+
+    for (tested.health_id = FIRST_ID - 16; tested.health_id <= FIRST_ID + 48; tested.health_id += 16) {
+        tested.status_id = STATUS_ID;
+        start(tested, 1);
+        CHECK(!strstr(text_on(0), "overlaps") == (tested.health_id == FIRST_ID - 16 || tested.health_id == FIRST_ID + 48));
+    }
+}
+
+int main(void)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        a_lost_input_costs_only_a_handover(false, seed);
+        a_lost_input_costs_only_a_handover(true, seed);
+        a_board_is_fit_as_soon_as_its_bus_works(seed);
+        a_drive_that_only_answers_runs_again_and_never_silences_the_horn(seed);
+    }
+    an_erase_longer_than_the_timeout_of_an_input_costs_no_gap(1);
+    identifiers_of_the_cluster_are_named();
+    quoring_rig_free(rig);
+    return 0;
+}
