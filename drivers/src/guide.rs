@@ -71,7 +71,7 @@ pages! {
     /// How a second link keeps the cluster working when a wire breaks.
     two_links: "guide/two-links.md"
 
-    /// How the holder of the lease commands a drive on the bus, and how a panel is heard once.
+    /// How the holder of the lease commands a drive on the bus, and how a panel sends commands.
     devices: "guide/devices.md"
 
     /// How soon and to which board the output passes.

@@ -38,6 +38,7 @@ static struct test {
     sent_t sent[2][0x800];
     bool is_bus_full;
     uint64_t pin_end_us;
+    uint32_t margin_us;
     uint64_t fed_us, longest_hunger_us;
     unsigned resets;
 } test;
@@ -329,6 +330,23 @@ static void the_pin_ends_before_the_lease(void)
 static void hear_input_for(uint64_t us)
 {
     for (uint64_t end = world.now + us; world.now < end; cycle()) hear(INPUT_ID, 1, 1, 0);
+}
+
+uint32_t quoring_port_margin_us(void) { return test.margin_us; }
+
+/* The election timeout is a second. */
+static void the_lease_ends_soon_after_the_inputs_but_the_pin_not_before_them(uint32_t margin_us)
+{
+    new_board(1);
+    test.margin_us = margin_us;
+    test.input = (quoring_input_t){.id = INPUT_ID, .size = 1, .timeout_us = 100 * MS};
+    test.control = want_pin;
+    test.wanted_pin_us = UINT64_MAX;
+    quoring_add_input(&test.input);
+    start();
+    hear_input_for(5 * SECOND);
+    uint64_t inputs_end_us = world.now + 100 * MS;
+    CHECK(test.pin_end_us - margin_us > inputs_end_us && test.pin_end_us - margin_us <= inputs_end_us + 200 * MS);
 }
 
 static void start_with_service(void)
@@ -874,6 +892,8 @@ int main(void)
     a_frame_in_the_middle_of_a_copy_tears_nothing();
     an_output_is_repeated_until_the_lease_ends();
     the_pin_ends_before_the_lease();
+    the_lease_ends_soon_after_the_inputs_but_the_pin_not_before_them(0);
+    the_lease_ends_soon_after_the_inputs_but_the_pin_not_before_them(400 * MS);
     a_board_is_fit_while_it_has_no_reason();
     a_command_ends_once();
     a_place_takes_the_next_command_in_the_cycle_of_the_last_result();

@@ -22,7 +22,7 @@ typedef struct {
 } quoring_warning_t;
 
 typedef struct {
-    uint64_t memory[20];
+    uint64_t memory[22];
 } quoring_cycle_t;
 
 typedef struct {
@@ -47,7 +47,7 @@ typedef struct {
 
 /* Takes the settings, before the node starts. `health_id` is 0 without the service. */
 int quoring_cycle_configure(quoring_cycle_t *cycle, const quoring_config_t *config, uint32_t election_timeout_us,
-                            uint32_t release_us, uint32_t health_id, uint8_t flags);
+                            uint32_t release_us, uint32_t port_margin_us, uint32_t health_id, uint8_t flags);
 
 /* Call these in this order. `node` is NULL until it has started. */
 int quoring_cycle_begin(quoring_cycle_t *cycle, uint64_t now_us);

@@ -63,6 +63,7 @@ pub fn configure(
     config: In<RawConfig>,
     timeout: u32,
     release: u32,
+    margin: u32,
     health_id: u32,
     flags: u8,
 ) -> Result<(), Code> {
@@ -80,8 +81,8 @@ pub fn configure(
     if health_id != 0 {
         reserved.add_service(address(health_id, flags, 0));
     }
-    let (election_timeout, release) = (Duration(timeout.into()), Duration(release.into()));
-    cycle.get()?.settings = CycleSettings { election_timeout, release, reserved };
+    let [election_timeout, release, port_margin] = [timeout, release, margin].map(|micros| Duration(micros.into()));
+    cycle.get()?.settings = CycleSettings { election_timeout, release, port_margin, reserved };
     Ok(())
 }
 

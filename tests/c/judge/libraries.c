@@ -147,8 +147,9 @@ PASS(TESTED, int, quoring_service_hear, (uint32_t health_id, const quoring_can_f
 PASS(TESTED, int, quoring_service_load_id, (const quoring_config_t *config, uint32_t *id), config, id)
 PASS(TESTED, int, quoring_service_id_page, (uint32_t id, uint8_t *bytes), id, bytes)
 PASS(TESTED, int, quoring_cycle_configure,
-     (quoring_cycle_t *cycle, const quoring_config_t *config, uint32_t election_timeout_us, uint32_t release_us, uint32_t health_id, uint8_t flags),
-     cycle, config, election_timeout_us, release_us, health_id, flags)
+     (quoring_cycle_t *cycle, const quoring_config_t *config, uint32_t election_timeout_us, uint32_t release_us,
+      uint32_t port_margin_us, uint32_t health_id, uint8_t flags),
+     cycle, config, election_timeout_us, release_us, port_margin_us, health_id, flags)
 PASS(TESTED, int, quoring_cycle_begin, (quoring_cycle_t *cycle, uint64_t now_us), cycle, now_us)
 PASS(TESTED, int, quoring_cycle_output,
      (quoring_cycle_t *cycle, quoring_t *node, const quoring_frame_facts_t *output),

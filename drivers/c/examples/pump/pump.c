@@ -37,7 +37,7 @@ void pump_configure(quoring_config_t *config)
     pump.key = (quoring_command_input_t){.id = KEY_ID, .size = 1, .tag = PRESS};
     pump.drive = (quoring_output_t){.id = DRIVE_ID, .size = 1, .period_us = 50 * MS};
     quoring_add_input(&pump.level);
-    quoring_add_input(&pump.drive_faults);
+    quoring_add_monitored_input(&pump.drive_faults); /* a drive may be silent until it is commanded */
     quoring_add_command_input(&pump.key);
     quoring_add_output(&pump.drive);
     quoring_add_service(HEALTH_ID, 0);

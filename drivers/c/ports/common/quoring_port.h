@@ -17,6 +17,10 @@
  * again. The service of the controller calls it while no node runs. */
 void quoring_port_tend_bus(void);
 
+/* A port defines this if it ends a pin or a frame much earlier than it is asked to. The controller
+ * then lets the lease outlast the timeouts of its inputs by as much more. */
+uint32_t quoring_port_margin_us(void);
+
 /* Returns the time from `now_us` to `end_us`, but at least 0 and at most `longest_us`. */
 static inline uint32_t quoring_time_left(uint64_t now_us, uint64_t end_us, uint32_t longest_us)
 {

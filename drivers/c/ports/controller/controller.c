@@ -1,6 +1,9 @@
 /* The start of the node, and the order of a cycle. */
 #include "controller_parts.h"
 
+/* Only some ports define it: see common/quoring_port.h. */
+__attribute__((weak)) uint32_t quoring_port_margin_us(void);
+
 qctl_t qctl;
 
 uint64_t qctl_read_clock(void) { return qctl.config->now_us(qctl.config->clock_context); }
@@ -52,6 +55,13 @@ int quoring_controller_open_with(int (*start)(quoring_t **, void *, size_t, cons
     /* With wrong settings, a repair could erase the wrong pages. */
     if (qctl.error) qctl.service = NULL;
     return qctl.error;
+}
+
+static void configure_rules(void)
+{
+    uint32_t margin_us = quoring_port_margin_us ? quoring_port_margin_us() : 0;
+    quoring_cycle_configure(&qctl.rules, qctl.config, qctl_election_timeout(), qctl.board->release_us, margin_us, qctl.health_id,
+                            qctl.service_flags);
 }
 
 static void start_node(void)
@@ -107,9 +117,7 @@ uint64_t quoring_controller_step(void)
     if (!board) return UINT64_MAX;
     qctl.now_us = qctl_read_clock();
     qctl.pin_end_us = 0;
-    if (!qctl.node) {
-        quoring_cycle_configure(&qctl.rules, qctl.config, qctl_election_timeout(), board->release_us, qctl.health_id, qctl.service_flags);
-    }
+    if (!qctl.node) configure_rules();
     quoring_cycle_begin(&qctl.rules, qctl.now_us);
     qctl_take_inputs();
     set_fitness();

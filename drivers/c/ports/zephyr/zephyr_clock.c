@@ -141,3 +141,5 @@ void quoring_zephyr_shorten_output(void)
 }
 
 #endif
+
+uint32_t quoring_port_margin_us(void) { return CONFIG_QUORING_STALL_MS * USEC_PER_MSEC; }

@@ -27,6 +27,8 @@ pub struct CycleSettings {
     pub election_timeout: Duration,
     /// The time that the output pin takes to go off.
     pub release: Duration,
+    /// By how much the port ends a pin or a frame early, to allow for a stall.
+    pub port_margin: Duration,
     /// The identifiers that the product must not use.
     pub reserved: ReservedIds,
 }
@@ -139,9 +141,11 @@ impl ControlCycle {
         };
         // If a device fails for all boards, the followers say so first, and the leader stays.
         let patience = Duration(if is_leader { self.settings.election_timeout.0 / 2 } else { 0 });
+        // The output ends before the lease, but must not end before the inputs do.
+        let end = self.required_end + self.grace() + self.settings.release + self.settings.port_margin;
         BoardFitness {
             reason,
-            until: if reason.is_some() { Instant(0) } else { self.required_end + self.grace() + self.settings.release },
+            until: if reason.is_some() { Instant(0) } else { end },
             is_degraded: self.now >= self.monitored_end + patience,
         }
     }
