@@ -5,8 +5,10 @@
  * the folders `controller` here and in `ports`. Use one rig at a time, from one thread.
  *
  * The rig avoids the known limits, and each erase blocks its board. Reads and writes take no time,
- * so it cannot show that a start outlasts your watchdog. Three checks can miss a fault:
+ * so it cannot show that a start outlasts your watchdog. Four checks can miss a fault:
  *  - A variable that you forgot to name is noticed only if it changes a state or a response.
+ *  - Bytes that `apply` changes outside of the state fail a run only if a state, a response or an
+ *    output visibly depends on them. Otherwise they may be statistics, and cause a warning.
  *  - A pointer that is equal on all boards is recognized only by its high address, as is usual on
  *    64-bit Linux.
  *  - A timer that a reset starts again is found only if it runs for at most 30 seconds, and if the
@@ -112,7 +114,9 @@ void quoring_rig_free(quoring_rig_t *rig);
  * input, output and command. Each board gets its own copy, which each power-on resets to the
  * present value. All boards share any other variable. */
 #define QUORING_RIG_VARIABLE(rig, variable) \
-    quoring_rig_variable(rig, (void *)&(variable), sizeof(variable))
+    quoring_rig_named_variable(rig, (void *)&(variable), sizeof(variable), #variable)
+/* `name` is for the sentences of the rig, and must outlast it. */
+void quoring_rig_named_variable(quoring_rig_t *rig, void *address, size_t size, const char *name);
 void quoring_rig_variable(quoring_rig_t *rig, void *address, size_t size);
 
 /* Runs for `us` with these QUORING_FAULT_... bits, and ends its earlier faults of other kinds.
@@ -126,7 +130,8 @@ const char *quoring_rig_hold(quoring_rig_t *rig, uint8_t id, uint8_t button);
 
 /* Ends all faults, also yours, and checks without `operate` that the cluster works again. Then it
  * restarts all boards, and checks that no old command switches the output on again. For that, it
- * first waits up to 30 s for the output to go off. Returns the same as quoring_rig_run(). */
+ * first waits up to 30 s for the output to go off. It also reports bytes that `apply` changes
+ * outside of the state. Returns the same as quoring_rig_run(). */
 const char *quoring_rig_finish(quoring_rig_t *rig);
 
 /* Returns the time of the board that runs now, for firmware that has its own function for that. */

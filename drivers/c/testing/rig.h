@@ -22,12 +22,13 @@
 
 enum { MS = 1000, SECOND = 1000 * MS };
 enum { MAX_BOARDS = 8, MAX_DEVICES = 8, MAX_STATIONS = MAX_BOARDS + MAX_DEVICES, FIRMWARES = 2, MAX_LINKS = 2 };
-enum { SENTENCE_BYTES = 640 };
+enum { SENTENCE_BYTES = 768 };
 enum { CROWDING = 20 }; /* a frame takes this many times as long on a crowded link */
 
 typedef struct board board_t;
 typedef struct wire wire_t;
 typedef struct oracle oracle_t;
+typedef struct byte_notes byte_notes_t;
 
 /* What waits in a gateway for one board. */
 typedef struct message {
@@ -147,6 +148,7 @@ struct board {
     quoring_rig_repair_t *repair;
 
     bool is_applying;
+    bool has_applied;    /* a command or a deadline, since its start */
     bool has_restored;   /* with the callback `restore`, since its start */
     uint64_t seen_index; /* at which it had `seen_state` */
     bytes_t seen_state;
@@ -167,8 +169,31 @@ typedef struct {
 typedef struct variable {
     struct variable *next;
     void *address;
+    const char *name;
     bytes_t first, copies[MAX_STATIONS];
+    bytes_t at_change[MAX_BOARDS]; /* as each board's last `apply` or `on_deadline` has left it */
+    byte_notes_t *notes;           /* for each byte, or NULL */
 } variable_t;
+
+enum { WATCHED_OUTPUTS = 8 };
+
+/* The pin, or the frames with one identifier that end with the lease. */
+typedef struct {
+    uint64_t key;
+    uint64_t seen_at; /* in `applies` of the holder */
+    uint32_t token, sum;
+    bool is_steady; /* it was the same the time before */
+} output_notes_t;
+
+/* What rig_strays.c knows of the present or last holder of the lease. */
+typedef struct {
+    const board_t *board;
+    uint64_t applies;          /* counts the calls of `apply` and `on_deadline` on all holders */
+    uint64_t state_changed_at; /* in `applies` */
+    bytes_t state;             /* space for the state of any board before such a call */
+    output_notes_t outputs[WATCHED_OUTPUTS];
+    unsigned output_count;
+} holder_notes_t;
 
 struct quoring_rig {
     quoring_rig_config_t config;
@@ -203,6 +228,9 @@ struct quoring_rig {
     size_t history_size;
     uint64_t last_command; /* its index */
     bytes_t saved;         /* space for the callback `save` */
+
+    holder_notes_t holder;
+    char strays[256]; /* space for qrig_name_strays() */
 };
 
 static inline uint64_t earlier(uint64_t one, uint64_t other) { return one < other ? one : other; }
@@ -231,6 +259,8 @@ bool qrig_advance(quoring_rig_t *rig, uint64_t us);
 bool qrig_is_witness(const board_t *board);
 bool qrig_has_controller(const board_t *board);
 quoring_status_t qrig_status(board_t *board);
+/* Returns the fencing token of a board; 0 unless it holds the lease. */
+uint32_t qrig_token(const board_t *board);
 /* Starts the node in the memory of the board, and returns the result. */
 int qrig_start_node(board_t *board);
 /* Fails the run because a board has this `trouble`, unless the test has asked to go on. */
@@ -326,6 +356,17 @@ void qrig_check_state(board_t *board, const quoring_status_t *status);
 /* Begins a new lineage, which has the entries up to this one. */
 void qrig_forget_history(quoring_rig_t *rig, uint64_t last);
 void qrig_free_history(quoring_rig_t *rig);
+
+/* rig_strays.c */
+/* Call these around `apply` and `on_deadline`. */
+void qrig_before_change(board_t *board);
+void qrig_after_change(board_t *board);
+/* Takes the present value of an output. `key` tells it from the other outputs. */
+void qrig_note_output(board_t *board, uint64_t key, const void *bytes, size_t size);
+/* Returns a space and a sentence that names the stray bytes, or "" if there are none. */
+const char *qrig_name_strays(quoring_rig_t *rig);
+/* Fails the run if an output depends on stray bytes. Otherwise, warns of them once in a program. */
+void qrig_check_strays(quoring_rig_t *rig);
 
 /* rig_faults.c */
 void qrig_set_faults(quoring_rig_t *rig, uint32_t faults);

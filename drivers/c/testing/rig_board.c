@@ -3,6 +3,9 @@
 
 enum { TURN_US = 20 };
 
+/* No frame has this key for qrig_note_output(). */
+#define KEY_OF_PIN UINT64_MAX
+
 /* `step` may make a request, so a second turn follows. It waits for about one frame on CAN, because
  * the turn for the next frame of a burst does as well, and a test then runs faster. */
 enum { SECOND_TURN_US = 300 };
@@ -231,6 +234,8 @@ uint64_t qrig_next_turn(const board_t *board)
 
 static uint64_t clock_now(const board_t *board) { return qrig_clock_at(board, qrig_board_time(board)); }
 
+uint32_t qrig_token(const board_t *board) { return quoring_drive_token(board->node, clock_now(board)); }
+
 bool qrig_inspect(board_t *board)
 {
     if (board->chip.misuse) qrig_fail(board->rig, "the flash of board %u has had %s.", board->id, board->chip.misuse);
@@ -253,6 +258,8 @@ bool qrig_inspect(board_t *board)
 void qrig_end_turn(board_t *board, uint64_t drive_end_clock, uint64_t next_clock)
 {
     quoring_rig_t *rig = board->rig;
+    bool is_pin_on = clock_now(board) < drive_end_clock;
+    qrig_note_output(board, KEY_OF_PIN, &is_pin_on, sizeof is_pin_on);
     drive_until(board, drive_end_clock);
     if (board->busy_end > rig->now) next_clock = 0;
     board->next_turn = later(earlier(qrig_time_at(board, next_clock), board->second_turn), rig->now + TURN_US);

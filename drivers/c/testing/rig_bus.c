@@ -77,16 +77,11 @@ quoring_can_t qrig_can_of(port_t *port)
 
 /* ---- The frames of the application ----------------------------------------------------------- */
 
-static uint32_t token_of(const board_t *board)
-{
-    return quoring_drive_token(board->node, qrig_clock_at(board, qrig_board_time(board)));
-}
-
 static void note_lease(const board_t *board, qrig_queue_t *mailboxes)
 {
     for (unsigned at = 0; at < mailboxes->count; at++) {
         qrig_frame_t *frame = &mailboxes->frames[at];
-        if (frame->token == 0 || frame->token != token_of(board)) continue;
+        if (frame->token == 0 || frame->token != qrig_token(board)) continue;
         frame->lease_end = later(frame->lease_end, qrig_time_at(board, quoring_drive_end(board->node)));
     }
 }
@@ -103,7 +98,7 @@ static int send_own_frame(port_t *port, const quoring_can_frame_t *frame, uint8_
     if (port->mailboxes.count == MAILBOXES) return QUORING_BUSY;
     qrig_frame_t *waiting = fill_mailbox(port, frame, flags);
     waiting->withdrawal = withdrawal;
-    waiting->token = token_of(port->station);
+    waiting->token = qrig_token(port->station);
     qrig_note_lease(port->station);
     return QUORING_OK;
 }
@@ -136,6 +131,8 @@ int quoring_rig_send_on(uint8_t bus, const quoring_can_frame_t *frame, uint8_t f
     uint64_t now_us = qrig_read_clock(port->station);
     uint64_t frame_us = duration(port->wire->can, flags, frame->size);
     if (end_us <= now_us + frame_us) return QUORING_E_EXPIRED;
+    bool is_output = port->station->node && end_us == quoring_drive_end(port->station->node);
+    if (is_output) qrig_note_output(port->station, (uint64_t)bus << 32 | frame->id, frame->data, earlier(frame->size, sizeof frame->data));
     /* A time that is far away would overflow in the conversion. */
     uint64_t end = qrig_time_at(port->station, earlier(end_us, now_us + UINT32_MAX));
     return send_own_frame(port, frame, flags, end - frame_us);

@@ -40,6 +40,7 @@ void qrig_free_history(quoring_rig_t *rig)
     EACH_BOARD(board, rig) free(board->seen_state.bytes);
     free(rig->history);
     free(rig->saved.bytes);
+    free(rig->holder.state.bytes);
 }
 
 /* Keeps the first bytes that it gets, and returns whether these are the same. */
@@ -135,9 +136,10 @@ static void compare_state(board_t *board, uint64_t index)
         if (!first->state.bytes || (first != own && !board->app.state)) continue;
         size_t at = first_difference(first->state, state);
         if (at == NO_DIFFERENCE) continue;
-        qrig_fail(board->rig, "the states differ at entry %lu: byte %lu on board %u is not what board %u had%s. %s%s",
+        qrig_fail(board->rig, "the states differ at entry %lu: byte %lu on board %u is not what board %u had%s. %s%s%s",
                   (unsigned long)index, (unsigned long)at, board->id, first->board,
-                  first == own ? "" : " with the other firmware", likely_cause(board, first, index), first == own ? "" : OTHER_FIRMWARE);
+                  first == own ? "" : " with the other firmware", likely_cause(board, first, index), first == own ? "" : OTHER_FIRMWARE,
+                  qrig_name_strays(board->rig));
     }
     board->seen_index = index;
     qrig_copy(&board->seen_state, state.bytes, state.size);
@@ -192,18 +194,20 @@ static size_t apply(void *context, const void *command, size_t size, uint8_t res
     if (!agrees(&entry_at(rig, index)->command, command, size)) fail_for_lost_command(board, index);
     rig->last_command = later(rig->last_command, index);
 
+    qrig_before_change(board);
     board->is_applying = true;
     soil_stack((uint8_t)qrig_random(rig, 256));
     size_t response_size = board->app.apply(context, command, size, response);
     board->is_applying = false;
+    qrig_after_change(board);
 
     compare_state(board, index);
     outcome_t *first = &entry_at(rig, index)->outcomes[board->firmware];
     if (response_size > QUORING_RESPONSE_LIMIT) {
         qrig_fail(rig, "`apply` must return the size of its response, at most QUORING_RESPONSE_LIMIT.");
     } else if (!agrees(&first->response, response, response_size)) {
-        qrig_fail(rig, "the responses differ at entry %lu: that of board %u is not what board %u gave. %s",
-                  (unsigned long)index, board->id, first->board, likely_cause(board, first, index));
+        qrig_fail(rig, "the responses differ at entry %lu: that of board %u is not what board %u gave. %s%s",
+                  (unsigned long)index, board->id, first->board, likely_cause(board, first, index), qrig_name_strays(rig));
     }
     return response_size;
 }
@@ -219,9 +223,11 @@ static void on_deadline(void *context, uint64_t time_us)
 {
     board_t *board = qrig_entered();
     uint64_t before = board->config.additions.deadline(context);
+    qrig_before_change(board);
     board->is_applying = true;
     board->on_deadline(context, time_us);
     board->is_applying = false;
+    qrig_after_change(board);
     uint64_t after = board->config.additions.deadline(context);
     if (after != 0 && after <= before) qrig_fail(board->rig, "`on_deadline` must remove the deadline, or set a later one.");
 }
@@ -232,6 +238,7 @@ void qrig_watch_app(board_t *board)
     board->app = board->config.app;
     board->on_deadline = board->config.additions.on_deadline;
     board->has_restored = false;
+    board->has_applied = false;
     if (board->on_deadline) board->config.additions.on_deadline = on_deadline;
     if (board->app.apply) board->config.app.apply = apply;
     if (board->app.restore) board->config.app.restore = restore;

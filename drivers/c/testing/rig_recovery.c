@@ -114,6 +114,7 @@ const char *quoring_rig_finish(quoring_rig_t *rig)
     rig->next_operation = NEVER;
     if (recover(rig)) check_restart(rig);
     rig->next_operation = rig->now;
+    qrig_check_strays(rig);
     if (!rig->last_command) qrig_fail(rig, "no command was applied, so nothing was tested. Submit some in `operate`.");
     return rig->failure[0] ? rig->failure : NULL;
 }

@@ -2,19 +2,24 @@
  * board's copies in place before that board runs. */
 #include "rig.h"
 
-/* The rig's only variable, for the functions that get no context of the rig. */
+/* For the functions that get no context of the rig. */
 static board_t *entered;
 
 board_t *qrig_entered(void) { return entered; }
 
 void quoring_rig_variable(quoring_rig_t *rig, void *address, size_t size)
 {
+    quoring_rig_named_variable(rig, address, size, "a variable");
+}
+
+void quoring_rig_named_variable(quoring_rig_t *rig, void *address, size_t size, const char *name)
+{
     if (entered) {
         qrig_fail(rig, "name all variables before the first run, and free one rig before you make the next.");
         return;
     }
     variable_t *variable = qrig_resize(NULL, sizeof *variable);
-    *variable = (variable_t){.next = rig->variables, .address = address};
+    *variable = (variable_t){.next = rig->variables, .address = address, .name = name};
     qrig_copy(&variable->first, address, size);
     for (int id = 0; id < MAX_STATIONS; id++) qrig_copy(&variable->copies[id], address, size);
     rig->variables = variable;
@@ -48,6 +53,8 @@ void qrig_free_variables(quoring_rig_t *rig)
         variable_t *variable = rig->variables;
         rig->variables = variable->next;
         for (int id = 0; id < MAX_STATIONS; id++) free(variable->copies[id].bytes);
+        for (int id = 0; id < MAX_BOARDS; id++) free(variable->at_change[id].bytes);
+        free(variable->notes);
         free(variable->first.bytes);
         free(variable);
     }
