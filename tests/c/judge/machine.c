@@ -44,7 +44,6 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
 {
     (void)context, (void)firmware;
     const chip_t *chip = machine.chip;
-    boot_firmware(id, config);
     config->frame = 128;
     config->election_timeout_us = chip->timeout_us;
     config->lease_drift_ppm = 200;
@@ -55,6 +54,7 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
     config->flash.log_pages = chip->log_pages;
     config->flash.overwrites = chip->erase_us == 0;
     config->app = (quoring_app_t){.apply = apply, .state = &commands, .state_size = sizeof commands};
+    boot_firmware(id, config);
     quoring_witness_option_t witness = {.option.size = sizeof witness, .id = WITNESS};
     if (machine.has_witness) quoring_add_witness(config, &witness);
 }

@@ -16,7 +16,8 @@ from concurrent.futures import ThreadPoolExecutor
 SEEDS_TO_RANK = 200
 WORST_SEEDS = 5
 
-Run = namedtuple("Run", "trouble failed broke_guarantee gaps downtime_us text")
+Run = namedtuple("Run", "trouble failed broke_guarantee gaps downtime_us avoidable_us text")
+Totals = namedtuple("Totals", "downtime_s avoidable_s gaps failed")
 
 
 def runs_of(program, first, count):
@@ -27,20 +28,23 @@ def runs_of(program, first, count):
 
 
 def totals(runs):
-    return sum(run.downtime_us for run in runs) / 1e6, sum(run.gaps for run in runs), sum(run.failed for run in runs)
-
-
-def print_row(name, released, tested):
-    (old_s, old_gaps, old_failed), (new_s, new_gaps, new_failed) = totals(released), totals(tested)
-    print(
-        f"| {name:15} | {len(tested):4} | {old_s:12.1f} | {new_s:7.1f} | {old_gaps:11} | {new_gaps:6} "
-        f"| {old_failed:13} | {new_failed:6} |"
+    return Totals(
+        sum(run.downtime_us for run in runs) / 1e6,
+        sum(run.avoidable_us for run in runs) / 1e6,
+        sum(run.gaps for run in runs),
+        sum(run.failed for run in runs),
     )
 
 
+def print_row(name, released, tested):
+    cells = [f"{round(old, 1):7} -> {round(new, 1):7}" for old, new in zip(totals(released), totals(tested))]
+    print(f"| {name:15} | {len(tested):4} | {' | '.join(cells)} |")
+
+
 def print_table(released, tested):
-    print("| trouble         | runs | s off: 0.1.4 |  tested | gaps: 0.1.4 | tested | failed: 0.1.4 | tested |")
-    print("|-----------------|-----:|-------------:|--------:|------------:|-------:|--------------:|-------:|")
+    headings = [f"{it:18}" for it in ("downtime, s", "avoidable, s", "gaps", "failed seeds")]
+    print(f"| 0.1.4 -> tested | runs | {' | '.join(headings)} |")
+    print(f"|{'-' * 17}|-----:|" + f"{'-' * 19}:|" * len(headings))
     for trouble in sorted({run.trouble for run in tested}):
         print_row(trouble, *([run for run in runs if run.trouble == trouble] for runs in (released, tested)))
     print_row("all", released, tested)
@@ -58,16 +62,16 @@ def print_seeds(released, tested):
 
 
 def complaint(released, tested):
-    (old_s, _, old_failed), (new_s, _, new_failed) = totals(released), totals(tested)
+    old, new = totals(released), totals(tested)
     if not tested:
         return "Nothing has run."
     if len(tested) < SEEDS_TO_RANK:
-        return "A run breaks a rule." if new_failed else None
+        return "A run breaks a rule." if new.failed else None
     if any(run.broke_guarantee for run in tested):
         return "A run breaks one of the rules A, E, G and H."
-    if new_failed > old_failed:
+    if new.failed > old.failed:
         return "More seeds fail than with 0.1.4."
-    return "The downtime is longer than with 0.1.4." if new_s > old_s else None
+    return "The downtime is longer than with 0.1.4." if new.downtime_s > old.downtime_s else None
 
 
 def main():

@@ -3,8 +3,9 @@
  * usage: PROGRAM FIRST COUNT, or PROGRAM SEED trace
  *
  * For compare.py, it prints these fields for each seed, with tabs between them: the trouble,
- * whether it breaks a rule, whether it breaks a guarantee, the gaps of the output, the downtime in
- * microseconds for a timeout of 0.5 s, and the run in words. */
+ * whether it breaks a rule, whether it breaks a guarantee, the gaps of the output, its downtime, the
+ * time without a holder in which a board could have driven, and the run in words. The times are
+ * microseconds for a timeout of 0.5 s. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,8 +15,8 @@ static unsigned long long unscaled(uint64_t us) { return us * MS / (scaled(SECON
 
 static void print_figures(const quoring_rig_verdict_t *verdict)
 {
-    printf("%s\t%d\t%d\t%u\t%llu\t", only_trouble() == KINDS ? "two or three" : name_of(only_trouble()), verdict->broken != 0,
-           (verdict->broken & GUARANTEES) != 0, downtime.gaps, unscaled(downtime.us));
+    printf("%s\t%d\t%d\t%u\t%llu\t%llu\t", only_trouble() == KINDS ? "two or three" : name_of(only_trouble()), verdict->broken != 0,
+           (verdict->broken & GUARANTEES) != 0, downtime.gaps, unscaled(downtime.us), unscaled(verdict->needless_off_us));
 }
 
 int main(int count, char **words)

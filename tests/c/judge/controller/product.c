@@ -44,7 +44,9 @@ void boot_firmware(uint8_t id, quoring_config_t *config)
     quoring_add_input(&product.status);
     if (machine.sends_frames) quoring_add_output(&product.order);
     if (machine.has_service) quoring_add_service(HEALTH_ID, 0);
-    config->cluster = machine.has_service && !machine.has_witness ? 0 : 1;
+    bool has_id_page = machine.has_service && !machine.has_witness;
+    config->cluster = has_id_page ? 0 : 1;
+    config->flash.log_pages += has_id_page;
 }
 
 static void control(uint64_t now_us)
@@ -68,7 +70,8 @@ static uint64_t draw_status_interval(void)
     uint64_t jitter_us = qrig_draw(&device.stream, timeout_us / 5);
     if (jitters && machine.is_input_late) return timeout_us + jitter_us;
     if (jitters && machine.is_input_slow) return timeout_us - scaled(DEVICE_CYCLE_US) - jitter_us;
-    return timeout_us / FRAMES_PER_TIMEOUT;
+    /* A board of the rig misses frames during a slow `apply`, so they must not keep step with the commands. */
+    return (timeout_us - jitter_us) / FRAMES_PER_TIMEOUT;
 }
 
 /* A frame that was left out follows as soon as the trouble ends, as the oracle expects. */
