@@ -17,6 +17,9 @@ use super::warning::{CycleWarning, WarningKind};
 pub const CYCLE: Duration = Duration::from_millis(20);
 /// For how long a single event stays a warning.
 const EVENT_WARNING: Duration = Duration::from_millis(10_000);
+/// A board is fit as soon as its fault ends, but a loose contact fails again soon. So for this many
+/// election timeouts, other boards come first.
+const DISTRUST_TIMEOUTS: u32 = 2;
 
 const NEVER: Instant = Instant(u64::MAX);
 
@@ -52,7 +55,7 @@ pub struct BoardFitness {
     pub reason: Option<ServiceReason>,
     /// The argument of `set_fit_until`.
     pub until: Instant,
-    /// Whether another board should drive if one receives all its monitored inputs.
+    /// Whether the board should drive only if no other one is better.
     pub is_degraded: bool,
 }
 
@@ -70,6 +73,8 @@ pub struct ControlCycle {
     /// The warning about a recent event, and when it ends.
     event: CycleWarning,
     event_end: Instant,
+    /// Until when the board is the last choice, because it has missed an output or an input.
+    distrusted_until: Instant,
 
     // The results of this cycle's checks.
     warning: CycleWarning,
@@ -127,7 +132,8 @@ impl ControlCycle {
         history.age(self.now)
     }
 
-    const fn miss(&mut self, reason: ServiceReason) {
+    fn miss(&mut self, reason: ServiceReason) {
+        self.distrusted_until = self.now + self.settings.election_timeout.times(DISTRUST_TIMEOUTS);
         if self.missing.0 == 0 {
             self.missing = reason.fields();
         }
@@ -139,15 +145,15 @@ impl ControlCycle {
             (0, ..) => (!has_passed).then_some(ServiceReason::OwnCheck),
             (kind, bus, cause, id) => Some(ServiceReason::new(kind, bus, cause, id)),
         };
-        // If a device fails for all boards, the followers say so first, and the leader stays.
-        let patience = Duration(if is_leader { self.settings.election_timeout.0 / 2 } else { 0 });
+        let is_degraded = if is_leader {
+            // If a device fails for all boards, the followers say so first, and the leader stays.
+            self.now >= self.monitored_end + Duration(self.settings.election_timeout.0 / 2)
+        } else {
+            self.now >= self.monitored_end || self.now < self.distrusted_until
+        };
         // The output ends before the lease, but must not end before the inputs do.
         let end = self.required_end + self.grace() + self.settings.release + self.settings.port_margin;
-        BoardFitness {
-            reason,
-            until: if reason.is_some() { Instant(0) } else { end },
-            is_degraded: self.now >= self.monitored_end + patience,
-        }
+        BoardFitness { reason, until: if reason.is_some() { Instant(0) } else { end }, is_degraded }
     }
 
     /// Returns by how much a lease may outlast the inputs.
