@@ -9,16 +9,16 @@
 enum { NODES = 3, DRIVE = NODES, STATUS_ID = 0x182, SPEED_ID = 0x202, FIRST_ID = 0x680 };
 
 typedef struct {
-    uint32_t input_timeout_us, erase_us, timeout_us, status_id, health_id;
+    uint32_t input_timeout_us, erase_us, timeout_us, status_id, health_id, control_us;
     bool is_monitored, only_answers, has_own_bus;
 } product_t;
 
-static const product_t FAN = {500 * MS, 40 * MS, 500 * MS, STATUS_ID, 0, false, false, false};
+static const product_t FAN = {500 * MS, 40 * MS, 500 * MS, STATUS_ID, 0, 0, false, false, false};
 
 static quoring_rig_t *rig;
 static product_t product;
 static uint64_t commanded_until_us;
-static unsigned speeds;
+static unsigned speeds, alarms;
 
 static struct {
     uint32_t state;
@@ -55,6 +55,8 @@ static void control(uint64_t now_us)
 {
     static const uint8_t command[32];
     quoring_controller_drive_pin(UINT64_MAX);
+    quoring_rig_spend(product.control_us);
+    alarms += ram.status.is_missing;
     if (!quoring_controller_drives() || now_us < ram.next_command_us) return;
     if (quoring_controller_submit(&ram.counting, command, sizeof command)) ram.next_command_us = now_us + 200 * MS;
 }
@@ -139,7 +141,8 @@ static void an_erase_longer_than_the_timeout_of_an_input_costs_no_gap(uint64_t s
     tested.erase_us = 400 * MS;
     tested.timeout_us = 2300 * MS;
     start(tested, seed);
-    CHECK(off_within(60 * SECOND) == 0);
+    alarms = 0;
+    CHECK(off_within(40 * SECOND) == 0 && alarms == 0);
     power(DRIVE, false);
     advance(tested.input_timeout_us + tested.erase_us + QUORING_CYCLE_US);
     CHECK(quoring_rig_driver(rig) == QUORING_NO_NODE);
@@ -160,10 +163,21 @@ static void a_drive_that_only_answers_runs_again_and_never_silences_the_horn(uin
     CHECK(off_within(SECOND) == 0 && speeds > 15 && !text_on(2)[0]);
 
     power(DRIVE, false);
-    CHECK(off_within(5 * SECOND) == 0);
+    alarms = 0;
+    CHECK(off_within(5 * SECOND) == 0 && alarms > 0);
     for (uint8_t id = 0; id < NODES; id++) SAYS(text_on(id), "the monitored input 0x182 on the first bus is missing");
     power(DRIVE, true);
     CHECK(off_within(5 * SECOND) == 0 && !text_on(2)[0]);
+}
+
+static void a_control_that_takes_time_misses_no_input(uint32_t control_us)
+{
+    product_t tested = FAN;
+    tested.control_us = control_us;
+    start(tested, 1);
+    alarms = 0;
+    advance(5 * SECOND);
+    CHECK(alarms == 0 && !strstr(text_on(0), "`control` is too slow") == (control_us <= QUORING_CYCLE_US));
 }
 
 static void identifiers_of_the_cluster_are_named(void)
@@ -190,8 +204,10 @@ int main(void)
         a_lost_input_costs_only_a_handover(true, seed);
         a_board_is_fit_as_soon_as_its_bus_works(seed);
         a_drive_that_only_answers_runs_again_and_never_silences_the_horn(seed);
+        an_erase_longer_than_the_timeout_of_an_input_costs_no_gap(seed);
     }
-    an_erase_longer_than_the_timeout_of_an_input_costs_no_gap(1);
+    a_control_that_takes_time_misses_no_input(5 * MS);
+    a_control_that_takes_time_misses_no_input(30 * MS);
     identifiers_of_the_cluster_are_named();
     quoring_rig_free(rig);
     return 0;

@@ -125,6 +125,16 @@ static void the_next_leader_takes_the_frames_of_a_failover(uint64_t seed)
     CHECK(count_on((holder + 1) % NODES) == 10);
 }
 
+static void the_newest_frames_outlast_a_long_wait(void)
+{
+    start(1, 1, false);
+    uint8_t holder = quoring_rig_holder(rig);
+    power(holder, false);
+    tool.wanted = 3 * QUORING_QUEUED_FRAMES;
+    advance(2 * SECOND);
+    CHECK(count_on((holder + 1) % NODES) == QUORING_QUEUED_FRAMES * 3 / 4 && ram.state.last == tool.sent);
+}
+
 static void a_frame_without_a_leader_expires_and_is_reported(uint32_t frames)
 {
     start(1, 1, false);
@@ -159,6 +169,7 @@ int main(void)
 {
     each_frame_of_a_burst_counts_once();
     for (uint64_t seed = 1; seed <= 4; seed++) the_next_leader_takes_the_frames_of_a_failover(seed);
+    the_newest_frames_outlast_a_long_wait();
     a_frame_without_a_leader_expires_and_is_reported(1);
     a_frame_without_a_leader_expires_and_is_reported(QUORING_QUEUED_FRAMES + 1);
     for (uint64_t seed = 1; seed <= SEEDS; seed++) no_fault_repeats_or_reorders_a_frame(seed);

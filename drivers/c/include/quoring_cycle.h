@@ -42,21 +42,23 @@ typedef struct {
     uint8_t last_size; /* 1 more than that of an input's last frame; 0 before the first one */
     bool has_data;     /* an input has a new frame, or an output has a byte that is not 0 */
     bool is_monitored;
-    uint8_t reserved[6]; /* zeros */
+    uint8_t free_percent; /* of the queue */
+    uint8_t reserved[5];  /* zeros */
 } quoring_frame_facts_t;
 
 /* Takes the settings, before the node starts. `health_id` is 0 without the service. */
 int quoring_cycle_configure(quoring_cycle_t *cycle, const quoring_config_t *config, uint32_t election_timeout_us,
                             uint32_t release_us, uint32_t port_margin_us, uint32_t health_id, uint8_t flags);
 
-/* Call these in this order. `node` is NULL until it has started. */
+/* Call these in this order. `node` is NULL until it has started. The third returns whether the input
+ * is missing, and the fifth whether the fitness must be set again. */
 int quoring_cycle_begin(quoring_cycle_t *cycle, uint64_t now_us);
 int quoring_cycle_output(quoring_cycle_t *cycle, quoring_t *node, const quoring_frame_facts_t *output);
-int quoring_cycle_input(quoring_cycle_t *cycle, const quoring_frame_facts_t *input, quoring_input_history_t *history,
-                        uint64_t *age_us);
+bool quoring_cycle_input(quoring_cycle_t *cycle, const quoring_frame_facts_t *input, quoring_input_history_t *history,
+                         uint64_t *age_us);
 int quoring_cycle_fitness(quoring_cycle_t *cycle, quoring_t *node, bool has_passed, quoring_reason_t *reason,
                           quoring_warning_t *warning);
-int quoring_cycle_end(quoring_cycle_t *cycle, uint64_t poll_us, uint64_t control_us);
+bool quoring_cycle_end(quoring_cycle_t *cycle, uint64_t poll_us, uint64_t control_us);
 uint64_t quoring_cycle_pin_end(quoring_cycle_t *cycle, quoring_t *node, uint64_t wanted_us);
 
 /* The slot of a command. The first two return QUORING_BUSY unless it is free. The third returns

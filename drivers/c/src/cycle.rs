@@ -41,7 +41,8 @@ pub struct RawFrameFacts {
     pub last_size: u8,
     pub has_data: u8,
     pub is_monitored: u8,
-    pub reserved: [u8; 6],
+    pub free_percent: u8,
+    pub reserved: [u8; 5],
 }
 
 impl RawFrameFacts {
@@ -108,8 +109,8 @@ pub fn input(
     facts: In<RawFrameFacts>,
     mut history: Kept<InputHistory>,
     age: Out<u64>,
-) -> Result<(), Code> {
-    let facts = facts.aligned()?;
+) -> bool {
+    let (Ok(cycle), Ok(facts), Ok(history)) = (cycle.get(), facts.aligned(), history.get()) else { return true };
     let input = InputFacts {
         frame: facts.address(),
         size: facts.size,
@@ -118,7 +119,8 @@ pub fn input(
         has_frame: facts.has_data != 0,
         last_size: facts.last_size.checked_sub(1),
     };
-    age.write(cycle.get()?.check_input(&input, history.get()?).map_or(u64::MAX, |age| age.0))
+    let written = age.write(cycle.check_input(&input, history).map_or(u64::MAX, |age| age.0));
+    history.is_missing() || written.is_err()
 }
 
 pub fn fitness(
@@ -135,8 +137,8 @@ pub fn fitness(
     reason.write(RawReason { id, error: 0, kind, bus, cause })
 }
 
-pub fn end(mut cycle: Kept<ControlCycle>, poll: u64, control: u64) -> Result<(), Code> {
-    cycle.get().map(|cycle| cycle.end(Duration(poll), Duration(control)))
+pub fn end(mut cycle: Kept<ControlCycle>, poll: u64, control: u64) -> bool {
+    cycle.get().is_ok_and(|cycle| cycle.end(Duration(poll), Duration(control)))
 }
 
 pub fn pin_end(mut cycle: Kept<ControlCycle>, node: NodeHandle, wanted: u64) -> u64 {
@@ -183,8 +185,12 @@ pub fn forward(
 ) -> Result<(), Code> {
     let (cycle, gate, facts) = (cycle.get()?, gate.get()?, facts.aligned()?);
     let bytes = command.bytes(facts.size.into())?;
-    let queued =
-        QueuedFrame { frame: facts.address(), age: Duration(facts.age_us.into()), expiry: unless_0(facts.timeout_us) };
+    let queued = QueuedFrame {
+        frame: facts.address(),
+        age: Duration(facts.age_us.into()),
+        expiry: unless_0(facts.timeout_us),
+        free_percent: facts.free_percent,
+    };
     node.get()?.enter(|node| require(node.forward(cycle, gate, &queued, bytes), Code::BUSY))
 }
 

@@ -138,7 +138,7 @@ const char *quoring_rig_finish(quoring_rig_t *rig);
 uint64_t quoring_rig_now_us(void);
 
 /* Lets the callback that runs now take this long, as a slow `apply` does. It blocks the board as an
- * erase does. */
+ * erase does, but during `control` the inputs still arrive. */
 void quoring_rig_spend(uint64_t us);
 
 /* ---- Other devices, and your own frames, on CAN ------------------------------------------------

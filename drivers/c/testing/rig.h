@@ -123,6 +123,7 @@ struct board {
     uint64_t next_turn;
     uint64_t second_turn; /* or NEVER */
     uint64_t busy_end; /* of an erase, or of the time that a callback spends */
+    uint64_t control_begin; /* from then until `busy_end`, its interrupts run; 0 without a controller */
     unsigned starts;
     quoring_status_t status; /* after its last turn; of a witness, only `halt` */
 

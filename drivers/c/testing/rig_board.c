@@ -46,7 +46,7 @@ void qrig_power_off(board_t *board)
     board->memory = NULL;
     board->node = NULL;
     board->witness = NULL;
-    board->busy_end = 0;
+    board->busy_end = board->control_begin = 0;
     board->status = (quoring_status_t){0};
     board->drive_end_clock = board->next_drive_end_clock = 0;
     board->lease_end = board->next_lease_end = 0;

@@ -167,7 +167,8 @@ static void pass_to_listener(port_t *port, const quoring_can_frame_t *frame, uin
     board_t *station = port->station;
     quoring_rig_t *rig = station->rig;
     uint8_t bus = port->wire->number;
-    if (station->is_hung || station->busy_end > rig->now || station->witness) return;
+    bool is_in_control = station->control_begin != 0 && station->control_begin <= rig->now;
+    if (station->is_hung || (station->busy_end > rig->now && !is_in_control) || station->witness) return;
     qrig_enter(station);
     if (is_device(station)) {
         if (station->device.hear) station->device.hear(station->device.context, frame, flags, qrig_read_clock(station));

@@ -38,6 +38,7 @@ static const char *find_lack(quoring_rig_t *rig, uint64_t index, board_t **lacki
     *lacking = leader;
     if (qrig_status(leader).last < index) return "leads, but a finished command is gone. Too many logs were erased";
     if (leader->config.lease_drift_ppm && !quoring_may_drive(leader->node, qrig_read_clock(leader))) {
+        if (qrig_has_controller(leader)) return "leads without the output lease";
         return "leads without the output lease. Check the calls of quoring_fit_until()";
     }
     EACH_BOARD(board, rig) {

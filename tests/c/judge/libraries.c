@@ -154,13 +154,13 @@ PASS(TESTED, int, quoring_cycle_begin, (quoring_cycle_t *cycle, uint64_t now_us)
 PASS(TESTED, int, quoring_cycle_output,
      (quoring_cycle_t *cycle, quoring_t *node, const quoring_frame_facts_t *output),
      cycle, node, output)
-PASS(TESTED, int, quoring_cycle_input,
+PASS(TESTED, bool, quoring_cycle_input,
      (quoring_cycle_t *cycle, const quoring_frame_facts_t *input, quoring_input_history_t *history, uint64_t *age_us),
      cycle, input, history, age_us)
 PASS(TESTED, int, quoring_cycle_fitness,
      (quoring_cycle_t *cycle, quoring_t *node, bool has_passed, quoring_reason_t *reason, quoring_warning_t *warning),
      cycle, node, has_passed, reason, warning)
-PASS(TESTED, int, quoring_cycle_end, (quoring_cycle_t *cycle, uint64_t poll_us, uint64_t control_us), cycle, poll_us, control_us)
+PASS(TESTED, bool, quoring_cycle_end, (quoring_cycle_t *cycle, uint64_t poll_us, uint64_t control_us), cycle, poll_us, control_us)
 PASS(TESTED, uint64_t, quoring_cycle_pin_end,
      (quoring_cycle_t *cycle, quoring_t *node, uint64_t wanted_us),
      cycle, node, wanted_us)

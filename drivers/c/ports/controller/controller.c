@@ -107,7 +107,10 @@ static uint64_t run_node(void)
         qctl.control(qctl.now_us);
         qctl_clear_counts();
     }
-    quoring_cycle_end(&qctl.rules, qctl.now_us - begin_us, qctl_read_clock() - qctl.now_us);
+    if (quoring_cycle_end(&qctl.rules, qctl.now_us - begin_us, qctl_read_clock() - qctl.now_us)) {
+        set_fitness();
+        next_us = 0;
+    }
     return status.is_restoring ? next_us : qctl_earlier(next_us, qctl_send_outputs());
 }
 

@@ -109,6 +109,7 @@ static void forward_frames(void)
         facts.size += queued->input->tag != 0;
         facts.timeout_us = queued->input->within_us;
         facts.age_us = qctl_queue.stamped_us - queued->heard_us;
+        facts.free_percent = (uint8_t)(100 - (qctl_queue.stamped - qctl_queue.forwarded) * 100 / QUORING_QUEUED_FRAMES);
         uint8_t command[sizeof queued->command];
         for (uint8_t at = 0; at < facts.size; at++) command[at] = queued->command[at];
         if (quoring_cycle_forward(&qctl.rules, qctl.node, &qctl_queue.gate, &facts, command) != QUORING_OK) return;

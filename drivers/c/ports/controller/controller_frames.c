@@ -94,7 +94,7 @@ void qctl_take_inputs(void)
         facts.timeout_us = input->timeout_us;
         facts.is_monitored = input->own.is_monitored;
         facts.last_size = input->own.last_size;
-        quoring_cycle_input(&qctl.rules, &facts, &input->own.history, &input->age_us);
+        input->is_missing = quoring_cycle_input(&qctl.rules, &facts, &input->own.history, &input->age_us);
     }
     if (qctl.queue) qctl.queue->check();
 }

@@ -38,7 +38,7 @@ static const char *const WARNINGS[] = {
     [QUORING_WARNING_SHORT_FRAME] = "the frames @ are too short, with # bytes: lower `size` of that input",
     [QUORING_WARNING_SHORT_TIMEOUT] = "the frames @ arrive every # us: raise `timeout_us`, in microseconds, to three periods",
     [QUORING_WARNING_NO_SIZE] = "the data of the frame @ is ignored, because its `size` is 0: set that",
-    [QUORING_WARNING_DROPPED_COMMAND] = "a frame @ has found no leader in time, or no space in the queue: repeat that command",
+    [QUORING_WARNING_DROPPED_COMMAND] = "a frame @ has found no leader within `within_us`, or no space in the queue: repeat that command",
     [QUORING_WARNING_SILENT_DEVICE] = "the monitored input @ is missing: check that device, and the cable to it",
 };
 

@@ -31,7 +31,8 @@ extern "C" {
  * have a timeout, and can send on the buses of all outputs.
  *
  * Give a timeout at least three periods of its frame. A board can lose frames while it erases its
- * flash, so the controller extends the timeout by such stalls, up to an election timeout. */
+ * flash, so each poll of the node that takes 20 ms or more extends the timeout, in all by up to an
+ * election timeout. */
 
 /* The last frame with one identifier. It changes only between two calls of `control`. */
 typedef struct quoring_input {
@@ -44,6 +45,7 @@ typedef struct quoring_input {
     uint8_t data[QUORING_DATA_BYTES]; /* zeros until the first frame */
     uint32_t count;                   /* of the frames since the last call of `control` */
     uint64_t age_us;                  /* up to one cycle too high; UINT64_MAX until the first frame */
+    bool is_missing;                  /* its timeout has passed, or it has one and no frame has come */
 
     struct {
         struct quoring_input *next;
@@ -73,9 +75,9 @@ typedef struct quoring_output {
 /* Give such an input a timeout only if no output may run without it. */
 void quoring_add_input(quoring_input_t *input);
 
-/* Adds an input without which the board stays fit, such as the status of a drive. After its
- * timeout, the output moves to a board that still hears it, if there is one. Compare `age_us` with
- * the timeout before you use its data. */
+/* Adds an input without which the board stays fit, such as the status of a drive. While it is
+ * missing, the output moves to a board that hears all monitored inputs, if there is one. Check
+ * `is_missing` before you use its data. */
 void quoring_add_monitored_input(quoring_input_t *input);
 
 void quoring_add_output(quoring_output_t *output);
@@ -86,7 +88,8 @@ void quoring_add_output(quoring_output_t *output);
  * over the frames of a failover. A frame is lost if the leader misses it or fails just then, so let
  * the tool check the effect. Each command wears the flash: a periodic frame is a plain input. */
 
-/* How many frames can wait for the leader. To change it, define a power of two for all sources. */
+/* The size of the queue. While three quarters of it wait for a leader, a new frame replaces the
+ * oldest. To change it, define a power of two for all sources. */
 #ifndef QUORING_QUEUED_FRAMES
 #define QUORING_QUEUED_FRAMES 16
 #endif
@@ -248,9 +251,9 @@ enum {
     QUORING_WARNING_SLOW_CONTROL,    /* `control` has taken `value` microseconds, more than a cycle */
     QUORING_WARNING_SHORT_FRAME,     /* the frames of the input `id` have only `value` bytes */
     QUORING_WARNING_SHORT_TIMEOUT,   /* they arrive every `value` microseconds, after their timeout */
-    QUORING_WARNING_NO_SIZE,         /* the frame `id` has data, but its `size` is 0 */
     QUORING_WARNING_DROPPED_COMMAND, /* a frame of the command input `id` has expired or found no space */
-    QUORING_WARNING_SILENT_DEVICE    /* the monitored input `id` is older than its timeout */
+    QUORING_WARNING_SILENT_DEVICE,   /* the monitored input `id` is missing */
+    QUORING_WARNING_NO_SIZE          /* the frame `id` has data, but its `size` is 0 */
 };
 
 /* Returns the first of these warnings that applies, with `kind`, `id`, `bus` and `value`. One about

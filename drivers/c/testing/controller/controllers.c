@@ -41,6 +41,7 @@ static void control(uint64_t now_us)
 {
     board_t *board = qrig_entered();
     if (board->chip.has_failed) return;
+    board->control_begin = qrig_board_time(board);
     board->rig->control(now_us);
     if (quoring_rig_faults(board->rig, board->id) & QUORING_FAULT_SENSOR) quoring_controller_unfit();
 }
@@ -67,8 +68,7 @@ static void print_mistake(const board_t *board)
 {
     static uint32_t printed;
     uint8_t kind = qctl.warning.kind;
-    /* Faults of the bus can cause the others. */
-    bool is_mistake = kind && kind <= QUORING_WARNING_NO_SIZE;
+    bool is_mistake = kind && kind != QUORING_WARNING_DROPPED_COMMAND && kind != QUORING_WARNING_SILENT_DEVICE;
     if (!is_mistake || printed >> kind & 1) return;
     printed |= 1u << kind;
     char text[256];
@@ -128,6 +128,7 @@ static void trace_reason(board_t *board, quoring_reason_t before)
 static void run_cycle(board_t *board)
 {
     quoring_reason_t before = qctl.reason;
+    board->control_begin = NEVER;
     uint64_t next_clock = quoring_controller_step();
     trace_reason(board, before);
     board->node = quoring_controller_node();

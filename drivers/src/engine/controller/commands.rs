@@ -21,6 +21,9 @@ use super::warning::WarningKind;
 
 /// A queued frame outlasts a failover.
 const FRAME_TIMEOUTS: u32 = 3;
+/// The oldest frames give way, because the newest one may be a STOP, and an interrupt cannot make
+/// space for it.
+const LEAST_FREE_PERCENT: u8 = 25;
 
 /// A slot for one request at a time. The default of `T` stands for none.
 #[derive(Clone, Copy, Debug, Default)]
@@ -68,6 +71,8 @@ pub struct QueuedFrame {
     pub age: Duration,
     /// For how long it may wait, if the product says so.
     pub expiry: Option<Duration>,
+    /// How much of the queue is free.
+    pub free_percent: u8,
 }
 
 /// Decides which queued frames become commands. It consists of integers, and starts as zeros.
@@ -97,10 +102,14 @@ impl FrameGate {
         if self.closed_cycles > 0 {
             return true;
         }
-        if queued.age > queued.expiry.unwrap_or(cycle.settings.election_timeout.times(FRAME_TIMEOUTS)) {
-            cycle.drop_frame(queued.frame);
+        let has_expired = queued.age > queued.expiry.unwrap_or(cycle.settings.election_timeout.times(FRAME_TIMEOUTS));
+        if !has_expired && propose() {
             return true;
         }
-        propose()
+        let is_dropped = has_expired || queued.free_percent < LEAST_FREE_PERCENT;
+        if is_dropped {
+            cycle.drop_frame(queued.frame);
+        }
+        is_dropped
     }
 }

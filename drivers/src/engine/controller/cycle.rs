@@ -114,8 +114,7 @@ impl ControlCycle {
         if input.has_frame {
             history.hear(self.previous);
         }
-        let most_stalls = self.settings.election_timeout;
-        let end = input.timeout.map_or(NEVER, |timeout| history.deadline(self.now, timeout, self.stall, most_stalls));
+        let end = history.deadline(self.now, input.timeout, self.stall, self.settings.election_timeout);
         let mut mistake = self.settings.reserved.check(input.frame);
         mistake.add(history.mistake(self.now, input));
         self.warning.add(mistake);
@@ -126,7 +125,7 @@ impl ControlCycle {
         } else if self.now >= end {
             mistake.add(self.event);
             // The later kinds do not keep an input from arriving.
-            let cause = if mistake.kind < WarningKind::NO_SIZE { mistake.kind } else { WarningKind::NONE };
+            let cause = if mistake.kind <= WarningKind::SHORT_TIMEOUT { mistake.kind } else { WarningKind::NONE };
             self.miss(ServiceReason::Input { id: input.frame.id, bus: input.frame.bus, cause });
         }
         history.age(self.now)
@@ -172,12 +171,17 @@ impl ControlCycle {
     }
 
     /// Notes how long the poll of the node and the product's `control` have taken.
-    pub fn end(&mut self, poll: Duration, control: Duration) {
+    ///
+    /// Returns whether the poll has stalled the board. The fitness must then be set again before
+    /// the outputs, which may have to outlast another stall.
+    pub fn end(&mut self, poll: Duration, control: Duration) -> bool {
         self.stall = if poll >= CYCLE { poll } else { Duration::ZERO };
+        self.required_end = self.required_end + self.stall;
         self.longest_cycle = self.longest_cycle.max(micros(poll).saturating_add(micros(control)));
         if control > CYCLE {
             self.note(CycleWarning { value: micros(control), kind: WarningKind::SLOW_CONTROL, id: 0, bus: 0 });
         }
+        poll >= CYCLE
     }
 
     pub(super) fn note(&mut self, event: CycleWarning) {

@@ -44,6 +44,11 @@ pub(super) fn micros(duration: Duration) -> u32 {
 }
 
 impl InputHistory {
+    /// Returns whether the last check has found the input missing.
+    pub const fn is_missing(&self) -> bool {
+        self.was_missing != 0
+    }
+
     pub(super) fn age(&self, now: Instant) -> Option<Duration> {
         (self.lateness > 0).then(|| now - self.heard_at)
     }
@@ -52,7 +57,7 @@ impl InputHistory {
     pub(super) fn hear(&mut self, earliest: Instant) {
         let interval = micros(earliest - self.heard_at);
         // A loose contact also delays frames, but not by the same time.
-        let is_late = self.was_missing != 0 && interval.abs_diff(self.interval) <= interval / 2;
+        let is_late = self.is_missing() && interval.abs_diff(self.interval) <= interval / 2;
         self.lateness = if is_late { self.lateness.saturating_add(1) } else { 1 };
         (self.heard_at, self.stalled, self.interval) = (earliest, 0, interval);
     }
@@ -64,20 +69,24 @@ impl InputHistory {
     pub(super) fn deadline(
         &mut self,
         now: Instant,
-        timeout: Duration,
+        timeout: Option<Duration>,
         stall: Duration,
         most_stalls: Duration,
     ) -> Instant {
         self.stalled = self.stalled.saturating_add(micros(stall)).min(micros(most_stalls));
         let excused = Duration(u64::from(self.stalled) + 1);
-        let deadline = if self.lateness > 0 { self.heard_at + timeout + excused } else { Instant(0) };
+        let deadline = match timeout {
+            None => Instant(u64::MAX),
+            Some(_) if self.lateness == 0 => Instant(0),
+            Some(timeout) => self.heard_at + timeout + excused,
+        };
         self.was_missing = (now >= deadline).into();
         deadline
     }
 
     /// Returns the mistake in the settings of the input that its frames show.
     pub(super) fn mistake(&self, now: Instant, input: &InputFacts) -> CycleWarning {
-        let is_missing = self.lateness == 0 || self.was_missing != 0;
+        let is_missing = self.lateness == 0 || self.is_missing();
         let still_arrives = now - self.heard_at <= Duration(self.interval.into()).times(2);
         let (kind, value) = match input.last_size {
             Some(size) if size < input.size && is_missing => (WarningKind::SHORT_FRAME, size.into()),

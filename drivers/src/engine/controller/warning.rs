@@ -18,12 +18,12 @@ impl WarningKind {
     pub const SHORT_FRAME: Self = Self(4);
     /// The frames of an input keep arriving after its timeout. The value is their interval.
     pub const SHORT_TIMEOUT: Self = Self(5);
-    /// An input or an output has the size 0, so its data is ignored.
-    pub const NO_SIZE: Self = Self(6);
-    /// A frame of a command input has found no leader in time, or no space.
-    pub const DROPPED_COMMAND: Self = Self(7);
+    /// A frame of a command input has expired, or has found no space.
+    pub const DROPPED_COMMAND: Self = Self(6);
     /// A monitored input is older than its timeout.
-    pub const SILENT_DEVICE: Self = Self(8);
+    pub const SILENT_DEVICE: Self = Self(7);
+    /// An input or an output has the size 0, so its data is ignored. That can be intended.
+    pub const NO_SIZE: Self = Self(8);
 }
 
 /// A warning. Of several, a controller reports the one with the lowest kind.

@@ -132,7 +132,7 @@ fn conditions_of_controller() -> Vec<String> {
     layout!(all, RawReason, quoring_reason_t: id, error, kind, bus, cause);
     layout!(all, CycleWarning, quoring_warning_t: id, value, kind, bus);
     layout!(all, RawFrameFacts, quoring_frame_facts_t: id, timeout_us, age_us, size, flags, bus, last_size, has_data,
-        is_monitored);
+        is_monitored, free_percent);
     layout!(all, RawFacts, quoring_service_facts_t: now_us, health_id, cluster, election_timeout_us, announced, error,
         reason_id, reason_kind, reason_bus, heard, id, nodes, buttons, pressed, heard_reason, reason_cause);
     layout!(all, RawServiceFrame, quoring_service_frame_t: id, size, data);
