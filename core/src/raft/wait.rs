@@ -41,7 +41,9 @@ impl Raft<'_> {
         let voters = self.members().electorate();
         let ready = voters.difference(self.silent(now, voters)).difference(self.behind());
         let ready = if self.can_witness_stand_in() { ready } else { self.config.without_witness(ready) };
-        self.state.role == Role::Leader && voters.iter().all(|voter| self.members().is_quorum(ready.without(voter)))
+        // Until the end of a change is committed, the followers may still need the outgoing voters.
+        let is_settled = self.state.role == Role::Leader && !self.may_be_joint();
+        is_settled && voters.iter().all(|voter| self.members().is_quorum(ready.without(voter)))
     }
 
     /// Returns whether this node has no leader, and the newest log that it knows of does not name
