@@ -22,7 +22,7 @@ pub(crate) enum Mismatch {
 
 impl Raft<'_> {
     /// Returns what this node waits for, or `None` if there is nothing. Only a leader knows of the
-    /// state of other nodes.
+    /// state of other nodes, unless a majority of them has lost its logs.
     pub fn waits_for(&self, now: Instant) -> Option<Wait> {
         self.first_wait(now).map(|wait| self.or_mismatch(now, wait))
     }
@@ -64,8 +64,10 @@ impl Raft<'_> {
     }
 
     fn first_wait(&self, now: Instant) -> Option<Wait> {
+        let recovering = self.nodes_where(|peer| peer.still_lacks_log(now, self.config.election_timeout), false);
         match self.state.role {
             Role::Halted => Some(Wait::Restart),
+            _ if self.is_survivor(recovering) => Some(Wait::LostLogs { recovering }),
             _ if self.is_outside() => Some(Wait::Membership),
             _ if self.needs_recovery_responses() => Some(self.recovery_wait()),
             _ if self.state.joining.is_recovering() => Some(Wait::Log),
@@ -75,6 +77,15 @@ impl Raft<'_> {
             _ if self.state.leader.is_some() => self.fitness_wait(now),
             _ => Some(Wait::Leader { silent: self.silent(now, self.members().electorate()) }),
         }
+    }
+
+    /// Returns whether this node has its log but no leader, and a majority of the voters is
+    /// `recovering`. The others can then elect no leader, even if all silent ones come back.
+    fn is_survivor(&self, recovering: NodeSet) -> bool {
+        let has_log = self.state.hard.is_voter && self.last() > LogIndex::ZERO;
+        let members = self.members();
+        let is_lost = recovering.is_quorum_of(members.voters) || recovering.is_quorum_of(members.outgoing());
+        has_log && self.state.leader.is_none() && is_lost
     }
 
     /// Returns why the nodes of this wait are missing, if their messages were refused.

@@ -28,8 +28,12 @@ pub enum Wait {
     /// The node is recovering, and needs the log from a leader or still writes it.
     Log,
     /// A majority has lost its logs. The cluster does not continue by itself.
+    ///
+    /// A node that has kept its log returns this while it hears the recovering nodes, and never
+    /// because it is cut off. Let firmware rescue that log only if the node has no leader and
+    /// `recovering` names all other nodes: any other node may have a newer log.
     LostLogs {
-        /// The nodes without a log.
+        /// The nodes without a log, or with only a part of one.
         recovering: NodeSet,
     },
     /// The node is not a member of the cluster: it was removed, or was not added yet.

@@ -3,7 +3,7 @@
 /// The version of the format, at most 7. Messages of another version are refused.
 pub const VERSION: u8 = 2;
 
-pub(super) const PRE_VOTE: u8 = 1;
+pub(crate) const PRE_VOTE: u8 = 1;
 pub(super) const VOTE: u8 = 2;
 pub(super) const PRE_VOTE_RESPONSE: u8 = 3;
 pub(super) const VOTE_RESPONSE: u8 = 4;

@@ -11,6 +11,15 @@ fn lasting_wait(node: Member) -> Option<Wait> {
     node.waits_for()
 }
 
+/// Checks a condition every 10 ms, for more than the 256 heartbeat intervals that a node counts.
+#[track_caller]
+fn assert_always(holds: impl Fn() -> bool) {
+    for step in 0..3000 {
+        assert!(holds(), "after {} ms", step * 10);
+        sleep(ms(10));
+    }
+}
+
 fn set_voters(leader: Member, voters: &[Member]) {
     leader.set_members(Members::voters(set(voters))).wait().unwrap();
 }
@@ -74,11 +83,31 @@ fn a_majority_without_logs_names_the_way_out() {
         let (cluster, [leader, lost @ ..]) = elect();
         leader.commit_numbers(0..5);
         lost.into_iter().for_each(Slot::replace);
-        until(|| cluster.iter().all(|node| node.waits_for() == Some(Wait::LostLogs { recovering: set(&lost) })));
+        let wait = Some(Wait::LostLogs { recovering: set(&lost) });
+        until(|| cluster.iter().all(|node| node.waits_for() == wait));
         sleep(LONG);
-        assert_eq!(lost.map(|node| node.waits_for()), [Some(Wait::LostLogs { recovering: set(&lost) }); 2]);
+        assert_always(|| cluster.iter().all(|node| node.waits_for() == wait));
         leader.reboot();
-        assert_eq!(lasting_wait(leader), Some(Wait::Leader { silent: NodeSet::EMPTY }));
+        assert_eq!(lasting_wait(leader), wait);
+    });
+}
+
+#[test]
+fn the_survivor_names_lost_logs_only_while_it_hears_a_blank_majority() {
+    on_both_front_ends(|| {
+        let (cluster, [survivor, first, second]) = elect();
+        survivor.commit_numbers(0..5);
+        [first, second].into_iter().for_each(Slot::kill);
+        assert_eq!(lasting_wait(survivor), Some(Wait::Leader { silent: set(&[first, second]) }));
+        first.replace();
+        assert_eq!(lasting_wait(survivor), Some(Wait::Leader { silent: set(&[second]) }));
+        second.replace();
+        assert_eq!(lasting_wait(survivor), Some(Wait::LostLogs { recovering: set(&[first, second]) }));
+        second.isolate();
+        sleep(ms(1000));
+        assert_always(|| survivor.waits_for() == Some(Wait::Leader { silent: set(&[second]) }));
+        cluster.links.heal();
+        assert_eq!(lasting_wait(survivor), Some(Wait::LostLogs { recovering: set(&[first, second]) }));
     });
 }
 

@@ -2,7 +2,7 @@
 //! in which some nodes have the firmware of version 0.1.0, as while they are updated.
 
 use quoring_core::wire::Message;
-use quoring_core::{Event, NodeSet, Planted, Refused};
+use quoring_core::{Event, NodeSet, Planted, Refused, Wait};
 use quoring_tests::disk::Disk;
 use quoring_tests::{Cluster, Id, InFlight, Random, Settings, THREE, append_ok, assert_finds, catch, members, set};
 
@@ -305,10 +305,81 @@ fn no_new_cluster_is_founded_with_a_second_board_however_long_the_first_one_is_s
     cluster.play("propose 0 x; run 1000; replace 1; run 3000 losing append; cut 0; run 30000");
     let log = cluster.replace(0, Disk::default());
     cluster.play("heal; run 30000");
-    assert!(matches!(cluster[1].raft().waits_for(cluster.now), Some(quoring_core::Wait::LostLogs { .. })), "{cluster}");
+    assert!(matches!(cluster[1].raft().waits_for(cluster.now), Some(Wait::LostLogs { .. })), "{cluster}");
     cluster.replace(0, log);
     cluster.run(10_000);
     assert!(cluster.applied().0 >= 2);
+}
+
+/// Returns the nodes whose logs are lost according to node `id`.
+fn lost_logs(cluster: &Cluster, id: Id) -> NodeSet {
+    match cluster[id].raft().waits_for(cluster.now) {
+        Some(Wait::LostLogs { recovering }) => recovering,
+        _ => NodeSet::EMPTY,
+    }
+}
+
+/// Runs the cluster for 10 s, in which node `id` must always name these lost logs.
+fn assert_names(cluster: &mut Cluster, id: Id, lost: &[Id]) {
+    for _ in 0..200 {
+        assert_eq!(lost_logs(cluster, id), set(lost), "{cluster}");
+        cluster.run(50);
+    }
+}
+
+/// The blank nodes wait for the dead one, but must not stop asking the survivor.
+#[test]
+fn a_survivor_names_a_blank_majority_beside_another_survivor_or_a_dead_node() {
+    for settings in [Settings::of(5, 0), Settings::of(5, 0).without_generations()] {
+        for other in ["", "crash 1"] {
+            let mut cluster = Cluster::with_leader(settings);
+            cluster.play(&format!("propose 0 x; run 1000; crash 2 3 4; run 5000; {other}; replace 2 3 4; run 5000"));
+            assert_names(&mut cluster, 0, &[2, 3, 4]);
+        }
+    }
+}
+
+/// Node 2 has a response only from the blank board with id 0. Node 1 does not respond to it after
+/// it has heard of the log.
+#[test]
+fn a_blank_node_asks_again_when_a_board_with_a_log_replaces_one_that_has_responded() {
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.play("propose 0 x; run 1000; crash 0 1 2; run 5000");
+    let log = cluster.replace(0, Disk::default());
+    cluster.play("replace 2; run 5000");
+    cluster.replace(0, log);
+    cluster.play("cut 2; replace 1; run 5000; heal; run 10000");
+    assert_names(&mut cluster, 0, &[1, 2]);
+}
+
+/// Node 1 has no leader, and hears the recovery of one node after the other.
+#[test]
+fn finished_recoveries_do_not_add_up_to_a_lost_majority() {
+    for settings in [Settings::of(5, 0), Settings::of(5, 0).without_generations()] {
+        let mut cluster = Cluster::with_leader(settings);
+        cluster.play("propose 0 x; run 1000; cut 0>1; run 3000");
+        for id in 2..5 {
+            cluster.replace(id, Disk::default());
+            assert_names(&mut cluster, 1, &[]);
+            assert!(!cluster[id].status().is_recovering, "{cluster}");
+        }
+    }
+}
+
+#[test]
+fn a_board_that_returns_with_its_log_is_not_named_as_blank_after_its_first_message() {
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.play("propose 0 x; run 1000; crash 1 2; run 5000; replace 1");
+    let log = cluster.replace(2, Disk::default());
+    cluster.run(5000);
+    assert_eq!(lost_logs(&cluster, 0), set(&[1, 2]));
+    cluster.replace(2, log);
+    cluster.play("drop *");
+    while cluster.messages("2>0").is_empty() {
+        cluster.play("timeout 0; deliver 0>2");
+    }
+    cluster.play("deliver 2>0");
+    assert_names(&mut cluster, 0, &[]);
 }
 
 /// Returns whether a message has entries after the first `kept` ones.

@@ -28,7 +28,10 @@ impl Raft<'_> {
             self.state.recovering.is_second = false;
         }
         let current = self.heartbeat_number();
-        if self.peer(from).is_some_and(|peer| peer.instances.observe(instance, current)) {
+        let Some(peer) = self.peer(from) else { return };
+        // This may be another board, which has a log.
+        peer.lacks_log = false;
+        if peer.instances.observe(instance, current) {
             self.report(Event::DuplicateId { node: from });
             self.schedule(from, Pending::DUPLICATE_ID);
         }
