@@ -277,6 +277,7 @@ static void the_last_board_rescues(product_t tested)
     }
     RUN(20);
     CHECK(quoring_rig_driver(rig) == QUORING_NO_NODE);
+    SAYS(text_on(1), "have lost their logs");
     HOLD(1, QUORING_BEGIN);
     RUN(10);
     CHECK(is_whole() && both_run() && clusters[0] == cluster);
@@ -366,8 +367,8 @@ static void a_spare_joins_after_a_power_cut_in_the_page_of_the_id(unsigned count
     CHECK(boots == before + 1 && is_whole() && clusters[1] == clusters[0]);
 }
 
-/* The announcements show that the other logs are gone, even if the node of a spare is not heard. */
-static void a_rescue_works_beside_a_spare_with_another_id(void)
+/* The spare announces no log, but the survivor's node cannot hear its node. */
+static void a_spare_with_another_id_is_erased_before_a_rescue(void)
 {
     new_machine((product_t){0}, 9);
     RUN(5);
@@ -379,9 +380,56 @@ static void a_rescue_works_beside_a_spare_with_another_id(void)
     RUN(5);
     quoring_rig_put_in(rig, 0, with_other_id);
     RUN(20);
+    unsigned before = boots;
+    HOLD(2, QUORING_BEGIN);
+    CHECK(boots == before);
+    SAYS(text_on(2), "node 0");
+    quoring_rig_plug(rig, 0, false);
+    HOLD(0, QUORING_ERASE);
+    quoring_rig_plug(rig, 0, true);
+    RUN(20);
     HOLD(2, QUORING_BEGIN);
     RUN(10);
-    CHECK(both_run() && !is_whole());
+    CHECK(both_run() && is_whole());
+}
+
+/* Board 0 has copied a part of its machine's log, so it announces none. */
+static void a_board_from_another_machine_is_not_rescued_beside_a_part_of_the_log(void)
+{
+    commission((product_t){0}, 9);
+    quoring_rig_spare_t *stranger = quoring_rig_take_out(rig, 1);
+    commission((product_t){0}, 1);
+    if (quoring_rig_driver(rig) == 0) {
+        quoring_transfer(quoring_rig_node(rig, 0), 1);
+        RUN(2);
+    }
+    quoring_rig_replace(rig, 0);
+    while (status_on(0).last == 0) SAYS(quoring_rig_run(rig, MS, 0), NULL);
+    power(2, false);
+    RUN(1);
+    quoring_rig_put_in(rig, 1, stranger);
+    quoring_rig_replace(rig, 2);
+    RUN(20);
+    CHECK(status_on(0).is_recovering && status_on(0).last > 0 && clusters[2] == clusters[1]);
+    unsigned before = boots;
+    HOLD(1, QUORING_BEGIN);
+    RUN(10);
+    CHECK(boots == before && quoring_rig_driver(rig) == QUORING_NO_NODE);
+}
+
+/* Three blank boards of five are a lost majority, but the silent one may have a newer log. */
+static void a_rescue_needs_spares_in_all_other_places(void)
+{
+    commission((product_t){.nodes = 5}, 2);
+    for (uint8_t id = 1; id < 5; id++) power(id, false);
+    RUN(5);
+    for (uint8_t id = 2; id < 5; id++) quoring_rig_replace(rig, id);
+    RUN(20);
+    SAYS(text_on(0), "have lost their logs");
+    unsigned before = boots;
+    HOLD(0, QUORING_BEGIN);
+    RUN(10);
+    CHECK(boots == before && quoring_rig_driver(rig) == QUORING_NO_NODE);
 }
 
 /* The witness sends no announcement, so only its leadership protects the last log. */
@@ -468,7 +516,9 @@ int main(void)
     a_first_start_that_was_interrupted_needs_the_button_again();
     a_slow_cluster_begins_with_one_press();
     for (unsigned count = 1; count <= 2; count++) a_spare_joins_after_a_power_cut_in_the_page_of_the_id(count);
-    a_rescue_works_beside_a_spare_with_another_id();
+    a_spare_with_another_id_is_erased_before_a_rescue();
+    a_board_from_another_machine_is_not_rescued_beside_a_part_of_the_log();
+    a_rescue_needs_spares_in_all_other_places();
     a_node_that_leads_beside_a_witness_is_not_erased();
     each_mistake_is_named();
     a_run_goes_on_beside_a_board_that_does_not_start(false);

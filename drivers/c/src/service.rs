@@ -72,6 +72,7 @@ fn node_facts(node: &Node) -> NodeFacts {
         is_recovering: status.is_recovering,
         leader: status.leader.filter(|_| status.role != Role::Halted),
         voters: status.members.voters,
+        wait: node.waits_for(),
     }
 }
 

@@ -135,8 +135,8 @@ static void blank_spares_join_boards_with_the_other_firmware(void)
     check(__LINE__, quoring_rig_finish(rig));
 }
 
-/* An old spare announces nothing, so the new firmware cannot tell it from a board with a log. */
-static void a_rescue_by_the_new_firmware_needs_new_spares(uint8_t last, uint8_t spares)
+/* An old spare announces nothing, but its node tells the survivor that it has no log. */
+static void a_rescue_works_with_spares_of_either_firmware(uint8_t last, uint8_t spares)
 {
     commission_old_machine(4);
     quoring_rig_power(rig, 2, true, last);
@@ -145,8 +145,7 @@ static void a_rescue_by_the_new_firmware_needs_new_spares(uint8_t last, uint8_t 
     RUN(20);
     check(__LINE__, quoring_rig_hold(rig, 2, QUORING_BEGIN));
     RUN(10);
-    if (last == NEW && spares == OLD) CHECK(!machine.running);
-    else check_machine();
+    check_machine();
 }
 
 int main(int count, char **words)
@@ -155,9 +154,9 @@ int main(int count, char **words)
     load_libraries(words[1]);
     for (uint8_t first = 0; first < NODES; first++) the_boards_are_updated_in_turn(first);
     blank_spares_join_boards_with_the_other_firmware();
-    a_rescue_by_the_new_firmware_needs_new_spares(NEW, NEW);
-    a_rescue_by_the_new_firmware_needs_new_spares(NEW, OLD);
-    a_rescue_by_the_new_firmware_needs_new_spares(OLD, NEW);
+    a_rescue_works_with_spares_of_either_firmware(NEW, NEW);
+    a_rescue_works_with_spares_of_either_firmware(NEW, OLD);
+    a_rescue_works_with_spares_of_either_firmware(OLD, NEW);
     quoring_rig_free(rig);
     return 0;
 }

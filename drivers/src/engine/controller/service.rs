@@ -1,6 +1,6 @@
 //! What the buttons do: the first start of a machine, the rescue, and the erasing of a used board.
 
-use quoring_core::{Duration, Instant, NodeId, NodeSet};
+use quoring_core::{Duration, Instant, NodeId, NodeSet, Wait};
 
 use super::BOARDS;
 use super::buttons::{BEGIN, Buttons, ERASE};
@@ -68,6 +68,8 @@ pub struct NodeFacts {
     pub leader: Option<NodeId>,
     /// The voters in its log.
     pub voters: NodeSet,
+    /// What it waits for.
+    pub wait: Option<Wait>,
 }
 
 /// What a board must do in this cycle, in this order.
@@ -103,6 +105,16 @@ impl BoardFacts {
 
     fn has_log(&self) -> bool {
         self.node.is_some_and(|node| node.has_entries && !node.is_recovering)
+    }
+
+    fn others(&self) -> NodeSet {
+        self.boards.without(self.id)
+    }
+
+    /// Spares in all other places show that the old cluster is gone, and not merely unplugged.
+    fn are_other_logs_lost(&self) -> bool {
+        let wait = self.node.and_then(|node| node.wait);
+        matches!(wait, Some(Wait::LostLogs { recovering }) if self.others().difference(recovering).is_empty())
     }
 
     fn is_only_voter(&self) -> bool {
@@ -178,13 +190,12 @@ impl MachineService {
     }
 
     fn begin(&mut self, board: &BoardFacts, orders: &mut ServiceOrders) {
-        // Spares in all other places show that the old cluster is gone, and not merely unplugged.
-        let mut others = board.boards.iter().filter(|&other| other != board.id);
-        let are_others_blank = others.all(|other| self.announcement(board.now, other) == Some(0));
         if board.has_log() {
-            orders.action = are_others_blank.then_some(ButtonAction::Rescue);
+            orders.action = board.are_other_logs_lost().then_some(ButtonAction::Rescue);
             return;
         }
+        // The boards of a new machine run no node yet, so only their announcements show them.
+        let are_others_blank = board.others().iter().all(|other| self.announcement(board.now, other) == Some(0));
         orders.commission = board.node.is_some();
         if board.id.get() == 0 && are_others_blank {
             orders.action = (board.machine == 0 && orders.join.is_none()).then_some(ButtonAction::CreateMachine);
