@@ -111,22 +111,6 @@ fn the_survivor_names_lost_logs_only_while_it_hears_a_blank_majority() {
     });
 }
 
-/// The followers have only the joint configuration, in which they need the leader.
-#[test]
-fn a_leader_tolerates_no_failure_until_the_end_of_a_change_is_committed() {
-    on_both_front_ends(|| {
-        let (_, nodes @ [leader, ..]) = elect();
-        set_voters(leader, &[leader]);
-        let mut change = Box::pin(leader.set_members(Members::voters(set(&nodes))));
-        while !leader.tolerates_failure() {
-            _ = change.as_mut().within(Duration(100));
-        }
-        leader.replace();
-        sleep(LONG);
-        assert_eq!(nodes.map(|node| node.waits_for()), [None; 3]);
-    });
-}
-
 #[test]
 fn a_change_of_members_names_the_node_that_never_comes() {
     on_both_front_ends(|| {

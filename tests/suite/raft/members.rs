@@ -45,6 +45,23 @@ fn a_cluster_grows_from_one_node_to_five_and_shrinks_again() {
     }
 }
 
+/// The followers have only the joint configuration, in which they need the leader.
+#[test]
+fn a_leader_tolerates_no_failure_until_the_end_of_a_change_is_committed() {
+    let mut cluster = played(1, 2, "change-to 0 1 2; run 3000; change-to 0 learners 1 2; run 3000; ask-for 0 1 2");
+    for step in 0.. {
+        assert!(step < 1000, "{cluster}");
+        if members_of(&cluster, 0) == members(&[0, 1, 2], &[]) {
+            break;
+        }
+        cluster.step();
+    }
+    assert!(members_of(&cluster, 1).is_joint());
+    assert!(!cluster[0].raft().tolerates_failure(cluster.now));
+    cluster.run(500);
+    assert!(cluster[0].raft().tolerates_failure(cluster.now));
+}
+
 /// The leader stops after each message of a change. The members are then the old or the new ones,
 /// and the same request completes the change.
 #[test]
