@@ -77,6 +77,8 @@ pub const HAS_JOB: u8 = 15;
 pub const TYPED_STATE: u8 = 16;
 /// The first byte of a part that says whether the program is degraded.
 pub const DEGRADED: u8 = 17;
+/// The first byte of a part that contains the deadline and the end of the first local timer.
+pub const LOCAL_TIMER: u8 = 18;
 
 /// An item of a recording.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

@@ -118,6 +118,46 @@ static void a_program_can_do_without_the_local_deadline(void)
     CHECK(CLOSED_AT(leader) > 0);
 }
 
+static size_t begin_dose(void *context, const void *command, size_t size, uint8_t response[QUORING_RESPONSE_LIMIT])
+{
+    (void)command, (void)size, (void)response;
+    OPEN_UNTIL(context) = (uint32_t)quoring_entry(((board_t *)context)->node)->time_us + 60 * SECOND;
+    return 0;
+}
+
+static void ask_for_local_deadline(board_t *board) { quoring_local_deadline(board->node); }
+
+/* Returns whether the standby that has not restarted takes over. `hook` is the program's cycle. */
+static bool takes_over_with_its_timer(uint64_t seed, void (*hook)(board_t *))
+{
+    new_world(seed, 3);
+    CONFIGURE(app.apply, begin_dose);
+    CONFIGURE(lease_drift_ppm, 200);
+    for (int id = 0; id < 3; id++) {
+        EXPECT(quoring_add_time(&world.boards[id].config, &TIME), QUORING_OK);
+        world.boards[id].hook = hook;
+    }
+    power_on_all();
+    board_t *leader = await_leader(), *restarted = other_than(leader), *standby = other_than(restarted);
+    run(SECOND);
+    run_commands(leader, 1);
+    EXPECT(power_on(restarted), QUORING_OK);
+    run(seed * 100 * MS);
+    power_off(leader);
+    run(5 * SECOND);
+    return quoring_may_drive(standby->node, clock_of(standby)) && quoring_local_deadline(standby->node) > clock_of(standby);
+}
+
+static void a_restarted_standby_comes_last_if_the_program_uses_the_local_deadline(void)
+{
+    int without_use = 0;
+    for (uint64_t seed = 1; seed <= 30; seed++) {
+        CHECK(takes_over_with_its_timer(seed, ask_for_local_deadline));
+        without_use += takes_over_with_its_timer(seed, NULL);
+    }
+    CHECK(without_use < 30);
+}
+
 static void wrong_calls_are_refused(void)
 {
     quoring_time_t time = TIME;
@@ -138,6 +178,7 @@ int main(void)
     the_time_begins_with_the_last_update_and_then_refuses_the_old_firmware();
     a_deadline_that_stays_is_named();
     a_program_can_do_without_the_local_deadline();
+    a_restarted_standby_comes_last_if_the_program_uses_the_local_deadline();
     wrong_calls_are_refused();
     return 0;
 }

@@ -12,6 +12,7 @@ use super::members::CAN_CHANGE;
 ///  +----------+-----------------+---+--------+----------+-------------+------+---------+---------+
 /// ```
 /// In its reports, a follower also sets bit 6 while it is unfit, and bit 7 while it has a record.
+/// It clears bit 2 while it lacks its local timer.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "recording", derive(serde::Serialize, serde::Deserialize))]
@@ -101,6 +102,12 @@ impl Capabilities {
     /// Returns the same set with the features of `other`.
     pub(crate) const fn with(self, other: Self) -> Self {
         Self(self.0 | other.0 & FEATURES)
+    }
+
+    /// Returns the same set without the features of `other`.
+    #[cfg(feature = "time")]
+    pub(crate) const fn without(self, other: Self) -> Self {
+        Self(self.0 & !(other.0 & FEATURES))
     }
 
     /// Returns the same set for a node that keeps the cluster from its first new generation.

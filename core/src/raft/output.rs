@@ -51,10 +51,14 @@
 //!    responded, is fit, and has applied its log: `offer_output`.
 //! 4. A penalty only changes the order of successors and candidates. It costs at most a quarter of
 //!    an election timeout: `campaign_delay`.
+//! 5. A node that lacks its local timer comes after those whose timers run. As an exception to
+//!    rule 1, it offers them the output: `seeks_timer`.
 
 mod fitness;
 mod handover;
 mod lease;
+#[cfg_attr(not(feature = "time"), path = "output/without_local_timer.rs")]
+mod local_timer;
 mod penalty;
 mod promise;
 #[cfg(feature = "witness")]
@@ -66,6 +70,7 @@ mod tests;
 use self::fitness::Fitness;
 use self::handover::Handover;
 use self::lease::Lease;
+use self::local_timer::FirstTimer;
 use self::penalty::Penalty;
 pub(crate) use self::successor::LOWEST_ID;
 use crate::base::types::{Instant, LogIndex};
@@ -83,6 +88,7 @@ pub(crate) struct Output {
     locked_until: Instant,
     fitness: Fitness,
     penalty: Penalty,
+    timer: FirstTimer,
 }
 
 impl Output {
@@ -94,6 +100,7 @@ impl Output {
             locked_until: Instant(0),
             fitness: Fitness::new(config, last),
             penalty: Penalty::default(),
+            timer: FirstTimer::default(),
         }
     }
 }
@@ -107,6 +114,7 @@ impl Raft<'_> {
         self.begin_lease(if must_wait { self.now + self.promise() } else { Instant(0) });
         self.forget_plan();
         self.begin_office();
+        self.count_election_for_timer();
     }
 
     /// Handles progress of the application, for which the output may have waited.

@@ -4,8 +4,8 @@ use quoring_ring::Kind;
 
 use super::{
     APPLICATION_TIMEOUT, CLOCK_STOP, COMMISSION, DEGRADED, DIGEST, FIT_UNTIL, GENERATIONS, HAS_JOB, Input, LINK_LOSS,
-    PROMISE, REQUIRE_COMMISSION, RecordedRaft, SNAPSHOT_GENERATIONS, STORED_COMMIT, TRANSFER_AT_ONCE, TYPED_STATE,
-    UNLISTED_NODE, write,
+    LOCAL_TIMER, PROMISE, REQUIRE_COMMISSION, RecordedRaft, SNAPSHOT_GENERATIONS, STORED_COMMIT, TRANSFER_AT_ONCE,
+    TYPED_STATE, UNLISTED_NODE, write,
 };
 use crate::wire::{FrameError, StateDigest};
 use crate::{
@@ -104,6 +104,11 @@ impl<'a> RecordedRaft<'a> {
 
     pub fn use_typed_state(&mut self) {
         self.part(TYPED_STATE, &(), Raft::use_typed_state);
+    }
+
+    #[doc(hidden)]
+    pub fn set_local_timer(&mut self, deadline: Timestamp, end: Instant) {
+        self.part(LOCAL_TIMER, &(deadline, end), |raft| raft.set_local_timer(deadline, end));
     }
 
     pub fn set_has_job(&mut self, has_job: bool) {

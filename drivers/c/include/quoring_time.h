@@ -33,7 +33,10 @@ int quoring_add_time(quoring_config_t *config, const quoring_time_t *time);
 /* Returns the deadline by this board's clock, as of the last poll. It is never late, and usually
  * early by up to a heartbeat interval. It is 0 if there is none, or if it was set before this node
  * had caught up after its start. For the one-shot timer of an output, take the earlier of this and
- * quoring_drive_end(). Do not call it from an interrupt. */
+ * quoring_drive_end(). Do not call it from an interrupt.
+ *
+ * Call it in each cycle, also on a standby. From the first call on, a board whose local deadline is
+ * unknown lets the boards that know theirs drive first. */
 uint64_t quoring_local_deadline(const quoring_t *node);
 
 #ifdef __cplusplus

@@ -5,6 +5,7 @@ use quoring_ports::{Clock, Link, PolledStore};
 
 use super::PlainNode;
 use super::routine::StartedRoutine;
+use crate::engine::FrontEnd;
 use crate::engine::applier::{LocalTimer, TimeError, check_time};
 use crate::engine::clients::TimerReads;
 
@@ -23,7 +24,23 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     /// old the commands are that it applies.
     #[must_use]
     pub fn update_local_timer(&mut self, timer: &mut LocalTimer, deadline: Option<Timestamp>) -> Instant {
+        let before = *timer;
+        let end = self.update_unreported_timer(timer, deadline);
+        self.front.step_core(|raft| timer.report_among_others(raft, &before));
+        end
+    }
+
+    /// Updates a timer without an effect on who drives. The C library keeps such a timer until the
+    /// program asks for it.
+    #[doc(hidden)]
+    pub fn update_unreported_timer(&mut self, timer: &mut LocalTimer, deadline: Option<Timestamp>) -> Instant {
         self.front.timer_reads.get_or_insert(StartedRoutine::new(TimerReads::NEW));
         self.applier.update_local_timer(timer, deadline)
+    }
+
+    /// Lets the only timer of the C library decide who drives.
+    #[doc(hidden)]
+    pub fn report_only_timer(&mut self, timer: &LocalTimer) {
+        self.front.step_core(|raft| timer.report(raft));
     }
 }

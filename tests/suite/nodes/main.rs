@@ -10,6 +10,7 @@ mod detached_save;
 mod device_failures;
 mod diagnosis;
 mod digests;
+mod dose;
 mod expiry;
 mod factory;
 mod full_follower;

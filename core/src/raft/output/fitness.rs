@@ -145,7 +145,7 @@ impl Raft<'_> {
     /// Returns the capabilities that a follower reports, which include whether it is fit and clean.
     pub(crate) fn reported_capabilities(&self) -> Capabilities {
         let penalty = if self.reports_penalty() { Capabilities::PENALTY } else { Capabilities::NONE };
-        let reported = self.config.capabilities.with(penalty);
+        let reported = self.with_timer(self.config.capabilities.with(penalty));
         if self.can_drive() && !self.state.output.fitness.is_behind { reported } else { reported.of_unfit_node() }
     }
 

@@ -87,6 +87,21 @@ impl Raft<'_> {
         self.tick_plan = Some(|raft| raft.advance_plan());
     }
 
+    /// Lets the ticks advance the plans of offers. That takes 500 bytes less flash than `use_plans`,
+    /// which replaces it.
+    #[cfg(feature = "time")]
+    pub(super) fn use_planned_offers(&mut self) {
+        self.tick_plan.get_or_insert(|raft| {
+            if raft.planned_successor().is_none() {
+                return Tick::GoesOn;
+            }
+            // An output lease that has run out for the plan is no lapse.
+            raft.publish_output();
+            raft.forget_plan();
+            raft.offer_output()
+        });
+    }
+
     /// Prepares an offer that must wait for the end of the output lease.
     pub(super) fn plan_offer(&mut self, successor: NodeId) {
         // An unfit leader needs no plan, because it does not extend its output lease anyway.

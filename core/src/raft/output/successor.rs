@@ -43,7 +43,8 @@ impl Raft<'_> {
     fn successor_for_offer(&mut self) -> Option<NodeId> {
         let output = &self.state.output;
         let cannot_drive = !self.can_drive() || output.lease.awaits_application() && output.fitness.is_behind();
-        let is_due = self.state.role == Role::Leader && (cannot_drive || self.prefers_clean_node());
+        let is_due =
+            self.state.role == Role::Leader && (cannot_drive || self.prefers_clean_node() || self.seeks_timer());
         if !is_due || !self.state.leading.can_transfer(self.now) {
             return None;
         }
@@ -55,12 +56,14 @@ impl Raft<'_> {
         // The nodes take turns, so that two faulty ones do not pass the output back and forth.
         let from = if self.has_fault(Planted::ForgetLapses) { LOWEST_ID } else { self.config.id.get() };
         let successor = self.best_successor(ready, from)?;
-        let is_clean = self.peer(successor)?.is_clean() && !self.has_fault(Planted::PauseForCleanNode);
+        let peer = self.peers.get(self.peer_index(successor)?)?;
+        let is_preferred = if cannot_drive { peer.is_clean() } else { self.is_better_holder(peer) };
+        let is_preferred = is_preferred && !self.has_fault(Planted::PauseForCleanNode);
         let is_better = if cannot_drive {
-            is_clean || self.has_led_long_enough()
+            is_preferred || self.has_led_long_enough()
         } else {
             // Without a release, nobody would drive for an election timeout.
-            is_clean && (self.can_release_to(successor) || self.config.lease_drift.is_none())
+            is_preferred && (self.can_release_to(successor) || self.config.lease_drift.is_none())
         };
         is_better.then_some(successor)
     }
@@ -68,8 +71,8 @@ impl Raft<'_> {
 
 // The order of successors.
 impl Raft<'_> {
-    /// Returns the best peer in `nodes` that can take over: a clean one, and among those the one
-    /// with the most complete log. Among equals it is the first one from the id `from` on.
+    /// Returns the best peer in `nodes` that can take over: one with its timer, then a clean one,
+    /// then the one with the most complete log. Among equals it is the first from the id `from` on.
     ///
     /// Only an offer begins at this node. If a transfer did, the output would run ahead of a
     /// person who updates one board after the other.
@@ -77,7 +80,7 @@ impl Raft<'_> {
     pub(crate) fn best_successor(&self, nodes: NodeSet, from: u8) -> Option<NodeId> {
         let mut best = None;
         for peer in self.peers.iter().filter(|peer| nodes.contains(peer.node) && self.can_succeed(peer)) {
-            let rank = (peer.is_clean(), peer.matched, peer.node.get() >= from);
+            let rank = (self.has_timer(peer), peer.is_clean(), peer.matched, peer.node.get() >= from);
             if best.is_none_or(|(best_rank, _)| rank > best_rank) {
                 best = Some((rank, peer.node));
             }
@@ -120,14 +123,14 @@ impl Raft<'_> {
     /// Returns the least time that this follower adds to its election timeout, so that better nodes
     /// ask for votes first.
     ///
-    /// A node that is behind or has a penalty adds the most that chance may add for any node. So
-    /// the bound of a takeover holds after any history. An unfit node comes after these. It must
-    /// still be able to win: it alone may have the newest log, or all nodes may be unfit.
+    /// A node that is behind, has a penalty or lacks its timer adds the most that chance may add
+    /// for any node. So the bound of a takeover holds after any history. An unfit node comes after
+    /// these. It must still be able to win: it alone may have the newest log, or all may be unfit.
     pub(crate) fn campaign_delay(&self) -> Duration {
         let longest_random = self.config.election_jitter();
         if !self.can_drive() {
             longest_random.times(2)
-        } else if self.state.output.fitness.is_behind() || self.has_penalty() {
+        } else if self.state.output.fitness.is_behind() || self.has_penalty() || self.lacks_timer() {
             longest_random
         } else {
             Duration::ZERO

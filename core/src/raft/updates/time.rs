@@ -150,7 +150,7 @@ impl Raft<'_> {
 
     /// Returns whether entries get stamps. That depends on the log alone: an application that has
     /// seen the time run relies on its timers under every leader.
-    fn uses_time(&self) -> bool {
+    pub(crate) fn uses_time(&self) -> bool {
         self.state.log.capabilities().has(Capabilities::TIME)
     }
 

@@ -67,12 +67,6 @@ void battery_step(bool is_pressed, uint64_t now_us)
     }
     battery.was_pressed = is_pressed;
 
-#ifdef WITH_WITNESS
-    /* A node that has restarted may get the lead, but does not know how much time is left. */
-    bool is_fit = battery.state.closed_until == 0 || quoring_local_deadline(node) != 0;
-    quoring_fit_until(node, is_fit ? QUORING_NEVER : 0);
-#endif
-
     /* All boards hear the packs, and the holder of the lease records one change at a time. */
     if (battery.recording > 0 && quoring_result(node, battery.recording, NULL, NULL) == QUORING_BUSY) return;
     battery.recording = 0;

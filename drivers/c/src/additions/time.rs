@@ -23,7 +23,10 @@ pub fn add(config: Extensible, time: In<Addition<RawTime>>) -> Result<(), Code> 
 }
 
 pub fn local_deadline(node: NodeHandle) -> u64 {
-    node.get().map_or(0, |node| node.app.timer.local_end.get().0)
+    node.get().map_or(0, |node| {
+        node.app.timer.is_local_used.set(true);
+        node.app.timer.local_end.get().0
+    })
 }
 
 fn note_error(_: &mut Node, app: &Application, error: Option<&UpdateError>) {
@@ -37,6 +40,9 @@ fn follow_locally(node: &mut Node, app: &Application, error: Option<&UpdateError
     }
     let timer = &app.timer;
     let mut local = timer.local.get();
-    timer.local_end.set(node.update_local_timer(&mut local, timer.deadline(&app.raw)));
+    timer.local_end.set(node.update_unreported_timer(&mut local, timer.deadline(&app.raw)));
+    if timer.is_local_used.get() {
+        node.report_only_timer(&local);
+    }
     timer.local.set(local);
 }

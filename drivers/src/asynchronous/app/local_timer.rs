@@ -18,7 +18,10 @@ impl LocalTimer {
     /// set before this node had caught up after its start.
     #[must_use]
     pub fn update<P: Platform>(&mut self, committed: &Committed<'_, P>, deadline: Option<Timestamp>) -> Instant {
-        committed.applier.update_local_timer(self, deadline)
+        let before = *self;
+        let end = committed.applier.update_local_timer(self, deadline);
+        committed.shared.step(|state| self.report_among_others(&mut state.raft, &before));
+        end
     }
 }
 

@@ -71,8 +71,12 @@ impl Preference {
         now - self.since >= timeouts(raft, FIRST_WAIT << doublings)
     }
 
-    /// Returns whether the preferred node responds, and has all committed entries.
+    /// Returns whether the preferred node responds, and has all committed entries and its timer.
     fn is_up_to_date(&self, raft: &Core<'_>, now: Instant) -> bool {
+        #[cfg(feature = "time")]
+        if raft.would_lose_timer(self.preferred) {
+            return false;
+        }
         let responds = |peer: &PeerStatus| peer.silence.is_some_and(|silence| silence < raft.config().election_timeout);
         raft.peer_status(now, self.preferred).filter(responds).is_some_and(|peer| peer.matched >= raft.committed())
     }
