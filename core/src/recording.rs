@@ -79,6 +79,8 @@ pub const TYPED_STATE: u8 = 16;
 pub const DEGRADED: u8 = 17;
 /// The first byte of a part that contains the deadline and the end of the first local timer.
 pub const LOCAL_TIMER: u8 = 18;
+/// The only byte of a part that asks for the context of deadlines.
+pub const DEADLINE_CONTEXT: u8 = 19;
 
 /// An item of a recording.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

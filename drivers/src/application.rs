@@ -86,6 +86,13 @@ pub trait Application {
         let _ = now;
     }
 
+    /// Handles a deadline whose effect may depend on its index or version. A node calls this for
+    /// each deadline; by default, it calls [`handle_deadline`](Self::handle_deadline).
+    #[cfg(feature = "time")]
+    fn handle_deadline_with_context(&mut self, context: CommandContext) {
+        self.handle_deadline(context.timestamp());
+    }
+
     /// Writes the whole state into a snapshot, in any number of pieces.
     ///
     /// # Errors

@@ -12,7 +12,7 @@ use super::members::CAN_CHANGE;
 ///  +----------+-----------------+---+--------+----------+-------------+------+---------+---------+
 /// ```
 /// In its reports, a follower also sets bit 6 while it is unfit, and bit 7 while it has a record.
-/// It clears bit 2 while it lacks its local timer.
+/// It clears bit 2 while it lacks its local timer, and bit 5 to ask for the context of deadlines.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "recording", derive(serde::Serialize, serde::Deserialize))]
@@ -47,6 +47,10 @@ impl Capabilities {
     pub const TIME_LIMITS: Self = Self(32);
     /// In the report of a follower: it has failed at the output lately.
     pub(crate) const PENALTY: Self = Self(0x80);
+    /// In the log: `on_deadline` in C sees its index and version. Every node with the time can
+    /// apply what follows, so it is no requirement on the firmware of this release.
+    #[cfg(feature = "time")]
+    pub(crate) const DEADLINE_CONTEXT: Self = Self(0x80);
     /// All features of this version, with any number of sessions.
     pub const ALL: Self = Self(
         Self::CLIENTS.0
@@ -128,6 +132,29 @@ impl Capabilities {
     /// Returns whether the follower that has reported this set is unfit.
     pub(crate) const fn is_of_unfit_node(self) -> bool {
         self.0 & UNFIT != 0
+    }
+
+    /// Returns the set in the confirmation of a follower that asks for the context of deadlines. No
+    /// bit is free, but no release has confirmed with the handover and without time limits, which
+    /// matter only in a leader.
+    #[cfg(feature = "time")]
+    pub(crate) const fn asking_for_context(self) -> Self {
+        self.without(Self::TIME_LIMITS)
+    }
+
+    /// Returns whether the follower that has confirmed with this set asks for that context.
+    #[cfg(feature = "time")]
+    pub(crate) const fn asks_for_context(self) -> bool {
+        self.has_any(Self::HANDOVER) && !self.has_any(Self::TIME_LIMITS)
+    }
+
+    /// Returns what firmware needs for an entry or a snapshot with this set.
+    #[cfg(feature = "versions")]
+    pub(crate) const fn needed(self) -> Self {
+        #[cfg(feature = "time")]
+        return self.without(Self::DEADLINE_CONTEXT);
+        #[cfg(not(feature = "time"))]
+        self
     }
 
     /// Returns the set that a node sends with forwarded commands.

@@ -40,9 +40,15 @@ impl LogState {
     /// Returns what all members support for good.
     pub const fn capabilities(&self) -> Capabilities {
         #[cfg(feature = "versions")]
-        return self.capabilities;
+        return self.capabilities.needed();
         #[cfg(not(feature = "versions"))]
         Capabilities::NONE
+    }
+
+    /// Returns whether the log has made the index and the version visible to `on_deadline` in C.
+    #[cfg(feature = "time")]
+    pub(crate) const fn has_deadline_context(&self) -> bool {
+        self.capabilities.has_any(Capabilities::DEADLINE_CONTEXT)
     }
 
     /// Adds the capabilities in the payload of an entry of kind

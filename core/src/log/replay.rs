@@ -250,7 +250,7 @@ impl Recovery {
     /// snapshot may need more.
     #[cfg(feature = "versions")]
     pub fn needed_capabilities(&self) -> Capabilities {
-        self.capabilities.map_or(Capabilities::NONE, |(_, capabilities)| capabilities)
+        self.capabilities.map_or(Capabilities::NONE, |(_, capabilities)| capabilities.needed())
     }
 
     /// Returns the snapshot that was added.

@@ -6,6 +6,8 @@
 pub(super) mod capabilities;
 #[cfg(feature = "digests")]
 mod compare;
+#[cfg(feature = "time")]
+mod deadline_context;
 #[cfg_attr(not(feature = "digests"), path = "updates/without_digests.rs")]
 pub(super) mod digests;
 #[cfg_attr(not(feature = "time"), path = "updates/without_time.rs")]

@@ -23,7 +23,8 @@ typedef struct {
 
 /* Firmware without this addition knows version 0. The cluster uses a version from the entry on at
  * which all members know it. From then on, older firmware stops with QUORING_E_FIRMWARE. Let
- * `apply` change its rules, or a new field, only if quoring_entry() has the new version. */
+ * `apply` and `on_deadline` change their rules, or a new field, only if quoring_entry() has the new
+ * version. `on_deadline` sees 0 until the version rises with Quoring 0.1.5 or later on all members. */
 int quoring_add_versions(quoring_config_t *config, const quoring_versions_t *versions);
 
 /* Returns the version that all members know, or an error. Send commands in that form. */

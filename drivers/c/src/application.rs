@@ -3,7 +3,7 @@
 use core::cell::Cell;
 
 use quoring::plain::{PlainEntry, StateMachine, StateRefused};
-use quoring::{RESPONSE_LIMIT, Response, UpdateError};
+use quoring::{CommandContext, RESPONSE_LIMIT, Response, UpdateError};
 
 use crate::border::RawApp;
 use crate::node::Node;
@@ -33,19 +33,22 @@ pub struct RawEntry {
 
 impl RawEntry {
     pub const NONE: Self = Self { index: 0, time_us: 0, version: 0, reserved: [0; _] };
-}
 
-impl StateMachine for &Application {
-    fn apply(&mut self, entry: &PlainEntry<'_>) -> Response {
-        let context = entry.context();
-        self.entry.set(RawEntry {
+    fn of(context: CommandContext) -> Self {
+        Self {
             index: context.index().0,
             #[cfg(feature = "time")]
             time_us: context.time().map_or(0, |time| time.0),
             #[cfg(feature = "time")]
             version: context.command_version(),
-            ..RawEntry::NONE
-        });
+            ..Self::NONE
+        }
+    }
+}
+
+impl StateMachine for &Application {
+    fn apply(&mut self, entry: &PlainEntry<'_>) -> Response {
+        self.entry.set(RawEntry::of(entry.context()));
         let mut response = [0; RESPONSE_LIMIT];
         let len = self.raw.apply(entry.command(), &mut response);
         Response::truncated(response.get(..len).unwrap_or(&response))
@@ -85,9 +88,10 @@ impl StateMachine for &Application {
     }
 
     #[cfg(feature = "time")]
-    fn handle_deadline(&mut self, now: quoring::Timestamp) {
-        self.entry.set(RawEntry { time_us: now.0, ..RawEntry::NONE });
-        self.timer.functions.on_deadline(&self.raw, now.0);
+    fn handle_deadline_with_context(&mut self, context: CommandContext) {
+        let entry @ RawEntry { time_us, .. } = RawEntry::of(context);
+        self.entry.set(entry);
+        self.timer.functions.on_deadline(&self.raw, time_us);
     }
 
     #[cfg(feature = "digests")]

@@ -42,6 +42,10 @@ pub fn start(settings: &Settings, arena: &mut Arena, new_link: NewLink) -> Resul
     node.store_mut().medium_mut().end_start();
     #[cfg(feature = "digests")]
     crate::additions::digests::begin(node, &settings.raw);
+    #[cfg(feature = "time")]
+    if settings.raw.additions.timer.has_deadline() {
+        node.ask_for_deadline_context();
+    }
     Ok(places.handle.write(CNode::new(node, new_application(&settings.raw))))
 }
 

@@ -2,15 +2,17 @@
 
 use core::task::{Poll, ready};
 
+#[cfg(feature = "time")]
+use quoring_core::LogIndex;
 use quoring_core::Snapshot;
 use quoring_ports::{Clock, Link, PolledStore, Write};
 use quoring_ring::Expected;
 
 use super::store::StoreUser;
 use super::{PIECE, PlainEntry, PlainNode, SnapshotContext, StateMachine};
-#[cfg(feature = "time")]
-use crate::engine::applier::fire_timer;
 use crate::engine::applier::{Applier, ApplierNeed, RestoreError, Restoring, SaveError, Saving, UpdateError};
+#[cfg(feature = "time")]
+use crate::engine::applier::{CommandContext, fire_timer};
 
 /// The snapshot that the applier is copying. `offset` counts the bytes of the application's state.
 pub(super) enum Copying {
@@ -85,7 +87,12 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
             }
             #[cfg(feature = "time")]
             Some(ApplierNeed::Timer(now)) => fire_timer(state.next_deadline(), now, || {
-                state.handle_deadline(now);
+                let context = if front.raft.hides_deadline_context() {
+                    CommandContext::new(LogIndex::ZERO).with_time(now)
+                } else {
+                    applier.deadline_context()
+                };
+                state.handle_deadline_with_context(context);
                 state.next_deadline()
             })?,
         }

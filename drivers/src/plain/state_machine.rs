@@ -108,6 +108,12 @@ pub trait StateMachine {
         let _ = now;
     }
 
+    /// See [`Application::handle_deadline_with_context`].
+    #[cfg(feature = "time")]
+    fn handle_deadline_with_context(&mut self, context: CommandContext) {
+        self.handle_deadline(context.timestamp());
+    }
+
     /// Adds to `digest` what must be the same on all nodes: by default, all that is saved. Only
     /// [`PlainNode::compare_states`](super::PlainNode::compare_states) needs it.
     #[cfg(feature = "digests")]

@@ -38,6 +38,13 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
         self.applier.update_local_timer(timer, deadline)
     }
 
+    /// Shows deadlines their index and version only from an entry on that all members have agreed
+    /// on, because the C library showed neither up to 0.1.4. Call it before the first poll.
+    #[doc(hidden)]
+    pub fn ask_for_deadline_context(&mut self) {
+        self.front.step_core(|raft| raft.ask_for_deadline_context());
+    }
+
     /// Lets the only timer of the C library decide who drives.
     #[doc(hidden)]
     pub fn report_only_timer(&mut self, timer: &LocalTimer) {

@@ -43,6 +43,11 @@ impl<A: Application> Application for Locked<'_, A> {
         self.lock().handle_deadline(now);
     }
 
+    #[cfg(feature = "time")]
+    fn handle_deadline_with_context(&mut self, context: CommandContext) {
+        self.lock().handle_deadline_with_context(context);
+    }
+
     async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
         let mut state = Buffered { bytes: Vec::new(), snapshot };
         block_on(self.lock().save(&mut state))?;

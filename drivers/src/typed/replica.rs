@@ -188,6 +188,11 @@ impl<S: TypedState, const BYTES: usize> StateMachine for Replica<S, BYTES> {
         self.state.handle_deadline(now);
     }
 
+    #[cfg(feature = "time")]
+    fn handle_deadline_with_context(&mut self, context: CommandContext) {
+        self.state.handle_deadline_with_context(context);
+    }
+
     #[cfg(feature = "digests")]
     fn digest(&self, digest: &mut DigestWriter) {
         super::stored::digest(&self.state, digest);
@@ -229,6 +234,11 @@ impl<S: TypedState, const BYTES: usize> Application for Replica<S, BYTES> {
     #[cfg(feature = "time")]
     fn handle_deadline(&mut self, now: Timestamp) {
         self.state.handle_deadline(now);
+    }
+
+    #[cfg(feature = "time")]
+    fn handle_deadline_with_context(&mut self, context: CommandContext) {
+        self.state.handle_deadline_with_context(context);
     }
 
     #[cfg(feature = "digests")]

@@ -210,6 +210,11 @@ impl<M: RawMutex, S: TypedState, const BYTES: usize> Application for &SharedRepl
         self.change(|state| state.handle_deadline(now));
     }
 
+    #[cfg(feature = "time")]
+    fn handle_deadline_with_context(&mut self, context: CommandContext) {
+        self.change(|state| state.handle_deadline_with_context(context));
+    }
+
     #[cfg(feature = "digests")]
     async fn digest(&self, digest: &mut DigestWriter) -> Result<(), SaveError> {
         self.read_local(|state| super::stored::digest(state, digest));

@@ -74,4 +74,11 @@ pub trait TypedState: Serialize + DeserializeOwned {
     fn handle_deadline(&mut self, now: Timestamp) {
         let _ = now;
     }
+
+    /// Handles a deadline whose effect may depend on its index or version. A node calls this for
+    /// each deadline; by default, it calls [`handle_deadline`](Self::handle_deadline).
+    #[cfg(feature = "time")]
+    fn handle_deadline_with_context(&mut self, context: CommandContext) {
+        self.handle_deadline(context.timestamp());
+    }
 }

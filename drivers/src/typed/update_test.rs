@@ -110,6 +110,11 @@ impl<Old: Application, New: Application> Application for Firmware<Old, New> {
         either!(self, it => it.handle_deadline(now));
     }
 
+    #[cfg(feature = "time")]
+    fn handle_deadline_with_context(&mut self, context: crate::CommandContext) {
+        either!(self, it => it.handle_deadline_with_context(context));
+    }
+
     async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
         either!(self, it => it.save(snapshot).await)
     }

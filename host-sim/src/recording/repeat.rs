@@ -115,6 +115,7 @@ pub(crate) enum RecordedItem<'i> {
     HasJob(bool),
     Degraded(bool),
     TypedState,
+    DeadlineContext,
     LocalTimer(quoring_core::Timestamp, Instant),
     TransferAtOnce(Instant, Option<NodeId>),
     FitUntil(Instant, Instant),
@@ -153,6 +154,7 @@ impl<'i> RecordedItem<'i> {
                 postcard::take_from_bytes(bytes).ok().map(|(is_degraded, rest)| (0, Self::Degraded(is_degraded), rest))
             }
             (&quoring_core::recording::TYPED_STATE, rest) => Some((0, Self::TypedState, rest)),
+            (&quoring_core::recording::DEADLINE_CONTEXT, rest) => Some((0, Self::DeadlineContext, rest)),
             (&quoring_core::recording::LOCAL_TIMER, bytes) => {
                 postcard::take_from_bytes(bytes).ok().map(|((at, end), rest)| (0, Self::LocalTimer(at, end), rest))
             }
@@ -271,6 +273,7 @@ impl Board {
                 RecordedItem::HasJob(has_job) => core.raft.set_has_job(has_job),
                 RecordedItem::Degraded(is_degraded) => core.raft.set_degraded(is_degraded),
                 RecordedItem::LocalTimer(deadline, end) => core.raft.set_local_timer(deadline, end),
+                RecordedItem::DeadlineContext => core.raft.ask_for_deadline_context(),
                 RecordedItem::TypedState => core.raft.use_typed_state(),
                 RecordedItem::TransferAtOnce(now, to) => _ = core.raft.transfer_at_once(now, to),
                 RecordedItem::FitUntil(now, deadline) => core.raft.set_fit_until(now, deadline),

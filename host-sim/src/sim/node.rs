@@ -210,8 +210,8 @@ async fn run_steps<'a>(spec: &NodeSpec, mut steps: Committed<'a, Sim<'a>>, saves
             Ok(Step::Apply(entry)) => apply(spec, entry, &mut previous, &mut prng).await,
             Ok(Step::Save(step)) => save(spec, step, saves, &mut prng).await,
             Ok(Step::Restore(step)) => restore(world, id, step, &mut prng).await,
-            Ok(Step::Timer(now)) => {
-                spec.fire_timer(now);
+            Ok(Step::Timer(_)) => {
+                spec.fire_timer(steps.deadline_context());
                 if !world.is_clean() {
                     // The run ends here. The same timer might fire for ever.
                     return std::future::pending().await;
@@ -312,11 +312,12 @@ impl NodeSpec {
         world.check_leases();
     }
 
-    fn fire_timer(&self, now: Timestamp) {
+    fn fire_timer(&self, context: CommandContext) {
+        let now = context.time().unwrap_or_default();
         let (world, id) = (&self.world, self.node);
         world.count_action(Action::Timers);
         world.trace(id, "timer", format_args!("at {} us", now.0));
-        if let Err(difference) = uncounted(|| world.handle_deadlines(id, now)) {
+        if let Err(difference) = uncounted(|| world.handle_deadlines(id, context)) {
             world.report(Checker::StateMachineSafety, id, difference);
         }
     }

@@ -6,6 +6,8 @@
 #include "judge.h"
 #include "quoring_cycle.h"
 #include "quoring_service.h"
+#include "quoring_time.h"
+#include "quoring_updates.h"
 #include "quoring_witness.h"
 
 const char *const LIBRARY_NAMES[LIBRARIES] = {"tested", "0.1.2", "0.1.3", "0.1.4"};
@@ -80,6 +82,14 @@ int quoring_start(quoring_t **node, void *memory, size_t size, const quoring_con
     return result;
 }
 
+int quoring_start_holding_generations(quoring_t **node, void *memory, size_t size, const quoring_config_t *config)
+{
+    LOOK_UP(of_config(config), quoring_start_holding_generations);
+    int result = function(node, memory, size, config);
+    note_handle(config->id, *node);
+    return result;
+}
+
 int quoring_witness_start(quoring_witness_t **witness, void *memory, size_t size, const quoring_config_t *config)
 {
     LOOK_UP(of_config(config), quoring_witness_start);
@@ -124,6 +134,13 @@ PASS_BY_NODE(int, quoring_status, (quoring_t *node, quoring_status_t *status), n
 PASS_BY_NODE(int, quoring_waits_for, (quoring_t *node, char *text, size_t size), node, text, size)
 PASS_BY_NODE(int, quoring_event, (quoring_t *node, quoring_event_t *event), node, event)
 PASS_BY_NODE(int, quoring_health, (quoring_t *node, quoring_diagnosis_t *diagnosis, uint8_t *data), node, diagnosis, data)
+
+/* Only the update of a timer needs these. */
+PASS_BY_CONFIG(int, quoring_add_time, (quoring_config_t *config, const quoring_time_t *time), config, time)
+PASS_BY_CONFIG(int, quoring_add_versions, (quoring_config_t *config, const quoring_versions_t *versions), config, versions)
+PASS_BY_NODE(int, quoring_command_version, (quoring_t *node), node)
+PASS_BY_NODE(quoring_request_t, quoring_check_firmware, (quoring_t *node, uint8_t version, uint32_t features),
+             node, version, features)
 
 /* Only the pump needs these. */
 PASS_BY_CONFIG(int, quoring_add_hooks, (quoring_config_t *config, const quoring_hooks_t *hooks), config, hooks)

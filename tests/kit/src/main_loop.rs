@@ -214,6 +214,10 @@ impl StateMachine for Observed<'_> {
         self.state.handle_deadline(now);
     }
 
+    fn handle_deadline_with_context(&mut self, context: quoring::state::CommandContext) {
+        self.state.handle_deadline_with_context(context);
+    }
+
     fn digest(&self, digest: &mut DigestWriter) {
         self.state.digest(digest);
     }

@@ -44,6 +44,10 @@ impl<A: Application> StateMachine for Buffered<A> {
     fn handle_deadline(&mut self, now: Timestamp) {
         self.application.handle_deadline(now);
     }
+
+    fn handle_deadline_with_context(&mut self, context: quoring::state::CommandContext) {
+        self.application.handle_deadline_with_context(context);
+    }
 }
 
 /// Copies the bytes of `state` from `offset` on, as many as fit. Returns their number.

@@ -366,6 +366,75 @@ fn a_deadline_that_is_moved_comes_again() {
     assert_eq!(cluster.state().beats, 3);
 }
 
+/// Each command sets a deadline 100 ms later.
+#[derive(Default)]
+struct Recorder {
+    deadline: Option<Timestamp>,
+    seen: Rc<RefCell<Vec<CommandContext>>>,
+}
+
+impl Application for Recorder {
+    fn apply(&mut self, _: &[u8]) -> Response {
+        Response::EMPTY
+    }
+
+    fn apply_with_context(&mut self, _: &[u8], context: CommandContext) -> Response {
+        self.deadline = context.time().ok().map(|now| now + ms(100));
+        self.seen.borrow_mut().push(context);
+        Response::EMPTY
+    }
+
+    fn next_deadline(&self) -> Option<Timestamp> {
+        self.deadline
+    }
+
+    fn handle_deadline_with_context(&mut self, context: CommandContext) {
+        assert!(self.deadline.take() <= context.time().ok());
+        self.seen.borrow_mut().push(context);
+    }
+
+    async fn save(&self, _: &mut impl StateWriter) -> Result<(), SaveError> {
+        unreachable!("the log is short")
+    }
+
+    async fn restore(&mut self, _: &mut impl StateReader) -> Result<(), RestoreError> {
+        unreachable!("the log is short")
+    }
+}
+
+#[test]
+fn a_deadline_has_the_same_index_and_version_on_all_nodes_and_in_a_replay() {
+    on_both_front_ends(|| {
+        let seen = shared::<[Rc<RefCell<Vec<CommandContext>>>; 3]>();
+        let recorder = |node: Member| {
+            seen[node.number].take();
+            Recorder { deadline: None, seen: seen[node.number].clone() }
+        };
+        let setup = Setup::tuned(|config| (config.time_stamps, config.snapshot_after) = (true, 1000));
+        let setup = setup.program(async move |node, mut committed| {
+            let mut recorder = recorder(node);
+            while committed.update(&mut recorder).await.is_ok() {}
+        });
+        let setup = setup.plain_program(move |node| {
+            let mut recorder = Buffered::new(recorder(node));
+            Box::new(move || node.main_loop().poll(&mut recorder))
+        });
+        let (cluster, nodes) = setup.logs(16 * 1024, 4096).elect();
+        for node in nodes {
+            node.install(|config| config.command_version = 1);
+            sleep(ms(5000));
+            cluster.leader().commit(b"start");
+            sleep(ms(500));
+        }
+        nodes[0].reboot();
+        sleep(ms(5000));
+        let first = seen[0].borrow();
+        assert!(seen.iter().all(|other| *other.borrow() == *first));
+        assert_eq!(first.iter().map(CommandContext::command_version).collect::<Vec<_>>(), [0, 0, 0, 0, 1, 1]);
+        assert!(first.chunks(2).all(|pair| pair[1].index() == pair[0].index().next()));
+    });
+}
+
 /// The deadline was set before the node had caught up, so the timer must keep the output off.
 #[test]
 fn a_local_timer_changes_only_with_its_deadline() {

@@ -10,6 +10,7 @@
 use quoring_ring::{Kind, record_size};
 
 use crate::base::capabilities::Capabilities;
+use crate::base::node_set::NodeSet;
 use crate::base::types::{Duration, Instant, Timestamp};
 use crate::raft::Raft;
 use crate::report::changes::Changes;
@@ -35,6 +36,8 @@ pub(crate) struct ClusterClock {
     retry_at: Instant,
     /// When the node started.
     started_at: Instant,
+    /// The nodes that ask for the context of deadlines, which may include this one.
+    pub(super) asking: NodeSet,
 }
 
 impl ClusterClock {

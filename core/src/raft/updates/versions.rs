@@ -70,6 +70,8 @@ impl Raft<'_> {
         if self.has_fault(Planted::AgreeEarly) {
             missing = NodeSet::EMPTY;
         }
+        #[cfg(feature = "time")]
+        let common = self.with_context_mark(common, members);
         if missing.is_empty()
             && self.fits_client_space(record_size(4), 1)
             && let Ok(entry) = self.append_in_term(Kind::Capabilities, &common.bits().to_le_bytes())

@@ -5,7 +5,7 @@ use quoring_core::Timestamp;
 use super::{Committed, Entry};
 use crate::asynchronous::Platform;
 use crate::asynchronous::client::Node;
-use crate::engine::applier::{TimeError, check_time};
+use crate::engine::applier::{CommandContext, TimeError, check_time};
 
 impl<P: Platform> Committed<'_, P> {
     /// Sets the time for [`Step::Timer`](super::Step::Timer); `None` for no timer. Call this after
@@ -16,6 +16,12 @@ impl<P: Platform> Committed<'_, P> {
     /// [`Event::TimerWithoutTime`](crate::Event::TimerWithoutTime).
     pub fn set_timer(&mut self, at: Option<Timestamp>) {
         self.applier.set_timer(&mut self.shared, at);
+    }
+
+    /// Returns the index, the time and the version for the [`Step::Timer`](super::Step::Timer)
+    /// that has just come. They are the same on all nodes.
+    pub const fn deadline_context(&self) -> CommandContext {
+        self.applier.deadline_context()
     }
 }
 

@@ -99,7 +99,7 @@ impl<P: Platform> Committed<'_, P> {
             }
             #[cfg(feature = "time")]
             NextStep::Timer(now) => fire_timer(application.next_deadline(), now, || {
-                application.handle_deadline(now);
+                application.handle_deadline_with_context(self.deadline_context());
                 application.next_deadline()
             })
             .inspect_err(|_| self.current = super::Current::Repeating),

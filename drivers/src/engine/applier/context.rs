@@ -47,7 +47,8 @@ impl CommandContext {
         Self { time, ..self }
     }
 
-    /// Returns the index of the command's entry in the log.
+    /// Returns the index of the command's entry in the log. For a deadline, it is the entry whose
+    /// time has reached the deadline. A command or another deadline can have the same index.
     pub const fn index(&self) -> LogIndex {
         self.index
     }
@@ -67,9 +68,21 @@ impl CommandContext {
     pub const fn time(&self) -> Result<Timestamp, TimeError> {
         if self.time.0 > 0 { Ok(self.time) } else { Err(TimeError::NotRunning) }
     }
+
+    /// Returns the time, which is 0 while it does not run.
+    #[cfg(feature = "time")]
+    pub(crate) const fn timestamp(&self) -> Timestamp {
+        self.time
+    }
 }
 
 impl Applier<'_> {
+    /// Returns the context of the deadline that has come.
+    #[cfg(feature = "time")]
+    pub(crate) const fn deadline_context(&self) -> CommandContext {
+        CommandContext { index: self.timer.reached(), ..self.context() }
+    }
+
     /// Returns the context of the command in the buffer.
     pub(crate) const fn context(&self) -> CommandContext {
         CommandContext {

@@ -15,8 +15,8 @@ use crate::sim::world::World;
 trait Replica {
     fn apply(&mut self, command: &[u8], context: CommandContext) -> Response;
     fn deadline(&self) -> Option<Timestamp>;
-    /// Handles the deadlines up to `now`. Returns the reason if one of them stays.
-    fn pass_time(&mut self, now: Timestamp) -> Result<(), String>;
+    /// Handles the deadlines up to the time of `context`. Returns the reason if one of them stays.
+    fn pass_time(&mut self, context: CommandContext) -> Result<(), String>;
     fn save(&self) -> Vec<u8>;
     /// Replaces the state by a saved one. Returns the reason if it cannot.
     fn restore(&mut self, state: &[u8]) -> Result<(), String>;
@@ -31,9 +31,10 @@ impl<A: Application> Replica for A {
         self.next_deadline()
     }
 
-    fn pass_time(&mut self, now: Timestamp) -> Result<(), String> {
+    fn pass_time(&mut self, context: CommandContext) -> Result<(), String> {
+        let now = context.time().unwrap_or_default();
         while let Some(deadline) = self.next_deadline().filter(|deadline| *deadline <= now) {
-            self.handle_deadline(now);
+            self.handle_deadline_with_context(context);
             if self.next_deadline().is_some_and(|next| next <= deadline) {
                 return Err(quoring::UpdateError::DeadlineKept.to_string());
             }
@@ -88,10 +89,11 @@ impl Subject {
 /// Applies commands with a pause before each, and returns the size in bytes of the largest state.
 fn largest_state(replica: &mut dyn Replica, commands: &[Vec<u8>], version: u8, pause: Duration) -> usize {
     let sizes = (1..).zip(commands).map(|(index, command)| {
-        let now = Timestamp(index * pause.0);
+        let context = CommandContext::new(LogIndex(index)).with_time(Timestamp(index * pause.0));
+        let context = context.with_command_version(version);
         // The run reports a deadline that stays.
-        let _ = replica.pass_time(now);
-        replica.apply(command, CommandContext::new(LogIndex(index)).with_time(now).with_command_version(version));
+        let _ = replica.pass_time(context);
+        replica.apply(command, context);
         replica.save().len()
     });
     sizes.max().unwrap_or(0)
@@ -121,11 +123,16 @@ impl Subjects {
         Self { source, each, effects: HashMap::new(), timers: HashMap::new(), deadlines: HashMap::new() }
     }
 
+    /// Replaces the version of the simulator's commands by that of the application under test.
+    fn with_own_version(&self, context: CommandContext) -> CommandContext {
+        context.with_command_version(self.source.version.saturating_sub((context.command_version() < NEW).into()))
+    }
+
     /// Applies a command, and compares its effect with that on other nodes. Returns the new state.
     pub(crate) fn apply(&mut self, node: usize, context: CommandContext, command: &[u8]) -> Result<Vec<u8>, String> {
-        let version = self.source.version.saturating_sub((context.command_version() < NEW).into());
+        let context = self.with_own_version(context);
         let subject = &mut self.each[node];
-        let effect = (subject.apply(command, context.with_command_version(version)), subject.save());
+        let effect = (subject.apply(command, context), subject.save());
         let (response, state) = &*self.effects.entry(context.index().0).or_insert_with(|| effect.clone());
         let command = Readable(command);
         let [first, own] = [response, &effect.0].map(|response| Readable(response));
@@ -136,8 +143,10 @@ impl Subjects {
     }
 
     /// Handles the deadlines that have come, and compares the effect with that on other nodes.
-    fn pass_time(&mut self, node: usize, commands: u64, now: Timestamp) -> Result<Vec<u8>, String> {
-        self.each[node].pass_time(now)?;
+    fn pass_time(&mut self, node: usize, commands: u64, context: CommandContext) -> Result<Vec<u8>, String> {
+        let now = context.time().unwrap_or_default();
+        let context = self.with_own_version(context);
+        self.each[node].pass_time(context)?;
         let state = self.each[node].save();
         let first = Readable(self.timers.entry((commands, now.0)).or_insert_with(|| state.clone()));
         let own = Readable(&state);
@@ -178,7 +187,8 @@ impl World {
 
     /// Handles the deadlines of a node that have come. Returns what is wrong with the application
     /// under test.
-    pub(crate) fn handle_deadlines(&self, node: usize, now: Timestamp) -> Result<(), String> {
+    pub(crate) fn handle_deadlines(&self, node: usize, context: CommandContext) -> Result<(), String> {
+        let now = context.time().unwrap_or_default();
         let application = &mut *self.slots[node].application.borrow_mut();
         if application.alarm().is_some_and(|alarm| alarm <= now) {
             application.raise_alarm(now);
@@ -186,7 +196,7 @@ impl World {
         if let Some(subjects) = &mut *self.subjects.borrow_mut()
             && subjects.each[node].deadline().is_some_and(|deadline| deadline <= now)
         {
-            application.text = subjects.pass_time(node, application.machine.command_count(), now)?;
+            application.text = subjects.pass_time(node, application.machine.command_count(), context)?;
         }
         Ok(())
     }

@@ -93,8 +93,8 @@ impl StateMachine for State<'_> {
         self.spec.world.next_deadline(self.spec.node)
     }
 
-    fn handle_deadline(&mut self, now: Timestamp) {
-        self.spec.fire_timer(now);
+    fn handle_deadline_with_context(&mut self, context: quoring::CommandContext) {
+        self.spec.fire_timer(context);
     }
 
     fn digest(&self, digest: &mut DigestWriter) {
