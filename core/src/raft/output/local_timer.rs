@@ -56,8 +56,13 @@ impl Raft<'_> {
             && self.local_timer().is_some_and(|(_, end)| end <= self.now)
     }
 
+    /// Returns the rank of a peer among successors: its timer counts more than a penalty.
+    pub(super) fn standing(&self, peer: &Progress) -> (bool, bool) {
+        (self.has_timer(peer), peer.is_clean())
+    }
+
     /// Returns whether a peer has not reported that it lacks its timer.
-    pub(super) fn has_timer(&self, peer: &Progress) -> bool {
+    fn has_timer(&self, peer: &Progress) -> bool {
         !self.uses_time() || peer.capabilities.is_none_or(|reported| reported.has_any(Capabilities::TIME))
     }
 

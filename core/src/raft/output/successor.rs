@@ -56,8 +56,13 @@ impl Raft<'_> {
         // The nodes take turns, so that two faulty ones do not pass the output back and forth.
         let from = if self.has_fault(Planted::ForgetLapses) { LOWEST_ID } else { self.config.id.get() };
         let successor = self.best_successor(ready, from)?;
-        let peer = self.peers.get(self.peer_index(successor)?)?;
-        let is_preferred = if cannot_drive { peer.is_clean() } else { self.is_better_holder(peer) };
+        #[cfg(not(feature = "time"))]
+        let is_preferred = self.peer(successor)?.is_clean();
+        #[cfg(feature = "time")]
+        let is_preferred = {
+            let peer = self.peers.get(self.peer_index(successor)?)?;
+            if cannot_drive { peer.is_clean() } else { self.is_better_holder(peer) }
+        };
         let is_preferred = is_preferred && !self.has_fault(Planted::PauseForCleanNode);
         let is_better = if cannot_drive {
             is_preferred || self.has_led_long_enough()
@@ -80,7 +85,7 @@ impl Raft<'_> {
     pub(crate) fn best_successor(&self, nodes: NodeSet, from: u8) -> Option<NodeId> {
         let mut best = None;
         for peer in self.peers.iter().filter(|peer| nodes.contains(peer.node) && self.can_succeed(peer)) {
-            let rank = (self.has_timer(peer), peer.is_clean(), peer.matched, peer.node.get() >= from);
+            let rank = (self.standing(peer), peer.matched, peer.node.get() >= from);
             if best.is_none_or(|(best_rank, _)| rank > best_rank) {
                 best = Some((rank, peer.node));
             }

@@ -1,5 +1,4 @@
 //! Stands in for `local_timer.rs` without the feature `time`. No node lacks its timer.
-#![allow(clippy::unused_self, clippy::needless_pass_by_ref_mut)]
 
 use crate::base::capabilities::Capabilities;
 use crate::raft::Raft;
@@ -13,8 +12,8 @@ impl Raft<'_> {
         false
     }
 
-    pub(super) const fn has_timer(&self, _peer: &Progress) -> bool {
-        true
+    pub(super) fn standing(&self, peer: &Progress) -> bool {
+        peer.is_clean()
     }
 
     pub(super) const fn with_timer(&self, reported: Capabilities) -> Capabilities {
@@ -25,9 +24,5 @@ impl Raft<'_> {
 
     pub(super) const fn seeks_timer(&self) -> bool {
         false
-    }
-
-    pub(super) fn is_better_holder(&self, peer: &Progress) -> bool {
-        peer.is_clean()
     }
 }
