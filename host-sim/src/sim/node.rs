@@ -206,18 +206,20 @@ async fn run_steps<'a>(spec: &NodeSpec, mut steps: Committed<'a, Sim<'a>>, saves
         if spec.config.time_stamps {
             steps.set_timer(uncounted(|| world.next_deadline(id)));
         }
+        let mut is_timer = false;
         match steps.next().await {
             Ok(Step::Apply(entry)) => apply(spec, entry, &mut previous, &mut prng).await,
             Ok(Step::Save(step)) => save(spec, step, saves, &mut prng).await,
             Ok(Step::Restore(step)) => restore(world, id, step, &mut prng).await,
-            Ok(Step::Timer(_)) => {
-                spec.fire_timer(steps.deadline_context());
-                if !world.is_clean() {
-                    // The run ends here. The same timer might fire for ever.
-                    return std::future::pending().await;
-                }
-            }
+            Ok(Step::Timer(_)) => is_timer = true,
             Err(halt) => return halt,
+        }
+        if is_timer {
+            spec.fire_timer(steps.deadline_context());
+            if !world.is_clean() {
+                // The run ends here. The same timer might fire for ever.
+                return std::future::pending().await;
+            }
         }
     }
 }

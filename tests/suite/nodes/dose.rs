@@ -53,7 +53,7 @@ fn on_machines(preferred: Option<usize>, test: impl Fn(&Machine, [Member; 3])) {
 
 impl Machine {
     fn new(seed: u64, preferred: Option<NodeId>) -> Self {
-        let ends = &*shared::<[Cell<Instant>; 3]>();
+        let ends = shared::<[Cell<Instant>; 3]>();
         let setup = Setup::tuned(move |config| {
             (config.time_stamps, config.lease_drift, config.snapshot_after) = (true, Some(200), 1000);
             config.seed += seed * 7919;

@@ -87,7 +87,7 @@ impl Raft<'_> {
         self.tick_plan = Some(|raft| raft.advance_plan());
     }
 
-    /// Lets the ticks advance the plans of offers. That takes 500 bytes less flash than `use_plans`,
+    /// Lets the ticks advance the plans of offers. That is 500 bytes smaller than `use_plans`,
     /// which replaces it.
     #[cfg(feature = "time")]
     pub(super) fn use_planned_offers(&mut self) {

@@ -19,7 +19,8 @@ impl<P: Platform> Committed<'_, P> {
     }
 
     /// Returns the index, the time and the version for the [`Step::Timer`](super::Step::Timer)
-    /// that has just come. They are the same on all nodes.
+    /// that has just come. They are the same on all nodes. A step borrows this handle, so call this
+    /// after the `match` on the step.
     pub const fn deadline_context(&self) -> CommandContext {
         self.applier.deadline_context()
     }
