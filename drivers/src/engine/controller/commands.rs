@@ -6,8 +6,8 @@
 //!
 //! So all boards queue the frame, but only a leader appends it, and only to its own log. **A board
 //! drops its queue whenever its log gets entries of another leader.** An entry is created after its
-//! frame was on the bus. So the log of a leader contains no other leader's entry for a queued frame,
-//! nor for a later frame. By log matching, neither does any log that contains the new entry.
+//! frame was on the bus. So the log of a leader contains no other leader's entry for a queued
+//! frame, nor for a later frame. By log matching, neither does any log that contains the new entry.
 //!
 //! A failed leader sends no entries, so its successor appends the frames of the failover.
 

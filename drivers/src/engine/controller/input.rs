@@ -5,7 +5,7 @@ use quoring_core::{Duration, Instant};
 use super::identifiers::FrameAddress;
 use super::warning::{CycleWarning, WarningKind};
 
-/// After this many late frames in a row, at similar intervals, the timeout is too short for the device.
+/// After this many late frames in a row, at similar intervals, the timeout counts as too short.
 const LATE_FRAMES: u8 = 3;
 
 /// An input in one cycle.
