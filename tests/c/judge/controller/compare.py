@@ -10,24 +10,38 @@ break no guarantee, fail no more seeds than RELEASED, and have no more downtime.
 
 import subprocess
 import sys
-from collections import namedtuple
 from concurrent.futures import ThreadPoolExecutor
+from typing import NamedTuple
 
 SEEDS_TO_RANK = 200
 WORST_SEEDS = 5
 
-Run = namedtuple("Run", "trouble failed broke_guarantee gaps downtime_us avoidable_us text")
-Totals = namedtuple("Totals", "downtime_s avoidable_s gaps failed")
+
+class Run(NamedTuple):
+    trouble: str
+    failed: int
+    broke_guarantee: int
+    gaps: int
+    downtime_us: int
+    avoidable_us: int
+    text: str
 
 
-def runs_of(program, first, count):
+class Totals(NamedTuple):
+    downtime_s: float
+    avoidable_s: float
+    gaps: int
+    failed: int
+
+
+def runs_of(program: str, first: str, count: str) -> list[Run]:
     printed = subprocess.run([program, first, count], check=True, stdout=subprocess.PIPE, text=True).stdout
     # The sentence of a failure is on an indented line of its own.
     lines = [line.split("\t") for line in printed.replace("\n  ", " ").splitlines()]
-    return [Run(trouble, *map(int, figures), text) for trouble, *figures, text in lines]
+    return [Run._make([trouble, *map(int, figures), text]) for trouble, *figures, text in lines]
 
 
-def totals(runs):
+def totals(runs: list[Run]) -> Totals:
     return Totals(
         sum(run.downtime_us for run in runs) / 1e6,
         sum(run.avoidable_us for run in runs) / 1e6,
@@ -36,12 +50,12 @@ def totals(runs):
     )
 
 
-def print_row(name, released, tested):
+def print_row(name: str, released: list[Run], tested: list[Run]) -> None:
     cells = [f"{round(old, 1):7} -> {round(new, 1):7}" for old, new in zip(totals(released), totals(tested))]
     print(f"| {name:15} | {len(tested):4} | {' | '.join(cells)} |")
 
 
-def print_table(released, tested):
+def print_table(released: list[Run], tested: list[Run]) -> None:
     headings = [f"{it:18}" for it in ("downtime, s", "avoidable, s", "gaps", "failed seeds")]
     print(f"| 0.1.4 -> tested | runs | {' | '.join(headings)} |")
     print(f"|{'-' * 17}|-----:|" + f"{'-' * 19}:|" * len(headings))
@@ -50,7 +64,7 @@ def print_table(released, tested):
     print_row("all", released, tested)
 
 
-def print_seeds(released, tested):
+def print_seeds(released: list[Run], tested: list[Run]) -> None:
     for name, runs in ("0.1.4", released), ("tested", tested):
         for run in runs:
             if run.failed:
@@ -61,7 +75,7 @@ def print_seeds(released, tested):
             print(f"{lost_us / 1e6:.2f} s more downtime than 0.1.4: {text}")
 
 
-def complaint(released, tested):
+def complaint(released: list[Run], tested: list[Run]) -> str | None:
     old, new = totals(released), totals(tested)
     if not tested:
         return "Nothing has run."
@@ -74,7 +88,7 @@ def complaint(released, tested):
     return "The downtime is longer than with 0.1.4." if new.downtime_s > old.downtime_s else None
 
 
-def main():
+def main() -> None:
     if len(sys.argv) != 5:
         sys.exit(__doc__)
     with ThreadPoolExecutor() as pool:
