@@ -221,8 +221,11 @@ named_enum! {
         /// A faulty node has won an election, or was handed the output, and has lost power before
         /// it could drive. That is a second failure, which no node can foresee.
         CrashedSuccessor = "crashed_successor",
+        /// A large cluster has only a bare majority, so a candidate needs all its pre-votes. The
+        /// nodes keep reserving them for different ones.
+        BareMajority = "bare_majority",
     }
-    const ALL: [Self; 9];
+    const ALL: [Self; 10];
 }
 
 impl KnownLimit {

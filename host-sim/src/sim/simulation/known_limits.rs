@@ -15,6 +15,8 @@ const NOTICEABLE: Micros = 2 * HEARTBEAT.0;
 const EARLY: Micros = 2 * ELECTION_TIMEOUT.0;
 /// How long a node has a penalty after a lapse.
 const PENALTY: Micros = 60 * ELECTION_TIMEOUT.0;
+/// From this many voters on, a bare majority may not agree on one candidate in time.
+const MANY_VOTERS: u32 = 16;
 
 /// What the predicates need to know of the past. The rule itself never reads it.
 #[derive(Default)]
@@ -74,7 +76,15 @@ impl Simulation {
             }
             KnownLimit::RepeatedLapses => *paused_at >= noticeable,
             KnownLimit::CrashedSuccessor => crashed.since > wait.since && !crashed.is_self_elected,
+            KnownLimit::BareMajority => self.splits_pre_votes_of_bare_majority(wait),
         })
+    }
+
+    /// Whether a large cluster needs every voter of the core, and none of them has won a pre-vote.
+    fn splits_pre_votes_of_bare_majority(&self, Wait { since, guarantee }: Wait) -> bool {
+        let (voters, evidence) = (self.members().voters, &self.liveness.evidence);
+        let is_bare = guarantee.core.intersection(voters).len() == voters.len() / 2 + 1;
+        voters.len() >= MANY_VOTERS && is_bare && evidence.office.since <= since && evidence.lone_candidate.1 <= since
     }
 
     /// Whether the active node needs the witness early in its term, because a voter loses messages.
