@@ -51,6 +51,7 @@ int main(int count, char **words)
            counts.commands, counts.commissions, counts.erases, counts.cut_erases, counts.rescues, counts.cut_rescues,
            counts.lossy_rescues);
     printf("%lu spares had copied a part of a log before its rescue, and needed ERASE\n", counts.stuck_spares);
+    printf("%lu spares were not blank to the survivor, and needed ERASE before the rescue\n", counts.unheard_spares);
     printf("%lu machines had lost a board while the spares were added, and needed another rescue\n", counts.stuck_changes);
     clear_shelf();
     quoring_rig_free(rig);

@@ -47,6 +47,7 @@ typedef struct {
 /* Of all runs. */
 typedef struct {
     unsigned long commands, commissions, rescues, lossy_rescues, erases, cut_rescues, cut_erases, stuck_spares, stuck_changes;
+    unsigned long unheard_spares;
 } counts_t;
 
 extern quoring_rig_t *rig;

@@ -277,6 +277,20 @@ static void rescue(uint8_t survivor)
     hold(survivor, QUORING_BEGIN);
 }
 
+/* If BEGIN does nothing, the survivor's diagnosis shows which spares it does not count as blank. */
+static void erase_unheard_spares(uint8_t survivor)
+{
+    quoring_diagnosis_t diagnosis = {0};
+    quoring_diagnose(quoring_rig_node(rig, survivor), &diagnosis);
+    if (diagnosis.present.cause != QUORING_CAUSE_LOST_LOGS) return;
+    EACH_PLACE(id) {
+        if (id == survivor || diagnosis.present.nodes >> id & 1) continue;
+        counts.unheard_spares++;
+        erase_alone(id);
+    }
+    rescue(survivor);
+}
+
 /* A spare that has a part of the log from before a rescue does not join: a known limit. */
 static void erase_stuck_spares(void)
 {
@@ -297,6 +311,7 @@ static void save_machine(uint8_t survivor)
     connect_all();
     if (!await_whole() && !has_majority(survivor)) rescue(survivor);
     if (!await_whole()) erase_stuck_spares();
+    if (!await_whole()) erase_unheard_spares(survivor);
     /* The cluster can stop if a board is lost while the voters change: a known limit. */
     if (await_whole() || !truth.is_adding) return;
     counts.stuck_changes++;
