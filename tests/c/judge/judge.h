@@ -98,7 +98,7 @@ typedef struct {
 
 extern downtime_t downtime;
 
-/* Draws the machine, its product and its troubles. */
+/* Draws the machine, its product and its faults. */
 void draw_product(uint64_t seed);
 
 /* ---- troubles.c ------------------------------------------------------------------------------ */
@@ -111,7 +111,7 @@ typedef enum {
     KINDS_OF_OWN_LOOP = OWN_INPUT
 } kind_t;
 
-/* Draws the troubles of a run from the first `kinds`, and adds to the machine what they need. */
+/* Draws the faults of a run from the first `kinds`, and adds to the machine what they need. */
 void draw_troubles(uint64_t *stream, kind_t kinds);
 /* Returns the only trouble of the run, or KINDS if it has several. */
 kind_t only_trouble(void);
@@ -134,7 +134,7 @@ enum { RULES = 8 };
 enum { GUARANTEES = RULE('A') | RULE('E') | RULE('G') | RULE('H') };
 
 uint64_t stream_of(uint64_t seed);
-/* Builds the machine that was drawn, and runs it through its troubles. */
+/* Builds the machine that was drawn, and runs it through its faults. */
 quoring_rig_verdict_t run(uint64_t seed, FILE *trace);
 void print_run(uint64_t seed, const quoring_rig_verdict_t *verdict);
 
