@@ -35,11 +35,11 @@ pub use quoring_core::recording::Recorder;
 ///
 /// Numbers are little-endian, and each part has its length before it. `lost` counts the overwritten
 /// parts. `pinned` is the size of the start with its length.
-pub struct RamRecorder<const SIZE: usize>(CriticalSectionMutex<RefCell<Memory<SIZE>>>);
+pub struct RamRecorder<const SIZE: usize>(CriticalSectionMutex<RefCell<RecorderMemory<SIZE>>>);
 
 /// The memory of a recorder.
 #[repr(C)]
-struct Memory<const SIZE: usize> {
+struct RecorderMemory<const SIZE: usize> {
     magic: [u8; 8],
     size: u32,
     lost: u32,
@@ -60,7 +60,8 @@ impl<const SIZE: usize> RamRecorder<SIZE> {
     pub const fn new() -> Self {
         const { assert!(SIZE >= 1024 && SIZE < 1 << 31, "a recorder has 1 KiB to 2 GiB") };
         // Zeros only, so a static takes no flash.
-        let memory = Memory { magic: [0; 8], size: 0, lost: 0, pinned: 0, oldest: 0, used: 0, bytes: [0; SIZE] };
+        let memory =
+            RecorderMemory { magic: [0; 8], size: 0, lost: 0, pinned: 0, oldest: 0, used: 0, bytes: [0; SIZE] };
         Self(CriticalSectionMutex::new(RefCell::new(memory)))
     }
 
@@ -99,7 +100,7 @@ impl<const SIZE: usize> fmt::Debug for RamRecorder<SIZE> {
     }
 }
 
-impl<const SIZE: usize> Memory<SIZE> {
+impl<const SIZE: usize> RecorderMemory<SIZE> {
     /// Begins a part. Removes the oldest ones if they take its space.
     fn begin(&mut self, length: usize, is_start: bool) {
         let size = (LENGTH + length) as u32;

@@ -43,7 +43,7 @@ const CHUNK: usize = 64;
 /// `M` guards the line. Use `NoopRawMutex` on one executor, `CriticalSectionRawMutex` between
 /// threads or interrupts.
 pub struct Serial<M: RawMutex, R, W, A = FullDuplex> {
-    input: Mutex<M, Input<R>>,
+    input: Mutex<M, LineInput<R>>,
     output: Mutex<M, W>,
     access: A,
     dropped: blocking_mutex::Mutex<M, Cell<DroppedFrames>>,
@@ -121,7 +121,7 @@ impl<M: RawMutex, R: Read, W: Write, A: LineAccess> Serial<M, R, W, A> {
     /// [`HalfDuplex`](super::half_duplex::HalfDuplex).
     pub const fn shared(reader: R, writer: W, access: A) -> Self {
         Self {
-            input: Mutex::new(Input {
+            input: Mutex::new(LineInput {
                 reader,
                 chunk: [0; CHUNK],
                 next: 0,
@@ -230,7 +230,7 @@ const fn encoded_limit(len: usize) -> usize {
 }
 
 /// The reader and the bytes that it has read.
-struct Input<R> {
+struct LineInput<R> {
     reader: R,
     chunk: [u8; CHUNK],
     // `chunk[next..end]` has not been handled yet.
@@ -251,7 +251,7 @@ enum InputEvent<E> {
     Failed(Option<E>),
 }
 
-impl<R: Read> Input<R> {
+impl<R: Read> LineInput<R> {
     async fn next(&mut self, access: &impl LineAccess) -> InputEvent<R::Error> {
         while self.next >= self.end {
             // A line that always has another byte must not starve the other tasks.

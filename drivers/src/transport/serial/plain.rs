@@ -37,13 +37,13 @@ pub struct HalfDuplexLink<'b, P, C> {
     /// The encoded frame that leaves next, in the first `len` bytes.
     outgoing: &'b mut [u8],
     len: usize,
-    output: Output,
+    output: LineOutput,
     crc: Crc32c,
 }
 
 /// How far the outgoing frame is.
 #[derive(Clone, Copy)]
-enum Output {
+enum LineOutput {
     Empty,
     Waiting(Turn),
     WritingUntil(Instant),
@@ -67,7 +67,7 @@ impl<'b, P: SerialPort, C: Clock> HalfDuplexLink<'b, P, C> {
             dropped: DroppedFrames::default(),
             outgoing,
             len: 0,
-            output: Output::Empty,
+            output: LineOutput::Empty,
             crc: DEFAULT_CRC32C,
         }
     }
@@ -89,22 +89,22 @@ impl<'b, P: SerialPort, C: Clock> HalfDuplexLink<'b, P, C> {
     fn transmit(&mut self) -> Option<Instant> {
         let now = self.access.clock.now();
         let end = match self.output {
-            Output::Empty => return None,
-            Output::Waiting(turn) if now < turn.begin => return Some(turn.begin),
-            Output::Waiting(turn) if self.access.has_kept(turn) => self.access.begin_frame(now, self.len),
-            Output::Waiting(_) => {
+            LineOutput::Empty => return None,
+            LineOutput::Waiting(turn) if now < turn.begin => return Some(turn.begin),
+            LineOutput::Waiting(turn) if self.access.has_kept(turn) => self.access.begin_frame(now, self.len),
+            LineOutput::Waiting(_) => {
                 let turn = self.access.draw_turn(now);
-                self.output = Output::Waiting(turn);
+                self.output = LineOutput::Waiting(turn);
                 return Some(turn.begin);
             }
-            Output::WritingUntil(end) => end,
+            LineOutput::WritingUntil(end) => end,
         };
         if self.port.try_write(self.outgoing.get(..self.len).unwrap_or_default()) == Sending::Busy {
-            self.output = Output::WritingUntil(end);
+            self.output = LineOutput::WritingUntil(end);
             return Some(end.max(now + Duration(self.access.character.into())));
         }
         self.access.bytes_received();
-        self.output = Output::Empty;
+        self.output = LineOutput::Empty;
         None
     }
 }
@@ -114,10 +114,10 @@ impl<P: SerialPort, C: Clock> Link for HalfDuplexLink<'_, P, C> {
         if encoded_limit(message.len()) > self.outgoing.len() {
             return Sending::Failed;
         }
-        let Output::Empty = self.output else { return Sending::Busy };
+        let LineOutput::Empty = self.output else { return Sending::Busy };
         let sum = (self.crc)(0, message).to_le_bytes();
         self.len = fill(self.outgoing, &mut encode(message, &sum));
-        self.output = Output::Waiting(self.access.draw_turn(self.access.clock.now()));
+        self.output = LineOutput::Waiting(self.access.draw_turn(self.access.clock.now()));
         Sending::Taken
     }
 

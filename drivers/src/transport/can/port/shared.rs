@@ -71,7 +71,7 @@ pub enum NotSent {
 /// }
 /// ```
 pub struct SharedPort<M: RawMutex, P, C> {
-    controller: Mutex<M, RefCell<Controller<P>>>,
+    controller: Mutex<M, RefCell<PortState<P>>>,
     clock: C,
     bus: CanConfig,
     /// How long before its end a frame is withdrawn.
@@ -79,13 +79,13 @@ pub struct SharedPort<M: RawMutex, P, C> {
     listener: fn(&CanFrame),
 }
 
-struct Controller<P> {
+struct PortState<P> {
     port: P,
     /// The earliest end of the program's frames since the port was last seen without any.
     end: Option<Instant>,
 }
 
-impl<P: Withdraw> Controller<P> {
+impl<P: Withdraw> PortState<P> {
     fn forget_sent_frames(&mut self) {
         self.end = self.end.filter(|_| self.port.is_sending());
     }
@@ -100,7 +100,7 @@ impl<M: RawMutex, P: CanPort + Withdraw, C: Clock> SharedPort<M, P, C> {
         // Stuff bits make a frame longer than the estimate.
         let margin = Duration(latency.0.saturating_add(2 * u64::from(longest_frame)));
         Self {
-            controller: Mutex::new(RefCell::new(Controller { port, end: None })),
+            controller: Mutex::new(RefCell::new(PortState { port, end: None })),
             clock,
             bus,
             margin,
@@ -157,7 +157,7 @@ impl<M: RawMutex, P: CanPort + Withdraw, C: Clock> SharedPort<M, P, C> {
 }
 
 impl<M: RawMutex, P, C> SharedPort<M, P, C> {
-    fn with<R>(&self, access: impl FnOnce(&mut Controller<P>) -> R) -> R {
+    fn with<R>(&self, access: impl FnOnce(&mut PortState<P>) -> R) -> R {
         self.controller.lock(|controller| access(&mut controller.borrow_mut()))
     }
 }
