@@ -178,6 +178,12 @@ impl Config {
         }
     }
 
+    /// Sets the election timeout, and the heartbeat interval to a tenth of it.
+    #[must_use]
+    pub const fn with_election_timeout(self, election_timeout: Duration) -> Self {
+        Self { election_timeout, heartbeat_interval: Duration(divide(election_timeout.0, 10).0), ..self }
+    }
+
     /// Keeps the cluster from going above this version of the commands, so that firmware with this
     /// version can be installed again. One member that holds the version is enough.
     ///
@@ -300,7 +306,9 @@ impl Config {
         self.nodes().without(self.id)
     }
 
-    pub(crate) fn validate(&self) -> Result<(), ConfigError> {
+    /// Checks what does not depend on the log. A controller does that before its node starts.
+    #[doc(hidden)]
+    pub fn validate(&self) -> Result<(), ConfigError> {
         if !self.nodes().contains(self.id) {
             return Err(ConfigError::UnknownId);
         }

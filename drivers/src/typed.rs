@@ -111,6 +111,8 @@ mod stored;
 pub(crate) mod update_test;
 
 pub use self::error::Error;
+#[cfg(feature = "controller")]
+pub(crate) use self::fingerprint::TRAILER_LIMIT;
 #[cfg(feature = "versions")]
 pub use self::migration::Migration;
 pub use self::replica::Replica;

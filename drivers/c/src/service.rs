@@ -1,17 +1,14 @@
 //! `quoring_service.h`
 
-use quoring::parts::controller::{
-    self, BOARDS, BoardFacts, ButtonAction, MachineService, NodeFacts, ServiceFrame, ServiceReason,
-};
+use quoring::parts::controller::{self, BOARDS, BoardFacts, ButtonAction, MachineService, ServiceFrame, ServiceReason};
 use quoring::store::medium::{Geometry, Medium};
-use quoring::{Duration, Instant, NodeId, NodeSet, Role};
+use quoring::{Duration, Instant, NodeId, NodeSet};
 
 use crate::border::{In, Kept, Out, RawCanFrame};
 use crate::code::Code;
 use crate::config::RawConfig;
 use crate::devices::Flash;
 use crate::handle::NodeHandle;
-use crate::node::Node;
 
 /// `quoring_service_facts_t`
 #[repr(C)]
@@ -65,17 +62,6 @@ pub const fn action_number(action: ButtonAction) -> u8 {
     }
 }
 
-fn node_facts(node: &Node) -> NodeFacts {
-    let status = node.status();
-    NodeFacts {
-        has_entries: status.last.0 > 0,
-        is_recovering: status.is_recovering,
-        leader: status.leader.filter(|_| status.role != Role::Halted),
-        voters: status.members.voters,
-        wait: node.waits_for(),
-    }
-}
-
 pub fn step(
     mut service: Kept<MachineService>,
     node: NodeHandle,
@@ -86,7 +72,7 @@ pub fn step(
     let mut started = None;
     if let Ok(handle) = node.get() {
         handle.inspect(|node| {
-            started = Some(node_facts(node));
+            started = Some(node.service_facts());
             Ok(())
         })?;
     }

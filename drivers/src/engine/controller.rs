@@ -1,4 +1,4 @@
-//! The decisions of a controller, without I/O. The controller in C is an adapter around them.
+//! The decisions of a controller, without I/O. The controllers in Rust and C are adapters.
 //!
 //! | module | decides |
 //! |---|---|
@@ -10,10 +10,12 @@
 //! | `buttons` | when a button counts as held |
 //! | `machine_id` | which machine a board belongs to, from its flash |
 //! | `frames` | the identifiers and bytes of the service's CAN frames |
+//! | `error_code` | the number of an error in such a frame |
 
 mod buttons;
 mod commands;
 mod cycle;
+mod error_code;
 mod frames;
 mod identifiers;
 mod input;
@@ -21,13 +23,15 @@ mod machine_id;
 mod service;
 mod warning;
 
+pub use self::buttons::{BEGIN, ERASE};
 pub use self::commands::{CommandSlot, FrameGate, QueuedFrame};
-pub use self::cycle::{BoardFitness, CYCLE, ControlCycle, CycleSettings, OutputFacts};
+pub use self::cycle::{BoardFitness, CYCLE, ControlCycle, CycleSettings, EVENT_WARNING, OutputFacts};
+pub use self::error_code::ErrorCode;
 pub use self::frames::{ServiceFrame, ServiceReason};
 pub use self::identifiers::{FrameAddress, ReservedIds};
 pub use self::input::{InputFacts, InputHistory};
 pub use self::machine_id::{UnreadableFlash, id_page, load_machine_id};
-pub use self::service::{BoardFacts, ButtonAction, MachineService, NodeFacts, ServiceOrders};
+pub use self::service::{BoardFacts, ButtonAction, MachineService, NodeFacts, ServiceActions};
 pub use self::warning::{CycleWarning, WarningKind};
 
 /// The most boards in a machine.

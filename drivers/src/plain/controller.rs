@@ -4,7 +4,7 @@ use quoring_core::Role;
 use quoring_ports::{Clock, Link, PolledStore};
 
 use super::PlainNode;
-use crate::engine::controller::{ControlCycle, FrameGate, QueuedFrame, ServiceReason};
+use crate::engine::controller::{ControlCycle, FrameGate, NodeFacts, QueuedFrame, ServiceReason};
 
 #[doc(hidden)]
 impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
@@ -14,6 +14,18 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
         self.front.raft.set_degraded(fitness.is_degraded);
         self.set_fit_until(fitness.until);
         fitness.reason
+    }
+
+    /// Returns what the service must know about this node.
+    pub fn service_facts(&self) -> NodeFacts {
+        let status = self.status();
+        NodeFacts {
+            has_entries: status.last.0 > 0,
+            is_recovering: status.is_recovering,
+            leader: status.leader.filter(|_| status.role != Role::Halted),
+            voters: status.members.voters,
+            wait: self.waits_for(),
+        }
     }
 
     /// See [`FrameGate::follow_log`].

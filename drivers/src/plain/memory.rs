@@ -118,7 +118,7 @@ impl<
     }
 
     #[inline(always)]
-    pub(super) fn parts(&'a mut self) -> Parts<'a> {
+    pub(crate) fn parts(&'a mut self) -> Parts<'a> {
         let [AlignedBuffer(receiver), AlignedBuffer(applier), AlignedBuffer(log_writer), AlignedBuffer(forwarder)] =
             &mut self.task_buffers;
         Parts {
@@ -180,8 +180,13 @@ impl Sizes {
 
     /// Returns the most bytes that a snapshot takes besides the state of the application.
     pub const fn snapshot_overhead(&self) -> usize {
-        IMAGE_HEADER + LogState::SIZE + self.sessions * (SESSION_HEADER + RESPONSE_LIMIT)
+        snapshot_overhead(self.sessions)
     }
+}
+
+/// Returns the most bytes that a snapshot with so many sessions takes besides the state.
+pub(crate) const fn snapshot_overhead(sessions: usize) -> usize {
+    IMAGE_HEADER + LogState::SIZE + sessions * (SESSION_HEADER + RESPONSE_LIMIT)
 }
 
 impl<

@@ -59,7 +59,7 @@ impl From<ProposeError> for Error {
 
 impl Error {
     /// Converts the error of a plain node's command, which is neither a transfer nor a change.
-    pub(super) fn of_request(error: RequestError) -> Self {
+    pub(crate) fn of_request(error: RequestError) -> Self {
         match error {
             RequestError::Refused(refused) => refused.into(),
             RequestError::Lost(lost) => Self::Lost(lost),

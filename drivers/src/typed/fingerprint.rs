@@ -13,7 +13,7 @@ use crate::RestoreError;
 use crate::engine::applier::StoredFingerprint;
 use crate::engine::trailer::{self, CELL, Cell, CellPayload, MAX_CELLS};
 
-pub(super) const TRAILER_LIMIT: usize = MAX_CELLS * CELL;
+pub(crate) const TRAILER_LIMIT: usize = MAX_CELLS * CELL;
 
 /// The first byte of a cell with hashes of fields.
 const FIELDS: u8 = 1;

@@ -129,6 +129,18 @@ impl<S: TypedState, const BYTES: usize> Replica<S, BYTES> {
         command::encode::<S, BYTES>(command)
     }
 
+    /// Returns the bytes of a command, if all members of this node's cluster know its version.
+    #[cfg(feature = "controller")]
+    #[cfg_attr(not(feature = "versions"), expect(unused_variables))]
+    pub(crate) fn encode_for(
+        node: &PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
+        command: &S::Command,
+    ) -> Result<heapless::Vec<u8, BYTES>, Error> {
+        #[cfg(feature = "versions")]
+        command::check_version::<S>(command, node.command_version())?;
+        Self::encode(command)
+    }
+
     /// Returns the reply in the response of such a method.
     ///
     /// # Errors

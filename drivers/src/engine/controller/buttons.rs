@@ -2,8 +2,10 @@
 
 use quoring_core::{Duration, Instant};
 
-pub(super) const BEGIN: u8 = 1;
-pub(super) const ERASE: u8 = 2;
+/// The bit of the button BEGIN.
+pub const BEGIN: u8 = 1;
+/// The bit of the button ERASE.
+pub const ERASE: u8 = 2;
 /// Each sample has this bit, so a button that is down at the start follows no release.
 const KNOWN: u8 = 0x80;
 

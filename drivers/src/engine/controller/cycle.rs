@@ -16,12 +16,12 @@ use super::warning::{CycleWarning, WarningKind};
 /// The longest time between two cycles.
 pub const CYCLE: Duration = Duration::from_millis(20);
 /// For how long a single event stays a warning.
-const EVENT_WARNING: Duration = Duration::from_millis(10_000);
+pub const EVENT_WARNING: Duration = Duration::from_millis(10_000);
 /// A board is fit as soon as its fault ends, but a loose contact fails again soon. So for this many
 /// election timeouts, other boards come first.
 const DISTRUST_TIMEOUTS: u32 = 2;
 
-const NEVER: Instant = Instant(u64::MAX);
+pub(super) const NEVER: Instant = Instant(u64::MAX);
 
 /// What does not change between cycles.
 #[derive(Clone, Copy, Debug, Default)]

@@ -18,6 +18,17 @@ pub struct FrameAddress {
 }
 
 impl FrameAddress {
+    /// Returns the address on the first bus, with 29 bits if the number needs them.
+    pub const fn of(id: u32) -> Self {
+        Self { id, is_extended: id > 0x7FF, bus: 0 }
+    }
+
+    /// Returns the identifier for a CAN driver; `None` if the number is too large.
+    #[cfg(feature = "can")]
+    pub fn can_id(self) -> Option<embedded_can::Id> {
+        crate::transport::can::checked_id(self.id, self.is_extended)
+    }
+
     pub(super) const fn warning(self, kind: WarningKind, value: u32) -> CycleWarning {
         CycleWarning { id: self.id, value, kind, bus: self.bus }
     }

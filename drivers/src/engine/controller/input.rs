@@ -2,6 +2,7 @@
 
 use quoring_core::{Duration, Instant};
 
+use super::cycle::NEVER;
 use super::identifiers::FrameAddress;
 use super::warning::{CycleWarning, WarningKind};
 
@@ -76,7 +77,7 @@ impl InputHistory {
         self.stalled = self.stalled.saturating_add(micros(stall)).min(micros(most_stalls));
         let excused = Duration(u64::from(self.stalled) + 1);
         let deadline = match timeout {
-            None => Instant(u64::MAX),
+            None => NEVER,
             Some(_) if self.lateness == 0 => Instant(0),
             Some(timeout) => self.heard_at + timeout + excused,
         };

@@ -74,7 +74,7 @@ pub struct NodeFacts {
 
 /// What a board must do in this cycle, in this order.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct ServiceOrders {
+pub struct ServiceActions {
     /// Store this machine id, and then start the node with it.
     pub join: Option<u32>,
     /// Confirm a new cluster, if the node finds one.
@@ -139,21 +139,21 @@ impl MachineService {
     }
 
     /// Runs one cycle.
-    pub fn step(&mut self, board: &BoardFacts) -> ServiceOrders {
-        let mut orders = ServiceOrders::default();
+    pub fn step(&mut self, board: &BoardFacts) -> ServiceActions {
+        let mut actions = ServiceActions::default();
         let leader = board.node.and_then(|node| node.leader);
         if !board.has_error {
-            orders.join = self.machine_to_join(board);
+            actions.join = self.machine_to_join(board);
             if board.node.is_some_and(|node| node.has_entries) {
                 self.founding_until = Instant(0);
             }
             // Board 0 announces a new id until the others have started with it.
             let is_founding = board.now < self.founding_until;
-            orders.commission = is_founding && board.node.is_some();
-            orders.announce = Some(if is_founding || board.has_log() { board.machine } else { 0 });
+            actions.commission = is_founding && board.node.is_some();
+            actions.announce = Some(if is_founding || board.has_log() { board.machine } else { 0 });
             // After a rescue, this board is the only voter.
             let has_spares = board.boards != NodeSet::EMPTY.with(board.id);
-            orders.add_spares = leader == Some(board.id) && board.is_only_voter() && has_spares;
+            actions.add_spares = leader == Some(board.id) && board.is_only_voter() && has_spares;
         }
         if leader.is_some() {
             self.repairs_from = board.now + NO_LEADER;
@@ -162,12 +162,12 @@ impl MachineService {
         match self.buttons.update(board.now, board.buttons) | board.pressed {
             // The only voter always leads, so it could never be erased.
             ERASE if (is_quiet || board.is_only_voter()) && self.may_erase(board) => {
-                orders.action = Some(ButtonAction::Erase)
+                actions.action = Some(ButtonAction::Erase)
             }
-            BEGIN if is_quiet && !board.has_error => self.begin(board, &mut orders),
+            BEGIN if is_quiet && !board.has_error => self.begin(board, &mut actions),
             _ => {}
         }
-        orders
+        actions
     }
 
     /// A blank board joins the boards that have a log. It waits while they disagree, because one of
@@ -189,16 +189,16 @@ impl MachineService {
         hears_none || !board.runs()
     }
 
-    fn begin(&mut self, board: &BoardFacts, orders: &mut ServiceOrders) {
+    fn begin(&mut self, board: &BoardFacts, actions: &mut ServiceActions) {
         if board.has_log() {
-            orders.action = board.are_other_logs_lost().then_some(ButtonAction::Rescue);
+            actions.action = board.are_other_logs_lost().then_some(ButtonAction::Rescue);
             return;
         }
         // The boards of a new machine run no node yet, so only their announcements show them.
         let are_others_blank = board.others().iter().all(|other| self.announcement(board.now, other) == Some(0));
-        orders.commission = board.node.is_some();
+        actions.commission = board.node.is_some();
         if board.id.get() == 0 && are_others_blank {
-            orders.action = (board.machine == 0 && orders.join.is_none()).then_some(ButtonAction::CreateMachine);
+            actions.action = (board.machine == 0 && actions.join.is_none()).then_some(ButtonAction::CreateMachine);
             self.founding_until = board.now + FOUNDING + board.election_timeout.times(FOUNDING_TIMEOUTS);
         }
     }

@@ -1,0 +1,82 @@
+//! What a controller needs from the hardware.
+
+use quoring_core::{Duration, Instant};
+use quoring_ports::{Clock, Medium};
+
+use crate::transport::can::{CanConfig, CanFrame, CanPort, Id, NotSent};
+
+/// The hardware of one board. Implement it only for a chip that
+/// [`stm32_board!`](crate::stm32_board) does not support: see [On your board](crate::guide::board).
+pub trait Board {
+    /// The flash for the log, such as `store::nor::Nor`. The controller uses all its pages, and
+    /// needs six or more.
+    type Flash: Medium;
+
+    /// The CAN driver, usually a reference to a [`SharedPort`](crate::transport::can::SharedPort).
+    type Port: CanPort;
+
+    /// A hardware counter that never stops, inside an [`OnBoard`](crate::clock::OnBoard).
+    type Clock: Clock + Clone;
+
+    /// Returns the board's position in the machine, from 0, as read from jumpers or the backplane.
+    fn id(&self) -> u8;
+
+    /// Returns the clock.
+    fn clock(&self) -> Self::Clock;
+
+    /// Returns the flash.
+    fn flash(&mut self) -> &mut Self::Flash;
+
+    /// Starts the CAN controller. It is called once. The port must receive the cluster's frames and
+    /// all that match one of the `filters`, and may receive others.
+    ///
+    /// # Errors
+    /// The cause and the fix, if the hardware does not support this bus.
+    fn start_can(
+        &mut self,
+        bus: CanConfig,
+        filters: &mut dyn Iterator<Item = IdFilter>,
+    ) -> Result<Self::Port, &'static str>;
+
+    /// Sends a classic frame, and withdraws it if it cannot arrive by `end`, even if the program
+    /// hangs. See [`SharedPort::send_until`](crate::transport::can::SharedPort::send_until).
+    ///
+    /// # Errors
+    /// See [`NotSent`].
+    fn send_until(&mut self, frame: &CanFrame, end: Instant) -> Result<(), NotSent>;
+
+    /// Keeps the output pin on until `end`, or switches it off if that has passed. A hardware timer
+    /// must switch it off, even if the program hangs.
+    fn drive_until(&mut self, end: Instant);
+
+    /// Returns how long before its end a frame is withdrawn or the pin goes off, at most.
+    fn margin(&self) -> Duration;
+
+    /// Feeds the watchdog. It is called in each cycle, and during long work on the flash.
+    fn feed_watchdog(&mut self);
+
+    /// Returns whether the BEGIN button is down.
+    fn is_begin_pressed(&mut self) -> bool;
+
+    /// Returns whether the ERASE button is down.
+    fn is_erase_pressed(&mut self) -> bool;
+
+    /// Resets the chip, after an erase or a rescue.
+    fn reset(&mut self);
+}
+
+/// A range of CAN identifiers that a board must receive.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct IdFilter {
+    /// The first identifier.
+    pub first: Id,
+    /// The number of identifiers.
+    pub count: u8,
+}
+
+#[cfg(feature = "defmt")]
+impl defmt::Format for IdFilter {
+    fn format(&self, f: defmt::Formatter<'_>) {
+        defmt::write!(f, "{=u8} from {=u32:x}", self.count, crate::transport::can::raw_id(self.first).0);
+    }
+}

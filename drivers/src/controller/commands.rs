@@ -1,0 +1,110 @@
+//! Commands, from the product and from the frames of a tool.
+
+use core::fmt;
+use core::mem::{Discriminant, discriminant};
+use core::task::Poll;
+
+use quoring_core::{Duration, Response};
+
+use super::inputs::{Input, InputKind};
+use crate::plain::Request;
+use crate::typed::Error;
+
+/// How many commands of the product can be in flight.
+pub(super) const IN_FLIGHT: usize = 4;
+
+/// A CAN frame of a tool or a panel that becomes a command of type `C`.
+///
+/// Each frame takes effect at most once and in bus order, also while no board is fit. It can be
+/// lost in a failover, so let the tool check the effect. Each command wears the flash: use an
+/// [`Input`] for a periodic frame.
+pub struct CommandInput<C> {
+    input: Input,
+    pub(super) decode: fn(&[u8]) -> Option<C>,
+}
+
+impl<C> CommandInput<C> {
+    /// `decode` gets the first `size` bytes of each frame, and returns `None` to ignore it. A
+    /// shorter frame is ignored. An identifier above 0x7FF has 29 bits.
+    #[must_use]
+    pub const fn new(id: u32, size: u8, decode: fn(&[u8]) -> Option<C>) -> Self {
+        Self { input: Input { kind: InputKind::Command, ..Input::optional(id, size) }, decode }
+    }
+
+    /// Drops a frame that finds no leader within this time; by default, three election timeouts.
+    #[must_use]
+    pub const fn within(mut self, time: Duration) -> Self {
+        self.input.timeout = time;
+        self
+    }
+
+    /// Gives an identifier up to 0x7FF 29 bits, too.
+    #[must_use]
+    pub const fn extended(mut self) -> Self {
+        self.input = self.input.extended();
+        self
+    }
+
+    pub(super) const fn as_input(&self) -> Input {
+        self.input
+    }
+}
+
+impl<C> fmt::Debug for CommandInput<C> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("CommandInput").field(&self.input).finish()
+    }
+}
+
+/// The product's commands, from their submission until it has seen their results. There is at most
+/// one of each variant, so a command that is submitted in each cycle cannot crowd out a STOP.
+pub(super) struct Submissions<C>([Option<(Discriminant<C>, Submission)>; IN_FLIGHT]);
+
+#[derive(Clone, Copy)]
+enum Submission {
+    Pending(Request),
+    /// It has failed at once. The next cycle shows that.
+    Refused(Error),
+    /// This cycle shows the result.
+    Ended(Result<Response, Error>),
+}
+
+impl<C> Submissions<C> {
+    pub(super) const fn new() -> Self {
+        Self([None; IN_FLIGHT])
+    }
+
+    /// Calls `submit`, unless a command of this variant is in flight or no slot is free.
+    pub(super) fn submit(&mut self, command: &C, submit: impl FnOnce() -> Result<Request, Error>) -> bool {
+        let variant = discriminant(command);
+        let same = self.0.iter().position(|slot| slot.is_some_and(|(other, _)| other == variant));
+        let place = same.or_else(|| self.0.iter().position(Option::is_none));
+        let Some(slot @ (None | Some((_, Submission::Ended(_))))) = place.and_then(|at| self.0.get_mut(at)) else {
+            return false;
+        };
+        *slot = Some((variant, submit().map_or_else(Submission::Refused, Submission::Pending)));
+        true
+    }
+
+    /// Returns the result of this variant, if it has arrived in this cycle.
+    pub(super) fn result(&self, command: &C) -> Option<Result<Response, Error>> {
+        self.0.iter().flatten().find_map(|(variant, submission)| match submission {
+            Submission::Ended(result) if *variant == discriminant(command) => Some(*result),
+            _ => None,
+        })
+    }
+
+    /// Frees the slots whose results the last cycle has shown, and fetches the new results.
+    pub(super) fn collect(&mut self, mut fetch: impl FnMut(Request) -> Poll<Result<Response, Error>>) {
+        for slot in &mut self.0 {
+            let Some((_, submission)) = slot else { continue };
+            match *submission {
+                Submission::Pending(request) => {
+                    _ = fetch(request).map(|result| *submission = Submission::Ended(result))
+                }
+                Submission::Refused(error) => *submission = Submission::Ended(Err(error)),
+                Submission::Ended(_) => *slot = None,
+            }
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! What a product sees and does in one cycle.
+
+use core::fmt;
+
+use quoring_core::{Duration, Instant, Status};
+
+use super::commands::Submissions;
+use super::inputs::InputSlot;
+use super::outputs::OutputSlot;
+use super::{DATA, Input, Output, Reason};
+use crate::engine::controller::FrameAddress;
+use crate::plain::Request;
+use crate::transport::can::CanFrame;
+use crate::typed::{Error, Replica, TypedState};
+
+/// Hands a command to the node, with its time to expire.
+type Submit<'c, C> = &'c mut dyn FnMut(&C, Duration) -> Result<Request, Error>;
+
+/// One cycle of a product with the state `S`: read the inputs, and set the outputs.
+///
+/// Your function gets a cycle on every running board, at least every 20 ms, and must not wait.
+/// The outputs take effect only on the active board. **Set them in every cycle:** otherwise the pin
+/// goes off and the frames stop.
+pub struct Cycle<'c, S: TypedState> {
+    pub(super) state: &'c S,
+    pub(super) now: Instant,
+    pub(super) status: Status,
+    pub(super) lease_end: Instant,
+    #[cfg(feature = "time")]
+    pub(super) deadline: Instant,
+    pub(super) input_slots: &'c [InputSlot],
+    pub(super) outputs: &'c [Output],
+    pub(super) output_slots: &'c mut [OutputSlot],
+    pub(super) submissions: &'c mut Submissions<S::Command>,
+    pub(super) default_expiry: Duration,
+    pub(super) submit: Submit<'c, S::Command>,
+    pub(super) send: &'c mut dyn FnMut(&CanFrame, Instant) -> bool,
+    pub(super) pin_end: Instant,
+    /// Why the product has failed in this cycle. Reading an input can set it.
+    pub(super) failure: core::cell::Cell<Option<Reason>>,
+}
+
+impl<'c, S: TypedState> Cycle<'c, S> {
+    /// Returns the replicated state. On a standby board, it may be old.
+    pub const fn state(&self) -> &'c S {
+        self.state
+    }
+
+    /// Returns whether this is the active board. At most one board is.
+    pub fn is_active(&self) -> bool {
+        self.now < self.lease_end && self.failure.get().is_none()
+    }
+
+    /// Returns the time of this board's clock.
+    pub const fn now(&self) -> Instant {
+        self.now
+    }
+
+    /// Returns the state's [`next_deadline`](TypedState::next_deadline) on this board's clock, which
+    /// ends an output in time even if the other boards are gone. It has passed if there is no
+    /// deadline, or if this board has restarted since the deadline was set.
+    #[cfg(feature = "time")]
+    pub const fn deadline(&self) -> Instant {
+        self.deadline
+    }
+
+    /// Returns the data of an input's last frame, followed by zeros. It is all zeros until then.
+    pub fn data(&self, input: Input) -> [u8; 8] {
+        self.slot(input).map_or([0; DATA], |slot| slot.data)
+    }
+
+    /// Returns whether an input has never arrived, or its timeout has passed.
+    pub fn is_missing(&self, input: Input) -> bool {
+        self.slot(input).is_none_or(|slot| slot.age.is_none() || slot.history.is_missing())
+    }
+
+    /// Returns the age of an input's last frame, which is up to one cycle too high.
+    pub fn age(&self, input: Input) -> Option<Duration> {
+        self.slot(input)?.age
+    }
+
+    /// Returns how many frames of an input have arrived since the last cycle.
+    pub fn count(&self, input: Input) -> u32 {
+        self.slot(input).map_or(0, |slot| slot.count)
+    }
+
+    /// Sets the data of an output, which must have its size.
+    pub fn set(&mut self, output: Output, data: &[u8]) {
+        match self.outputs.iter().zip(&mut *self.output_slots).find(|(listed, _)| **listed == output) {
+            None => self.fail(Reason::Unlisted(output.address.id)),
+            Some(_) if data.len() != output.size.into() => self.fail(Reason::OutputSize(output.address.id)),
+            Some((_, slot)) => _ = crate::plain::copy(data, slot.data.insert([0; DATA])),
+        }
+    }
+
+    /// Keeps the output pin on.
+    pub const fn drive_pin(&mut self) {
+        self.drive_pin_until(Instant(u64::MAX));
+    }
+
+    /// Keeps the output pin on until `end`. A hardware timer switches it off.
+    pub const fn drive_pin_until(&mut self, end: Instant) {
+        self.pin_end = end;
+    }
+
+    /// Says that a check of your own has failed. The board is unfit until a cycle passes without
+    /// this call, and another board takes over.
+    pub fn unfit(&mut self) {
+        self.fail(Reason::OwnCheck);
+    }
+
+    /// Submits a command, unless one of the same enum variant, or four others, are still in flight.
+    /// Returns whether it has. So call it in each cycle while the state is not what you want.
+    ///
+    /// The command expires unless a leader accepts it within an election timeout. For a frame that
+    /// all boards receive, use a [`CommandInput`](super::CommandInput) instead.
+    pub fn submit(&mut self, command: S::Command) -> bool {
+        self.submit_within(command, self.default_expiry)
+    }
+
+    /// Does the same as [`submit`](Self::submit), with another time to expire.
+    pub fn submit_within(&mut self, command: S::Command, time: Duration) -> bool {
+        self.submissions.submit(&command, || (self.submit)(&command, time))
+    }
+
+    /// Returns the reply or the error, if a submitted command of this variant has ended in this
+    /// cycle. Ask before you submit the next one.
+    pub fn result(&self, command: &S::Command) -> Option<Result<S::Reply, Error>> {
+        Some(self.submissions.result(command)?.and_then(|response| Replica::<S, 0>::decode_reply(&response)))
+    }
+
+    /// Sends a frame of up to 8 bytes from any board, such as the status for a panel. It is withdrawn
+    /// if it cannot arrive `within` this time. Returns whether the CAN controller has taken it.
+    pub fn send(&mut self, id: u32, data: &[u8], within: Duration) -> bool {
+        let id = FrameAddress::of(id).can_id().filter(|_| data.len() <= DATA);
+        id.is_some_and(|id| (self.send)(&CanFrame::new(id, data), self.now + within))
+    }
+
+    /// Returns the status of the node, with its id and its role.
+    pub const fn status(&self) -> &Status {
+        &self.status
+    }
+
+    fn slot(&self, input: Input) -> Option<&InputSlot> {
+        let slot = self.input_slots.iter().find(|slot| slot.input == input);
+        if slot.is_none() {
+            self.fail(Reason::Unlisted(input.address.id));
+        }
+        slot
+    }
+
+    fn fail(&self, reason: Reason) {
+        self.failure.set(self.failure.get().or(Some(reason)));
+    }
+}
+
+impl<S: TypedState> fmt::Debug for Cycle<'_, S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Cycle").field("now", &self.now).field("is_active", &self.is_active()).finish_non_exhaustive()
+    }
+}

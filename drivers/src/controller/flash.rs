@@ -1,0 +1,119 @@
+//! The board's flash: the pages of the log, and a last one for the machine id.
+
+use core::cell::RefCell;
+use core::fmt;
+use core::future::poll_fn;
+use core::task::Poll;
+
+use quoring_ports::{Geometry, Medium};
+
+use super::Board;
+use super::hardware::Hardware;
+use crate::engine::controller::{id_page, load_machine_id};
+
+/// The flash driver has returned an error.
+// Without the driver's details, the code of the log is smaller.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+pub struct FlashFailed;
+
+/// The medium of the node's log.
+pub(super) struct LogFlash<'a, B: Board>(pub(super) &'a RefCell<Hardware<'a, B>>);
+
+/// A multiple of each word and read size. Some drivers need aligned buffers.
+#[repr(align(8))]
+struct Words<const BYTES: usize>([u8; BYTES]);
+
+impl<B: Board> LogFlash<'_, B> {
+    /// Returns the id of the board's machine; 0 if the board is blank.
+    pub(super) fn load_machine_id(&mut self) -> Result<u32, FlashFailed> {
+        let Geometry { pages, page, .. } = self.geometry();
+        let mut read = |offset: u32, bytes: &mut [u8]| {
+            let Words(words) = &mut Words([0; 64]);
+            let whole = words.get_mut(..bytes.len().max(self.read_size() as usize)).unwrap_or_default();
+            self.read(offset, whole).is_ok() && crate::plain::copy(whole, bytes) == bytes.len()
+        };
+        load_machine_id(pages, page, &mut read).map_err(|_| FlashFailed)
+    }
+
+    /// Writes the machine id, and reads it back.
+    pub(super) fn store_machine_id(&mut self, id: u32) -> Result<(), FlashFailed> {
+        let Geometry { pages, page, .. } = self.geometry();
+        let Words(words) = &mut Words([0; 32]);
+        crate::plain::copy(&id_page(id), words);
+        finish(|| self.poll_erase(pages * page))?;
+        self.write(pages * page, words)?;
+        finish(|| self.poll_sync())?;
+        if self.load_machine_id()? == id { Ok(()) } else { Err(FlashFailed) }
+    }
+
+    /// Waits for an erase that a stopped node has begun.
+    pub(super) fn finish_erase(&mut self) {
+        let erasing = self.0.borrow().erasing;
+        _ = erasing.map(|offset| finish(|| self.poll_erase(offset)));
+    }
+
+    fn with<R>(&self, access: impl FnOnce(&mut B::Flash) -> R) -> R {
+        let hardware = &mut *self.0.borrow_mut();
+        if hardware.is_blocking {
+            hardware.board.feed_watchdog();
+        }
+        access(hardware.board.flash())
+    }
+}
+
+fn finish(mut poll: impl FnMut() -> Poll<Result<(), FlashFailed>>) -> Result<(), FlashFailed> {
+    embassy_futures::block_on(poll_fn(|_| poll()))
+}
+
+impl<B: Board> Medium for LogFlash<'_, B> {
+    type Error = FlashFailed;
+
+    fn geometry(&self) -> Geometry {
+        let whole = self.with(|flash| flash.geometry());
+        Geometry { pages: whole.pages.saturating_sub(1), ..whole }
+    }
+
+    fn read_size(&self) -> u32 {
+        self.with(|flash| flash.read_size())
+    }
+
+    fn wears_out(&self) -> bool {
+        self.with(|flash| flash.wears_out())
+    }
+
+    fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), FlashFailed> {
+        self.with(|flash| flash.read(offset, bytes)).map_err(|_| FlashFailed)
+    }
+
+    fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), FlashFailed> {
+        self.with(|flash| flash.write(offset, bytes)).map_err(|_| FlashFailed)
+    }
+
+    // Only a repair awaits these two, and it blocks anyway.
+    async fn erase(&mut self, offset: u32) -> Result<(), FlashFailed> {
+        finish(|| self.poll_erase(offset))
+    }
+
+    async fn sync(&mut self) -> Result<(), FlashFailed> {
+        finish(|| self.poll_sync())
+    }
+
+    fn poll_erase(&mut self, offset: u32) -> Poll<Result<(), FlashFailed>> {
+        let polled = self.with(|flash| flash.poll_erase(offset));
+        self.0.borrow_mut().erasing = polled.is_pending().then_some(offset);
+        polled.map_err(|_| FlashFailed)
+    }
+
+    fn poll_sync(&mut self) -> Poll<Result<(), FlashFailed>> {
+        self.with(|flash| flash.poll_sync()).map_err(|_| FlashFailed)
+    }
+}
+
+impl fmt::Display for FlashFailed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the flash driver has failed: check the supply, the write protection and the address range")
+    }
+}
+
+impl core::error::Error for FlashFailed {}

@@ -1,0 +1,196 @@
+//! What a controller says about itself.
+
+use core::fmt;
+
+use quoring_core::{Duration, Wait};
+
+use super::node::LogError;
+use super::{FlashFailed, SetupError};
+use crate::engine::controller::{CycleWarning, ErrorCode, ServiceReason, WarningKind};
+use crate::{Halt, UpdateError};
+
+/// What is wrong with a board. Its text names the causes and the fixes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub struct Report {
+    /// Why the board cannot become active.
+    pub reason: Option<Reason>,
+    /// What its node waits for.
+    pub wait: Option<Wait>,
+    /// A mistake or a fault that does not stop it.
+    pub warning: Option<Warning>,
+}
+
+/// Why a board cannot become active. It also sends that on the bus, once a second.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub enum Reason {
+    /// It does not receive the required input with this identifier.
+    MissingInput(u32),
+    /// The product has called [`Cycle::unfit`](super::Cycle::unfit).
+    OwnCheck,
+    /// The product uses the frame with this identifier, but the settings do not list it.
+    Unlisted(u32),
+    /// The product sets the output with this identifier to data of another size.
+    OutputSize(u32),
+    /// It is blank, and waits for the id of its machine.
+    NoMachineId,
+    /// Its machine id cannot be read or written.
+    Flash,
+    /// Its node does not start with these settings.
+    Setup(SetupError),
+    /// Its node does not start with this log.
+    Start(LogError),
+    /// Its node has halted.
+    Halted(Halt),
+    /// It is about to reset, after an erase or a rescue.
+    Restarting,
+}
+
+/// A mistake or a fault that does not stop a board. A `u32` is the identifier of a frame.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub enum Warning {
+    /// The product or the service uses an identifier of the cluster.
+    ClusterId(u32),
+    /// The product uses an identifier of the service.
+    ServiceId(u32),
+    /// The product's function has taken this long, more than a cycle.
+    SlowControl(Duration),
+    /// The frames of an input have only this many bytes.
+    ShortFrame(u32, u8),
+    /// The frames of an input arrive at this interval, after their timeout.
+    ShortTimeout(u32, Duration),
+    /// A frame of a command input was dropped.
+    DroppedCommand(u32),
+    /// A monitored input is missing.
+    SilentDevice(u32),
+    /// An input has data, but the size 0.
+    NoSize(u32),
+    /// The state cannot be saved or updated, and the node goes on.
+    State(UpdateError),
+}
+
+impl Reason {
+    /// Returns the content of the reason frame. `cause` explains a missing input.
+    pub(super) fn for_frame(self, cause: WarningKind) -> ServiceReason {
+        let ErrorCode(code) = match self {
+            Self::MissingInput(id) => return ServiceReason::Input { id, bus: 0, cause },
+            Self::OwnCheck | Self::Unlisted(_) | Self::OutputSize(_) => return ServiceReason::OwnCheck,
+            Self::NoMachineId => return ServiceReason::NoId,
+            Self::Flash => ErrorCode::FLASH,
+            Self::Setup(SetupError::Bus(crate::transport::can::CanError::Share(_))) => ErrorCode::SHARE,
+            Self::Setup(_) => ErrorCode::BUS,
+            Self::Start(error) => error.into(),
+            Self::Halted(halt) => halt.into(),
+            Self::Restarting => ErrorCode::HALTED,
+        };
+        ServiceReason::Error(code.unsigned_abs() as u8)
+    }
+}
+
+impl Warning {
+    pub(super) fn of(CycleWarning { id, value, kind, .. }: CycleWarning) -> Option<Self> {
+        Some(match kind {
+            WarningKind::CLUSTER_ID => Self::ClusterId(id),
+            WarningKind::SERVICE_ID => Self::ServiceId(id),
+            WarningKind::SLOW_CONTROL => Self::SlowControl(Duration(value.into())),
+            WarningKind::SHORT_FRAME => Self::ShortFrame(id, value as u8),
+            WarningKind::SHORT_TIMEOUT => Self::ShortTimeout(id, Duration(value.into())),
+            WarningKind::DROPPED_COMMAND => Self::DroppedCommand(id),
+            WarningKind::SILENT_DEVICE => Self::SilentDevice(id),
+            WarningKind::NO_SIZE => Self::NoSize(id),
+            _ => return None,
+        })
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (self.reason, self.wait) {
+            (Some(reason), _) => reason.fmt(f)?,
+            (None, Some(wait)) => write!(f, "the board {wait}")?,
+            (None, None) => f.write_str("the board is fit")?,
+        }
+        self.warning.map_or(Ok(()), |warning| write!(f, "; {warning}"))
+    }
+}
+
+impl fmt::Display for Reason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::MissingInput(id) => write!(f, "the input {id:#x} is missing: check that device and its cable"),
+            Self::OwnCheck => f.write_str("a check of the product has failed on this board"),
+            Self::Unlisted(id) => {
+                write!(f, "the product uses the frame {id:#x}: add it to `with_inputs` or `with_outputs`")
+            }
+            Self::OutputSize(id) => write!(f, "the data for the output {id:#x} must have the size of that `Output`"),
+            Self::NoMachineId => f.write_str(
+                "the board is blank, and waits for the id of its machine: switch all boards on, remove one from \
+                 another machine, and in a new machine hold BEGIN on board 0",
+            ),
+            Self::Flash => FlashFailed.fmt(f),
+            Self::Setup(error) => error.fmt(f),
+            Self::Start(error) => write!(f, "{error}; ERASE makes the board blank"),
+            Self::Halted(halt) => halt.fmt(f),
+            Self::Restarting => f.write_str("the board restarts after a repair"),
+        }
+    }
+}
+
+impl fmt::Display for Warning {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::ClusterId(id) => write!(f, "{id:#x} is among the 32 identifiers of the cluster: move one of them"),
+            Self::ServiceId(id) => {
+                write!(f, "{id:#x} is among the 32 identifiers around `health_id`: move one of them")
+            }
+            Self::SlowControl(time) => {
+                write!(f, "the product's function has taken {} us of a 20 ms cycle: do not wait in it", time.0)
+            }
+            Self::ShortFrame(id, size) => {
+                write!(f, "the frames {id:#x} have only {size} bytes: lower that input's size")
+            }
+            Self::ShortTimeout(id, period) => {
+                write!(f, "the frames {id:#x} arrive every {} us: raise their timeout to three periods", period.0)
+            }
+            Self::DroppedCommand(id) => write!(f, "a command frame {id:#x} has expired or was refused: repeat it"),
+            Self::SilentDevice(id) => {
+                write!(f, "the monitored input {id:#x} is missing: check that device and its cable")
+            }
+            Self::NoSize(id) => write!(f, "the data of the frame {id:#x} is ignored, because its size is 0"),
+            Self::State(error) => error.fmt(f),
+        }
+    }
+}
+
+/// Logs a report when it has changed. It looks once a second, so a failover logs little.
+#[cfg(any(feature = "defmt", feature = "log"))]
+pub(super) struct Logger {
+    logged: Report,
+    due: quoring_core::Instant,
+}
+
+#[cfg(any(feature = "defmt", feature = "log"))]
+impl Logger {
+    pub(super) fn new() -> Self {
+        Self { logged: Report::default(), due: quoring_core::Instant(0) }
+    }
+
+    pub(super) fn update(&mut self, now: quoring_core::Instant, report: impl FnOnce() -> Report) {
+        if now < self.due {
+            return;
+        }
+        self.due = now + Duration::from_millis(1000);
+        let report = report();
+        if core::mem::replace(&mut self.logged, report) != report {
+            #[cfg(feature = "defmt")]
+            defmt::warn!("{}", report);
+            #[cfg(feature = "log")]
+            log::warn!("{report}");
+        }
+    }
+}

@@ -1,0 +1,248 @@
+//! The settings of a product, which its firmware and its tests share.
+
+use core::fmt;
+
+use quoring_core::{ClusterId, Config, Duration, NodeId, NodeSet};
+
+use super::{CommandInput, DATA, IdFilter, Input, Output};
+use crate::engine::controller::{BOARDS, CycleSettings, FrameAddress, ReservedIds};
+use crate::transport::can::CanConfig;
+use crate::typed::TypedState;
+
+/// The service takes this many identifiers below `health_id`, and as many from there on.
+const HEALTH_IDS: u32 = 16;
+
+/// The settings of a product with the state `S`. All its boards use the same.
+///
+/// The encoded state takes at most `BYTES` bytes: see [the sizes](crate::typed#sizes). `FRAME` is
+/// the size of the largest command plus 80, as a multiple of 16 from 128 to 256.
+pub struct Settings<S: TypedState + 'static, const BYTES: usize = 64, const FRAME: usize = 128> {
+    pub(crate) boards: u8,
+    pub(crate) bus: CanConfig,
+    pub(crate) health_id: u32,
+    pub(crate) inputs: &'static [Input],
+    pub(crate) outputs: &'static [Output],
+    pub(crate) commands: &'static [CommandInput<S::Command>],
+    pub(crate) election_timeout: Duration,
+    pub(crate) drift_ppm: u32,
+    pub(crate) release: Duration,
+    pub(crate) snapshot_pages: u16,
+    configure: fn(&mut Config),
+}
+
+/// Why a controller cannot run with its settings. The text names the fix.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+#[non_exhaustive]
+pub enum SetupError {
+    /// The number of boards is not 1 to 8, or is above `PEERS` + 1 of the [`Memory`](super::Memory).
+    Boards,
+    /// The board has this id, which is not below the number of boards.
+    BoardId(u8),
+    /// `health_id` is 0, too high, or not a multiple of 16.
+    HealthId,
+    /// The frame with this identifier has more than 8 bytes, or an identifier above 29 bits.
+    Frame(u32),
+    /// Two inputs or two outputs have this identifier.
+    Duplicate(u32),
+    /// The output with this identifier has the period 0.
+    Period(u32),
+    /// There are more inputs or outputs than `SLOTS` of the [`Memory`](super::Memory).
+    Slots,
+    /// The flash has fewer pages than this.
+    FlashTooSmall(u32),
+    /// The log has this many pages, more than `PAGES` of the [`Memory`](super::Memory).
+    FlashTooLarge(u32),
+    /// The snapshot pages are too small for the state.
+    SnapshotPages,
+    /// The election timeout is 5 ms or less.
+    ElectionTimeout,
+    /// The configuration of the node is invalid.
+    Config(crate::ConfigError),
+    /// The settings of the bus are invalid.
+    Bus(crate::transport::can::CanError),
+    /// The log does not suit the flash.
+    Layout(crate::store::paged::LayoutError),
+    /// The board has refused the settings, for this reason.
+    Board(&'static str),
+}
+
+impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, FRAME> {
+    /// Creates the settings for this many `boards`, usually three, on a `bus`.
+    ///
+    /// The boards reserve two ranges of 32 CAN identifiers: the one that begins at the first
+    /// identifier of `bus`, and `health_id - 16..health_id + 16`. `health_id` is a multiple of 16.
+    #[must_use]
+    pub const fn new(boards: u8, bus: CanConfig, health_id: u32) -> Self {
+        Self {
+            boards,
+            bus,
+            health_id,
+            inputs: &[],
+            outputs: &[],
+            commands: &[],
+            election_timeout: Duration::from_millis(1000),
+            drift_ppm: 200,
+            release: Duration::ZERO,
+            snapshot_pages: 1,
+            configure: |_| {},
+        }
+    }
+
+    /// Sets the frames that the product reads.
+    #[must_use]
+    pub const fn with_inputs(self, inputs: &'static [Input]) -> Self {
+        Self { inputs, ..self }
+    }
+
+    /// Sets the frames that the active board sends.
+    #[must_use]
+    pub const fn with_outputs(self, outputs: &'static [Output]) -> Self {
+        Self { outputs, ..self }
+    }
+
+    /// Sets the frames of a tool or a panel that become commands.
+    #[must_use]
+    pub const fn with_commands(self, commands: &'static [CommandInput<S::Command>]) -> Self {
+        Self { commands, ..self }
+    }
+
+    /// Sets the time that the load on the pin takes to go off. The next board waits for that.
+    #[must_use]
+    pub const fn with_release(self, release: Duration) -> Self {
+        Self { release, ..self }
+    }
+
+    /// Sets the election timeout; by default, 1 s. A failover takes about 1.3 times as long. It must
+    /// [outlast several flash erases](crate::guide::tuning).
+    #[must_use]
+    pub const fn with_election_timeout(self, election_timeout: Duration) -> Self {
+        Self { election_timeout, ..self }
+    }
+
+    /// Sets the worst error of any board's clock, at any temperature. The default of 200 ppm suits
+    /// a crystal, but not a ceramic resonator or an RC oscillator.
+    #[must_use]
+    pub const fn with_drift_ppm(self, drift_ppm: u32) -> Self {
+        Self { drift_ppm, ..self }
+    }
+
+    /// Sets the flash pages for each of the two snapshots; by default, 1. They must hold the state
+    /// and 1 KiB more. Later firmware cannot change this number.
+    #[must_use]
+    pub const fn with_snapshot_pages(self, snapshot_pages: u16) -> Self {
+        Self { snapshot_pages, ..self }
+    }
+
+    /// Lets `configure` change further fields of the node's [`Config`], such as `command_version`.
+    /// Its changes of the id, the cluster, the members and the lease have no effect.
+    #[must_use]
+    pub const fn with_config(self, configure: fn(&mut Config)) -> Self {
+        Self { configure, ..self }
+    }
+
+    /// Returns the configuration of a board's node.
+    pub(super) fn config(&self, id: NodeId, cluster: ClusterId) -> Config {
+        let voters = NodeSet::first(self.boards.into());
+        let mut config = Config::new(id, cluster, voters).with_election_timeout(self.election_timeout);
+        #[cfg(feature = "time")]
+        {
+            config.time_stamps = true;
+        }
+        (self.configure)(&mut config);
+        (config.id, config.cluster, config.voters, config.spares) = (id, cluster, voters, NodeSet::EMPTY);
+        config.lease_drift = Some(self.drift_ppm);
+        config
+    }
+
+    pub(super) fn for_cycles(&self, election_timeout: Duration, port_margin: Duration) -> CycleSettings {
+        let mut reserved = ReservedIds::default();
+        reserved.add_cluster(FrameAddress { id: self.bus.first_id(), is_extended: self.bus.is_extended(), bus: 0 });
+        reserved.add_service(FrameAddress::of(self.health_id));
+        CycleSettings { election_timeout, release: self.release, port_margin, reserved }
+    }
+
+    /// Returns the inputs, and then the command inputs.
+    pub(super) fn all_inputs(&self) -> impl Iterator<Item = Input> + Clone {
+        self.inputs.iter().copied().chain(self.commands.iter().map(CommandInput::as_input))
+    }
+
+    /// Returns the identifiers that a board must receive besides those of the cluster.
+    pub(super) fn filters(&self) -> impl Iterator<Item = IdFilter> {
+        let service = FrameAddress { id: self.health_id - HEALTH_IDS, ..FrameAddress::of(self.health_id) };
+        let inputs = self.all_inputs().map(|input| (input.address, 1));
+        let ranges = [(service, 2 * HEALTH_IDS as u8)].into_iter().chain(inputs);
+        ranges.filter_map(|(first, count)| Some(IdFilter { first: first.can_id()?, count }))
+    }
+
+    /// Checks the settings for a memory with this many `peers` and `slots`.
+    pub(super) fn check(&self, peers: usize, slots: usize) -> Result<(), SetupError> {
+        let require = |condition: bool, error: SetupError| if condition { Ok(()) } else { Err(error) };
+        require((1..=BOARDS.min(peers + 1)).contains(&self.boards.into()), SetupError::Boards)?;
+        let is_aligned = self.health_id != 0 && self.health_id.is_multiple_of(HEALTH_IDS);
+        require(is_aligned && FrameAddress::of(self.health_id).can_id().is_some(), SetupError::HealthId)?;
+        // Such a number is meant as milliseconds. No cluster would keep a leader with it.
+        require(self.election_timeout > Duration::from_millis(5), SetupError::ElectionTimeout)?;
+        require(self.all_inputs().count().max(self.outputs.len()) <= slots, SetupError::Slots)?;
+        if let Some(output) = self.outputs.iter().find(|output| output.period == Duration::ZERO) {
+            return Err(SetupError::Period(output.address.id));
+        }
+        check_frames(self.inputs.iter().map(|input| (input.address, input.size)))?;
+        check_frames(self.commands.iter().map(CommandInput::as_input).map(|input| (input.address, input.size)))?;
+        check_frames(self.outputs.iter().map(|output| (output.address, output.size)))
+    }
+}
+
+fn check_frames(mut frames: impl Iterator<Item = (FrameAddress, u8)> + Clone) -> Result<(), SetupError> {
+    while let Some((address, size)) = frames.next() {
+        if usize::from(size) > DATA || address.can_id().is_none() {
+            return Err(SetupError::Frame(address.id));
+        }
+        if frames.clone().any(|(other, _)| other == address) {
+            return Err(SetupError::Duplicate(address.id));
+        }
+    }
+    Ok(())
+}
+
+impl<S: TypedState, const BYTES: usize, const FRAME: usize> Clone for Settings<S, BYTES, FRAME> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<S: TypedState, const BYTES: usize, const FRAME: usize> Copy for Settings<S, BYTES, FRAME> {}
+
+impl<S: TypedState, const BYTES: usize, const FRAME: usize> fmt::Debug for Settings<S, BYTES, FRAME> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Settings").field("boards", &self.boards).field("bus", &self.bus).finish_non_exhaustive()
+    }
+}
+
+impl fmt::Display for SetupError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Boards => f.write_str("a machine has 1 to 8 boards: for more than 3, raise `PEERS` of `Memory`"),
+            Self::BoardId(id) => write!(f, "the board id {id} is not below the number of boards: check the jumpers"),
+            Self::HealthId => f.write_str("`health_id` must be a CAN identifier above 0 that is a multiple of 16"),
+            Self::Frame(id) => write!(f, "the frame {id:#x} may have at most 8 bytes and an identifier of 29 bits"),
+            Self::Duplicate(id) => write!(f, "the settings list the frame {id:#x} twice: remove one"),
+            Self::Period(id) => write!(f, "the output {id:#x} needs a period above 0"),
+            Self::Slots => f.write_str("there are too many inputs or outputs: raise `SLOTS` of `Memory`"),
+            Self::FlashTooSmall(pages) => {
+                write!(f, "the flash for the log is too small: give it {pages} pages or more")
+            }
+            Self::FlashTooLarge(pages) => write!(f, "the log has {pages} pages: raise `PAGES` of `Memory` to that"),
+            Self::SnapshotPages => f.write_str("the state does not fit into a snapshot: call `with_snapshot_pages`"),
+            Self::ElectionTimeout => {
+                f.write_str("the election timeout must be above 5 ms: use `Duration::from_millis`")
+            }
+            Self::Config(error) => error.fmt(f),
+            Self::Bus(error) => error.fmt(f),
+            Self::Layout(error) => error.fmt(f),
+            Self::Board(text) => f.write_str(text),
+        }
+    }
+}
+
+impl core::error::Error for SetupError {}
