@@ -3,6 +3,8 @@
 pub(crate) mod bytes;
 pub(crate) mod capabilities;
 pub(crate) mod division;
+#[cfg(feature = "embassy-time")]
+mod embassy;
 pub(crate) mod instance;
 pub(crate) mod late;
 pub(crate) mod members;

@@ -43,7 +43,7 @@ pub struct Config {
     /// The minimum election timeout. A random time of up to a quarter of it is added each time.
     ///
     /// It must be at least [`Self::needed_timeout`]. Otherwise the leader changes, or its lease
-    /// ends, without any fault.
+    /// ends, without any fault. [`Self::set_election_timeout`] also sets the heartbeat interval.
     pub election_timeout: Duration,
     /// The interval between heartbeats. A peer that received other messages in an interval gets no
     /// heartbeat in it. At most a third of the election timeout.
@@ -179,9 +179,9 @@ impl Config {
     }
 
     /// Sets the election timeout, and the heartbeat interval to a tenth of it.
-    #[must_use]
-    pub const fn with_election_timeout(self, election_timeout: Duration) -> Self {
-        Self { election_timeout, heartbeat_interval: Duration(divide(election_timeout.0, 10).0), ..self }
+    pub const fn set_election_timeout(&mut self, timeout: Duration) {
+        self.election_timeout = timeout;
+        self.heartbeat_interval = Duration(divide(timeout.0, 10).0);
     }
 
     /// Keeps the cluster from going above this version of the commands, so that firmware with this
@@ -346,7 +346,9 @@ impl fmt::Display for ConfigError {
             #[cfg(feature = "witness")]
             Self::Witness => "a witness runs as `Witness`, and needs two other voters",
             Self::UnknownId => "the node is neither one of the voters nor one of the spares",
-            Self::Timeouts => "the heartbeat interval must be above zero and at most a third of the election timeout",
+            Self::Timeouts => {
+                "the heartbeat must be above 0, and at most a third of the timeout: `set_election_timeout`"
+            }
             Self::TimeoutTooLong => "the election timeout is longer than a day: check its unit; one second is usual",
             Self::InFlight => "1 to 16 appends, and at least 1 byte, must be allowed in flight",
             Self::SnapshotAfter => "`snapshot_after` must be at least 1",

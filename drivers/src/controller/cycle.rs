@@ -25,7 +25,7 @@ pub struct Cycle<'c, S: TypedState> {
     pub(super) state: &'c S,
     pub(super) now: Instant,
     pub(super) status: Status,
-    pub(super) lease_end: Instant,
+    pub(super) holds_lease: bool,
     #[cfg(feature = "time")]
     pub(super) deadline: Instant,
     pub(super) input_slots: &'c [InputSlot],
@@ -48,7 +48,7 @@ impl<'c, S: TypedState> Cycle<'c, S> {
 
     /// Returns whether this is the active board. At most one board is.
     pub fn is_active(&self) -> bool {
-        self.now < self.lease_end && self.failure.get().is_none()
+        self.holds_lease && self.failure.get().is_none()
     }
 
     /// Returns the time of this board's clock.

@@ -320,7 +320,7 @@ impl<'a, S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const 
             state: &*self.replica,
             now,
             status: node.status(),
-            lease_end: node.output_lease().end(),
+            holds_lease: node.output_lease().holds(now),
             #[cfg(feature = "time")]
             deadline,
             input_slots: receiver.inputs,

@@ -144,7 +144,8 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     /// Returns the configuration of a board's node.
     pub(super) fn config(&self, id: NodeId, cluster: ClusterId) -> Config {
         let voters = NodeSet::first(self.boards.into());
-        let mut config = Config::new(id, cluster, voters).with_election_timeout(self.election_timeout);
+        let mut config = Config::new(id, cluster, voters);
+        config.set_election_timeout(self.election_timeout);
         #[cfg(feature = "time")]
         {
             config.time_stamps = true;

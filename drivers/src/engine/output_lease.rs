@@ -3,7 +3,7 @@
 use quoring_core::{Duration, Instant, Term};
 use quoring_ring::Reader;
 
-use crate::engine::Common;
+use crate::engine::{Common, Core};
 
 /// A handle for the output lease, the right to drive the outputs of a redundant controller. At most
 /// one node holds the lease at any instant. [Takeover](crate::guide::takeover) has an example.
@@ -69,5 +69,21 @@ impl<'a> OutputLease<'a> {
         // instead of too new.
         let term = Term(self.ring.last_led());
         (self.holds(now) && term > Term::ZERO).then_some(term)
+    }
+}
+
+/// Passes the program's deadline to the core. Logs once if the lease is off, because no node would
+/// ever drive.
+#[inline]
+pub(crate) fn set_fit_until(raft: &mut Core<'_>, now: Instant, deadline: Instant) {
+    #[cfg(any(feature = "defmt", feature = "log"))]
+    let was_logged = raft.lacks_lease();
+    raft.set_fit_until(now, deadline);
+    #[cfg(any(feature = "defmt", feature = "log"))]
+    if raft.lacks_lease() && !was_logged {
+        #[cfg(feature = "defmt")]
+        defmt::warn!("no node will hold the output lease: set `Config::lease_drift` on all nodes");
+        #[cfg(feature = "log")]
+        log::warn!("no node will hold the output lease: set `Config::lease_drift` on all nodes");
     }
 }

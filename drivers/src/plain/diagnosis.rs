@@ -12,12 +12,12 @@ impl<S: PolledStore, L: Link, C: Clock> PlainNode<'_, S, L, C> {
     /// See [`crate::Node::diagnose`]. It needs the type of the link, because a `dyn Link` makes no
     /// [report](Link::report).
     pub fn diagnose(&self, diagnosis: &mut Diagnosis) {
-        self.symptoms(self.link.report()).update(diagnosis);
+        self.symptoms(self.link.report()).check_lease().update(diagnosis);
     }
 
     /// See [`crate::Node::health`].
     pub fn health(&self, diagnosis: &mut Diagnosis) -> Health {
-        self.symptoms(self.link.report()).health(diagnosis)
+        self.symptoms(self.link.report()).check_lease().health(diagnosis)
     }
 }
 

@@ -219,7 +219,7 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
         (self.configure)(&mut config);
         let memory = Box::leak(Box::new(Resources::<TestPlatform, 1024, 128, { MAX_NODES - 1 }, FRAME>::new()));
         let started = block_on(crate::new(config, store, link, self.executor.clock(), memory));
-        let (handle, mut committed, runner) = started.unwrap_or_else(|error| panic!("node {node}: {error:?}"));
+        let (handle, mut committed, runner) = started.unwrap_or_else(|error| panic!("node {node}: {error}"));
 
         // A copy, because others look at the state while `update` holds the application.
         let state = Rc::clone(&member.state);

@@ -113,6 +113,16 @@ fn the_leader_names_a_follower_without_a_drift_but_does_not_wait_for_it() {
 }
 
 #[test]
+fn a_node_that_reports_its_fitness_without_a_lease_names_itself() {
+    on_both_front_ends(|| {
+        let ((cluster, [leader, other, _]), mut diagnoses) = (Setup::new().elect(), Diagnoses::default());
+        leader.set_fit_until(now() + ms(60_000));
+        assert_eq!(diagnoses.watch(&cluster).of(leader).present, trouble(Cause::NO_PROMISE, &[leader]));
+        assert_eq!(diagnoses.of(other).present.cause, Cause::NONE);
+    });
+}
+
+#[test]
 fn a_node_with_another_cluster_id_is_named_until_it_is_corrected() {
     on_both_front_ends(|| {
         let ((cluster, [leader, odd, _]), mut diagnoses) = (elect(), Diagnoses::default());

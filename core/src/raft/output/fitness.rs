@@ -88,6 +88,12 @@ impl Raft<'_> {
         }
     }
 
+    /// Returns whether the program has set a deadline for its outputs, but the lease is off.
+    #[doc(hidden)]
+    pub const fn lacks_lease(&self) -> bool {
+        self.config.lease_drift.is_none() && self.fit_until().0 != NEVER.0
+    }
+
     /// Returns the deadline that the control loop has set.
     pub(crate) const fn fit_until(&self) -> Instant {
         self.state.output.fitness.until

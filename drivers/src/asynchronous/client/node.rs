@@ -355,7 +355,7 @@ impl<'a, P: Platform> Node<'a, P> {
     ///   [prefers other nodes](crate::guide::takeover#who-drives-next) for a while.
     pub fn set_fit_until(&self, deadline: Instant) {
         let now = self.shared.now();
-        self.shared.step(|state| state.raft.set_fit_until(now, deadline));
+        self.shared.step(|state| crate::engine::set_fit_until(&mut state.raft, now, deadline));
     }
 
     /// See [`Raft::set_has_job`](quoring_core::Raft::set_has_job).

@@ -34,7 +34,9 @@ impl<'a, P: Platform> Node<'a, P> {
 
     fn examine<R>(&self, judge: impl FnOnce(&Symptoms<'_, 'a>) -> R) -> R {
         let (now, halt, link) = (self.shared.now(), self.halted(), self.transport().report());
-        self.shared.with(|state| judge(&Symptoms { common: &self.shared.common, raft: &state.raft, halt, link, now }))
+        self.shared.with(|state| {
+            judge(&Symptoms { common: &self.shared.common, raft: &state.raft, halt, link, now }.check_lease())
+        })
     }
 
     /// Returns a handle that reports each wait that lasts longer than usual.
