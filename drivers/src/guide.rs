@@ -31,10 +31,13 @@ macro_rules! listings {
     )*};
 }
 
-// From nothing to a product in C
+// From nothing to a product
 pages! {
     /// How a cluster works, and four rules for your code.
     concepts: "guide/concepts.md"
+
+    /// A product in Rust: a dosing pump, its host test, and its firmware for an STM32.
+    integration: "guide/integration.md"
 
     /// A product in C: a state, a command, and a device on the bus.
     c: "guide/c.md"
@@ -52,6 +55,9 @@ pages! {
 
     /// The timeout and the firmware of a product on an STM32.
     c_ports: "guide/c-ports.md"
+
+    /// What the technician does with the two buttons.
+    technician: "guide/technician.md"
 
     /// A checklist, the guarantees, and each known exception.
     limits: "guide/limits.md"
@@ -180,8 +186,8 @@ pages! {
     /// How to run a node without an executor.
     main_loop: "guide/main-loop.md"
 
-    /// How to add a node to firmware with an executor.
-    integration: "guide/integration.md"
+    /// How to run a node on an executor, without the controller.
+    executor: "guide/executor.md"
 
     /// Which transport fits which network.
     links: "guide/links.md" {
