@@ -1,6 +1,6 @@
 /* Follows the logs, and judges each repair. The linker puts the functions `__wrap_...` between the
- * controller and the library. A repair may lose commands only if it passes here, as "Too many logs
- * are lost" of the known limits says. */
+ * C controller and the library, and rust_board.c reports for the Rust controller. A repair may lose
+ * commands only if it passes here, as "Too many logs are lost" of the known limits says. */
 #include "repairs.h"
 
 /* A repair follows its button within the first time, and a commission within the second. */
@@ -83,7 +83,7 @@ void note_cycle(uint8_t id, const commands_t *state)
         flash->lineage = of_leader ? of_leader : truth.lineage;
         qrig_trace(rig, "board %u has a log of lineage %u", id, flash->lineage);
     }
-    if (flash->lineage != truth.lineage && quoring_controller_drives()) quoring_rig_fail("a second cluster drives.");
+    if (flash->lineage != truth.lineage && either_drives()) quoring_rig_fail("a second cluster drives.");
 }
 
 void note_faults(void)
@@ -119,35 +119,53 @@ static bool is_sound(uint8_t id)
     return since != NEVER && rig->now >= since + HEARING_US;
 }
 
-int __real_quoring_format(void *memory, size_t size, const quoring_config_t *config);
-int __wrap_quoring_format(void *memory, size_t size, const quoring_config_t *config)
+void note_erase(board_t *board, bool is_done)
 {
-    board_t *board = qrig_entered();
     qrig_trace(rig, "board %u erases", board->id);
     require_button(board, QUORING_ERASE, REPAIR_US);
     EACH_PLACE(id) {
         bool is_in_machine = id != board->id && is_sound(id) && is_sound(board->id);
         if (is_in_machine && runs_node(board)) quoring_rig_fail("a board is erased beside others.");
     }
-    int result = __real_quoring_format(memory, size, config);
     /* After a power cut, the next start shows whether the log is gone. */
-    if (result == QUORING_OK) truth.places[board->id].flash = (flash_t){0};
+    if (is_done) truth.places[board->id].flash = (flash_t){0};
     counts.erases++;
-    counts.cut_erases += result != QUORING_OK;
+    counts.cut_erases += !is_done;
+}
+
+void note_rescue(board_t *board, bool is_done)
+{
+    qrig_trace(rig, "board %u begins a rescue", board->id);
+    require_button(board, QUORING_BEGIN, REPAIR_US);
+    require_no_other_log(board, "a board is rescued, but another one has a log.");
+    truth.places[board->id].flash.is_rescuing = true;
+    truth.places[board->id].flash.term = board->status.term;
+    counts.cut_rescues += !is_done;
+}
+
+void note_commission(board_t *board)
+{
+    qrig_trace(rig, "board %u begins a cluster", board->id);
+    require_button(board, QUORING_BEGIN, FOUNDING_US);
+    require_no_other_log(board, "a cluster begins, but a board has a log.");
+    counts.commissions++;
+    begin_lineage(&(commands_t){{0}});
+    qrig_forget_history(rig, 0);
+}
+
+int __real_quoring_format(void *memory, size_t size, const quoring_config_t *config);
+int __wrap_quoring_format(void *memory, size_t size, const quoring_config_t *config)
+{
+    int result = __real_quoring_format(memory, size, config);
+    note_erase(qrig_entered(), result == QUORING_OK);
     return result;
 }
 
 int __real_quoring_continue_log(void *memory, size_t size, const quoring_config_t *config, uint32_t voters, uint32_t tag);
 int __wrap_quoring_continue_log(void *memory, size_t size, const quoring_config_t *config, uint32_t voters, uint32_t tag)
 {
-    board_t *board = qrig_entered();
-    qrig_trace(rig, "board %u begins a rescue", board->id);
-    require_button(board, QUORING_BEGIN, REPAIR_US);
-    require_no_other_log(board, "a board is rescued, but another one has a log.");
-    truth.places[board->id].flash.is_rescuing = true;
-    truth.places[board->id].flash.term = board->status.term;
     int result = __real_quoring_continue_log(memory, size, config, voters, tag);
-    counts.cut_rescues += result != QUORING_OK;
+    note_rescue(qrig_entered(), result == QUORING_OK);
     return result;
 }
 
@@ -155,13 +173,6 @@ int __real_quoring_commission(quoring_t *node);
 int __wrap_quoring_commission(quoring_t *node)
 {
     int result = __real_quoring_commission(node);
-    if (result != QUORING_OK) return result;
-    board_t *board = qrig_entered();
-    qrig_trace(rig, "board %u begins a cluster", board->id);
-    require_button(board, QUORING_BEGIN, FOUNDING_US);
-    require_no_other_log(board, "a cluster begins, but a board has a log.");
-    counts.commissions++;
-    begin_lineage(&(commands_t){{0}});
-    qrig_forget_history(rig, 0);
+    if (result == QUORING_OK) note_commission(qrig_entered());
     return result;
 }

@@ -1,9 +1,13 @@
-/* The product: each board submits numbered commands, and the holder sends an output. */
+/* The product: each board submits numbered commands, and the holder drives the outputs. */
 #include "repairs.h"
 
-enum { OUTPUT_ID = 0x202, HEALTH_ID = 0x330, COMMAND_US = 3 * SECOND, LOOK_US = SECOND / 4 };
+#include "quoring_time.h"
+
+enum { COMMAND_US = 3 * SECOND, LOOK_US = SECOND / 4 };
 
 quoring_rig_t *rig;
+bool (*is_rust)(const board_t *board);
+bool has_time;
 
 static struct {
     commands_t state;
@@ -24,6 +28,7 @@ static size_t apply(void *context, const void *command, size_t size, uint8_t *re
     uint16_t number;
     memcpy(&number, command, size);
     add(context, number);
+    truth.places[product.id].applies++;
     return 0;
 }
 
@@ -35,11 +40,13 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
     config->lease_drift_ppm = 200;
     config->snapshot_after = 8;
     config->app = (quoring_app_t){.context = &product.state, .apply = apply, .state = &product.state, .state_size = sizeof product.state};
+    if (has_time) quoring_add_time(config, &(quoring_time_t){.option.size = sizeof(quoring_time_t)});
     product.id = id;
-    product.output = (quoring_output_t){.id = OUTPUT_ID, .size = 1, .period_us = SECOND, .data = {1}};
+    product.output = (quoring_output_t){.id = OUTPUT_ID, .size = 1, .period_us = OUTPUT_US, .data = {1}};
     quoring_add_output(&product.output);
     quoring_add_service(HEALTH_ID, 0);
     truth.places[id].sound_since = NEVER;
+    truth.places[id].applies = 0;
 }
 
 static void started(void *context, uint8_t id, quoring_t *node)
@@ -60,10 +67,11 @@ static void take_acknowledgement(void)
 static void control(uint64_t now_us)
 {
     note_cycle(product.id, &product.state);
+    either_drive_pin(UINT64_MAX);
     if (product.command.has_ended && product.command.result == QUORING_OK) take_acknowledgement();
     if (now_us < product.next_command_us || truth.commands == MOST_COMMANDS) return;
     uint16_t number = (uint16_t)truth.commands;
-    if (!quoring_controller_submit(&product.command, &number, sizeof number)) return;
+    if (!either_submit(&product.command, &number, sizeof number)) return;
     truth.commands++;
     product.number = number;
     product.earlier = truth.acknowledged;
@@ -73,12 +81,15 @@ static void control(uint64_t now_us)
 
 void new_machine(uint64_t seed, uint8_t nodes)
 {
+    static rust_hooks_t hooks = {NULL, note_commission, note_erase, note_rescue};
+    hooks.is_rust = is_rust;
     quoring_rig_config_t config = {.size = sizeof config, .seed = seed, .nodes = nodes, .boot = boot, .started = started};
     config.can = (quoring_can_t){.first_id = 0x680, .bit_rate = 500000, .keeps_order = true};
     if (seed % 10) config.can.flags = QUORING_CAN_FD; /* a run then takes less time */
     config.goes_on_after_halt = true;
     quoring_rig_free(rig);
     rig = quoring_rig_new_controllers(&config, control);
+    allow_rust_boards(rig, &hooks);
     QUORING_RIG_VARIABLE(rig, product);
     truth = (truth_t){0};
 }

@@ -1,5 +1,12 @@
-/* usage: repairs FIRST_SEED COUNT, or repairs SEED trace */
 #include "repairs.h"
+
+static const char USAGE[] = "usage: repairs c|rust|mixed FIRST_SEED COUNT, repairs c|rust|mixed SEED trace, or repairs directed [trace]";
+
+static bool never(const board_t *board) { return (void)board, false; }
+static bool always(const board_t *board) { return (void)board, true; }
+
+/* The chip decides, so that a board keeps its firmware on the shelf. */
+static bool by_chip(const board_t *board) { return board->chip_id & 1; }
 
 /* A third of the shelves begin with the boards of another machine. */
 static void run(uint64_t seed, FILE *trace)
@@ -23,17 +30,16 @@ static void show_boards(void)
         char text[256];
         const quoring_status_t *status = &rig->boards[id].status;
         quoring_rig_node(rig, id);
-        quoring_controller_waits_for(text, sizeof text);
-        printf("board %u: lineage %u, term %lu, last entry %lu, voters %lx. %s\n", id, truth.places[id].flash.lineage,
+        rig->controller->waits_for(text, sizeof text);
+        printf("board %u in %s: lineage %u, term %lu, last entry %lu, voters %lx. %s\n", id,
+               runs_rust(&rig->boards[id]) ? "Rust" : "C", truth.places[id].flash.lineage,
                (unsigned long)status->term, (unsigned long)status->last, (unsigned long)status->voters, text);
     }
 }
 
-int main(int count, char **words)
+/* Returns whether all runs have passed. */
+static bool search(uint64_t first, uint64_t seeds, FILE *trace)
 {
-    if (count != 3) qrig_exit("usage: repairs FIRST_SEED COUNT, or repairs SEED trace");
-    FILE *trace = strcmp(words[2], "trace") == 0 ? stdout : NULL;
-    uint64_t first = strtoull(words[1], NULL, 10), seeds = trace ? 1 : strtoull(words[2], NULL, 10);
     unsigned long failed = 0, excused = 0;
     for (uint64_t seed = first; seed < first + seeds; seed++) {
         run(seed, trace);
@@ -53,7 +59,21 @@ int main(int count, char **words)
     printf("%lu spares had copied a part of a log before its rescue, and needed ERASE\n", counts.stuck_spares);
     printf("%lu spares were not blank to the survivor, and needed ERASE before the rescue\n", counts.unheard_spares);
     printf("%lu machines had lost a board while the spares were added, and needed another rescue\n", counts.stuck_changes);
+    return failed == 0;
+}
+
+int main(int count, char **words)
+{
+    const char *mode = count > 1 ? words[1] : "";
+    FILE *trace = strcmp(words[count - 1], "trace") == 0 ? stdout : NULL;
+    if (strcmp(mode, "c") == 0) is_rust = never;
+    if (strcmp(mode, "rust") == 0) is_rust = always;
+    if (strcmp(mode, "mixed") == 0) is_rust = by_chip;
+    if (is_rust ? count != 4 : strcmp(mode, "directed") != 0) qrig_exit(USAGE);
+    bool has_passed = is_rust ? search(strtoull(words[2], NULL, 10), trace ? 1 : strtoull(words[3], NULL, 10), trace)
+                              : test_mixed_machines(trace);
+    if (trace && strcmp(mode, "directed") == 0) show_boards();
     clear_shelf();
     quoring_rig_free(rig);
-    return failed > 0;
+    return !has_passed;
 }

@@ -5,12 +5,12 @@
 #ifndef REPAIRS_H
 #define REPAIRS_H
 
-#include "quoring_controller.h"
-#include "rig.h"
+#include "../rust_board/rust_board.h"
 
 #define EACH_PLACE(id) for (uint8_t id = 0; id < rig->config.nodes; id++)
 
-enum { MOST_COMMANDS = 512 };
+enum { MOST_COMMANDS = 8 * RUST_STATE_BYTES };
+enum { OUTPUT_ID = 0x202, OUTPUT_US = SECOND, HEALTH_ID = 0x330 };
 
 /* One bit for each command. This is also the replicated state. */
 typedef struct {
@@ -33,6 +33,7 @@ typedef struct {
     uint64_t sound_since; /* its board is on and connected, and has no error; or NEVER */
     uint8_t asked;        /* the last button that a person has held there, and when */
     uint64_t asked_at;
+    unsigned applies; /* since the start of its board */
 } place_t;
 
 typedef struct {
@@ -55,6 +56,10 @@ extern truth_t truth;
 extern counts_t counts;
 
 /* machine.c */
+/* Chooses the controller of each board that starts. */
+extern bool (*is_rust)(const board_t *board);
+/* Whether the entries have time stamps. All boards must agree on that. */
+extern bool has_time;
 void new_machine(uint64_t seed, uint8_t nodes);
 void pass_time(uint64_t us, uint32_t faults);
 /* Returns whether all boards vote, one drives, and all have the acknowledged commands. */
@@ -65,13 +70,23 @@ bool has_all(const commands_t *commands, const commands_t *wanted);
 void note_start(uint8_t id, quoring_t *node);
 void note_cycle(uint8_t id, const commands_t *state);
 void note_faults(void);
+void note_commission(board_t *board);
+void note_erase(board_t *board, bool is_done);
+void note_rescue(board_t *board, bool is_done);
 
 /* technicians.c */
+bool await_whole(void);
+void hold(uint8_t id, uint8_t button);
+void put_in_blank(uint8_t id);
 void commission(void);
 /* Takes all boards of the machine to the shelf. */
 void fill_shelf(void);
 void clear_shelf(void);
 void work_carelessly(uint64_t seed);
 void repair_by_the_book(void);
+
+/* mixed.c */
+/* Returns whether the directed test has passed. */
+bool test_mixed_machines(FILE *trace);
 
 #endif

@@ -19,7 +19,7 @@ static uint8_t any_button(void) { return is_one_in(2) ? QUORING_BEGIN : QUORING_
 static void wait_us(uint64_t us) { pass_time(us, 0); }
 static void power(uint8_t id, bool is_on) { quoring_rig_power(rig, id, is_on, QUORING_OLD_FIRMWARE); }
 
-static bool await_whole(void)
+bool await_whole(void)
 {
     for (int looks = 0; looks < 40 && !is_whole(); looks++) wait_us(SECOND / 2);
     return is_whole() || rig->failure[0];
@@ -34,7 +34,7 @@ static void keep(uint8_t id, uint8_t buttons, uint64_t us)
 }
 
 /* The contact bounces, and also opens for a moment while it is held. */
-static void hold(uint8_t id, uint8_t button)
+void hold(uint8_t id, uint8_t button)
 {
     qrig_trace(rig, "%s is held on board %u", button == QUORING_BEGIN ? "BEGIN" : "ERASE", id);
     for (int part = 0; part < 2; part++) {
@@ -101,7 +101,7 @@ static void remove_board(uint8_t id)
     truth.places[id].flash = (flash_t){0};
 }
 
-static void put_in_blank(uint8_t id)
+void put_in_blank(uint8_t id)
 {
     qrig_trace(rig, "a blank board replaces board %u", id);
     remove_board(id);

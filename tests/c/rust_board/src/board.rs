@@ -1,0 +1,177 @@
+//! The hardware of the board that the simulator has entered.
+
+use core::task::{Context, Poll};
+
+use quoring::clock::OnBoard;
+use quoring::controller::{Board, IdFilter};
+use quoring::store::medium::{Geometry, Medium};
+use quoring::transport::can::{BusState, CanConfig, CanFrame, CanPort, Id, NotSent, StandardId};
+use quoring::{Clock, Duration, Instant};
+
+use crate::ffi::{self, BUSY, BoardConfig, OK, SimulatedFrame};
+
+/// `QUORING_BEGIN`
+const BEGIN: u8 = 1;
+/// `QUORING_ERASE`
+const ERASE: u8 = 2;
+
+pub struct SimulatedBoard {
+    id: u8,
+    clock: OnBoard<SimulatedClock>,
+    flash: SimulatedFlash,
+}
+
+impl SimulatedBoard {
+    pub fn new(config: &BoardConfig) -> Self {
+        let BoardConfig { word_size: word, page_size: page, pages, .. } = *config;
+        Self {
+            id: config.id,
+            clock: OnBoard::new(SimulatedClock, &config.chip_id.to_ne_bytes(), config.random),
+            flash: SimulatedFlash(Geometry { word, page, pages, erased: Some(0xFF), ordered: true }),
+        }
+    }
+}
+
+impl Board for SimulatedBoard {
+    type Flash = SimulatedFlash;
+    type Port = SimulatedPort;
+    type Clock = OnBoard<SimulatedClock>;
+
+    fn id(&self) -> u8 {
+        self.id
+    }
+
+    fn clock(&self) -> Self::Clock {
+        self.clock
+    }
+
+    fn flash(&mut self) -> &mut SimulatedFlash {
+        &mut self.flash
+    }
+
+    fn start_can(
+        &mut self,
+        _: CanConfig,
+        filters: &mut dyn Iterator<Item = IdFilter>,
+    ) -> Result<SimulatedPort, &'static str> {
+        filters.for_each(|filter| ffi::rust_board_accept(number_of(filter.first), filter.count));
+        Ok(SimulatedPort)
+    }
+
+    fn send_until(&mut self, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
+        match ffi::rust_board_send_until(&frame.into(), end.0) {
+            OK => Ok(()),
+            BUSY => Err(NotSent::Full),
+            _ => Err(NotSent::Expired),
+        }
+    }
+
+    fn drive_until(&mut self, end: Instant) {
+        ffi::rust_board_drive_until(end.0);
+    }
+
+    fn margin(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    fn feed_watchdog(&mut self) {
+        ffi::rust_board_feed_watchdog();
+    }
+
+    fn is_begin_pressed(&mut self) -> bool {
+        ffi::rust_board_buttons() & BEGIN != 0
+    }
+
+    fn is_erase_pressed(&mut self) -> bool {
+        ffi::rust_board_buttons() & ERASE != 0
+    }
+
+    fn reset(&mut self) {
+        ffi::rust_board_reset();
+    }
+}
+
+#[derive(Clone, Copy)]
+pub struct SimulatedClock;
+
+impl Clock for SimulatedClock {
+    fn now(&self) -> Instant {
+        Instant(ffi::rust_board_now())
+    }
+
+    async fn sleep_until(&self, _: Instant) {
+        unreachable!("virtual time passes only between cycles");
+    }
+}
+
+pub struct SimulatedFlash(Geometry);
+
+/// The power has failed, or the chip was misused, which also fails the run.
+#[derive(Debug)]
+pub struct ChipFailed;
+
+const fn check(result: i32) -> Result<(), ChipFailed> {
+    if result == OK { Ok(()) } else { Err(ChipFailed) }
+}
+
+impl Medium for SimulatedFlash {
+    type Error = ChipFailed;
+
+    fn geometry(&self) -> Geometry {
+        self.0
+    }
+
+    fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), ChipFailed> {
+        check(ffi::read(offset, bytes))
+    }
+
+    fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), ChipFailed> {
+        check(ffi::write(offset, bytes))
+    }
+
+    async fn erase(&mut self, offset: u32) -> Result<(), ChipFailed> {
+        check(ffi::rust_board_erase(offset))
+    }
+
+    async fn sync(&mut self) -> Result<(), ChipFailed> {
+        Ok(())
+    }
+}
+
+pub struct SimulatedPort;
+
+impl CanPort for SimulatedPort {
+    fn poll_send(&mut self, _: &mut Context<'_>, frame: &CanFrame) -> Poll<()> {
+        if ffi::rust_board_send(&frame.into()) == OK { Poll::Ready(()) } else { Poll::Pending }
+    }
+
+    fn poll_receive(&mut self, _: &mut Context<'_>) -> Poll<CanFrame> {
+        let mut frame = SimulatedFrame { id: 0, size: 0, data: [0; _] };
+        if ffi::rust_board_receive(&mut frame) != OK {
+            return Poll::Pending;
+        }
+        let id = frame.id.try_into().ok().and_then(StandardId::new).expect("the bus has standard identifiers");
+        Poll::Ready(CanFrame::new(id.into(), &frame.data[..frame.size.into()]))
+    }
+
+    fn state(&mut self) -> BusState {
+        match ffi::rust_board_bus_state() {
+            0 => BusState::Active,
+            1 => BusState::Passive,
+            _ => BusState::Off,
+        }
+    }
+}
+
+fn number_of(id: Id) -> u32 {
+    let Id::Standard(id) = id else { panic!("the bus has standard identifiers") };
+    id.as_raw().into()
+}
+
+impl From<&CanFrame> for SimulatedFrame {
+    fn from(frame: &CanFrame) -> Self {
+        let mut data = [0; _];
+        data[..frame.data().len()].copy_from_slice(frame.data());
+        Self { id: number_of(frame.id()), size: frame.data().len() as u8, data }
+    }
+}

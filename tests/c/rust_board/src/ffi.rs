@@ -1,0 +1,172 @@
+//! The FFI boundary. `rust_board.c` has the other side of each structure and function.
+
+use core::mem::ManuallyDrop;
+
+use quoring::Diagnosis;
+
+use crate::firmware::{BoardFirmware, BoardMemory};
+
+/// `QUORING_OK`
+pub const OK: i32 = 0;
+/// `QUORING_BUSY`
+pub const BUSY: i32 = 1;
+
+/// `RUST_STATE_BYTES` bytes. Serde supports arrays of up to 32 elements.
+pub type ProductState = [[u8; 32]; 2];
+/// `RUST_COMMAND_BYTES` bytes.
+pub type ProductCommand = [u8; 2];
+
+/// `rust_config_t`
+#[repr(C)]
+pub struct BoardConfig {
+    pub random: u64,
+    pub chip_id: u32,
+    pub page_size: u32,
+    pub word_size: u32,
+    pub pages: u32,
+    pub first_id: u32,
+    pub bit_rate: u32,
+    pub health_id: u32,
+    pub output_id: u32,
+    pub output_period_us: u32,
+    pub heartbeat_us: u32,
+    pub lease_drift_ppm: u32,
+    pub snapshot_after: u32,
+    pub snapshot_pages: u16,
+    pub id: u8,
+    pub nodes: u8,
+    pub is_fd: bool,
+    pub has_time: bool,
+}
+
+/// `rust_status_t`
+#[repr(C)]
+#[derive(Default)]
+pub struct SimulatedStatus {
+    pub last: u64,
+    pub committed: u64,
+    pub applied: u64,
+    pub snapshot: u64,
+    pub term: u32,
+    pub voters: u32,
+    pub learners: u32,
+    pub halt: i32,
+    pub leader: u8,
+    pub is_leader: bool,
+    pub is_recovering: bool,
+    pub is_restoring: bool,
+    pub tolerates_failure: bool,
+}
+
+/// `rust_view_t`
+#[repr(C)]
+#[derive(Default)]
+pub struct BoardView {
+    pub status: SimulatedStatus,
+    pub next_us: u64,
+    pub drive_end_us: u64,
+    pub state: ProductState,
+    pub has_node: bool,
+    pub has_commissioned: bool,
+}
+
+/// `rust_cycle_t`
+#[repr(C)]
+#[derive(Default)]
+pub struct ProductCycle {
+    pub now_us: u64,
+    pub state: ProductState,
+    pub is_active: bool,
+    pub is_slot_busy: bool,
+    pub has_ended: bool,
+    pub has_succeeded: bool,
+    pub has_command: bool,
+    pub command: ProductCommand,
+    pub output: u8,
+    pub pin_until_us: u64,
+}
+
+/// `quoring_can_frame_t`
+#[repr(C)]
+pub struct SimulatedFrame {
+    pub id: u32,
+    pub size: u8,
+    pub data: [u8; 64],
+}
+
+// SAFETY: `rust_board.c` defines these functions with these types. They keep no pointer, act on the
+// board that the simulator has entered, and do not call the controller.
+unsafe extern "C" {
+    pub safe fn rust_board_config() -> BoardConfig;
+    fn rust_board_read(offset: u32, bytes: *mut u8, size: usize) -> i32;
+    fn rust_board_write(offset: u32, bytes: *const u8, size: usize) -> i32;
+    pub safe fn rust_board_erase(offset: u32) -> i32;
+    pub safe fn rust_board_accept(first_id: u32, count: u8);
+    pub safe fn rust_board_send(frame: &SimulatedFrame) -> i32;
+    pub safe fn rust_board_receive(frame: &mut SimulatedFrame) -> i32;
+    pub safe fn rust_board_bus_state() -> i32;
+    pub safe fn rust_board_send_until(frame: &SimulatedFrame, end_us: u64) -> i32;
+    pub safe fn rust_board_now() -> u64;
+    pub safe fn rust_board_drive_until(end_us: u64);
+    pub safe fn rust_board_feed_watchdog();
+    pub safe fn rust_board_buttons() -> u8;
+    pub safe fn rust_board_reset();
+    pub safe fn rust_board_apply(index: u64, command: &ProductCommand, state: &mut ProductState);
+    pub safe fn rust_board_control(cycle: &mut ProductCycle);
+}
+
+pub fn read(offset: u32, bytes: &mut [u8]) -> i32 {
+    // SAFETY: the function writes at most `size` bytes.
+    unsafe { rust_board_read(offset, bytes.as_mut_ptr(), bytes.len()) }
+}
+
+pub fn write(offset: u32, bytes: &[u8]) -> i32 {
+    // SAFETY: the function reads at most `size` bytes.
+    unsafe { rust_board_write(offset, bytes.as_ptr(), bytes.len()) }
+}
+
+/// `rust_controller_t`: the firmware, and the memory that it borrows until the next start.
+struct BootedBoard {
+    firmware: ManuallyDrop<BoardFirmware>,
+    memory: *mut BoardMemory,
+}
+
+impl Drop for BootedBoard {
+    fn drop(&mut self) {
+        // SAFETY: the firmware is not used again.
+        unsafe { ManuallyDrop::drop(&mut self.firmware) };
+        // SAFETY: the pointer is from `Box::into_raw`, and its only borrower is gone.
+        drop(unsafe { Box::from_raw(self.memory) });
+    }
+}
+
+// SAFETY, for each `no_mangle`: only this file defines names that begin with `rust_controller_`.
+
+#[unsafe(no_mangle)]
+extern "C" fn rust_controller_new() -> Box<BootedBoard> {
+    let memory = Box::into_raw(Box::default());
+    // SAFETY: nothing else uses the memory, and `drop` frees it after the firmware.
+    let firmware = ManuallyDrop::new(BoardFirmware::new(unsafe { &mut *memory }));
+    Box::new(BootedBoard { firmware, memory })
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn rust_controller_free(_: Option<Box<BootedBoard>>) {}
+
+#[unsafe(no_mangle)]
+extern "C" fn rust_controller_step(board: &mut BootedBoard) -> BoardView {
+    board.firmware.step()
+}
+
+/// `quoring_diagnosis_t` is a `Diagnosis`, as in the C library.
+#[unsafe(no_mangle)]
+extern "C" fn rust_controller_diagnose(board: &mut BootedBoard, diagnosis: &mut Diagnosis) {
+    board.firmware.diagnose(diagnosis);
+}
+
+/// Writes the report as a C string.
+#[unsafe(no_mangle)]
+extern "C" fn rust_controller_report(board: &BootedBoard, text: &mut [u8; 256]) {
+    text.fill(0);
+    text[..255].iter_mut().zip(board.firmware.report().bytes()).for_each(|(to, from)| *to = from);
+}
