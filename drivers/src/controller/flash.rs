@@ -5,13 +5,17 @@ use core::fmt;
 use core::future::poll_fn;
 use core::task::Poll;
 
-use quoring_ports::{Geometry, Medium};
+use quoring_core::{Duration, Instant};
+use quoring_ports::{Clock, Geometry, Medium};
 
 use super::Board;
 use super::hardware::Hardware;
 use crate::engine::controller::{id_page, load_machine_id};
 
-/// The flash driver has returned an error.
+/// No erase takes this long. The watchdog is fed during the wait, so it would never end one.
+const LONGEST_WAIT: Duration = Duration::from_millis(30_000);
+
+/// The flash driver has returned an error, or has been busy for 30 seconds.
 // Without the driver's details, the code of the log is smaller.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
@@ -53,6 +57,22 @@ impl<B: Board> LogFlash<'_, B> {
         _ = erasing.map(|offset| finish(|| self.poll_erase(offset)));
     }
 
+    /// Returns the outcome of an erase or a sync, which fails if it stays pending.
+    fn limit<E>(&self, polled: Poll<Result<(), E>>) -> Poll<Result<(), FlashFailed>> {
+        let since = self.0.borrow().busy_since;
+        let since = polled.is_pending().then(|| since.unwrap_or_else(|| self.now()));
+        self.0.borrow_mut().busy_since = since;
+        if self.is_stuck() { Poll::Ready(Err(FlashFailed)) } else { polled.map_err(|_| FlashFailed) }
+    }
+
+    fn is_stuck(&self) -> bool {
+        self.0.borrow().busy_since.is_some_and(|since| self.now() - since >= LONGEST_WAIT)
+    }
+
+    fn now(&self) -> Instant {
+        self.0.borrow().board.clock().now()
+    }
+
     fn with<R>(&self, access: impl FnOnce(&mut B::Flash) -> R) -> R {
         let hardware = &mut *self.0.borrow_mut();
         if hardware.is_blocking {
@@ -83,6 +103,10 @@ impl<B: Board> Medium for LogFlash<'_, B> {
     }
 
     fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), FlashFailed> {
+        // A chip that is stuck in an erase returns no data, which could pass for a blank page.
+        if self.is_stuck() {
+            return Err(FlashFailed);
+        }
         self.with(|flash| flash.read(offset, bytes)).map_err(|_| FlashFailed)
     }
 
@@ -102,11 +126,11 @@ impl<B: Board> Medium for LogFlash<'_, B> {
     fn poll_erase(&mut self, offset: u32) -> Poll<Result<(), FlashFailed>> {
         let polled = self.with(|flash| flash.poll_erase(offset));
         self.0.borrow_mut().erasing = polled.is_pending().then_some(offset);
-        polled.map_err(|_| FlashFailed)
+        self.limit(polled)
     }
 
     fn poll_sync(&mut self) -> Poll<Result<(), FlashFailed>> {
-        self.with(|flash| flash.poll_sync()).map_err(|_| FlashFailed)
+        self.limit(self.with(|flash| flash.poll_sync()))
     }
 }
 

@@ -24,6 +24,8 @@ pub(super) struct Hardware<'a, B: Board> {
     pub(super) is_blocking: bool,
     /// The offset of the page that is being erased.
     pub(super) erasing: Option<u32>,
+    /// Since when an erase or a sync has been pending.
+    pub(super) busy_since: Option<Instant>,
 }
 
 /// Sorts the received frames. The inputs are checked before the node is polled, so the cluster's

@@ -87,8 +87,13 @@ impl<'a, S: TypedState + Default, B: Board, const BYTES: usize, const FRAME: usi
         let inputs = inputs.get_mut(..used).unwrap_or_default();
         let queues = (&mut memory.cluster_frames, &mut memory.tool_frames);
         let receiver = Receiver::new(port, (settings.bus, settings.health_id), inputs, queues, clock.now());
-        let hardware =
-            &*memory.hardware.fill(RefCell::new(Hardware { board, receiver, is_blocking: true, erasing: None }));
+        let hardware = &*memory.hardware.fill(RefCell::new(Hardware {
+            board,
+            receiver,
+            is_blocking: true,
+            erasing: None,
+            busy_since: None,
+        }));
         let (node, buffers) = (memory.node.parts(), memory.buffers.parts());
         let parts = NodeParts { node, buffers, log: &mut memory.log, link: &mut memory.link };
         let mut launcher = Launcher::new(hardware, config, (settings.snapshot_pages, BYTES + TRAILER_LIMIT), parts)?;
