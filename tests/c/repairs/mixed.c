@@ -97,6 +97,28 @@ static void replace_follower(uint8_t active)
     require_snapshot(id);
 }
 
+static int stay_busy(void *context, uint32_t offset)
+{
+    (void)context, (void)offset;
+    quoring_rig_spend(MS);
+    quoring_rig_now_us(); /* the rig finds an endless wait by the reads of the clock */
+    return QUORING_BUSY;
+}
+
+/* The watchdog is fed while a board waits for its flash, so only a time limit ends that wait. */
+static void try_spare_with_stuck_flash(uint8_t active)
+{
+    uint8_t id = (active + 1) % BOARDS;
+    put_in_blank(id);
+    rig->boards[id].config.flash.erase = stay_busy;
+    pass_time(40 * SECOND, 0);
+    char text[256];
+    quoring_rig_node(rig, id);
+    rig->controller->waits_for(text, sizeof text);
+    require(strstr(text, "the flash") == text, "a spare does not report that its flash stays busy.");
+    put_in_blank(id);
+}
+
 static uint8_t rescue_from(language_t language)
 {
     uint8_t survivor = 0;
@@ -131,7 +153,8 @@ static void live(uint64_t seed, language_t language, language_t others, FILE *tr
         output_at[id] = health_at[id] = 0;
     }
     commission();
-    uint8_t active = require_service("the machine is not commissioned.");
+    try_spare_with_stuck_flash(require_service("the machine is not commissioned."));
+    uint8_t active = require_service("a sound spare does not join after one with a stuck flash.");
     while (!has_failed() && truth.commands < PURGED_COMMANDS) pass_time(SECOND, 0);
     for (int direction = 0; direction < 2; direction++) {
         replace_follower(active);

@@ -1,5 +1,6 @@
 //! The hardware of the board that the simulator has entered.
 
+use core::future::poll_fn;
 use core::task::{Context, Poll};
 
 use quoring::clock::OnBoard;
@@ -130,7 +131,14 @@ impl Medium for SimulatedFlash {
     }
 
     async fn erase(&mut self, offset: u32) -> Result<(), ChipFailed> {
-        check(ffi::rust_board_erase(offset))
+        poll_fn(|_| self.poll_erase(offset)).await
+    }
+
+    fn poll_erase(&mut self, offset: u32) -> Poll<Result<(), ChipFailed>> {
+        match ffi::rust_board_erase(offset) {
+            BUSY => Poll::Pending,
+            result => Poll::Ready(check(result)),
+        }
     }
 
     async fn sync(&mut self) -> Result<(), ChipFailed> {
