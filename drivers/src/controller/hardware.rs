@@ -8,7 +8,7 @@ use quoring_core::Instant;
 
 use super::inputs::{InputKind, InputSlot};
 use super::{Board, DATA};
-use crate::engine::controller::{FrameAddress, MachineService, ServiceFrame};
+use crate::engine::controller::{BOARDS, BoardFacts, FrameAddress, MachineService, ServiceActions, ServiceFrame};
 use crate::transport::can::{BusState, CanConfig, CanFrame, CanPort, raw_id};
 
 /// How many frames of the cluster, and how many of command inputs, can wait.
@@ -39,7 +39,9 @@ pub(super) struct Receiver<'a, P> {
     pub(super) tool_frames: &'a mut Deque<ToolFrame, QUEUE>,
     /// A frame for which `tool_frames` had no space.
     pub(super) overflow: Option<FrameAddress>,
-    pub(super) service: MachineService,
+    service: MachineService,
+    /// Since the service's last step: each board's announcement, and whether a reason has arrived.
+    heard: ([Option<u32>; BOARDS], bool),
     /// The start of the last cycle. The port was empty then.
     pub(super) emptied_at: Instant,
 }
@@ -61,8 +63,19 @@ impl<'a, P: CanPort> Receiver<'a, P> {
         (cluster_frames, tool_frames): (&'a mut Deque<CanFrame, QUEUE>, &'a mut Deque<ToolFrame, QUEUE>),
         now: Instant,
     ) -> Self {
-        let service = MachineService::default();
-        Self { port, bus, health_id, cluster_frames, inputs, tool_frames, overflow: None, service, emptied_at: now }
+        let (service, heard) = Default::default();
+        Self {
+            port,
+            bus,
+            health_id,
+            cluster_frames,
+            inputs,
+            tool_frames,
+            overflow: None,
+            service,
+            heard,
+            emptied_at: now,
+        }
     }
 
     /// Empties the port, as far as there is space. Returns whether a frame has arrived.
@@ -82,6 +95,19 @@ impl<'a, P: CanPort> Receiver<'a, P> {
         count > 0
     }
 
+    /// Runs the service. Its frames count as heard now: with the time before a long erase, the
+    /// other boards would seem silent, which permits ERASE.
+    pub(super) fn step_service(&mut self, facts: &BoardFacts) -> ServiceActions {
+        let (announced, has_reason) = core::mem::take(&mut self.heard);
+        for (board, machine) in announced.into_iter().enumerate() {
+            _ = machine.map(|machine| self.service.hear(facts.now, board, machine));
+        }
+        if has_reason {
+            self.service.hear_reason(facts.now);
+        }
+        self.service.step(facts)
+    }
+
     fn hear(&mut self, frame: &CanFrame) {
         let (id, is_extended) = raw_id(frame.id());
         let address = FrameAddress { id, is_extended, bus: 0 };
@@ -96,9 +122,9 @@ impl<'a, P: CanPort> Receiver<'a, P> {
             return;
         }
         if let Some((board, machine)) = ServiceFrame::decode_announcement(self.health_id, id, frame.data()) {
-            self.service.hear(self.emptied_at, board.get().into(), machine);
+            _ = self.heard.0.get_mut(usize::from(board.get())).map(|heard| *heard = Some(machine));
         } else if ServiceFrame::is_reason(self.health_id, id) {
-            self.service.hear_reason(self.emptied_at);
+            self.heard.1 = true;
         }
     }
 }

@@ -1,5 +1,7 @@
 //! Tells the engine's service what the board sees, and carries out its actions.
 
+use core::task::{Context, Waker};
+
 use quoring_core::{Duration, Instant, Members};
 use quoring_ports::Clock;
 
@@ -67,7 +69,9 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             if let Some(ServiceReason::Input { cause, .. }) = self.unfitness { cause } else { WarningKind::NONE };
         let reason = self.reason().map(|reason| reason.for_frame(cause));
         let facts = self.facts(now, reason);
-        let actions = self.hardware.borrow_mut().receiver.service.step(&facts);
+        // The poll of the node may have stalled, and left announcements in the port.
+        let has_frames = self.hardware.borrow_mut().receiver.receive(&mut Context::from_waker(Waker::noop()));
+        let actions = self.hardware.borrow_mut().receiver.step_service(&facts);
         self.send_service_frames(now, reason, actions.announce);
         if let Some(machine) = actions.join {
             self.error = self.launcher.adopt(machine).err();
@@ -80,7 +84,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             Some(repair) => self.repair(repair),
             None => {}
         }
-        has_request
+        has_request || has_frames
     }
 
     fn facts(&mut self, now: Instant, reason: Option<ServiceReason>) -> BoardFacts {
