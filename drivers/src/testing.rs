@@ -39,12 +39,16 @@
 //!
 //! Time is virtual: a test that waits for an election takes no longer than one that does not.
 
+#[cfg(feature = "can")]
+#[doc(hidden)]
+pub mod can_bus;
 mod check_clock;
 mod check_store;
 mod check_transport;
 mod cluster;
 mod executor;
 mod flash;
+mod random;
 
 #[cfg(feature = "typed")]
 pub use crate::typed::update_test::check_typed_update;
@@ -53,3 +57,5 @@ pub use check_store::{check_store, check_vote_payload};
 pub use check_transport::check_transport;
 pub use cluster::{Cluster, TestNode, TestPlatform};
 pub use executor::{Client, Executor, VirtualClock};
+#[doc(hidden)]
+pub use random::Random;

@@ -6,7 +6,7 @@ use quoring::transport::half_duplex::{HalfDuplex, HalfDuplexLink, NoPin};
 use quoring::{Config, Duration, Instant, plain};
 use quoring_kit::can_bus::{Bus, Controller, Format, InterruptingPort, standard};
 use quoring_kit::rs485::{self, Rs485Bus};
-use quoring_kit::{Processor, leak, reset_time};
+use quoring_kit::{Processor, executor, leak, reset_time};
 
 use crate::ethernet::Switch;
 use crate::{BOARDS, FRAME, Setup};
@@ -68,7 +68,7 @@ impl Network {
         reset_time();
         let classic = CanConfig::standard(FIRST_ID, CAN_BIT_RATE);
         let can = |config: CanConfig| {
-            let bus = Bus::start(CAN_BIT_RATE.into(), setup.foreign.into(), seed);
+            let bus = Bus::start(executor(), CAN_BIT_RATE.into(), setup.foreign.into(), seed);
             bus.wires().is_foreign_first = true;
             Self::Can(bus, setup.share.map_or(config, |share| config.with_share(share)))
         };

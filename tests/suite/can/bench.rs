@@ -148,7 +148,7 @@ impl Setup {
     /// Resets the time, and starts a cluster. `link` gets a controller that was just powered on.
     pub fn start_with(self, link: impl Fn(Self, usize, Port) -> Link + 'static) -> Bench {
         reset_time();
-        let bus = Bus::start(self.bit_rate.into(), self.foreign, self.seed);
+        let bus = Bus::start(executor(), self.bit_rate.into(), self.foreign, self.seed);
         self.start_on(bus, shared(), Box::new(move |node| link(self, node, self.port(node, bus))))
     }
 

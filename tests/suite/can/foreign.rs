@@ -2,7 +2,7 @@
 
 use quoring::transport::can::{CanFrame, CanStatus, ExtendedId, Id, StandardId};
 use quoring_kit::can_bus::{Bus, Port, standard};
-use quoring_kit::{ms, reset_time, sleep};
+use quoring_kit::{executor, ms, reset_time, sleep};
 
 use crate::bench::{CLASSIC, FD, Setup};
 use crate::link::Link;
@@ -66,7 +66,7 @@ fn foreign_frames_between_its_segments_do_not_disturb_a_message() {
 fn the_filter_of_fdcan_accepts_the_identifiers_of_the_cluster_and_no_others() {
     for setup in CLUSTERS {
         reset_time();
-        let bus = Bus::start(setup.bit_rate.into(), 0, 1);
+        let bus = Bus::start(executor(), setup.bit_rate.into(), 0, 1);
         on_fdcan(setup, 0, setup.port(0, bus));
         let accepts = bus.controller(0).filter.take().expect("a filter");
         assert!(setup.ids().into_iter().all(&accepts));

@@ -93,7 +93,7 @@ pub const FORMATS: [(u16, usize, bool); 3] = [(0x202, 8, true), (0x202, 12, fals
 /// Returns the driver of a controller that is alone on a bus for CAN FD.
 fn lone_driver() -> (&'static Bus, can::Fdcan) {
     reset_time();
-    let bus = Bus::start(FD.bit_rate.into(), 0, 1);
+    let bus = Bus::start(executor(), FD.bit_rate.into(), 0, 1);
     (bus, can::Fdcan::new(bus.attach(0, Controller::new(|_| true), FD.format)))
 }
 

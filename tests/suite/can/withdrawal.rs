@@ -21,7 +21,7 @@ struct Board<P> {
 impl<P: CanPort + Withdraw> Board<P> {
     fn new(open: &impl Fn(Port) -> P) -> Self {
         reset_time();
-        let bus = Bus::start(BUS.bit_rate().into(), 0, 1);
+        let bus = Bus::start(executor(), BUS.bit_rate().into(), 0, 1);
         let port = open(bus.attach(BOARD, Controller::new(|_| true), Format::Classic));
         Self { bus, port: SharedPort::new(port, clock(), BUS, LATENCY) }
     }

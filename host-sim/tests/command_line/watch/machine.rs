@@ -110,7 +110,7 @@ impl Product {
 
     /// Starts its bus with the adapter.
     pub(super) fn bus(self, seed: u64) -> &'static Bus {
-        let bus = Bus::start(self.bit_rate.into(), self.foreign, seed);
+        let bus = Bus::start(executor(), self.bit_rate.into(), self.foreign, seed);
         bus.wires().log = Some(String::new());
         bus
     }

@@ -49,7 +49,8 @@ impl TwoBuses {
         let count = |config: &mut Config| config.seed = starts.replace(starts.get() + 1);
         let nodes = Setup::new().plain().logs(16 * 1024, 64 * 1024).tune(count).tune(tune).build();
         let buses = [0, 1].map(|side| products[side].bus(seed + 50 * side as u64));
-        let loose_ends = products.map(|product| [(); NODES].map(|()| Bus::start(product.bit_rate.into(), 0, seed)));
+        let loose_ends =
+            products.map(|product| [(); NODES].map(|()| Bus::start(executor(), product.bit_rate.into(), 0, seed)));
         let machine = Self { products, buses, nodes, loose_ends, starts: Cell::new(seed << 16) };
         (0..NODES).for_each(|place| machine.restart(place));
         machine

@@ -7,7 +7,9 @@ use quoring::transport::can::{Can, CanBuffers, CanConfig, SealedCan};
 use quoring::transport::sealed::SipMac;
 use quoring::{Config, NodeSet};
 use quoring_kit::can_bus::{Bus, Controller, Format, Port};
-use quoring_kit::{Boxed, CLUSTER, Drive, MIXED, Nodes, Random, clock, leak, ms, node_id, reset_time, sleep, until};
+use quoring_kit::{
+    Boxed, CLUSTER, Drive, MIXED, Nodes, Random, clock, executor, leak, ms, node_id, reset_time, sleep, until,
+};
 
 use self::c_board::CBoard;
 
@@ -37,7 +39,7 @@ struct Cluster {
 impl Setup {
     fn start(self, ids_in_c: &[usize]) -> Cluster {
         reset_time();
-        let bus = Bus::start(BIT_RATE.into(), 0, 1);
+        let bus = Bus::start(executor(), BIT_RATE.into(), 0, 1);
         let nodes = quoring_kit::Setup::over(move |id| self.transport(id, self.port(bus, id)));
         let in_rust = nodes.tune(move |config| *config = self.config(config.id.get().into())).start();
         ids_in_c.iter().for_each(|id| in_rust[*id].kill());

@@ -1,6 +1,6 @@
 //! The time of a frame on the bus, with its stuff bits (ISO 11898-1).
 
-use quoring::transport::can::{CanFrame, Id};
+use crate::transport::can::{CanFrame, Id};
 
 /// The delimiter of the CRC, the acknowledgement, the end of the frame, and the pause after it.
 const TAIL: u64 = 13;
@@ -15,7 +15,7 @@ pub enum Format {
 
 /// Returns the time of a frame in nanoseconds, on a bus with this nominal bit rate.
 pub fn nanoseconds(frame: &CanFrame, format: Format, bit_rate: u64) -> u64 {
-    let (mut bits, data) = (Bits::default(), frame.data());
+    let (mut bits, data) = (StuffedBits::default(), frame.data());
     bits.push(0, 1);
     match frame.id() {
         Id::Standard(id) => bits.push(id.as_raw().into(), 11),
@@ -44,14 +44,14 @@ pub fn nanoseconds(frame: &CanFrame, format: Format, bit_rate: u64) -> u64 {
 
 /// Counts bits. After five equal ones follows a stuff bit.
 #[derive(Default)]
-struct Bits {
+struct StuffedBits {
     count: u64,
     last: bool,
     equal: u8,
     crc: u32,
 }
 
-impl Bits {
+impl StuffedBits {
     fn push(&mut self, value: u32, bits: u32) {
         for bit in (0..bits).rev().map(|at| value >> at & 1 == 1) {
             self.crc = (self.crc << 1 & 0x7FFF) ^ if bit != (self.crc >> 14 == 1) { 0x4599 } else { 0 };

@@ -1,5 +1,7 @@
 //! A repeatable random number generator.
 
+use std::vec::Vec;
+
 /// An xorshift64* generator.
 #[derive(Clone, Debug)]
 pub struct Random(u64);
@@ -23,6 +25,7 @@ impl Random {
         count > 0 && self.below(count) == 0
     }
 
+    /// Returns `len` bytes.
     pub fn bytes(&mut self, len: usize) -> Vec<u8> {
         (0..len).map(|_| self.below(256) as u8).collect()
     }
