@@ -29,6 +29,7 @@
 //!
 //! | to test | call |
 //! |---|---|
+//! | a product on a `Controller`, with its bus, sensors and buttons | `Machine` |
 //! | an application, with faults that you choose | [`Cluster`] |
 //! | an application, with thousands of random faults | `quoring_sim::check` |
 //! | a firmware update that changes a typed state | `check_typed_update` |
@@ -48,6 +49,8 @@ mod check_transport;
 mod cluster;
 mod executor;
 mod flash;
+#[cfg(feature = "controller")]
+mod machine;
 mod random;
 
 #[cfg(feature = "typed")]
@@ -57,5 +60,7 @@ pub use check_store::{check_store, check_vote_payload};
 pub use check_transport::check_transport;
 pub use cluster::{Cluster, TestNode, TestPlatform};
 pub use executor::{Client, Executor, VirtualClock};
+#[cfg(feature = "controller")]
+pub use machine::Machine;
 #[doc(hidden)]
 pub use random::Random;

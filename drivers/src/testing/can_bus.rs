@@ -57,6 +57,8 @@ pub struct BusController {
     pub wakes_sender: bool,
     /// Whether its transmitter is broken, so that each of its frames has a bit error.
     pub is_broken: bool,
+    /// Whether its plug is out: it receives nothing, and nobody acknowledges its frames.
+    is_unplugged: bool,
     /// One of so many of its frames has a bit error; 0 for none.
     pub bad_frames: usize,
     /// Until when its interrupts are off, as while flash is erased. It then keeps three frames.
@@ -90,6 +92,10 @@ impl BusController {
         !self.waiting.is_empty()
     }
 
+    pub const fn free_mailboxes(&self) -> usize {
+        self.mailboxes - self.waiting.len()
+    }
+
     /// Takes all waiting frames out of the mailboxes, and returns them in the order of their age.
     pub fn take_waiting(&mut self) -> Vec<CanFrame> {
         self.waiting.drain(..).map(|(_, frame, _)| frame).collect()
@@ -103,7 +109,7 @@ impl BusController {
             (Order::IdThenMailbox, (mailbox, frame, _)) => (Some(frame.id()), *mailbox),
             (Order::LastMailbox, (mailbox, ..)) => (None, usize::MAX - mailbox),
         };
-        (0..self.waiting.len()).min_by_key(key).filter(|_| self.state() != BusState::Off)
+        (0..self.waiting.len()).min_by_key(key).filter(|_| self.state() != BusState::Off && !self.is_unplugged)
     }
 
     fn receive(&mut self, now: Instant, frame: Option<CanFrame>) {
@@ -135,6 +141,8 @@ pub struct Traffic {
     pub busy: u64,
 }
 
+pub type Tap = Box<dyn Fn(usize, &CanFrame)>;
+
 #[derive(Default)]
 pub struct Wires {
     pub controllers: [Option<BusController>; 9],
@@ -148,6 +156,8 @@ pub struct Wires {
     foreign: Vec<CanFrame>,
     /// What `candump -L` has written, error frames included. A test begins it with an empty text.
     pub log: Option<String>,
+    /// Gets each frame of a controller that has arrived, with the place of its sender.
+    pub tap: Option<Tap>,
 }
 
 pub struct Bus {
@@ -203,6 +213,19 @@ impl Bus {
         BusPort { bus: self, place, format }
     }
 
+    /// Pulls the plug of a controller.
+    pub fn unplug(&self, place: usize) {
+        let mut controller = self.controller(place);
+        // Frames without an acknowledgement soon make it error-passive.
+        (controller.is_unplugged, controller.errors) = (true, controller.errors.max(128));
+    }
+
+    /// Puts the plug of a controller back.
+    pub fn plug(&self, place: usize) {
+        self.controller(place).is_unplugged = false;
+        self.has_frame.signal(());
+    }
+
     /// Lets another device send a frame.
     pub fn inject(&self, frame: CanFrame) {
         self.wires().foreign.push(frame);
@@ -216,7 +239,7 @@ impl Bus {
                 foreign_at = foreign_at + self.add_foreign_frame();
             }
             let recovery = self.wires().recover(self.clock.now());
-            let Some(transmission) = self.wires().arbitrate() else {
+            let Some(transmission) = self.wires().arbitrate(self.bit_rate) else {
                 self.has_frame.reset();
                 let next = foreign_at.min(recovery).min(self.clock.now() + Duration::from_millis(1000));
                 select(self.has_frame.wait(), self.clock.sleep_until(next)).await;
@@ -242,13 +265,14 @@ impl Bus {
 
     /// Ends a transmission, which has taken `time`, in all controllers.
     fn finish(&self, Transmission { frame, format, senders }: Transmission, time: u64) {
-        let Wires { controllers, noise, traffic, collisions, log, .. } = &mut *self.wires();
+        let Wires { controllers, noise, traffic, collisions, log, tap, .. } = &mut *self.wires();
         let now = self.clock.now();
         let one_in = |count| self.random.borrow_mut().one_in(count);
         // Each controller that has power, and the place of its frame if it has sent one.
         let parts = controllers.iter_mut().enumerate().filter_map(|(place, controller)| {
             let (controller, sent) = (controller.as_mut()?, senders.iter().find(|(sender, _)| *sender == place));
-            Some((sent.map(|(_, at)| *at).filter(|at| *at < controller.waiting.len()), controller))
+            let at = sent.map(|(_, at)| *at).filter(|at| *at < controller.waiting.len());
+            (!controller.is_unplugged).then_some((at, controller))
         });
         let parts: Vec<_> = parts.filter(|(at, it)| at.is_some() || it.state() != BusState::Off).collect();
         let is_acknowledged = self.foreign > 0 || parts.iter().any(|(at, _)| at.is_none());
@@ -285,6 +309,7 @@ impl Bus {
         }
         if is_own && is_acknowledged && !is_destroyed {
             *traffic = Traffic { frames: traffic.frames + 1, busy: traffic.busy + time };
+            tap.iter().for_each(|tap| senders.iter().for_each(|(sender, _)| tap(*sender, &frame)));
         }
         match log {
             Some(log) if is_destroyed => candump::write_error(log, now),
@@ -304,7 +329,7 @@ impl Wires {
         ends.min().unwrap_or(Instant(u64::MAX))
     }
 
-    fn arbitrate(&mut self) -> Option<Transmission> {
+    fn arbitrate(&mut self, bit_rate: u64) -> Option<Transmission> {
         let offered = self.controllers.iter().enumerate().filter_map(|(place, controller)| {
             let (controller, at) = controller.as_ref().and_then(|controller| Some((controller, controller.next()?)))?;
             Some((controller.waiting[at].1, controller.waiting[at].2, (place, at)))
@@ -313,7 +338,9 @@ impl Wires {
         let own = offered.iter().min_by_key(|(frame, ..)| (frame.id(), frame.data()));
         let foreign = (0..self.foreign.len()).min_by_key(|at| self.foreign[*at].id());
         if let Some(at) = foreign.filter(|at| own.is_none_or(|(frame, ..)| self.foreign[*at].id() < frame.id())) {
-            return Some(Transmission { frame: self.foreign.remove(at), format: Format::Classic, senders: Vec::new() });
+            let frame = self.foreign.remove(at);
+            let format = if frame.data().len() > 8 { Format::Fd(bit_rate) } else { Format::Classic };
+            return Some(Transmission { frame, format, senders: Vec::new() });
         }
         let &(frame, format, _) = own?;
         let senders = offered.iter().filter(|(other, ..)| other.id() == frame.id()).map(|(.., sender)| *sender);

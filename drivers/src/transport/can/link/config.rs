@@ -116,6 +116,12 @@ impl CanConfig {
         self.bit_rate
     }
 
+    /// Returns the bit rate for the data of CAN FD.
+    #[cfg(all(feature = "testing", feature = "controller"))]
+    pub(crate) const fn data_bit_rate(&self) -> u32 {
+        self.data_bit_rate
+    }
+
     /// Returns the share that the program has stated.
     pub(crate) const fn share(&self) -> Option<u8> {
         self.share

@@ -1,0 +1,418 @@
+//! A whole machine on a host: boards that run a product's controller, their bus, and their sensors.
+
+mod actuators;
+mod board;
+mod cabinet;
+mod chip;
+mod firmware;
+mod flash;
+mod ledger;
+mod peripherals;
+mod port;
+mod sensors;
+
+use std::boxed::Box;
+use std::cell::{RefCell, RefMut};
+use std::marker::PhantomData;
+use std::rc::Rc;
+use std::string::String;
+use std::vec::Vec;
+use std::{fmt, format};
+
+use quoring_core::{Members, NodeSet, Status};
+use quoring_flash_log::mock::{MockFlash, Tear};
+
+use self::cabinet::{BoardSlot, Cabinet};
+use self::firmware::Program;
+use self::peripherals::Peripherals;
+use self::sensors::Sensors;
+use super::Executor;
+use crate::controller::{Button, Cycle, Input, Output, Report, Settings};
+use crate::engine::controller::FrameAddress;
+use crate::transport::can::{CanFrame, Id};
+use crate::typed::TypedState;
+use crate::{Duration, Health, Instant};
+
+const SECOND: Duration = Duration::from_millis(1000);
+/// A button acts after a hold of 3 to 15 seconds, and a repair after 10 seconds without a leader.
+const HOLD: Duration = SECOND.times(4);
+const NO_LEADER: Duration = SECOND.times(10);
+/// Longer than the debouncing.
+const PAUSE: Duration = Duration::from_millis(200);
+/// How long a test waits for a condition, and the time between two checks.
+const PATIENCE: Duration = SECOND.times(120);
+const STEP: Duration = Duration::from_millis(1);
+
+/// Runs your product on simulated boards with a CAN bus, in virtual time.
+///
+/// ```
+/// use quoring::testing::Machine;
+/// # use quoring::Duration;
+/// # use quoring::controller::{CanConfig, CommandInput, Cycle, Input, Settings};
+/// # #[derive(Default, serde::Serialize, serde::Deserialize)]
+/// # struct Doser { is_on: bool }
+/// # impl quoring::typed::TypedState for Doser {
+/// #     type Command = bool;
+/// #     type Reply = ();
+/// #     fn apply(&mut self, is_on: bool) { self.is_on = is_on }
+/// # }
+/// # const FLOW: Input = Input::required(0x182, 1, Duration::from_millis(300));
+/// # const SETTINGS: Settings<Doser> = Settings::new(3, CanConfig::standard(0x680, 250_000), 0x6C0)
+/// #     .with_inputs(&[FLOW])
+/// #     .with_commands(&[CommandInput::new(0x300, 1, |data| Some(data[0] == 1))]);
+/// # fn control(cycle: &mut Cycle<'_, Doser>) { if cycle.state().is_on { cycle.drive_pin() } }
+///
+/// let machine = Machine::new(SETTINGS, control); // the same as in your firmware
+/// machine.set_input(FLOW, &[10], Duration::from_millis(100));
+/// machine.commission();
+///
+/// machine.send(0x300, &[1]); // a tool starts a dose
+/// machine.run_until(|| machine.is_pin_on());
+///
+/// let first = machine.active().unwrap();
+/// machine.cut_power(first); // another board takes over
+/// machine.run_until(|| machine.is_pin_on());
+///
+/// let second = machine.active().unwrap();
+/// machine.replace(first); // two boards are lost
+/// machine.replace(second);
+/// machine.rescue(3 - first - second);
+/// assert!(machine.state().is_on);
+/// ```
+///
+/// Boards are numbered from 0. Time passes only in methods that say "runs", and a test takes the
+/// same course each time. Each board has a watchdog of 1 s, and the flash of an STM32G0, whose
+/// erase stalls it for 22 ms.
+///
+/// # Panics
+/// The test fails on split brain (two boards drive), a lost command, diverging states, refused
+/// settings, or a wait of two virtual minutes.
+pub struct Machine<S> {
+    executor: Executor,
+    cabinet: Rc<Cabinet>,
+    program: Program,
+    sensors: RefCell<Sensors>,
+    election_timeout: Duration,
+    state: PhantomData<fn() -> S>,
+}
+
+impl<S: TypedState + Default + 'static> Machine<S> {
+    /// Switches blank boards on. Set the inputs, and then call [`commission`](Self::commission).
+    pub fn new<const BYTES: usize, const FRAME: usize>(
+        settings: Settings<S, BYTES, FRAME>,
+        control: fn(&mut Cycle<'_, S>),
+    ) -> Self {
+        Self::with_factory(settings, move |_| control)
+    }
+
+    /// Does the same for a closure with local state: `create(board)` returns it at each start.
+    pub fn with_factory<const BYTES: usize, const FRAME: usize, F: FnMut(&mut Cycle<'_, S>) + 'static>(
+        settings: Settings<S, BYTES, FRAME>,
+        create: impl Fn(usize) -> F + 'static,
+    ) -> Self {
+        let executor = Executor::default();
+        let machine = Self {
+            cabinet: Cabinet::new(&executor, &settings),
+            executor,
+            program: Rc::new(move |parts: Rc<Peripherals>| {
+                let control = create(parts.board);
+                Box::pin(firmware::main(parts, settings, control))
+            }),
+            sensors: RefCell::default(),
+            election_timeout: settings.election_timeout,
+            state: PhantomData,
+        };
+        machine.with_seed(0)
+    }
+
+    /// Returns the newest state of any board.
+    #[must_use]
+    pub fn state(&self) -> S {
+        let ledger = self.cabinet.ledger.borrow();
+        ledger.state().map_or_else(S::default, |state| postcard::from_bytes(state).expect("serde can decode the state"))
+    }
+}
+
+impl<S> Machine<S> {
+    /// Starts again with blank boards that have other clocks and random numbers.
+    #[must_use]
+    pub fn with_seed(self, seed: u64) -> Self {
+        self.cabinet.set_seed(seed);
+        self.boards().for_each(|board| self.replace(board));
+        // Refused settings fail here, not in a later call.
+        self.executor.run(self.executor.idle());
+        self
+    }
+
+    /// Holds BEGIN on board 0 of a new machine, and runs until the machine is ready.
+    #[track_caller]
+    pub fn commission(&self) {
+        self.hold(0, Button::Begin);
+        self.run_until_ready();
+    }
+
+    /// Holds BEGIN on the last board with a log, and runs until the machine is ready. First
+    /// [`replace`](Self::replace) all other boards.
+    #[track_caller]
+    pub fn rescue(&self, survivor: usize) {
+        self.run_for(Duration(NO_LEADER.0 + 2 * self.election_timeout.0));
+        self.hold(survivor, Button::Begin);
+        self.run_until_ready();
+    }
+
+    /// Runs for a time.
+    pub fn run_for(&self, time: Duration) {
+        let end = self.now() + time;
+        // The executor limits a single wait.
+        while self.now() < end {
+            self.executor.run(self.executor.sleep(PATIENCE.min(end - self.now())));
+        }
+    }
+
+    /// Runs until a condition holds, and returns how long that took.
+    #[track_caller]
+    pub fn run_until(&self, condition: impl FnMut() -> bool) -> Duration {
+        self.wait("the condition has not come true", condition)
+    }
+
+    /// Runs until a board is active, and all boards on the bus have its state.
+    #[track_caller]
+    pub fn run_until_ready(&self) -> Duration {
+        let members = Members::voters(NodeSet::first(self.boards().len() as u32));
+        // Under a stream of commands, the standby boards never have the very last one.
+        let mut goal: Option<Status> = None;
+        self.wait("the machine has not become ready", || {
+            let active = self.active().and_then(|board| self.slot(board).observed.get());
+            let active = active.filter(|seen| !seen.waits_for_time).and_then(|seen| seen.status);
+            let Some(active) = active.filter(|active| active.members == members) else { return false };
+            let goal = goal.insert(goal.filter(|goal| goal.term == active.term).unwrap_or(active));
+            let mut on_bus =
+                self.boards().filter(|board| self.has_power(*board) && !self.slot(*board).is_unplugged.get());
+            on_bus.all(|board| self.status(board).is_some_and(|it| !it.is_recovering && it.applied >= goal.last))
+        })
+    }
+
+    /// Lets a sensor send `data` once in each `period`.
+    pub fn set_input(&self, input: Input, data: &[u8], period: Duration) {
+        assert!(period > Duration::ZERO, "a sensor needs a period above 0");
+        let frame = CanFrame::new(can_id(input.address), data);
+        self.sensors.borrow_mut().set(&self.executor, self.cabinet.bus, frame, period);
+    }
+
+    /// Stops a sensor.
+    pub fn silence_input(&self, input: Input) {
+        self.sensors.borrow_mut().silence(&self.executor, can_id(input.address));
+    }
+
+    /// Keeps a sensor's frames from one board.
+    pub fn block_input(&self, board: usize, input: Input) {
+        self.slot(board).blocked.borrow_mut().push(can_id(input.address));
+    }
+
+    /// Undoes [`block_input`](Self::block_input).
+    pub fn unblock_input(&self, board: usize, input: Input) {
+        self.slot(board).blocked.borrow_mut().retain(|id| *id != can_id(input.address));
+    }
+
+    /// Sends one frame, as a tool does. It arrives when the machine runs.
+    pub fn send(&self, id: u32, data: &[u8]) {
+        self.cabinet.bus.inject(CanFrame::new(can_id(FrameAddress::of(id)), data));
+    }
+
+    /// Runs for about four seconds with a button down, and releases it.
+    pub fn hold(&self, board: usize, button: Button) {
+        for (held, time) in [(None, PAUSE), (Some(button), HOLD), (None, PAUSE)] {
+            self.slot(board).held.set(held);
+            self.run_for(time);
+        }
+    }
+
+    /// Calls [`Controller::press`](crate::controller::Controller::press) on a board.
+    pub fn press(&self, board: usize, button: Button) {
+        self.slot(board).pressed.set(Some(button));
+    }
+
+    /// Switches a board off.
+    pub fn cut_power(&self, board: usize) {
+        if let Some(task) = self.slot(board).task.take() {
+            self.executor.kill(task);
+            self.cabinet.stop(board);
+        }
+    }
+
+    /// Switches a board off in the middle of a flash write or erase, after `skip` words or pages.
+    pub fn cut_power_in_write(&self, board: usize, skip: u64) {
+        let tear = Tear::ALL[(self.cabinet.random() % Tear::ALL.len() as u64) as usize];
+        self.flash(board).cut_after(skip, tear);
+    }
+
+    /// Switches a board on, and cancels a cut that has not happened yet.
+    pub fn restore_power(&self, board: usize) {
+        // The power may have failed within a cycle that has not ended.
+        if !self.flash(board).is_on() {
+            self.cut_power(board);
+        }
+        self.flash(board).restore_power();
+        if !self.has_power(board) {
+            let task = firmware::power(Rc::clone(&self.cabinet), board, Rc::clone(&self.program));
+            self.slot(board).task.set(Some(self.executor.spawn(task)));
+        }
+    }
+
+    /// Pulls a board's CAN plug.
+    pub fn unplug(&self, board: usize) {
+        self.slot(board).is_unplugged.set(true);
+        self.cabinet.update_plug(board);
+    }
+
+    /// Puts the plug back.
+    pub fn plug(&self, board: usize) {
+        self.slot(board).is_unplugged.set(false);
+        self.cabinet.update_plug(board);
+    }
+
+    /// Stops a board's program until its watchdog resets it.
+    pub fn hang(&self, board: usize) {
+        self.slot(board).is_hung.set(self.has_power(board));
+    }
+
+    /// Replaces a board with a blank spare, plugs that in, and switches it on.
+    pub fn replace(&self, board: usize) {
+        self.cut_power(board);
+        self.cabinet.insert_blank(board);
+        self.restore_power(board);
+    }
+
+    /// Sets the id that a board reads at its next start.
+    pub fn set_jumper(&self, board: usize, id: u8) {
+        self.slot(board).jumper.set(id);
+    }
+
+    /// Returns the active board.
+    #[must_use]
+    pub fn active(&self) -> Option<usize> {
+        let holds_lease = |slot: &BoardSlot| slot.observed.get().is_some_and(|seen| self.now() < seen.lease_end);
+        let successor = self.cabinet.actuators.borrow().successor();
+        successor.filter(|board| holds_lease(self.slot(*board)) && !self.slot(*board).is_hung.get())
+    }
+
+    /// Returns whether the pin of any board is on.
+    #[must_use]
+    pub fn is_pin_on(&self) -> bool {
+        self.cabinet.actuators.borrow().is_pin_on(self.now())
+    }
+
+    /// Returns for how long the pins have been on in all.
+    #[must_use]
+    pub fn pin_time(&self) -> Duration {
+        self.cabinet.actuators.borrow().pin_time(self.now())
+    }
+
+    /// Returns the data of an output; `None` if no frame has arrived for three periods.
+    #[must_use]
+    pub fn output(&self, output: Output) -> Option<Vec<u8>> {
+        let (time, frame) = self.cabinet.actuators.borrow().last_frame(can_id(output.address))?;
+        (self.now() <= time + output.period.times(3)).then(|| frame.data().to_vec())
+    }
+
+    /// Returns the data of the last frame that any board has sent with this identifier.
+    #[must_use]
+    pub fn last_frame(&self, id: u32) -> Option<Vec<u8>> {
+        let (_, frame) = self.cabinet.actuators.borrow().last_frame(can_id(FrameAddress::of(id)))?;
+        Some(frame.data().to_vec())
+    }
+
+    /// Returns what is wrong with a board; `None` if it is off or has not finished a cycle.
+    #[must_use]
+    pub fn report(&self, board: usize) -> Option<Report> {
+        self.slot(board).observed.get().map(|seen| seen.report)
+    }
+
+    /// Returns the last health frame of a board.
+    #[must_use]
+    pub fn health(&self, board: usize) -> Option<Health> {
+        self.slot(board).health.get()
+    }
+
+    /// Returns whether a board is switched on.
+    #[must_use]
+    pub fn has_power(&self, board: usize) -> bool {
+        self.slot(board).task.get().is_some()
+    }
+
+    /// Returns the virtual time.
+    #[must_use]
+    pub fn now(&self) -> Instant {
+        self.executor.now()
+    }
+
+    /// Returns the status of a board's node.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn status(&self, board: usize) -> Option<Status> {
+        self.slot(board).observed.get()?.status
+    }
+
+    /// Returns the flash of a board.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn flash(&self, board: usize) -> RefMut<'_, MockFlash> {
+        self.slot(board).flash.borrow_mut()
+    }
+
+    /// Sets how many microseconds a board's clock counts in a second, from its next start on.
+    #[doc(hidden)]
+    pub fn set_clock_rate(&self, board: usize, rate: u64) {
+        self.slot(board).clock_rate.set(rate.max(1));
+    }
+
+    fn boards(&self) -> std::ops::Range<usize> {
+        0..self.cabinet.slots.len()
+    }
+
+    #[track_caller]
+    fn slot(&self, board: usize) -> &BoardSlot {
+        assert!(self.boards().contains(&board), "there is no board {board}: the boards are {:?}", self.boards());
+        &self.cabinet.slots[board]
+    }
+
+    #[track_caller]
+    fn wait(&self, failure: &str, mut condition: impl FnMut() -> bool) -> Duration {
+        let start = self.now();
+        while !condition() {
+            assert!(self.now() < start + PATIENCE, "{failure} in two minutes:\n{self}");
+            self.run_for(STEP);
+        }
+        self.now() - start
+    }
+
+    fn describe(&self, board: usize) -> String {
+        let (slot, is_active) = (self.slot(board), self.active() == Some(board));
+        let notes =
+            [(is_active, " (active)"), (slot.is_unplugged.get(), " (unplugged)"), (slot.is_hung.get(), " (hung)")];
+        let notes = String::from_iter(notes.iter().filter(|(applies, _)| *applies).map(|(_, note)| *note));
+        match self.report(board) {
+            Some(report) => format!("board {board}{notes}: {report}"),
+            None if self.has_power(board) => format!("board {board}{notes}: it is starting"),
+            None => format!("board {board}{notes}: it is off"),
+        }
+    }
+}
+
+#[track_caller]
+fn can_id(address: FrameAddress) -> Id {
+    address.can_id().expect("a CAN identifier has at most 29 bits")
+}
+
+/// One line for each board, with its report.
+impl<S> fmt::Display for Machine<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.boards().try_for_each(|board| writeln!(f, "{}", self.describe(board)))
+    }
+}
+
+impl<S> fmt::Debug for Machine<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Machine").field("now", &self.now()).field("active", &self.active()).finish_non_exhaustive()
+    }
+}

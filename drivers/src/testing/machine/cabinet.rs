@@ -1,0 +1,152 @@
+//! The parts of a machine that outlast a reset: the bus, the slots of the boards, and the checks.
+
+use std::boxed::Box;
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+use std::vec::Vec;
+
+use quoring_flash_log::mock::MockFlash;
+use quoring_ports::{Geometry, Medium};
+
+use super::actuators::Actuators;
+use super::chip::EXACT;
+use super::firmware::Observed;
+use super::flash;
+use super::ledger::Ledger;
+use crate::controller::{Button, Settings, SetupError};
+use crate::engine::controller::{BOARDS, ServiceFrame};
+use crate::testing::can_bus::{Bus, BusController, Format};
+use crate::testing::{Executor, Random, VirtualClock};
+use crate::transport::can::{CanFrame, Id, raw_id};
+use crate::typed::TypedState;
+use crate::{Clock, Health};
+
+/// The error of an ordinary crystal, in ppm.
+const CRYSTAL_ERROR: u64 = 50;
+
+pub(super) struct Cabinet {
+    pub(super) time: VirtualClock,
+    pub(super) bus: &'static Bus,
+    pub(super) slots: Vec<BoardSlot>,
+    pub(super) actuators: RefCell<Actuators>,
+    pub(super) ledger: RefCell<Ledger>,
+    random: RefCell<Random>,
+}
+
+/// The place of a board, and the board in it.
+pub(super) struct BoardSlot {
+    pub(super) flash: Rc<RefCell<MockFlash>>,
+    pub(super) uid: Cell<u64>,
+    /// The microseconds that its clock counts in a second.
+    pub(super) clock_rate: Cell<u64>,
+    pub(super) jumper: Cell<u8>,
+    pub(super) is_unplugged: Cell<bool>,
+    pub(super) is_hung: Cell<bool>,
+    pub(super) held: Cell<Option<Button>>,
+    /// What a service tool has pressed since the last cycle.
+    pub(super) pressed: Cell<Option<Button>>,
+    /// The identifiers that it does not receive.
+    pub(super) blocked: Rc<RefCell<Vec<Id>>>,
+    /// Its task, while it has power.
+    pub(super) task: Cell<Option<usize>>,
+    /// Its last cycle since it has started.
+    pub(super) observed: Cell<Option<Observed>>,
+    pub(super) health: Cell<Option<Health>>,
+}
+
+impl Cabinet {
+    pub(super) fn new<S: TypedState, const BYTES: usize, const FRAME: usize>(
+        executor: &Executor,
+        settings: &Settings<S, BYTES, FRAME>,
+    ) -> Rc<Self> {
+        let (boards, health_id) = (usize::from(settings.boards), settings.health_id);
+        assert!((1..=BOARDS).contains(&boards), "the settings are refused: {}", SetupError::Boards);
+        let outputs = settings.outputs.iter().filter_map(|output| output.address.can_id()).collect();
+        let cabinet = Rc::new(Self {
+            time: executor.clock(),
+            bus: Bus::start(executor, settings.bus.bit_rate().into(), 0, 1),
+            slots: (0..boards).map(|_| BoardSlot::new(flash::geometry(settings.snapshot_pages))).collect(),
+            actuators: Actuators::new(boards, settings.release, outputs).into(),
+            ledger: Ledger::new(boards).into(),
+            random: Random::new(1).into(),
+        });
+        // Sensors and actuators acknowledge the frames of a board that is otherwise alone.
+        cabinet.bus.attach(BOARDS, BusController::new(|_| false), Format::Classic);
+        let weak = Rc::downgrade(&cabinet);
+        cabinet.bus.wires().tap = Some(Box::new(move |board, frame| {
+            weak.upgrade().inspect(|cabinet| cabinet.receive(board, health_id, frame));
+        }));
+        cabinet
+    }
+
+    /// Puts a new board into a slot.
+    pub(super) fn insert_blank(&self, board: usize) {
+        let slot = &self.slots[board];
+        slot.flash.replace_with(|old| MockFlash::new(old.geometry()).with_seed(self.random()));
+        slot.is_unplugged.set(false);
+        slot.blocked.take();
+        slot.uid.set(self.random());
+        slot.clock_rate.set(EXACT - CRYSTAL_ERROR + self.random() % (2 * CRYSTAL_ERROR));
+        slot.jumper.set(board as u8);
+        slot.health.set(None);
+        self.ledger.borrow_mut().note_blank(board);
+    }
+
+    /// Does what a reset or a power loss does to the peripherals of a board.
+    pub(super) fn stop(&self, board: usize) {
+        let (slot, now) = (&self.slots[board], self.time.now());
+        slot.is_hung.set(false);
+        slot.observed.set(None);
+        slot.pressed.set(None);
+        self.bus.wires().controllers[board] = None;
+        self.actuators.borrow_mut().drive(board, now, now);
+        self.ledger.borrow_mut().note_restart(board);
+    }
+
+    /// Tells the bus whether a board is plugged in, once its CAN controller has started.
+    pub(super) fn update_plug(&self, board: usize) {
+        let has_started = self.bus.wires().controllers[board].is_some();
+        match self.slots[board].is_unplugged.get() {
+            _ if !has_started => {}
+            true => self.bus.unplug(board),
+            false => self.bus.plug(board),
+        }
+    }
+
+    pub(super) fn set_seed(&self, seed: u64) {
+        // The generator needs a seed other than 0, and begins badly with a small one.
+        self.random.replace(Random::new((seed << 1 | 1).wrapping_mul(0x9E37_79B9_7F4A_7C15)));
+    }
+
+    pub(super) fn random(&self) -> u64 {
+        let random = &mut *self.random.borrow_mut();
+        (0..4).fold(0, |number, _| number << 16 | random.below(1 << 16) as u64)
+    }
+
+    fn receive(&self, board: usize, health_id: u32, frame: &CanFrame) {
+        self.actuators.borrow_mut().receive(board, self.time.now(), frame);
+        if let Some(ServiceFrame::Health(health)) = ServiceFrame::decode(health_id, raw_id(frame.id()).0, frame.data())
+        {
+            self.slots[board].health.set(Some(health));
+        }
+    }
+}
+
+impl BoardSlot {
+    fn new(geometry: Geometry) -> Self {
+        Self {
+            flash: Rc::new(MockFlash::new(geometry).into()),
+            uid: Cell::default(),
+            clock_rate: EXACT.into(),
+            jumper: Cell::default(),
+            is_unplugged: false.into(),
+            is_hung: false.into(),
+            held: Cell::default(),
+            pressed: Cell::default(),
+            blocked: Rc::default(),
+            task: Cell::default(),
+            observed: Cell::default(),
+            health: Cell::default(),
+        }
+    }
+}

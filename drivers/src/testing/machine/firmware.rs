@@ -1,0 +1,113 @@
+//! The program of a board, from power-on to power loss.
+
+use std::boxed::Box;
+use std::future::pending;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::vec::Vec;
+
+use embassy_futures::select::select3;
+use quoring_core::Status;
+
+use super::board::VirtualBoard;
+use super::cabinet::Cabinet;
+use super::chip::Effect;
+use super::peripherals::Peripherals;
+use crate::controller::{Controller, Cycle, Memory, Reason, Report, Settings};
+use crate::engine::controller::BOARDS;
+use crate::typed::TypedState;
+use crate::{Duration, Instant};
+
+/// The time from a reset to `main`.
+const BOOT_TIME: Duration = Duration::from_millis(5);
+/// The time of a cycle without work on the flash.
+const CYCLE_TIME: Duration = Duration(100);
+
+/// A product's `main`, which returns at a reset or a power loss.
+pub(super) type Program = Rc<dyn Fn(Rc<Peripherals>) -> Pin<Box<dyn Future<Output = ()>>>>;
+
+/// A board after a cycle.
+#[derive(Clone, Copy)]
+pub(super) struct Observed {
+    pub(super) report: Report,
+    pub(super) status: Option<Status>,
+    /// In the time of the machine.
+    pub(super) lease_end: Instant,
+    /// A new machine has no time stamps yet, so it would refuse a command that needs a timer.
+    pub(super) waits_for_time: bool,
+}
+
+/// Runs a board, and restarts it after each reset, until the power fails in a flash operation.
+pub(super) async fn power(cabinet: Rc<Cabinet>, board: usize, program: Program) {
+    let slot = &cabinet.slots[board];
+    while slot.flash.borrow().is_on() {
+        let parts = Peripherals::start(&cabinet, board);
+        select3(program(Rc::clone(&parts)), parts.tick(), parts.watchdog()).await;
+        cabinet.stop(board);
+        if slot.flash.borrow().is_on() {
+            cabinet.time.sleep(BOOT_TIME).await;
+        }
+    }
+    slot.task.set(None);
+}
+
+pub(super) async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
+    parts: Rc<Peripherals>,
+    settings: Settings<S, BYTES, FRAME>,
+    mut control: impl FnMut(&mut Cycle<'_, S>),
+) {
+    let (chip, slot) = (&parts.chip, parts.slot());
+    let mut memory = Memory::<_, { BOARDS - 1 }, FRAME, 32, 64>::new();
+    let mut controller = Controller::new(settings, VirtualBoard::new(&parts, settings.bus), &mut memory)
+        .unwrap_or_else(|error| panic!("board {} refuses its settings: {error}", parts.board));
+    let mut state = Vec::new();
+    while !slot.is_hung.get() {
+        slot.pressed.take().into_iter().for_each(|button| controller.press(button));
+        let next = controller.step(|cycle| {
+            if cycle.is_active() {
+                chip.cause(Effect::TakeOver);
+            }
+            control(cycle);
+        });
+        if chip.is_stopped.get() {
+            return parts.catch_up().await;
+        }
+        let node = controller.node().map(|node| (node.status(), node.output_lease().end(), node.is_restoring()));
+        let lease_end = node.map_or(Instant(0), |(_, end, _)| end);
+        #[cfg(feature = "time")]
+        let waits_for_time =
+            controller.node().is_some_and(|node| node.check_time() == Err(crate::TimeError::NotRunning));
+        #[cfg(not(feature = "time"))]
+        let waits_for_time = false;
+        let observed = Observed {
+            report: controller.report(),
+            status: node.map(|(status, ..)| status),
+            lease_end: chip.machine_time(lease_end),
+            waits_for_time,
+        };
+        let is_whole = node.is_some_and(|(.., is_restoring)| !is_restoring);
+        state.clear();
+        state = postcard::to_extend(controller.state(), state).expect("serde can encode the state");
+        check(&parts, &observed, is_whole.then_some(&state));
+        slot.observed.set(Some(observed));
+
+        chip.spend(CYCLE_TIME);
+        parts.catch_up().await;
+        controller.wait_until(next).await;
+    }
+    pending().await
+}
+
+fn check(parts: &Peripherals, observed: &Observed, state: Option<&[u8]>) {
+    let ledger = &mut *parts.cabinet.ledger.borrow_mut();
+    if observed.report.reason == Some(Reason::NoMachineId) {
+        ledger.note_blank(parts.board);
+    }
+    let Some(status) = &observed.status else { return };
+    ledger.note_log(parts.board, status);
+    ledger.check_leader(parts.board, status);
+    if parts.chip.reached() < observed.lease_end {
+        ledger.check_active(parts.board, status);
+    }
+    state.into_iter().for_each(|state| ledger.check_state(parts.board, status, state));
+}

@@ -1,0 +1,109 @@
+//! What all boards have applied, and the checks for lost commands and diverging states.
+
+use std::collections::BTreeMap;
+use std::vec;
+use std::vec::Vec;
+
+use quoring_core::{LogIndex, NodeSet, Role, Status, Term};
+
+use crate::readable::Readable;
+
+pub(super) struct Ledger {
+    /// The encoded state after each entry, and the first board that had it.
+    states: BTreeMap<LogIndex, (usize, Vec<u8>)>,
+    /// The last entry that a board has applied in each term.
+    applied: BTreeMap<Term, LogIndex>,
+    /// `None` for a blank board.
+    logs: Vec<Option<StoredLog>>,
+}
+
+#[derive(Clone, Copy)]
+struct StoredLog {
+    durable: LogIndex,
+    /// The last durable entry that the board has known to be committed.
+    committed: LogIndex,
+    is_only_voter: bool,
+    has_restarted: bool,
+}
+
+impl Ledger {
+    pub(super) fn new(boards: usize) -> Self {
+        Self { states: BTreeMap::new(), applied: BTreeMap::new(), logs: vec![None; boards] }
+    }
+
+    pub(super) fn note_restart(&mut self, board: usize) {
+        self.logs[board].iter_mut().for_each(|log| log.has_restarted = true);
+    }
+
+    /// Notes that a board has no log. With the last log, the machine's history ends.
+    pub(super) fn note_blank(&mut self, board: usize) {
+        if self.logs[board].take().is_some() && self.logs.iter().all(Option::is_none) {
+            *self = Self::new(self.logs.len());
+        }
+    }
+
+    /// Notes what a board has stored.
+    pub(super) fn note_log(&mut self, board: usize, status: &Status) {
+        if status.last == LogIndex::ZERO {
+            return self.note_blank(board);
+        }
+        let is_only_voter = !status.is_recovering && status.members.voters == NodeSet::EMPTY.with(status.id);
+        let before = self.logs[board];
+        if let Some(log) = before.filter(|log| log.has_restarted && !log.is_only_voter && is_only_voter) {
+            self.note_rescue(log);
+        }
+        let committed = before.map_or(LogIndex::ZERO, |log| log.committed).max(status.committed).min(status.durable);
+        self.logs[board] = Some(StoredLog { durable: status.durable, committed, is_only_voter, has_restarted: false });
+    }
+
+    /// Forgets what a rescue may lose. The survivor's entries after the committed ones may be those
+    /// of a deposed leader, so only their number is known.
+    fn note_rescue(&mut self, survivor: StoredLog) {
+        self.states.retain(|index, _| *index <= survivor.committed);
+        let kept = self.applied.values().max().map(|applied| (Term::ZERO, survivor.durable.min(*applied)));
+        self.applied = kept.into_iter().collect();
+    }
+
+    /// Checks the state that a board has after its last applied entry.
+    pub(super) fn check_state(&mut self, board: usize, status: &Status, state: &[u8]) {
+        let applied = self.applied.entry(status.term).or_insert(status.applied);
+        *applied = status.applied.max(*applied);
+        let (first, expected) = self.states.entry(status.applied).or_insert_with(|| (board, state.to_vec()));
+        assert!(
+            expected == state,
+            "diverging states: after entry {}, board {first} had {}, but board {board} has {}. `apply` may depend only \
+             on the state and the command, and serde must save each field that it reads",
+            status.applied.0,
+            Readable(expected),
+            Readable(state)
+        );
+    }
+
+    /// Checks that a leader has all that was applied under earlier leaders.
+    pub(super) fn check_leader(&self, board: usize, status: &Status) {
+        if status.role == Role::Leader {
+            self.check_reaches(board, status.term, status.last);
+        }
+    }
+
+    /// Checks that an active board has also applied it.
+    pub(super) fn check_active(&self, board: usize, status: &Status) {
+        self.check_reaches(board, status.term, status.applied);
+    }
+
+    fn check_reaches(&self, board: usize, term: Term, index: LogIndex) {
+        let before = self.applied.range(..term).map(|(_, index)| *index).max().unwrap_or(LogIndex::ZERO);
+        assert!(
+            index >= before,
+            "lost command: board {board} takes over after entry {}, but entry {} was applied before. A flash has lost \
+             what it had stored, or this is a bug in Quoring",
+            index.0,
+            before.0
+        );
+    }
+
+    /// Returns the newest state that any board has had.
+    pub(super) fn state(&self) -> Option<&[u8]> {
+        self.states.last_key_value().map(|(_, (_, state))| &state[..])
+    }
+}

@@ -1,0 +1,110 @@
+//! What works beside the program of a board: its pin, its timer interrupt and its watchdog.
+
+use std::cell::Cell;
+use std::rc::Rc;
+use std::task::{Context, Waker};
+
+use embassy_sync::signal::Signal;
+
+use super::cabinet::{BoardSlot, Cabinet};
+use super::chip::{Chip, ChipClock, Effect};
+use super::flash::ERASE_TIME;
+use super::port::ChipPort;
+use crate::mutex::NoopRawMutex;
+use crate::testing::can_bus::BusPort;
+use crate::transport::can::SharedPort;
+use crate::{Clock, Duration, Instant};
+
+/// The period of the interrupt that withdraws frames.
+const TICK: Duration = Duration::from_millis(1);
+/// The longest time between two such interrupts.
+pub(super) const LATENCY: Duration = Duration(TICK.0 + ERASE_TIME.0);
+const WATCHDOG: Duration = Duration::from_millis(1000);
+const WATCHDOG_BUG: &str = "the controller has not fed the watchdog for a second, which is a bug in Quoring";
+
+pub(super) type WithdrawingPort = SharedPort<NoopRawMutex, ChipPort, ChipClock>;
+
+pub(super) struct Peripherals {
+    pub(super) cabinet: Rc<Cabinet>,
+    pub(super) board: usize,
+    pub(super) chip: Rc<Chip>,
+    /// The program's port and the controller below it, once CAN has started.
+    pub(super) can: Cell<Option<(&'static WithdrawingPort, BusPort)>>,
+    /// Starts the ticks. They stop while no frame waits, which saves most of a test's time.
+    pub(super) has_sent: Signal<NoopRawMutex, ()>,
+}
+
+impl Peripherals {
+    pub(super) fn start(cabinet: &Rc<Cabinet>, board: usize) -> Rc<Self> {
+        // Most counters begin at the reset, but some run on from earlier.
+        let origin = Instant(if cabinet.random().is_multiple_of(2) { 0 } else { cabinet.random() % (1 << 40) });
+        let chip = Rc::new(Chip::new(cabinet.time.clone(), origin, cabinet.slots[board].clock_rate.get()));
+        Rc::new(Self { cabinet: Rc::clone(cabinet), board, chip, can: Cell::default(), has_sent: Signal::new() })
+    }
+
+    pub(super) fn slot(&self) -> &BoardSlot {
+        &self.cabinet.slots[self.board]
+    }
+
+    /// Lets the effects of a cycle happen, and returns when the machine has reached its end.
+    pub(super) async fn catch_up(&self) {
+        let next_time = || self.chip.effects.borrow().front().map(|(time, _)| *time);
+        while let Some(time) = next_time() {
+            self.chip.time.sleep_until(time).await;
+            // The interrupt may have withdrawn it.
+            if next_time() == Some(time) {
+                let next = self.chip.effects.borrow_mut().pop_front();
+                next.into_iter().for_each(|(time, effect)| self.perform(time, &effect));
+            }
+        }
+        self.chip.time.sleep_until(self.chip.reached()).await;
+    }
+
+    fn perform(&self, now: Instant, effect: &Effect) {
+        match (effect, self.can.get()) {
+            (Effect::Drive(end), _) => self.cabinet.actuators.borrow_mut().drive(self.board, now, *end),
+            (Effect::TakeOver, _) => self.cabinet.actuators.borrow_mut().take_over(self.board),
+            (Effect::Send(frame, format), Some((_, port))) => {
+                let sent = port.poll_write(&Context::from_waker(Waker::noop()), frame, *format);
+                assert!(sent.is_ready(), "a delayed frame has its mailbox");
+            }
+            (Effect::Stall(end), Some((shared, port))) => {
+                // An interrupt that is pending runs between two erases.
+                self.chip.interrupt(|| shared.withdraw_if_due());
+                port.bus.controller(port.place).stalled_until = *end;
+            }
+            (_, None) => {}
+        }
+    }
+
+    /// Runs the interrupt that withdraws frames. It never returns.
+    pub(super) async fn tick(&self) {
+        loop {
+            self.has_sent.wait().await;
+            let Some((shared, port)) = self.can.get() else { continue };
+            let controller = || port.bus.controller(port.place);
+            while controller().is_sending() || !self.chip.effects.borrow().is_empty() {
+                self.chip.time.sleep(TICK).await;
+                let stall_end = || controller().stalled_until;
+                while self.chip.time.now() < stall_end() {
+                    self.chip.time.sleep_until(stall_end()).await;
+                }
+                self.chip.interrupt(|| shared.withdraw_if_due());
+            }
+        }
+    }
+
+    pub(super) fn feed_watchdog(&self) {
+        let now = self.chip.reached();
+        assert!(now < self.chip.fed_at.replace(now) + WATCHDOG, "{WATCHDOG_BUG}");
+    }
+
+    /// Returns when the watchdog resets the board.
+    pub(super) async fn watchdog(&self) {
+        let end = || self.chip.fed_at.get() + WATCHDOG;
+        while self.chip.time.now() < end() {
+            self.chip.time.sleep_until(end()).await;
+        }
+        assert!(self.slot().is_hung.get(), "{WATCHDOG_BUG}");
+    }
+}
