@@ -12,6 +12,7 @@ mod bus_off;
 #[path = "fdcan.rs"]
 pub mod can;
 mod catch_up;
+mod controller;
 mod faults;
 mod foreign;
 mod format;

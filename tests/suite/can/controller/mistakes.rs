@@ -1,0 +1,79 @@
+//! Mistakes in a product, and what the controller says about them.
+
+use super::*;
+
+#[test]
+fn wrong_settings_are_refused_with_their_fix() {
+    const LONG: &[Input] = &[Input::optional(0x182, 9)];
+    const RESTLESS: &[Output] = &[Output::new(0x202, 1, Duration::ZERO)];
+    let cases = [
+        (settings(0, BUS), "1 to 8 boards"),
+        (settings(9, BUS), "1 to 8 boards"),
+        (Settings::new(3, BUS, HEALTH + 1), "multiple of 16"),
+        (settings(3, CanConfig::standard(0x681, 250_000)), "multiple of 32"),
+        (SETTINGS.with_inputs(&[FLOW, FLOW]), "0x182 twice"),
+        (SETTINGS.with_inputs(LONG), "at most 8 bytes"),
+        (SETTINGS.with_outputs(RESTLESS), "period above 0"),
+        (SETTINGS.with_election_timeout(Duration(1000)), "`Duration::from_millis`"),
+        (SETTINGS.with_snapshot_pages(0), "snapshot"),
+    ];
+    for (settings, fix) in cases {
+        assert_found(&[fix], || drop(blank(settings, 0)));
+    }
+    assert_found(&["check the jumpers"], || {
+        let machine = blank(SETTINGS, 0);
+        machine.set_jumper(1, 3);
+        restart(&machine, 1);
+        machine.run_for(ms(1));
+    });
+}
+
+#[test]
+fn a_product_that_uses_a_frame_wrongly_never_drives() {
+    let mistakes: [(fn(&mut Cycle<'_, Pump>), _); 3] = [
+        (|cycle| _ = cycle.data(Input::optional(0x190, 1)), Reason::Unlisted(0x190)),
+        (|cycle| cycle.set(Output::new(0x290, 1, ms(50)), &[0]), Reason::Unlisted(0x290)),
+        (|cycle| cycle.set(SPEED, &[0]), Reason::OutputSize(0x202)),
+    ];
+    for (mistake, expected) in mistakes {
+        let machine = blank_with(settings(1, BUS), 1, move |_| {
+            Box::new(move |cycle| {
+                cycle.drive_pin();
+                mistake(cycle);
+            })
+        });
+        machine.hold(0, Button::Begin);
+        machine.run_for(seconds(5));
+        assert!(machine.status(0).unwrap().leader.is_some());
+        assert_eq!((reason(&machine, 0), machine.pin_time()), (Some(expected), Duration::ZERO));
+    }
+}
+
+#[test]
+fn a_frame_among_the_reserved_identifiers_causes_a_warning() {
+    const IN_CLUSTER: &[Output] = &[Output::new(0x69F, 1, ms(50))];
+    const IN_SERVICE: &[Input] = &[Input::optional(HEALTH - 16, 1)];
+    let cases = [
+        (SETTINGS.with_outputs(IN_CLUSTER), Warning::ClusterId(0x69F)),
+        (SETTINGS.with_inputs(IN_SERVICE), Warning::ServiceId(HEALTH - 16)),
+    ];
+    for (settings, expected) in cases {
+        let machine = blank(settings, 2);
+        machine.run_for(ms(100));
+        assert_eq!(warning(&machine, 0), Some(expected));
+    }
+}
+
+#[test]
+fn a_warning_explains_why_an_input_is_missing() {
+    let (machine, [board, ..]) = running(3);
+    machine.set_input(FLOW, &[], SENSOR_PERIOD);
+    machine.run_for(seconds(1));
+    assert_eq!(reason(&machine, board), Some(Reason::MissingInput(0x182)));
+    assert_eq!(warning(&machine, board), Some(Warning::ShortFrame(0x182, 0)));
+
+    machine.set_input(FLOW, &[7], ms(500));
+    machine.run_for(seconds(5));
+    let Some(Warning::ShortTimeout(0x182, period)) = warning(&machine, board) else { panic!("{machine}") };
+    assert!(period.0.abs_diff(500_000) <= 20_000, "{period:?}");
+}
