@@ -68,6 +68,10 @@ impl Ledger {
     pub(super) fn check_state(&mut self, board: usize, status: &Status, state: &[u8]) {
         let applied = self.applied.entry(status.term).or_insert(status.applied);
         *applied = status.applied.max(*applied);
+        // A deadline fires before the entry that brings its time, and a cycle can end in between.
+        if status.applied < status.committed {
+            return;
+        }
         let (first, expected) = self.states.entry(status.applied).or_insert_with(|| (board, state.to_vec()));
         assert!(
             expected == state,
