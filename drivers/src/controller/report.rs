@@ -112,6 +112,12 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.reason, self.wait) {
             (Some(reason), _) => reason.fmt(f)?,
+            // The node's own text names the tools for a host.
+            (None, Some(Wait::LostLogs { .. })) => f.write_str(
+                "too many boards have lost their logs: bring one back, or put blank spares in all other places and \
+                 hold BEGIN on the last board with a log; if the machine already runs again, unplug this board and \
+                 hold ERASE",
+            )?,
             (None, Some(wait)) => write!(f, "the board {wait}")?,
             (None, None) => f.write_str("the board is fit")?,
         }
