@@ -4,19 +4,87 @@
 ///
 /// | chips | call |
 /// |---|---|
+/// | STM32G0 | `guard_stm32_flash!(g0)` |
 /// | STM32G4, STM32L4, STM32WB, STM32WL | `guard_stm32_flash!(interrupt)` |
 /// | STM32H7 | `guard_stm32_flash!(bus_fault)` |
 ///
-/// The first form also defines the handler of the non-maskable interrupt. If that has another
-/// cause, such as a failed crystal, the handler resets the board. With
-/// `guard_stm32_flash!(interrupt, otherwise = function)`, it calls your `fn()` instead.
+/// The first two forms also define the handler of the non-maskable interrupt. If that has another
+/// cause, such as a failed crystal, the handler resets the board. With a second argument
+/// `otherwise = function`, it calls your `fn()` instead.
 ///
-/// If the data cache of an STM32H7 is on, the second form cleans and empties it before each read.
+/// On an STM32G0 with more than 128 KiB, the guard switches prefetch off, because that can fetch
+/// wrong instructions at a branch between the banks (erratum 2.2.10 of ES0548).
+///
+/// If the data cache of an STM32H7 is on, the guard cleans and empties it before each read.
 ///
 /// The program needs the crates `cortex-m`, `cortex-m-rt`, and `embassy-stm32` with its feature
 /// `unstable-pac`.
 #[macro_export]
 macro_rules! guard_stm32_flash {
+    (g0) => {
+        $crate::guard_stm32_flash!(g0, otherwise = ::cortex_m::peripheral::SCB::sys_reset);
+    };
+    (g0, otherwise = $otherwise:path) => {
+        /// Reads flash, and returns whether it has rejected no word.
+        fn flash_guard(read: &mut dyn FnMut()) -> bool {
+            use ::core::sync::atomic::{AtomicBool, Ordering};
+
+            use ::embassy_stm32::pac::FLASH;
+
+            static IS_READING: AtomicBool = AtomicBool::new(false);
+            static IS_REJECTED: AtomicBool = AtomicBool::new(false);
+
+            /// Clears the ECC flags of both banks, and returns whether one has rejected a word.
+            fn take_rejection() -> bool {
+                const ECCD: u32 = 1 << 31;
+                let mut all = 0;
+                for bank in [0, 1] {
+                    // SAFETY: ECC2R follows ECCR. With one bank, it is reserved and reads as 0.
+                    unsafe {
+                        let register = FLASH.eccr().as_ptr().cast::<u32>().add(bank);
+                        let flags = register.read_volatile();
+                        register.write_volatile(flags); // writing a flag back clears it
+                        all |= flags;
+                    }
+                }
+                ::cortex_m::asm::dsb();
+                all & ECCD != 0
+            }
+
+            #[::cortex_m_rt::exception]
+            unsafe fn NonMaskableInt() {
+                // Outside a read, a rejected word means that the program itself is damaged.
+                if IS_READING.load(Ordering::Relaxed) && take_rejection() {
+                    IS_REJECTED.store(true, Ordering::Relaxed);
+                } else if !IS_REJECTED.load(Ordering::Relaxed) {
+                    // Nor is it a second interrupt for a flag that the first one has cleared.
+                    $otherwise();
+                }
+            }
+
+            // While the flag of a corrected error is set, the flash reports no other error.
+            take_rejection();
+            let control = FLASH.acr().read();
+            FLASH.acr().modify(|w| {
+                // The cache would return a rejected word without another interrupt.
+                w.set_icen(false);
+                w.set_prften(control.prften() && ::embassy_stm32::flash::FLASH_SIZE <= 128 << 10);
+            });
+            IS_READING.store(true, Ordering::Relaxed);
+            ::cortex_m::asm::dsb();
+            read();
+            // The interrupt comes before the next line.
+            ::cortex_m::asm::dsb();
+            ::cortex_m::asm::isb();
+            FLASH.acr().modify(|w| w.set_icrst(true));
+            FLASH.acr().modify(|w| w.set_icrst(false));
+            FLASH.acr().modify(|w| w.set_icen(control.icen()));
+            IS_READING.store(false, Ordering::Relaxed);
+            let is_rejected = IS_REJECTED.load(Ordering::Relaxed);
+            IS_REJECTED.store(false, Ordering::Relaxed);
+            !is_rejected
+        }
+    };
     (interrupt) => {
         $crate::guard_stm32_flash!(interrupt, otherwise = ::cortex_m::peripheral::SCB::sys_reset);
     };

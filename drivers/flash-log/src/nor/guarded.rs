@@ -16,32 +16,9 @@ use super::BackgroundErase;
 /// | STM32G0, STM32G4, STM32L4, STM32L5, STM32U5, STM32WB, STM32WL | non-maskable interrupt |
 /// | STM32H7 | bus fault |
 ///
-/// [`guard_stm32_flash`](crate::guard_stm32_flash) defines a guard for most of them. For others,
-/// write one:
-///
-/// ```
-/// use core::sync::atomic::{AtomicBool, Ordering};
-/// use embedded_storage::nor_flash::NorFlash;
-/// use quoring_flash_log::nor::{Guarded, NorLog, Partition};
-///
-/// /// Whether the flash has rejected a word. The handler of the non-maskable interrupt sets it.
-/// static REJECTED: AtomicBool = AtomicBool::new(false);
-///
-/// fn guard(read: &mut dyn FnMut()) -> bool {
-///     REJECTED.store(false, Ordering::Relaxed);
-///     read();
-///     !REJECTED.load(Ordering::Relaxed)
-/// }
-///
-/// /// The last 32 KiB of 512 KiB.
-/// type Log<F> = NorLog<Guarded<Partition<F, 0x7_8000, 0x8000>>, 12, 8, 256>;
-/// # use quoring_core::{ClusterId, NodeId};
-/// # use quoring_flash_log::paged::LayoutError;
-///
-/// fn open<F: NorFlash>(flash: F, node: NodeId) -> Result<Log<F>, LayoutError> {
-///     Log::open(Guarded::new(Partition::new(flash), guard), ClusterId(7), node)
-/// }
-/// ```
+/// [`guard_stm32_flash`](crate::guard_stm32_flash) defines a guard for most of them. For another
+/// chip, start from the source of that macro: a guard also needs the fault handler, barriers, and
+/// care for caches and for the flag of corrected errors.
 #[derive(Debug)]
 pub struct Guarded<F> {
     flash: F,
