@@ -24,6 +24,8 @@ mod report;
 mod run;
 mod service;
 mod settings;
+#[doc(hidden)]
+pub mod stm32;
 
 pub use self::board::{Board, IdFilter};
 pub use self::commands::CommandInput;

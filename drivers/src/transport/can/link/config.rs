@@ -116,9 +116,9 @@ impl CanConfig {
         self.bit_rate
     }
 
-    /// Returns the bit rate for the data of CAN FD.
-    #[cfg(all(feature = "testing", feature = "controller"))]
-    pub(crate) const fn data_bit_rate(&self) -> u32 {
+    /// Returns the bit rate for the data of CAN FD in bit/s, by default the nominal one.
+    #[must_use]
+    pub const fn data_bit_rate(&self) -> u32 {
         self.data_bit_rate
     }
 

@@ -151,6 +151,11 @@ impl<M: RawMutex, P: CanPort + Withdraw, C: Clock> SharedPort<M, P, C> {
         });
     }
 
+    /// Returns how long before its end a frame is withdrawn, at most.
+    pub fn margin(&self) -> Duration {
+        self.margin
+    }
+
     fn is_due(&self, end: Instant) -> bool {
         self.clock.now() + self.margin >= end
     }

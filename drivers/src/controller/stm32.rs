@@ -1,0 +1,191 @@
+//! The parts of [`stm32_board!`](crate::stm32_board). They are public only for that macro.
+
+mod banks;
+mod board;
+mod can;
+mod chip;
+mod clocks;
+mod faults;
+mod flash;
+#[cfg(test)]
+mod tests;
+mod timer;
+
+use core::ops::Range;
+
+use quoring_flash_log::nor::{Background, Guarded, Nor, ReadGuard};
+
+pub use self::can::assign_filters;
+pub use self::chip::{Stm32Chip, Stm32Family};
+pub use self::flash::Stm32Flash;
+pub use self::timer::{Tim2, Tim2State};
+
+/// Sets up an STM32 with `embassy-stm32` 0.6, and returns its [`Board`](crate::controller::Board).
+///
+/// ```ignore
+/// let p = embassy_stm32::init(quoring::stm32_config!(crystal: 16 MHz));
+/// let board = quoring::stm32_board!(p, {
+///     family: G0,
+///     can: FDCAN1 { rx: PA11, tx: PA12 },
+///     output: PA1,
+///     id_pins: [PA4, PA5],
+///     begin: PA0,
+///     erase: PA6,
+///     log: 0x0803_A000..0x0804_0000,
+///     watchdog: 1000 ms,
+/// });
+/// ```
+///
+/// The arguments come in this order:
+///
+/// | argument | meaning |
+/// |---|---|
+/// | `family` | `G0` (STM32G0B1, G0C1), `G4`, or `H7` (STM32H74x and H75x with 2 MiB of flash) |
+/// | `can` | the FDCAN controller and its pins |
+/// | `output`, optional | the output pin, on channel 2 of TIM2: PA1 or PB3. It is active high, and needs a pull-down resistor |
+/// | `id_pins` | the straps for the board's id, lowest bit first. A pin on ground is a 1 |
+/// | `id`, instead of `id_pins` | the board's id as a `u8` |
+/// | `begin`, `erase` | the two buttons, which connect their pins to ground |
+/// | `log` | the addresses of the log: six or more whole flash pages. End `FLASH` in `memory.x` before them. On an H7, use the bank without the program |
+/// | `watchdog` | the timeout of the independent watchdog, from 100 to 30,000 ms. It starts with the controller |
+/// | `seed`, optional | a `u64` from the chip's random number generator, if it has one |
+/// | `on_fault`, optional | a `fn()` that runs after a hard fault or an unexpected NMI, before the reset |
+///
+/// The board takes `TIM2`, `FLASH`, the watchdog and the named peripherals from `p`. The others
+/// remain yours. It defines the handlers of FDCAN, TIM2, the NMI and the hard fault. On a G0, TIM16
+/// and TIM17 share the interrupts of FDCAN, and so cannot have their own.
+///
+/// TIM2 is the controller's clock, so the board needs no time driver of Embassy, and its instants
+/// are not those of `embassy-time`. A hardware compare ends the output pin, and the timer's
+/// interrupt withdraws late frames, also while the tasks hang. Frames are withdrawn about 46 ms
+/// before their end on a G0 or G4, where an erase can stall that interrupt, and 6 ms on an H7.
+///
+/// # Requirements
+/// - The program depends on `cortex-m`, `cortex-m-rt`, and `embassy-stm32` with its feature
+///   `unstable-pac`.
+/// - **The panic handler must reset the chip**, which also empties the CAN controller. If it spins
+///   with interrupts off, a waiting frame can leave late, until the watchdog bites. `panic-reset`
+///   is suitable, and so is `panic-probe`, which ends in a hard fault.
+/// - No other interrupt or critical section delays that of TIM2 for more than 1 ms, and the chip
+///   does not enter Stop mode.
+///
+/// # Panics
+/// With a message that names the fix, if:
+/// - the system clock does not come from a crystal: see [`stm32_config!`](crate::stm32_config);
+/// - the clock of TIM2 is not a whole number of megahertz;
+/// - the log overlaps the program, or does not fit the chip's flash banks.
+#[macro_export]
+macro_rules! stm32_board {
+    ($p:ident, {
+        family: $family:ident,
+        can: $can:ident { rx: $rx:ident, tx: $tx:ident $(,)? },
+        $(output: $output:ident,)?
+        $(id_pins: [$($strap:ident),+ $(,)?],)?
+        $(id: $id:expr,)?
+        begin: $begin:ident,
+        erase: $erase:ident,
+        log: $log:expr,
+        watchdog: $watchdog:literal ms
+        $(, seed: $seed:expr)?
+        $(, on_fault: $on_fault:path)?
+        $(,)?
+    }) => {{
+        // These come first, where the names that the macro defines cannot hide the program's.
+        let log: ::core::ops::Range<u32> = const {
+            assert!($watchdog >= 100 && $watchdog <= 30_000, "`watchdog` must be from 100 to 30000 ms");
+            $crate::controller::stm32::whole_pages($crate::controller::stm32::Stm32Family::$family, $log)
+        };
+        let seed: u64 = 0 $(| $seed)?;
+        let id = ($(::core::convert::identity::<u8>($id),)? $([$(::embassy_stm32::gpio::Input::new($p.$strap, ::embassy_stm32::gpio::Pull::Up)),+],)?);
+        {
+            use ::embassy_stm32::gpio::{Input, Pull};
+            use ::embassy_stm32::interrupt::InterruptExt as _;
+            use ::embassy_stm32::{peripherals::TIM2, rcc};
+
+            $crate::__stm32_faults!($family $(, $on_fault)?);
+            $crate::__stm32_can!($family, $can);
+            $crate::__stm32_board_type!($family);
+
+            assert!(
+                $crate::__stm32_has_crystal!($family),
+                "the lease needs a crystal: pass `stm32_config!` to `embassy_stm32::init`"
+            );
+            let _owned = ($p.TIM2, $p.FLASH);
+            rcc::enable_and_reset::<TIM2>();
+            TIMER.start(rcc::frequency::<TIM2>().0);
+            // SAFETY: the handler shares its state only through critical sections.
+            unsafe { ::embassy_stm32::interrupt::TIM2.enable() };
+            $(
+                use ::embassy_stm32::{gpio::OutputType, timer::Ch2, timer::simple_pwm::PwmPin};
+                // Dropping the pin would disconnect it from the timer.
+                ::core::mem::forget(PwmPin::<TIM2, Ch2>::new($p.$output, OutputType::PushPull));
+            )?
+            let (begin, erase) = (Input::new($p.$begin, Pull::Up), Input::new($p.$erase, Pull::Up));
+            TIMER.wait($crate::Duration::from_millis(1)); // until the pull-ups have raised the open pins
+            Stm32Board {
+                id: $crate::__stm32_id!(id $(, id: $id)? $(, id_pins: $($strap)+)?),
+                clock: $crate::clock::OnBoard::new(TIMER, &::embassy_stm32::uid::uid(), seed),
+                flash: $crate::controller::stm32::open_flash(Chip, log, &$crate::__stm32_program!(), flash_guard, TIMER),
+                can: Some(::embassy_stm32::can::CanConfigurator::new($p.$can, $p.$rx, $p.$tx, Irqs)),
+                watchdog: ::embassy_stm32::wdg::IndependentWatchdog::new(
+                    $crate::__stm32_watchdog!($family, $p),
+                    $watchdog * 1000,
+                ),
+                begin,
+                erase,
+            }
+        }
+    }};
+}
+
+/// Returns the board's id from a tuple with either that id or the straps.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __stm32_id {
+    ($source:ident, id: $id:expr) => {
+        $source.0
+    };
+    ($source:ident, id_pins: $($strap:ident)+) => {
+        $source.0.iter().rev().fold(0, |id, strap| 2 * id + u8::from(strap.is_low()))
+    };
+    ($($other:tt)*) => {
+        ::core::compile_error!("give either `id_pins` or `id`")
+    };
+}
+
+/// The error of a second `start_can`.
+pub const STARTED_TWICE: &str = "the CAN controller runs already: start it only once";
+
+/// The flash of a board.
+pub type Stm32Medium<C> = Background<Guarded<Stm32Flash<C>>, Tim2<C>>;
+
+/// Returns `log`.
+///
+/// # Panics
+/// At compile time, if it is not six or more whole pages.
+#[must_use]
+pub const fn whole_pages(family: Stm32Family, log: Range<u32>) -> Range<u32> {
+    let page = family.page();
+    assert!(log.start >= banks::FLASH_MEMORY, "`log` takes addresses, which begin at 0x0800_0000");
+    assert!(
+        log.start.is_multiple_of(page) && log.end.is_multiple_of(page),
+        "`log` must be whole pages: of 2 KiB on a G0 or G4, and of 128 KiB on an H7"
+    );
+    assert!(log.end.saturating_sub(log.start) >= 6 * page, "`log` needs six or more pages");
+    log
+}
+
+/// Returns the flash at the addresses `log`.
+///
+/// # Panics
+/// If the log cannot be there.
+pub fn open_flash<C: Stm32Chip>(
+    chip: C,
+    log: Range<u32>,
+    program: &Range<u32>,
+    guard: ReadGuard,
+    clock: Tim2<C>,
+) -> Stm32Medium<C> {
+    let flash = Stm32Flash::new(chip, log, program).unwrap_or_else(|cause| panic!("{cause}"));
+    Background::new(Nor::new(Guarded::new(flash, guard)).with_ordered_writes(), clock)
+}

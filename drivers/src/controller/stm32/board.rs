@@ -1,0 +1,150 @@
+//! The type of the board, which only a program can define, because it contains the chip's drivers.
+
+/// Defines `Stm32Board`, its `Chip` and `TIMER`, and the handler of TIM2.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __stm32_board_type {
+    ($family:ident) => {
+        #[derive(Clone, Copy, Debug)]
+        struct Chip;
+
+        impl $crate::controller::stm32::Stm32Chip for Chip {
+            const FAMILY: $crate::controller::stm32::Stm32Family = $crate::controller::stm32::Stm32Family::$family;
+
+            fn get(self, address: u32) -> u32 {
+                // SAFETY: only `Tim2` and `Stm32Flash` get a `Chip`. They read aligned registers,
+                // and the log, which `Stm32Flash::new` has found in the flash.
+                unsafe { (address as *const u32).read_volatile() }
+            }
+
+            fn put(self, address: u32, value: u32) {
+                // SAFETY: they write only TIM2 and FLASH, which the board owns, and the log, which
+                // does not overlap the program.
+                unsafe { (address as *mut u32).write_volatile(value) }
+            }
+
+            fn barrier(self) {
+                ::cortex_m::asm::dsb();
+                ::cortex_m::asm::isb();
+            }
+        }
+
+        type BoardTimer = $crate::controller::stm32::Tim2<Chip>;
+        type BoardPort =
+            $crate::transport::can::SharedPort<$crate::mutex::CriticalSectionRawMutex, fdcan::Port<true>, BoardTimer>;
+
+        static TIMER_STATE: $crate::controller::stm32::Tim2State = $crate::controller::stm32::Tim2State::new();
+        static TIMER: BoardTimer = BoardTimer::new(Chip, &TIMER_STATE);
+        static PORT: $crate::dependencies::embassy_sync::once_lock::OnceLock<BoardPort> =
+            $crate::dependencies::embassy_sync::once_lock::OnceLock::new();
+
+        #[unsafe(export_name = "TIM2")]
+        extern "C" fn handle_tim2() {
+            TIMER.handle_interrupt();
+            if let Some(port) = PORT.try_get() {
+                port.withdraw_if_due();
+            }
+        }
+
+        struct Stm32Board<W: ::embassy_stm32::wdg::Instance + 'static> {
+            id: u8,
+            clock: $crate::clock::OnBoard<BoardTimer>,
+            flash: $crate::controller::stm32::Stm32Medium<Chip>,
+            can: Option<::embassy_stm32::can::CanConfigurator<'static>>,
+            watchdog: ::embassy_stm32::wdg::IndependentWatchdog<'static, W>,
+            begin: ::embassy_stm32::gpio::Input<'static>,
+            erase: ::embassy_stm32::gpio::Input<'static>,
+        }
+
+        impl<W: ::embassy_stm32::wdg::Instance + 'static> $crate::controller::Board for Stm32Board<W> {
+            type Flash = $crate::controller::stm32::Stm32Medium<Chip>;
+            type Port = &'static BoardPort;
+            type Clock = $crate::clock::OnBoard<BoardTimer>;
+
+            fn id(&self) -> u8 {
+                self.id
+            }
+
+            fn clock(&self) -> Self::Clock {
+                self.clock
+            }
+
+            fn flash(&mut self) -> &mut Self::Flash {
+                &mut self.flash
+            }
+
+            fn start_can(
+                &mut self,
+                bus: $crate::transport::can::CanConfig,
+                filters: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
+            ) -> ::core::result::Result<Self::Port, &'static str> {
+                let port = start_fdcan(self.can.take().ok_or($crate::controller::stm32::STARTED_TWICE)?, bus, filters)?;
+                Ok(PORT.get_or_init(|| BoardPort::new(port, TIMER, bus, BoardTimer::LATENCY)))
+            }
+
+            fn send_until(
+                &mut self,
+                frame: &$crate::transport::can::CanFrame,
+                end: $crate::Instant,
+            ) -> ::core::result::Result<(), $crate::transport::can::NotSent> {
+                PORT.try_get().ok_or($crate::transport::can::NotSent::Full)?.send_until(frame, end)
+            }
+
+            fn drive_until(&mut self, end: $crate::Instant) {
+                TIMER.drive_until(end);
+            }
+
+            fn margin(&self) -> $crate::Duration {
+                PORT.try_get().map_or(BoardTimer::LATENCY, BoardPort::margin)
+            }
+
+            fn feed_watchdog(&mut self) {
+                // It starts here, so that the program's own setup has no time limit.
+                self.watchdog.unleash();
+                self.watchdog.pet();
+            }
+
+            fn is_begin_pressed(&mut self) -> bool {
+                self.begin.is_low()
+            }
+
+            fn is_erase_pressed(&mut self) -> bool {
+                self.erase.is_low()
+            }
+
+            fn reset(&mut self) {
+                ::cortex_m::peripheral::SCB::sys_reset();
+            }
+        }
+    };
+}
+
+/// Takes the independent watchdog from the peripherals.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __stm32_watchdog {
+    (H7, $p:ident) => {
+        $p.IWDG1
+    };
+    ($family:ident, $p:ident) => {
+        $p.IWDG
+    };
+}
+
+/// Returns the addresses of the program in flash, from the symbols of `cortex-m-rt`.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __stm32_program {
+    () => {{
+        // SAFETY: `link.x` defines these symbols, and only their addresses are used.
+        unsafe extern "C" {
+            static __vector_table: u32;
+            static __sidata: u32;
+            static __sdata: u32;
+            static __edata: u32;
+        }
+        // The initial values of the variables come last.
+        let data = &raw const __edata as u32 - &raw const __sdata as u32;
+        &raw const __vector_table as u32..&raw const __sidata as u32 + data
+    }};
+}

@@ -1,0 +1,101 @@
+use std::vec::Vec;
+
+use super::banks::*;
+use super::*;
+use crate::controller::IdFilter;
+use crate::transport::can::{ExtendedId, Id, StandardId};
+
+const G0: u8 = 0;
+const G4: u8 = 1;
+const H7: u8 = 2;
+
+const PROGRAM: Range<u32> = 0x0800_0000..0x0802_8000;
+
+/// A chip with these registers. All others read as 0.
+#[derive(Clone, Copy)]
+struct Fixed<const FAMILY: u8>(&'static [(u32, u32)]);
+
+impl<const FAMILY: u8> Stm32Chip for Fixed<FAMILY> {
+    const FAMILY: Stm32Family = [Stm32Family::G0, Stm32Family::G4, Stm32Family::H7][FAMILY as usize];
+
+    fn get(self, address: u32) -> u32 {
+        self.0.iter().find(|(at, _)| *at == address).map_or(0, |(_, value)| *value)
+    }
+
+    fn put(self, _: u32, _: u32) {}
+
+    fn barrier(self) {}
+}
+
+fn select<C: Stm32Chip>(chip: C, address: u32) -> Option<u32> {
+    Banks::of(chip).unwrap().select(C::FAMILY, address)
+}
+
+fn refusal(chip: impl Stm32Chip, log: Range<u32>) -> &'static str {
+    Stm32Flash::new(chip, log, &PROGRAM).err().unwrap_or("none")
+}
+
+#[test]
+fn an_erase_of_a_g0_names_the_physical_bank() {
+    let one = Fixed::<G0>(&[(FLASH_KIB, 256), (OPTR, G0_NSWAP_BANK)]);
+    let two = Fixed::<G0>(&[(FLASH_KIB, 256), (OPTR, G0_DUAL_BANK | G0_NSWAP_BANK)]);
+    let swapped = Fixed::<G0>(&[(FLASH_KIB, 256), (OPTR, G0_DUAL_BANK)]);
+    assert_eq!(select(one, 0x0803_A000), Some(116 << 3));
+    assert_eq!(select(two, 0x0803_A000), Some(1 << 13 | (256 + 52) << 3));
+    assert_eq!(select(swapped, 0x0803_A000), Some(52 << 3));
+    assert_eq!(select(swapped, 0x0800_0800), Some(1 << 13 | 257 << 3));
+}
+
+#[test]
+fn a_small_g474_has_a_gap_between_its_banks() {
+    let chip = Fixed::<G4>(&[(FLASH_KIB, 256), (OPTR, G4_DBANK), (G4_IDCODE, G47X_G48X)]);
+    assert_eq!(select(chip, 0x0802_0000), None);
+    assert_eq!(select(chip, 0x0804_0800), Some(1 << 11 | 1 << 3));
+    let swapped = Fixed::<G4>(&[(FLASH_KIB, 512), (OPTR, G4_DBANK), (G4_IDCODE, G47X_G48X), (G4_MEMRMP, G4_FB_MODE)]);
+    assert_eq!(select(swapped, 0x0804_0800), Some(1 << 3));
+}
+
+#[test]
+fn a_log_in_a_wrong_place_is_refused() {
+    let g0 = Fixed::<G0>(&[(FLASH_KIB, 256)]);
+    assert_eq!(refusal(g0, 0x0802_8000..0x0804_0000), "none");
+    assert!(refusal(g0, 0x0802_7800..0x0804_0000).contains("overlaps"));
+    assert!(refusal(g0, 0x0803_A000..0x0804_0800).contains("outside"));
+    let g4 = Fixed::<G4>(&[(FLASH_KIB, 512), (G4_IDCODE, G47X_G48X)]);
+    assert!(refusal(g4, 0x0807_0000..0x0808_0000).contains("DBANK"));
+    let h7 = Fixed::<H7>(&[(H7_FLASH_KIB, 2048), (H7_IDCODE, H74X_H75X)]);
+    assert_eq!(refusal(h7, 0x0810_0000..0x0820_0000), "none");
+    assert!(refusal(h7, 0x0804_0000..0x0810_0000).contains("other flash bank"));
+    assert!(refusal(Fixed::<H7>(&[(H7_FLASH_KIB, 1024)]), 0x0804_0000..0x0810_0000).contains("second flash bank"));
+}
+
+/// Returns the slots as the hardware would hold them: whether extended, the id and the mask.
+fn slots_for(filters: &[IdFilter]) -> Vec<(bool, u32, u32)> {
+    let mut slots = std::collections::BTreeMap::new();
+    assign_filters(&mut filters.iter().copied(), |slot, is_extended, id, mask| {
+        assert!((1..if is_extended { 8 } else { 28 }).contains(&slot));
+        slots.insert((is_extended, slot), (is_extended, id, mask));
+    });
+    slots.into_values().collect()
+}
+
+fn standard(first: u16, count: u8) -> IdFilter {
+    IdFilter { first: Id::Standard(StandardId::new(first).unwrap()), count }
+}
+
+#[test]
+fn a_filter_accepts_its_whole_range_and_an_aligned_one_nothing_else() {
+    for (first, count) in (0..0x700).flat_map(|first| [1, 2, 3, 16, 255].map(|count| (first, count))) {
+        let [(false, id, mask)] = slots_for(&[standard(first, count)])[..] else { panic!("it takes one slot") };
+        assert!((0..count).all(|at| (id ^ (u32::from(first) + u32::from(at))) & mask == 0));
+    }
+    assert_eq!(slots_for(&[standard(0x182, 1), standard(0x6C0, 16)]), [(false, 0x182, 0x7FF), (false, 0x6C0, 0x7F0)]);
+}
+
+#[test]
+fn with_too_many_ranges_the_last_slot_accepts_all() {
+    let extended = |raw| IdFilter { first: Id::Extended(ExtendedId::new(raw).unwrap()), count: 1 };
+    assert_eq!(slots_for(&(1..=7).map(extended).collect::<Vec<_>>()).last(), Some(&(true, 7, 0x1FFF_FFFF)));
+    assert_eq!(slots_for(&(1..=8).map(extended).collect::<Vec<_>>()).last(), Some(&(true, 0, 0)));
+    assert_eq!(slots_for(&(1..=40).map(|id| standard(id, 1)).collect::<Vec<_>>()).last(), Some(&(false, 0, 0)));
+}

@@ -1,0 +1,201 @@
+//! TIM2 as the clock, the output timer, and the tick that withdraws frames.
+//!
+//! The 16-bit time driver of Embassy can lose time while an erase holds up its interrupt. TIM2 has
+//! 32 bits, and needs no interrupt to keep time.
+//!
+//! | channel | use |
+//! |---|---|
+//! | 1 | ends a sleep |
+//! | 2 | the output pin |
+//! | 3 | the tick |
+
+use core::cell::RefCell;
+use core::fmt;
+use core::future::poll_fn;
+use core::task::{Context, Poll};
+
+use embassy_sync::blocking_mutex::CriticalSectionMutex;
+use embassy_sync::waitqueue::MultiWakerRegistration;
+use quoring_core::{Duration, Instant};
+use quoring_ports::Clock;
+
+use super::Stm32Chip;
+
+const TIM2: u32 = 0x4000_0000;
+const CR1: u32 = TIM2;
+const DIER: u32 = TIM2 + 0x0C;
+const SR: u32 = TIM2 + 0x10;
+const EGR: u32 = TIM2 + 0x14;
+const CCMR1: u32 = TIM2 + 0x18;
+const CCER: u32 = TIM2 + 0x20;
+const CNT: u32 = TIM2 + 0x24;
+const PSC: u32 = TIM2 + 0x28;
+const ARR: u32 = TIM2 + 0x2C;
+const CCR1: u32 = TIM2 + 0x34;
+const CCR2: u32 = TIM2 + 0x38;
+const CCR3: u32 = TIM2 + 0x3C;
+
+const CR1_CEN: u32 = 1;
+const DIER_CC1IE: u32 = 1 << 1;
+const DIER_CC3IE: u32 = 1 << 3;
+const EGR_UG: u32 = 1;
+const CCER_CC2E: u32 = 1 << 4;
+
+// The modes of channel 2 in CCMR1.
+const LOW_AT_MATCH: u32 = 2 << 12;
+const LOW: u32 = 4 << 12;
+const HIGH: u32 = 5 << 12;
+
+const MEGAHERTZ: u32 = 1_000_000;
+
+/// The period of the interrupt.
+const TICK: Duration = Duration::from_millis(4);
+
+/// The interrupt may come this much later, after a critical section or a write to the flash.
+const JITTER: Duration = Duration::from_millis(1);
+
+/// Switching the pin on takes less time than this.
+const SHORTEST_DRIVE: Duration = Duration(100);
+
+/// Half a period of the counter, so that a compare value is never ambiguous.
+const LONGEST_DRIVE: Duration = Duration(1 << 31);
+
+/// The state of TIM2, which the tasks share with its interrupt.
+pub struct Tim2State(CriticalSectionMutex<RefCell<Counts>>);
+
+struct Counts {
+    /// The last reading. Its low half is that of the counter.
+    time: Instant,
+    /// The earliest deadline of the `sleepers`.
+    alarm: Option<Instant>,
+    sleepers: MultiWakerRegistration<4>,
+}
+
+impl Tim2State {
+    /// Returns the state of a timer that has not started.
+    #[must_use]
+    #[expect(clippy::new_without_default, reason = "it is only for a static")]
+    pub const fn new() -> Self {
+        let counts = Counts { time: Instant(0), alarm: None, sleepers: MultiWakerRegistration::new() };
+        Self(CriticalSectionMutex::new(RefCell::new(counts)))
+    }
+}
+
+impl fmt::Debug for Tim2State {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Tim2State").finish_non_exhaustive()
+    }
+}
+
+/// A handle for TIM2, which counts microseconds.
+#[derive(Clone, Copy, Debug)]
+pub struct Tim2<C> {
+    chip: C,
+    state: &'static Tim2State,
+}
+
+impl<C: Stm32Chip> Tim2<C> {
+    /// The longest time between two calls of [`handle_interrupt`](Self::handle_interrupt).
+    pub const LATENCY: Duration = Duration(TICK.0 + JITTER.0 + C::FAMILY.stall().0);
+
+    /// Creates a handle.
+    pub const fn new(chip: C, state: &'static Tim2State) -> Self {
+        Self { chip, state }
+    }
+
+    /// Starts the timer after its reset, with the pin off.
+    ///
+    /// # Panics
+    /// If the timer cannot count microseconds with a clock of `hertz`.
+    pub fn start(self, hertz: u32) {
+        assert!(hertz >= MEGAHERTZ && hertz.is_multiple_of(MEGAHERTZ), "TIM2 needs a clock of whole megahertz");
+        let chip = self.chip;
+        chip.put(CCMR1, LOW);
+        chip.put(CCER, CCER_CC2E);
+        chip.put(PSC, hertz / MEGAHERTZ - 1);
+        chip.put(ARR, u32::MAX);
+        chip.put(EGR, EGR_UG); // loads the prescaler
+        chip.put(CR1, CR1_CEN);
+        self.handle_interrupt();
+        chip.put(DIER, DIER_CC1IE | DIER_CC3IE);
+    }
+
+    /// Keeps the pin on until `end`. The timer then switches it off without the processor.
+    pub fn drive_until(self, end: Instant) {
+        self.with(|counts| {
+            let now = self.read(counts);
+            let end = end.min(now + LONGEST_DRIVE);
+            if now + SHORTEST_DRIVE < end {
+                self.chip.put(CCR2, end.0 as u32);
+                self.chip.put(CCMR1, HIGH);
+                self.chip.put(CCMR1, LOW_AT_MATCH);
+            }
+            // A match that was missed would come again only after 71 minutes.
+            if self.read(counts) + SHORTEST_DRIVE >= end {
+                self.chip.put(CCMR1, LOW);
+            }
+        });
+    }
+
+    /// Schedules the next tick, and wakes the tasks whose sleep has ended.
+    pub fn handle_interrupt(self) {
+        self.with(|counts| {
+            self.chip.put(SR, 0);
+            // An erase can stall the processor for longer than a tick, also between these lines.
+            loop {
+                let tick = self.read(counts) + TICK;
+                self.chip.put(CCR3, tick.0 as u32);
+                if self.read(counts) < tick {
+                    break;
+                }
+            }
+            let now = counts.time;
+            if counts.alarm.take_if(|alarm| *alarm <= now).is_some() {
+                counts.sleepers.wake();
+            }
+        });
+    }
+
+    /// Blocks for this long.
+    pub fn wait(self, time: Duration) {
+        let end = self.now() + time;
+        while self.now() < end {}
+    }
+
+    fn poll_sleep(self, cx: &Context<'_>, deadline: Instant) -> Poll<()> {
+        self.with(|counts| {
+            if self.read(counts) >= deadline {
+                return Poll::Ready(());
+            }
+            counts.sleepers.register(cx.waker());
+            if counts.alarm.is_none_or(|alarm| deadline < alarm) {
+                counts.alarm = Some(deadline);
+                self.chip.put(CCR1, deadline.0 as u32);
+            }
+            // The counter may have passed the deadline before the compare value was set.
+            if self.read(counts) >= deadline { Poll::Ready(()) } else { Poll::Pending }
+        })
+    }
+
+    /// Extends the counter to 64 bits. The tick calls it often enough.
+    #[inline(never)]
+    fn read(self, counts: &mut Counts) -> Instant {
+        counts.time.0 += u64::from(self.chip.get(CNT).wrapping_sub(counts.time.0 as u32));
+        counts.time
+    }
+
+    fn with<R>(self, access: impl FnOnce(&mut Counts) -> R) -> R {
+        self.state.0.lock(|counts| access(&mut counts.borrow_mut()))
+    }
+}
+
+impl<C: Stm32Chip> Clock for Tim2<C> {
+    #[inline(never)] // A node asks in a dozen places.
+    fn now(&self) -> Instant {
+        self.with(|counts| self.read(counts))
+    }
+
+    fn sleep_until(&self, deadline: Instant) -> impl Future<Output = ()> {
+        poll_fn(move |cx| self.poll_sleep(cx, deadline))
+    }
+}
