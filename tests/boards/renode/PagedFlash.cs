@@ -1,4 +1,5 @@
-// The flash controller of an STM32G0 with one bank, or of an STM32F1, as far as it erases pages.
+// The flash controller of an STM32G0 or of an STM32F1, as far as it erases pages and reports ECC
+// errors.
 using System.Linq;
 using Antmicro.Renode.Peripherals.Bus;
 using Antmicro.Renode.Peripherals.Memory;
@@ -15,24 +16,52 @@ namespace Antmicro.Renode.Peripherals.MTD
 
         public long Size => 0x400;
 
-        public void Reset() {}
+        // The option DUAL_BANK of a G0 with 256 KiB.
+        public bool HasTwoBanks { get; set; }
 
-        // It is never locked or busy, and has no errors.
-        public uint ReadDoubleWord(long offset) => 0;
+        // ECC2R, the register for ECC errors in the second bank.
+        public uint SecondEcc { get; set; }
+
+        public int Erases { get; set; }
+
+        public void Reset() => access = SecondEcc = 0;
+
+        // It is never locked or busy, and no write or erase fails.
+        public uint ReadDoubleWord(long offset)
+        {
+            if(isF1) return 0;
+            if(offset == 0x1C) return SecondEcc;
+            if(offset == 0x20) return HasTwoBanks ? 3u << 20 : 0;
+            return offset == 0 ? access : 0;
+        }
 
         public void WriteDoubleWord(long offset, uint value)
         {
             if(isF1 && offset == 0x14) address = value;
             if(isF1 && offset == 0x10 && value == 0x42) Erase(address - 0x08000000);
-            if(!isF1 && offset == 0x14 && (value & 0x10002) == 0x10002) Erase((value >> 3 & 0x7F) * Page);
+            if(isF1) return;
+            if(offset == 0) access = value;
+            if(offset == 0x1C) SecondEcc &= ~value;
+            if(offset == 0x14 && (value & 0x10002) == 0x10002) Erase(PageOf(value) * Page);
         }
 
-        private void Erase(uint offset) => flash.WriteBytes(offset, Enumerable.Repeat((byte)0xFF, Page).ToArray());
+        // The pages of the second bank count from 256.
+        private uint PageOf(uint control)
+        {
+            var page = control >> 3 & 0x3FF;
+            return HasTwoBanks && (control & 1 << 13) != 0 ? page - 256 + 64 : page;
+        }
+
+        private void Erase(uint offset)
+        {
+            flash.WriteBytes(offset, Enumerable.Repeat((byte)0xFF, Page).ToArray());
+            Erases++;
+        }
 
         private const int Page = 2048;
 
         private readonly MappedMemory flash;
         private readonly bool isF1;
-        private uint address;
+        private uint address, access;
     }
 }

@@ -1,4 +1,4 @@
-// FDCAN of an STM32G0, for classic frames of 11 bits and without filters. Renode has no such
+// FDCAN of an STM32G0, for classic frames of 11 bits with mask filters. Renode has no such
 // controller, and none whose frames wait while nobody acknowledges them.
 using System.Collections.Generic;
 using System.Linq;
@@ -35,7 +35,7 @@ namespace Antmicro.Renode.Peripherals.CAN
         public void Reset()
         {
             control = Init;
-            causes = enabled = 0;
+            causes = enabled = filtering = 0;
             requested = sent = stored = taken = 0;
             IRQ.Unset();
         }
@@ -44,6 +44,9 @@ namespace Antmicro.Renode.Peripherals.CAN
         {
             switch(offset)
             {
+            case Release: return 3u << 28;
+            case Endianness: return 0x87654321;
+            case Filtering: return filtering;
             case Control: return control;
             case Causes: return causes;
             case ReceiveStatus: return (uint)(taken % Slots << 8 | stored - taken);
@@ -58,6 +61,7 @@ namespace Antmicro.Renode.Peripherals.CAN
             if(offset == Control) control = value;
             if(offset == Causes) causes &= ~value;
             if(offset == Enabled) enabled = value;
+            if(offset == Filtering) filtering = value;
             if(offset == Acknowledge) taken++;
             if(offset == Request) requested++;
             if((control & Configuration) != 0) requested = sent = stored = taken = 0;
@@ -66,10 +70,17 @@ namespace Antmicro.Renode.Peripherals.CAN
 
         public void OnFrameReceived(CANMessageFrame frame)
         {
-            if(!IsOnBus) return;
+            if(!IsOnBus || !Accepts(frame.Id)) return;
             // Renode's frames take no time, so they can come faster than on any bus.
             arrived.Enqueue(frame);
             Send();
+        }
+
+        private bool Accepts(uint id)
+        {
+            var filters = Enumerable.Range(0, (int)(filtering >> 16 & 31)).Select(slot => memory.ReadDoubleWord(4 * slot));
+            return (filtering & RejectOthers) == 0
+                || filters.Any(filter => filter >> 27 == MaskToFifo && ((filter >> 16 ^ id) & filter & 0x7FF) == 0);
         }
 
         private void Send()
@@ -97,13 +108,15 @@ namespace Antmicro.Renode.Peripherals.CAN
 
         private const int Control = 0x18, Causes = 0x50, Enabled = 0x54, ReceiveStatus = 0x90, Acknowledge = 0x94;
         private const int SendStatus = 0xC4, Pending = 0xC8, Request = 0xCC;
+        private const int Release = 0, Endianness = 4, Filtering = 0x80;
+        private const uint RejectOthers = 1 << 5, MaskToFifo = 2 << 3 | 1;
         private const uint Init = 1, Configuration = 2, Received = 1, Sent = 1 << 7;
         private const int Slots = 3, Element = 72, ReceiveFifo = 0xB0, SendFifo = 0x278;
 
         private readonly IMachine machine;
         private readonly ArrayMemory memory;
         private readonly Queue<CANMessageFrame> arrived = new Queue<CANMessageFrame>();
-        private uint control = Init, causes, enabled;
+        private uint control = Init, causes, enabled, filtering;
         private int requested, sent, stored, taken;
         private bool isUnplugged;
     }

@@ -1,6 +1,6 @@
-// TIM2 of an STM32, as far as the port for C uses it. Renode's own model makes a pulse where the
-// real output stays low, and has a fixed clock. With 16 bits, it includes TIM3, which counts the
-// wraps of TIM2.
+// TIM2 of an STM32, as far as the ports for C and Rust use it. Renode's own model makes a pulse
+// where the real output stays low, and has a fixed clock. With 16 bits, it includes TIM3, which
+// counts the wraps of TIM2.
 using System.Linq;
 using Antmicro.Renode.Core;
 using Antmicro.Renode.Peripherals.Bus;

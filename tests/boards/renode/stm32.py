@@ -1,4 +1,4 @@
-"""The boards of the examples in C, with their chips, on one CAN bus or two."""
+"""The boards of the examples, with their chips, on one CAN bus or two."""
 
 import re
 from dataclasses import dataclass, replace
@@ -96,7 +96,6 @@ class Board:
         self.number = number
         self.chip = chip
         self.program = program
-        self.error = address_of(program, "board_error")
         # Renode would download the names of the registers.
         text = chip.description.read_text()
         description = monitor.folder / chip.description.name
@@ -175,7 +174,7 @@ class Board:
         return int(self.ask(f"sysbus ReadDoubleWord {address_of(self.program, variable)}"), 16)
 
     def last_error(self) -> int:
-        return int.from_bytes(int(self.ask(f"sysbus ReadDoubleWord {self.error}"), 16).to_bytes(4), signed=True)
+        return int.from_bytes(self.read("board_error").to_bytes(4), signed=True)
 
     def drives(self) -> bool:
         return BOOLEANS[self.ask("time IsHigh")]
@@ -185,6 +184,6 @@ def connect_boards(monitor: Monitor, boards: list[tuple[Chip, Path]]) -> list[Bo
     """Switches on one board for each chip and program. Their ids count from 0."""
     for bus in BUSES:
         monitor.ask(f'emulation CreateCANHub "{bus}" loopback=false')
-    for model in ("Timer32.cs", "PagedFlash.cs", "SmallFdcan.cs"):
+    for model in ("Timer32.cs", "G0Clocks.cs", "PagedFlash.cs", "SmallFdcan.cs"):
         monitor.ask(f'include "{HERE / model}"')
     return [Board(monitor, number, *board) for number, board in enumerate(boards)]

@@ -9,14 +9,16 @@ const LINES: usize = 110;
 fn an_example_is_one_short_file_and_needs_no_private_crate() {
     let entries = fs::read_dir(source("drivers/examples/chips")).unwrap().map(|entry| entry.unwrap().path());
     let examples: Vec<_> = entries.filter(|path| path.join("src/main.rs").exists()).collect();
-    assert_eq!(examples.len(), 8);
+    assert_eq!(examples.len(), 9);
     for example in examples {
         let name = example.display();
         assert_eq!(fs::read_dir(example.join("src")).unwrap().count(), 1, "{name} is one file");
         let lines = fs::read_to_string(example.join("src/main.rs")).unwrap().lines().count();
         assert!(lines <= LINES, "{name} has {lines} lines");
         let manifest = fs::read_to_string(example.join("Cargo.toml")).unwrap();
-        let private: Vec<_> = manifest.lines().filter(|line| line.contains("path =")).collect();
+        // The crate `doser` stands for the user's own product.
+        let private: Vec<_> =
+            manifest.lines().filter(|line| line.contains("path =") && !line.starts_with("doser = ")).collect();
         assert!(matches!(private[..], [line] if line.starts_with("quoring = ")), "{name} depends on {private:?}");
     }
 }

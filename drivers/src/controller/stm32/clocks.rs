@@ -32,8 +32,12 @@ macro_rules! stm32_config {
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __stm32_has_crystal {
-    (H7) => { $crate::__stm32_has_crystal!(pllckselr, PLL1_P) };
-    ($family:ident) => { $crate::__stm32_has_crystal!(pllcfgr, PLL1_R) };
+    (H7) => {
+        $crate::__stm32_has_crystal!(pllckselr, PLL1_P)
+    };
+    ($family:ident) => {
+        $crate::__stm32_has_crystal!(pllcfgr, PLL1_R)
+    };
     ($register:ident, $output:ident) => {{
         use ::embassy_stm32::pac::RCC;
         use ::embassy_stm32::rcc::{PllSource, Sysclk};

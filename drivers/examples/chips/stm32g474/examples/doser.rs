@@ -1,0 +1,24 @@
+//! The doser of the tutorial on three Nucleo-G474RE. Its product code is in the crate `doser`.
+#![no_std]
+#![no_main]
+
+use quoring::controller::{Controller, Memory};
+use {defmt_rtt as _, panic_probe as _};
+
+#[embassy_executor::main]
+async fn main(_spawner: embassy_executor::Spawner) {
+    let p = embassy_stm32::init(quoring::stm32_config!(crystal: 24 MHz));
+    let board = quoring::stm32_board!(p, {
+        family: G4,
+        can: FDCAN1 { rx: PA11, tx: PA12 },
+        output: PA1,         // to the valve, with a pull-down resistor
+        id_pins: [PB4, PB5], // ground PB4 on board 1, and PB5 on board 2
+        begin: PA0,          // both buttons connect to ground
+        erase: PA6,
+        log: 0x0807_0000..0x0808_0000,
+        watchdog: 1000 ms,
+    });
+    let mut memory: Memory<_> = Memory::new();
+    let mut controller = defmt::unwrap!(Controller::new(doser::SETTINGS, board, &mut memory));
+    controller.run(doser::control).await;
+}

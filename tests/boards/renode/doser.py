@@ -1,0 +1,278 @@
+#!/usr/bin/env python3
+"""Runs the example `drivers/examples/chips/stm32g0b1` on three boards in Renode.
+
+usage: doser.py PROGRAM
+
+All times are those of the boards. At the end, it prints the peak stack.
+"""
+
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+from monitor import BOOLEANS, Monitor, address_of, start_renode
+from stm32 import ERASE_BUTTON, FLASH, STM32G0B1, Board, connect_boards
+
+# A button must be held for 3 s. A blank board listens to an id for as long, and then starts.
+HOLD, JOINING = 3.1, 6
+FAILOVER = 3
+
+# The longest lease, and the timeout of the watchdog in main.rs.
+LEASE, WATCHDOG = 0.6, 1
+
+# The longest dose, which outlasts each test.
+DOSE = 255
+
+# As in the README of the examples.
+LARGEST_STACK = 12 << 10
+
+PAGES = 12
+RAM_END = 0x2000_8000
+PAINT = 0xA5
+ENDLESS_LOOP, UNDEFINED_INSTRUCTION, WAIT_FOR_EVENT = 0xE7FE, 0xDE00, 0xBF20
+ECC_DETECTED = 1 << 31
+NMI, USAGE_FAULT = 2, 6
+
+
+class Doser:
+    def __init__(self, monitor: Monitor, program: Path) -> None:
+        self.monitor = monitor
+        self.boards = connect_boards(monitor, [(STM32G0B1, program)] * 3)
+        self.boards[0].add_devices("DoserDevices")
+        # Both values of this option bit are common.
+        for board in self.boards[1:]:
+            board.ask("flashController HasTwoBanks true")
+        self.stack = range(address_of(program, "_stack_end"), RAM_END)
+        paint = monitor.folder / "paint"
+        paint.write_bytes(bytes([PAINT]) * len(self.stack))
+        for board in self.boards:
+            board.ask(f'sysbus LoadBinary "{paint}" {self.stack.start}')
+        code = subprocess.check_output(["arm-none-eabi-objdump", "-d", program], text=True)
+        [idle] = re.findall(r"^ *(\w+):.*\twfe$", code, re.MULTILINE)
+        self.idle = int(idle, 16)
+
+    def devices(self, command: str) -> str:
+        return self.boards[0].ask(f"devices {command}")
+
+    def dose(self, seconds: int) -> None:
+        self.devices(f"Dose {seconds}")
+        self.monitor.run(0.5)
+
+    def frames_in(self, seconds: float, counter: str = "RunFrames") -> int:
+        before = int(self.devices(counter), 16)
+        self.monitor.run(seconds)
+        return int(self.devices(counter), 16) - before
+
+    def active(self) -> Board:
+        """Returns the one board that doses, with its pin and its frames."""
+        assert self.frames_in(0.2) > 0, "the pump does not run"
+        [board] = [board for board in self.boards if board.drives()]
+        return board
+
+    def is_off(self) -> bool:
+        return self.frames_in(0.2) == 0 and not any(board.drives() for board in self.boards)
+
+    def others(self, board: Board) -> list[Board]:
+        return [other for other in self.boards if other is not board]
+
+    def replace_idle(self, board: Board, instruction: int) -> None:
+        """Replaces the instruction in which the executor sleeps."""
+        board.ask(f"sysbus WriteWord {self.idle} {instruction}")
+
+    def put_spare_for(self, board: Board) -> None:
+        board.switch_off()
+        board.load_log(self.monitor.blank(len(board.chip.log)))
+        serial = int(board.ask(f"sysbus ReadDoubleWord {board.chip.unique_id}"), 16)
+        board.ask(f"sysbus WriteDoubleWord {board.chip.unique_id} {serial + 10}")
+        board.switch_on()
+
+    def goes_on_without(self, board: Board) -> None:
+        """Checks that the other two boards commit commands."""
+        board.switch_off()
+        self.monitor.run(FAILOVER)
+        self.dose(0)
+        assert self.is_off()
+        self.dose(DOSE)
+        self.active()
+        board.switch_on()
+        self.monitor.run(FAILOVER)
+
+    def peak_stack(self, board: Board) -> int:
+        memory = f"bytearray(self.Machine.SystemBus.ReadBytes({self.stack.start}, {len(self.stack)}))"
+        return int(board.ask(f'python "print(len({memory}.lstrip(bytearray([{PAINT}]))))"'))
+
+
+def waiting_frames(board: Board) -> int:
+    return int(board.ask("can WaitingFrames"), 16)
+
+
+def is_started(board: Board) -> bool:
+    """Returns whether TIM2 runs, which a reset stops."""
+    return int(board.ask("sysbus ReadDoubleWord 0x40000000"), 16) != 0
+
+
+def a_new_machine_waits_for_commissioning_and_then_doses(doser: Doser) -> None:
+    doser.monitor.run(3)
+    doser.dose(DOSE)
+    assert doser.is_off()
+    doser.boards[0].press(HOLD)
+    doser.monitor.run(JOINING + FAILOVER)
+    assert doser.is_off() and doser.frames_in(0.2, "Frames") > 0
+    doser.dose(2)
+    doser.active()
+    doser.monitor.run(1.5)
+    assert doser.is_off()
+
+
+def the_dose_goes_on_when_the_active_board_loses_power(doser: Doser) -> None:
+    doser.dose(DOSE)
+    old = doser.active()
+    old.switch_off()
+    doser.monitor.run(FAILOVER)
+    assert doser.active() is not old
+    old.switch_on()
+    doser.monitor.run(FAILOVER)
+
+
+def a_hang_ends_the_pin_and_the_frames_and_then_the_watchdog_resets(doser: Doser) -> None:
+    old = doser.active()
+    old.plug(0, is_in=False)
+    doser.monitor.run(0.06)
+    doser.replace_idle(old, ENDLESS_LOOP)
+    doser.monitor.run(0.02)
+    assert old.drives() and waiting_frames(old) > 0
+    doser.monitor.run(LEASE)
+    assert not old.drives() and waiting_frames(old) == 0
+    assert int(old.ask("cpu PC"), 16) == doser.idle, "it hangs no longer"
+    # With this, the board stays off after its reset.
+    old.ask(f'cpu AddHook {address_of(old.program, "Reset") & ~1} "self.IsHalted = True"')
+    old.plug(0, is_in=True)
+    doser.monitor.run(WATCHDOG)
+    assert not is_started(old), "the watchdog has not reset the board"
+    old.ask("cpu RemoveAllHooks")
+    doser.replace_idle(old, WAIT_FOR_EVENT)
+    doser.monitor.run(FAILOVER)
+    assert doser.active() is not old
+    old.switch_on()
+    doser.monitor.run(FAILOVER)
+    doser.goes_on_without(doser.active())
+
+
+def a_hard_fault_resets_at_once(doser: Doser) -> None:
+    old = doser.active()
+    # Renode raises a usage fault, which a real Cortex-M0+ lacks.
+    old.ask(f"sysbus WriteDoubleWord {FLASH + 4 * USAGE_FAULT} {address_of(old.program, 'HardFault') | 1}")
+    doser.replace_idle(old, UNDEFINED_INSTRUCTION)
+    doser.monitor.run(0.03)
+    assert not old.drives()
+    doser.replace_idle(old, WAIT_FOR_EVENT)
+    doser.monitor.run(FAILOVER)
+    doser.active()
+
+
+def nobody_doses_without_the_sensor(doser: Doser) -> None:
+    doser.devices("HasSensor false")
+    doser.monitor.run(0.3 + LEASE)
+    assert doser.is_off()
+    doser.devices("HasSensor true")
+    doser.monitor.run(FAILOVER)
+    doser.dose(DOSE)
+    doser.active()
+
+
+def a_blank_spare_replaces_the_active_board(doser: Doser) -> None:
+    spare = doser.active()
+    doser.put_spare_for(spare)
+    doser.monitor.run(JOINING + FAILOVER)
+    doser.goes_on_without(doser.others(spare)[0])
+
+
+def a_board_that_is_alone_is_erased_and_joins_as_a_spare(doser: Doser) -> None:
+    board = doser.boards[2]
+    board.switch_off()
+    board.plug(0, is_in=False)
+    board.switch_on()
+    doser.monitor.run(1)
+    board.set_button(is_pressed=True, pin=ERASE_BUTTON)
+    doser.monitor.run(HOLD)
+    board.set_button(is_pressed=False, pin=ERASE_BUTTON)
+    doser.monitor.run(1)
+    board.plug(0, is_in=True)
+    doser.monitor.run(JOINING + FAILOVER)
+    doser.goes_on_without(doser.boards[0])
+
+
+def begin_on_a_board_with_a_loose_plug_does_nothing(doser: Doser) -> None:
+    loose = doser.active()
+    loose.plug(0, is_in=False)
+    doser.monitor.run(FAILOVER)
+    loose.press(HOLD)
+    doser.monitor.run(FAILOVER)
+    assert doser.active() is not loose
+    loose.plug(0, is_in=True)
+    doser.monitor.run(FAILOVER)
+
+
+def the_last_board_with_a_log_rescues_the_machine(doser: Doser) -> None:
+    survivor = doser.boards[1]
+    for board in doser.others(survivor):
+        doser.put_spare_for(board)
+    doser.monitor.run(JOINING + FAILOVER)
+    assert doser.is_off()
+    survivor.press(HOLD)
+    doser.monitor.run(2 * JOINING + FAILOVER)
+    doser.dose(DOSE)
+    doser.active()
+    doser.goes_on_without(survivor)
+
+
+def all_boards_start_again_after_the_log_has_wrapped(doser: Doser) -> None:
+    for board in doser.boards:
+        board.ask("flashController Erases 0")
+    for command in range(2000):
+        doser.devices(f"Dose {DOSE - command % 2}")
+        doser.monitor.run(0.05)
+        if all(int(board.ask("flashController Erases"), 16) > PAGES for board in doser.boards):
+            break
+    else:
+        raise AssertionError("the logs do not wrap")
+    for board in doser.boards:
+        board.switch_off()
+        board.switch_on()
+    doser.monitor.run(2 * FAILOVER)
+    doser.dose(0)
+    assert doser.is_off()
+    doser.dose(DOSE)
+    doser.active()
+
+
+def main() -> None:
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    # Each test goes on where the one before has ended.
+    tests = [
+        a_new_machine_waits_for_commissioning_and_then_doses,
+        the_dose_goes_on_when_the_active_board_loses_power,
+        a_hang_ends_the_pin_and_the_frames_and_then_the_watchdog_resets,
+        a_hard_fault_resets_at_once,
+        nobody_doses_without_the_sensor,
+        a_blank_spare_replaces_the_active_board,
+        a_board_that_is_alone_is_erased_and_joins_as_a_spare,
+        begin_on_a_board_with_a_loose_plug_does_nothing,
+        all_boards_start_again_after_the_log_has_wrapped,
+        the_last_board_with_a_log_rescues_the_machine,
+    ]
+    with start_renode() as monitor:
+        doser = Doser(monitor, Path(sys.argv[1]).resolve())
+        for test in tests:
+            test(doser)
+            assert not BOOLEANS[doser.boards[0].ask("time HasOverlapped")], "split brain"
+            print(test.__name__.replace("_", " "), flush=True)
+        stack = max(map(doser.peak_stack, doser.boards))
+        print(f"peak stack: {stack} of {len(doser.stack)} bytes")
+        assert stack <= LARGEST_STACK
+
+
+if __name__ == "__main__":
+    main()
