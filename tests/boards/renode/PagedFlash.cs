@@ -22,6 +22,8 @@ namespace Antmicro.Renode.Peripherals.MTD
         // ECC2R, the register for ECC errors in the second bank.
         public uint SecondEcc { get; set; }
 
+        public int ClearedEccFlags { get; private set; }
+
         public int Erases { get; set; }
 
         public void Reset() => access = SecondEcc = 0;
@@ -41,6 +43,7 @@ namespace Antmicro.Renode.Peripherals.MTD
             if(isF1 && offset == 0x10 && value == 0x42) Erase(address - 0x08000000);
             if(isF1) return;
             if(offset == 0) access = value;
+            if(offset == 0x1C && (SecondEcc & value) != 0) ClearedEccFlags++;
             if(offset == 0x1C) SecondEcc &= ~value;
             if(offset == 0x14 && (value & 0x10002) == 0x10002) Erase(PageOf(value) * Page);
         }

@@ -27,7 +27,7 @@ DOSE = 255
 # As in the README of the examples.
 LARGEST_STACK = 12 << 10
 
-PAGES = 12
+PAGE, PAGES = 2 << 10, 12
 RAM_END = 0x2000_8000
 PAINT = 0xA5
 ENDLESS_LOOP, UNDEFINED_INSTRUCTION, WAIT_FOR_EVENT = 0xE7FE, 0xDE00, 0xBF20
@@ -107,6 +107,10 @@ def waiting_frames(board: Board) -> int:
     return int(board.ask("can WaitingFrames"), 16)
 
 
+def stop_at_next_reset(board: Board) -> None:
+    board.ask(f'cpu AddHook {address_of(board.program, "Reset") & ~1} "self.IsHalted = True"')
+
+
 def is_started(board: Board) -> bool:
     """Returns whether TIM2 runs, which a reset stops."""
     return int(board.ask("sysbus ReadDoubleWord 0x40000000"), 16) != 0
@@ -145,8 +149,7 @@ def a_hang_ends_the_pin_and_the_frames_and_then_the_watchdog_resets(doser: Doser
     doser.monitor.run(LEASE)
     assert not old.drives() and waiting_frames(old) == 0
     assert int(old.ask("cpu PC"), 16) == doser.idle, "it hangs no longer"
-    # With this, the board stays off after its reset.
-    old.ask(f'cpu AddHook {address_of(old.program, "Reset") & ~1} "self.IsHalted = True"')
+    stop_at_next_reset(old)
     old.plug(0, is_in=True)
     doser.monitor.run(WATCHDOG)
     assert not is_started(old), "the watchdog has not reset the board"
@@ -186,6 +189,28 @@ def a_blank_spare_replaces_the_active_board(doser: Doser) -> None:
     doser.put_spare_for(spare)
     doser.monitor.run(JOINING + FAILOVER)
     doser.goes_on_without(doser.others(spare)[0])
+
+
+def a_torn_flash_word_does_not_stop_the_start_but_another_nmi_resets(doser: Doser) -> None:
+    board = doser.boards[2]
+    doser.put_spare_for(board)
+    # Power has failed in the first word of the machine id.
+    torn = board.chip.log.stop - PAGE
+    reject = f"machine['sysbus.flashController'].SecondEcc = {ECC_DETECTED}; machine['sysbus.nvic'].SetPendingIRQ({NMI})"
+    board.ask(f'sysbus AddWatchpointHook {torn} DoubleWord Read "machine = cpu.GetMachine(); {reject}"')
+    doser.monitor.run(0.002)
+    stop_at_next_reset(board)
+    doser.monitor.run(0.1)
+    assert is_started(board) and int(board.ask("flashController SecondEcc"), 16) == 0
+    assert int(board.ask("flashController ClearedEccFlags"), 16) > 0, "the word was not read"
+    board.ask(f"sysbus RemoveAllWatchpointHooks {torn}")
+    board.ask(f"nvic SetPendingIRQ {NMI}")
+    doser.monitor.run(0.01)
+    assert not is_started(board)
+    board.ask("cpu RemoveAllHooks")
+    board.switch_on()
+    doser.monitor.run(JOINING + FAILOVER)
+    doser.goes_on_without(doser.boards[0])
 
 
 def a_board_that_is_alone_is_erased_and_joins_as_a_spare(doser: Doser) -> None:
@@ -258,6 +283,7 @@ def main() -> None:
         a_hard_fault_resets_at_once,
         nobody_doses_without_the_sensor,
         a_blank_spare_replaces_the_active_board,
+        a_torn_flash_word_does_not_stop_the_start_but_another_nmi_resets,
         a_board_that_is_alone_is_erased_and_joins_as_a_spare,
         begin_on_a_board_with_a_loose_plug_does_nothing,
         all_boards_start_again_after_the_log_has_wrapped,
