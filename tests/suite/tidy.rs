@@ -166,11 +166,13 @@ fn each_size_and_count_of_instructions_on_a_page_is_compared_with_its_measuremen
     report(wrong, "pages have a figure that the function `figures` lacks");
 }
 
-/// A doc test cannot build it, so `.ci/run chips` links the file.
+/// A doc test cannot build its three crates, so the repository has them as examples.
 #[test]
-fn the_program_for_an_executor_is_the_one_that_is_linked() {
-    let program = read("drivers/examples/chips/stm32g474/examples/valve.rs");
-    assert!(read("drivers/guide/integration.md").contains(&program), "copy the program to the page");
+fn the_tutorial_shows_the_code_that_is_built() {
+    for file in ["doser/src/lib.rs", "doser/tests/machine.rs", "chips/stm32g0b1/src/main.rs"] {
+        let code = read(&format!("drivers/examples/{file}"));
+        assert!(read("drivers/guide/integration.md").contains(&code), "copy {file} to the page");
+    }
 }
 
 #[test]

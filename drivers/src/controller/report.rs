@@ -7,7 +7,8 @@ use quoring_core::{Duration, Wait};
 use super::node::LogError;
 use super::{FlashFailed, SetupError};
 use crate::engine::controller::{CycleWarning, ErrorCode, ServiceReason, WarningKind};
-use crate::{Halt, UpdateError};
+use crate::store::paged::Error as LogFailure;
+use crate::{Halt, StartError, UpdateError};
 
 /// What is wrong with a board. Its text names the causes and the fixes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -140,7 +141,10 @@ impl fmt::Display for Reason {
             ),
             Self::Flash => FlashFailed.fmt(f),
             Self::Setup(error) => error.fmt(f),
-            Self::Start(error) => write!(f, "{error}; ERASE makes the board blank"),
+            Self::Start(StartError::Store(error @ LogFailure::WrongOwner(_))) => {
+                write!(f, "{error}: check the jumpers, or hold ERASE if this board is a spare")
+            }
+            Self::Start(error) => error.fmt(f),
             Self::Halted(halt) => halt.fmt(f),
             Self::Restarting => f.write_str("the board restarts after a repair"),
         }
