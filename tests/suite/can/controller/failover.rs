@@ -109,6 +109,26 @@ fn a_board_whose_own_check_fails_stops_driving_at_once() {
 }
 
 #[test]
+fn the_next_board_waits_for_a_slow_load_to_go_off() {
+    const SLOW: Duration = ms(400);
+    let faults: [fn(&Machine<Pump>, usize); 4] = [
+        Machine::unplug,
+        Machine::cut_power,
+        |machine, board| machine.block_input(board, FLOW),
+        |machine, board| machine.block_input(board, DRIVE),
+    ];
+    for (seed, fault) in (0..).zip(faults) {
+        let machine = blank(SETTINGS.with_release(SLOW), seed);
+        machine.commission();
+        let [active, ..] = switch_on(&machine);
+        machine.run_for(seconds(2));
+        fault(&machine, active);
+        machine.run_until(|| !machine.is_pin_on());
+        assert!(failover(&machine, active) >= SLOW, "fault {seed}");
+    }
+}
+
+#[test]
 fn machines_of_other_sizes_and_on_other_buses_fail_over() {
     let fd = CanConfig::extended(0x1_0000, 500_000).with_fd().with_data_bit_rate(2_000_000);
     for settings in [settings(5, BUS), settings(3, fd), SETTINGS.with_election_timeout(ms(200))] {

@@ -30,7 +30,8 @@ fn wrong_settings_are_refused_with_their_fix() {
 
 #[test]
 fn a_product_that_uses_a_frame_wrongly_never_drives() {
-    let mistakes: [(fn(&mut Cycle<'_, Pump>), _); 3] = [
+    type Mistake = fn(&mut Cycle<'_, Pump>);
+    let mistakes: [(Mistake, _); 3] = [
         (|cycle| _ = cycle.data(Input::optional(0x190, 1)), Reason::Unlisted(0x190)),
         (|cycle| cycle.set(Output::new(0x290, 1, ms(50)), &[0]), Reason::Unlisted(0x290)),
         (|cycle| cycle.set(SPEED, &[0]), Reason::OutputSize(0x202)),

@@ -57,35 +57,35 @@ fn the_buttons_do_nothing_in_a_running_machine() {
 
 #[test]
 fn a_used_board_with_a_wrong_jumper_reports_that_and_joins_after_erase() {
-    let (machine, [active, one, other]) = running(4);
-    // The two standby boards change places.
-    machine.cut_power(other);
-    machine.set_jumper(one, other as u8);
-    restart(&machine, one);
-    machine.run_for(seconds(2));
-    assert!(matches!(reason(&machine, one), Some(Reason::Start(_))), "{machine}");
-    assert!(machine.report(one).unwrap().to_string().contains("ERASE"));
+    // Five boards keep their majority while board 3 moves to the place of board 4.
+    let machine = blank(settings(5, BUS), 4);
+    machine.commission();
+    machine.cut_power(4);
+    let start_as = |id: u8| {
+        machine.set_jumper(3, id);
+        restart(&machine, 3);
+        machine.run_for(ms(200));
+    };
+    start_as(4);
+    assert!(matches!(reason(&machine, 3), Some(Reason::Start(_))), "{machine}");
+    assert!(machine.report(3).unwrap().to_string().contains("ERASE"));
+    start_as(3);
+    assert!(machine.status(3).is_some_and(|status| status.durable.0 > 0), "the log is intact");
 
-    machine.set_jumper(one, one as u8);
-    restart(&machine, one);
+    start_as(4);
+    machine.hold(3, Button::Erase);
+    // A spare fills the old place.
+    machine.replace(4);
+    machine.set_jumper(4, 3);
     machine.run_until_ready();
-    assert!(machine.state().is_on, "the log is intact");
-
-    // The third board gets a used spare: the flash of the active one.
-    let used = machine.flash(active).clone();
-    *machine.flash(other) = used;
-    machine.restore_power(other);
-    machine.run_for(seconds(2));
-    assert!(matches!(reason(&machine, other), Some(Reason::Start(_))), "{machine}");
-    machine.hold(other, Button::Erase);
-    machine.run_until_ready();
-    assert_eq!(reason(&machine, other), None);
+    assert_eq!((reason(&machine, 3), machine.status(3).unwrap().id.get()), (None, 4));
 }
 
 #[test]
 fn a_rescue_keeps_the_state_and_the_machine_fails_over_again() {
     let (machine, survivor) = lost_majority(5);
     assert!(machine.active().is_none() && !machine.is_pin_on());
+    assert!(machine.report(survivor).unwrap().to_string().contains("hold BEGIN"), "{machine}");
     // BEGIN on a spare must not begin a new machine.
     (0..3).filter(|board| *board != survivor).for_each(|spare| machine.press(spare, Button::Begin));
     assert_stays(&machine, seconds(5), || machine.active().is_none());
@@ -156,8 +156,6 @@ fn a_power_cut_in_a_rescue_loses_nothing() {
 fn an_erase_can_be_repeated_after_a_power_cut_in_any_of_its_steps() {
     let (machine, [_, board, _]) = running(9);
     machine.unplug(board);
-    machine.run_for(NO_LEADER);
-    machine.cut_power(board);
     (0..3).for_each(|board| machine.cut_power(board));
     let used = machine.flash(board).clone();
     for skip in 0.. {
