@@ -9,12 +9,12 @@ namespace Antmicro.Renode.Peripherals.Timers
 {
     public class Timer32 : IDoubleWordPeripheral, IKnownSize
     {
-        public Timer32(IMachine machine, int bits = 32)
+        public Timer32(IMachine machine, int bits = 32, int hertz = 16000000)
         {
             this.machine = machine;
             period = 1UL << bits;
             Size = bits == 32 ? 0x400 : 0x800;
-            alarm = new ComparingTimer(machine.ClockSource, InputHz, this, "alarm", limit: 1UL << 40,
+            alarm = new ComparingTimer(machine.ClockSource, (uint)hertz, this, "alarm", limit: 1UL << 40,
                 compare: period, eventEnabled: true, workMode: Time.WorkMode.Periodic);
             alarm.CompareReached += () => CountTo(alarm.Compare);
         }
@@ -91,7 +91,6 @@ namespace Antmicro.Renode.Peripherals.Timers
         private const int Count = 0x24, Prescaler = 0x28, Compare1 = 0x34, Compare2 = 0x38, Compare3 = 0x3C;
         private const int UpperCount = 0x400 + Count;
         private const uint LowAtMatch = 2, ForcedLow = 4, ForcedHigh = 5;
-        private const int InputHz = 16000000;
         // The counter wraps after 15 s, not after 71 minutes.
         private const ulong FirstCount = (1UL << 32) - 15000000;
 

@@ -1,18 +1,21 @@
 #!/usr/bin/env python3
-"""Runs the example `drivers/examples/chips/stm32g0b1` on three boards in Renode.
+"""Runs the doser of `drivers/examples/chips` in Renode: first on three STM32G0B1, then on one of
+them beside two STM32H743.
 
-usage: doser.py PROGRAM
+usage: doser.py G0B1_PROGRAM H743_PROGRAM
 
-All times are those of the boards. At the end, it prints the peak stack.
+All times are those of the boards. It also prints the peak stack of the STM32G0B1.
 """
 
 import re
 import subprocess
 import sys
+from collections.abc import Callable
+from functools import cache
 from pathlib import Path
 
 from monitor import BOOLEANS, Monitor, address_of, start_renode
-from stm32 import ERASE_BUTTON, FLASH, STM32G0B1, Board, connect_boards
+from stm32 import ERASE_BUTTON, FLASH, NUCLEO_H743, STM32G0B1, Board, Chip, connect_boards
 
 # A button must be held for 3 s. A blank board listens to an id for as long, and then starts.
 HOLD, JOINING = 3.1, 6
@@ -28,7 +31,6 @@ DOSE = 255
 LARGEST_STACK = 12 << 10
 
 PAGE, PAGES = 2 << 10, 12
-RAM_END = 0x2000_8000
 PAINT = 0xA5
 ENDLESS_LOOP, UNDEFINED_INSTRUCTION, WAIT_FOR_EVENT = 0xE7FE, 0xDE00, 0xBF20
 ECC_DETECTED = 1 << 31
@@ -36,21 +38,17 @@ NMI, USAGE_FAULT = 2, 6
 
 
 class Doser:
-    def __init__(self, monitor: Monitor, program: Path) -> None:
+    def __init__(self, monitor: Monitor, boards: list[tuple[Chip, Path]]) -> None:
         self.monitor = monitor
-        self.boards = connect_boards(monitor, [(STM32G0B1, program)] * 3)
+        self.boards = connect_boards(monitor, boards)
         self.boards[0].add_devices("DoserDevices")
-        # Both values of this option bit are common.
-        for board in self.boards[1:]:
-            board.ask("flashController HasTwoBanks true")
-        self.stack = range(address_of(program, "_stack_end"), RAM_END)
-        paint = monitor.folder / "paint"
-        paint.write_bytes(bytes([PAINT]) * len(self.stack))
-        for board in self.boards:
-            board.ask(f'sysbus LoadBinary "{paint}" {self.stack.start}')
-        code = subprocess.check_output(["arm-none-eabi-objdump", "-d", program], text=True)
-        [idle] = re.findall(r"^ *(\w+):.*\twfe$", code, re.MULTILINE)
-        self.idle = int(idle, 16)
+
+    def run(self, *tests: Callable[["Doser"], None]) -> None:
+        """Runs tests, of which each goes on where the one before has ended."""
+        for test in tests:
+            test(self)
+            assert not BOOLEANS[self.boards[0].ask("time HasOverlapped")], "split brain"
+            print(test.__name__.replace("_", " "), flush=True)
 
     def devices(self, command: str) -> str:
         return self.boards[0].ask(f"devices {command}")
@@ -76,10 +74,6 @@ class Doser:
     def others(self, board: Board) -> list[Board]:
         return [other for other in self.boards if other is not board]
 
-    def replace_idle(self, board: Board, instruction: int) -> None:
-        """Replaces the instruction in which the executor sleeps."""
-        board.ask(f"sysbus WriteWord {self.idle} {instruction}")
-
     def put_spare_for(self, board: Board) -> None:
         board.switch_off()
         board.load_log(self.monitor.blank(len(board.chip.log)))
@@ -98,9 +92,33 @@ class Doser:
         board.switch_on()
         self.monitor.run(FAILOVER)
 
-    def peak_stack(self, board: Board) -> int:
-        memory = f"bytearray(self.Machine.SystemBus.ReadBytes({self.stack.start}, {len(self.stack)}))"
-        return int(board.ask(f'python "print(len({memory}.lstrip(bytearray([{PAINT}]))))"'))
+
+def stack_of(board: Board) -> range:
+    return range(address_of(board.program, "_stack_end"), address_of(board.program, "_stack_start"))
+
+
+def paint_stack(board: Board) -> None:
+    paint = board.monitor.folder / "paint"
+    paint.write_bytes(bytes([PAINT]) * len(stack_of(board)))
+    board.ask(f'sysbus LoadBinary "{paint}" {stack_of(board).start}')
+
+
+def peak_stack(board: Board) -> int:
+    stack = stack_of(board)
+    memory = f"bytearray(self.Machine.SystemBus.ReadBytes({stack.start}, {len(stack)}))"
+    return int(board.ask(f'python "print(len({memory}.lstrip(bytearray([{PAINT}]))))"'))
+
+
+@cache
+def idle_address(program: Path) -> int:
+    """Returns the address of the instruction in which the executor sleeps."""
+    code = subprocess.check_output(["arm-none-eabi-objdump", "-d", program], text=True)
+    [address] = re.findall(r"^ *(\w+):.*\twfe$", code, re.MULTILINE)
+    return int(address, 16)
+
+
+def replace_idle(board: Board, instruction: int) -> None:
+    board.ask(f"sysbus WriteWord {idle_address(board.program)} {instruction}")
 
 
 def waiting_frames(board: Board) -> int:
@@ -143,18 +161,18 @@ def a_hang_ends_the_pin_and_the_frames_and_then_the_watchdog_resets(doser: Doser
     old = doser.active()
     old.plug(0, is_in=False)
     doser.monitor.run(0.06)
-    doser.replace_idle(old, ENDLESS_LOOP)
+    replace_idle(old, ENDLESS_LOOP)
     doser.monitor.run(0.02)
     assert old.drives() and waiting_frames(old) > 0
     doser.monitor.run(LEASE)
     assert not old.drives() and waiting_frames(old) == 0
-    assert int(old.ask("cpu PC"), 16) == doser.idle, "it hangs no longer"
+    assert int(old.ask("cpu PC"), 16) == idle_address(old.program), "it hangs no longer"
     stop_at_next_reset(old)
     old.plug(0, is_in=True)
     doser.monitor.run(WATCHDOG)
     assert not is_started(old), "the watchdog has not reset the board"
     old.ask("cpu RemoveAllHooks")
-    doser.replace_idle(old, WAIT_FOR_EVENT)
+    replace_idle(old, WAIT_FOR_EVENT)
     doser.monitor.run(FAILOVER)
     assert doser.active() is not old
     old.switch_on()
@@ -166,10 +184,10 @@ def a_hard_fault_resets_at_once(doser: Doser) -> None:
     old = doser.active()
     # Renode raises a usage fault, which a real Cortex-M0+ lacks.
     old.ask(f"sysbus WriteDoubleWord {FLASH + 4 * USAGE_FAULT} {address_of(old.program, 'HardFault') | 1}")
-    doser.replace_idle(old, UNDEFINED_INSTRUCTION)
+    replace_idle(old, UNDEFINED_INSTRUCTION)
     doser.monitor.run(0.03)
     assert not old.drives()
-    doser.replace_idle(old, WAIT_FOR_EVENT)
+    replace_idle(old, WAIT_FOR_EVENT)
     doser.monitor.run(FAILOVER)
     doser.active()
 
@@ -272,32 +290,46 @@ def all_boards_start_again_after_the_log_has_wrapped(doser: Doser) -> None:
     doser.active()
 
 
-def main() -> None:
-    if len(sys.argv) != 2:
-        sys.exit(__doc__)
-    # Each test goes on where the one before has ended.
-    tests = [
-        a_new_machine_waits_for_commissioning_and_then_doses,
-        the_dose_goes_on_when_the_active_board_loses_power,
-        a_hang_ends_the_pin_and_the_frames_and_then_the_watchdog_resets,
-        a_hard_fault_resets_at_once,
-        nobody_doses_without_the_sensor,
-        a_blank_spare_replaces_the_active_board,
-        a_torn_flash_word_does_not_stop_the_start_but_another_nmi_resets,
-        a_board_that_is_alone_is_erased_and_joins_as_a_spare,
-        begin_on_a_board_with_a_loose_plug_does_nothing,
-        all_boards_start_again_after_the_log_has_wrapped,
-        the_last_board_with_a_log_rescues_the_machine,
-    ]
+def run_alike(g0b1: Path) -> None:
     with start_renode() as monitor:
-        doser = Doser(monitor, Path(sys.argv[1]).resolve())
-        for test in tests:
-            test(doser)
-            assert not BOOLEANS[doser.boards[0].ask("time HasOverlapped")], "split brain"
-            print(test.__name__.replace("_", " "), flush=True)
-        stack = max(map(doser.peak_stack, doser.boards))
-        print(f"peak stack: {stack} of {len(doser.stack)} bytes")
+        doser = Doser(monitor, [(STM32G0B1, g0b1)] * 3)
+        for board in doser.boards:
+            board.ask(f"flashController HasTwoBanks {board.number > 0}")
+            paint_stack(board)
+        doser.run(
+            a_new_machine_waits_for_commissioning_and_then_doses,
+            the_dose_goes_on_when_the_active_board_loses_power,
+            a_hang_ends_the_pin_and_the_frames_and_then_the_watchdog_resets,
+            a_hard_fault_resets_at_once,
+            nobody_doses_without_the_sensor,
+            a_blank_spare_replaces_the_active_board,
+            a_torn_flash_word_does_not_stop_the_start_but_another_nmi_resets,
+            a_board_that_is_alone_is_erased_and_joins_as_a_spare,
+            begin_on_a_board_with_a_loose_plug_does_nothing,
+            all_boards_start_again_after_the_log_has_wrapped,
+            the_last_board_with_a_log_rescues_the_machine,
+        )
+        stack = max(map(peak_stack, doser.boards))
+        print(f"peak stack: {stack} of {len(stack_of(doser.boards[0]))} bytes", flush=True)
         assert stack <= LARGEST_STACK
+
+
+def run_mixed(g0b1: Path, h743: Path) -> None:
+    with start_renode() as monitor:
+        Doser(monitor, [(STM32G0B1, g0b1), (NUCLEO_H743, h743), (NUCLEO_H743, h743)]).run(
+            a_new_machine_waits_for_commissioning_and_then_doses,
+            the_dose_goes_on_when_the_active_board_loses_power,
+            a_board_that_is_alone_is_erased_and_joins_as_a_spare,
+            the_last_board_with_a_log_rescues_the_machine,
+        )
+
+
+def main() -> None:
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    g0b1, h743 = (Path(name).resolve() for name in sys.argv[1:])
+    run_alike(g0b1)
+    run_mixed(g0b1, h743)
 
 
 if __name__ == "__main__":

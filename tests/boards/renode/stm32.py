@@ -54,6 +54,16 @@ STM32H743 = Chip(
     ),
     overrides="\nwatchdog: { frequency: 32000 }\n",
 )
+# A Nucleo board with the drivers of Embassy, which need more of the chip.
+NUCLEO_H743 = replace(
+    STM32H743,
+    corrections=(
+        *(line.replace("{ IRQ", "{ hertz: 8000000; IRQ") for line in STM32H743.corrections),
+        'sysbus Tag <0x58024800 4> "PWR_CR1: the backup domain is open" 0x100',
+        # A real FDCAN clears the requests to send in TXBAR when it has taken them.
+        'sysbus SetHookAfterPeripheralRead sysbus.fdcan1 "if offset == 0xD0: value = 0"',
+    ),
+)
 STM32F407 = Chip(
     description=CPUS / "stm32f4.repl",
     can="can1",

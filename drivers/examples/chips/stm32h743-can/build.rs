@@ -3,7 +3,7 @@
 fn main() {
     println!("cargo:rustc-link-search={}", env!("CARGO_MANIFEST_DIR"));
     for argument in ["--nmagic", "-Tlink.x", "-Tdefmt.x"] {
-        println!("cargo:rustc-link-arg-bins={argument}");
+        println!("cargo:rustc-link-arg={argument}");
     }
     println!("cargo:rerun-if-changed=memory.x");
     // Never publish the key. The id stays the same if you replace it.
