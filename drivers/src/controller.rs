@@ -24,6 +24,7 @@ mod report;
 mod run;
 mod service;
 mod settings;
+mod steps;
 #[doc(hidden)]
 pub mod stm32;
 

@@ -24,11 +24,21 @@ pub struct CommandInput<C> {
 }
 
 impl<C> CommandInput<C> {
-    /// `decode` gets the first `size` bytes of each frame, and returns `None` to ignore it. A
-    /// shorter frame is ignored. An identifier above 0x7FF has 29 bits.
+    /// `decode` gets the data of each frame that has at least `min_size` bytes, and returns `None`
+    /// to ignore it. An identifier above 0x7FF has 29 bits.
+    ///
+    /// ```
+    /// # use quoring::controller::CommandInput;
+    /// # enum Command { Stop, Speed(u16) }
+    /// const PANEL: CommandInput<Command> = CommandInput::new(0x210, 1, |data| match *data {
+    ///     [1, ..] => Some(Command::Stop),
+    ///     [2, low, high, ..] => Some(Command::Speed(u16::from_le_bytes([low, high]))),
+    ///     _ => None,
+    /// });
+    /// ```
     #[must_use]
-    pub const fn new(id: u32, size: u8, decode: fn(&[u8]) -> Option<C>) -> Self {
-        Self { input: Input { kind: InputKind::Command, ..Input::optional(id, size) }, decode }
+    pub const fn new(id: u32, min_size: u8, decode: fn(&[u8]) -> Option<C>) -> Self {
+        Self { input: Input { kind: InputKind::Command, ..Input::optional(id, min_size) }, decode }
     }
 
     /// Drops a frame that finds no leader within this time; by default, three election timeouts.
@@ -38,7 +48,7 @@ impl<C> CommandInput<C> {
         self
     }
 
-    /// Gives an identifier up to 0x7FF 29 bits, too.
+    /// Uses the extended frame format even for an identifier up to 0x7FF.
     #[must_use]
     pub const fn extended(mut self) -> Self {
         self.input = self.input.extended();

@@ -8,7 +8,7 @@ use super::commands::Submissions;
 use super::inputs::InputSlot;
 use super::outputs::OutputSlot;
 use super::{DATA, Input, Output, Reason};
-use crate::engine::controller::FrameAddress;
+use crate::engine::controller::{CycleSettings, FrameAddress};
 use crate::plain::Request;
 use crate::transport::can::CanFrame;
 use crate::typed::{Error, Replica, TypedState};
@@ -32,6 +32,7 @@ pub struct Cycle<'c, S: TypedState> {
     pub(super) outputs: &'c [Output],
     pub(super) output_slots: &'c mut [OutputSlot],
     pub(super) submissions: &'c mut Submissions<S::Command>,
+    pub(super) settings: &'c CycleSettings,
     pub(super) default_expiry: Duration,
     pub(super) submit: Submit<'c, S::Command>,
     pub(super) send: &'c mut dyn FnMut(&CanFrame, Instant) -> bool,
@@ -98,9 +99,10 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         self.drive_pin_until(Instant(u64::MAX));
     }
 
-    /// Keeps the output pin on until `end`. A hardware timer switches it off.
+    /// Keeps the output pin on, so that its load is off at `end`: a hardware timer switches the pin
+    /// off [the release time](super::Settings::with_release) earlier.
     pub const fn drive_pin_until(&mut self, end: Instant) {
-        self.pin_end = end;
+        self.pin_end = end.saturating_sub(self.settings.release);
     }
 
     /// Says that a check of your own has failed. The board is unfit until a cycle passes without
@@ -129,14 +131,36 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         Some(self.submissions.result(command)?.and_then(|response| Replica::<S, 0>::decode_reply(&response)))
     }
 
-    /// Sends a frame of up to 8 bytes from any board, such as the status for a panel. It is withdrawn
-    /// if it cannot arrive `within` this time. Returns whether the CAN controller has taken it.
+    /// Sends a frame of up to 8 bytes from any board, even an unfit one. It is withdrawn if it
+    /// cannot arrive `within` this time. Returns whether the CAN controller has taken it.
+    ///
+    /// Give each board its own identifier. This sends a status twice a second:
+    ///
+    /// ```
+    /// # use quoring::{Duration, Instant, controller::Cycle, typed::TypedState};
+    /// fn send_status<S: TypedState>(cycle: &mut Cycle<S>, due: &mut Instant) {
+    ///     let (id, period) = (0x310 + u32::from(cycle.board()), Duration::from_millis(500));
+    ///     if cycle.now() >= *due && cycle.send(id, &[cycle.is_active().into()], period) {
+    ///         *due = cycle.now() + period;
+    ///     }
+    /// }
+    /// ```
     pub fn send(&mut self, id: u32, data: &[u8], within: Duration) -> bool {
-        let id = FrameAddress::of(id).can_id().filter(|_| data.len() <= DATA);
-        id.is_some_and(|id| (self.send)(&CanFrame::new(id, data), self.now + within))
+        let address = FrameAddress::of(id);
+        let is_free = !self.settings.reserved.contains(address) && self.outputs.iter().all(|it| it.address != address);
+        let Some(can_id) = address.can_id().filter(|_| is_free && data.len() <= DATA) else {
+            self.fail(Reason::InvalidFrame(id));
+            return false;
+        };
+        (self.send)(&CanFrame::new(can_id, data), self.now + within)
     }
 
-    /// Returns the status of the node, with its id and its role.
+    /// Returns the id of this board, from 0.
+    pub const fn board(&self) -> u8 {
+        self.status.id.get()
+    }
+
+    /// Returns the status of the node, such as its role.
     pub const fn status(&self) -> &Status {
         &self.status
     }

@@ -3,7 +3,7 @@
 use core::cell::RefCell;
 use core::task::{Context, Poll};
 
-use heapless::Deque;
+use heapless::{Deque, Vec};
 use quoring_core::Instant;
 
 use super::inputs::{InputKind, InputSlot};
@@ -47,12 +47,11 @@ pub(super) struct Receiver<'a, P> {
 }
 
 /// A frame of a command input.
-#[derive(Clone, Copy)]
 pub(super) struct ToolFrame {
     /// It has arrived after this time.
     pub(super) earliest: Instant,
     pub(super) address: FrameAddress,
-    pub(super) data: [u8; DATA],
+    pub(super) data: Vec<u8, DATA, u8>,
 }
 
 impl<'a, P: CanPort> Receiver<'a, P> {
@@ -113,8 +112,8 @@ impl<'a, P: CanPort> Receiver<'a, P> {
         let address = FrameAddress { id, is_extended, bus: 0 };
         for slot in self.inputs.iter_mut().filter(|slot| slot.input.address == address) {
             if slot.hear(frame.data()) && slot.input.kind == InputKind::Command {
-                let queued =
-                    self.tool_frames.push_back(ToolFrame { earliest: self.emptied_at, address, data: slot.data });
+                let data = frame.data().iter().copied().take(DATA).collect();
+                let queued = self.tool_frames.push_back(ToolFrame { earliest: self.emptied_at, address, data });
                 self.overflow = queued.err().map(|_| address).or(self.overflow);
             }
         }

@@ -46,7 +46,7 @@ impl Input {
         Self { address: FrameAddress::of(id), size, kind: InputKind::Optional, timeout: Duration::ZERO }
     }
 
-    /// Gives an identifier up to 0x7FF 29 bits, too.
+    /// Uses the extended frame format even for an identifier up to 0x7FF.
     #[must_use]
     pub const fn extended(mut self) -> Self {
         self.address.is_extended = true;
@@ -92,7 +92,8 @@ impl InputSlot {
             timeout: matches!(kind, InputKind::Required | InputKind::Monitored).then_some(timeout),
             is_monitored: kind == InputKind::Monitored,
             has_frame: core::mem::take(&mut self.is_unchecked),
-            last_size: self.last_size,
+            // The size of a command input is only a minimum, so longer frames are no mistake.
+            last_size: self.last_size.filter(|last| kind != InputKind::Command || *last < size),
         };
         self.age = rules.check_input(&facts, &mut self.history);
     }

@@ -22,7 +22,7 @@ impl Output {
         Self { address: FrameAddress::of(id), size, period }
     }
 
-    /// Gives an identifier up to 0x7FF 29 bits, too.
+    /// Uses the extended frame format even for an identifier up to 0x7FF.
     #[must_use]
     pub const fn extended(mut self) -> Self {
         self.address.is_extended = true;

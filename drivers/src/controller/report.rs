@@ -36,6 +36,8 @@ pub enum Reason {
     Unlisted(u32),
     /// The product sets the output with this identifier to data of another size.
     OutputSize(u32),
+    /// The product sends a frame that is too long, or whose identifier is reserved or an output's.
+    InvalidFrame(u32),
     /// It is blank, and waits for the id of its machine.
     NoMachineId,
     /// Its machine id cannot be read or written.
@@ -55,10 +57,6 @@ pub enum Reason {
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum Warning {
-    /// The product or the service uses an identifier of the cluster.
-    ClusterId(u32),
-    /// The product uses an identifier of the service.
-    ServiceId(u32),
     /// The product's function has taken this long, more than a cycle.
     SlowControl(Duration),
     /// The frames of an input have only this many bytes.
@@ -80,7 +78,9 @@ impl Reason {
     pub(super) fn for_frame(self, cause: WarningKind) -> ServiceReason {
         let ErrorCode(code) = match self {
             Self::MissingInput(id) => return ServiceReason::Input { id, bus: 0, cause },
-            Self::OwnCheck | Self::Unlisted(_) | Self::OutputSize(_) => return ServiceReason::OwnCheck,
+            Self::OwnCheck | Self::Unlisted(_) | Self::OutputSize(_) | Self::InvalidFrame(_) => {
+                return ServiceReason::OwnCheck;
+            }
             Self::NoMachineId => return ServiceReason::NoId,
             Self::Flash => ErrorCode::FLASH,
             Self::Setup(SetupError::Bus(crate::transport::can::CanError::Share(_))) => ErrorCode::SHARE,
@@ -96,8 +96,6 @@ impl Reason {
 impl Warning {
     pub(super) fn of(CycleWarning { id, value, kind, .. }: CycleWarning) -> Option<Self> {
         Some(match kind {
-            WarningKind::CLUSTER_ID => Self::ClusterId(id),
-            WarningKind::SERVICE_ID => Self::ServiceId(id),
             WarningKind::SLOW_CONTROL => Self::SlowControl(Duration(value.into())),
             WarningKind::SHORT_FRAME => Self::ShortFrame(id, value as u8),
             WarningKind::SHORT_TIMEOUT => Self::ShortTimeout(id, Duration(value.into())),
@@ -116,7 +114,7 @@ impl fmt::Display for Report {
             // The node's own text names the tools for a host.
             (None, Some(Wait::LostLogs { .. })) => f.write_str(
                 "too many boards have lost their logs: bring one back, or put blank spares in all other places and \
-                 hold BEGIN on the last board with a log; if the machine already runs again, unplug this board and \
+                 hold BEGIN on the surviving board; if the machine already runs again, unplug this board and \
                  hold ERASE",
             )?,
             (None, Some(wait)) => write!(f, "the board {wait}")?,
@@ -135,9 +133,14 @@ impl fmt::Display for Reason {
                 write!(f, "the product uses the frame {id:#x}: add it to `with_inputs` or `with_outputs`")
             }
             Self::OutputSize(id) => write!(f, "the data for the output {id:#x} must have the size of that `Output`"),
+            Self::InvalidFrame(id) => write!(
+                f,
+                "`send` has refused the frame {id:#x}: it needs at most 8 bytes, and an identifier that is neither \
+                 reserved nor that of an output"
+            ),
             Self::NoMachineId => f.write_str(
-                "the board is blank, and waits for the id of its machine: switch all boards on, remove one from \
-                 another machine, and in a new machine hold BEGIN on board 0",
+                "the board is blank, and waits for the id of its machine: switch all boards on, and disconnect any \
+                 that belongs to another machine; to commission a new machine, hold BEGIN on board 0",
             ),
             Self::Flash => FlashFailed.fmt(f),
             Self::Setup(error) => error.fmt(f),
@@ -154,10 +157,6 @@ impl fmt::Display for Reason {
 impl fmt::Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::ClusterId(id) => write!(f, "{id:#x} is among the 32 identifiers of the cluster: move one of them"),
-            Self::ServiceId(id) => {
-                write!(f, "{id:#x} is among the 32 identifiers around `health_id`: move one of them")
-            }
             Self::SlowControl(time) => {
                 write!(f, "the product's function has taken {} us of a 20 ms cycle: do not wait in it", time.0)
             }

@@ -1,32 +1,26 @@
-//! The order of a cycle.
+//! The controller, and the order of its cycle.
 
-use core::cell::{Cell, RefCell};
+use core::cell::RefCell;
 use core::fmt;
 use core::future::poll_fn;
-use core::task::{Context, Poll, Waker};
+use core::task::Poll;
 
 use embassy_futures::select::select;
 use embassy_futures::yield_now;
-use quoring_core::{ClusterId, Duration, Instant, NodeId};
+use quoring_core::{ClusterId, Instant, NodeId};
 use quoring_ports::{Clock, Link, PolledStore};
 
 use super::commands::Submissions;
-use super::hardware::{Hardware, QUEUE, Receiver};
+use super::hardware::{Hardware, Receiver};
 use super::inputs::InputSlot;
 use super::node::{BoardNode, Launcher, NodeParts};
 use super::outputs::OutputSlot;
 use super::service::ServiceState;
 use super::{Board, Cycle, Input, Memory, Reason, Report, Settings, SetupError, Warning};
 use crate::UpdateError;
-use crate::engine::controller::{
-    CYCLE, ControlCycle, EVENT_WARNING, FrameGate, OutputFacts, QueuedFrame, ServiceReason,
-};
+use crate::engine::controller::{CYCLE, ControlCycle, FrameGate, ServiceReason};
 use crate::plain::PlainNode;
-use crate::transport::can::{CanFrame, CanPort};
-use crate::typed::{Error, Replica, TRAILER_LIMIT, TypedState};
-
-/// An output that has found no space is offered again after this time.
-const RETRY: Duration = Duration::from_millis(1);
+use crate::typed::{Replica, TRAILER_LIMIT, TypedState};
 
 /// The controller of one board. [The tutorial](crate::guide::integration) has a whole program.
 ///
@@ -44,16 +38,16 @@ pub struct Controller<'a, S: TypedState + 'static, B: Board, const BYTES: usize,
     /// Why the running node is unfit.
     pub(super) unfitness: Option<ServiceReason>,
     /// The result of the product's last cycle. The board is unfit until the first one.
-    failure: Option<Reason>,
+    pub(super) failure: Option<Reason>,
     /// The last error of the state, and until when it is reported.
-    state_error: Option<(UpdateError, Instant)>,
-    rules: ControlCycle,
-    gate: FrameGate,
-    replica: Replica<S, BYTES>,
+    pub(super) state_error: Option<(UpdateError, Instant)>,
+    pub(super) rules: ControlCycle,
+    pub(super) gate: FrameGate,
+    pub(super) replica: Replica<S, BYTES>,
     #[cfg(feature = "time")]
-    timer: crate::LocalTimer,
-    outputs: &'a mut [OutputSlot],
-    submissions: Submissions<S::Command>,
+    pub(super) timer: crate::LocalTimer,
+    pub(super) outputs: &'a mut [OutputSlot],
+    pub(super) submissions: Submissions<S::Command>,
 }
 
 impl<'a, S: TypedState + Default, B: Board, const BYTES: usize, const FRAME: usize, const PAGES: usize>
@@ -209,157 +203,6 @@ impl<'a, S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const 
 
     pub(super) const fn runs(&self) -> bool {
         self.node.is_some() && self.error.is_none()
-    }
-
-    /// Receives the frames since the last cycle, and checks the inputs and the outputs.
-    fn check_frames(&mut self, now: Instant) {
-        let runs = self.runs();
-        let hardware = &mut *self.hardware.borrow_mut();
-        hardware.is_blocking = !runs;
-        let receiver = &mut hardware.receiver;
-        receiver.receive(&mut Context::from_waker(Waker::noop()));
-        if !receiver.cluster_frames.is_full() {
-            receiver.emptied_at = now;
-        }
-        if !runs {
-            receiver.cluster_frames.clear();
-            // Some ports begin the recovery from bus-off in this call.
-            receiver.port.state();
-        }
-        self.rules.begin(now);
-        for (output, slot) in self.settings.outputs.iter().zip(&mut *self.outputs) {
-            self.rules.check_output(&OutputFacts { frame: output.address, loses_data: false, has_bus_fault: false });
-            slot.data = None;
-        }
-        receiver.inputs.iter_mut().for_each(|slot| slot.check(&mut self.rules));
-        if let Some(frame) = receiver.overflow.take() {
-            self.rules.drop_frame(frame);
-        }
-    }
-
-    fn set_fitness(&mut self) {
-        self.unfitness = self.node.as_mut().and_then(|node| node.set_fitness(&self.rules, self.failure.is_none()));
-    }
-
-    /// Starts the node if that is possible now. Returns the same as `run_node`.
-    fn start_node(&mut self) -> (Instant, Instant) {
-        if self.error.is_none() {
-            match self.launcher.start(self.settings.bus) {
-                Ok(node) => self.node = node,
-                Err(error) => self.error = Some(error),
-            }
-        }
-        (Instant(if self.runs() { 0 } else { u64::MAX }), Instant(0))
-    }
-
-    /// Polls the node and runs the product. Returns the time of the next cycle, and until when the
-    /// product wants the pin on.
-    fn run_node(&mut self, begin: Instant, control: impl FnOnce(&mut Cycle<'_, S>)) -> (Instant, Instant) {
-        let Some(mut next) = self.poll_node() else { return (Instant(u64::MAX), Instant(0)) };
-        let polled = self.clock.now();
-        let has_forwarded = self.forward_frames(polled);
-        let (pin_end, has_submitted) = self.run_product(polled, control);
-        let has_stalled = self.rules.end(polled - begin, self.clock.now() - polled);
-        if has_stalled || self.failure.is_some() {
-            self.set_fitness();
-        }
-        if has_stalled || has_forwarded || has_submitted {
-            next = Instant(0);
-        }
-        (next.min(self.send_outputs(polled)), pin_end)
-    }
-
-    /// Returns the time of the next poll; `None` if the node has halted.
-    fn poll_node(&mut self) -> Option<Instant> {
-        match self.node.as_mut()?.poll(&mut self.replica) {
-            Ok(next) => return Some(next),
-            Err(UpdateError::Halted(halt)) => self.error = Some(Reason::Halted(halt)),
-            Err(error) => self.state_error = Some((error, self.clock.now() + EVENT_WARNING)),
-        }
-        self.runs().then_some(Instant(0))
-    }
-
-    /// Offers the frames of command inputs to the node. Returns whether one has left the queue.
-    fn forward_frames(&mut self, now: Instant) -> bool {
-        let Some(node) = &mut self.node else { return false };
-        node.update_gate(&mut self.gate);
-        let queue = &mut *self.hardware.borrow_mut();
-        let queue = &mut *queue.receiver.tool_frames;
-        let before = queue.len();
-        while let Some(frame) = queue.front() {
-            let source = self.settings.commands.iter().find(|source| source.as_input().address == frame.address);
-            let decoded = source.and_then(|source| {
-                let Input { size, timeout, .. } = source.as_input();
-                Some(((source.decode)(frame.data.get(..size.into())?)?, timeout))
-            });
-            if let Some((command, within)) = decoded {
-                let queued = QueuedFrame {
-                    frame: frame.address,
-                    age: now - frame.earliest,
-                    expiry: (within != Duration::ZERO).then_some(within),
-                    free_percent: (100 - queue.len() * 100 / QUEUE) as u8,
-                };
-                match Replica::<S, BYTES>::encode_for(node, &command) {
-                    Ok(bytes) if !node.forward(&mut self.rules, &self.gate, &queued, &bytes) => break,
-                    Ok(_) => {}
-                    Err(_) => self.rules.drop_frame(frame.address),
-                }
-            }
-            queue.pop_front();
-        }
-        queue.len() < before
-    }
-
-    /// Calls `control`. Returns until when it wants the pin on, and whether it has made a request.
-    fn run_product(&mut self, now: Instant, control: impl FnOnce(&mut Cycle<'_, S>)) -> (Instant, bool) {
-        let Some(node) = self.node.as_mut().filter(|node| !node.is_restoring()) else { return (Instant(0), false) };
-        self.submissions.collect(|request| node.result(request).map_err(Error::of_request));
-        #[cfg(feature = "time")]
-        let deadline = match self.launcher.config.time_stamps {
-            true => node.update_local_timer(&mut self.timer, self.replica.next_deadline()),
-            false => Instant(0),
-        };
-        let Hardware { board, receiver, .. } = &mut *self.hardware.borrow_mut();
-        let mut has_submitted = false;
-        let mut cycle = Cycle {
-            state: &*self.replica,
-            now,
-            status: node.status(),
-            holds_lease: node.output_lease().holds(now),
-            #[cfg(feature = "time")]
-            deadline,
-            input_slots: receiver.inputs,
-            outputs: self.settings.outputs,
-            output_slots: self.outputs,
-            submissions: &mut self.submissions,
-            default_expiry: self.rules.command_expiry(None),
-            submit: &mut |command, within| {
-                self.replica.submit_within(node, command, within).inspect(|_| has_submitted = true)
-            },
-            send: &mut |frame, end| board.send_until(frame, end).is_ok(),
-            pin_end: Instant(0),
-            failure: Cell::new(None),
-        };
-        control(&mut cycle);
-        self.failure = cycle.failure.get();
-        let pin_end = cycle.pin_end;
-        receiver.inputs.iter_mut().for_each(|slot| slot.count = 0);
-        (pin_end, has_submitted)
-    }
-
-    /// Sends the outputs that are due, on the active board. Returns when the next one is.
-    fn send_outputs(&mut self, now: Instant) -> Instant {
-        let mut next = Instant(u64::MAX);
-        let lease = self.node.as_ref().map(PlainNode::output_lease).filter(|lease| lease.holds(self.clock.now()));
-        let Some(lease) = lease else { return next };
-        let board = &mut self.hardware.borrow_mut().board;
-        for (output, slot) in self.settings.outputs.iter().zip(&mut *self.outputs) {
-            let (Some(id), Some(data)) = (output.address.can_id(), &slot.data) else { continue };
-            let frame = CanFrame::new(id, data.get(..output.size.into()).unwrap_or_default());
-            slot.repeater.send(board, &frame, now, lease.end(), output.period);
-            next = next.min(slot.repeater.due);
-        }
-        if next > now { next } else { now + RETRY }
     }
 }
 

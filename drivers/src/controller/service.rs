@@ -24,7 +24,7 @@ const PERIOD: Duration = Duration::from_millis(1000);
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub enum Button {
-    /// On board 0 of a new machine, it commissions that. On the last board with a log, it rescues
+    /// On board 0 of a new machine, it commissions that. On the only surviving board, it rescues
     /// the machine, if blank spares are in all other places.
     Begin,
     /// It makes a board blank, if that hears no other board or its node does not run.

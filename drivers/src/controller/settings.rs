@@ -5,12 +5,14 @@ use core::fmt;
 use quoring_core::{ClusterId, Config, Duration, NodeId, NodeSet};
 
 use super::{CommandInput, DATA, IdFilter, Input, Output};
-use crate::engine::controller::{BOARDS, CycleSettings, FrameAddress, ReservedIds};
+use crate::engine::controller::{BOARDS, CycleSettings, FrameAddress, ReservedIds, WarningKind};
 use crate::transport::can::CanConfig;
 use crate::typed::TypedState;
 
 /// The service takes this many identifiers below `health_id`, and as many from there on.
 const HEALTH_IDS: u32 = 16;
+/// That of CANopen. A lower number is meant as kbit/s.
+const LOWEST_BIT_RATE: u32 = 10_000;
 
 /// The settings of a product with the state `S`. All its boards use the same.
 ///
@@ -39,8 +41,12 @@ pub enum SetupError {
     Boards,
     /// The board has this id, which is not below the number of boards.
     BoardId(u8),
-    /// `health_id` is 0, too high, or not a multiple of 16.
+    /// `health_id` is 0, too high, not a multiple of 16, or too near the identifiers of the bus.
     HealthId,
+    /// The bit rate is below 10,000 bit/s.
+    BitRate,
+    /// The boards reserve the identifier of this frame.
+    Reserved(u32),
     /// The frame with this identifier has more than 8 bytes, or an identifier above 29 bits.
     Frame(u32),
     /// Two inputs or two outputs have this identifier.
@@ -107,7 +113,8 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         Self { commands, ..self }
     }
 
-    /// Sets the time that the load on the pin takes to go off. The next board waits for that.
+    /// Sets the time that the load on the pin takes to go off. The pin ends so much earlier, both
+    /// at a deadline and before another board takes over.
     #[must_use]
     pub const fn with_release(self, release: Duration) -> Self {
         Self { release, ..self }
@@ -157,10 +164,14 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     }
 
     pub(super) fn for_cycles(&self, election_timeout: Duration, port_margin: Duration) -> CycleSettings {
+        CycleSettings { election_timeout, release: self.release, port_margin, reserved: self.reserved() }
+    }
+
+    fn reserved(&self) -> ReservedIds {
         let mut reserved = ReservedIds::default();
         reserved.add_cluster(FrameAddress { id: self.bus.first_id(), is_extended: self.bus.is_extended(), bus: 0 });
         reserved.add_service(FrameAddress::of(self.health_id));
-        CycleSettings { election_timeout, release: self.release, port_margin, reserved }
+        reserved
     }
 
     /// Returns the inputs, and then the command inputs.
@@ -182,22 +193,34 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         require((1..=BOARDS.min(peers + 1)).contains(&self.boards.into()), SetupError::Boards)?;
         let is_aligned = self.health_id != 0 && self.health_id.is_multiple_of(HEALTH_IDS);
         require(is_aligned && FrameAddress::of(self.health_id).can_id().is_some(), SetupError::HealthId)?;
+        let reserved = self.reserved();
+        require(reserved.check_service().kind == WarningKind::NONE, SetupError::HealthId)?;
+        require(self.bus.bit_rate() >= LOWEST_BIT_RATE, SetupError::BitRate)?;
         // Such a number is meant as milliseconds. No cluster would keep a leader with it.
         require(self.election_timeout > Duration::from_millis(5), SetupError::ElectionTimeout)?;
         require(self.all_inputs().count().max(self.outputs.len()) <= slots, SetupError::Slots)?;
         if let Some(output) = self.outputs.iter().find(|output| output.period == Duration::ZERO) {
             return Err(SetupError::Period(output.address.id));
         }
-        check_frames(self.inputs.iter().map(|input| (input.address, input.size)))?;
-        check_frames(self.commands.iter().map(CommandInput::as_input).map(|input| (input.address, input.size)))?;
-        check_frames(self.outputs.iter().map(|output| (output.address, output.size)))
+        check_frames(&reserved, self.inputs.iter().map(|input| (input.address, input.size)))?;
+        check_frames(
+            &reserved,
+            self.commands.iter().map(CommandInput::as_input).map(|input| (input.address, input.size)),
+        )?;
+        check_frames(&reserved, self.outputs.iter().map(|output| (output.address, output.size)))
     }
 }
 
-fn check_frames(mut frames: impl Iterator<Item = (FrameAddress, u8)> + Clone) -> Result<(), SetupError> {
+fn check_frames(
+    reserved: &ReservedIds,
+    mut frames: impl Iterator<Item = (FrameAddress, u8)> + Clone,
+) -> Result<(), SetupError> {
     while let Some((address, size)) = frames.next() {
         if usize::from(size) > DATA || address.can_id().is_none() {
             return Err(SetupError::Frame(address.id));
+        }
+        if reserved.contains(address) {
+            return Err(SetupError::Reserved(address.id));
         }
         if frames.clone().any(|(other, _)| other == address) {
             return Err(SetupError::Duplicate(address.id));
@@ -225,7 +248,15 @@ impl fmt::Display for SetupError {
         match self {
             Self::Boards => f.write_str("a machine has 1 to 8 boards: for more than 3, raise `PEERS` of `Memory`"),
             Self::BoardId(id) => write!(f, "the board id {id} is not below the number of boards: check the jumpers"),
-            Self::HealthId => f.write_str("`health_id` must be a CAN identifier above 0 that is a multiple of 16"),
+            Self::HealthId => f.write_str(
+                "`health_id` must be a multiple of 16 above 0, and its 32 identifiers must not overlap those of the bus",
+            ),
+            Self::BitRate => f.write_str("the bit rate is too low: give it in bit/s, such as 250_000"),
+            Self::Reserved(id) => write!(
+                f,
+                "the identifier {id:#x} is reserved: the boards use 32 from the first one of the bus, and 32 around \
+                 `health_id`; move the frame or that range"
+            ),
             Self::Frame(id) => write!(f, "the frame {id:#x} may have at most 8 bytes and an identifier of 29 bits"),
             Self::Duplicate(id) => write!(f, "the settings list the frame {id:#x} twice: remove one"),
             Self::Period(id) => write!(f, "the output {id:#x} needs a period above 0"),

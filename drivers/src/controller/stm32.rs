@@ -51,6 +51,14 @@ pub use self::timer::{Tim2, Tim2State};
 /// | `seed`, optional | a `u64` from the chip's random number generator, if it has one |
 /// | `on_fault`, optional | a `fn()` that runs after a hard fault or an unexpected NMI, before the reset |
 ///
+/// | chip | target | features of `embassy-stm32` besides `unstable-pac` | `log`, for example | `FLASH` in `memory.x` |
+/// |---|---|---|---|---|
+/// | STM32G0B1CC | `thumbv6m-none-eabi` | `stm32g0b1cc`, `dual-bank` | `0x0803_A000..0x0804_0000` | 232K |
+/// | STM32G474RE | `thumbv7em-none-eabihf` | `stm32g474re`, `dual-bank` | `0x0807_0000..0x0808_0000` | 448K |
+/// | STM32H743ZI | `thumbv7em-none-eabihf` | `stm32h743zi` | `0x0810_0000..0x0820_0000` | 1024K |
+///
+/// A page has 2 KiB on a G0 or G4, and 128 KiB on an H7.
+///
 /// The board takes `TIM2`, `FLASH`, the watchdog and the named peripherals from `p`. The others
 /// remain yours. It defines the handlers of FDCAN, TIM2, the NMI and the hard fault. On a G0, TIM16
 /// and TIM17 share the interrupts of FDCAN, and so cannot have their own.

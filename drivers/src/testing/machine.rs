@@ -106,6 +106,27 @@ impl<S: TypedState + Default + 'static> Machine<S> {
     }
 
     /// Does the same for a closure with local state: `create(board)` returns it at each start.
+    /// This gives each board a door switch, which the test can open:
+    ///
+    /// ```
+    /// # use quoring::{controller::{CanConfig, Settings}, testing::Machine};
+    /// # #[derive(Default, serde::Serialize, serde::Deserialize)]
+    /// # struct Vent;
+    /// # impl quoring::typed::TypedState for Vent {
+    /// #     type Command = ();
+    /// #     type Reply = ();
+    /// #     fn apply(&mut self, _: ()) {}
+    /// # }
+    /// # const SETTINGS: Settings<Vent> = Settings::new(3, CanConfig::standard(0x680, 250_000), 0x6C0);
+    /// let is_open: &[std::cell::Cell<bool>; 3] = Box::leak(Box::default());
+    /// let machine = Machine::with_factory(SETTINGS, move |board| {
+    ///     move |cycle| if is_open[board].get() { cycle.unfit() }
+    /// });
+    /// machine.commission();
+    /// let first = machine.active().unwrap();
+    /// is_open[first].set(true);
+    /// machine.run_until(|| machine.active().is_some_and(|board| board != first));
+    /// ```
     pub fn with_factory<const BYTES: usize, const FRAME: usize, F: FnMut(&mut Cycle<'_, S>) + 'static>(
         settings: Settings<S, BYTES, FRAME>,
         create: impl Fn(usize) -> F + 'static,
@@ -151,7 +172,7 @@ impl<S> Machine<S> {
         self.run_until_ready();
     }
 
-    /// Holds BEGIN on the last board with a log, and runs until the machine is ready. First
+    /// Holds BEGIN on the only surviving board, and runs until the machine is ready. First
     /// [`replace`](Self::replace) all other boards.
     #[track_caller]
     pub fn rescue(&self, survivor: usize) {

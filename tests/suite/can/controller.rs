@@ -99,7 +99,7 @@ fn control(cycle: &mut Cycle<'_, Pump>) {
     } else {
         cycle.drive_pin_until(cycle.deadline())
     }
-    cycle.set(SPEED, &[cycle.status().id.get(), cycle.data(FLOW)[0]]);
+    cycle.set(SPEED, &[cycle.board(), cycle.data(FLOW)[0]]);
 }
 
 const fn seconds(count: u64) -> Duration {

@@ -191,6 +191,6 @@ impl ControlCycle {
     /// Returns when the pin must go off: when the product wants that, but early enough for the
     /// output to be off at the end of the lease.
     pub fn pin_end(&self, wanted: Instant, lease_end: Instant) -> Instant {
-        wanted.min(Instant(lease_end.0.saturating_sub(self.settings.release.0)))
+        wanted.min(lease_end.saturating_sub(self.settings.release))
     }
 }

@@ -58,6 +58,11 @@ impl ReservedIds {
         self.service = health.key().wrapping_add(RANGE / 2);
     }
 
+    /// Returns whether the cluster or the service reserves this identifier.
+    pub fn contains(&self, frame: FrameAddress) -> bool {
+        self.check(frame).kind != WarningKind::NONE
+    }
+
     /// Returns who reserves the identifier of a product's frame.
     pub(super) fn check(&self, frame: FrameAddress) -> CycleWarning {
         let contains = |end: u32| frame.key() < end && end - frame.key() <= RANGE;
@@ -70,7 +75,7 @@ impl ReservedIds {
     }
 
     /// Returns the first identifier that the service shares with the cluster.
-    pub(super) fn check_service(&self) -> CycleWarning {
+    pub(crate) fn check_service(&self) -> CycleWarning {
         let overlaps = |&(_, end): &(u8, u32)| end.min(self.service) != 0 && end.abs_diff(self.service) < RANGE;
         let Some((bus, end)) = (0..).zip(self.cluster).find(overlaps) else { return CycleWarning::default() };
         let id = end.max(self.service).wrapping_sub(RANGE) & !EXTENDED;

@@ -29,6 +29,23 @@ fn each_frame_of_a_tool_takes_effect_once_through_erases_and_snapshots() {
 }
 
 #[test]
+fn the_frames_of_one_command_input_may_differ_in_length() {
+    const PANEL: &[CommandInput<Command>] = &[CommandInput::new(SWITCH, 0, |data| match *data {
+        [] => Some(Command::Switch(true)),
+        [low, high] => Some(Command::Note(u16::from_le_bytes([low, high]))),
+        _ => None,
+    })];
+    let machine = blank(SETTINGS.with_commands(PANEL), 1);
+    machine.commission();
+    for data in [&[][..], &[9], &[1, 2]] {
+        machine.send(SWITCH, data);
+        machine.run_for(ms(200));
+    }
+    let state = machine.state();
+    assert_eq!((state.is_on, state.notes, state.last_note, warning(&machine, 0)), (true, 1, 0x201, None));
+}
+
+#[test]
 fn frames_during_a_failover_take_effect_at_most_once_and_in_order() {
     let (machine, _) = running(2);
     let mut sent = 0;

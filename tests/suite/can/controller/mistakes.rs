@@ -6,7 +6,13 @@ use super::*;
 fn wrong_settings_are_refused_with_their_fix() {
     const LONG: &[Input] = &[Input::optional(0x182, 9)];
     const RESTLESS: &[Output] = &[Output::new(0x202, 1, Duration::ZERO)];
+    const IN_CLUSTER: &[Output] = &[Output::new(0x69F, 1, ms(50))];
+    const IN_SERVICE: &[Input] = &[Input::optional(HEALTH - 16, 1)];
     let cases = [
+        (SETTINGS.with_outputs(IN_CLUSTER), "0x69f is reserved"),
+        (SETTINGS.with_inputs(IN_SERVICE), "0x6b0 is reserved"),
+        (Settings::new(3, BUS, 0x6A0), "must not overlap"),
+        (settings(3, CanConfig::standard(0x680, 500)), "in bit/s"),
         (settings(0, BUS), "1 to 8 boards"),
         (settings(9, BUS), "1 to 8 boards"),
         (Settings::new(3, BUS, HEALTH + 1), "multiple of 16"),
@@ -31,7 +37,10 @@ fn wrong_settings_are_refused_with_their_fix() {
 #[test]
 fn a_product_that_uses_a_frame_wrongly_never_drives() {
     type Mistake = fn(&mut Cycle<'_, Pump>);
-    let mistakes: [(Mistake, _); 3] = [
+    let mistakes: [(Mistake, _); 6] = [
+        (|cycle| _ = cycle.send(HEALTH, &[], TIMEOUT), Reason::InvalidFrame(HEALTH)),
+        (|cycle| _ = cycle.send(0x202, &[0, 0], TIMEOUT), Reason::InvalidFrame(0x202)),
+        (|cycle| _ = cycle.send(0x310, &[0; 9], TIMEOUT), Reason::InvalidFrame(0x310)),
         (|cycle| _ = cycle.data(Input::optional(0x190, 1)), Reason::Unlisted(0x190)),
         (|cycle| cycle.set(Output::new(0x290, 1, ms(50)), &[0]), Reason::Unlisted(0x290)),
         (|cycle| cycle.set(SPEED, &[0]), Reason::OutputSize(0x202)),
@@ -47,21 +56,6 @@ fn a_product_that_uses_a_frame_wrongly_never_drives() {
         machine.run_for(seconds(5));
         assert!(machine.status(0).unwrap().leader.is_some());
         assert_eq!((reason(&machine, 0), machine.pin_time()), (Some(expected), Duration::ZERO));
-    }
-}
-
-#[test]
-fn a_frame_among_the_reserved_identifiers_causes_a_warning() {
-    const IN_CLUSTER: &[Output] = &[Output::new(0x69F, 1, ms(50))];
-    const IN_SERVICE: &[Input] = &[Input::optional(HEALTH - 16, 1)];
-    let cases = [
-        (SETTINGS.with_outputs(IN_CLUSTER), Warning::ClusterId(0x69F)),
-        (SETTINGS.with_inputs(IN_SERVICE), Warning::ServiceId(HEALTH - 16)),
-    ];
-    for (settings, expected) in cases {
-        let machine = blank(settings, 2);
-        machine.run_for(ms(100));
-        assert_eq!(warning(&machine, 0), Some(expected));
     }
 }
 

@@ -16,7 +16,7 @@ fn dosing(seed: u64) -> (Machine<Pump>, [usize; 3]) {
 
 #[track_caller]
 fn assert_dosed(machine: &Machine<Pump>, shortfall: Duration) {
-    let time = machine.pin_time();
+    let time = machine.pin_time() + RELEASE;
     assert!(!machine.is_pin_on() && time <= LENGTH && time.0 + shortfall.0 >= LENGTH.0, "{time:?}");
 }
 
