@@ -60,11 +60,13 @@ pub(super) async fn main<S: TypedState + Default, const BYTES: usize, const FRAM
     let mut memory = Memory::<_, { BOARDS - 1 }, FRAME, 32, 64>::new();
     let mut controller = Controller::new(settings, VirtualBoard::new(&parts, settings.bus), &mut memory)
         .unwrap_or_else(|error| panic!("board {} refuses its settings: {error}", parts.board));
-    let mut state = Vec::new();
+    let (mut state, mut active_term) = (Vec::new(), None);
     while !slot.is_hung.get() {
         slot.pressed.take().into_iter().for_each(|button| controller.press(button));
         let next = controller.step(|cycle| {
-            if cycle.is_active() {
+            // Only once in a term: a board that overstays its lease does not take over again.
+            let term = cycle.status().term;
+            if cycle.is_active() && active_term.replace(term) != Some(term) {
                 chip.cause(Effect::TakeOver);
             }
             control(cycle);
