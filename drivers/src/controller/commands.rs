@@ -68,10 +68,10 @@ impl<C> fmt::Debug for CommandInput<C> {
 
 /// The product's commands, from their submission until it has seen their results. There is at most
 /// one of each variant, so a command that is submitted in each cycle cannot crowd out a STOP.
-pub(super) struct Submissions<C>([Option<(Discriminant<C>, Submission)>; IN_FLIGHT]);
+pub(super) struct Submissions<C>([Option<(Discriminant<C>, SubmissionState)>; IN_FLIGHT]);
 
 #[derive(Clone, Copy)]
-enum Submission {
+enum SubmissionState {
     Pending(Request),
     /// It has failed at once. The next cycle shows that.
     Refused(Error),
@@ -89,17 +89,17 @@ impl<C> Submissions<C> {
         let variant = discriminant(command);
         let same = self.0.iter().position(|slot| slot.is_some_and(|(other, _)| other == variant));
         let place = same.or_else(|| self.0.iter().position(Option::is_none));
-        let Some(slot @ (None | Some((_, Submission::Ended(_))))) = place.and_then(|at| self.0.get_mut(at)) else {
+        let Some(slot @ (None | Some((_, SubmissionState::Ended(_))))) = place.and_then(|at| self.0.get_mut(at)) else {
             return false;
         };
-        *slot = Some((variant, submit().map_or_else(Submission::Refused, Submission::Pending)));
+        *slot = Some((variant, submit().map_or_else(SubmissionState::Refused, SubmissionState::Pending)));
         true
     }
 
     /// Returns the result of this variant, if it has arrived in this cycle.
     pub(super) fn result(&self, command: &C) -> Option<Result<Response, Error>> {
         self.0.iter().flatten().find_map(|(variant, submission)| match submission {
-            Submission::Ended(result) if *variant == discriminant(command) => Some(*result),
+            SubmissionState::Ended(result) if *variant == discriminant(command) => Some(*result),
             _ => None,
         })
     }
@@ -109,11 +109,11 @@ impl<C> Submissions<C> {
         for slot in &mut self.0 {
             let Some((_, submission)) = slot else { continue };
             match *submission {
-                Submission::Pending(request) => {
-                    _ = fetch(request).map(|result| *submission = Submission::Ended(result))
+                SubmissionState::Pending(request) => {
+                    _ = fetch(request).map(|result| *submission = SubmissionState::Ended(result))
                 }
-                Submission::Refused(error) => *submission = Submission::Ended(Err(error)),
-                Submission::Ended(_) => *slot = None,
+                SubmissionState::Refused(error) => *submission = SubmissionState::Ended(Err(error)),
+                SubmissionState::Ended(_) => *slot = None,
             }
         }
     }

@@ -57,8 +57,8 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         self.now
     }
 
-    /// Returns the state's [`next_deadline`](TypedState::next_deadline) on this board's clock, which
-    /// ends an output in time even if the other boards are gone. It has passed if there is no
+    /// Returns the state's [`next_deadline`](TypedState::next_deadline) on this board's clock.
+    /// It ends an output in time even if the other boards are gone. It has passed if there is no
     /// deadline, or if this board has restarted since the deadline was set.
     #[cfg(feature = "time")]
     pub const fn deadline(&self) -> Instant {

@@ -14,12 +14,12 @@ use crate::transport::can::{BusState, CanConfig, CanFrame, CanPort, raw_id};
 /// How many frames of the cluster, and how many of command inputs, can wait.
 pub(super) const QUEUE: usize = 16;
 
-/// The most frames in one call of [`Receiver::receive`], so that a flooded bus cannot hold it.
+/// The most frames in one call of [`FrameSorter::receive`], so that a flooded bus cannot hold it.
 const BURST: usize = 64;
 
 pub(super) struct Hardware<'a, B: Board> {
     pub(super) board: B,
-    pub(super) receiver: Receiver<'a, B::Port>,
+    pub(super) frames: FrameSorter<'a, B::Port>,
     /// Whether each access to the flash feeds the watchdog, as during a start or a repair.
     pub(super) is_blocking: bool,
     /// The offset of the page that is being erased.
@@ -30,7 +30,7 @@ pub(super) struct Hardware<'a, B: Board> {
 
 /// Sorts the received frames. The inputs are checked before the node is polled, so the cluster's
 /// frames between them must wait here.
-pub(super) struct Receiver<'a, P> {
+pub(super) struct FrameSorter<'a, P> {
     pub(super) port: P,
     bus: CanConfig,
     health_id: u32,
@@ -54,7 +54,7 @@ pub(super) struct ToolFrame {
     pub(super) data: Vec<u8, DATA, u8>,
 }
 
-impl<'a, P: CanPort> Receiver<'a, P> {
+impl<'a, P: CanPort> FrameSorter<'a, P> {
     pub(super) fn new(
         port: P,
         (bus, health_id): (CanConfig, u32),
@@ -137,34 +137,34 @@ impl<B: Board> CanPort for ClusterPort<'_, B> {
     const WAKES: bool = B::Port::WAKES;
 
     fn poll_send(&mut self, cx: &mut Context<'_>, frame: &CanFrame) -> Poll<()> {
-        self.0.borrow_mut().receiver.port.poll_send(cx, frame)
+        self.0.borrow_mut().frames.port.poll_send(cx, frame)
     }
 
     fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<CanFrame> {
-        let receiver = &mut self.0.borrow_mut().receiver;
-        if receiver.cluster_frames.is_empty() {
-            receiver.receive(cx);
+        let frames = &mut self.0.borrow_mut().frames;
+        if frames.cluster_frames.is_empty() {
+            frames.receive(cx);
         }
-        receiver.cluster_frames.pop_front().map_or(Poll::Pending, Poll::Ready)
+        frames.cluster_frames.pop_front().map_or(Poll::Pending, Poll::Ready)
     }
 
     fn state(&mut self) -> BusState {
-        self.0.borrow_mut().receiver.port.state()
+        self.0.borrow_mut().frames.port.state()
     }
 
     fn failed_writes(&self) -> u32 {
-        self.0.borrow().receiver.port.failed_writes()
+        self.0.borrow().frames.port.failed_writes()
     }
 
     fn data_bit_rate(&self) -> Option<u32> {
-        self.0.borrow().receiver.port.data_bit_rate()
+        self.0.borrow().frames.port.data_bit_rate()
     }
 
     fn keeps_order(&self) -> bool {
-        self.0.borrow().receiver.port.keeps_order()
+        self.0.borrow().frames.port.keeps_order()
     }
 
     fn wakes(&self) -> bool {
-        self.0.borrow().receiver.port.wakes()
+        self.0.borrow().frames.port.wakes()
     }
 }

@@ -11,7 +11,7 @@ use quoring_core::{ClusterId, Instant, NodeId};
 use quoring_ports::{Clock, Link, PolledStore};
 
 use super::commands::Submissions;
-use super::hardware::{Hardware, Receiver};
+use super::hardware::{FrameSorter, Hardware};
 use super::inputs::InputSlot;
 use super::node::{BoardNode, Launcher, NodeParts};
 use super::outputs::OutputSlot;
@@ -80,10 +80,10 @@ impl<'a, S: TypedState + Default, B: Board, const BYTES: usize, const FRAME: usi
         let used = inputs.iter_mut().zip(settings.all_inputs()).map(|(slot, input)| slot.input = input).count();
         let inputs = inputs.get_mut(..used).unwrap_or_default();
         let queues = (&mut memory.cluster_frames, &mut memory.tool_frames);
-        let receiver = Receiver::new(port, (settings.bus, settings.health_id), inputs, queues, clock.now());
+        let frames = FrameSorter::new(port, (settings.bus, settings.health_id), inputs, queues, clock.now());
         let hardware = &*memory.hardware.fill(RefCell::new(Hardware {
             board,
-            receiver,
+            frames,
             is_blocking: true,
             erasing: None,
             busy_since: None,
@@ -147,7 +147,7 @@ impl<'a, S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const 
         let hardware = &mut *self.hardware.borrow_mut();
         hardware.board.feed_watchdog();
         // The poll of the node may have received an input, which only the next cycle checks.
-        if hardware.receiver.inputs.iter().any(|slot| slot.is_unchecked) {
+        if hardware.frames.inputs.iter().any(|slot| slot.is_unchecked) {
             next = Instant(0);
         }
         next.min(begin + CYCLE)
@@ -158,7 +158,7 @@ impl<'a, S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const 
     pub async fn wait_until(&mut self, time: Instant) {
         yield_now().await;
         let frame =
-            poll_fn(|cx| if self.hardware.borrow_mut().receiver.receive(cx) { Poll::Ready(()) } else { Poll::Pending });
+            poll_fn(|cx| if self.hardware.borrow_mut().frames.receive(cx) { Poll::Ready(()) } else { Poll::Pending });
         select(frame, self.clock.sleep_until(time)).await;
     }
 

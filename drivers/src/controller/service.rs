@@ -70,8 +70,8 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         let reason = self.reason().map(|reason| reason.for_frame(cause));
         let facts = self.facts(now, reason);
         // The poll of the node may have stalled, and left announcements in the port.
-        let has_frames = self.hardware.borrow_mut().receiver.receive(&mut Context::from_waker(Waker::noop()));
-        let actions = self.hardware.borrow_mut().receiver.step_service(&facts);
+        let has_frames = self.hardware.borrow_mut().frames.receive(&mut Context::from_waker(Waker::noop()));
+        let actions = self.hardware.borrow_mut().frames.step_service(&facts);
         self.send_service_frames(now, reason, actions.announce);
         if let Some(machine) = actions.join {
             self.error = self.launcher.adopt(machine).err();

@@ -37,7 +37,7 @@ pub struct Settings<S: TypedState + 'static, const BYTES: usize = 64, const FRAM
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum SetupError {
-    /// The number of boards is not 1 to 8, or is above `PEERS` + 1 of the [`Memory`](super::Memory).
+    /// There are not 1 to 8 boards, or more than `PEERS` + 1 of the [`Memory`](super::Memory).
     Boards,
     /// The board has this id, which is not below the number of boards.
     BoardId(u8),
@@ -120,8 +120,8 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         Self { release, ..self }
     }
 
-    /// Sets the election timeout; by default, 1 s. A failover takes about 1.3 times as long. It must
-    /// [outlast several flash erases](crate::guide::tuning).
+    /// Sets the election timeout; by default, 1 s. A failover takes about 1.3 times as long. It
+    /// must [outlast several flash erases](crate::guide::tuning).
     #[must_use]
     pub const fn with_election_timeout(self, election_timeout: Duration) -> Self {
         Self { election_timeout, ..self }

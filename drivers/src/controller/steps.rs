@@ -25,23 +25,23 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         let runs = self.runs();
         let hardware = &mut *self.hardware.borrow_mut();
         hardware.is_blocking = !runs;
-        let receiver = &mut hardware.receiver;
-        receiver.receive(&mut Context::from_waker(Waker::noop()));
-        if !receiver.cluster_frames.is_full() {
-            receiver.emptied_at = now;
+        let frames = &mut hardware.frames;
+        frames.receive(&mut Context::from_waker(Waker::noop()));
+        if !frames.cluster_frames.is_full() {
+            frames.emptied_at = now;
         }
         if !runs {
-            receiver.cluster_frames.clear();
+            frames.cluster_frames.clear();
             // Some ports begin the recovery from bus-off in this call.
-            receiver.port.state();
+            frames.port.state();
         }
         self.rules.begin(now);
         for (output, slot) in self.settings.outputs.iter().zip(&mut *self.outputs) {
             self.rules.check_output(&OutputFacts { frame: output.address, loses_data: false, has_bus_fault: false });
             slot.data = None;
         }
-        receiver.inputs.iter_mut().for_each(|slot| slot.check(&mut self.rules));
-        if let Some(frame) = receiver.overflow.take() {
+        frames.inputs.iter_mut().for_each(|slot| slot.check(&mut self.rules));
+        if let Some(frame) = frames.overflow.take() {
             self.rules.drop_frame(frame);
         }
     }
@@ -93,7 +93,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         let Some(node) = &mut self.node else { return false };
         node.update_gate(&mut self.gate);
         let queue = &mut *self.hardware.borrow_mut();
-        let queue = &mut *queue.receiver.tool_frames;
+        let queue = &mut *queue.frames.tool_frames;
         let before = queue.len();
         while let Some(frame) = queue.front() {
             let source = self.settings.commands.iter().find(|source| source.as_input().address == frame.address);
@@ -125,7 +125,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             true => node.update_local_timer(&mut self.timer, self.replica.next_deadline()),
             false => Instant(0),
         };
-        let Hardware { board, receiver, .. } = &mut *self.hardware.borrow_mut();
+        let Hardware { board, frames, .. } = &mut *self.hardware.borrow_mut();
         let mut has_submitted = false;
         let mut cycle = Cycle {
             state: &*self.replica,
@@ -134,7 +134,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             holds_lease: node.output_lease().holds(now),
             #[cfg(feature = "time")]
             deadline,
-            input_slots: receiver.inputs,
+            input_slots: frames.inputs,
             outputs: self.settings.outputs,
             output_slots: self.outputs,
             submissions: &mut self.submissions,
@@ -150,7 +150,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         control(&mut cycle);
         self.failure = cycle.failure.get();
         let pin_end = cycle.pin_end;
-        receiver.inputs.iter_mut().for_each(|slot| slot.count = 0);
+        frames.inputs.iter_mut().for_each(|slot| slot.count = 0);
         (pin_end, has_submitted)
     }
 

@@ -38,26 +38,24 @@ pub use self::timer::{Tim2, Tim2State};
 ///
 /// The arguments come in this order:
 ///
-/// | argument | meaning |
-/// |---|---|
-/// | `family` | `G0` (STM32G0B1, G0C1), `G4`, or `H7` (STM32H74x and H75x with 2 MiB of flash) |
-/// | `can` | the FDCAN controller and its pins |
-/// | `output`, optional | the output pin, on channel 2 of TIM2: PA1 or PB3. It is active high, and needs a pull-down resistor |
-/// | `id_pins` | the straps for the board's id, lowest bit first. A pin on ground is a 1 |
-/// | `id`, instead of `id_pins` | the board's id as a `u8` |
-/// | `begin`, `erase` | the two buttons, which connect their pins to ground |
-/// | `log` | the addresses of the log: six or more whole flash pages. End `FLASH` in `memory.x` before them. On an H7, use the bank without the program |
-/// | `watchdog` | the timeout of the independent watchdog, from 100 to 30,000 ms. It starts with the controller |
-/// | `seed`, optional | a `u64` from the chip's random number generator, if it has one |
-/// | `on_fault`, optional | a `fn()` that runs after a hard fault or an unexpected NMI, before the reset |
+/// - `family`: `G0` (STM32G0B1, G0C1), `G4`, or `H7` (STM32H74x and H75x with 2 MiB of flash).
+/// - `can`: the FDCAN controller and its pins.
+/// - `output`, optional: the output pin, on channel 2 of TIM2, so PA1 or PB3. It is active high,
+///   and needs a pull-down resistor.
+/// - `id_pins`: the straps for the board's id, lowest bit first. A pin on ground is a 1. Or write
+///   `id` with a `u8`.
+/// - `begin`, `erase`: the two buttons, which connect their pins to ground.
+/// - `log`: the addresses of six or more whole flash pages, which have 2 KiB on a G0 or G4, and
+///   128 KiB on an H7. End `FLASH` in `memory.x` before them. On an H7, use the second bank.
+/// - `watchdog`: its timeout, from 100 to 30,000 ms. It starts with the controller.
+/// - `seed`, optional: a `u64` from the chip's random number generator, if it has one.
+/// - `on_fault`, optional: a `fn()` that runs before the reset after a hard fault or a stray NMI.
 ///
-/// | chip | target | features of `embassy-stm32` besides `unstable-pac` | `log`, for example | `FLASH` in `memory.x` |
-/// |---|---|---|---|---|
-/// | STM32G0B1CC | `thumbv6m-none-eabi` | `stm32g0b1cc`, `dual-bank` | `0x0803_A000..0x0804_0000` | 232K |
-/// | STM32G474RE | `thumbv7em-none-eabihf` | `stm32g474re`, `dual-bank` | `0x0807_0000..0x0808_0000` | 448K |
-/// | STM32H743ZI | `thumbv7em-none-eabihf` | `stm32h743zi` | `0x0810_0000..0x0820_0000` | 1024K |
-///
-/// A page has 2 KiB on a G0 or G4, and 128 KiB on an H7.
+/// | features of `embassy-stm32` | target | `log`, for example | `FLASH` |
+/// |---|---|---|---|
+/// | `stm32g0b1cc`, `dual-bank` | `thumbv6m-none-eabi` | `0x0803_A000..0x0804_0000` | 232K |
+/// | `stm32g474re`, `dual-bank` | `thumbv7em-none-eabihf` | `0x0807_0000..0x0808_0000` | 448K |
+/// | `stm32h743zi` | `thumbv7em-none-eabihf` | `0x0810_0000..0x0820_0000` | 1024K |
 ///
 /// The board takes `TIM2`, `FLASH`, the watchdog and the named peripherals from `p`. The others
 /// remain yours. It defines the handlers of FDCAN, TIM2, the NMI and the hard fault. On a G0, TIM16
@@ -129,7 +127,8 @@ macro_rules! stm32_board {
                 ::core::mem::forget(PwmPin::<TIM2, Ch2>::new($p.$output, OutputType::PushPull));
             )?
             let (begin, erase) = (Input::new($p.$begin, Pull::Up), Input::new($p.$erase, Pull::Up));
-            TIMER.wait($crate::Duration::from_millis(1)); // until the pull-ups have raised the open pins
+            // The pull-ups need time to raise the open pins.
+            TIMER.wait($crate::Duration::from_millis(1));
             Stm32Board {
                 id: $crate::__stm32_id!(id $(, id: $id)? $(, id_pins: $($strap)+)?),
                 clock: $crate::clock::OnBoard::new(TIMER, &::embassy_stm32::uid::uid(), seed),

@@ -117,7 +117,8 @@ impl<S: TypedState + Default + 'static> Machine<S> {
     /// #     type Reply = ();
     /// #     fn apply(&mut self, _: ()) {}
     /// # }
-    /// # const SETTINGS: Settings<Vent> = Settings::new(3, CanConfig::standard(0x680, 250_000), 0x6C0);
+    /// # const BUS: CanConfig = CanConfig::standard(0x680, 250_000);
+    /// # const SETTINGS: Settings<Vent> = Settings::new(3, BUS, 0x6C0);
     /// let is_open: &[std::cell::Cell<bool>; 3] = Box::leak(Box::default());
     /// let machine = Machine::with_factory(SETTINGS, move |board| {
     ///     move |cycle| if is_open[board].get() { cycle.unfit() }
