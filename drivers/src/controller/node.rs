@@ -109,9 +109,10 @@ impl<'a, B: Board, const FRAME: usize, const PAGES: usize> Launcher<'a, B, FRAME
     #[inline(never)]
     pub(super) fn rescue(&self, tag: crate::LogTag) {
         LogFlash(self.hardware).finish_erase();
-        if let Ok(mut log) = self.open_log() {
+        // A reference, because a move would put a second log on the stack.
+        if let Ok(log) = &mut self.open_log() {
             let survivor = NodeSet::EMPTY.with(self.config.id);
-            _ = embassy_futures::block_on(crate::continue_log(&mut log, &self.config, tag, survivor));
+            _ = embassy_futures::block_on(crate::continue_log(log, &self.config, tag, survivor));
         }
     }
 
@@ -119,7 +120,7 @@ impl<'a, B: Board, const FRAME: usize, const PAGES: usize> Launcher<'a, B, FRAME
     #[inline(never)]
     pub(super) fn erase(&self) {
         LogFlash(self.hardware).finish_erase();
-        if self.open_log().is_ok_and(|mut log| log.blocking_format().is_ok()) {
+        if self.open_log().as_mut().is_ok_and(|log| log.blocking_format().is_ok()) {
             _ = LogFlash(self.hardware).store_machine_id(0);
         }
     }
@@ -129,9 +130,10 @@ impl<'a, B: Board, const FRAME: usize, const PAGES: usize> Launcher<'a, B, FRAME
         &self,
         place: &'a mut Late<BoardLog<'a, B, FRAME, PAGES>>,
     ) -> Result<&'a mut BoardLog<'a, B, FRAME, PAGES>, SetupError> {
-        Ok(place.fill(self.open_log()?))
+        self.open_log().map(|log| place.fill(log))
     }
 
+    #[inline(always)] // So that the log is built where it stays.
     fn open_log(&self) -> Result<BoardLog<'a, B, FRAME, PAGES>, SetupError> {
         let owner = Owner { cluster: self.config.cluster, node: self.config.id };
         let log = PagedLog::new(LogFlash(self.hardware), owner, self.layout).map_err(SetupError::Layout)?;

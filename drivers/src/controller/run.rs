@@ -59,6 +59,7 @@ impl<'a, S: TypedState + Default, B: Board, const BYTES: usize, const FRAME: usi
     /// # Errors
     /// The settings do not suit the board or the memory. A problem with the log is no error: the
     /// controller runs, [reports](Self::report) it, and serves ERASE.
+    #[inline(never)] // Its temporaries must not stay on the stack below the cycles.
     pub fn new<const PEERS: usize, const SLOTS: usize>(
         settings: Settings<S, BYTES, FRAME>,
         mut board: B,

@@ -45,6 +45,7 @@ macro_rules! __stm32_can {
         $crate::__stm32_can_interrupts!($family, $can);
         $crate::__fdcan_port!(fdcan, withdraws from $can);
 
+        #[inline(never)] // The queues pass through the stack only during this call.
         fn start_fdcan(
             can: ::embassy_stm32::can::CanConfigurator<'static>,
             bus: $crate::transport::can::CanConfig,
