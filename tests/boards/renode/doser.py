@@ -27,8 +27,8 @@ LEASE, WATCHDOG = 0.6, 1
 # The longest dose, which outlasts each test.
 DOSE = 255
 
-# As in the README of the examples.
-LARGEST_STACK = 12 << 10
+# The README of the examples states the peak. This leaves a quarter of the stack unused.
+LARGEST_STACK = 10 << 10
 
 PAGE, PAGES = 2 << 10, 12
 PAINT = 0xA5

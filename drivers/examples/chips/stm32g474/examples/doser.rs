@@ -19,6 +19,8 @@ async fn main(_spawner: embassy_executor::Spawner) {
         watchdog: 1000 ms,
     });
     let mut memory: Memory<_> = Memory::new();
-    let mut controller = defmt::unwrap!(Controller::new(doser::SETTINGS, board, &mut memory));
-    controller.run(doser::control).await;
+    match &mut Controller::new(doser::SETTINGS, board, &mut memory) {
+        Ok(controller) => controller.run(doser::control).await,
+        Err(error) => defmt::panic!("{}", error),
+    }
 }
