@@ -66,6 +66,9 @@ pub use self::timer::{Tim2, Tim2State};
 /// interrupt withdraws late frames, also while the tasks hang. Frames are withdrawn about 46 ms
 /// before their end on a G0 or G4, where an erase can stall that interrupt, and 6 ms on an H7.
 ///
+/// Start the controller as the tutorial does. `defmt::unwrap!(Controller::new(..))` moves it twice,
+/// which costs 3.5 KiB of stack.
+///
 /// # Requirements
 /// - The program depends on `cortex-m`, `cortex-m-rt`, and `embassy-stm32` with its feature
 ///   `unstable-pac`.
@@ -102,7 +105,10 @@ macro_rules! stm32_board {
             $crate::controller::stm32::whole_pages($crate::controller::stm32::Stm32Family::$family, $log)
         };
         let seed: u64 = 0 $(| $seed)?;
-        let id = ($(::core::convert::identity::<u8>($id),)? $([$(::embassy_stm32::gpio::Input::new($p.$strap, ::embassy_stm32::gpio::Pull::Up)),+],)?);
+        let id = (
+            $(::core::convert::identity::<u8>($id),)?
+            $([$(::embassy_stm32::gpio::Input::new($p.$strap, ::embassy_stm32::gpio::Pull::Up)),+],)?
+        );
         {
             use ::embassy_stm32::gpio::{Input, Pull};
             use ::embassy_stm32::interrupt::InterruptExt as _;
@@ -129,10 +135,11 @@ macro_rules! stm32_board {
             let (begin, erase) = (Input::new($p.$begin, Pull::Up), Input::new($p.$erase, Pull::Up));
             // The pull-ups need time to raise the open pins.
             TIMER.wait($crate::Duration::from_millis(1));
+            let program = $crate::__stm32_program!();
             Stm32Board {
                 id: $crate::__stm32_id!(id $(, id: $id)? $(, id_pins: $($strap)+)?),
                 clock: $crate::clock::OnBoard::new(TIMER, &::embassy_stm32::uid::uid(), seed),
-                flash: $crate::controller::stm32::open_flash(Chip, log, &$crate::__stm32_program!(), flash_guard, TIMER),
+                flash: $crate::controller::stm32::open_flash(Chip, log, &program, flash_guard, TIMER),
                 can: Some(::embassy_stm32::can::CanConfigurator::new($p.$can, $p.$rx, $p.$tx, Irqs)),
                 watchdog: ::embassy_stm32::wdg::IndependentWatchdog::new(
                     $crate::__stm32_watchdog!($family, $p),

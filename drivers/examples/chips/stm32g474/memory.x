@@ -1,6 +1,7 @@
-/* The last 344 KiB of the 512 KiB of flash are for the log of the node. */
+/* The last 344 KiB of the 512 KiB of flash are for the log of the node. The example `doser` has a
+   smaller log, so build.rs gives it more space. */
 MEMORY
 {
-  FLASH : ORIGIN = 0x08000000, LENGTH = 168K
+  FLASH : ORIGIN = 0x08000000, LENGTH = DEFINED(DOSER_FLASH) ? DOSER_FLASH : 168K
   RAM   : ORIGIN = 0x20000000, LENGTH = 128K
 }
