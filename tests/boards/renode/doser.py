@@ -15,7 +15,15 @@ from functools import cache
 from pathlib import Path
 
 from monitor import BOOLEANS, Monitor, address_of, start_renode
-from stm32 import ERASE_BUTTON, FLASH, NUCLEO_H743, STM32G0B1, Board, Chip, connect_boards
+from stm32 import (
+    ERASE_BUTTON,
+    FLASH,
+    NUCLEO_H743,
+    STM32G0B1,
+    Board,
+    Chip,
+    connect_boards,
+)
 
 # A button must be held for 3 s. A blank board listens to an id for as long, and then starts.
 HOLD, JOINING = 3.1, 6
