@@ -56,6 +56,9 @@ impl<'a, S: TypedState + Default, B: Board, const BYTES: usize, const FRAME: usi
     /// Checks the settings, starts the CAN controller, and reads the machine id. The state of a new
     /// machine is `S::default()`.
     ///
+    /// On a small chip, use the result in place, with `match &mut Controller::new(..)`. Moving the
+    /// controller out of it can take several kilobytes of stack.
+    ///
     /// # Errors
     /// The settings do not suit the board or the memory. A problem with the log is no error: the
     /// controller runs, [reports](Self::report) it, and serves ERASE.
