@@ -131,8 +131,9 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         Some(self.submissions.result(command)?.and_then(|response| Replica::<S, 0>::decode_reply(&response)))
     }
 
-    /// Sends a frame of up to 8 bytes from any board, even an unfit one. It is withdrawn if it
-    /// cannot arrive `within` this time. Returns whether the CAN controller has taken it.
+    /// Sends a frame of up to 8 bytes from any board, even an unfit one. Returns whether the CAN
+    /// controller has taken it. If it still waits after `within`, all waiting frames are withdrawn,
+    /// so allow for a busy bus.
     ///
     /// Give each board its own identifier. This sends a status twice a second:
     ///
@@ -152,7 +153,7 @@ impl<'c, S: TypedState> Cycle<'c, S> {
             self.fail(Reason::InvalidFrame(id));
             return false;
         };
-        (self.send)(&CanFrame::new(can_id, data), self.now + within)
+        (self.send)(&CanFrame::new(can_id, data), self.now + within + self.settings.port_margin)
     }
 
     /// Returns the id of this board, from 0.

@@ -37,7 +37,8 @@ pub struct Controller<'a, S: TypedState + 'static, B: Board, const BYTES: usize,
     pub(super) service: ServiceState,
     /// Why the running node is unfit.
     pub(super) unfitness: Option<ServiceReason>,
-    /// The result of the product's last cycle. The board is unfit until the first one.
+    /// Whether the product has run, without a failure in its last cycle.
+    pub(super) has_passed: bool,
     pub(super) failure: Option<Reason>,
     /// The last error of the state, and until when it is reported.
     pub(super) state_error: Option<(UpdateError, Instant)>,
@@ -104,7 +105,8 @@ impl<'a, S: TypedState + Default, B: Board, const BYTES: usize, const FRAME: usi
             node: None,
             service: ServiceState::new(),
             unfitness: None,
-            failure: Some(Reason::OwnCheck),
+            has_passed: false,
+            failure: None,
             state_error: None,
             rules,
             gate: FrameGate::default(),
@@ -135,8 +137,8 @@ impl<'a, S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const 
 
     /// Runs one cycle, and returns the time of the next one. Call it earlier when a frame arrives.
     ///
-    /// It calls `control` if the node runs. It blocks for at most one flash erase and about 10 ms,
-    /// but for seconds when it starts the node or repairs the log.
+    /// It calls `control` if the node runs, and blocks for that and for one [`PlainNode::poll`].
+    /// Starting the node or repairing the log can take seconds, in which it feeds the watchdog.
     pub fn step(&mut self, control: impl FnOnce(&mut Cycle<'_, S>)) -> Instant {
         let begin = self.clock.now();
         self.check_frames(begin);

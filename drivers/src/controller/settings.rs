@@ -181,9 +181,11 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
 
     /// Returns the identifiers that a board must receive besides those of the cluster.
     pub(super) fn filters(&self) -> impl Iterator<Item = IdFilter> {
-        let service = FrameAddress { id: self.health_id - HEALTH_IDS, ..FrameAddress::of(self.health_id) };
+        // Each half is aligned, so that a hardware mask matches it exactly.
+        let health = FrameAddress::of(self.health_id);
+        let service = [FrameAddress { id: health.id - HEALTH_IDS, ..health }, health];
         let inputs = self.all_inputs().map(|input| (input.address, 1));
-        let ranges = [(service, 2 * HEALTH_IDS as u8)].into_iter().chain(inputs);
+        let ranges = service.into_iter().map(|first| (first, HEALTH_IDS as u8)).chain(inputs);
         ranges.filter_map(|(first, count)| Some(IdFilter { first: first.can_id()?, count }))
     }
 

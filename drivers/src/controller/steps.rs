@@ -6,7 +6,7 @@ use core::task::{Context, Waker};
 use quoring_core::{Duration, Instant};
 use quoring_ports::Clock;
 
-use super::hardware::{Hardware, QUEUE};
+use super::hardware::{Hardware, QUEUE, ToolFrame};
 use super::{Board, Controller, Cycle, Reason};
 use crate::UpdateError;
 use crate::engine::controller::{EVENT_WARNING, OutputFacts, QueuedFrame};
@@ -47,7 +47,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
     }
 
     pub(super) fn set_fitness(&mut self) {
-        self.unfitness = self.node.as_mut().and_then(|node| node.set_fitness(&self.rules, self.failure.is_none()));
+        self.unfitness = self.node.as_mut().and_then(|node| node.set_fitness(&self.rules, self.has_passed));
     }
 
     /// Starts the node if that is possible now. Returns the same as `run_node`.
@@ -69,7 +69,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         let has_forwarded = self.forward_frames(polled);
         let (pin_end, has_submitted) = self.run_product(polled, control);
         let has_stalled = self.rules.end(polled - begin, self.clock.now() - polled);
-        if has_stalled || self.failure.is_some() {
+        if has_stalled || !self.has_passed {
             self.set_fitness();
         }
         if has_stalled || has_forwarded || has_submitted {
@@ -94,22 +94,28 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         node.update_gate(&mut self.gate);
         let queue = &mut *self.hardware.borrow_mut();
         let queue = &mut *queue.frames.tool_frames;
+        let decode = |frame: &ToolFrame| {
+            let source = self.settings.commands.iter().find(|source| source.as_input().address == frame.address)?;
+            Some(((source.decode)(&frame.data)?, source.as_input().timeout))
+        };
+        // Frames that the product ignores must not push out a command that waits for a leader.
+        for _ in 0..queue.len() {
+            _ = queue.pop_front().filter(|frame| decode(frame).is_some()).map(|frame| queue.push_back(frame));
+        }
         let before = queue.len();
-        while let Some(frame) = queue.front() {
-            let source = self.settings.commands.iter().find(|source| source.as_input().address == frame.address);
-            let decoded = source.and_then(|source| Some(((source.decode)(&frame.data)?, source.as_input().timeout)));
-            if let Some((command, within)) = decoded {
-                let queued = QueuedFrame {
-                    frame: frame.address,
-                    age: now - frame.earliest,
-                    expiry: (within != Duration::ZERO).then_some(within),
-                    free_percent: (100 - queue.len() * 100 / QUEUE) as u8,
-                };
-                match Replica::<S, BYTES>::encode_for(node, &command) {
-                    Ok(bytes) if !node.forward(&mut self.rules, &self.gate, &queued, &bytes) => break,
-                    Ok(_) => {}
-                    Err(_) => self.rules.drop_frame(frame.address),
-                }
+        while let Some(frame) = queue.front()
+            && let Some((command, within)) = decode(frame)
+        {
+            let queued = QueuedFrame {
+                frame: frame.address,
+                age: now - frame.earliest,
+                expiry: (within != Duration::ZERO).then_some(within),
+                free_percent: (100 - queue.len() * 100 / QUEUE) as u8,
+            };
+            match Replica::<S, BYTES>::encode_for(node, &command) {
+                Ok(bytes) if !node.forward(&mut self.rules, &self.gate, &queued, &bytes) => break,
+                Ok(_) => {}
+                Err(_) => self.rules.drop_frame(frame.address),
             }
             queue.pop_front();
         }
@@ -149,6 +155,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         };
         control(&mut cycle);
         self.failure = cycle.failure.get();
+        self.has_passed = self.failure.is_none();
         let pin_end = cycle.pin_end;
         frames.inputs.iter_mut().for_each(|slot| slot.count = 0);
         (pin_end, has_submitted)

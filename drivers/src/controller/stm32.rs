@@ -47,7 +47,7 @@ pub use self::timer::{Tim2, Tim2State};
 /// - `begin`, `erase`: the two buttons, which connect their pins to ground.
 /// - `log`: the addresses of six or more whole flash pages, which have 2 KiB on a G0 or G4, and
 ///   128 KiB on an H7. End `FLASH` in `memory.x` before them. On an H7, use the second bank.
-/// - `watchdog`: its timeout, from 100 to 30,000 ms. It starts with the controller.
+/// - `watchdog`: its timeout, from 250 to 30,000 ms. It starts with the controller.
 /// - `seed`, optional: a `u64` from the chip's random number generator, if it has one.
 /// - `on_fault`, optional: a `fn()` that runs before the reset after a hard fault or a stray NMI.
 ///
@@ -64,7 +64,8 @@ pub use self::timer::{Tim2, Tim2State};
 /// TIM2 is the controller's clock, so the board needs no time driver of Embassy, and its instants
 /// are not those of `embassy-time`. A hardware compare ends the output pin, and the timer's
 /// interrupt withdraws late frames, also while the tasks hang. Frames are withdrawn about 46 ms
-/// before their end on a G0 or G4, where an erase can stall that interrupt, and 6 ms on an H7.
+/// before their end on a G0 or G4, where an erase can stall that interrupt, and 6 ms on an H7. If
+/// the crystal stops, the clock security system resets the chip.
 ///
 /// Start the controller as the tutorial does. `defmt::unwrap!(Controller::new(..))` moves it twice,
 /// which costs 3.5 KiB of stack.
@@ -101,7 +102,7 @@ macro_rules! stm32_board {
     }) => {{
         // These come first, where the names that the macro defines cannot hide the program's.
         let log: ::core::ops::Range<u32> = const {
-            assert!($watchdog >= 100 && $watchdog <= 30_000, "`watchdog` must be from 100 to 30000 ms");
+            assert!($watchdog >= 250 && $watchdog <= 30_000, "`watchdog` must be from 250 to 30000 ms");
             $crate::controller::stm32::whole_pages($crate::controller::stm32::Stm32Family::$family, $log)
         };
         let seed: u64 = 0 $(| $seed)?;
@@ -122,6 +123,7 @@ macro_rules! stm32_board {
                 $crate::__stm32_has_crystal!($family),
                 "the lease needs a crystal: pass `stm32_config!` to `embassy_stm32::init`"
             );
+            $crate::__stm32_monitor_crystal!($family);
             let _owned = ($p.TIM2, $p.FLASH);
             rcc::enable_and_reset::<TIM2>();
             TIMER.start(rcc::frequency::<TIM2>().0);

@@ -46,3 +46,16 @@ macro_rules! __stm32_has_crystal {
         source == Sysclk::HSE || (source == Sysclk::$output && RCC.$register().read().pllsrc() == PllSource::HSE)
     }};
 }
+
+/// Lets a stopped crystal raise the NMI, whose handler resets the chip. Otherwise TIM2 would stand
+/// still with the pin on until the watchdog bites.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __stm32_monitor_crystal {
+    (H7) => {
+        ::embassy_stm32::pac::RCC.cr().modify(|control| control.set_hsecsson(true))
+    };
+    ($family:ident) => {
+        ::embassy_stm32::pac::RCC.cr().modify(|control| control.set_csson(true))
+    };
+}

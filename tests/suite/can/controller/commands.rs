@@ -46,6 +46,31 @@ fn the_frames_of_one_command_input_may_differ_in_length() {
 }
 
 #[test]
+fn ignored_frames_do_not_push_out_a_command_that_waits_for_a_leader() {
+    let (machine, [active, ..]) = running(1);
+    machine.cut_power(active);
+    machine.send(SWITCH, &[0]);
+    for _ in 0..60 {
+        machine.send(SWITCH, &[0xFF]);
+        machine.run_for(ms(40));
+    }
+    assert!(!machine.state().is_on, "{machine}");
+}
+
+#[test]
+fn each_board_can_send_a_status_with_a_short_deadline() {
+    let machine = blank_with(SETTINGS, 1, |_| {
+        let mut is_sent = false;
+        Box::new(move |cycle| {
+            let id = 0x310 + u32::from(cycle.board());
+            is_sent = is_sent || cycle.status().leader.is_some() && cycle.send(id, &[cycle.board()], ms(20));
+        })
+    });
+    machine.commission();
+    (0..3).for_each(|board| assert_eq!(machine.last_frame(0x310 + u32::from(board)), Some(vec![board])));
+}
+
+#[test]
 fn frames_during_a_failover_take_effect_at_most_once_and_in_order() {
     let (machine, _) = running(2);
     let mut sent = 0;

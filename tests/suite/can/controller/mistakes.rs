@@ -60,6 +60,13 @@ fn a_product_that_uses_a_frame_wrongly_never_drives() {
 }
 
 #[test]
+fn a_start_reports_no_failed_check() {
+    let (machine, [_, standby, _]) = running(1);
+    restart(&machine, standby);
+    assert_stays(&machine, TIMEOUT, || reason(&machine, standby) != Some(Reason::OwnCheck));
+}
+
+#[test]
 fn a_warning_explains_why_an_input_is_missing() {
     let (machine, [board, ..]) = running(3);
     machine.set_input(FLOW, &[], SENSOR_PERIOD);
