@@ -84,11 +84,15 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
     let small = kb("all flash, on a Cortex-M0");
     let small_ram = kb("statics") + kb("deepest stack of the start");
     let pump = nth("`pump`, STM32G0B1", 2) / 1000.0;
+    let chips = read("drivers/examples/chips/README.md");
+    let doser = chips.lines().find(|line| line.starts_with("| [`stm32g0b1`]"));
+    let doser = doser.and_then(|row| number(row.rsplit('|').nth(2)?.trim())).expect("its flash") / 1000.0;
     vec![
         ("README.md", "and network | # kB", kb("the core alone: all flash, on a Cortex-M0")),
         ("README.md", "and medium | # kB", kb("with its own link: all flash, on a Cortex-M0")),
         ("README.md", "its RAM | # kB", small),
         ("README.md", "kB and # kB |", small_ram),
+        ("README.md", "with Embassy | # kB", doser),
         ("README.md", "`pump` in C | # kB", pump),
         ("README.md", "leader, follower | # and", leader),
         ("README.md", "and # | | writes", follower),

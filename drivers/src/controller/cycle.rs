@@ -58,8 +58,11 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     }
 
     /// Returns the state's [`next_deadline`](TypedState::next_deadline) on this board's clock.
-    /// It ends an output in time even if the other boards are gone. It has passed if there is no
-    /// deadline, or if this board has restarted since the deadline was set.
+    /// It ends an output in time even if the other boards are gone.
+    ///
+    /// A span counts from when its command is committed, and [can end early](crate::guide::time) by
+    /// about a tenth of the election timeout. The result is in the past if there is no deadline, or
+    /// if this board has restarted since it was set, as it does in a rescue.
     #[cfg(feature = "time")]
     pub const fn deadline(&self) -> Instant {
         self.deadline

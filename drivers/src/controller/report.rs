@@ -127,7 +127,11 @@ impl fmt::Display for Report {
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::MissingInput(id) => write!(f, "the input {id:#x} is missing: check that device and its cable"),
+            Self::MissingInput(id) => write!(
+                f,
+                "the input {id:#x} is missing: check that device and its cable; if it answers only when commanded, \
+                 use `Input::monitored`"
+            ),
             Self::OwnCheck => f.write_str("a check of the product has failed on this board"),
             Self::Unlisted(id) => {
                 write!(f, "the product uses the frame {id:#x}: add it to `with_inputs` or `with_outputs`")

@@ -63,9 +63,9 @@ pub use self::timer::{Tim2, Tim2State};
 ///
 /// TIM2 is the controller's clock, so the board needs no time driver of Embassy, and its instants
 /// are not those of `embassy-time`. A hardware compare ends the output pin, and the timer's
-/// interrupt withdraws late frames, also while the tasks hang. Frames are withdrawn about 46 ms
-/// before their end on a G0 or G4, where an erase can stall that interrupt, and 6 ms on an H7. If
-/// the crystal stops, the clock security system resets the chip.
+/// interrupt withdraws late frames, also while the tasks hang. An output frame that still waits is
+/// withdrawn 46 ms before the lease ends on a G0 or G4, where an erase can stall that interrupt,
+/// and 6 ms on an H7. If the crystal stops, the clock security system resets the chip.
 ///
 /// Start the controller as the tutorial does. `defmt::unwrap!(Controller::new(..))` moves it twice,
 /// which costs 3.5 KiB of stack.
@@ -76,6 +76,7 @@ pub use self::timer::{Tim2, Tim2State};
 /// - **The panic handler must reset the chip**, which also empties the CAN controller. If it spins
 ///   with interrupts off, a waiting frame can leave late, until the watchdog bites. `panic-reset`
 ///   is suitable, and so is `panic-probe`, which ends in a hard fault.
+/// - You switch the brown-out reset on in the option bytes.
 /// - No other interrupt or critical section delays that of TIM2 for more than 1 ms, and the chip
 ///   does not enter Stop mode.
 ///

@@ -25,7 +25,7 @@ use quoring_flash_log::mock::{MockFlash, Tear};
 use self::cabinet::{BoardSlot, Cabinet};
 use self::firmware::Program;
 use self::peripherals::Peripherals;
-use self::sensors::Sensors;
+use self::sensors::{SensorBehavior, Sensors};
 use super::Executor;
 use crate::controller::{Button, Cycle, Input, Output, Report, Settings};
 use crate::engine::controller::FrameAddress;
@@ -216,9 +216,13 @@ impl<S> Machine<S> {
 
     /// Lets a sensor send `data` once in each `period`.
     pub fn set_input(&self, input: Input, data: &[u8], period: Duration) {
-        assert!(period > Duration::ZERO, "a sensor needs a period above 0");
-        let frame = CanFrame::new(can_id(input.address), data);
-        self.sensors.borrow_mut().set(&self.executor, self.cabinet.bus, frame, period);
+        self.set_sensor(input, data, period, Rc::new(|| true));
+    }
+
+    /// Does the same for a drive that sends its status only while it receives `output`.
+    pub fn set_reply(&self, input: Input, data: &[u8], period: Duration, output: Output) {
+        let (cabinet, executor) = (Rc::clone(&self.cabinet), self.executor.clone());
+        self.set_sensor(input, data, period, Rc::new(move || recent_frame(&cabinet, executor.now(), output).is_some()));
     }
 
     /// Stops a sensor.
@@ -241,7 +245,7 @@ impl<S> Machine<S> {
         self.cabinet.bus.inject(CanFrame::new(can_id(FrameAddress::of(id)), data));
     }
 
-    /// Runs for about four seconds with a button down, and releases it.
+    /// Holds a button for four seconds, in which the machine runs.
     pub fn hold(&self, board: usize, button: Button) {
         for (held, time) in [(None, PAUSE), (Some(button), HOLD), (None, PAUSE)] {
             self.slot(board).held.set(held);
@@ -333,8 +337,7 @@ impl<S> Machine<S> {
     /// Returns the data of an output; `None` if no frame has arrived for three periods.
     #[must_use]
     pub fn output(&self, output: Output) -> Option<Vec<u8>> {
-        let (time, frame) = self.cabinet.actuators.borrow().last_frame(can_id(output.address))?;
-        (self.now() <= time + output.period.times(3)).then(|| frame.data().to_vec())
+        recent_frame(&self.cabinet, self.now(), output).map(|frame| frame.data().to_vec())
     }
 
     /// Returns the data of the last frame that any board has sent with this identifier.
@@ -388,6 +391,11 @@ impl<S> Machine<S> {
         self.slot(board).clock_rate.set(rate.max(1));
     }
 
+    fn set_sensor(&self, input: Input, data: &[u8], period: Duration, is_awake: Rc<dyn Fn() -> bool>) {
+        let behavior = SensorBehavior { frame: CanFrame::new(can_id(input.address), data), period, is_awake };
+        self.sensors.borrow_mut().set(&self.executor, self.cabinet.bus, behavior);
+    }
+
     fn boards(&self) -> std::ops::Range<usize> {
         0..self.cabinet.slots.len()
     }
@@ -419,6 +427,12 @@ impl<S> Machine<S> {
             None => format!("board {board}{notes}: it is off"),
         }
     }
+}
+
+/// Returns the last frame of an output, unless that is older than three periods.
+fn recent_frame(cabinet: &Cabinet, now: Instant, output: Output) -> Option<CanFrame> {
+    let (time, frame) = cabinet.actuators.borrow().last_frame(can_id(output.address))?;
+    (now <= time + output.period.times(3)).then_some(frame)
 }
 
 #[track_caller]

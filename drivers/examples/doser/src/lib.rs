@@ -23,7 +23,7 @@ impl TypedState for Doser {
     type Reply = ();
 
     fn apply_with_context(&mut self, command: Command, context: CommandContext) {
-        // `time()` fails for a moment after commissioning. A dose is then ignored.
+        // `time()` fails for under a second after commissioning. A dose is then ignored.
         self.until = match (command, context.time()) {
             (Command::Dose { seconds: seconds @ 1.. }, Ok(now)) => Some(now + Duration::from_secs(seconds.into())),
             _ => None,

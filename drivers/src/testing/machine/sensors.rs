@@ -1,6 +1,6 @@
 //! Devices that send a frame periodically.
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
@@ -13,26 +13,38 @@ use crate::transport::can::{CanFrame, Id};
 pub(super) struct Sensors(BTreeMap<Id, Sensor>);
 
 struct Sensor {
-    message: Rc<Cell<(CanFrame, Duration)>>,
+    behavior: Rc<RefCell<SensorBehavior>>,
     task: usize,
+}
+
+#[derive(Clone)]
+pub(super) struct SensorBehavior {
+    pub(super) frame: CanFrame,
+    pub(super) period: Duration,
+    /// Whether the device sends in this period.
+    pub(super) is_awake: Rc<dyn Fn() -> bool>,
 }
 
 impl Sensors {
     /// Starts a sensor, or changes what it sends next.
-    pub(super) fn set(&mut self, executor: &Executor, bus: &'static Bus, frame: CanFrame, period: Duration) {
+    pub(super) fn set(&mut self, executor: &Executor, bus: &'static Bus, behavior: SensorBehavior) {
+        assert!(behavior.period > Duration::ZERO, "a sensor needs a period above 0");
         let start = || {
-            let message = Rc::new(Cell::new((frame, period)));
-            let (current, clock) = (Rc::clone(&message), executor.clock());
+            let behavior = Rc::new(RefCell::new(behavior.clone()));
+            let (current, clock) = (Rc::clone(&behavior), executor.clock());
             let task = executor.spawn(async move {
                 loop {
-                    let (frame, period) = current.get();
-                    bus.inject(frame);
+                    let SensorBehavior { frame, period, is_awake } = current.borrow().clone();
+                    if is_awake() {
+                        bus.inject(frame);
+                    }
                     clock.sleep(period).await;
                 }
             });
-            Sensor { message, task }
+            Sensor { behavior, task }
         };
-        self.0.entry(frame.id()).or_insert_with(start).message.set((frame, period));
+        let sensor = self.0.entry(behavior.frame.id()).or_insert_with(start);
+        sensor.behavior.replace(behavior);
     }
 
     pub(super) fn silence(&mut self, executor: &Executor, id: Id) {

@@ -86,6 +86,20 @@ fn the_output_moves_to_the_board_that_hears_a_monitored_input_and_stays_if_none_
 }
 
 #[test]
+fn a_drive_that_answers_only_when_commanded_is_started_and_survives_a_failover() {
+    let machine = blank(SETTINGS, 5);
+    machine.set_reply(DRIVE, &[1], SENSOR_PERIOD, SPEED);
+    machine.run_for(seconds(1));
+    assert_eq!(warning(&machine, 0), Some(Warning::SilentDevice(0x183)));
+    machine.commission();
+    let [first, standby, _] = switch_on(&machine);
+    machine.run_until(|| warning(&machine, standby).is_none());
+    machine.cut_power(first);
+    assert!(failover(&machine, first) < FAILOVER);
+    machine.run_until(|| warning(&machine, standby).is_none());
+}
+
+#[test]
 fn a_board_whose_own_check_fails_stops_driving_at_once() {
     let failing = Rc::new(Cell::new(None));
     let seen = Rc::clone(&failing);
