@@ -119,7 +119,8 @@ impl Diagnosis {
 impl Symptoms<'_, '_> {
     /// Adds the mistake of a program that reports its fitness, but has not switched the lease on.
     /// It is not for C, whose controller reports its fitness even if it has no output.
-    pub(crate) fn check_lease(mut self) -> Self {
+    #[must_use]
+    pub fn check_lease(mut self) -> Self {
         if self.raft.lacks_lease() && self.link.fault.is_none() {
             self.link.fault = Trouble { cause: Cause::NO_PROMISE, nodes: NodeSet::EMPTY.with(self.raft.config().id) };
         }

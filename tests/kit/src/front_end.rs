@@ -91,7 +91,7 @@ impl<const T: usize> Slot<T> {
     pub fn health(&self, diagnosis: &mut Diagnosis) -> Health {
         match self.started() {
             Started::Asynchronous(node) => node.health(diagnosis),
-            Started::Plain(main_loop) => main_loop.look().symptoms(LinkReport::NONE).health(diagnosis),
+            Started::Plain(main_loop) => main_loop.look().symptoms(LinkReport::NONE).check_lease().health(diagnosis),
         }
     }
 
