@@ -54,7 +54,9 @@ impl<B: Board> LogFlash<'_, B> {
     /// Waits for an erase that a stopped node has begun.
     pub(super) fn finish_erase(&mut self) {
         let erasing = self.0.borrow().erasing;
-        _ = erasing.map(|offset| finish(|| self.poll_erase(offset)));
+        if let Some(offset) = erasing {
+            _ = finish(|| self.poll_erase(offset));
+        }
     }
 
     /// Returns the outcome of an erase or a sync, which fails if it stays pending.

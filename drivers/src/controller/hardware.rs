@@ -40,8 +40,9 @@ pub(super) struct FrameSorter<'a, P> {
     /// A frame for which `tool_frames` had no space.
     pub(super) overflow: Option<FrameAddress>,
     service: MachineService,
-    /// Since the service's last step: each board's announcement, and whether a reason has arrived.
-    heard: ([Option<u32>; BOARDS], bool),
+    /// Each board's announcement since the service's last step, and whether a reason has arrived.
+    announced: [Option<u32>; BOARDS],
+    has_reason: bool,
     /// The start of the last cycle. The port was empty then.
     pub(super) emptied_at: Instant,
 }
@@ -62,7 +63,6 @@ impl<'a, P: CanPort> FrameSorter<'a, P> {
         (cluster_frames, tool_frames): (&'a mut Deque<CanFrame, QUEUE>, &'a mut Deque<ToolFrame, QUEUE>),
         now: Instant,
     ) -> Self {
-        let (service, heard) = Default::default();
         Self {
             port,
             bus,
@@ -71,8 +71,9 @@ impl<'a, P: CanPort> FrameSorter<'a, P> {
             inputs,
             tool_frames,
             overflow: None,
-            service,
-            heard,
+            service: MachineService::default(),
+            announced: [None; BOARDS],
+            has_reason: false,
             emptied_at: now,
         }
     }
@@ -97,11 +98,12 @@ impl<'a, P: CanPort> FrameSorter<'a, P> {
     /// Runs the service. Its frames count as heard now: with the time before a long erase, the
     /// other boards would seem silent, which permits ERASE.
     pub(super) fn step_service(&mut self, facts: &BoardFacts) -> ServiceActions {
-        let (announced, has_reason) = core::mem::take(&mut self.heard);
-        for (board, machine) in announced.into_iter().enumerate() {
-            _ = machine.map(|machine| self.service.hear(facts.now, board, machine));
+        for (board, announced) in self.announced.iter_mut().enumerate() {
+            if let Some(machine) = announced.take() {
+                self.service.hear(facts.now, board, machine);
+            }
         }
-        if has_reason {
+        if core::mem::take(&mut self.has_reason) {
             self.service.hear_reason(facts.now);
         }
         self.service.step(facts)
@@ -121,9 +123,11 @@ impl<'a, P: CanPort> FrameSorter<'a, P> {
             return;
         }
         if let Some((board, machine)) = ServiceFrame::decode_announcement(self.health_id, id, frame.data()) {
-            _ = self.heard.0.get_mut(usize::from(board.get())).map(|heard| *heard = Some(machine));
+            if let Some(announced) = self.announced.get_mut(usize::from(board.get())) {
+                *announced = Some(machine);
+            }
         } else if ServiceFrame::is_reason(self.health_id, id) {
-            self.heard.1 = true;
+            self.has_reason = true;
         }
     }
 }

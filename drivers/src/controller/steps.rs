@@ -9,7 +9,7 @@ use quoring_ports::Clock;
 use super::hardware::{Hardware, QUEUE, ToolFrame};
 use super::{Board, Controller, Cycle, Reason};
 use crate::UpdateError;
-use crate::engine::controller::{EVENT_WARNING, OutputFacts, QueuedFrame};
+use crate::engine::controller::{EVENT_WARNING, QueuedFrame};
 use crate::plain::PlainNode;
 use crate::transport::can::{CanFrame, CanPort};
 use crate::typed::{Error, Replica, TypedState};
@@ -20,7 +20,7 @@ const RETRY: Duration = Duration::from_millis(1);
 impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGES: usize>
     Controller<'_, S, B, BYTES, FRAME, PAGES>
 {
-    /// Receives the frames since the last cycle, and checks the inputs and the outputs.
+    /// Receives the frames since the last cycle, checks the inputs, and clears the outputs.
     pub(super) fn check_frames(&mut self, now: Instant) {
         let runs = self.runs();
         let hardware = &mut *self.hardware.borrow_mut();
@@ -36,10 +36,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             frames.port.state();
         }
         self.rules.begin(now);
-        for (output, slot) in self.settings.outputs.iter().zip(&mut *self.outputs) {
-            self.rules.check_output(&OutputFacts { frame: output.address, loses_data: false, has_bus_fault: false });
-            slot.data = None;
-        }
+        self.outputs.iter_mut().for_each(|slot| slot.data = None);
         frames.inputs.iter_mut().for_each(|slot| slot.check(&mut self.rules));
         if let Some(frame) = frames.overflow.take() {
             self.rules.drop_frame(frame);
@@ -100,7 +97,9 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         };
         // Frames that the product ignores must not push out a command that waits for a leader.
         for _ in 0..queue.len() {
-            _ = queue.pop_front().filter(|frame| decode(frame).is_some()).map(|frame| queue.push_back(frame));
+            if let Some(frame) = queue.pop_front().filter(|frame| decode(frame).is_some()) {
+                _ = queue.push_back(frame);
+            }
         }
         let before = queue.len();
         while let Some(frame) = queue.front()

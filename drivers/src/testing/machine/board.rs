@@ -20,19 +20,16 @@ pub(super) struct VirtualBoard {
     clock: OnBoard<ChipClock>,
     /// The jumpers are read at the start.
     id: u8,
-    margin: Duration,
 }
 
 impl VirtualBoard {
-    pub(super) fn new(parts: &Rc<Peripherals>, bus: CanConfig) -> Self {
+    pub(super) fn new(parts: &Rc<Peripherals>) -> Self {
         let (slot, clock) = (parts.slot(), ChipClock(Rc::clone(&parts.chip)));
-        let longest_frame = bus.micros_of_frame(bus.frame_size());
         Self {
             parts: Rc::clone(parts),
             flash: ChipFlash { chip: Rc::clone(&parts.chip), cells: Rc::clone(&slot.flash) },
             clock: OnBoard::new(clock, &slot.uid.get().to_le_bytes(), parts.cabinet.random()),
             id: slot.jumper.get(),
-            margin: Duration(LATENCY.0 + 2 * u64::from(longest_frame)),
         }
     }
 }
@@ -90,7 +87,8 @@ impl Board for VirtualBoard {
     }
 
     fn margin(&self) -> Duration {
-        self.margin
+        let (shared, _) = self.parts.can.get().expect("the controller starts CAN before it asks");
+        shared.margin()
     }
 
     fn feed_watchdog(&mut self) {

@@ -58,7 +58,7 @@ pub(super) async fn main<S: TypedState + Default, const BYTES: usize, const FRAM
 ) {
     let (chip, slot) = (&parts.chip, parts.slot());
     let mut memory = Memory::<_, { BOARDS - 1 }, FRAME, 32, 64>::new();
-    let mut controller = Controller::new(settings, VirtualBoard::new(&parts, settings.bus), &mut memory)
+    let mut controller = Controller::new(settings, VirtualBoard::new(&parts), &mut memory)
         .unwrap_or_else(|error| panic!("board {} refuses its settings: {error}", parts.board));
     let (mut state, mut active_term) = (Vec::new(), None);
     while !slot.is_hung.get() {
