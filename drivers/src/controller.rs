@@ -39,6 +39,7 @@ pub use self::report::{Reason, Report, Warning};
 pub use self::run::Controller;
 pub use self::service::Button;
 pub use self::settings::{Settings, SetupError};
+pub use crate::engine::timing::FlashTiming;
 #[doc(no_inline)]
 pub use crate::transport::can::CanConfig;
 

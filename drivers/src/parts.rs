@@ -5,6 +5,7 @@ pub use quoring_ring::Memory;
 
 pub use crate::engine::controller;
 pub use crate::engine::diagnosis::Symptoms;
+pub use crate::engine::timing;
 pub use crate::plain::memory::{Parts, Sizes};
 #[cfg(feature = "std")]
 pub use crate::readable::Readable;

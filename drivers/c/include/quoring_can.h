@@ -63,6 +63,23 @@ int quoring_add_can(quoring_config_t *config, const quoring_can_t *can);
  * It brings its own code for keys, so define QUORING_NO_KEY to leave out the other. */
 int quoring_add_sealed_can(quoring_config_t *config, const quoring_can_t *can);
 
+/* The worst-case times of the flash that holds the log. The port for STM32 provides them. */
+typedef struct {
+    uint32_t write_us;         /* for 256 bytes */
+    uint32_t erase_us;         /* for a page; 0 for FRAM */
+    bool erases_in_background; /* `erase` returns QUORING_BUSY, and the program runs on meanwhile */
+} quoring_flash_timing_t;
+
+/* Sets `election_timeout_us` and `heartbeat_us` to the shortest values that hold on this flash and
+ * bus, as `quoring bound` calculates them. `bus_load` is the percentage of the bus that your own
+ * frames and other devices take, up to 75. Call it last, when the configuration is complete.
+ *
+ * Unless `longest_gap_us` is NULL, it gets the longest time without an active node after that has
+ * failed. Returns QUORING_E_BUS if a link is not CAN. If the boards have different flash, pass the
+ * timing of the slowest on all of them. */
+int quoring_derive_timeouts(quoring_config_t *config, const quoring_flash_timing_t *flash, uint8_t bus_load,
+                            uint32_t *longest_gap_us);
+
 #ifdef __cplusplus
 }
 #endif

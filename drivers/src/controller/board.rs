@@ -3,6 +3,7 @@
 use quoring_core::{Duration, Instant};
 use quoring_ports::{Clock, Medium};
 
+use super::FlashTiming;
 use crate::transport::can::{CanConfig, CanFrame, CanPort, Id, NotSent};
 
 /// The hardware of one board. Implement it only for a chip that
@@ -26,6 +27,10 @@ pub trait Board {
 
     /// Returns the flash.
     fn flash(&mut self) -> &mut Self::Flash;
+
+    /// Returns the worst-case times of that flash, from its data sheet. The timeouts follow from
+    /// them.
+    fn flash_timing(&self) -> FlashTiming;
 
     /// Starts the CAN controller. It is called once. The port must receive the cluster's frames and
     /// all that match one of the `filters`, and may receive others.

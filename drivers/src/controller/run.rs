@@ -7,7 +7,7 @@ use core::task::Poll;
 
 use embassy_futures::select::select;
 use embassy_futures::yield_now;
-use quoring_core::{ClusterId, Instant, NodeId};
+use quoring_core::{Duration, Instant, NodeId};
 use quoring_ports::{Clock, Link, PolledStore};
 
 use super::commands::Submissions;
@@ -30,6 +30,7 @@ pub struct Controller<'a, S: TypedState + 'static, B: Board, const BYTES: usize,
     pub(super) settings: Settings<S, BYTES, FRAME>,
     pub(super) hardware: &'a RefCell<Hardware<'a, B>>,
     pub(super) clock: B::Clock,
+    longest_gap: Duration,
     pub(super) launcher: Launcher<'a, B, FRAME, PAGES>,
     pub(super) node: Option<BoardNode<'a, B, FRAME, PAGES>>,
     /// Why the node has not started, or has halted.
@@ -73,7 +74,7 @@ impl<'a, S: TypedState + Default, B: Board, const BYTES: usize, const FRAME: usi
         settings.check(PEERS, SLOTS)?;
         let id =
             NodeId::new(board.id()).filter(|id| id.get() < settings.boards).ok_or(SetupError::BoardId(board.id()))?;
-        let (config, clock) = (settings.config(id, ClusterId(0)), board.clock());
+        let ((config, longest_gap), clock) = (settings.config(id, board.flash_timing()), board.clock());
         config.validate().map_err(SetupError::Config)?;
         memory.buffers.check(&config, settings.bus).map_err(SetupError::Bus)?;
         let port = board.start_can(settings.bus, &mut settings.filters()).map_err(SetupError::Board)?;
@@ -100,6 +101,7 @@ impl<'a, S: TypedState + Default, B: Board, const BYTES: usize, const FRAME: usi
             settings,
             hardware,
             clock,
+            longest_gap,
             error: launcher.load_machine_id().err(),
             launcher,
             node: None,
@@ -171,6 +173,17 @@ impl<'a, S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const 
     /// Returns this board's copy of the state, which may be old.
     pub fn state(&self) -> &S {
         &self.replica
+    }
+
+    /// Returns the election timeout.
+    pub const fn election_timeout(&self) -> Duration {
+        self.launcher.config.election_timeout
+    }
+
+    /// Returns the longest time without an active board after that has failed, if nothing else
+    /// fails and no frame is lost. Most failovers take little more than the election timeout.
+    pub const fn longest_gap(&self) -> Duration {
+        self.longest_gap
     }
 
     /// Returns what is wrong with the board, as of the last cycle.

@@ -4,8 +4,9 @@ use core::fmt;
 
 use quoring_core::{ClusterId, Config, Duration, NodeId, NodeSet};
 
-use super::{CommandInput, DATA, IdFilter, Input, Output};
+use super::{CommandInput, DATA, FlashTiming, IdFilter, Input, Output};
 use crate::engine::controller::{BOARDS, CycleSettings, FrameAddress, ReservedIds, WarningKind};
+use crate::engine::timing::Platform;
 use crate::transport::can::CanConfig;
 use crate::typed::TypedState;
 
@@ -25,7 +26,8 @@ pub struct Settings<S: TypedState + 'static, const BYTES: usize = 64, const FRAM
     pub(crate) inputs: &'static [Input],
     pub(crate) outputs: &'static [Output],
     pub(crate) commands: &'static [CommandInput<S::Command>],
-    pub(crate) election_timeout: Duration,
+    election_timeout: Option<Duration>,
+    pub(crate) bus_load: u8,
     pub(crate) drift_ppm: u32,
     pub(crate) release: Duration,
     pub(crate) snapshot_pages: u16,
@@ -63,6 +65,8 @@ pub enum SetupError {
     SnapshotPages,
     /// The election timeout is 5 ms or less.
     ElectionTimeout,
+    /// The load of the bus is above 75 percent.
+    BusLoad,
     /// The configuration of the node is invalid.
     Config(crate::ConfigError),
     /// The settings of the bus are invalid.
@@ -87,7 +91,8 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
             inputs: &[],
             outputs: &[],
             commands: &[],
-            election_timeout: Duration::from_millis(1000),
+            election_timeout: None,
+            bus_load: 50,
             drift_ppm: 200,
             release: Duration::ZERO,
             snapshot_pages: 1,
@@ -120,11 +125,18 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         Self { release, ..self }
     }
 
-    /// Sets the election timeout; by default, 1 s. A failover takes about 1.3 times as long. It
-    /// must [outlast several flash erases](crate::guide::tuning).
+    /// Sets how much of the bus the product's frames and other devices take, in percent, up to 75.
+    /// The default is 50. A lower load gives a faster [failover](crate::guide::tuning).
+    #[must_use]
+    pub const fn with_bus_load(self, bus_load: u8) -> Self {
+        Self { bus_load, ..self }
+    }
+
+    /// Sets the election timeout. By default, it is the shortest one that the board's flash and the
+    /// bus allow. If the boards have different flash, set the timeout of the slowest.
     #[must_use]
     pub const fn with_election_timeout(self, election_timeout: Duration) -> Self {
-        Self { election_timeout, ..self }
+        Self { election_timeout: Some(election_timeout), ..self }
     }
 
     /// Sets the worst error of any board's clock, at any temperature. The default of 200 ppm suits
@@ -148,11 +160,16 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         Self { configure, ..self }
     }
 
-    /// Returns the configuration of a board's node.
-    pub(super) fn config(&self, id: NodeId, cluster: ClusterId) -> Config {
-        let voters = NodeSet::first(self.boards.into());
+    /// Returns the configuration of a board's node, and the longest gap of a failover.
+    pub(crate) fn config(&self, id: NodeId, flash: FlashTiming) -> (Config, Duration) {
+        let (cluster, voters) = (ClusterId(0), NodeSet::first(self.boards.into()));
         let mut config = Config::new(id, cluster, voters);
-        config.set_election_timeout(self.election_timeout);
+        config.lease_drift = Some(self.drift_ppm);
+        let platform = Platform::on_can(&config, (flash, self.snapshot_pages), &self.bus, self.bus_load);
+        match self.election_timeout {
+            Some(timeout) => config.set_election_timeout(timeout),
+            None => platform.set_shortest_timeout(&mut config),
+        }
         #[cfg(feature = "time")]
         {
             config.time_stamps = true;
@@ -160,7 +177,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         (self.configure)(&mut config);
         (config.id, config.cluster, config.voters, config.spares) = (id, cluster, voters, NodeSet::EMPTY);
         config.lease_drift = Some(self.drift_ppm);
-        config
+        (config, platform.longest_gap(&config))
     }
 
     pub(super) fn for_cycles(&self, election_timeout: Duration, port_margin: Duration) -> CycleSettings {
@@ -199,7 +216,10 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         require(reserved.check_service().kind == WarningKind::NONE, SetupError::HealthId)?;
         require(self.bus.bit_rate() >= LOWEST_BIT_RATE, SetupError::BitRate)?;
         // Such a number is meant as milliseconds. No cluster would keep a leader with it.
-        require(self.election_timeout > Duration::from_millis(5), SetupError::ElectionTimeout)?;
+        require(self.election_timeout.is_none_or(|timeout| timeout.0 > 5000), SetupError::ElectionTimeout)?;
+        require(self.bus_load <= Platform::HIGHEST_BUS_LOAD, SetupError::BusLoad)?;
+        // The calculation of the timeouts would not end with such a drift.
+        require(self.drift_ppm < 100_000, SetupError::Config(crate::ConfigError::LeaseDrift))?;
         require(self.all_inputs().count().max(self.outputs.len()) <= slots, SetupError::Slots)?;
         if let Some(output) = self.outputs.iter().find(|output| output.period == Duration::ZERO) {
             return Err(SetupError::Period(output.address.id));
@@ -271,6 +291,7 @@ impl fmt::Display for SetupError {
             Self::ElectionTimeout => {
                 f.write_str("the election timeout must be above 5 ms: use `Duration::from_millis`")
             }
+            Self::BusLoad => f.write_str("the bus load must be at most 75 percent: use a higher bit rate"),
             Self::Config(error) => error.fmt(f),
             Self::Bus(error) => error.fmt(f),
             Self::Layout(error) => error.fmt(f),

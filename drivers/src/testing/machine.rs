@@ -141,7 +141,10 @@ impl<S: TypedState + Default + 'static> Machine<S> {
                 Box::pin(firmware::main(parts, settings, control))
             }),
             sensors: RefCell::default(),
-            election_timeout: settings.election_timeout,
+            election_timeout: settings
+                .config(crate::NodeId::default(), crate::controller::FlashTiming::STM32_SHARED_BANK)
+                .0
+                .election_timeout,
             state: PhantomData,
         };
         machine.with_seed(0)

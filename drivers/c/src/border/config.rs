@@ -129,6 +129,20 @@ impl Extensible {
         Ok(self.0.wrapping_byte_add(FIRST_SIZE).cast())
     }
 
+    /// Returns a copy of the configuration.
+    pub fn read(&self) -> Result<RawConfig, Code> {
+        In(self.0.cast_const()).check().map(|config| config.get())
+    }
+
+    pub fn set_timeouts(&self, election_timeout_us: u32, heartbeat_us: u32) -> Result<(), Code> {
+        const { assert!(offset_of!(RawConfig, heartbeat_us) == offset_of!(RawConfig, election_timeout_us) + 4) };
+        let (both, place) = ([election_timeout_us, heartbeat_us], offset_of!(RawConfig, election_timeout_us));
+        self.additions()?;
+        // SAFETY: the structure has additions, and these fields come before them.
+        unsafe { copy(both.as_ptr().cast(), self.0.wrapping_byte_add(place).cast(), size_of_val(&both)) };
+        Ok(())
+    }
+
     pub fn set_crc(&self, crc: RawCrc) -> Result<(), Code> {
         require(stated_size(self.0.cast())? == size_of::<RawConfig>(), Code::E_VERSION)?;
         let place = self.0.wrapping_byte_add(offset_of!(RawConfig, crc));

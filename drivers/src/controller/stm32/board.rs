@@ -73,6 +73,10 @@ macro_rules! __stm32_board_type {
                 &mut self.flash
             }
 
+            fn flash_timing(&self) -> $crate::controller::FlashTiming {
+                $crate::controller::FlashTiming::STM32_SHARED_BANK
+            }
+
             fn start_can(
                 &mut self,
                 bus: $crate::transport::can::CanConfig,

@@ -9,7 +9,7 @@ use super::flash::ChipFlash;
 use super::peripherals::{LATENCY, Peripherals, WithdrawingPort};
 use super::port::ChipPort;
 use crate::clock::OnBoard;
-use crate::controller::{Board, Button, IdFilter};
+use crate::controller::{Board, Button, FlashTiming, IdFilter};
 use crate::testing::can_bus::{BusController, Format};
 use crate::transport::can::{CanConfig, CanFrame, Id, NotSent, SharedPort, raw_id};
 use crate::{Duration, Instant};
@@ -54,6 +54,10 @@ impl Board for VirtualBoard {
 
     fn flash(&mut self) -> &mut ChipFlash {
         &mut self.flash
+    }
+
+    fn flash_timing(&self) -> FlashTiming {
+        FlashTiming::STM32_SHARED_BANK
     }
 
     fn start_can(

@@ -50,6 +50,10 @@ impl Board for SimulatedBoard {
         &mut self.flash
     }
 
+    fn flash_timing(&self) -> quoring::controller::FlashTiming {
+        quoring::controller::FlashTiming::STM32_SHARED_BANK
+    }
+
     fn start_can(
         &mut self,
         _: CanConfig,

@@ -25,6 +25,7 @@ use crate::cycle::{RawFrameFacts, RawReason};
 use crate::functions::VERSION;
 use crate::reports::{EVENT_TEXTS, NO_NODE, RawEvent, RawPeer, RawStatus};
 use crate::service::{RawFacts, RawOrders, RawServiceFrame, action_number};
+use crate::timeouts::RawFlashTiming;
 
 const HEADERS: &str = concat!(
     include_str!("../../../include/quoring.h"),
@@ -129,6 +130,7 @@ fn conditions_of_controller() -> Vec<String> {
         format!("sizeof(quoring_input_history_t) >= {}", size_of::<InputHistory>()),
         format!("sizeof(quoring_frame_gate_t) >= {}", size_of::<FrameGate>()),
     ];
+    layout!(all, RawFlashTiming, quoring_flash_timing_t: write_us, erase_us, erases_in_background);
     layout!(all, RawReason, quoring_reason_t: id, error, kind, bus, cause);
     layout!(all, CycleWarning, quoring_warning_t: id, value, kind, bus);
     layout!(all, RawFrameFacts, quoring_frame_facts_t: id, timeout_us, age_us, size, flags, bus, last_size, has_data,

@@ -1,0 +1,103 @@
+//! The election timeout and the failover time that follow from the flash and the link. The
+//! controllers and `quoring bound` share this calculation.
+
+use quoring_core::{Config, Duration};
+
+/// The worst-case times of the flash that holds the log.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+pub struct FlashTiming {
+    /// The time to write 256 bytes.
+    pub write: Duration,
+    /// The time to erase a page; zero for FRAM.
+    pub erase: Duration,
+    /// Whether the program runs on during an erase. It then delays commands and votes, but neither
+    /// heartbeats nor the lease.
+    pub erases_in_background: bool,
+}
+
+impl FlashTiming {
+    /// An STM32G0 or G4 with code in the log's bank, so that an erase stalls the chip.
+    pub const STM32_SHARED_BANK: Self =
+        Self { write: Duration::from_millis(4), erase: Duration::from_millis(40), erases_in_background: false };
+
+    /// An STM32G0 or G4 with the log in a bank without code.
+    pub const STM32_SEPARATE_BANK: Self = Self { erases_in_background: true, ..Self::STM32_SHARED_BANK };
+
+    /// Returns the longest time until a small record is durable.
+    const fn longest_write(&self) -> Duration {
+        Duration(self.write.0.saturating_add(self.erase.0))
+    }
+}
+
+/// The flash and the link of a cluster.
+#[derive(Clone, Copy, Debug)]
+pub struct Platform {
+    /// Its `erase` is that of all pages of a snapshot.
+    pub flash: FlashTiming,
+    /// The longest time for a message and its response.
+    pub round_trip: Duration,
+    /// The link has no space for more frequent heartbeats.
+    pub shortest_heartbeat: Duration,
+}
+
+impl Platform {
+    /// Returns the timeout that a node with this heartbeat interval needs.
+    pub fn needed_timeout(&self, config: &Config) -> Duration {
+        let write = self.flash.longest_write();
+        let stall = if self.flash.erases_in_background { self.flash.write } else { write };
+        let needed = config.needed_timeout(self.round_trip, stall);
+        // A leader waits only so long for a store that erases.
+        if write > Config::LONGEST_ERASE { needed.max(write) } else { needed }
+    }
+
+    /// Sets the election timeout, and the heartbeat interval that goes with it.
+    pub fn set_timeout(&self, config: &mut Config, timeout: Duration) {
+        config.set_election_timeout(timeout);
+        config.heartbeat_interval = config.heartbeat_interval.max(self.shortest_heartbeat);
+    }
+
+    /// Sets the shortest timeouts with which the leader stays, in whole milliseconds.
+    pub fn set_shortest_timeout(&self, config: &mut Config) {
+        let mut needed = self.shortest_heartbeat.times(3).max(Duration(1));
+        // A longer timeout may have a longer heartbeat interval, and then needs a little more.
+        loop {
+            self.set_timeout(config, Duration::from_millis(needed.0.div_ceil(1000)));
+            needed = self.needed_timeout(config);
+            if needed <= config.election_timeout {
+                return;
+            }
+        }
+    }
+
+    /// Returns the longest time from the failure of the leader to the next commit.
+    pub const fn failover_bound(&self, config: &Config) -> Duration {
+        config.failover_bound(self.round_trip, self.flash.longest_write())
+    }
+
+    /// Returns the longest time without an active node after it has failed.
+    pub const fn longest_gap(&self, config: &Config) -> Duration {
+        config.takeover_bound(self.round_trip, self.flash.longest_write())
+    }
+}
+
+#[cfg(feature = "can")]
+impl Platform {
+    /// The most that other devices may take of a bus, in percent.
+    pub const HIGHEST_BUS_LOAD: u8 = 75;
+
+    /// Returns the platform of the nodes in `config` on a CAN bus, of which other devices take
+    /// `load` percent.
+    pub fn on_can(
+        config: &Config,
+        (flash, snapshot_pages): (FlashTiming, u16),
+        bus: &crate::transport::can::CanConfig,
+        load: u8,
+    ) -> Self {
+        let _ = config;
+        let free = 100 - u32::from(load.min(Self::HIGHEST_BUS_LOAD));
+        let round_trip = Duration((bus.micros_of_frame(8) * 12 * 100 / free).into());
+        let flash = FlashTiming { erase: flash.erase.times(snapshot_pages.max(1).into()), ..flash };
+        Self { flash, round_trip, shortest_heartbeat: Duration::ZERO }
+    }
+}
