@@ -71,14 +71,17 @@ typedef struct {
 } quoring_flash_timing_t;
 
 /* Sets `election_timeout_us` and `heartbeat_us` to the shortest values that hold on this flash and
- * bus, as `quoring bound` calculates them. `bus_load` is the percentage of the bus that your own
- * frames and other devices take, up to 75. Call it last, when the configuration is complete.
+ * bus, with the calculation of `quoring bound`. Call it last, when the configuration is complete.
+ * If the boards have different flash, pass the timing of the slowest on all of them.
  *
- * Unless `longest_gap_us` is NULL, it gets the longest time without an active node after that has
- * failed. Returns QUORING_E_BUS if a link is not CAN. If the boards have different flash, pass the
- * timing of the slowest on all of them. */
+ * `bus_load` is the percentage of the bus that your own frames and other devices take, up to 75.
+ * `release_us` is the time that the output takes to go off, as in quoring_board_t. Unless
+ * `longest_gap_us` is NULL, it gets the longest time without an active node after that has failed.
+ *
+ * Returns QUORING_E_BUS if a link is not CAN, and QUORING_E_KEY for a key without
+ * quoring_add_sealed_can(). After an error, the configuration is unchanged. */
 int quoring_derive_timeouts(quoring_config_t *config, const quoring_flash_timing_t *flash, uint8_t bus_load,
-                            uint32_t *longest_gap_us);
+                            uint32_t release_us, uint32_t *longest_gap_us);
 
 #ifdef __cplusplus
 }

@@ -1,13 +1,15 @@
 //! `quoring_derive_timeouts`
 
-use quoring::Duration;
-use quoring::parts::timing::{FlashTiming, Platform};
+use quoring::parts::controller::{BoardTiming, HIGHEST_BUS_LOAD};
+use quoring::parts::timing::FlashTiming;
+use quoring::transport::can::CanConfig;
+use quoring::{Duration, NodeId};
 
 use crate::border::config::Extensible;
 use crate::border::{In, Out};
 use crate::code::{Code, require};
-use crate::config::AddedLink;
-use crate::settings::raft_config;
+use crate::config::{AddedLink, RawConfig};
+use crate::settings::{message_size, raft_config};
 
 /// `quoring_flash_timing_t`
 #[repr(C)]
@@ -17,31 +19,54 @@ pub struct RawFlashTiming {
     pub erases_in_background: u8,
 }
 
-pub fn derive(config: Extensible, flash: In<RawFlashTiming>, bus_load: u8, gap: Out<u32>) -> Result<(), Code> {
+pub fn derive(
+    config: Extensible,
+    flash: In<RawFlashTiming>,
+    bus_load: u8,
+    release: u32,
+    gap: Out<u32>,
+) -> Result<(), Code> {
     let (mut raw, flash) = (config.read()?, flash.aligned()?);
-    require(bus_load <= Platform::HIGHEST_BUS_LOAD, Code::E_ARGUMENT)?;
-    let flash = FlashTiming {
-        write: Duration(flash.write_us.into()),
-        erase: Duration(flash.erase_us.into()),
-        erases_in_background: flash.erases_in_background != 0,
-    };
+    require(bus_load <= HIGHEST_BUS_LOAD, Code::E_ARGUMENT)?;
+    require(raw.additions.failed == 0, Code::E_ADDITION)?;
     (raw.election_timeout_us, raw.heartbeat_us) = (0, 0);
     let mut node = raft_config(&raw)?;
-    let on = |link: &AddedLink| match link {
-        AddedLink::Can(can) => Ok(Platform::on_can(&node, (flash, raw.flash.snapshot_pages), &can.bus()?, bus_load)),
-        _ => Err(Code::E_BUS),
+    // The calculation is the same on a witness, which is no valid node.
+    node.id = node.voters.iter().find(|id| !is_witness(&raw, *id)).unwrap_or(node.id);
+    let timing = BoardTiming {
+        flash: FlashTiming {
+            write: Duration(flash.write_us.into()),
+            erase: Duration(flash.erase_us.into()),
+            erases_in_background: flash.erases_in_background != 0,
+        },
+        snapshot_pages: raw.flash.snapshot_pages,
+        bus: bus_of(&raw.additions.link)?,
+        bus_load,
+        message_size: message_size(&raw) as u16,
+        has_key: !raw.key.is_null(),
+        release: Duration(release.into()),
     };
-    let platform = match &raw.additions.link {
-        // The cluster must work with each link alone.
-        AddedLink::Two(links) => {
-            let [first, second] = links.get();
-            core::cmp::max_by_key(on(&first.link)?, on(&second.link)?, |platform| platform.round_trip)
-        }
-        link => on(link)?,
-    };
-    platform.set_shortest_timeout(&mut node);
+    // Without short tags, each heartbeat takes dozens of frames.
+    require(!timing.has_key || raw.additions.link_code.is_some_and(|code| code.uses_key), Code::E_KEY)?;
+    timing.derive_timeouts(&mut node)?;
     let micros = |time: Duration| u32::try_from(time.0).map_err(|_| Code::E_TIMEOUTS);
-    let longest_gap = micros(platform.longest_gap(&node))?;
+    let longest_gap = micros(timing.platform(&node).longest_gap(&node))?;
     config.set_timeouts(micros(node.election_timeout)?, micros(node.heartbeat_interval)?)?;
     if gap.is_null() { Ok(()) } else { gap.write(longest_gap) }
+}
+
+fn is_witness(raw: &RawConfig, id: NodeId) -> bool {
+    raw.additions.witness_code.is_some() && raw.additions.witness_id == id.get()
+}
+
+/// Returns the bus of a link. Of two, it is the slower one, which must suffice alone.
+fn bus_of(link: &AddedLink) -> Result<CanConfig, Code> {
+    match link {
+        AddedLink::Can(can) => can.bus(),
+        AddedLink::Two(links) => {
+            let [first, second] = links.get();
+            Ok(core::cmp::max_by_key(bus_of(&first.link)?, bus_of(&second.link)?, |bus| bus.micros_of_frame(8)))
+        }
+        _ => Err(Code::E_BUS),
+    }
 }

@@ -41,7 +41,8 @@ impl<C> CommandInput<C> {
         Self { input: Input { kind: InputKind::Command, ..Input::optional(id, min_size) }, decode }
     }
 
-    /// Drops a frame that finds no leader within this time; by default, three election timeouts.
+    /// Drops a frame that finds no leader within this time; by default, three election timeouts,
+    /// but at least 600 ms.
     #[must_use]
     pub const fn within(mut self, time: Duration) -> Self {
         self.input.timeout = time;

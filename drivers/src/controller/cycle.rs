@@ -117,8 +117,9 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// Submits a command, unless one of the same enum variant, or four others, are still in flight.
     /// Returns whether it has. So call it in each cycle while the state is not what you want.
     ///
-    /// The command expires unless a leader accepts it within an election timeout. For a frame that
-    /// all boards receive, use a [`CommandInput`](super::CommandInput) instead.
+    /// The command expires unless a leader accepts it within an election timeout, or 200 ms if that
+    /// is longer. For a frame that all boards receive, use a
+    /// [`CommandInput`](super::CommandInput) instead.
     pub fn submit(&mut self, command: S::Command) -> bool {
         self.submit_within(command, self.default_expiry)
     }

@@ -74,8 +74,8 @@ impl<'a, S: TypedState + Default, B: Board, const BYTES: usize, const FRAME: usi
         settings.check(PEERS, SLOTS)?;
         let id =
             NodeId::new(board.id()).filter(|id| id.get() < settings.boards).ok_or(SetupError::BoardId(board.id()))?;
-        let ((config, longest_gap), clock) = (settings.config(id, board.flash_timing()), board.clock());
-        config.validate().map_err(SetupError::Config)?;
+        let (config, longest_gap) = settings.config(id, board.flash_timing()).map_err(SetupError::Config)?;
+        let clock = board.clock();
         memory.buffers.check(&config, settings.bus).map_err(SetupError::Bus)?;
         let port = board.start_can(settings.bus, &mut settings.filters()).map_err(SetupError::Board)?;
         let mut rules = ControlCycle::default();

@@ -2,11 +2,12 @@
 
 use core::fmt;
 
-use quoring_core::{ClusterId, Config, Duration, NodeId, NodeSet};
+use quoring_core::{ClusterId, Config, ConfigError, Duration, NodeId, NodeSet};
 
 use super::{CommandInput, DATA, FlashTiming, IdFilter, Input, Output};
-use crate::engine::controller::{BOARDS, CycleSettings, FrameAddress, ReservedIds, WarningKind};
-use crate::engine::timing::Platform;
+use crate::engine::controller::{
+    BOARDS, BoardTiming, CycleSettings, FrameAddress, HIGHEST_BUS_LOAD, ReservedIds, WarningKind,
+};
 use crate::transport::can::CanConfig;
 use crate::typed::TypedState;
 
@@ -27,7 +28,7 @@ pub struct Settings<S: TypedState + 'static, const BYTES: usize = 64, const FRAM
     pub(crate) outputs: &'static [Output],
     pub(crate) commands: &'static [CommandInput<S::Command>],
     election_timeout: Option<Duration>,
-    pub(crate) bus_load: u8,
+    bus_load: u8,
     pub(crate) drift_ppm: u32,
     pub(crate) release: Duration,
     pub(crate) snapshot_pages: u16,
@@ -68,7 +69,7 @@ pub enum SetupError {
     /// The load of the bus is above 75 percent.
     BusLoad,
     /// The configuration of the node is invalid.
-    Config(crate::ConfigError),
+    Config(ConfigError),
     /// The settings of the bus are invalid.
     Bus(crate::transport::can::CanError),
     /// The log does not suit the flash.
@@ -161,14 +162,16 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     }
 
     /// Returns the configuration of a board's node, and the longest gap of a failover.
-    pub(crate) fn config(&self, id: NodeId, flash: FlashTiming) -> (Config, Duration) {
+    pub(crate) fn config(&self, id: NodeId, flash: FlashTiming) -> Result<(Config, Duration), ConfigError> {
         let (cluster, voters) = (ClusterId(0), NodeSet::first(self.boards.into()));
         let mut config = Config::new(id, cluster, voters);
         config.lease_drift = Some(self.drift_ppm);
-        let platform = Platform::on_can(&config, (flash, self.snapshot_pages), &self.bus, self.bus_load);
+        let Self { snapshot_pages, bus, bus_load, release, .. } = *self;
+        let timing =
+            BoardTiming { flash, snapshot_pages, bus, bus_load, message_size: FRAME as u16, has_key: false, release };
         match self.election_timeout {
             Some(timeout) => config.set_election_timeout(timeout),
-            None => platform.set_shortest_timeout(&mut config),
+            None => timing.derive_timeouts(&mut config)?,
         }
         #[cfg(feature = "time")]
         {
@@ -177,7 +180,8 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         (self.configure)(&mut config);
         (config.id, config.cluster, config.voters, config.spares) = (id, cluster, voters, NodeSet::EMPTY);
         config.lease_drift = Some(self.drift_ppm);
-        (config, platform.longest_gap(&config))
+        config.validate()?;
+        Ok((config, timing.platform(&config).longest_gap(&config)))
     }
 
     pub(super) fn for_cycles(&self, election_timeout: Duration, port_margin: Duration) -> CycleSettings {
@@ -217,9 +221,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         require(self.bus.bit_rate() >= LOWEST_BIT_RATE, SetupError::BitRate)?;
         // Such a number is meant as milliseconds. No cluster would keep a leader with it.
         require(self.election_timeout.is_none_or(|timeout| timeout.0 > 5000), SetupError::ElectionTimeout)?;
-        require(self.bus_load <= Platform::HIGHEST_BUS_LOAD, SetupError::BusLoad)?;
-        // The calculation of the timeouts would not end with such a drift.
-        require(self.drift_ppm < 100_000, SetupError::Config(crate::ConfigError::LeaseDrift))?;
+        require(self.bus_load <= HIGHEST_BUS_LOAD, SetupError::BusLoad)?;
         require(self.all_inputs().count().max(self.outputs.len()) <= slots, SetupError::Slots)?;
         if let Some(output) = self.outputs.iter().find(|output| output.period == Duration::ZERO) {
             return Err(SetupError::Period(output.address.id));

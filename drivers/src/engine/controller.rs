@@ -3,6 +3,7 @@
 //! | module | decides |
 //! |---|---|
 //! | `cycle` | whether the board is fit, and when its output ends |
+//! | `timeouts` | the election timeout that suits the flash and the bus |
 //! | `input` | when an input is missing |
 //! | `identifiers`, `warning` | which mistakes of a product are reported |
 //! | `commands` | when a slot takes a command, and which frames of a tool become commands |
@@ -21,6 +22,8 @@ mod identifiers;
 mod input;
 mod machine_id;
 mod service;
+#[cfg(feature = "can")]
+mod timeouts;
 mod warning;
 
 pub use self::buttons::{BEGIN, ERASE};
@@ -32,6 +35,8 @@ pub use self::identifiers::{FrameAddress, ReservedIds};
 pub use self::input::{InputFacts, InputHistory};
 pub use self::machine_id::{UnreadableFlash, id_page, load_machine_id};
 pub use self::service::{BoardFacts, ButtonAction, MachineService, NodeFacts, ServiceActions};
+#[cfg(feature = "can")]
+pub use self::timeouts::{BoardTiming, HIGHEST_BUS_LOAD};
 pub use self::warning::{CycleWarning, WarningKind};
 
 /// The most boards in a machine.

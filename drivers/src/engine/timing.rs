@@ -1,7 +1,7 @@
 //! The election timeout and the failover time that follow from the flash and the link. The
 //! controllers and `quoring bound` share this calculation.
 
-use quoring_core::{Config, Duration};
+use quoring_core::{Config, Duration, divide};
 
 /// The worst-case times of the flash that holds the log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -17,12 +17,17 @@ pub struct FlashTiming {
 }
 
 impl FlashTiming {
-    /// An STM32G0 or G4 with code in the log's bank, so that an erase stalls the chip.
-    pub const STM32_SHARED_BANK: Self =
-        Self { write: Duration::from_millis(4), erase: Duration::from_millis(40), erases_in_background: false };
+    /// An STM32G0 with code in the log's bank, so that an erase stalls the chip.
+    pub const STM32G0: Self = Self { write: Duration(4600), erase: Duration(40_000), erases_in_background: false };
 
-    /// An STM32G0 or G4 with the log in a bank without code.
-    pub const STM32_SEPARATE_BANK: Self = Self { erases_in_background: true, ..Self::STM32_SHARED_BANK };
+    /// The same for an STM32G4.
+    pub const STM32G4: Self = Self { write: Duration(2700), erase: Duration(24_500), erases_in_background: false };
+
+    /// Returns the timing of this flash with the log in a bank without code.
+    #[must_use]
+    pub const fn in_separate_bank(self) -> Self {
+        Self { erases_in_background: true, ..self }
+    }
 
     /// Returns the longest time until a small record is durable.
     const fn longest_write(&self) -> Duration {
@@ -39,6 +44,8 @@ pub struct Platform {
     pub round_trip: Duration,
     /// The link has no space for more frequent heartbeats.
     pub shortest_heartbeat: Duration,
+    /// How long before the end of the lease the output must be switched off.
+    pub release: Duration,
 }
 
 impl Platform {
@@ -46,7 +53,7 @@ impl Platform {
     pub fn needed_timeout(&self, config: &Config) -> Duration {
         let write = self.flash.longest_write();
         let stall = if self.flash.erases_in_background { self.flash.write } else { write };
-        let needed = config.needed_timeout(self.round_trip, stall);
+        let needed = Duration(config.needed_timeout(self.round_trip, stall).0.saturating_add(self.release.0));
         // A leader waits only so long for a store that erases.
         if write > Config::LONGEST_ERASE { needed.max(write) } else { needed }
     }
@@ -57,12 +64,13 @@ impl Platform {
         config.heartbeat_interval = config.heartbeat_interval.max(self.shortest_heartbeat);
     }
 
-    /// Sets the shortest timeouts with which the leader stays, in whole milliseconds.
-    pub fn set_shortest_timeout(&self, config: &mut Config) {
-        let mut needed = self.shortest_heartbeat.times(3).max(Duration(1));
+    /// Sets the shortest timeouts from `least` on with which the leader stays, in whole
+    /// milliseconds. The drift must be valid, or there are none.
+    pub fn set_shortest_timeout(&self, config: &mut Config, least: Duration) {
+        let mut needed = least;
         // A longer timeout may have a longer heartbeat interval, and then needs a little more.
         loop {
-            self.set_timeout(config, Duration::from_millis(needed.0.div_ceil(1000)));
+            self.set_timeout(config, Duration::from_millis(divide(needed.0.saturating_add(999), 1000).0));
             needed = self.needed_timeout(config);
             if needed <= config.election_timeout {
                 return;
@@ -78,26 +86,5 @@ impl Platform {
     /// Returns the longest time without an active node after it has failed.
     pub const fn longest_gap(&self, config: &Config) -> Duration {
         config.takeover_bound(self.round_trip, self.flash.longest_write())
-    }
-}
-
-#[cfg(feature = "can")]
-impl Platform {
-    /// The most that other devices may take of a bus, in percent.
-    pub const HIGHEST_BUS_LOAD: u8 = 75;
-
-    /// Returns the platform of the nodes in `config` on a CAN bus, of which other devices take
-    /// `load` percent.
-    pub fn on_can(
-        config: &Config,
-        (flash, snapshot_pages): (FlashTiming, u16),
-        bus: &crate::transport::can::CanConfig,
-        load: u8,
-    ) -> Self {
-        let _ = config;
-        let free = 100 - u32::from(load.min(Self::HIGHEST_BUS_LOAD));
-        let round_trip = Duration((bus.micros_of_frame(8) * 12 * 100 / free).into());
-        let flash = FlashTiming { erase: flash.erase.times(snapshot_pages.max(1).into()), ..flash };
-        Self { flash, round_trip, shortest_heartbeat: Duration::ZERO }
     }
 }

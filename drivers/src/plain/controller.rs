@@ -19,12 +19,14 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     /// Returns what the service must know about this node.
     pub fn service_facts(&self) -> NodeFacts {
         let status = self.status();
+        let leader = status.leader.filter(|_| status.role != Role::Halted);
         NodeFacts {
             has_entries: status.last.0 > 0,
             is_recovering: status.is_recovering,
-            leader: status.leader.filter(|_| status.role != Role::Halted),
+            leader,
             voters: status.members.voters,
-            wait: self.waits_for(),
+            // Only a rescue needs it, and it takes time in each cycle.
+            wait: if leader.is_none() { self.waits_for() } else { None },
         }
     }
 

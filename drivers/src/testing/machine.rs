@@ -23,11 +23,11 @@ use quoring_core::{Members, NodeSet, Status};
 use quoring_flash_log::mock::{MockFlash, Tear};
 
 use self::cabinet::{BoardSlot, Cabinet};
-use self::firmware::Program;
+use self::firmware::{Observed, Program};
 use self::peripherals::Peripherals;
 use self::sensors::{SensorBehavior, Sensors};
 use super::Executor;
-use crate::controller::{Button, Cycle, Input, Output, Report, Settings};
+use crate::controller::{Button, Cycle, FlashTiming, Input, Output, Report, Settings};
 use crate::engine::controller::FrameAddress;
 use crate::transport::can::{CanFrame, Id};
 use crate::typed::TypedState;
@@ -81,8 +81,8 @@ const STEP: Duration = Duration::from_millis(1);
 /// ```
 ///
 /// Boards are numbered from 0. Time passes only in methods that say "runs", and a test takes the
-/// same course each time. Each board has a watchdog of 1 s, and the flash of an STM32G0, whose
-/// erase stalls it for 22 ms.
+/// same course each time. Each board has a watchdog of 1 s, and by default the flash of an STM32G0,
+/// whose erase stalls it for 40 ms.
 ///
 /// # Panics
 /// The test fails on split brain (two boards drive), a lost command, diverging states, refused
@@ -92,7 +92,6 @@ pub struct Machine<S> {
     cabinet: Rc<Cabinet>,
     program: Program,
     sensors: RefCell<Sensors>,
-    election_timeout: Duration,
     state: PhantomData<fn() -> S>,
 }
 
@@ -141,10 +140,6 @@ impl<S: TypedState + Default + 'static> Machine<S> {
                 Box::pin(firmware::main(parts, settings, control))
             }),
             sensors: RefCell::default(),
-            election_timeout: settings
-                .config(crate::NodeId::default(), crate::controller::FlashTiming::STM32_SHARED_BANK)
-                .0
-                .election_timeout,
             state: PhantomData,
         };
         machine.with_seed(0)
@@ -163,6 +158,18 @@ impl<S> Machine<S> {
     #[must_use]
     pub fn with_seed(self, seed: u64) -> Self {
         self.cabinet.set_seed(seed);
+        self.with_blank_boards()
+    }
+
+    /// Starts again with blank boards that have this flash. Their timeouts follow from it, so use
+    /// that of your firmware, such as `FlashTiming::STM32G4.in_separate_bank()`.
+    #[must_use]
+    pub fn with_flash(self, timing: FlashTiming) -> Self {
+        self.cabinet.flash_timing.set(timing);
+        self.with_blank_boards()
+    }
+
+    fn with_blank_boards(self) -> Self {
         self.boards().for_each(|board| self.replace(board));
         // Refused settings fail here, not in a later call.
         self.executor.run(self.executor.idle());
@@ -180,7 +187,7 @@ impl<S> Machine<S> {
     /// [`replace`](Self::replace) all other boards.
     #[track_caller]
     pub fn rescue(&self, survivor: usize) {
-        self.run_for(Duration(NO_LEADER.0 + 2 * self.election_timeout.0));
+        self.run_for(Duration(NO_LEADER.0 + 2 * self.election_timeout().0));
         self.hold(survivor, Button::Begin);
         self.run_until_ready();
     }
@@ -368,6 +375,20 @@ impl<S> Machine<S> {
         self.slot(board).task.get().is_some()
     }
 
+    /// Returns the election timeout of the boards.
+    #[must_use]
+    #[track_caller]
+    pub fn election_timeout(&self) -> Duration {
+        self.any_board().election_timeout
+    }
+
+    /// Returns their [longest gap](crate::controller::Controller::longest_gap).
+    #[must_use]
+    #[track_caller]
+    pub fn longest_gap(&self) -> Duration {
+        self.any_board().longest_gap
+    }
+
     /// Returns the virtual time.
     #[must_use]
     pub fn now(&self) -> Instant {
@@ -397,6 +418,11 @@ impl<S> Machine<S> {
     fn set_sensor(&self, input: Input, data: &[u8], period: Duration, is_awake: Rc<dyn Fn() -> bool>) {
         let behavior = SensorBehavior { frame: CanFrame::new(can_id(input.address), data), period, is_awake };
         self.sensors.borrow_mut().set(&self.executor, self.cabinet.bus, behavior);
+    }
+
+    #[track_caller]
+    fn any_board(&self) -> Observed {
+        self.cabinet.slots.iter().find_map(|slot| slot.observed.get()).expect("a board must be running")
     }
 
     fn boards(&self) -> std::ops::Range<usize> {

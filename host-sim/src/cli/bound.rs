@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 
 use anyhow::{Result, ensure};
 use clap::Args;
+use quoring::parts::timing::{FlashTiming, Platform};
 use quoring::{ClusterId, Config, Duration, NodeId, NodeSet};
 use serde_json::json;
 
@@ -80,7 +81,7 @@ impl Bound {
         let config = self.config(self.timeout.unwrap_or(shortest));
         self.check(&config)?;
         let holds = self.holds(&config);
-        let failover = config.failover_bound(self.longest_round_trip(), self.longest_write());
+        let failover = self.platform().failover_bound(&config);
         let gap = self.gap(&config);
         let longest = self.within.and_then(|within| self.longest_timeout(&config, within));
         // Scripts that state neither a lease nor an erase ask only for the bound.
@@ -145,15 +146,12 @@ impl Bound {
 
     /// Returns the shortest election timeout that holds, in whole milliseconds.
     fn shortest_timeout(&self) -> Duration {
-        let mut timeout = self.heartbeat.map_or(1, |interval| 3 * interval.0);
-        // A longer timeout may have a longer heartbeat interval, and then needs a little more.
-        loop {
-            let config = self.config(Duration::from_millis(timeout.div_ceil(1000)));
-            if self.holds(&config) {
-                return config.election_timeout;
-            }
-            timeout = self.needed_timeout(&config).0;
-        }
+        let mut config = self.config(Duration::ZERO);
+        let Some(interval) = self.heartbeat else {
+            self.platform().set_shortest_timeout(&mut config, Duration(1));
+            return config.election_timeout;
+        };
+        Duration::from_millis(self.platform().needed_timeout(&config).max(interval.times(3)).0.div_ceil(1000))
     }
 
     /// Returns the longest election timeout whose gap is `within` this time, if that one holds.
@@ -174,7 +172,8 @@ impl Bound {
     }
 
     fn holds(&self, config: &Config) -> bool {
-        config.election_timeout >= self.needed_timeout(config) && config.heartbeat_interval >= self.shortest_interval()
+        config.election_timeout >= self.platform().needed_timeout(config)
+            && config.heartbeat_interval >= self.shortest_interval()
     }
 
     fn links(&self) -> impl Iterator<Item = StatedLink> {
@@ -195,34 +194,31 @@ impl Bound {
         self.links().map(StatedLink::shortest_interval).max().unwrap_or_default()
     }
 
-    fn needed_timeout(&self, config: &Config) -> Duration {
-        if !self.background {
-            return config.needed_timeout(self.longest_round_trip(), self.longest_write());
-        }
-        let needed = config.needed_timeout(self.longest_round_trip(), self.write);
-        // A leader waits only so long for a store that erases.
-        if self.longest_write() > Config::LONGEST_ERASE { needed.max(self.longest_write()) } else { needed }
-    }
-
     /// Returns the longest time without a leader, or with a lease without a driver.
     fn gap(&self, config: &Config) -> Duration {
-        let bound = if self.lease { Config::takeover_bound } else { Config::failover_bound };
-        bound(config, self.longest_round_trip(), self.longest_write())
+        let bound = if self.lease { Platform::longest_gap } else { Platform::failover_bound };
+        bound(&self.platform(), config)
     }
 
-    fn longest_write(&self) -> Duration {
-        Duration(self.write.0 + self.erase.unwrap_or_default().0)
+    fn platform(&self) -> Platform {
+        let erase = self.erase.unwrap_or_default();
+        Platform {
+            flash: FlashTiming { write: self.write, erase, erases_in_background: self.background },
+            round_trip: self.longest_round_trip(),
+            shortest_heartbeat: self.shortest_interval(),
+            release: Duration::ZERO,
+        }
     }
 
     fn config(&self, election_timeout: Duration) -> Config {
-        let usual_interval = Duration(election_timeout.0 / 10).max(self.shortest_interval());
-        Config {
-            election_timeout,
-            heartbeat_interval: self.heartbeat.unwrap_or(usual_interval),
+        let mut config = Config {
             lease_drift: self.lease.then_some(self.drift),
             witness: NodeId::new(2).filter(|_| self.witness),
             ..Config::new(NodeId::default(), ClusterId(0), NodeSet::first(3))
-        }
+        };
+        self.platform().set_timeout(&mut config, election_timeout);
+        config.heartbeat_interval = self.heartbeat.unwrap_or(config.heartbeat_interval);
+        config
     }
 }
 

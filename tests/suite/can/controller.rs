@@ -7,9 +7,12 @@ mod failover;
 mod mistakes;
 mod search;
 mod service;
+mod timeouts;
 mod timers;
 
-use quoring::controller::{Button, CanConfig, CommandInput, Cycle, Input, Output, Reason, Settings, Warning};
+use quoring::controller::{
+    Button, CanConfig, CommandInput, Cycle, FlashTiming, Input, Output, Reason, Settings, Warning,
+};
 use quoring::testing::Machine;
 use quoring::typed::TypedState;
 use quoring::{CommandContext, Duration, Timestamp};
@@ -79,15 +82,22 @@ const HEALTH: u32 = 0x6C0;
 const TIMEOUT: Duration = ms(1000);
 const RELEASE: Duration = ms(30);
 
+/// The slowest flash that erases in the background.
+const SEPARATE_BANK: FlashTiming = FlashTiming::STM32G0.in_separate_bank();
+
 const fn settings(boards: u8, bus: CanConfig) -> Settings<Pump> {
+    derived(boards, bus).with_election_timeout(TIMEOUT).with_release(RELEASE)
+}
+
+/// Returns settings without an election timeout.
+const fn derived(boards: u8, bus: CanConfig) -> Settings<Pump> {
     const COMMANDS: &[CommandInput<Command>] = &[
         CommandInput::new(SWITCH, 1, |data| (data[0] < 2).then_some(Command::Switch(data[0] == 1))),
         CommandInput::new(DOSE, 1, |data| Some(Command::Dose(data[0]))),
         CommandInput::new(NOTE, 2, |data| Some(Command::Note(u16::from_le_bytes([data[0], data[1]])))),
         CommandInput::new(SAMPLE, 0, |_| Some(Command::Sample)),
     ];
-    let settings = Settings::new(boards, bus, HEALTH).with_election_timeout(TIMEOUT).with_release(RELEASE);
-    settings.with_inputs(&[FLOW, DRIVE]).with_outputs(&[SPEED]).with_commands(COMMANDS)
+    Settings::new(boards, bus, HEALTH).with_inputs(&[FLOW, DRIVE]).with_outputs(&[SPEED]).with_commands(COMMANDS)
 }
 
 const SETTINGS: Settings<Pump> = settings(3, BUS);

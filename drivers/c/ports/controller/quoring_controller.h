@@ -98,7 +98,7 @@ typedef struct quoring_command_input {
     uint32_t id;
     uint8_t size, flags, bus; /* as for an input. All command inputs must be on the same bus */
     uint8_t tag;              /* `apply` gets this byte unless it is 0, and then `size` bytes of data */
-    uint32_t within_us;       /* a leader accepts it within this time, or never; 0 for three election timeouts */
+    uint32_t within_us;       /* a leader accepts it within this time, or never; 0 for three times that of a command */
 
     struct {
         struct quoring_command_input *next;
@@ -153,7 +153,7 @@ void quoring_controller_unfit(void);
 
 /* The place of one command at a time. */
 typedef struct quoring_command {
-    uint32_t within_us; /* a leader accepts it within this time, or never; 0 for the election timeout */
+    uint32_t within_us; /* a leader accepts it within this time, or never; 0 for the election timeout, but at least 200 ms */
 
     bool has_ended; /* in one call of `control`. The next fields then tell how */
     int result;     /* QUORING_OK, or why it has no effect. After QUORING_E_UNKNOWN, that is open */

@@ -74,7 +74,7 @@ macro_rules! __stm32_board_type {
             }
 
             fn flash_timing(&self) -> $crate::controller::FlashTiming {
-                $crate::controller::FlashTiming::STM32_SHARED_BANK
+                $crate::controller::FlashTiming::STM32G0
             }
 
             fn start_can(

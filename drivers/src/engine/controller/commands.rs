@@ -21,6 +21,9 @@ use super::warning::WarningKind;
 
 /// A queued frame outlasts a failover.
 const FRAME_TIMEOUTS: u32 = 3;
+/// A shorter election timeout does not shorten the expiry of commands. They wait for erases, even
+/// if the heartbeats do not.
+const SHORTEST_EXPIRY: Duration = Duration::from_millis(200);
 /// The oldest frames give way, because the newest one may be a STOP, and an interrupt cannot make
 /// space for it.
 const LEAST_FREE_PERCENT: u8 = 25;
@@ -53,7 +56,7 @@ impl<T: Copy + Default + PartialEq> CommandSlot<T> {
 impl ControlCycle {
     /// Returns the time within which a leader must accept the command of a slot.
     pub fn command_expiry(&self, wanted: Option<Duration>) -> Duration {
-        wanted.unwrap_or(self.settings.election_timeout)
+        wanted.unwrap_or(self.settings.election_timeout.max(SHORTEST_EXPIRY))
     }
 
     /// Reports that a frame has not become a command.
@@ -102,7 +105,7 @@ impl FrameGate {
         if self.closed_cycles > 0 {
             return true;
         }
-        let has_expired = queued.age > queued.expiry.unwrap_or(cycle.settings.election_timeout.times(FRAME_TIMEOUTS));
+        let has_expired = queued.age > queued.expiry.unwrap_or(cycle.command_expiry(None).times(FRAME_TIMEOUTS));
         if !has_expired && propose() {
             return true;
         }

@@ -68,7 +68,7 @@ pub struct NodeFacts {
     pub leader: Option<NodeId>,
     /// The voters in its log.
     pub voters: NodeSet,
-    /// What it waits for.
+    /// What it waits for, if it knows no leader.
     pub wait: Option<Wait>,
 }
 

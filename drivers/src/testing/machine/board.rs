@@ -6,7 +6,7 @@ use std::vec::Vec;
 
 use super::chip::{ChipClock, Effect};
 use super::flash::ChipFlash;
-use super::peripherals::{LATENCY, Peripherals, WithdrawingPort};
+use super::peripherals::{Peripherals, WithdrawingPort};
 use super::port::ChipPort;
 use crate::clock::OnBoard;
 use crate::controller::{Board, Button, FlashTiming, IdFilter};
@@ -27,7 +27,7 @@ impl VirtualBoard {
         let (slot, clock) = (parts.slot(), ChipClock(Rc::clone(&parts.chip)));
         Self {
             parts: Rc::clone(parts),
-            flash: ChipFlash { chip: Rc::clone(&parts.chip), cells: Rc::clone(&slot.flash) },
+            flash: ChipFlash::new(Rc::clone(&parts.chip), Rc::clone(&slot.flash), parts.cabinet.flash_timing.get()),
             clock: OnBoard::new(clock, &slot.uid.get().to_le_bytes(), parts.cabinet.random()),
             id: slot.jumper.get(),
         }
@@ -57,7 +57,7 @@ impl Board for VirtualBoard {
     }
 
     fn flash_timing(&self) -> FlashTiming {
-        FlashTiming::STM32_SHARED_BANK
+        self.flash.timing
     }
 
     fn start_can(
@@ -76,7 +76,8 @@ impl Board for VirtualBoard {
         let port = cabinet.bus.attach(*board, controller, format);
         cabinet.update_plug(*board);
         let driver = ChipPort { chip: Rc::clone(chip), port, config: bus };
-        let shared = &*Box::leak(Box::new(SharedPort::new(driver, ChipClock(Rc::clone(chip)), bus, LATENCY)));
+        let shared =
+            &*Box::leak(Box::new(SharedPort::new(driver, ChipClock(Rc::clone(chip)), bus, self.parts.latency())));
         can.set(Some((shared, port)));
         Ok(shared)
     }

@@ -13,7 +13,7 @@ use super::chip::EXACT;
 use super::firmware::Observed;
 use super::flash;
 use super::ledger::Ledger;
-use crate::controller::{Button, Settings, SetupError};
+use crate::controller::{Button, FlashTiming, Settings, SetupError};
 use crate::engine::controller::{BOARDS, ServiceFrame};
 use crate::testing::can_bus::{Bus, BusController, Format};
 use crate::testing::{Executor, Random, VirtualClock};
@@ -28,6 +28,7 @@ pub(super) struct Cabinet {
     pub(super) time: VirtualClock,
     pub(super) bus: &'static Bus,
     pub(super) slots: Vec<BoardSlot>,
+    pub(super) flash_timing: Cell<FlashTiming>,
     pub(super) actuators: RefCell<Actuators>,
     pub(super) ledger: RefCell<Ledger>,
     random: RefCell<Random>,
@@ -66,6 +67,7 @@ impl Cabinet {
             time: executor.clock(),
             bus: Bus::start(executor, settings.bus.bit_rate().into(), 0, 1),
             slots: (0..boards).map(|_| BoardSlot::new(flash::geometry(settings.snapshot_pages))).collect(),
+            flash_timing: FlashTiming::STM32G0.into(),
             actuators: Actuators::new(boards, settings.release, outputs).into(),
             ledger: Ledger::new(boards).into(),
             random: Random::new(1).into(),

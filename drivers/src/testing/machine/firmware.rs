@@ -33,6 +33,8 @@ pub(super) struct Observed {
     pub(super) status: Option<Status>,
     /// In the time of the machine.
     pub(super) lease_end: Instant,
+    pub(super) election_timeout: Duration,
+    pub(super) longest_gap: Duration,
     /// A new machine has no time stamps yet, so it would refuse a command that needs a timer.
     pub(super) waits_for_time: bool,
 }
@@ -85,6 +87,8 @@ pub(super) async fn main<S: TypedState + Default, const BYTES: usize, const FRAM
             report: controller.report(),
             status: node.map(|(status, ..)| status),
             lease_end: chip.machine_time(lease_end),
+            election_timeout: controller.election_timeout(),
+            longest_gap: controller.longest_gap(),
             waits_for_time,
         };
         let is_whole = node.is_some_and(|(.., is_restoring)| !is_restoring);

@@ -8,7 +8,6 @@ use embassy_sync::signal::Signal;
 
 use super::cabinet::{BoardSlot, Cabinet};
 use super::chip::{Chip, ChipClock, Effect};
-use super::flash::ERASE_TIME;
 use super::port::ChipPort;
 use crate::mutex::NoopRawMutex;
 use crate::testing::can_bus::BusPort;
@@ -17,8 +16,6 @@ use crate::{Clock, Duration, Instant};
 
 /// The period of the interrupt that withdraws frames.
 const TICK: Duration = Duration::from_millis(1);
-/// The longest time between two such interrupts.
-pub(super) const LATENCY: Duration = Duration(TICK.0 + ERASE_TIME.0);
 const WATCHDOG: Duration = Duration::from_millis(1000);
 const WATCHDOG_BUG: &str = "the controller has not fed the watchdog for a second, which is a bug in Quoring";
 
@@ -44,6 +41,12 @@ impl Peripherals {
 
     pub(super) fn slot(&self) -> &BoardSlot {
         &self.cabinet.slots[self.board]
+    }
+
+    /// Returns the longest time between two interrupts that withdraw frames.
+    pub(super) fn latency(&self) -> Duration {
+        let flash = self.cabinet.flash_timing.get();
+        if flash.erases_in_background { TICK } else { Duration(TICK.0 + flash.erase.0) }
     }
 
     /// Lets the effects of a cycle happen, and returns when the machine has reached its end.

@@ -51,7 +51,7 @@ impl Board for SimulatedBoard {
     }
 
     fn flash_timing(&self) -> quoring::controller::FlashTiming {
-        quoring::controller::FlashTiming::STM32_SHARED_BANK
+        quoring::controller::FlashTiming::STM32G0
     }
 
     fn start_can(

@@ -66,8 +66,13 @@ fn repair(machine: &Machine<Pump>) {
 }
 
 fn run(seed: u64) {
-    let (mut random, timeout) = (Random::new(2 * seed + 1), [TIMEOUT, ms(300)][(seed % 2) as usize]);
-    let machine = blank(SETTINGS.with_election_timeout(timeout), seed);
+    let mut random = Random::new(2 * seed + 1);
+    let machine = match seed % 4 {
+        0 => blank(SETTINGS, seed),
+        1 => blank(derived(3, BUS).with_bus_load(0), seed),
+        2 => blank(derived(3, BUS).with_bus_load(0).with_release(RELEASE), seed).with_flash(SEPARATE_BANK),
+        _ => blank(derived(3, CanConfig::standard(0x680, 500_000)).with_bus_load(0), seed).with_flash(SEPARATE_BANK),
+    };
     machine.commission();
     switch_on(&machine);
     let mut note = 0_u16;
@@ -81,7 +86,7 @@ fn run(seed: u64) {
     }
 
     repair(&machine);
-    machine.run_for(timeout.times(3));
+    machine.run_for(TIMEOUT.times(3));
     machine.send(NOTE, &u16::MAX.to_le_bytes());
     switch_on(&machine);
     machine.run_until(|| machine.state().last_note == u16::MAX);

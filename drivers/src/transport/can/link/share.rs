@@ -51,11 +51,23 @@ impl BusShare {
 /// Returns the share that the timeouts need. It can be more than the whole bus.
 #[inline(always)]
 pub(super) fn needed(node: &Config, bus: &CanConfig, peers: u32, longest: u32) -> u32 {
-    let bytes = (LONG_MESSAGES * longest).max(TERM_BYTES * peers);
-    let segments = divide_word(bytes, bus.frame_size() as u32 - 1).0;
+    let segments = divide_word(bytes_in_timeout(peers, longest), bus.frame_size() as u32 - 1).0;
     let for_timeout = percent(segments, bus.micros_of_frame(bus.frame_size()), node.election_timeout);
     let for_heartbeat = percent(HEARTBEAT_FRAMES * peers, bus.micros_of_frame(8), node.heartbeat_interval);
     for_timeout.max(for_heartbeat)
+}
+
+/// Returns how many frames of 8 bytes a message and its response take, with those to the other
+/// peers. An election timeout has ten such round trips, and heartbeats and stalls on top.
+///
+/// With three nodes they are 12. The four exchanges of a failover take about 50 frames.
+pub(crate) fn round_trip_frames(peers: u32, longest: u32) -> u32 {
+    divide_word(bytes_in_timeout(peers, longest), 100).0
+}
+
+#[inline(always)]
+fn bytes_in_timeout(peers: u32, longest: u32) -> u32 {
+    (LONG_MESSAGES * longest).max(TERM_BYTES * peers)
 }
 
 /// Returns how much of `span` some frames of `micros` each take.

@@ -1,0 +1,65 @@
+//! The timeouts that a controller derives from its flash and its bus.
+
+use quoring_core::{Config, ConfigError, Duration, divide_word};
+
+use crate::engine::timing::{FlashTiming, Platform};
+use crate::transport::can::{CanConfig, round_trip_frames};
+
+/// The most that other frames may take of the bus, in percent.
+pub const HIGHEST_BUS_LOAD: u8 = 75;
+
+/// The output is extended only between two cycles. So a lease must outlast its renewal by a poll of
+/// 10 ms, a `control` of 20 ms, and the 10 ms that a port may need to withdraw a frame.
+const CYCLE_RESERVE: Duration = Duration::from_millis(40);
+
+/// What the timeouts of a controller depend on, besides its [`Config`].
+#[derive(Clone, Copy, Debug)]
+pub struct BoardTiming {
+    /// The flash of the log.
+    pub flash: FlashTiming,
+    /// The pages of one snapshot.
+    pub snapshot_pages: u16,
+    /// The bus; of two, the slower one.
+    pub bus: CanConfig,
+    /// The percentage of it that other frames take, up to [`HIGHEST_BUS_LOAD`].
+    pub bus_load: u8,
+    /// The bytes of the longest message.
+    pub message_size: u16,
+    /// Whether the messages are sealed with short tags.
+    pub has_key: bool,
+    /// The time that the output takes to go off.
+    pub release: Duration,
+}
+
+impl BoardTiming {
+    /// Returns the arguments of `quoring bound` for the nodes in `config`.
+    pub fn platform(&self, config: &Config) -> Platform {
+        let frames = round_trip_frames(config.peers().len(), self.message_size.into());
+        // With tags, messages are longer, and a heartbeat takes a frame for each follower.
+        let frames = if self.has_key { frames + frames / 2 } else { frames };
+        let free = (100 - self.bus_load.min(HIGHEST_BUS_LOAD)).min(self.bus.share().unwrap_or(100)).max(1);
+        let (frame_time, _) = divide_word(self.bus.micros_of_frame(8).saturating_mul(100), free.into());
+        let round_trip = Duration(frame_time.into()).times(frames);
+        Platform {
+            flash: FlashTiming { erase: self.flash.erase.times(self.snapshot_pages.max(1).into()), ..self.flash },
+            round_trip,
+            // Heartbeats then take at most an eighth of what is free.
+            shortest_heartbeat: round_trip.times(2),
+            release: self.release,
+        }
+    }
+
+    /// Sets the shortest timeouts that hold.
+    ///
+    /// # Errors
+    /// The configuration is invalid.
+    pub fn derive_timeouts(&self, config: &mut Config) -> Result<(), ConfigError> {
+        config.validate()?;
+        let platform = self.platform(config);
+        let reserve = CYCLE_RESERVE.0.saturating_add(self.release.0);
+        // Two heartbeat intervals of the timeout do not count, which are a fifth of it or more.
+        let heartbeats = platform.shortest_heartbeat.times(2).0.max(reserve / 4);
+        platform.set_shortest_timeout(config, Duration(reserve.saturating_add(heartbeats)));
+        Ok(())
+    }
+}

@@ -1,0 +1,144 @@
+//! The timeouts that a controller derives. The flash always takes as long as its data sheet allows.
+
+use quoring_kit::{Random, short_or_full};
+
+use super::*;
+
+const FAST_BUS: CanConfig = CanConfig::standard(0x680, 500_000);
+const FD_BUS: CanConfig = FAST_BUS.with_fd().with_data_bit_rate(2_000_000);
+
+/// The bus of a [`Machine`] has few other frames.
+const fn shortest(boards: u8, bus: CanConfig) -> Settings<Pump> {
+    derived(boards, bus).with_bus_load(0)
+}
+
+/// A running machine, and a tool that sends it 20 commands a second.
+struct Loaded {
+    machine: Machine<Pump>,
+    notes: u16,
+    random: Random,
+}
+
+impl Loaded {
+    fn new(settings: Settings<Pump>, flash: FlashTiming) -> Self {
+        let machine = blank(settings, 1).with_flash(flash);
+        machine.commission();
+        switch_on(&machine);
+        // The first leases of a term are short.
+        machine.run_for(seconds(1));
+        Self { machine, notes: 0, random: Random::new(7) }
+    }
+
+    fn send_note(&mut self) {
+        self.notes += 1;
+        self.machine.send(NOTE, &self.notes.to_le_bytes());
+    }
+
+    /// Sends commands, and checks that the pin does not go off for a microsecond.
+    #[track_caller]
+    fn drive_through(&mut self, commands: usize) {
+        let (start, before) = (self.machine.now(), self.machine.pin_time());
+        for _ in 0..commands {
+            self.send_note();
+            self.machine.run_for(Duration(self.random.below(100_000) as u64));
+        }
+        assert_eq!(self.machine.pin_time().0 - before.0, (self.machine.now() - start).0, "{}", self.machine);
+    }
+
+    fn erases(&self, board: usize) -> u64 {
+        self.machine.flash(board).counters().erases
+    }
+}
+
+fn timeout(settings: Settings<Pump>, flash: FlashTiming) -> Duration {
+    blank(settings, 0).with_flash(flash).election_timeout()
+}
+
+#[test]
+fn whatever_can_delay_the_lease_lengthens_the_timeout() {
+    let base = shortest(3, FAST_BUS);
+    let least = timeout(base, SEPARATE_BANK);
+    assert!(least < ms(70), "{least:?}");
+    assert!(timeout(base, FlashTiming::STM32G0) > FlashTiming::STM32G0.erase.times(4));
+    for slower in
+        [base.with_bus_load(50), shortest(3, BUS), shortest(5, FAST_BUS), shortest(3, FAST_BUS.with_share(50))]
+    {
+        assert!(timeout(slower, SEPARATE_BANK) > least, "{slower:?}");
+    }
+    assert!(timeout(base.with_release(ms(100)), SEPARATE_BANK).0 >= least.0 + ms(99).0);
+    assert!(timeout(shortest(3, FD_BUS), FlashTiming { write: ms(1), ..SEPARATE_BANK }) >= ms(50), "a slow `control`");
+    assert_eq!(timeout(base.with_snapshot_pages(4), SEPARATE_BANK), least);
+    assert_eq!(timeout(base.with_election_timeout(ms(777)), SEPARATE_BANK), ms(777));
+}
+
+#[test]
+#[should_panic = "the bus load must be at most 75 percent"]
+fn a_bus_without_space_for_the_cluster_is_refused() {
+    blank(derived(3, BUS).with_bus_load(76), 0);
+}
+
+#[test]
+fn the_output_stays_on_through_erases_snapshots_and_the_catch_up_of_a_standby() {
+    let machines = [
+        (shortest(3, FAST_BUS), SEPARATE_BANK),
+        (shortest(3, FD_BUS), SEPARATE_BANK),
+        (shortest(3, FAST_BUS).with_release(ms(100)), SEPARATE_BANK),
+        (shortest(5, FAST_BUS), SEPARATE_BANK),
+        (shortest(3, BUS), FlashTiming::STM32G4.in_separate_bank()),
+        (shortest(3, FAST_BUS), FlashTiming::STM32G0),
+    ];
+    for (settings, flash) in machines {
+        println!("{settings:?}, {flash:?}");
+        let mut loaded = Loaded::new(settings, flash);
+        let [active, standby, _] = roles(&loaded.machine);
+        for _ in 0..short_or_full(1, 20) {
+            loaded.machine.cut_power(standby);
+            // The others purge their logs meanwhile, so it needs a snapshot.
+            loaded.drive_through(250);
+            loaded.machine.restore_power(standby);
+            loaded.drive_through(40);
+            loaded.machine.replace(standby);
+            loaded.drive_through(120);
+        }
+        loaded.machine.run_until_ready();
+        assert!(loaded.erases(active) > 8, "the log has gone round");
+        // A board that stalls can miss frames.
+        assert!(loaded.machine.state().notes == loaded.notes || !flash.erases_in_background, "a command is lost");
+    }
+}
+
+#[test]
+fn a_failover_ends_within_the_longest_gap_wherever_it_meets_the_erases() {
+    for (settings, flash) in [(shortest(3, FAST_BUS), SEPARATE_BANK), (shortest(3, FD_BUS), SEPARATE_BANK)] {
+        let mut loaded = Loaded::new(settings, flash);
+        let mut gaps = Vec::new();
+        for _ in 0..short_or_full(25, 1000) {
+            // In turn, the votes land on all places of a page.
+            let commands = 10 + loaded.random.below(10);
+            loaded.drive_through(commands);
+            loaded.send_note();
+            loaded.machine.run_for(ms(3));
+            let [active, ..] = roles(&loaded.machine);
+            loaded.machine.cut_power(active);
+            gaps.push(failover(&loaded.machine, active));
+            loaded.machine.restore_power(active);
+            loaded.machine.run_until_ready();
+        }
+        gaps.sort();
+        let (median, worst) = (gaps[gaps.len() / 2], gaps[gaps.len() - 1]);
+        assert!(median < loaded.machine.election_timeout().times(2) && worst <= loaded.machine.longest_gap(), "{gaps:?}");
+    }
+}
+
+#[test]
+fn a_command_frame_outlasts_a_failover_that_takes_several_short_timeouts() {
+    let mut loaded = Loaded::new(shortest(3, FAST_BUS), SEPARATE_BANK);
+    let [active, standby, _] = roles(&loaded.machine);
+    loaded.machine.cut_power(active);
+    loaded.send_note();
+    loaded.machine.run_for(ms(5));
+    loaded.machine.unplug(standby);
+    loaded.machine.run_for(loaded.machine.longest_gap());
+    loaded.machine.plug(standby);
+    loaded.machine.run_until(|| loaded.machine.state().notes == 1);
+}
