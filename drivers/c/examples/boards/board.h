@@ -12,9 +12,19 @@ enum { BOARD_HZ = 24000000 };
 enum { BOARD_HZ = 16000000 };
 #endif
 
-extern char log_begin[], log_end[]; /* from the linker script */
+extern char log_begin[], log_end[], program_end[]; /* from the linker script */
 #define BOARD_LOG ((uint32_t)log_begin)
 #define BOARD_LOG_SIZE ((uint32_t)log_end - BOARD_LOG)
+
+/* Define WITH_SEPARATE_BANK if the linker script keeps the program out of the log's bank. */
+static inline int board_open_flash(quoring_flash_t *flash)
+{
+#ifdef WITH_SEPARATE_BANK
+    return quoring_stm32_flash_in_separate_bank(flash, BOARD_LOG, BOARD_LOG_SIZE, (uint32_t)program_end);
+#else
+    return quoring_stm32_flash(flash, BOARD_LOG, BOARD_LOG_SIZE);
+#endif
+}
 
 /* Only the H743 has it, and needs it before it writes its RAM. */
 void board_start_supply(void);

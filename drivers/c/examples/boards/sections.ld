@@ -9,6 +9,7 @@ SECTIONS {
     /DISCARD/ : { *(.ARM.exidx*) *(.ARM.extab*) } /* nothing unwinds the stack */
 
     data_in_flash = LOADADDR(.data);
+    program_end = LOADADDR(.data) + SIZEOF(.data);
     stack_top = ORIGIN(RAM) + LENGTH(RAM);
     log_begin = ORIGIN(LOG);
     log_end = ORIGIN(LOG) + LENGTH(LOG);

@@ -1,6 +1,7 @@
-/* An STM32G474RE has two banks of 256 KiB. The last twelve pages are for the node. */
+/* An STM32G474RE has two banks of 256 KiB. The program has the first, so it runs on during an
+ * erase. The last twelve pages of the second are for the node. */
 MEMORY {
-    FLASH (rx) : ORIGIN = 0x08000000, LENGTH = 488K
+    FLASH (rx) : ORIGIN = 0x08000000, LENGTH = 256K
     LOG (r)    : ORIGIN = 0x0807A000, LENGTH = 24K
     RAM (rw)   : ORIGIN = 0x20000000, LENGTH = 96K
 }

@@ -19,7 +19,7 @@ static void set_interrupts(bool are_on)
 static int open_port(quoring_config_t *config, quoring_can_t *can)
 {
     int result = quoring_stm32_clock(config, BOARD_HZ);
-    if (result == QUORING_OK) result = quoring_stm32_flash(&config->flash, BOARD_LOG, BOARD_LOG_SIZE);
+    if (result == QUORING_OK) result = board_open_flash(&config->flash);
     if (result == QUORING_OK) result = quoring_stm32_can(can, BOARD_HZ, NULL);
     if (result == QUORING_OK) return result;
     const char *refusal = quoring_stm32_refusal();

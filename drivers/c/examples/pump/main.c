@@ -31,7 +31,7 @@ static void open_port(void)
 {
     quoring_can_t can = pump_bus;
     board_check(quoring_stm32_clock(&config, BOARD_HZ));
-    board_check(quoring_stm32_flash(&config.flash, BOARD_LOG, BOARD_LOG_SIZE));
+    board_check(board_open_flash(&config.flash));
     board_check(quoring_stm32_crc(&config));
     board_check(quoring_stm32_can(&can, BOARD_HZ, quoring_controller_hear));
     board_check(quoring_stm32_withdrawal(&config));
@@ -44,12 +44,35 @@ static void open_port(void)
 #endif
 }
 
+#ifdef PUMP_FAST_FAILOVER
+enum { BUS_LOAD_PERCENT = 50 }; /* the most that the devices and the pump's own frames may take */
+
+uint32_t longest_gap_us; /* the worst-case failover time, for a debugger */
+
+static void print_number(uint32_t number)
+{
+    if (number >= 10) print_number(number / 10);
+    board_print((char[]){(char)('0' + number % 10), 0});
+}
+
+static void derive_timeouts(void)
+{
+    board_check(quoring_derive_timeouts(&config, quoring_stm32_flash_timing(), BUS_LOAD_PERCENT, &longest_gap_us));
+    board_print("Longest output gap: ");
+    print_number((longest_gap_us + MS - 1) / MS);
+    board_print(" ms\r\n");
+}
+#endif
+
 int main(void)
 {
     config = (quoring_config_t){.size = sizeof config, .id = board_start()};
     board_start_watchdog();
     pump_configure(&config);
     open_port();
+#ifdef PUMP_FAST_FAILOVER
+    derive_timeouts();
+#endif
     board_check(quoring_controller_open(&board, &config, pump_control));
     for (;;) {
         quoring_stm32_sleep_until(quoring_controller_step());

@@ -68,6 +68,26 @@ void quoring_stm32_drive_until(uint64_t end_us);
  * and H7Bx, a G47x or G48x with one bank, an F4 with the option DB1M, and an F1's second bank. */
 int quoring_stm32_flash(quoring_flash_t *flash, uint32_t address, uint32_t size);
 
+/* Does quoring_stm32_flash(), and verifies that the program runs on during an erase: the chip has
+ * two banks, the log lies in the upper one, and the program ends in the lower one. That allows much
+ * shorter timeouts. `program_end` is the first address after the image in flash. With a linker
+ * script of STM32CubeMX, limit the region FLASH to the lower bank, and pass
+ *
+ *     extern char _sidata[], _sdata[], _edata[];
+ *     uint32_t program_end = (uint32_t)_sidata + (uint32_t)(_edata - _sdata);
+ *
+ * Any read of the upper bank stalls the chip until the erase ends, so neither your code nor DMA may
+ * read there while a node runs. The port cannot check that.
+ *
+ * Returns QUORING_E_PAGE for another layout, and QUORING_E_ARGUMENT if `program_end` is not in
+ * flash, or lies before the vector table or the port's own code or constants.
+ * quoring_stm32_refusal() names the fix. */
+int quoring_stm32_flash_in_separate_bank(quoring_flash_t *flash, uint32_t address, uint32_t size, uint32_t program_end);
+
+/* Returns the worst-case times of the flash for quoring_derive_timeouts(), or NULL before the flash
+ * is opened. Erases count as background only after quoring_stm32_flash_in_separate_bank(). */
+const quoring_flash_timing_t *quoring_stm32_flash_timing(void);
+
 /* On the G0, G4 and L4, a word in which power failed raises the NMI. Begin its handler with
  *
  *     if (quoring_stm32_nmi()) return;
@@ -152,7 +172,8 @@ void quoring_stm32_timer_interrupt(void);
  * quoring_drive_end(). When the first of these times comes, all waiting frames are dropped. So they
  * are before an erase of the node, which can stop all interrupts. Call it in the node's loop or
  * task, because an interrupt could send just before an erase. On the H7, keep the log in a bank
- * without code, because the loop could send from its cache and then stall for seconds.
+ * without code, because the loop could send from its cache and then stall for seconds. After
+ * quoring_stm32_flash_in_separate_bank(), an erase neither drops frames nor shortens their time.
  *
  * Returns QUORING_E_EXPIRED if it is too late already, and QUORING_E_CALLBACK without
  * quoring_stm32_withdrawal(). */

@@ -22,6 +22,7 @@ enum { FLASH = 0x52002000, UID = 0x1FF1E800, TIM2_IRQ = 28 };
 #define NVIC_ISER 0xE000E100u
 #define NVIC_ISPR 0xE000E200u
 #define NVIC_ICPR 0xE000E280u
+#define SCB_VTOR 0xE000ED08u
 #define DBGMCU_IDCODE 0xE0042000u /* of the F4, G4 and L4 */
 
 #if defined(QUORING_STM32H7)
@@ -40,6 +41,7 @@ static inline uint32_t get(uint32_t address) { return *(volatile uint32_t *)addr
 static inline void put(uint32_t address, uint32_t value) { *(volatile uint32_t *)address = value; }
 static inline void put_half(uint32_t address, uint16_t value) { *(volatile uint16_t *)address = value; }
 static inline void put_byte(uint32_t address, uint8_t value) { *(volatile uint8_t *)address = value; }
+static inline uint32_t linked_at(uintptr_t pointer) { return (uint32_t)pointer; }
 static inline void barrier(void) { __asm__ volatile("dsb\n isb" ::: "memory"); }
 static inline void wait_for_interrupt(void) { __asm__ volatile("dsb\n wfi" ::: "memory"); }
 static inline void restore_interrupts(uint32_t mask) { __asm__ volatile("msr primask, %0" ::"r"(mask) : "memory"); }
@@ -67,7 +69,8 @@ enum { CACHE_ENABLE = 0, CACHE_RESET = 0 };
 enum { CACHE_ENABLE = 1 << 10, CACHE_RESET = 1 << 12 };
 #endif
 
-/* Switches that cache off, and returns the argument for resume_cache(). */
+/* Switches that cache off, and returns the argument for resume_cache(). On the F4, G4 and L4, a
+ * write to one bank can corrupt it while the program reads the other (erratum 2.2.2 of ES0430). */
 static inline uint32_t suspend_cache(void)
 {
     uint32_t control = get(FLASH);
@@ -105,6 +108,10 @@ typedef enum {
     TIMER_IS_TAKEN,
     NO_TIMER_HANDLER,
     NO_WHOLE_PAGES,
+    ONE_BANK,
+    LOG_IN_LOWER_BANK,
+    PROGRAM_IN_UPPER_BANK,
+    WRONG_PROGRAM_END,
     NO_NMI_HANDLER,
     CAN_IS_OFF,
     NO_CAN_HANDLER,
@@ -114,8 +121,9 @@ typedef enum {
     OLD_REVISION
 } refusal_t;
 
-/* Each source defines it, because a program may compile only some of them. */
+/* Each source defines these, because a program may compile only some of them. */
 QUORING_WEAK uint8_t quoring_stm32_last_refusal;
+QUORING_WEAK bool quoring_stm32_has_separate_bank; /* verified: an erase stalls nothing */
 
 /* Keeps the cause for quoring_stm32_refusal(), and returns the error. */
 static inline int refuse(refusal_t refusal, int error)

@@ -1,6 +1,8 @@
 /* Writes and erases the flash. The header for each kind of controller provides its registers, the
- * number of polls that outlasts an erase, and find_page(), which describes the page that begins at
- * an offset, if there is one. */
+ * number of polls that outlasts an erase, and
+ * - WRITE_US and ERASE_US, the data sheet's longest times for 256 bytes and for a page,
+ * - find_page(), which describes the page that begins at an offset, if there is one,
+ * - find_upper_bank(), which returns the offset of that bank, or 0 if the chip has only one. */
 #include <string.h>
 
 #include "stm32_chip.h"
@@ -146,7 +148,8 @@ static int write_flash(void *context, uint32_t offset, const void *bytes, size_t
     return QUORING_OK;
 }
 
-/* The node goes on meanwhile, unless its code is in the same bank. */
+/* The node goes on meanwhile, unless its code is in the same bank. While the erase runs, this reads
+ * only SR: a write to CR would stall the chip, and so may a read of FLASH_KIB, which is in flash. */
 static int erase_flash(void *context, uint32_t offset)
 {
     (void)context;
@@ -169,12 +172,16 @@ int quoring_stm32_flash(quoring_flash_t *flash, uint32_t address, uint32_t size)
 {
     uint32_t pages = 0;
     stop_faulty_prefetch();
+    quoring_stm32_has_separate_bank = false;
     first_page = address - FLASH_MEMORY;
     page_size = size;
     for (uint32_t at = 0; at < size; pages++) {
         uint32_t found = find_page(first_page + at).size;
         if (found == 0 || found > size - at) return refuse(NO_WHOLE_PAGES, QUORING_E_PAGE);
         if (found < page_size) page_size = found;
+#ifdef QUORING_STM32F4
+        if (at == 0 || found > largest_sector) largest_sector = found;
+#endif
         at += found;
     }
     if (!quoring_stm32_is_guarded()) return refuse(NO_NMI_HANDLER, QUORING_E_CALLBACK);
@@ -185,4 +192,42 @@ int quoring_stm32_flash(quoring_flash_t *flash, uint32_t address, uint32_t size)
     flash->write = write_flash;
     flash->erase = erase_flash;
     return quoring_divide_pages(flash, pages);
+}
+
+/* Returns whether an address is in the main flash, which has at most 2 MiB on these chips. */
+static bool is_in_flash(uint32_t address) { return address - FLASH_MEMORY < 2048 * KIB; }
+
+/* Returns the highest address in flash that the port knows to be part of the program, or 0. Linkers
+ * put constants after the code, so this exposes a `program_end` that covers only the code. */
+static uint32_t last_known_address(void)
+{
+    static const uint8_t constant = 1;
+    const uint32_t addresses[] = {get(SCB_VTOR), linked_at((uintptr_t)erase_flash), linked_at((uintptr_t)&constant)};
+    uint32_t last = 0;
+    for (size_t at = 0; at < sizeof addresses / sizeof *addresses; at++) {
+        if (is_in_flash(addresses[at]) && addresses[at] > last) last = addresses[at];
+    }
+    return last;
+}
+
+/* Swapped banks change places in the address space, so addresses alone decide what stalls. */
+int quoring_stm32_flash_in_separate_bank(quoring_flash_t *flash, uint32_t address, uint32_t size, uint32_t program_end)
+{
+    int result = quoring_stm32_flash(flash, address, size);
+    uint32_t upper_bank = FLASH_MEMORY + find_upper_bank();
+    if (upper_bank == FLASH_MEMORY) return refuse(ONE_BANK, QUORING_E_PAGE);
+    if (result != QUORING_OK) return result;
+    if (address < upper_bank) return refuse(LOG_IN_LOWER_BANK, QUORING_E_PAGE);
+    if (!is_in_flash(program_end - 1) || program_end <= last_known_address()) return refuse(WRONG_PROGRAM_END, QUORING_E_ARGUMENT);
+    if (program_end > upper_bank) return refuse(PROGRAM_IN_UPPER_BANK, QUORING_E_PAGE);
+    quoring_stm32_has_separate_bank = true;
+    return QUORING_OK;
+}
+
+const quoring_flash_timing_t *quoring_stm32_flash_timing(void)
+{
+    static quoring_flash_timing_t timing;
+    if (page_size == 0) return NULL;
+    timing = (quoring_flash_timing_t){WRITE_US, ERASE_US, quoring_stm32_has_separate_bank};
+    return &timing;
 }

@@ -9,6 +9,11 @@ enum { FLASH_KIB = 0x1FFF7A20 /* in the upper half */, BANK = 1024 * KIB, FIRST_
 enum { F42X_F43X = 0x419, F469_F479 = 0x434 };
 #define CR_LOCK (1u << 31)
 
+static uint32_t largest_sector; /* of the log, in bytes */
+
+enum { WRITE_US = 256 / WORD * 100 };
+#define ERASE_US (largest_sector == 16 * KIB ? 500000 : largest_sector == 64 * KIB ? 1100000 : 2000000)
+
 /* On other chips, that bit protects a sector. */
 static bool has_option_db1m(void)
 {
@@ -31,3 +36,5 @@ static page_t find_page(uint32_t offset)
     number += offset < 64 * KIB ? offset / size : 4 + offset / (128 * KIB);
     return offset % size == 0 ? (page_t){size, number << 3} : none;
 }
+
+static uint32_t find_upper_bank(void) { return (get(FLASH_KIB) >> 16) * KIB == 2 * BANK ? BANK : 0; }

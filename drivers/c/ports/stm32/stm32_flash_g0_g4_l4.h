@@ -14,6 +14,7 @@ typedef struct {
 
 #ifdef QUORING_STM32G0
 
+enum { WRITE_US = 4600, ERASE_US = 40000 };
 enum { SR_BUSY = 7 << 16, OPTR_NSWAP_BANK = 1 << 20, OPTR_DUAL_BANK = 1 << 21 };
 enum { CR_BANK_2 = 1 << 13 | 256 << 3 }; /* its pages count from 256 */
 
@@ -27,6 +28,7 @@ static banks_t find_banks(uint32_t total)
 
 #else
 
+enum { WRITE_US = 4000, ERASE_US = 40000 }; /* the G474's data sheet has 2.7 ms and 24.5 ms */
 enum { SR_BUSY = 1 << 16, CR_BANK_2 = 1 << 11, OPTR_DUALBANK = 1 << 21, OPTR_DBANK = 1 << 22 };
 enum { RCC_APB2ENR = 0x40021060, SYSCFGEN = 1, SYSCFG_MEMRMP = 0x40010000, FB_MODE = 1 << 8 };
 enum { G47X_G48X = 0x469, L47X_L48X = 0x415, L49X_L4AX = 0x461, L4RX_L4SX = 0x470, L4PX_L4QX = 0x471 };
@@ -69,3 +71,5 @@ static page_t find_page(uint32_t offset)
     uint32_t bank = is_in_second != banks.are_swapped ? CR_BANK_2 : 0;
     return (page_t){PAGE, bank | offset / PAGE << 3};
 }
+
+static uint32_t find_upper_bank(void) { return find_banks((get(FLASH_KIB) & 0xFFFF) * KIB).second; }

@@ -16,6 +16,14 @@ const char *quoring_stm32_refusal(void)
         return "the handler of TIM2 must call quoring_stm32_timer_interrupt() whatever the flags say, and interrupts must be on";
     case NO_WHOLE_PAGES:
         return "the range is not whole pages of this chip, or the port does not know the chip or its option for banks";
+    case ONE_BANK:
+        return "the flash has one bank: set the option DBANK or DUAL_BANK if the chip has it, or use quoring_stm32_flash()";
+    case LOG_IN_LOWER_BANK:
+        return "the log begins in the lower bank: move all of it to the upper bank";
+    case PROGRAM_IN_UPPER_BANK:
+        return "the program reaches into the log's bank: limit FLASH in the linker script to the lower bank";
+    case WRONG_PROGRAM_END:
+        return "`program_end` is not the end of the image in flash: with STM32CubeMX, pass _sidata + (_edata - _sdata)";
     case NO_NMI_HANDLER:
         return "NMI_Handler must begin with `if (quoring_stm32_nmi()) return;`";
     case CAN_IS_OFF:

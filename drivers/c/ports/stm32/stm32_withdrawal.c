@@ -11,7 +11,7 @@ enum { PATIENCE_US = 4000 };
  * erase of a small page. Those of the F4 and H7 take seconds, which no margin could cover. */
 enum { STALL_US = 40000 };
 
-static bool is_erasing;
+static bool is_erasing; /* in a bank that may contain code */
 static int (*erase_flash)(void *context, uint32_t offset);
 static volatile bool has_handler;
 
@@ -113,9 +113,10 @@ static void drain(controller_t controller, uint64_t end_us)
 }
 
 /* The alarm's interrupt cannot run while an erase stalls the chip. So no frame with a time may wait
- * when one begins. */
+ * when one begins. An erase in a separate bank stalls nothing, and needs no such care. */
 static int erase_without_frames(void *context, uint32_t offset)
 {
+    if (quoring_stm32_has_separate_bank) return erase_flash(context, offset);
     if (!is_erasing) {
         uint64_t end_us = quoring_stm32_now_us() + PATIENCE_US;
         drain(FIRST, end_us);
