@@ -4,8 +4,6 @@
 
 #include "stm32_test.h"
 
-#define COUNT(array) (sizeof(array) / sizeof *(array))
-
 const port_t ports[BUSES] = {
     {quoring_stm32_can, quoring_stm32_can_send, quoring_stm32_can_send_until},
 #ifdef QUORING_STM32_SECOND_CAN

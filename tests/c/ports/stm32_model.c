@@ -18,6 +18,11 @@ enum { BUSY = FAMILY == G0 ? 1 << 18 : ON_F1(1, BY_KIND(1 << 16, 4, 1 << 16)), W
 enum { CACHE = FAMILY == G0 ? 1 << 9 : ON_F1(0, 1 << 10), DBECCERR = 1 << 26, ECCC = 1 << 30, LINE = 32 };
 enum { PREFETCH = 1 << 8, OPEN = FAMILY == H7 ? 1 << 26 /* DBECCERRIE */ : 0 };
 
+/* Each poll of a busy controller lets some time pass. */
+enum { WORD_US = 50, POLL_US = 25 };
+
+program_t program;
+unsigned stalls;
 bool is_protected;
 bool is_stuck;
 bool has_nmi_handler;
@@ -29,7 +34,8 @@ static uint32_t words[512 * KIB];
 static bool is_written[1024 * KIB]; /* for each half of a word */
 static struct {
     uint32_t registers[0x200];
-    uint32_t busy_reads;
+    uint64_t busy_until_us;
+    uint32_t busy_offset;
     uint32_t torn;        /* the offset of a word; 0 for none */
     uint32_t cached_line; /* its offset; 0 for none */
     uint32_t cache[LINE / 4];
@@ -55,7 +61,31 @@ void reset_chip(const chip_t *new_chip)
     state.processor_control = 1 << 16;
     has_nmi_handler = true;
     is_protected = false;
+    program = (program_t){.vectors = 0, .code = MEMORY + KIB, .constants = MEMORY + 2 * KIB};
+    stalls = 0;
 }
+
+uint32_t linked_at(uintptr_t pointer)
+{
+    extern char etext[]; /* from the linker of this computer */
+    return pointer < (uintptr_t)etext ? program.code : program.constants;
+}
+
+static bool is_busy(void) { return true_us < state.busy_until_us; }
+static bool is_in_upper_bank(uint32_t offset) { return chip.second_bank_kib && offset >= chip.second_bank_kib * KIB; }
+
+/* The bus waits for the end of the operation, so not even an interrupt runs. */
+static void stall_if_busy(void)
+{
+    if (!is_busy()) return;
+    stalls++;
+    uint32_t mask = mask_interrupts();
+    timer_run(state.busy_until_us - true_us);
+    restore_interrupts(mask);
+}
+
+/* With two banks, a write corrupts the data cache if that is on (erratum 2.2.2 of ES0430). */
+static bool endangers_cache(uint32_t control) { return FAMILY != G0 && FAMILY != H7 && chip.second_bank_kib && (control & CACHE); }
 
 void tear_word(uint32_t offset)
 {
@@ -89,7 +119,7 @@ static uint32_t *controller_of(uint32_t offset) { return state.registers + (FAMI
 
 void hal_open_flash(uint32_t offset) { controller_of(offset)[CR] = OPEN; }
 bool is_flash_open(uint32_t offset) { return (controller_of(offset)[CR] & (LOCK | OPEN)) == OPEN; }
-bool is_flash_idle(uint32_t offset) { return state.busy_reads == 0 && !(controller_of(offset)[CR] & (PG | ERASE)); }
+bool is_flash_idle(uint32_t offset) { return !is_busy() && !(controller_of(offset)[CR] & (PG | ERASE)); }
 
 static void reject(uint32_t offset)
 {
@@ -99,7 +129,7 @@ static void reject(uint32_t offset)
         controller_of(offset)[SR] |= DBECCERR;
         return;
     }
-    bool is_in_bank_2 = chip.second_bank_kib && (offset >= chip.second_bank_kib * KIB) != chip.is_swapped;
+    bool is_in_bank_2 = is_in_upper_bank(offset) != chip.is_swapped;
     uint32_t *flags = &state.registers[FAMILY == G0 && is_in_bank_2 ? ECCR + 4 : ECCR];
     if (*flags) return;
     *flags = ECCD;
@@ -111,6 +141,7 @@ static uint32_t read_memory(uint32_t offset)
     uint32_t line = offset - offset % LINE;
     bool has_cache = state.registers[0] & CACHE;
     if (has_cache && state.cached_line == line) return state.cache[offset % LINE / 4];
+    if (is_in_upper_bank(offset) == is_in_upper_bank(state.busy_offset)) stall_if_busy();
     if (offset - offset % WORD == state.torn) reject(offset);
     if (has_cache) {
         state.cached_line = line;
@@ -119,13 +150,15 @@ static uint32_t read_memory(uint32_t offset)
     return words[offset / 4];
 }
 
-static bool begins_to_change(uint32_t offset, uint32_t size)
+static bool begins_to_change(uint32_t offset, uint32_t size, uint32_t duration_us)
 {
     assert(offset >= chip.log_from_kib * KIB);
     assert(offset + size <= (chip.log_from_kib + chip.log_kib) * KIB);
-    assert(state.busy_reads == 0);
+    assert(!is_busy());
+    assert(!endangers_cache(state.registers[0]));
     if (is_protected) controller_of(offset)[SR] |= WRPERR;
-    if ((offset + size) % WORD == 0) state.busy_reads = 3;
+    if ((offset + size) % WORD == 0) state.busy_until_us = true_us + duration_us;
+    state.busy_offset = offset;
     return !(controller_of(offset)[SR] & WRPERR);
 }
 
@@ -133,7 +166,7 @@ static void write_memory(uint32_t offset, uint32_t value, uint32_t size)
 {
     assert(size == ON_F1(2, 4));
     assert((controller_of(offset)[CR] & (PG | ERASE | LOCK)) == PG);
-    if (!begins_to_change(offset, size)) return;
+    if (!begins_to_change(offset, size, WORD_US)) return;
     assert(!is_written[offset / 2]);
     is_written[offset / 2] = true;
     memcpy((uint8_t *)words + offset, &value, size);
@@ -156,7 +189,7 @@ static void erase(uint32_t bank, uint32_t control)
     }
     if (FAMILY != H7) bank = (control >> (FAMILY == G0 ? 13 : FAMILY == F4 ? 7 : 11) & 1) ^ chip.is_swapped;
     uint32_t offset = (from_kib + bank * chip.second_bank_kib) * KIB;
-    if (!begins_to_change(offset, kib * KIB)) return;
+    if (!begins_to_change(offset, kib * KIB, PAGE_ERASE_US)) return;
     memset(&words[offset / 4], 0xFF, kib * KIB);
     memset(&is_written[offset / 2], 0, kib * KIB / 2);
     if (state.torn - offset < kib * KIB) state.torn = 0;
@@ -174,10 +207,11 @@ static void write_controller(uint32_t bank, uint32_t at, uint32_t value)
         registers[KEYR] = value;
     } else if (at == CR) {
         assert(!(registers[CR] & LOCK));
-        assert(state.busy_reads == 0);
+        stall_if_busy();
         if ((value & START) && (registers[CR] & ERASE)) erase(bank, value);
         registers[CR] = value & ~(uint32_t)START;
     } else if (at == 0) {
+        assert(is_stuck || !is_busy() || !endangers_cache(value));
         if ((value & CACHE << 2) && !(registers[0] & CACHE)) state.cached_line = 0;
         registers[0] = value;
     } else {
@@ -194,16 +228,18 @@ uint32_t get(uint32_t address)
     if (is_nvic_address(address)) return nvic_get(address);
     if (address - FLASH < 0x200) {
         if (address % 0x100 == SR && is_stuck) return BUSY;
-        if (address % 0x100 != SR || state.busy_reads == 0) return state.registers[address - FLASH];
-        state.busy_reads--;
+        if (address % 0x100 != SR || !is_busy()) return state.registers[address - FLASH];
+        timer_run(POLL_US);
         return BUSY;
     }
     if (address == ON_F1(0x1FFFF7E0u, BY_KIND(0x1FFF7A20u, 0x1FF1E880u, 0x1FFF75E0u))) {
+        stall_if_busy(); /* it is in flash, and ST does not say in which bank */
         return FAMILY == F4 ? chip.kib << 16 : 0xFFFF0000 | chip.kib;
     }
     if (address == (FAMILY == H7 ? 0x5C001000 : 0xE0042000)) return ON_F1(0, revision << 16 | 0x6000 | chip.device);
     if (address == 0x40021060) return state.clocks;
     if (address == 0x40010000) return (state.clocks & chip.is_swapped) << 8;
+    if (address == 0xE000ED08) return program.vectors;
     assert(address == 0xE000ED14);
     return state.processor_control;
 }

@@ -8,6 +8,7 @@ uint32_t get(uint32_t address);
 void put(uint32_t address, uint32_t value);
 void put_half(uint32_t address, uint16_t value);
 void put_byte(uint32_t address, uint8_t value);
+uint32_t linked_at(uintptr_t pointer);
 void barrier(void);
 void mask_faults(void);
 void unmask_faults(void);

@@ -8,8 +8,6 @@
 #include "../few_pages.h"
 #include "quoring_check_port.h"
 
-#define COUNT(array) (sizeof(array) / sizeof *(array))
-
 /* Where there are two banks without a gap, the log lies in both. */
 static const chip_t chips[] = {
     {G0, 0x467, 128, 3 << 20, 0, false, 118, 10},   {G0, 0x467, 256, 1 << 20, 0, false, 124, 10},
@@ -190,6 +188,7 @@ static void test_flash(void)
         a_read_shows_each_change_at_once_and_after_an_abandoned_erase();
         protected_flash_is_an_error();
         the_hal_finds_the_flash_as_it_has_left_it(chip);
+        assert(stalls == 0);
         /* The wait of the others is longer than a test should be. */
         if (FAMILY != F4 && FAMILY != H7) a_controller_that_stays_busy_is_an_error();
         if (FAMILY == F1 || FAMILY == F4) continue;
@@ -211,6 +210,7 @@ static void test_flash(void)
 int main(void)
 {
     assert(!quoring_stm32_refusal());
+    assert(!quoring_stm32_flash_timing());
     if (BUSES == 1) test_flash(); /* a second controller changes nothing there */
     if (BUSES == 1) test_crc();
     test_timer();
@@ -223,4 +223,6 @@ int main(void)
         test_both_controllers();
 #endif
     }
+    handler = ONLY_PORT;
+    test_separate_bank();
 }

@@ -21,6 +21,8 @@ enum { F1, F4, G0, G4, H7, L4 };
 #define FAMILY H7
 #endif
 
+#define COUNT(array) (sizeof(array) / sizeof *(array))
+
 enum { MEMORY = 0x08000000, KIB = 1024, HAS_FDCAN = FAMILY == G0 || FAMILY == G4 || FAMILY == H7 };
 enum { MS = 1000, SECOND = 1000 * MS, TIMER_HZ = 72000000, CAN_HZ = 20000000 };
 enum { TIM2_INTERRUPT = FAMILY == G0 ? 15 : 28, REVISION_Y = 0x1003, REVISION_V = 0x2003 };
@@ -41,6 +43,18 @@ typedef struct {
     uint32_t log_from_kib; /* a write or an erase outside of the log ends the test */
     uint32_t log_kib;
 } chip_t;
+
+/* The addresses of the vector table, and of the port's code and constants. */
+typedef struct {
+    uint32_t vectors, code, constants;
+} program_t;
+
+extern program_t program;
+
+/* While a write or an erase runs, a read of its bank or a write to FLASH_CR stalls the chip. The
+ * model fetches no instructions, so a test reads the program's addresses itself. */
+enum { PAGE_ERASE_US = 22 * MS };
+extern unsigned stalls;
 
 extern bool is_protected;
 extern bool is_stuck; /* the controller stays busy */
@@ -86,6 +100,7 @@ uint32_t hal_calculate_crc(uint32_t word);
 void hal_deinit_crc(void);
 
 /* The tests of the other files. */
+void test_separate_bank(void);
 void test_crc(void);
 void test_can(int bus);
 void test_timer(void);
