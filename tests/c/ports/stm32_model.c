@@ -233,7 +233,7 @@ uint32_t get(uint32_t address)
         return BUSY;
     }
     if (address == ON_F1(0x1FFFF7E0u, BY_KIND(0x1FFF7A20u, 0x1FF1E880u, 0x1FFF75E0u))) {
-        stall_if_busy(); /* it is in flash, and ST does not say in which bank */
+        stall_if_busy(); /* it is in flash, and after a swap in the bank of the log */
         return FAMILY == F4 ? chip.kib << 16 : 0xFFFF0000 | chip.kib;
     }
     if (address == (FAMILY == H7 ? 0x5C001000 : 0xE0042000)) return ON_F1(0, revision << 16 | 0x6000 | chip.device);

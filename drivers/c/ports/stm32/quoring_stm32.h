@@ -77,7 +77,8 @@ int quoring_stm32_flash(quoring_flash_t *flash, uint32_t address, uint32_t size)
  *     uint32_t program_end = (uint32_t)_sidata + (uint32_t)(_edata - _sdata);
  *
  * Any read of the upper bank stalls the chip until the erase ends, so neither your code nor DMA may
- * read there while a node runs. The port cannot check that.
+ * read there while a node runs. The port cannot check that. The chip id, the calibration values and
+ * the OTP area are in physical bank 1, so read them before the start if the banks can be swapped.
  *
  * Returns QUORING_E_PAGE for another layout, and QUORING_E_ARGUMENT if `program_end` is not in
  * flash, or lies before the vector table or the port's own code or constants.
