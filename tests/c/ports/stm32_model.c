@@ -229,6 +229,7 @@ uint32_t get(uint32_t address)
     if (address - FLASH < 0x200) {
         if (address % 0x100 == SR && is_stuck) return BUSY;
         if (address % 0x100 != SR || !is_busy()) return state.registers[address - FLASH];
+        assert(!are_interrupts_masked); /* the withdrawal needs its interrupt meanwhile */
         timer_run(POLL_US);
         return BUSY;
     }
