@@ -72,7 +72,8 @@ typedef struct {
 
 /* Sets `election_timeout_us` and `heartbeat_us` to the shortest values that hold on this flash and
  * bus, with the calculation of `quoring bound`. Call it last, when the configuration is complete.
- * If the boards have different flash, pass the timing of the slowest on all of them.
+ * If the boards have different flash, pass the timing of the slowest on all of them. Beside a
+ * witness, all erases count as blocking.
  *
  * `bus_load` is the percentage of the bus that your own frames and other devices take, up to 75.
  * `release_us` is the time that the output takes to go off, as in quoring_board_t. Unless

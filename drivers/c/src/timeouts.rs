@@ -37,7 +37,8 @@ pub fn derive(
         flash: FlashTiming {
             write: Duration(flash.write_us.into()),
             erase: Duration(flash.erase_us.into()),
-            erases_in_background: flash.erases_in_background != 0,
+            // A witness waits for its erases, and the lease can wait for its vote.
+            erases_in_background: flash.erases_in_background != 0 && raw.additions.witness_code.is_none(),
         },
         snapshot_pages: raw.flash.snapshot_pages,
         bus: bus_of(&raw.additions.link)?,

@@ -57,7 +57,7 @@ static void print_number(uint32_t number)
 
 static void derive_timeouts(void)
 {
-    board_check(quoring_derive_timeouts(&config, quoring_stm32_flash_timing(), BUS_LOAD_PERCENT, &longest_gap_us));
+    board_check(quoring_derive_timeouts(&config, quoring_stm32_flash_timing(), BUS_LOAD_PERCENT, board.release_us, &longest_gap_us));
     board_print("Longest output gap: ");
     print_number((longest_gap_us + MS - 1) / MS);
     board_print(" ms\r\n");

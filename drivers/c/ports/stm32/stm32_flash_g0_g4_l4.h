@@ -28,7 +28,11 @@ static banks_t find_banks(uint32_t total)
 
 #else
 
-enum { WRITE_US = 4000, ERASE_US = 40000 }; /* the G474's data sheet has 2.7 ms and 24.5 ms */
+#ifdef QUORING_STM32G4
+enum { WRITE_US = 2700, ERASE_US = 24500 };
+#else
+enum { WRITE_US = 4000, ERASE_US = 40000 };
+#endif
 enum { SR_BUSY = 1 << 16, CR_BANK_2 = 1 << 11, OPTR_DUALBANK = 1 << 21, OPTR_DBANK = 1 << 22 };
 enum { RCC_APB2ENR = 0x40021060, SYSCFGEN = 1, SYSCFG_MEMRMP = 0x40010000, FB_MODE = 1 << 8 };
 enum { G47X_G48X = 0x469, L47X_L48X = 0x415, L49X_L4AX = 0x461, L4RX_L4SX = 0x470, L4PX_L4QX = 0x471 };
