@@ -53,8 +53,11 @@ pages! {
         }
     }
 
-    /// The timeout and the firmware of a product on an STM32.
+    /// The firmware of a product on an STM32.
     c_ports: "guide/c-ports.md"
+
+    /// The election timeout, and a failover in less than 100 ms.
+    failover: "guide/failover.md"
 
     /// What the technician does with the two buttons.
     technician: "guide/technician.md"

@@ -127,7 +127,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     }
 
     /// Sets how much of the bus the product's frames and other devices take, in percent, up to 75.
-    /// The default is 50. A lower load gives a faster [failover](crate::guide::tuning).
+    /// The default is 50. A lower load gives a faster [failover](crate::guide::failover).
     #[must_use]
     pub const fn with_bus_load(self, bus_load: u8) -> Self {
         Self { bus_load, ..self }

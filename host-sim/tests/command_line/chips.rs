@@ -1,74 +1,78 @@
-//! Compares the guide's table of chips with `quoring bound` and `quoring wear`.
+//! Compares the guide's tables of chips with the controller's timeouts, `quoring bound` and
+//! `quoring wear`.
 
-use quoring_kit::assert_published;
+use quoring::parts::controller::BoardTiming;
+use quoring::parts::timing::FlashTiming;
+use quoring::transport::can::CanConfig;
+use quoring::{ClusterId, Config, Duration, NodeId, NodeSet};
+use quoring_kit::{assert_published, ms};
 
 use super::common::*;
 
-/// The round trips at 125, 250 and 500 kbit/s, on a bus that other devices fill by half.
-const ROUND_TRIPS_MS: [u32; 3] = [32, 16, 8];
-
-struct Flash {
-    name: &'static str,
-    erase: &'static str,
-    is_in_background: bool,
-    page_kib: u32,
-    log_pages: u32,
-    word: u32,
-    endurance: u32,
-}
-
-const STM32: Flash = Flash {
-    name: "STM32F103RC, G0B1, G474",
-    erase: "40 ms",
-    is_in_background: false,
-    page_kib: 2,
-    log_pages: 10,
-    word: 8,
-    endurance: 10_000,
-};
-
-const FLASHES: [Flash; 4] = [
-    STM32,
-    Flash { name: "the same", log_pages: 30, ..STM32 },
-    Flash {
-        name: "STM32H743, second bank",
-        erase: "4 s",
-        is_in_background: true,
-        page_kib: 128,
-        log_pages: 6,
-        word: 32,
-        ..STM32
-    },
-    Flash { name: "ESP32, RP2040", erase: "400 ms", page_kib: 4, word: 4, endurance: 100_000, ..STM32 },
+const FLASHES: [(&str, FlashTiming); 7] = [
+    ("STM32G474, separate bank", FlashTiming::STM32G4.in_separate_bank()),
+    ("STM32G0B1, separate bank", FlashTiming::STM32G0.in_separate_bank()),
+    ("STM32G4, shared bank", FlashTiming::STM32G4),
+    ("STM32G0, shared bank", FlashTiming::STM32G0),
+    ("STM32H743, separate bank", FlashTiming { write: Duration(1600), erase: ms(2200), erases_in_background: true }),
+    ("ESP32, RP2040", FlashTiming { write: ms(10), erase: ms(400), erases_in_background: false }),
+    ("FRAM", FlashTiming { write: ms(1), erase: Duration::ZERO, erases_in_background: false }),
 ];
 
-/// Returns the cells with the shortest timeout and its gap, both rounded up to a tenth of a second.
-fn timeouts(medium: &str) -> String {
-    let tenths = |options: String, key: &str| quoring(options).json(0)[key].as_u64().unwrap().div_ceil(100_000);
-    let cells = ROUND_TRIPS_MS.map(|round_trip| {
-        let bound = format!("bound --json --lease --drift 200 --round-trip {round_trip}ms {medium}");
-        let timeout = tenths(bound.clone(), "shortest_timeout_us");
-        let gap = tenths(format!("{bound} --timeout {timeout}00ms"), "without_driver_us");
-        format!("{:.1} ({:.1})", timeout as f64 / 10.0, gap as f64 / 10.0)
-    });
-    cells.join(" | ")
-}
+/// Each with its load in percent.
+const BUSES: [(CanConfig, u8); 5] = [
+    (CanConfig::standard(0x680, 125_000), 50),
+    (CanConfig::standard(0x680, 250_000), 50),
+    (CanConfig::standard(0x680, 500_000), 50),
+    (CanConfig::standard(0x680, 500_000), 2),
+    (CanConfig::standard(0x680, 500_000).with_fd().with_data_bit_rate(2_000_000), 50),
+];
 
-fn row(flash: &Flash) -> String {
-    let Flash { name, erase, page_kib, log_pages, word, endurance, .. } = flash;
-    let background = if flash.is_in_background { " --background" } else { "" };
-    let timeouts = timeouts(&format!("--write 10ms --erase {}{background}", erase.replace(' ', "")));
-    let log = format!("--page {page_kib}k --pages {log_pages} --word {word} --endurance {endurance}");
-    let wear = quoring(format!("wear --json {log} --entry 8 --rate {}", 1.0 / 60.0)).json(0);
-    let years = wear["years"].as_f64().unwrap().floor();
-    format!("| {name} | {erase} | {timeouts} | {log_pages} × {page_kib} KiB | {years} |")
+/// Returns the cell with the derived timeout and its gap, after it has checked both with `bound`.
+fn timeouts(flash: FlashTiming, (bus, bus_load): (CanConfig, u8)) -> String {
+    let mut config = Config::new(NodeId::default(), ClusterId(1), NodeSet::first(3));
+    config.lease_drift = Some(200);
+    let timing =
+        BoardTiming { flash, snapshot_pages: 1, bus, bus_load, message_size: 128, has_key: false, release: ms(0) };
+    timing.derive_timeouts(&mut config).unwrap();
+    let platform = timing.platform(&config);
+    let (timeout, gap) = (config.election_timeout.0, platform.longest_gap(&config).0);
+
+    let times = [
+        ("timeout", config.election_timeout),
+        ("heartbeat", config.heartbeat_interval),
+        ("round-trip", platform.round_trip),
+        ("write", flash.write),
+        ("erase", flash.erase),
+    ];
+    let times = times.map(|(name, time)| format!("--{name} {}us", time.0)).join(" ");
+    let background = if flash.erases_in_background { " --background" } else { "" };
+    let bound = quoring(format!("bound --json --lease --drift 200 {times}{background}")).json(0);
+    assert_eq!((bound["timeout_holds"].as_bool(), bound["without_driver_us"].as_u64()), (Some(true), Some(gap)));
+    format!("{} ({})", timeout / 1000, gap.div_ceil(1000))
 }
 
 #[test]
-fn the_guide_has_the_timeout_and_the_life_of_each_usual_chip() {
-    let fram = format!("| FRAM | none | {} | | no limit |", timeouts("--write 1ms"));
-    // `tests/boards/renode/starts.py` checks the last column.
-    for row in FLASHES.iter().map(row).chain([fram]) {
+fn the_guide_has_the_derived_timeouts_of_the_usual_chips_and_bound_agrees() {
+    for (name, flash) in FLASHES {
+        let row = format!("| {name} | {} |", BUSES.map(|bus| timeouts(flash, bus)).join(" | "));
+        assert_published(include_str!("../../../drivers/guide/failover.md"), &row);
+    }
+}
+
+#[test]
+fn the_guide_has_the_life_of_each_usual_chip() {
+    for (name, pages, page_kib, word, endurance) in [
+        ("STM32F103RC, G0B1, G474", 10, 2, 8, 10_000),
+        ("the same", 30, 2, 8, 10_000),
+        ("STM32H743, second bank", 6, 128, 32, 10_000),
+        ("ESP32, RP2040", 10, 4, 4, 100_000),
+    ] {
+        let log = format!("--page {page_kib}k --pages {pages} --word {word} --endurance {endurance}");
+        let wear = quoring(format!("wear --json {log} --entry 8 --rate {}", 1.0 / 60.0)).json(0);
+        let years = wear["years"].as_f64().unwrap().floor();
+        // `tests/boards/renode/starts.py` checks the last column.
+        let row = format!("| {name} | {pages} × {page_kib} KiB | {years} |");
         assert_published(include_str!("../../../drivers/guide/c-ports.md"), &row);
     }
 }

@@ -126,7 +126,10 @@ fn a_failover_ends_within_the_longest_gap_wherever_it_meets_the_erases() {
         }
         gaps.sort();
         let (median, worst) = (gaps[gaps.len() / 2], gaps[gaps.len() - 1]);
-        assert!(median < loaded.machine.election_timeout().times(2) && worst <= loaded.machine.longest_gap(), "{gaps:?}");
+        assert!(
+            median < loaded.machine.election_timeout().times(2) && worst <= loaded.machine.longest_gap(),
+            "{gaps:?}"
+        );
     }
 }
 
