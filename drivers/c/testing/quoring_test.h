@@ -4,8 +4,9 @@
  * In CMake, link quoring::rig. Otherwise, compile rig*.c with your test, and for a controller also
  * the folders `controller` here and in `ports`. Use one rig at a time, from one thread.
  *
- * The rig avoids the known limits, and each erase blocks its board. Reads and writes take no time,
- * so it cannot show that a start outlasts your watchdog. Four checks can miss a fault:
+ * The rig avoids the known limits. By default, each erase blocks its board, and writes take no
+ * time. Reads never do, so it cannot show that a start outlasts your watchdog. Four checks can miss
+ * a fault:
  *  - A variable that you forgot to name is noticed only if it changes a state or a response.
  *  - Bytes that `apply` changes outside of the state fail a run only if a state, a response or an
  *    output visibly depends on them. Otherwise they may be statistics, and cause a warning.
@@ -36,7 +37,7 @@ typedef struct {
     uint64_t seed;       /* the same seed gives the same run */
     uint8_t nodes;       /* the number of boards, 1 to 8, with the witness */
     quoring_can_t can;   /* your settings without the callbacks; `bit_rate` 0 for datagrams */
-    uint32_t erase_us;   /* for which an erase blocks its board; 0 for 20 ms */
+    uint32_t erase_us;   /* the time to erase a page; 0 for 20 ms */
     uint32_t cycle_us;   /* own loop: the longest time between two calls of `step`; 0 for 10 ms */
     uint32_t operate_us; /* the mean time between two calls of `operate`; 0 for 200 ms */
     void *context;       /* passed to the callbacks */
@@ -74,6 +75,19 @@ typedef struct {
     bool goes_on_after_halt;
     /* Own loop: does for `second_can` what `hear` does. */
     void (*hear_second)(void *context, uint8_t id, const quoring_can_frame_t *frame, uint8_t flags);
+
+    /* Runs after `boot`, when the rig has put in its flash and links. Call
+     * quoring_derive_timeouts() here. */
+    void (*configured)(void *context, uint8_t id, quoring_config_t *config);
+    /* During these two times, the program is blocked, but its interrupts take frames. */
+    uint32_t word_write_us; /* to write one flash word: 82 on an STM32G4 */
+    uint32_t processor_us;  /* at the beginning of each cycle */
+    /* For a log in a flash bank without code: `erase` returns QUORING_BUSY, and the board runs on.
+     * Another access to the flash meanwhile fails the run, and a reset tears the page. */
+    bool erases_in_background;
+    /* The percentage of each CAN bus, up to 90, that other devices take with frames of the highest
+     * priority, at random times. These frames only take time: no callback or log gets them. */
+    uint8_t foreign_load;
 } quoring_rig_config_t;
 
 enum {
@@ -137,14 +151,14 @@ const char *quoring_rig_finish(quoring_rig_t *rig);
 /* Returns the time of the board that runs now, for firmware that has its own function for that. */
 uint64_t quoring_rig_now_us(void);
 
-/* Lets the callback that runs now take this long, as a slow `apply` does. It blocks the board as an
- * erase does, but during `control` the inputs still arrive. */
+/* Lets the callback that runs now take this long, as a slow `apply` does. The board misses frames
+ * as in a blocking erase, but during `control` the inputs still arrive. */
 void quoring_rig_spend(uint64_t us);
 
 /* ---- Other devices, and your own frames, on CAN ------------------------------------------------
  * Each board and each device has three mailboxes, of which the cluster takes two at most. A frame
  * stays there until another controller acknowledges it, or until its sender restarts. A board
- * that erases or hangs misses the frames that are not the cluster's.
+ * that hangs, or is blocked by an erase, misses the frames that are not the cluster's.
  *
  * The controllers count errors of sending and of receiving as ISO 11898-1 says. So the fault of one
  * can make the others error passive, or take them off the bus. They return by themselves. */

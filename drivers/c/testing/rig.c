@@ -4,11 +4,14 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-/* The configuration ends before `hear` in version 0.1.2, and before the gateway in 0.1.3. */
+enum { HIGHEST_FOREIGN_LOAD = 90 };
+
+/* The configuration ends before `hear` in version 0.1.2, before the gateway in 0.1.3, and before
+ * `configured` in 0.1.4. */
 static bool is_known_size(size_t size)
 {
     return size == sizeof(quoring_rig_config_t) || size == offsetof(quoring_rig_config_t, hear) ||
-           size == offsetof(quoring_rig_config_t, second_gateway_us);
+           size == offsetof(quoring_rig_config_t, second_gateway_us) || size == offsetof(quoring_rig_config_t, configured);
 }
 
 quoring_rig_t *quoring_rig_new(const quoring_rig_config_t *config)
@@ -23,6 +26,7 @@ quoring_rig_t *quoring_rig_new(const quoring_rig_config_t *config)
         return rig;
     }
     memcpy(&rig->config, config, config->size);
+    if (rig->config.foreign_load > HIGHEST_FOREIGN_LOAD) qrig_fail(rig, "`foreign_load` must be at most 90 percent.");
     if (!config->erase_us) rig->config.erase_us = 20 * MS;
     if (!config->cycle_us) rig->config.cycle_us = 10 * MS;
     if (!config->operate_us) rig->config.operate_us = 200 * MS;

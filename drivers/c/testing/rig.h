@@ -67,6 +67,8 @@ struct wire {
     port_t *sender; /* of the frame on the CAN bus, or NULL */
     unsigned sent_mailbox;
     uint64_t frame_begin, frame_end;
+    uint64_t next_foreign, foreign_end; /* the arrival of a foreign frame, and the end of the last */
+    uint64_t foreign_random;
 
     uint8_t fault, faulty_id;
     uint64_t fault_end; /* NEVER if the test decides */
@@ -122,13 +124,18 @@ struct board {
 
     uint64_t next_turn;
     uint64_t second_turn; /* or NEVER */
-    uint64_t busy_end; /* of an erase, or of the time that a callback spends */
-    uint64_t control_begin; /* from then until `busy_end`, its interrupts run; 0 without a controller */
+    uint64_t busy_end;  /* its program is blocked until then */
+    uint64_t stall_end; /* and so are its interrupts: by an erase, or the time that a callback spends */
+    uint64_t control_begin; /* from then on, its interrupts run in a stall; 0 without a controller */
+    uint64_t erase_end;     /* of the erase in the background; 0 for none */
+    uint32_t erase_offset;
+    unsigned erase_polls;   /* in this turn */
     unsigned starts;
     quoring_status_t status; /* after its last turn; of a witness, only `halt` */
 
     uint64_t drive_end_clock, lease_end;           /* what its timers have */
     uint64_t next_drive_end_clock, next_lease_end; /* what they get when it is no longer busy */
+    bool are_timers_due;                           /* at `busy_end`, even without a cycle */
 
     uint64_t base_time, base_clock; /* a moment since which its clock has had this drift */
     uint32_t drift_ppm;
@@ -288,6 +295,9 @@ void qrig_step_device(board_t *device);
 
 /* rig_clock.c */
 uint64_t qrig_board_time(const board_t *board);
+/* Blocks the program of a board for this long. A stall also blocks its interrupts. */
+void qrig_block(board_t *board, uint64_t us);
+void qrig_stall(board_t *board, uint64_t us);
 uint64_t qrig_clock_at(const board_t *board, uint64_t time);
 uint64_t qrig_time_at(const board_t *board, uint64_t clock);
 uint64_t qrig_read_clock(void *board);
@@ -304,6 +314,9 @@ void qrig_check_own_state(const board_t *board);
 
 /* rig_flash.c */
 void qrig_connect_flash(board_t *board);
+/* These two end an erase in the background, if there is one. The second tears its page. */
+void qrig_await_erase(board_t *board);
+void qrig_abort_erase(board_t *board);
 
 /* rig_link.c */
 void qrig_lay_wires(quoring_rig_t *rig);
@@ -331,6 +344,7 @@ quoring_rs485_t qrig_line_of(port_t *port);
 uint64_t qrig_run_line(wire_t *line);
 
 /* rig_bus.c */
+uint64_t qrig_frame_us(const quoring_can_t *can, uint8_t flags, size_t size);
 quoring_can_t qrig_can_of(port_t *port);
 void qrig_empty_mailboxes(port_t *port);
 /* Tells the waiting frames of a board until when their lease lasts. */

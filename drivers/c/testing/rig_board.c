@@ -36,6 +36,7 @@ void qrig_wake(board_t *station)
 
 void qrig_power_off(board_t *board)
 {
+    qrig_abort_erase(board);
     qrig_reset_ports(board);
     free(board->memory);
     board->is_on = false;
@@ -46,7 +47,8 @@ void qrig_power_off(board_t *board)
     board->memory = NULL;
     board->node = NULL;
     board->witness = NULL;
-    board->busy_end = board->control_begin = 0;
+    board->busy_end = board->stall_end = board->control_begin = 0;
+    board->are_timers_due = false;
     board->status = (quoring_status_t){0};
     board->drive_end_clock = board->next_drive_end_clock = 0;
     board->lease_end = board->next_lease_end = 0;
@@ -97,7 +99,9 @@ static int configure(board_t *board)
     /* With the default, a short test would never restore a snapshot. */
     if (!config->snapshot_after) config->snapshot_after = 32 + qrig_random(rig, 64);
     qrig_connect_flash(board);
-    return qrig_connect_links(board);
+    int result = qrig_connect_links(board);
+    if (result == QUORING_OK && rig->config.configured) rig->config.configured(rig->config.context, board->id, config);
+    return result;
 }
 
 static void give_memory(board_t *board)
@@ -171,6 +175,7 @@ void quoring_rig_restart(quoring_rig_repair_t *repair)
 static void restart(board_t *board)
 {
     if (board->node) board->log.before_restart = qrig_status(board);
+    if (board->repair) qrig_await_erase(board);
     int result = board->repair ? board->repair(board->memory, board->memory_size, &board->config) : QUORING_OK;
     bool has_lost_power = board->chip.has_failed;
     if (result != QUORING_OK && !has_lost_power) {
@@ -203,6 +208,7 @@ uint8_t quoring_rig_driver(const quoring_rig_t *rig)
 static void set_timers(board_t *board)
 {
     quoring_rig_t *rig = board->rig;
+    board->are_timers_due = false;
     board->lease_end = board->next_lease_end;
     board->drive_end_clock = board->next_drive_end_clock;
     if (!drives(board)) return;
@@ -219,17 +225,26 @@ static void drive_until(board_t *board, uint64_t end_clock)
 {
     board->next_lease_end = qrig_time_at(board, quoring_drive_end(board->node));
     board->next_drive_end_clock = end_clock;
-    if (board->busy_end > board->rig->now) board->drive_end_clock = earlier(end_clock, board->drive_end_clock);
-    else set_timers(board);
+    if (board->busy_end <= board->rig->now) {
+        set_timers(board);
+        return;
+    }
+    board->drive_end_clock = earlier(end_clock, board->drive_end_clock);
+    board->are_timers_due = board->stall_end <= board->rig->now;
 }
 
 /* ---- Turns ----------------------------------------------------------------------------------- */
 
+static uint64_t next_cycle(const board_t *board)
+{
+    if (board->must_restart) return board->busy_end;
+    return later(earlier(board->next_turn, runs_node(board) ? qrig_next_arrival(board) : NEVER), board->busy_end);
+}
+
 uint64_t qrig_next_turn(const board_t *board)
 {
     if (!board->is_on || board->is_hung || board->has_failed_start) return NEVER;
-    if (board->must_restart) return board->busy_end;
-    return later(earlier(board->next_turn, runs_node(board) ? qrig_next_arrival(board) : NEVER), board->busy_end);
+    return board->are_timers_due ? board->busy_end : next_cycle(board);
 }
 
 static uint64_t clock_now(const board_t *board) { return qrig_clock_at(board, qrig_board_time(board)); }
@@ -261,7 +276,7 @@ void qrig_end_turn(board_t *board, uint64_t drive_end_clock, uint64_t next_clock
     bool is_pin_on = clock_now(board) < drive_end_clock;
     qrig_note_output(board, KEY_OF_PIN, &is_pin_on, sizeof is_pin_on);
     drive_until(board, drive_end_clock);
-    if (board->busy_end > rig->now) next_clock = 0;
+    if (board->stall_end > rig->now) next_clock = 0;
     board->next_turn = later(earlier(qrig_time_at(board, next_clock), board->second_turn), rig->now + TURN_US);
 }
 
@@ -283,13 +298,17 @@ static void run_loop(board_t *board)
 static void run_firmware(board_t *board)
 {
     if (board->busy_end == board->rig->now) set_timers(board);
+    qrig_block(board, board->rig->config.processor_us);
     if (qrig_has_controller(board) && !board->witness) board->rig->controller->run_cycle(board);
     else run_loop(board);
 }
 
 void qrig_take_turn(board_t *board)
 {
+    if (board->are_timers_due) set_timers(board);
+    if (next_cycle(board) > board->rig->now) return;
     qrig_enter(board);
+    board->erase_polls = 0;
     if (is_device(board)) qrig_step_device(board);
     else if (!board->memory) start_if_ready(board);
     else if (board->must_restart) restart(board);

@@ -2,10 +2,10 @@
  * rig_errors.c has their error counters. */
 #include "rig.h"
 
-enum { MAILBOXES = 3, MAILBOXES_OF_CLUSTER = 2 };
+enum { MAILBOXES = 3, MAILBOXES_OF_CLUSTER = 2, FOREIGN_BYTES = 8 };
 
 /* Counts the pause after the frame, and a tenth more for stuff bits. */
-static uint64_t duration(const quoring_can_t *can, uint8_t flags, size_t size)
+uint64_t qrig_frame_us(const quoring_can_t *can, uint8_t flags, size_t size)
 {
     bool is_fd = flags & QUORING_CAN_FD;
     uint64_t nominal_bits = flags & QUORING_CAN_EXTENDED ? 48 : 28;
@@ -129,7 +129,7 @@ int quoring_rig_send_on(uint8_t bus, const quoring_can_frame_t *frame, uint8_t f
     port_t *port = own_port(bus);
     if (!port) return QUORING_E_BUS;
     uint64_t now_us = qrig_read_clock(port->station);
-    uint64_t frame_us = duration(port->wire->can, flags, frame->size);
+    uint64_t frame_us = qrig_frame_us(port->wire->can, flags, frame->size);
     if (end_us <= now_us + frame_us) return QUORING_E_EXPIRED;
     bool is_output = port->station->node && end_us == quoring_drive_end(port->station->node);
     if (is_output) qrig_note_output(port->station, (uint64_t)bus << 32 | frame->id, frame->data, earlier(frame->size, sizeof frame->data));
@@ -168,7 +168,7 @@ static void pass_to_listener(port_t *port, const quoring_can_frame_t *frame, uin
     quoring_rig_t *rig = station->rig;
     uint8_t bus = port->wire->number;
     bool is_in_control = station->control_begin != 0 && station->control_begin <= rig->now;
-    if (station->is_hung || (station->busy_end > rig->now && !is_in_control) || station->witness) return;
+    if (station->is_hung || (station->stall_end > rig->now && !is_in_control) || station->witness) return;
     qrig_enter(station);
     if (is_device(station)) {
         if (station->device.hear) station->device.hear(station->device.context, frame, flags, qrig_read_clock(station));
@@ -214,7 +214,7 @@ static const qrig_frame_t *frame_on_bus(const wire_t *bus) { return &bus->sender
 /* On a crowded bus, the urgent frames come between each two others. */
 static uint64_t time_on_bus(const port_t *port, const wire_t *bus, const qrig_frame_t *frame)
 {
-    uint64_t us = duration(bus->can, frame->flags, frame->data.size);
+    uint64_t us = qrig_frame_us(bus->can, frame->flags, frame->data.size);
     return qrig_has_fault(port, QUORING_LINK_CROWDED) ? CROWDING * us : us;
 }
 
@@ -256,7 +256,7 @@ static uint64_t send_alone(port_t *port)
     if (!qrig_counts_missing_acknowledgement(port) || is_heard(port)) return NEVER;
     if (port->next_attempt <= now) {
         qrig_count_sending(port, FRAME_UNACKNOWLEDGED);
-        port->next_attempt = now + duration(port->wire->can, frame->flags, frame->data.size);
+        port->next_attempt = now + qrig_frame_us(port->wire->can, frame->flags, frame->data.size);
     }
     return port->next_attempt;
 }
@@ -355,18 +355,38 @@ static void end_frame(wire_t *bus)
     deliver(sender, bus, &audience);
 }
 
+/* Lets the foreign frames that have arrived take the bus, and returns whether one still has it.
+ * They win each arbitration, so their times follow without an event for each. */
+static bool has_foreign_frame(wire_t *bus)
+{
+    const quoring_rig_t *rig = bus->rig;
+    if (!rig->config.foreign_load) return false;
+    bus->foreign_end = later(bus->foreign_end, earlier(bus->frame_end, rig->now));
+    while (bus->next_foreign <= later(bus->foreign_end, rig->now)) {
+        uint64_t frame_us = qrig_frame_us(bus->can, 0, FOREIGN_BYTES);
+        bus->foreign_end = later(bus->foreign_end, bus->next_foreign) + frame_us;
+        bus->next_foreign += qrig_draw(&bus->foreign_random, 2 * 100 * frame_us / rig->config.foreign_load + 1);
+    }
+    return bus->foreign_end > rig->now;
+}
+
 uint64_t qrig_run_bus(wire_t *bus)
 {
     quoring_rig_t *rig = bus->rig;
     port_t *last_sender = bus->sender;
     if (bus->sender && bus->frame_end <= rig->now) end_frame(bus);
     uint64_t next = NEVER;
+    bool has_frames = false;
     EACH_STATION(station, rig) {
         port_t *port = &station->ports[bus->number];
+        has_frames |= port->mailboxes.count > 0;
         if (port->mailboxes.count) next = earlier(next, withdraw(port));
         if (port->mailboxes.count && port != bus->sender) next = earlier(next, send_alone(port));
         if (port->bus_off_end > rig->now) next = earlier(next, port->bus_off_end);
     }
-    if (!bus->sender) arbitrate(bus, last_sender);
+    if (has_frames && !bus->sender) {
+        if (has_foreign_frame(bus)) return earlier(next, bus->foreign_end);
+        arbitrate(bus, last_sender);
+    }
     return bus->sender ? earlier(next, bus->frame_end) : next;
 }

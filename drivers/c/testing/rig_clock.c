@@ -3,8 +3,15 @@
 
 enum { MILLION = 1000000, MAX_READS_PER_TURN = 1000000 };
 
-/* An erase returns at once, and its board is ahead of the rig until the erase would have ended. */
+/* A call that blocks returns at once, and its board is ahead of the rig until it would have ended. */
 uint64_t qrig_board_time(const board_t *board) { return later(board->rig->now, board->busy_end); }
+
+void qrig_block(board_t *board, uint64_t us)
+{
+    if (us) board->busy_end = qrig_board_time(board) + us;
+}
+
+void qrig_stall(board_t *board, uint64_t us) { board->stall_end = board->busy_end = qrig_board_time(board) + us; }
 
 uint64_t qrig_clock_at(const board_t *board, uint64_t time)
 {
@@ -47,7 +54,7 @@ uint64_t qrig_read_clock(void *context)
 void quoring_rig_spend(uint64_t us)
 {
     board_t *board = qrig_entered();
-    if (board) board->busy_end = qrig_board_time(board) + earlier(us, UINT32_MAX);
+    if (board) qrig_stall(board, earlier(us, UINT32_MAX));
 }
 
 uint64_t quoring_rig_now_us(void) { return qrig_entered() ? qrig_read_clock(qrig_entered()) : 0; }

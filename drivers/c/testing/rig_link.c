@@ -18,6 +18,7 @@ void qrig_lay_wires(quoring_rig_t *rig)
     for (uint8_t link = 0; link < MAX_LINKS; link++) {
         const quoring_can_t *can = link == QUORING_FIRST_LINK ? &config->can : &config->second_can;
         rig->wires[link] = (wire_t){.rig = rig, .number = link, .can = can->bit_rate ? can : NULL, .fault_end = NEVER};
+        rig->wires[link].foreign_random = ~config->seed * (link + 2u);
         for (board_t *station = rig->boards; station < rig->boards + MAX_STATIONS; station++) {
             station->ports[link].station = station;
             station->ports[link].wire = &rig->wires[link];

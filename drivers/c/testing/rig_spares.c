@@ -44,6 +44,7 @@ quoring_rig_spare_t *quoring_rig_take_out(quoring_rig_t *rig, uint8_t id)
 {
     board_t *board = qrig_board_with(rig, id);
     if (!board) return NULL;
+    qrig_abort_erase(board);
     size_t size = board->chip_size;
     quoring_rig_spare_t *spare = qrig_resize(NULL, sizeof *spare + size + size * sizeof(bool));
     spare->chip_id = board->chip_id;
