@@ -12,6 +12,10 @@ enum { MAX_BOARDS = 5, WITNESS = 2 };
 enum { ACTUATOR_ID = 0x202, HEALTH_ID = 0x330 };
 enum { BETWEEN_FRAMES_US = 100 * MS }; /* scaled */
 
+/* From this seed on, the chip is an STM32G4 with the log in a separate bank and derived timeouts.
+ * Otherwise, such a seed draws what the seed that is lower by this number does. */
+enum { SEPARATE_BANK_SEEDS = 1000000 };
+
 /* ---- machine.c ------------------------------------------------------------------------------- */
 
 typedef enum { ONE_BUS, TWO_BUSES, BUS_AND_GATEWAY } links_t;
@@ -29,6 +33,7 @@ typedef struct {
 typedef struct {
     /* What a seed draws. */
     const chip_t *chip;
+    bool has_separate_bank, has_busy_bus;
     uint8_t boards;
     bool has_witness;
     links_t links;
@@ -60,7 +65,10 @@ typedef struct {
 
 extern machine_t machine;
 
-void draw_machine(uint64_t *stream);
+/* Calls `draw`, which must begin with draw_machine(), and derives the timeouts if the chip has none. */
+void draw_seed(uint64_t seed, void (*draw)(uint64_t seed));
+/* Returns the stream of random numbers for the rest of the draw. */
+uint64_t draw_machine(uint64_t seed);
 void build_machine(uint64_t seed, FILE *trace);
 void print_machine(void);
 /* Converts a time for a timeout of 0.5 s, so that each chip meets the same troubles in timeouts. */
@@ -133,7 +141,6 @@ enum { RULES = 8 };
  * a driver. */
 enum { GUARANTEES = RULE('A') | RULE('E') | RULE('G') | RULE('H') };
 
-uint64_t stream_of(uint64_t seed);
 /* Builds the machine that was drawn, and runs it through its faults. */
 quoring_rig_verdict_t run(uint64_t seed, FILE *trace);
 void print_run(uint64_t seed, const quoring_rig_verdict_t *verdict);

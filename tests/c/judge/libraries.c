@@ -108,6 +108,9 @@ PASS_BY_CONFIG(size_t, quoring_witness_memory, (const quoring_config_t *config),
 PASS_BY_CONFIG(int, quoring_add_witness, (quoring_config_t *config, const quoring_witness_option_t *witness), config, witness)
 PASS_BY_CONFIG(int, quoring_add_can, (quoring_config_t *config, const quoring_can_t *can), config, can)
 PASS_BY_CONFIG(int, quoring_add_sealed_can, (quoring_config_t *config, const quoring_can_t *can), config, can)
+PASS_BY_CONFIG(int, quoring_derive_timeouts,
+               (quoring_config_t *config, const quoring_flash_timing_t *flash, uint8_t bus_load, uint32_t *longest_gap_us),
+               config, flash, bus_load, longest_gap_us)
 
 #define PASS_SECOND_LINK(name, type) \
     PASS_BY_CONFIG(int, name, (quoring_config_t *config, quoring_links_t *links, const type *link), config, links, link)

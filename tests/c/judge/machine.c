@@ -19,6 +19,13 @@ static const chip_t CHIPS[] = {
 };
 enum { CHIP_COUNT = sizeof CHIPS / sizeof *CHIPS };
 
+/* The flash timing is the worst case of the data sheet. derive_timeouts() fills in the rest. */
+static chip_t separate_bank = {"STM32G4, separate bank", 24500, 2048, 8, 9, 4096, USUAL_TIMEOUT_US, 0, 0};
+enum { WORD_WRITE_US = 91, PROCESSOR_US = 100 };
+
+/* In percent. The product's frames are frequent, because their periods are scaled. */
+enum { PRODUCT_LOAD = 15, FOREIGN_LOAD = 35 };
+
 machine_t machine;
 
 /* The replicated state. Each board has its own copy. */
@@ -57,6 +64,21 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
     boot_firmware(id, config);
     quoring_witness_option_t witness = {.option.size = sizeof witness, .id = WITNESS};
     if (machine.has_witness) quoring_add_witness(config, &witness);
+}
+
+static void derive_timeouts(void *context, uint8_t id, quoring_config_t *config)
+{
+    (void)context, (void)id, (void)config;
+#ifdef RELEASED
+    qrig_exit("0.1.4 cannot derive its timeouts.");
+#else
+    const quoring_flash_timing_t timing = {256 / separate_bank.word_size * WORD_WRITE_US, separate_bank.erase_us, true};
+    uint8_t load = PRODUCT_LOAD + (machine.has_busy_bus ? FOREIGN_LOAD : 0);
+    int result = quoring_derive_timeouts(config, &timing, load, &separate_bank.takeover_us);
+    if (result != QUORING_OK) qrig_exit(quoring_text(result));
+    separate_bank.timeout_us = config->election_timeout_us;
+    separate_bank.takeover_with_witness_us = separate_bank.takeover_us;
+#endif
 }
 
 static void started(void *context, uint8_t id, quoring_t *node)
@@ -112,19 +134,38 @@ void hear_in_actuator(void *context, const quoring_can_frame_t *frame, uint8_t f
 
 bool one_in(uint64_t *stream, unsigned count) { return qrig_draw(stream, count) == 0; }
 
-void draw_machine(uint64_t *stream)
+uint64_t draw_machine(uint64_t seed)
 {
+    uint64_t stream = seed % SEPARATE_BANK_SEEDS * 0x2545F4914F6CDD1Du;
     quoring_rig_free(machine.rig);
     machine = (machine_t){.last_driver = QUORING_NO_NODE};
-    machine.chip = one_in(stream, 3) ? &CHIPS[1 + qrig_draw(stream, CHIP_COUNT - 1)] : &CHIPS[0];
-    machine.boards = one_in(stream, 4) ? 5 : 3;
-    machine.has_witness = machine.boards == 3 && one_in(stream, 3);
-    if (one_in(stream, 3)) machine.links = one_in(stream, 2) ? TWO_BUSES : BUS_AND_GATEWAY;
-    machine.preferred = one_in(stream, 4) ? (uint8_t)qrig_draw(stream, 2) : QUORING_NO_NODE;
-    machine.sets_fitness = !one_in(stream, 4);
-    machine.applies_slowly = one_in(stream, 4);
-    machine.has_key = one_in(stream, 4);
-    machine.sends_frames = one_in(stream, 2);
+    machine.chip = one_in(&stream, 3) ? &CHIPS[1 + qrig_draw(&stream, CHIP_COUNT - 1)] : &CHIPS[0];
+    machine.boards = one_in(&stream, 4) ? 5 : 3;
+    machine.has_witness = machine.boards == 3 && one_in(&stream, 3);
+    if (one_in(&stream, 3)) machine.links = one_in(&stream, 2) ? TWO_BUSES : BUS_AND_GATEWAY;
+    machine.preferred = one_in(&stream, 4) ? (uint8_t)qrig_draw(&stream, 2) : QUORING_NO_NODE;
+    machine.sets_fitness = !one_in(&stream, 4);
+    machine.applies_slowly = one_in(&stream, 4);
+    machine.has_key = one_in(&stream, 4);
+    machine.sends_frames = one_in(&stream, 2);
+    if (seed < SEPARATE_BANK_SEEDS) return stream;
+    machine.chip = &separate_bank;
+    machine.has_separate_bank = true;
+    machine.has_busy_bus = seed % 2;
+    /* quoring_derive_timeouts() supports only CAN. */
+    if (machine.links == BUS_AND_GATEWAY) machine.links = TWO_BUSES;
+    return stream;
+}
+
+/* The troubles are scaled by the timeout, and can add a bus, which may change the timeout. So a
+ * first draw only starts the boards. */
+void draw_seed(uint64_t seed, void (*draw)(uint64_t seed))
+{
+    draw(seed);
+    if (!machine.has_separate_bank) return;
+    build_machine(seed, NULL);
+    quoring_rig_run(machine.rig, 0, 0);
+    draw(seed);
 }
 
 void build_machine(uint64_t seed, FILE *trace)
@@ -137,6 +178,13 @@ void build_machine(uint64_t seed, FILE *trace)
     };
     if (machine.links == TWO_BUSES) config.second_can = config.can;
     if (machine.links == BUS_AND_GATEWAY) config.second_gateway_us = GATEWAY_US;
+    if (machine.has_separate_bank) {
+        config.configured = derive_timeouts;
+        config.erases_in_background = true;
+        config.word_write_us = WORD_WRITE_US;
+        config.processor_us = PROCESSOR_US;
+        config.foreign_load = machine.has_busy_bus ? FOREIGN_LOAD : 0;
+    }
     machine.trace = trace;
     machine.rig = new_rig(&config);
     next_command_us = highest_token = 0;
@@ -146,6 +194,8 @@ void build_machine(uint64_t seed, FILE *trace)
 void print_machine(void)
 {
     printf("%s, %s", machine.has_witness ? "witness" : machine.boards == 5 ? "five" : "three", machine.chip->name);
+    if (machine.has_separate_bank) printf(", timeout of %lu ms", (unsigned long)machine.chip->timeout_us / MS);
+    if (machine.has_busy_bus) printf(", busy bus");
     if (machine.links != ONE_BUS) printf(machine.links == TWO_BUSES ? ", two buses" : ", gateway");
     if (machine.preferred != QUORING_NO_NODE) printf(", prefers %u", machine.preferred);
     if (machine.applies_slowly) printf(", slow apply");

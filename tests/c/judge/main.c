@@ -20,16 +20,17 @@ typedef struct {
     double time, off, needless_off; /* in election timeouts, so that all chips weigh the same */
 } row_t;
 
+static bool is_watched;
+
 /* ---- One run --------------------------------------------------------------------------------- */
 
-static void draw_run(uint64_t seed, bool is_watched)
+static void draw_run(uint64_t seed)
 {
-    uint64_t stream = stream_of(seed);
-    draw_machine(&stream);
+    uint64_t stream = draw_machine(seed);
     draw_troubles(&stream, KINDS_OF_OWN_LOOP);
-    /* A node of 0.1.2 has no health frames. */
     machine.is_watched = is_watched;
-    if (is_watched) return;
+    /* A node of 0.1.2 has no health frames, and no release derives its timeouts. */
+    if (is_watched || machine.has_separate_bank) return;
     /* A restarted node of 0.1.3 halts at its own late messages, whatever its peers do. */
     if (qrig_draw(&stream, 10) == 0 && !has_trouble(LAGGING_GATEWAY)) mix_libraries(&stream);
 }
@@ -83,7 +84,7 @@ int main(int count, char **words)
         return 2;
     }
     load_libraries(words[1]);
-    bool is_watched = strcmp(words[3], "bus") == 0;
+    is_watched = strcmp(words[3], "bus") == 0;
     FILE *trace = is_watched || strcmp(words[3], "trace") == 0 ? stdout : NULL;
     uint64_t first = strtoull(words[2], NULL, 10), seeds = trace ? 1 : strtoull(words[3], NULL, 10);
     bool is_like_0_1_2 = quoring_version() < 103 || getenv("LIKE_0_1_2");
@@ -93,7 +94,7 @@ int main(int count, char **words)
     bool has_failed = false;
     row_t rows[ROWS] = {{0}};
     for (uint64_t seed = first; seed - first < seeds; seed++) {
-        draw_run(seed, is_watched);
+        draw_seed(seed, draw_run);
         if (is_like_0_1_2 && needs_more_than_0_1_2()) continue;
         quoring_rig_verdict_t verdict = run(seed, trace);
         const excuse_t *excuse = has_excuses ? excuse_of(seed) : NULL;

@@ -5,8 +5,6 @@
  *  H. The rig finds nothing else, such as states that differ. */
 #include "judge.h"
 
-uint64_t stream_of(uint64_t seed) { return seed * 0x2545F4914F6CDD1Du; }
-
 quoring_rig_verdict_t run(uint64_t seed, FILE *trace)
 {
     build_machine(seed, trace);

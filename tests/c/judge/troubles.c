@@ -110,6 +110,7 @@ void draw_troubles(uint64_t *stream, kind_t kinds)
     lag_us = draw_time(stream, (range_ms_t){100, 6000});
     for (trouble_t *trouble = troubles; trouble < last_cut; trouble++) {
         kind_t kind = count == 1 ? qrig_draw(stream, kinds) : 1 + qrig_draw(stream, kinds - 1);
+        if (kind == LAGGING_GATEWAY && machine.has_separate_bank) kind = DIES;
         *trouble = draw_trouble(stream, kind);
         if (KIND[kind].fault == QUORING_FAULT_SENSOR) machine.sets_fitness = true;
         if (kind == CUT_BUS && machine.links == ONE_BUS) machine.links = TWO_BUSES;

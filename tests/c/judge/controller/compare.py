@@ -6,6 +6,10 @@ usage: compare.py RELEASED TESTED FIRST COUNT
 Below 200 seeds, TESTED must break no rule. So few seeds cannot rank the builds, because a small
 change gives each seed another course. From 200 on, some runs meet a known limit. TESTED must then
 break no guarantee, fail no more seeds than RELEASED, and have no more downtime.
+
+RELEASED cannot run the seeds from 1000000 on, which have a separate flash bank. They are compared
+with the same machines and troubles on the other chips, with TESTED. Their downtime is not ranked,
+because it counts in timeouts, and a frame takes more of a short one.
 """
 
 import subprocess
@@ -15,6 +19,8 @@ from typing import NamedTuple
 
 SEEDS_TO_RANK = 200
 WORST_SEEDS = 5
+SEPARATE_BANK_SEEDS = 1_000_000
+RELEASE = "0.1.4"
 
 
 class Run(NamedTuple):
@@ -55,27 +61,27 @@ def print_row(name: str, released: list[Run], tested: list[Run]) -> None:
     print(f"| {name:15} | {len(tested):4} | {' | '.join(cells)} |")
 
 
-def print_table(released: list[Run], tested: list[Run]) -> None:
+def print_table(baseline: str, released: list[Run], tested: list[Run]) -> None:
     headings = [f"{it:18}" for it in ("downtime, s", "avoidable, s", "gaps", "failed seeds")]
-    print(f"| 0.1.4 -> tested | runs | {' | '.join(headings)} |")
+    print(f"| {baseline.split()[0]} -> tested | runs | {' | '.join(headings)} |")
     print(f"|{'-' * 17}|-----:|" + f"{'-' * 19}:|" * len(headings))
     for trouble in sorted({run.trouble for run in tested}):
         print_row(trouble, *([run for run in runs if run.trouble == trouble] for runs in (released, tested)))
     print_row("all", released, tested)
 
 
-def print_seeds(released: list[Run], tested: list[Run]) -> None:
-    for name, runs in ("0.1.4", released), ("tested", tested):
+def print_seeds(baseline: str, released: list[Run], tested: list[Run]) -> None:
+    for name, runs in (baseline, released), ("tested", tested):
         for run in runs:
             if run.failed:
                 print(f"{name}: {run.text}")
     losses = sorted(((new.downtime_us - old.downtime_us, new.text) for old, new in zip(released, tested)), reverse=True)
     for lost_us, text in losses[:WORST_SEEDS]:
         if lost_us > 0:
-            print(f"{lost_us / 1e6:.2f} s more downtime than 0.1.4: {text}")
+            print(f"{lost_us / 1e6:.2f} s more downtime than {baseline}: {text}")
 
 
-def complaint(released: list[Run], tested: list[Run]) -> str | None:
+def complaint(baseline: str, released: list[Run], tested: list[Run]) -> str | None:
     old, new = totals(released), totals(tested)
     if not tested:
         return "Nothing has run."
@@ -84,18 +90,23 @@ def complaint(released: list[Run], tested: list[Run]) -> str | None:
     if any(run.broke_guarantee for run in tested):
         return "A run breaks one of the rules A, E, G and H."
     if new.failed > old.failed:
-        return "More seeds fail than with 0.1.4."
-    return "The downtime is longer than with 0.1.4." if new.downtime_s > old.downtime_s else None
+        return f"More seeds fail than with {baseline}."
+    is_longer = baseline == RELEASE and new.downtime_s > old.downtime_s
+    return "The downtime is longer than with 0.1.4." if is_longer else None
 
 
 def main() -> None:
     if len(sys.argv) != 5:
         sys.exit(__doc__)
+    old_program, program, first, count = sys.argv[1:]
+    baseline, old_first = RELEASE, first
+    if int(first) >= SEPARATE_BANK_SEEDS:
+        baseline, old_program, old_first = "other chips", program, str(int(first) % SEPARATE_BANK_SEEDS)
     with ThreadPoolExecutor() as pool:
-        released, tested = pool.map(lambda program: runs_of(program, *sys.argv[3:]), sys.argv[1:3])
-    print_seeds(released, tested)
-    print_table(released, tested)
-    if sentence := complaint(released, tested):
+        released, tested = pool.map(runs_of, (old_program, program), (old_first, first), (count, count))
+    print_seeds(baseline, released, tested)
+    print_table(baseline, released, tested)
+    if sentence := complaint(baseline, released, tested):
         sys.exit(f"{sentence} To see a run: SEEDS='NUMBER trace' tests/c/check controller_judge")
 
 

@@ -28,7 +28,7 @@ int main(int count, char **words)
     FILE *trace = strcmp(words[2], "trace") == 0 ? stdout : NULL;
     uint64_t first = strtoull(words[1], NULL, 10), seeds = trace ? 1 : strtoull(words[2], NULL, 10);
     for (uint64_t seed = first; seed - first < seeds; seed++) {
-        draw_product(seed);
+        draw_seed(seed, draw_product);
         quoring_rig_verdict_t verdict = run(seed, trace);
         if (!trace) print_figures(&verdict);
         print_run(seed, &verdict);

@@ -106,8 +106,7 @@ static void step_device(void *context, uint64_t now_us)
 
 void draw_product(uint64_t seed)
 {
-    uint64_t stream = stream_of(seed);
-    draw_machine(&stream);
+    uint64_t stream = draw_machine(seed);
     machine.has_pin = !machine.sends_frames || one_in(&stream, 2);
     machine.has_service = !one_in(&stream, 4);
     machine.commissioning_us = machine.has_service ? COMMISSIONING_US : 0;
