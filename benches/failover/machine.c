@@ -1,13 +1,40 @@
 /* Three controllers with the flash of an STM32G474, a sensor and an actuator. With RELEASED, this
- * uses only the API of 0.1.4. */
+ * uses only the API of 0.1.4. With RUST_BOARDS, the boards run the Rust controller. */
 #include "failover.h"
 #include "quoring_controller.h"
 
+#ifdef RUST_BOARDS
+#include "../../tests/c/rust_board/rust_board.h"
+enum { COMMAND_BYTES = RUST_COMMAND_BYTES };
+
+static bool is_rust(const board_t *board) { return board != NULL; }
+static void ignore_commission(board_t *board) { (void)board; }
+
+static void choose_language(quoring_rig_t *rig)
+{
+    static const rust_hooks_t hooks = {.is_rust = is_rust, .note_commission = ignore_commission};
+    allow_rust_boards(rig, &hooks);
+}
+#else
+#define either_drives quoring_controller_drives
+#define either_drive_pin quoring_controller_drive_pin
+#define either_submit quoring_controller_submit
+enum { COMMAND_BYTES = 8 };
+
+static void choose_language(quoring_rig_t *rig) { (void)rig; }
+
+static bool either_hand_over(quoring_rig_t *rig, uint8_t id)
+{
+    quoring_t *node = quoring_rig_node(rig, id);
+    return quoring_forget(node, quoring_transfer(node, QUORING_NO_NODE)) == QUORING_OK;
+}
+#endif
+
 enum { FIRST_ID = 0x680, HEALTH_ID = 0x330, SENSOR_PERIOD_US = 20 * MS, SENSOR_TIMEOUT_US = 200 * MS };
-enum { PAGES = 12, STATE_WORDS = 16, DRIFT_PPM = 200 };
+enum { PAGES = 12, STATE_WORDS = 8, DRIFT_PPM = 200 };
 
 /* BEGIN needs 10 s without a leader. */
-enum { BEFORE_BEGIN_US = 12 * SECOND, AFTER_BEGIN_US = 5 * SECOND };
+enum { BEFORE_BEGIN_US = 12 * SECOND, AFTER_BEGIN_US = 8 * SECOND };
 
 machine_t machine;
 
@@ -100,18 +127,14 @@ static void trace_events(void)
 static void control(uint64_t now_us)
 {
     quoring_rig_t *rig = machine.rig;
-    if (options.trace) trace_events();
-    quoring_controller_drive_pin(UINT64_MAX);
-    if (!machine.has_commands || rig->now < next_command_us || !quoring_controller_drives()) return;
-    if (!quoring_controller_submit(&product.command, &now_us, sizeof now_us)) return;
+    if (options.trace && quoring_controller_node()) trace_events();
+    either_drive_pin(UINT64_MAX);
+    if (!machine.has_commands || rig->now < next_command_us || !either_drives()) return;
+    if (!either_submit(&product.command, &now_us, COMMAND_BYTES)) return;
     next_command_us = rig->now + qrig_random(rig, 2 * SECOND / options.commands);
 }
 
-void request_handover(uint8_t id)
-{
-    quoring_t *node = quoring_rig_node(machine.rig, id);
-    require(quoring_forget(node, quoring_transfer(node, QUORING_NO_NODE)) == QUORING_OK, "the handover is refused");
-}
+void request_handover(uint8_t id) { require(either_hand_over(machine.rig, id), "the handover is refused"); }
 
 /* ---- The devices ----------------------------------------------------------------------------- */
 
@@ -148,6 +171,7 @@ void start_machine(void)
     quoring_rig_t *rig = quoring_rig_new_controllers(&config, control);
     machine = (machine_t){.rig = rig, .has_commands = options.commands > 0};
     next_command_us = 0;
+    choose_language(rig);
     QUORING_RIG_VARIABLE(rig, state);
     QUORING_RIG_VARIABLE(rig, product);
     quoring_rig_add_device(rig, &device);

@@ -4,9 +4,11 @@
  * It prints the head and one row of each of three tables. */
 #include "failover.h"
 
+enum { HOUR_SECONDS = 3600 };
+
 options_t options = {
     .kbit = 500, .load = 2, .background = 1, .erase = 22 * MS, .word = 82, .rated_erase = 40 * MS, .rated_write = 4 * MS,
-    .processor = 100, .commands = 10, .runs = 1000, .handovers = 200, .seconds = 600, .rest = 62, .seed = 1,
+    .processor = 100, .commands = 10, .runs = 1000, .handovers = 100, .seconds = 600, .rest = 62, .seed = 1,
 };
 
 static const struct {
@@ -64,24 +66,27 @@ static void print_ms(double ms) { printf(ms < 20 ? " %.1f ms |" : " %.0f ms |", 
 static void print_gaps(const switchover_t *failover, const switchover_t *handover, unsigned gaps, double idle_load)
 {
     const quoring_config_t *config = &machine.rig->boards[0].config;
-    puts(" timeout | heartbeat | failover, median | failover, worst | reported longest gap | handover, median | handover, worst |"
-         " time without faults | gaps in that time | idle load |");
+    puts(" timeout | heartbeat | power losses | failover, median | failover, worst | reported longest gap |"
+         " handover, median | handover, worst | time without faults | gaps in that time | idle load |");
     print_ms((double)config->election_timeout_us / MS);
     print_ms((double)(config->heartbeat_us ? config->heartbeat_us : config->election_timeout_us / 10) / MS);
+    printf(" %lu |", (unsigned long)options.runs);
     print_ms(failover->gap.median_ms);
     print_ms(failover->gap.worst_ms);
     if (machine.longest_gap_us) print_ms((double)machine.longest_gap_us / MS);
     else printf(" |");
     print_ms(handover->gap.median_ms);
     print_ms(handover->gap.worst_ms);
-    printf(" %.3g h | %u | %.1f %% |\n", options.seconds / 3600.0, gaps, idle_load);
+    if (options.seconds < HOUR_SECONDS) printf(" %.3g min |", options.seconds / 60.0);
+    else printf(" %.3g h |", (double)options.seconds / HOUR_SECONDS);
+    printf(" %u | %.1f %% |\n", gaps, idle_load);
 }
 
 static void print_phases(const char *head, const switchover_t *switchover, int first)
 {
     puts(head);
     for (int step = first; step < STEPS; step++) {
-        /* The successor of a handover asks for votes at once. */
+        /* The successor of a handover has no pre-vote, so that phase is empty. */
         if (first != PIN_OFF || step != VOTE) print_ms(switchover->phases[step].median_ms);
     }
     print_ms(switchover->frame_gap.worst_ms);
@@ -98,12 +103,12 @@ int main(int count, char **words)
     print_gaps(&failover, &handover, gaps, measure_idle_load());
     print_phases(" detection | pre-vote | vote | first commit | first lease | first output frame | gap until that frame, worst |",
                  &failover, PRE_VOTE);
-    print_phases(" old pin still on | order to the successor | vote | first commit | first lease | first output frame |"
+    print_phases(" old pin still on | successor is told | vote | first commit | first lease | first output frame |"
                  " gap until that frame, worst |", &handover, PIN_OFF);
     if (options.check) {
         require(gaps == 0, "the output has a gap without a fault");
         require(!machine.longest_gap_us || failover.gap.worst_ms * MS <= machine.longest_gap_us, "a failover exceeds the reported gap");
-        require(handover.gap.worst_ms < failover.gap.median_ms, "a handover takes as long as a failover");
+        require(2 * handover.gap.median_ms < failover.gap.median_ms, "a handover is hardly faster than a failover");
     }
     quoring_rig_free(machine.rig);
     return 0;

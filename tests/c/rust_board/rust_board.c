@@ -12,19 +12,21 @@ typedef struct rust_controller rust_controller_t;
 typedef struct {
     uint64_t random;
     uint32_t chip_id, page_size, word_size, pages;
-    uint32_t first_id, bit_rate, health_id, output_id, output_period_us;
-    uint32_t heartbeat_us, lease_drift_ppm, snapshot_after;
+    uint32_t write_us, erase_us;
+    uint32_t first_id, bit_rate, data_bit_rate, health_id;
+    uint32_t input_id, input_timeout_us, output_id, output_period_us;
+    uint32_t election_timeout_us, heartbeat_us, lease_drift_ppm, snapshot_after;
     uint16_t snapshot_pages;
-    uint8_t id, nodes;
-    bool is_fd, has_time;
+    uint8_t id, nodes, input_size, output_size;
+    bool erases_in_background, is_fd, has_time;
 } rust_config_t;
 
 typedef struct {
     uint64_t last, committed, applied, snapshot;
     uint32_t term, voters, learners;
     int32_t halt;
-    uint8_t leader;
-    bool is_leader, is_recovering, is_restoring, tolerates_failure;
+    uint8_t role, leader;
+    bool is_recovering, is_restoring, tolerates_failure;
 } rust_status_t;
 
 /* A controller as of its last cycle. The simulator also asks while a cycle has borrowed it. */
@@ -50,12 +52,13 @@ typedef struct {
 rust_controller_t *rust_controller_new(void);
 void rust_controller_free(rust_controller_t *controller);
 rust_view_t rust_controller_step(rust_controller_t *controller);
+bool rust_controller_hand_over(rust_controller_t *controller);
 void rust_controller_diagnose(rust_controller_t *controller, quoring_diagnosis_t *diagnosis);
 void rust_controller_report(rust_controller_t *controller, char text[256]);
 
 /* ---- The boards ------------------------------------------------------------------------------ */
 
-enum { STANDARD_IDS = 0x800 };
+enum { STANDARD_IDS = 0x800, TIMED_WRITE_BYTES = 256 };
 
 /* Its address is also the `node` of its board. */
 typedef struct {
@@ -182,13 +185,22 @@ bool either_submit(quoring_command_t *command, const void *bytes, size_t size)
     return true;
 }
 
+bool either_hand_over(quoring_rig_t *rig, uint8_t id)
+{
+    quoring_t *node = quoring_rig_node(rig, id);
+    if (runs_rust(qrig_entered())) return rust_controller_hand_over(entered()->controller);
+    return quoring_forget(node, quoring_transfer(node, QUORING_NO_NODE)) == QUORING_OK;
+}
+
 /* ---- The firmware ---------------------------------------------------------------------------- */
 
-/* `boot` has put the output and the service into the C controller, which stays closed. */
+/* `boot` has put the input, the output and the service into the C controller, which stays closed. */
 rust_config_t rust_board_config(void)
 {
     const board_t *board = qrig_entered();
     const quoring_config_t *config = &board->config;
+    const quoring_rig_config_t *test = &board->rig->config;
+    const quoring_input_t input = qctl.inputs ? *qctl.inputs : (quoring_input_t){0};
     if (config->app.state_size != RUST_STATE_BYTES || !qctl.outputs) qrig_exit("a Rust board cannot run this product.");
     return (rust_config_t){
         .random = config->random,
@@ -197,11 +209,20 @@ rust_config_t rust_board_config(void)
         .word_size = config->flash.word_size,
         .pages = config->flash.log_pages + 2u * config->flash.snapshot_pages,
         .snapshot_pages = config->flash.snapshot_pages,
+        .write_us = TIMED_WRITE_BYTES / config->flash.word_size * test->word_write_us,
+        .erase_us = test->erase_us,
+        .erases_in_background = test->erases_in_background,
         .first_id = can().first_id,
         .bit_rate = can().bit_rate,
+        .data_bit_rate = can().data_bit_rate,
+        .input_id = input.id,
+        .input_size = input.size,
+        .input_timeout_us = input.timeout_us,
         .health_id = qctl.health_id,
         .output_id = qctl.outputs->id,
         .output_period_us = qctl.outputs->period_us,
+        .output_size = qctl.outputs->size,
+        .election_timeout_us = config->election_timeout_us ? config->election_timeout_us : SECOND,
         .heartbeat_us = config->heartbeat_us,
         .lease_drift_ppm = config->lease_drift_ppm,
         .snapshot_after = config->snapshot_after,
@@ -326,7 +347,7 @@ int __wrap_quoring_status(quoring_t *node, quoring_status_t *status)
         .voters = rust->voters,
         .learners = rust->learners,
         .halt = rust->halt,
-        .role = rust->is_leader ? QUORING_LEADER : QUORING_FOLLOWER,
+        .role = rust->role,
         .leader = rust->leader,
         .is_recovering = rust->is_recovering,
         .is_restoring = rust->is_restoring,

@@ -4,7 +4,7 @@ use core::future::poll_fn;
 use core::task::{Context, Poll};
 
 use quoring::clock::OnBoard;
-use quoring::controller::{Board, IdFilter};
+use quoring::controller::{Board, FlashTiming, IdFilter};
 use quoring::store::medium::{Geometry, Medium};
 use quoring::transport::can::{BusState, CanConfig, CanFrame, CanPort, Id, NotSent, StandardId};
 use quoring::{Clock, Duration, Instant};
@@ -20,6 +20,7 @@ pub struct SimulatedBoard {
     id: u8,
     clock: OnBoard<SimulatedClock>,
     flash: SimulatedFlash,
+    flash_timing: FlashTiming,
 }
 
 impl SimulatedBoard {
@@ -29,6 +30,11 @@ impl SimulatedBoard {
             id: config.id,
             clock: OnBoard::new(SimulatedClock, &config.chip_id.to_ne_bytes(), config.random),
             flash: SimulatedFlash(Geometry { word, page, pages, erased: Some(0xFF), ordered: true }),
+            flash_timing: FlashTiming {
+                write: Duration(config.write_us.into()),
+                erase: Duration(config.erase_us.into()),
+                erases_in_background: config.erases_in_background,
+            },
         }
     }
 }
@@ -50,8 +56,8 @@ impl Board for SimulatedBoard {
         &mut self.flash
     }
 
-    fn flash_timing(&self) -> quoring::controller::FlashTiming {
-        quoring::controller::FlashTiming::STM32G0
+    fn flash_timing(&self) -> FlashTiming {
+        self.flash_timing
     }
 
     fn start_can(

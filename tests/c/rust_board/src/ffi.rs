@@ -24,17 +24,26 @@ pub struct BoardConfig {
     pub page_size: u32,
     pub word_size: u32,
     pub pages: u32,
+    pub write_us: u32,
+    pub erase_us: u32,
     pub first_id: u32,
     pub bit_rate: u32,
+    pub data_bit_rate: u32,
     pub health_id: u32,
+    pub input_id: u32,
+    pub input_timeout_us: u32,
     pub output_id: u32,
     pub output_period_us: u32,
+    pub election_timeout_us: u32,
     pub heartbeat_us: u32,
     pub lease_drift_ppm: u32,
     pub snapshot_after: u32,
     pub snapshot_pages: u16,
     pub id: u8,
     pub nodes: u8,
+    pub input_size: u8,
+    pub output_size: u8,
+    pub erases_in_background: bool,
     pub is_fd: bool,
     pub has_time: bool,
 }
@@ -51,8 +60,8 @@ pub struct SimulatedStatus {
     pub voters: u32,
     pub learners: u32,
     pub halt: i32,
+    pub role: u8,
     pub leader: u8,
-    pub is_leader: bool,
     pub is_recovering: bool,
     pub is_restoring: bool,
     pub tolerates_failure: bool,
@@ -156,6 +165,11 @@ extern "C" fn rust_controller_free(_: Option<Box<BootedBoard>>) {}
 #[unsafe(no_mangle)]
 extern "C" fn rust_controller_step(board: &mut BootedBoard) -> BoardView {
     board.firmware.step()
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn rust_controller_hand_over(board: &mut BootedBoard) -> bool {
+    board.firmware.hand_over()
 }
 
 /// `quoring_diagnosis_t` is a `Diagnosis`, as in the C library.

@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use quoring::controller::{CanConfig, Controller, Cycle, Memory, Output, Settings};
+use quoring::controller::{CanConfig, Controller, Cycle, Input, Memory, Output, Settings};
 use quoring::typed::TypedState;
 use quoring::{CommandContext, Diagnosis, Duration, Instant, NodeId, NodeSet, Role, Wait};
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,7 @@ use crate::ffi::{self, BoardView, ProductCommand, ProductCycle, ProductState, Si
 
 const PEERS: usize = 4;
 const FRAME: usize = 128;
-const PAGES: usize = 8;
+const PAGES: usize = 9;
 
 /// `QUORING_NO_NODE`
 const NO_NODE: u8 = 255;
@@ -43,13 +43,19 @@ impl BoardFirmware {
     pub fn new(memory: &'static mut BoardMemory) -> Self {
         let config = ffi::rust_board_config();
         let bus = CanConfig::standard(config.first_id as u16, config.bit_rate);
-        let settings = Settings::new(config.nodes, if config.is_fd { bus.with_fd() } else { bus }, config.health_id)
+        let bus = if config.is_fd { bus.with_fd() } else { bus };
+        let bus = if config.data_bit_rate == 0 { bus } else { bus.with_data_bit_rate(config.data_bit_rate) };
+        let settings = Settings::new(config.nodes, bus, config.health_id)
+            .with_election_timeout(Duration(config.election_timeout_us.into()))
+            .with_inputs(inputs())
             .with_outputs(outputs())
             .with_drift_ppm(config.lease_drift_ppm)
             .with_snapshot_pages(config.snapshot_pages)
             .with_config(|node| {
                 let config = ffi::rust_board_config();
-                node.heartbeat_interval = Duration(config.heartbeat_us.into());
+                if config.heartbeat_us != 0 {
+                    node.heartbeat_interval = Duration(config.heartbeat_us.into());
+                }
                 node.snapshot_after = config.snapshot_after;
                 node.time_stamps = config.has_time;
             });
@@ -76,13 +82,18 @@ impl BoardFirmware {
             voters: status.members.voters.bits(),
             learners: status.members.learners.bits(),
             halt: node.halted().map_or(0, |_| HALTED),
-            is_leader: status.role == Role::Leader,
+            role: number_of(status.role),
             leader: status.leader.filter(|_| status.role != Role::Halted).map_or(NO_NODE, NodeId::get),
             is_recovering: status.is_recovering,
             is_restoring: node.is_restoring(),
             tolerates_failure: node.tolerates_failure(),
         };
         view
+    }
+
+    pub fn hand_over(&mut self) -> bool {
+        let Some(node) = self.controller.node() else { return false };
+        node.transfer(None).is_ok_and(|request| node.forget(request).is_ok())
     }
 
     pub fn diagnose(&mut self, diagnosis: &mut Diagnosis) {
@@ -103,12 +114,33 @@ impl BoardFirmware {
     }
 }
 
+/// Returns `QUORING_FOLLOWER` or its like.
+const fn number_of(role: Role) -> u8 {
+    match role {
+        Role::PreCandidate => 1,
+        Role::Candidate => 2,
+        Role::Leader => 3,
+        _ => 0,
+    }
+}
+
+/// All boards of all runs have the same input, or none.
+fn inputs() -> &'static [Input] {
+    static INPUT: OnceLock<Option<Input>> = OnceLock::new();
+    let input = INPUT.get_or_init(|| {
+        let config = ffi::rust_board_config();
+        let timeout = Duration(config.input_timeout_us.into());
+        (config.input_size > 0).then(|| Input::required(config.input_id, config.input_size, timeout))
+    });
+    input.as_slice()
+}
+
 /// All boards of all runs have the same output.
 fn outputs() -> &'static [Output; 1] {
     static OUTPUTS: OnceLock<[Output; 1]> = OnceLock::new();
     OUTPUTS.get_or_init(|| {
         let config = ffi::rust_board_config();
-        [Output::new(config.output_id, 1, Duration(config.output_period_us.into()))]
+        [Output::new(config.output_id, config.output_size, Duration(config.output_period_us.into()))]
     })
 }
 
@@ -129,6 +161,6 @@ fn control(cycle: &mut Cycle<'_, SharedState>, is_slot_busy: &mut bool) {
         assert!(cycle.submit(product.command), "a slot is free once it has shown its result");
         *is_slot_busy = true;
     }
-    cycle.set(outputs()[0], &[product.output]);
+    cycle.set(outputs()[0], &[product.output; 8][..ffi::rust_board_config().output_size.into()]);
     cycle.drive_pin_until(Instant(product.pin_until_us));
 }
