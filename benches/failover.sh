@@ -22,7 +22,7 @@ buses=(
 
 build() { tests/c/check "$@" >/dev/null; }
 
-# Prints a line for each row: its name, a colon, and its command. Those of the main case run longest.
+# Prints a line for each row: its name, a colon, and its command.
 list_rows() {
     local bus name settings runs hours timeout
     for bus in "${buses[@]}"; do

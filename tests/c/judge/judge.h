@@ -65,7 +65,7 @@ typedef struct {
 
 extern machine_t machine;
 
-/* Calls `draw`, which must begin with draw_machine(), and derives the timeouts if the chip has none. */
+/* Calls `draw`, which must begin with draw_machine(). Derives the timeouts for a separate bank. */
 void draw_seed(uint64_t seed, void (*draw)(uint64_t seed));
 /* Returns the stream of random numbers for the rest of the draw. */
 uint64_t draw_machine(uint64_t seed);

@@ -194,7 +194,7 @@ bool either_hand_over(quoring_rig_t *rig, uint8_t id)
 
 /* ---- The firmware ---------------------------------------------------------------------------- */
 
-/* `boot` has put the input, the output and the service into the C controller, which stays closed. */
+/* `boot` has put the frames and the service into the C controller, which stays closed. */
 rust_config_t rust_board_config(void)
 {
     const board_t *board = qrig_entered();
