@@ -54,6 +54,7 @@ typedef struct {
     spread_t phases[STEPS]; /* from the step before */
     spread_t gap;           /* from PIN_OFF to PIN_ON */
     spread_t frame_gap;     /* from PIN_OFF to FRAME */
+    unsigned given_up;      /* the old board has taken the output back. These gaps count, too */
 } switchover_t;
 
 switchover_t measure_failovers(void);

@@ -67,7 +67,7 @@ static void print_gaps(const switchover_t *failover, const switchover_t *handove
 {
     const quoring_config_t *config = &machine.rig->boards[0].config;
     puts(" timeout | heartbeat | power losses | failover, median | failover, worst | reported longest gap |"
-         " handover, median | handover, worst | time without faults | gaps in that time | idle load |");
+         " handover, median | handover, worst | handovers given up | time without faults | gaps in that time | idle load |");
     print_ms((double)config->election_timeout_us / MS);
     print_ms((double)(config->heartbeat_us ? config->heartbeat_us : config->election_timeout_us / 10) / MS);
     printf(" %lu |", (unsigned long)options.runs);
@@ -77,6 +77,7 @@ static void print_gaps(const switchover_t *failover, const switchover_t *handove
     else printf(" |");
     print_ms(handover->gap.median_ms);
     print_ms(handover->gap.worst_ms);
+    printf(" %u of %lu |", handover->given_up, (unsigned long)options.handovers);
     if (options.seconds < HOUR_SECONDS) printf(" %.3g min |", options.seconds / 60.0);
     else printf(" %.3g h |", (double)options.seconds / HOUR_SECONDS);
     printf(" %u | %.1f %% |\n", gaps, idle_load);

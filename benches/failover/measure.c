@@ -14,6 +14,7 @@ static const char *const STEP_NAMES[STEPS] = {"pin off", "pre-vote", "vote", "le
 /* The time of each step; 0 until it has happened. */
 typedef struct {
     uint64_t begin, at[STEPS];
+    bool is_given_up; /* the old board has taken the output back */
 } timeline_t;
 
 static board_t *active_board(void)
@@ -65,8 +66,10 @@ static timeline_t follow_switchover(const board_t *old, uint32_t old_term)
         require(rig->now - line.begin < LONGEST_SWITCHOVER_US, "no other board takes over");
         if (active != old) note(&line, PIN_OFF, rig->now);
         if (line.at[PIN_OFF]) note_roles(&line, old_term, &first_entry);
-        if (active && active != old) note(&line, PIN_ON, rig->now);
-        if (line.at[PIN_ON] && machine.last_sender != old->id) note(&line, FRAME, machine.last_frame_us);
+        if (!active || !line.at[PIN_OFF]) continue;
+        note(&line, PIN_ON, rig->now);
+        line.is_given_up = active == old;
+        if (machine.last_sender == active->id && machine.last_frame_us > line.at[PIN_OFF]) note(&line, FRAME, machine.last_frame_us);
     }
     return line;
 }
@@ -129,6 +132,7 @@ static switchover_t measure_switchovers(bool is_planned, unsigned runs)
     start_machine();
     for (unsigned run = 0; run < runs; run++) {
         lines[run] = switch_over(is_planned, run + 1);
+        result.given_up += lines[run].is_given_up;
         if (options.trace) list_run(is_planned ? "handover" : "failover", run + 1, &lines[run]);
     }
     pass_time(SECOND);
