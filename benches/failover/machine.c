@@ -99,7 +99,7 @@ static void derive_timeouts(quoring_config_t *config)
     require(config->election_timeout_us != 0, "0.1.4 needs a `timeout`");
 #else
     const quoring_flash_timing_t timing = {options.rated_write, options.rated_erase, options.background};
-    int result = quoring_derive_timeouts(config, &timing, (uint8_t)options.load, &machine.longest_gap_us);
+    int result = quoring_derive_timeouts(config, &timing, (uint8_t)options.load, 0, &machine.longest_gap_us);
     require(result == QUORING_OK, quoring_text(result));
 #endif
 }

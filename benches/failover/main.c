@@ -7,7 +7,7 @@
 enum { HOUR_SECONDS = 3600 };
 
 options_t options = {
-    .kbit = 500, .load = 2, .background = 1, .erase = 22 * MS, .word = 82, .rated_erase = 40 * MS, .rated_write = 4 * MS,
+    .kbit = 500, .load = 2, .background = 1, .erase = 22 * MS, .word = 82, .rated_erase = 24500, .rated_write = 2700,
     .processor = 100, .commands = 10, .runs = 1000, .handovers = 100, .seconds = 600, .rest = 62, .seed = 1,
 };
 

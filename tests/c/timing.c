@@ -46,7 +46,7 @@ static void configured(void *context, uint8_t id, quoring_config_t *config)
 {
     (void)context, (void)id;
     const quoring_flash_timing_t timing = {32 * WORD_US, ERASE_US, true};
-    if (derives_timeouts) CHECK(quoring_derive_timeouts(config, &timing, 50, NULL) == QUORING_OK);
+    if (derives_timeouts) CHECK(quoring_derive_timeouts(config, &timing, 50, 0, NULL) == QUORING_OK);
     erase_of_rig = config->flash.erase;
     config->flash.erase = count_erase;
 }

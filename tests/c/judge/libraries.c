@@ -109,8 +109,9 @@ PASS_BY_CONFIG(int, quoring_add_witness, (quoring_config_t *config, const quorin
 PASS_BY_CONFIG(int, quoring_add_can, (quoring_config_t *config, const quoring_can_t *can), config, can)
 PASS_BY_CONFIG(int, quoring_add_sealed_can, (quoring_config_t *config, const quoring_can_t *can), config, can)
 PASS_BY_CONFIG(int, quoring_derive_timeouts,
-               (quoring_config_t *config, const quoring_flash_timing_t *flash, uint8_t bus_load, uint32_t *longest_gap_us),
-               config, flash, bus_load, longest_gap_us)
+               (quoring_config_t *config, const quoring_flash_timing_t *flash, uint8_t bus_load, uint32_t release_us,
+                uint32_t *longest_gap_us),
+               config, flash, bus_load, release_us, longest_gap_us)
 
 #define PASS_SECOND_LINK(name, type) \
     PASS_BY_CONFIG(int, name, (quoring_config_t *config, quoring_links_t *links, const type *link), config, links, link)

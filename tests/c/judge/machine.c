@@ -21,7 +21,7 @@ enum { CHIP_COUNT = sizeof CHIPS / sizeof *CHIPS };
 
 /* The flash timing is the worst case of the data sheet. derive_timeouts() fills in the rest. */
 static chip_t separate_bank = {"STM32G4, separate bank", 24500, 2048, 8, 9, 4096, USUAL_TIMEOUT_US, 0, 0};
-enum { WORD_WRITE_US = 91, PROCESSOR_US = 100 };
+enum { WORD_WRITE_US = 84, PROCESSOR_US = 100 };
 
 /* In percent. The product's frames are frequent, because their periods are scaled. */
 enum { PRODUCT_LOAD = 15, FOREIGN_LOAD = 35 };
@@ -74,7 +74,7 @@ static void derive_timeouts(void *context, uint8_t id, quoring_config_t *config)
 #else
     const quoring_flash_timing_t timing = {256 / separate_bank.word_size * WORD_WRITE_US, separate_bank.erase_us, true};
     uint8_t load = PRODUCT_LOAD + (machine.has_busy_bus ? FOREIGN_LOAD : 0);
-    int result = quoring_derive_timeouts(config, &timing, load, &separate_bank.takeover_us);
+    int result = quoring_derive_timeouts(config, &timing, load, 0, &separate_bank.takeover_us);
     if (result != QUORING_OK) qrig_exit(quoring_text(result));
     separate_bank.timeout_us = config->election_timeout_us;
     separate_bank.takeover_with_witness_us = separate_bank.takeover_us;
