@@ -65,6 +65,11 @@ static timeline_t follow_switchover(const board_t *old, uint32_t old_term)
         const board_t *active = active_board();
         require(rig->now - line.begin < LONGEST_SWITCHOVER_US, "no other board takes over");
         if (active != old) note(&line, PIN_OFF, rig->now);
+        if (!line.at[PIN_OFF] && rig->now - line.begin > 2 * qrig_timeout(rig)) {
+            /* The handover was refused, because the standbys were saving a snapshot. */
+            request_handover(old->id);
+            line.begin = rig->now;
+        }
         if (line.at[PIN_OFF]) note_roles(&line, old_term, &first_entry);
         if (!active || !line.at[PIN_OFF]) continue;
         note(&line, PIN_ON, rig->now);

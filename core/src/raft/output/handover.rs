@@ -37,6 +37,9 @@ pub(super) struct Handover {
 /// precede its first round, so a follower is sure of the lease at the third round number.
 const ROUNDS_UNTIL_LEASE: u8 = 3;
 
+/// Up to this election timeout, a plan is so short that commands can wait for its end.
+const SHORT_TIMEOUT: Duration = Duration::from_millis(150);
+
 /// A transfer that waits for the end of the output lease.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 struct Plan {
@@ -77,6 +80,12 @@ impl Raft<'_> {
         self.state.output.handover.plan.map(|plan| plan.successor)
     }
 
+    /// Returns whether commands must wait for a plan. Any command can start an erase on all nodes,
+    /// for which the votes would wait. With a short timeout, that would be most of the output gap.
+    pub(crate) fn pauses_for_plan(&self) -> bool {
+        self.planned_successor().is_some() && self.config.election_timeout <= SHORT_TIMEOUT
+    }
+
     /// Forgets the plan, because the transfer has begun or failed.
     pub(crate) const fn forget_plan(&mut self) {
         self.state.output.handover.plan = None;
@@ -98,6 +107,7 @@ impl Raft<'_> {
             // An output lease that has run out for the plan is no lapse.
             raft.publish_output();
             raft.forget_plan();
+            raft.notify_clients();
             raft.offer_output()
         });
     }
