@@ -31,7 +31,8 @@ pub use self::timer::{Tim2, Tim2State};
 ///     id_pins: [PA4, PA5],
 ///     begin: PA0,
 ///     erase: PA6,
-///     log: 0x0803_A000..0x0804_0000,
+///     log: 0x0807_0000..0x0808_0000,
+///     separate_bank: true,
 ///     watchdog: 1000 ms,
 /// });
 /// ```
@@ -46,16 +47,23 @@ pub use self::timer::{Tim2, Tim2State};
 ///   `id` with a `u8`.
 /// - `begin`, `erase`: the two buttons, which connect their pins to ground.
 /// - `log`: the addresses of six or more whole flash pages, which have 2 KiB on a G0 or G4, and
-///   128 KiB on an H7. End `FLASH` in `memory.x` before them. On an H7, use the second bank.
+///   128 KiB on an H7. End `FLASH` in `memory.x` before them.
+/// - `separate_bank`, optional: `true` if the log is in a flash bank without code. Erases then do
+///   not stall the program, so the controller derives a much shorter election timeout. An H7
+///   always needs such a bank. A boot loader must not leave handlers or routines in it that run
+///   later, and the program must neither read that bank nor write or erase any flash itself.
 /// - `watchdog`: its timeout, from 250 to 30,000 ms. It starts with the controller.
 /// - `seed`, optional: a `u64` from the chip's random number generator, if it has one.
 /// - `on_fault`, optional: a `fn()` that runs before the reset after a hard fault or a stray NMI.
 ///
-/// | features of `embassy-stm32` | target | `log`, for example | `FLASH` |
+/// | features of `embassy-stm32` | `log`, for example | `separate_bank` | `FLASH` |
 /// |---|---|---|---|
-/// | `stm32g0b1cc`, `dual-bank` | `thumbv6m-none-eabi` | `0x0803_A000..0x0804_0000` | 232K |
-/// | `stm32g474re`, `dual-bank` | `thumbv7em-none-eabihf` | `0x0807_0000..0x0808_0000` | 448K |
-/// | `stm32h743zi` | `thumbv7em-none-eabihf` | `0x0810_0000..0x0820_0000` | 1024K |
+/// | `stm32g0b1cc`, `dual-bank` | `0x0803_A000..0x0804_0000` | `false` | 232K |
+/// | `stm32g0b1re` | `0x0807_0000..0x0808_0000` | `true` | 256K |
+/// | `stm32g474re`, `dual-bank` | `0x0807_0000..0x0808_0000` | `true` | 256K |
+/// | `stm32h743zi` | `0x0810_0000..0x0820_0000` | always | 1024K |
+///
+/// The target is `thumbv6m-none-eabi` for a G0, and `thumbv7em-none-eabihf` for the others.
 ///
 /// The board takes `TIM2`, `FLASH`, the watchdog and the named peripherals from `p`. The others
 /// remain yours. It defines the handlers of FDCAN, TIM2, the NMI and the hard fault. On a G0, TIM16
@@ -64,8 +72,8 @@ pub use self::timer::{Tim2, Tim2State};
 /// TIM2 is the controller's clock, so the board needs no time driver of Embassy, and its instants
 /// are not those of `embassy-time`. A hardware compare ends the output pin, and the timer's
 /// interrupt withdraws late frames, also while the tasks hang. An output frame that still waits is
-/// withdrawn 46 ms before the lease ends on a G0 or G4, where an erase can stall that interrupt,
-/// and 6 ms on an H7. If the crystal stops, the clock security system resets the chip.
+/// withdrawn 4 ms before the lease ends with a separate bank. Without one, an erase can stall that
+/// interrupt, so it is 46 ms. If the crystal stops, the clock security system resets the chip.
 ///
 /// Start the controller as the tutorial does. `defmt::unwrap!(Controller::new(..))` moves it twice,
 /// which costs 3.5 KiB of stack.
@@ -84,7 +92,9 @@ pub use self::timer::{Tim2, Tim2State};
 /// With a message that names the fix, if:
 /// - the system clock does not come from a crystal: see [`stm32_config!`](crate::stm32_config);
 /// - the clock of TIM2 is not a whole number of megahertz;
-/// - the log overlaps the program, or does not fit the chip's flash banks.
+/// - the log overlaps the program, or does not fit the chip's flash banks;
+/// - the log needs a separate bank, but the option bytes select a single bank, or the log is in
+///   both banks, or a part of the program is in the log's bank.
 #[macro_export]
 macro_rules! stm32_board {
     ($p:ident, {
@@ -96,6 +106,7 @@ macro_rules! stm32_board {
         begin: $begin:ident,
         erase: $erase:ident,
         log: $log:expr,
+        $(separate_bank: $separate_bank:literal,)?
         watchdog: $watchdog:literal ms
         $(, seed: $seed:expr)?
         $(, on_fault: $on_fault:path)?
@@ -118,7 +129,7 @@ macro_rules! stm32_board {
 
             $crate::__stm32_faults!($family $(, $on_fault)?);
             $crate::__stm32_can!($family, $can);
-            $crate::__stm32_board_type!($family);
+            $crate::__stm32_board_type!($family, false $(| $separate_bank)?);
 
             assert!(
                 $crate::__stm32_has_crystal!($family),

@@ -2,7 +2,7 @@
 
 fn main() {
     println!("cargo:rustc-link-search={}", env!("CARGO_MANIFEST_DIR"));
-    println!("cargo:rustc-link-arg-examples=--defsym=DOSER_FLASH=448K");
+    println!("cargo:rustc-link-arg-examples=--defsym=DOSER_FLASH=256K");
     for argument in ["--nmagic", "-Tlink.x", "-Tdefmt.x"] {
         println!("cargo:rustc-link-arg={argument}");
     }

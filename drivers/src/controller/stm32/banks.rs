@@ -69,10 +69,21 @@ impl Banks {
         if log.start < program.end && program.start < log.end {
             return Err("the log overlaps the program: end FLASH in memory.x where `log` begins");
         }
-        let bank = |address: u32| address.wrapping_sub(FLASH_MEMORY) / H7_BANK;
-        let shares_bank = bank(log.start) <= bank(program.end - 1) && bank(program.start) <= bank(log.end - 1);
-        if family == Stm32Family::H7 && shares_bank {
-            return Err("an erase would stall the program for seconds: put `log` into the other flash bank");
+        Ok(())
+    }
+
+    /// Checks that the log has a bank to itself. Swapping the banks does not move their boundary.
+    pub(super) fn check_separation(self, log: &Range<u32>, program: &Range<u32>) -> Result<(), &'static str> {
+        let Some(second) = self.second else {
+            return Err("the flash has one bank: set the option bit DUAL_BANK, if any, or remove `separate_bank`");
+        };
+        let boundary = FLASH_MEMORY + second;
+        let bank = if log.start < boundary { FLASH_MEMORY..boundary } else { boundary..boundary + self.size };
+        if log.end > bank.end {
+            return Err("the log is in both flash banks: put `log` into the one without the program");
+        }
+        if program.start < bank.end && bank.start < program.end {
+            return Err("an erase would stall the program: keep FLASH in memory.x out of the bank of `log`");
         }
         Ok(())
     }

@@ -4,12 +4,13 @@
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __stm32_board_type {
-    ($family:ident) => {
+    ($family:ident, $has_separate_bank:expr) => {
         #[derive(Clone, Copy, Debug)]
         struct Chip;
 
         impl $crate::controller::stm32::Stm32Chip for Chip {
             const FAMILY: $crate::controller::stm32::Stm32Family = $crate::controller::stm32::Stm32Family::$family;
+            const FLASH: $crate::controller::FlashTiming = Self::FAMILY.flash_timing($has_separate_bank);
 
             fn get(self, address: u32) -> u32 {
                 // SAFETY: only `Tim2` and `Stm32Flash` get a `Chip`. They read aligned registers,
@@ -74,7 +75,7 @@ macro_rules! __stm32_board_type {
             }
 
             fn flash_timing(&self) -> $crate::controller::FlashTiming {
-                $crate::controller::FlashTiming::STM32G0
+                <Chip as $crate::controller::stm32::Stm32Chip>::FLASH
             }
 
             fn start_can(

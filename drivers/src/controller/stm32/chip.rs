@@ -2,6 +2,12 @@
 
 use quoring_core::Duration;
 
+use crate::controller::FlashTiming;
+
+/// Its words have 32 bytes, and its sectors 128 KiB.
+const H7_TIMING: FlashTiming =
+    FlashTiming { write: Duration::from_millis(2), erase: Duration::from_millis(4000), erases_in_background: true };
+
 /// The families that `stm32_board!` supports.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
@@ -24,12 +30,13 @@ impl Stm32Family {
         }
     }
 
-    /// Returns the longest time for which an erase holds up interrupts. An H7 has its log in the
-    /// other bank, so its erases stall nothing.
-    pub(super) const fn stall(self) -> Duration {
+    /// Returns the worst-case times of the flash. The log of an H7 is always in a separate bank.
+    #[must_use]
+    pub const fn flash_timing(self, has_separate_bank: bool) -> FlashTiming {
         match self {
-            Self::G0 | Self::G4 => Duration::from_millis(40),
-            Self::H7 => Duration::ZERO,
+            Self::G0 | Self::G4 if has_separate_bank => FlashTiming::STM32_SEPARATE_BANK,
+            Self::G0 | Self::G4 => FlashTiming::STM32_SHARED_BANK,
+            Self::H7 => H7_TIMING,
         }
     }
 }
@@ -39,6 +46,9 @@ impl Stm32Family {
 pub trait Stm32Chip: Copy + 'static {
     /// The family.
     const FAMILY: Stm32Family;
+
+    /// The times of its flash. Erases in the background need a bank without code for the log.
+    const FLASH: FlashTiming;
 
     /// Reads a register, or a word of flash.
     fn get(self, address: u32) -> u32;

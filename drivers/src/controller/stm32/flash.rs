@@ -98,6 +98,9 @@ impl<C: Stm32Chip> Stm32Flash<C> {
     pub fn new(chip: C, log: Range<u32>, program: &Range<u32>) -> Result<Self, &'static str> {
         let banks = Banks::of(chip)?;
         banks.check(C::FAMILY, &log, program)?;
+        if C::FLASH.erases_in_background {
+            banks.check_separation(&log, program)?;
+        }
         Ok(Self { chip, banks, log, kept: 0, cache: 0 })
     }
 

@@ -1,8 +1,10 @@
+mod timed;
+
 use std::vec::Vec;
 
 use super::banks::*;
 use super::*;
-use crate::controller::IdFilter;
+use crate::controller::{FlashTiming, IdFilter};
 use crate::transport::can::{ExtendedId, Id, StandardId};
 
 const G0: u8 = 0;
@@ -13,10 +15,11 @@ const PROGRAM: Range<u32> = 0x0800_0000..0x0802_8000;
 
 /// A chip with these registers. All others read as 0.
 #[derive(Clone, Copy)]
-struct Fixed<const FAMILY: u8>(&'static [(u32, u32)]);
+struct Fixed<const FAMILY: u8, const HAS_SEPARATE_BANK: bool = false>(&'static [(u32, u32)]);
 
-impl<const FAMILY: u8> Stm32Chip for Fixed<FAMILY> {
+impl<const FAMILY: u8, const HAS_SEPARATE_BANK: bool> Stm32Chip for Fixed<FAMILY, HAS_SEPARATE_BANK> {
     const FAMILY: Stm32Family = [Stm32Family::G0, Stm32Family::G4, Stm32Family::H7][FAMILY as usize];
+    const FLASH: FlashTiming = Self::FAMILY.flash_timing(HAS_SEPARATE_BANK);
 
     fn get(self, address: u32) -> u32 {
         self.0.iter().find(|(at, _)| *at == address).map_or(0, |(_, value)| *value)
@@ -32,7 +35,11 @@ fn select<C: Stm32Chip>(chip: C, address: u32) -> Option<u32> {
 }
 
 fn refusal(chip: impl Stm32Chip, log: Range<u32>) -> &'static str {
-    Stm32Flash::new(chip, log, &PROGRAM).err().unwrap_or("none")
+    refusal_with(chip, log, PROGRAM)
+}
+
+fn refusal_with(chip: impl Stm32Chip, log: Range<u32>, program: Range<u32>) -> &'static str {
+    Stm32Flash::new(chip, log, &program).err().unwrap_or("none")
 }
 
 #[test]
@@ -65,8 +72,50 @@ fn a_log_in_a_wrong_place_is_refused() {
     assert!(refusal(g4, 0x0807_0000..0x0808_0000).contains("DBANK"));
     let h7 = Fixed::<H7>(&[(H7_FLASH_KIB, 2048), (H7_IDCODE, H74X_H75X)]);
     assert_eq!(refusal(h7, 0x0810_0000..0x0820_0000), "none");
-    assert!(refusal(h7, 0x0804_0000..0x0810_0000).contains("other flash bank"));
+    assert!(refusal(h7, 0x0804_0000..0x0810_0000).contains("would stall"));
     assert!(refusal(Fixed::<H7>(&[(H7_FLASH_KIB, 1024)]), 0x0804_0000..0x0810_0000).contains("second flash bank"));
+}
+
+/// The second bank of these chips begins at 0x0804_0000.
+fn check_separate_bank(chip: impl Stm32Chip) {
+    let (first, second) = (0x0803_0000..0x0804_0000, 0x0807_0000..0x0808_0000);
+    assert_eq!(refusal_with(chip, second.clone(), 0x0800_0000..0x0804_0000), "none");
+    assert!(refusal_with(chip, second, 0x0800_0000..0x0804_0001).contains("would stall"));
+    assert_eq!(refusal_with(chip, first.clone(), 0x0804_0000..0x0808_0000), "none");
+    assert!(refusal(chip, first).contains("would stall"));
+    assert_eq!(refusal(chip, 0x0804_0000..0x0804_3000), "none");
+    assert!(refusal(chip, 0x0803_F800..0x0804_3000).contains("both flash banks"));
+}
+
+#[test]
+fn a_separate_bank_contains_the_whole_log_and_no_code() {
+    check_separate_bank(Fixed::<G0, true>(&[(FLASH_KIB, 512), (OPTR, G0_NSWAP_BANK)]));
+    check_separate_bank(Fixed::<G4, true>(&[(FLASH_KIB, 512), (OPTR, G4_DBANK), (G4_IDCODE, G47X_G48X)]));
+}
+
+#[test]
+fn swapped_banks_are_separate_at_the_same_addresses() {
+    check_separate_bank(Fixed::<G0, true>(&[(FLASH_KIB, 512)]));
+    let g4 = &[(FLASH_KIB, 512), (OPTR, G4_DBANK), (G4_IDCODE, G47X_G48X), (G4_MEMRMP, G4_FB_MODE)];
+    check_separate_bank(Fixed::<G4, true>(g4));
+}
+
+#[test]
+fn a_separate_bank_needs_two_banks() {
+    let (log, small) = (0x0803_A000..0x0804_0000, 0x0800_0000..0x0802_0000);
+    let two = Fixed::<G0, true>(&[(FLASH_KIB, 256), (OPTR, G0_DUAL_BANK)]);
+    assert_eq!(refusal_with(two, log.clone(), small.clone()), "none");
+    assert!(refusal(two, log.clone()).contains("would stall"));
+    assert!(refusal_with(Fixed::<G0, true>(&[(FLASH_KIB, 256)]), log.clone(), small.clone()).contains("one bank"));
+    let g491 = Fixed::<G4, true>(&[(FLASH_KIB, 512), (OPTR, G4_DBANK), (G4_IDCODE, 0x479)]);
+    assert!(refusal_with(g491, log, small).contains("one bank"));
+}
+
+#[test]
+fn only_a_shared_bank_adds_an_erase_to_the_latency_of_withdrawal() {
+    assert_eq!(Tim2::<Fixed<G4, false>>::LATENCY.0, 45_000);
+    assert_eq!(Tim2::<Fixed<G4, true>>::LATENCY.0, 3000);
+    assert_eq!(Tim2::<Fixed<H7, false>>::LATENCY.0, 3000);
 }
 
 /// Returns the slots as the hardware would hold them: whether extended, the id and the mask.

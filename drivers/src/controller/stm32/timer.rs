@@ -48,9 +48,6 @@ const HIGH: u32 = 5 << 12;
 
 const MEGAHERTZ: u32 = 1_000_000;
 
-/// The period of the interrupt.
-const TICK: Duration = Duration::from_millis(4);
-
 /// The interrupt may come this much later, after a critical section or a write to the flash.
 const JITTER: Duration = Duration::from_millis(1);
 
@@ -95,8 +92,14 @@ pub struct Tim2<C> {
 }
 
 impl<C: Stm32Chip> Tim2<C> {
+    /// The longest time for which an erase holds up the interrupt.
+    const STALL: Duration = if C::FLASH.erases_in_background { Duration::ZERO } else { C::FLASH.erase };
+
+    /// The period of the interrupt. Without stalls, the lease can be as short as 50 ms.
+    const TICK: Duration = Duration::from_millis(if C::FLASH.erases_in_background { 2 } else { 4 });
+
     /// The longest time between two calls of [`handle_interrupt`](Self::handle_interrupt).
-    pub const LATENCY: Duration = Duration(TICK.0 + JITTER.0 + C::FAMILY.stall().0);
+    pub const LATENCY: Duration = Duration(Self::TICK.0 + JITTER.0 + Self::STALL.0);
 
     /// Creates a handle.
     pub const fn new(chip: C, state: &'static Tim2State) -> Self {
@@ -143,7 +146,7 @@ impl<C: Stm32Chip> Tim2<C> {
             self.chip.put(SR, 0);
             // An erase can stall the processor for longer than a tick, also between these lines.
             loop {
-                let tick = self.read(counts) + TICK;
+                let tick = self.read(counts) + Self::TICK;
                 self.chip.put(CCR3, tick.0 as u32);
                 if self.read(counts) < tick {
                     break;

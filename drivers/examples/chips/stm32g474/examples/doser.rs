@@ -15,12 +15,17 @@ async fn main(_spawner: embassy_executor::Spawner) {
         id_pins: [PB4, PB5], // ground PB4 on board 1, and PB5 on board 2
         begin: PA0,          // both buttons connect to ground
         erase: PA6,
-        log: 0x0807_0000..0x0808_0000,
+        log: 0x0807_0000..0x0808_0000, // in the second bank
+        separate_bank: true,           // memory.x keeps the program in the first
         watchdog: 1000 ms,
     });
     let mut memory: Memory<_> = Memory::new();
     match &mut Controller::new(doser::SETTINGS, board, &mut memory) {
-        Ok(controller) => controller.run(doser::control).await,
+        Ok(controller) => {
+            let [timeout, gap] = [controller.election_timeout(), controller.longest_gap()].map(|time| time.0);
+            defmt::info!("election timeout {=u64} us, longest gap {=u64} us", timeout, gap);
+            controller.run(doser::control).await
+        }
         Err(error) => defmt::panic!("{}", error),
     }
 }

@@ -1,0 +1,34 @@
+//! The doser of the tutorial on three STM32G0B1RE, whose second flash bank allows a fast failover.
+//!
+//! It shares the drivers of the STM32G0B1CC, which has only fewer pins and less flash. In your own
+//! project, select `stm32g0b1re` in `Cargo.toml` and `STM32G0B1RETx` in `.cargo/config.toml`.
+#![no_std]
+#![no_main]
+
+use quoring::controller::{Controller, Memory};
+use {defmt_rtt as _, panic_probe as _};
+
+#[embassy_executor::main]
+async fn main(_spawner: embassy_executor::Spawner) {
+    let p = embassy_stm32::init(quoring::stm32_config!(crystal: 16 MHz));
+    let board = quoring::stm32_board!(p, {
+        family: G0,
+        can: FDCAN1 { rx: PA11, tx: PA12 },
+        output: PA1,         // to the valve, with a pull-down resistor
+        id_pins: [PA4, PA5], // ground PA4 on board 1, and PA5 on board 2
+        begin: PA0,          // both buttons connect to ground
+        erase: PA6,
+        log: 0x0807_0000..0x0808_0000, // in the second bank
+        separate_bank: true,           // memory.x keeps the program in the first
+        watchdog: 1000 ms,
+    });
+    let mut memory: Memory<_> = Memory::new();
+    match &mut Controller::new(doser::SETTINGS, board, &mut memory) {
+        Ok(controller) => {
+            let [timeout, gap] = [controller.election_timeout(), controller.longest_gap()].map(|time| time.0);
+            defmt::info!("election timeout {=u64} us, longest gap {=u64} us", timeout, gap);
+            controller.run(doser::control).await
+        }
+        Err(error) => defmt::panic!("{}", error),
+    }
+}
