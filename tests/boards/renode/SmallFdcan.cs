@@ -1,4 +1,4 @@
-// FDCAN of an STM32G0, for classic frames of 11 bits with mask filters. Renode has no such
+// FDCAN of an STM32G0 or G4, for classic frames of 11 bits with mask filters. Renode has no such
 // controller, and none whose frames wait while nobody acknowledges them.
 using System.Collections.Generic;
 using System.Linq;
@@ -25,6 +25,12 @@ namespace Antmicro.Renode.Peripherals.CAN
 
         public int WaitingFrames => requested - sent;
 
+        // If it is set, each frame occupies the bus for its real time. The bus then serves the
+        // controllers in the order of their requests, not by identifier.
+        public int ClockMegahertz { get; set; }
+
+        public int BitRate => (int)(ClockMegahertz * 1000000L / ClocksPerBit);
+
         public void Plug(bool isIn)
         {
             isUnplugged = !isIn;
@@ -36,7 +42,7 @@ namespace Antmicro.Renode.Peripherals.CAN
         {
             control = Init;
             causes = enabled = filtering = 0;
-            requested = sent = stored = taken = 0;
+            Empty();
             IRQ.Unset();
         }
 
@@ -59,12 +65,13 @@ namespace Antmicro.Renode.Peripherals.CAN
         public void WriteDoubleWord(long offset, uint value)
         {
             if(offset == Control) control = value;
+            if(offset == BitTiming) bitTiming = value;
             if(offset == Causes) causes &= ~value;
             if(offset == Enabled) enabled = value;
             if(offset == Filtering) filtering = value;
             if(offset == Acknowledge) taken++;
             if(offset == Request) requested++;
-            if((control & Configuration) != 0) requested = sent = stored = taken = 0;
+            if((control & Configuration) != 0) Empty();
             Send();
         }
 
@@ -85,14 +92,45 @@ namespace Antmicro.Renode.Peripherals.CAN
 
         private void Send()
         {
-            for(; IsOnBus && WaitingFrames > 0; causes |= Sent)
+            while(IsOnBus && WaitingFrames > 0 && onBus == null)
             {
-                var element = SendFifo + sent++ % Slots * Element;
+                var element = SendFifo + sent % Slots * Element;
                 var length = (int)(memory.ReadDoubleWord(element + 4) >> 16 & 15);
-                FrameSent(new CANMessageFrame(memory.ReadDoubleWord(element) >> 18, memory.ReadBytes(element + 8, length)));
+                onBus = new CANMessageFrame(memory.ReadDoubleWord(element) >> 18, memory.ReadBytes(element + 8, length));
+                if(ClockMegahertz == 0) Deliver();
+                else Transmit(onBus);
             }
             while(arrived.Count > 0 && stored - taken < Slots) Store(arrived.Dequeue());
             IRQ.Set((causes & enabled) != 0);
+        }
+
+        // A frame has 47 bits besides its data, and about one stuff bit in ten.
+        private void Transmit(CANMessageFrame frame)
+        {
+            if(machine.SystemBus.TryGetCurrentCPU(out var cpu)) cpu.SyncTime();
+            var now = (long)machine.ElapsedVirtualTime.TimeElapsed.TotalMicroseconds;
+            var bits = (47 + 8 * frame.Data.Length) * 11 / 10;
+            busFreeAt = System.Math.Max(busFreeAt, now) + bits * ClocksPerBit / ClockMegahertz;
+            machine.ScheduleAction(Time.TimeInterval.FromMicroseconds((ulong)(busFreeAt - now)), _ =>
+            {
+                if(onBus != frame) return;
+                Deliver();
+                Send();
+            });
+        }
+
+        private void Deliver()
+        {
+            FrameSent(onBus);
+            onBus = null;
+            sent++;
+            causes |= Sent;
+        }
+
+        private void Empty()
+        {
+            requested = sent = stored = taken = 0;
+            onBus = null;
         }
 
         private void Store(CANMessageFrame frame)
@@ -106,17 +144,22 @@ namespace Antmicro.Renode.Peripherals.CAN
 
         private bool IsOnBus => !isUnplugged && (control & Init) == 0;
 
+        private long ClocksPerBit => ((bitTiming >> 16 & 0x1FF) + 1) * ((bitTiming >> 8 & 0xFF) + (bitTiming & 0x7F) + 3);
+
         private const int Control = 0x18, Causes = 0x50, Enabled = 0x54, ReceiveStatus = 0x90, Acknowledge = 0x94;
         private const int SendStatus = 0xC4, Pending = 0xC8, Request = 0xCC;
-        private const int Release = 0, Endianness = 4, Filtering = 0x80;
+        private const int Release = 0, Endianness = 4, BitTiming = 0x1C, Filtering = 0x80;
         private const uint RejectOthers = 1 << 5, MaskToFifo = 2 << 3 | 1;
         private const uint Init = 1, Configuration = 2, Received = 1, Sent = 1 << 7;
         private const int Slots = 3, Element = 72, ReceiveFifo = 0xB0, SendFifo = 0x278;
 
+        private static long busFreeAt;
+
         private readonly IMachine machine;
         private readonly ArrayMemory memory;
         private readonly Queue<CANMessageFrame> arrived = new Queue<CANMessageFrame>();
-        private uint control = Init, causes, enabled, filtering;
+        private uint control = Init, causes, enabled, filtering, bitTiming;
+        private CANMessageFrame onBus;
         private int requested, sent, stored, taken;
         private bool isUnplugged;
     }

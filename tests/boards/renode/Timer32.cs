@@ -28,6 +28,9 @@ namespace Antmicro.Renode.Peripherals.Timers
         // The level of channel 2.
         public bool IsHigh { get; private set; }
 
+        // How often it has gone low.
+        public int Drops { get; private set; }
+
         // Whether that channel was ever high on two boards at once.
         public bool HasOverlapped => mostHighOutputs > 1;
 
@@ -76,9 +79,11 @@ namespace Antmicro.Renode.Peripherals.Timers
 
         private void SetOutput(bool level)
         {
+            var wasHigh = IsHigh;
             if(IsHigh) highOutputs--;
             IsHigh = level && (registers[Enable] & 0x30) == 0x10;
             if(IsHigh) highOutputs++;
+            if(wasHigh && !IsHigh) Drops++;
             Pin.Set(IsHigh);
             mostHighOutputs = System.Math.Max(mostHighOutputs, highOutputs);
         }

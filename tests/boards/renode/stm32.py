@@ -8,13 +8,11 @@ from monitor import BOOLEANS, HERE, RENODE, Monitor, address_of, set_speed
 
 CPUS = RENODE / "share/renode-cli/platforms/cpus"
 
-MEGAHERTZ = 16  # as in board.h
 FLASH = 0x0800_0000
 UNDEFINED_INSTRUCTION = 0xDE00
 
 BUTTON = 0
 ERASE_BUTTON = 6
-ID_PINS = (4, 5)
 
 BUSES = ("link", "second_link")
 
@@ -33,6 +31,9 @@ class Chip:
     has_plug: bool = False
     # Entries that replace wrong ones of the description.
     overrides: str = ""
+    megahertz: int = 16
+    # The port and the pin of each jumper, lowest bit first.
+    id_pins: tuple[tuple[str, int], ...] = (("A", 4), ("A", 5))
 
 
 # Our timer replaces that of Renode.
@@ -79,6 +80,27 @@ STM32G0B1 = Chip(
     corrections=("sysbus WriteWord 0x1FFF75E0 256",),
     has_plug=True,
 )
+# These two have the log in a second bank, which is blank at first and takes its real times.
+STM32G0B1RE = replace(
+    STM32G0B1,
+    log=range(0),
+    corrections=(
+        "sysbus WriteWord 0x1FFF75E0 512",
+        "sysbus Unregister flashController",
+        'machine LoadPlatformDescriptionFromString "timedFlash: MTD.TimedFlash @ sysbus 0x40022000 { isG4: false }"',
+        'machine LoadPlatformDescriptionFromString "bank: MTD.TimedBank @ sysbus 0x08040000 { controller: timedFlash }"',
+    ),
+)
+STM32G474RE = replace(
+    STM32G0B1RE,
+    description=HERE / "stm32g474.repl",
+    corrections=(
+        "sysbus WriteWord 0x1FFF75E0 512",
+        'sysbus Tag <0xE0042000 4> "IDCODE" 0x20036469',
+        'sysbus Tag <0x4000441C 4> "USART2_ISR: the console is ready" 0x80',
+    ),
+    megahertz=24,
+)
 STM32F103 = Chip(
     description=HERE / "stm32f103.repl",
     can="can",
@@ -112,19 +134,21 @@ class Board:
         description.write_text(re.sub(r".*ApplySVD.*\n", "", text) + chip.overrides)
         monitor.ask(f'mach create "board{number}"')
         self.ask(f'machine LoadPlatformDescription "{description}"')
-        self.ask(set_speed(MEGAHERTZ))
+        self.ask(set_speed(chip.megahertz))
         for correction in chip.corrections:
             self.ask(correction)
         self.ask(f'sysbus LoadELF "{program}"')
-        self.load_log(monitor.blank(len(chip.log)))
+        if chip.log:
+            self.load_log(monitor.blank(len(chip.log)))
         self.ask(f"sysbus WriteDoubleWord {chip.unique_id} {1000 + number}")
         monitor.ask(f'emulation CreateCANHub "nowhere{number}" loopback=false')
         self.controllers = [name for name in (chip.can, chip.second_can) if name]
         for controller, bus in zip(self.controllers, BUSES):
             self.ask(f"connector Connect sysbus.{controller} {bus}")
         # A reset, also that of the watchdog, clears the inputs and the address of the vector table.
-        levels = {pin: number >> bit & 1 == 0 for bit, pin in enumerate(ID_PINS)} | {BUTTON: True, ERASE_BUTTON: True}
-        inputs = "; ".join(f"gpioPortA OnGPIO {pin} {level}" for pin, level in levels.items())
+        levels = {pin: number >> bit & 1 == 0 for bit, pin in enumerate(chip.id_pins)}
+        levels |= {("A", BUTTON): True, ("A", ERASE_BUTTON): True}
+        inputs = "; ".join(f"gpioPort{port} OnGPIO {pin} {level}" for (port, pin), level in levels.items())
         self.ask(f'macro reset "{inputs}; cpu VectorTableOffset {FLASH}"')
         self.switch_off()
         self.switch_on()
@@ -194,6 +218,6 @@ def connect_boards(monitor: Monitor, boards: list[tuple[Chip, Path]]) -> list[Bo
     """Switches on one board for each chip and program. Their ids count from 0."""
     for bus in BUSES:
         monitor.ask(f'emulation CreateCANHub "{bus}" loopback=false')
-    for model in ("Timer32.cs", "G0Clocks.cs", "PagedFlash.cs", "SmallFdcan.cs"):
+    for model in ("Timer32.cs", "G0Clocks.cs", "PagedFlash.cs", "TimedFlash.cs", "SmallFdcan.cs"):
         monitor.ask(f'include "{HERE / model}"')
     return [Board(monitor, number, *board) for number, board in enumerate(boards)]

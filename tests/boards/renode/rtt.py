@@ -1,0 +1,39 @@
+"""Reads what a program in Rust has logged with `defmt` since its start."""
+
+import re
+import subprocess
+
+from monitor import address_of
+from stm32 import Board
+
+# The offsets of the first channel's buffer and write position in the control block of RTT.
+BUFFER, WRITTEN = 28, 36
+
+
+def decode_rzcobs(encoded: bytes) -> bytes:
+    """Decodes a frame, which is done from its end. The result may have extra zeros at the end."""
+    rest = list(encoded)
+    decoded: list[int] = []
+    while rest:
+        code = rest.pop()
+        if code < 0x80:
+            decoded += [0 if code >> bit & 1 else rest.pop() for bit in reversed(range(7))]
+        else:
+            decoded += [0] * (code != 0xFF) + [rest.pop() for _ in range(code - 0x80 + 7)]
+    return bytes(reversed(decoded))
+
+
+def read_frames(board: Board) -> list[bytes]:
+    block = address_of(board.program, "_SEGGER_RTT")
+    start, size = (int(board.ask(f"sysbus ReadDoubleWord {block + at}"), 16) for at in (BUFFER, WRITTEN))
+    memory = f"bytearray(self.Machine.SystemBus.ReadBytes({start}, {size}))"
+    data = bytes(map(int, re.findall(r"\d+", board.ask(f'python "print(list({memory}))"'))))
+    return [decode_rzcobs(frame) for frame in data.split(b"\0") if frame]
+
+
+def arguments_of(board: Board, text: str) -> bytes:
+    """Returns the arguments of the one message whose format contains `text`."""
+    symbols = subprocess.check_output(["arm-none-eabi-nm", board.program], text=True)
+    [index] = re.findall(rf"^(\w+) . \{{.*{text}", symbols, re.MULTILINE)
+    [frame] = [frame for frame in read_frames(board) if frame.startswith(int(index, 16).to_bytes(2, "little"))]
+    return frame[2:]
