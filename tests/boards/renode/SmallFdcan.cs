@@ -31,6 +31,9 @@ namespace Antmicro.Renode.Peripherals.CAN
 
         public int BitRate => (int)(ClockMegahertz * 1000000L / ClocksPerBit);
 
+        // Whether the last frame with this identifier has come from this controller.
+        public bool IsLastSenderOf(uint id) => lastSenders.GetValueOrDefault(id) == this;
+
         public void Plug(bool isIn)
         {
             isUnplugged = !isIn;
@@ -122,6 +125,7 @@ namespace Antmicro.Renode.Peripherals.CAN
         private void Deliver()
         {
             FrameSent(onBus);
+            lastSenders[onBus.Id] = this;
             onBus = null;
             sent++;
             causes |= Sent;
@@ -153,6 +157,7 @@ namespace Antmicro.Renode.Peripherals.CAN
         private const uint Init = 1, Configuration = 2, Received = 1, Sent = 1 << 7;
         private const int Slots = 3, Element = 72, ReceiveFifo = 0xB0, SendFifo = 0x278;
 
+        private static readonly Dictionary<uint, SmallFdcan> lastSenders = new Dictionary<uint, SmallFdcan>();
         private static long busFreeAt;
 
         private readonly IMachine machine;

@@ -18,9 +18,9 @@ namespace Antmicro.Renode.Peripherals.MTD
 
         public long Size => 0x400;
 
-        // The typical times. The data sheets allow 40 ms and 125 us.
+        // The typical times.
         public ulong EraseMicros { get; set; } = 22000;
-        public ulong WriteMicros { get; set; } = 85;
+        public ulong WriteMicros { get; set; } = 82;
 
         public string Violation { get; private set; } = "none";
 

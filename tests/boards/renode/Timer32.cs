@@ -12,6 +12,7 @@ namespace Antmicro.Renode.Peripherals.Timers
         public Timer32(IMachine machine, int bits = 32, int hertz = 16000000)
         {
             this.machine = machine;
+            Hertz = hertz;
             period = 1UL << bits;
             Size = bits == 32 ? 0x400 : 0x800;
             alarm = new ComparingTimer(machine.ClockSource, (uint)hertz, this, "alarm", limit: 1UL << 40,
@@ -24,6 +25,9 @@ namespace Antmicro.Renode.Peripherals.Timers
         public GPIO Pin { get; } = new GPIO();
 
         public long Size { get; }
+
+        // The clock of the prescaler.
+        public int Hertz { get; set; }
 
         // The level of channel 2.
         public bool IsHigh { get; private set; }
@@ -54,6 +58,7 @@ namespace Antmicro.Renode.Peripherals.Timers
         {
             CatchUp();
             registers[offset] = offset == Flags ? registers[Flags] & value : value;
+            if(offset == Update) alarm.Frequency = (uint)Hertz;
             if(offset == Update) alarm.Divider = registers[Prescaler] + 1;
             if(offset == Control) alarm.Enabled = (value & 1) != 0;
             if(Mode == ForcedLow || Mode == ForcedHigh) SetOutput(Mode == ForcedHigh);

@@ -18,21 +18,23 @@ from statistics import median
 
 import rtt
 from monitor import BOOLEANS, Monitor, start_renode
-from stm32 import STM32G0B1RE, STM32G474RE, Board, Chip, connect_boards
+from stm32 import STM32G0B1RE, STM32G474RE, Board, Chip, connect_boards, with_pll
 
 MS = 1000
 
 # A button must be held for 3 s. A blank board listens to an id for as long, and then starts.
-HOLD, JOINING = 3.1, 5
+HOLD, JOINING = 3.1, 9
 
 # The seconds in which a board starts and catches up.
 RETURN = 1
 
 # The microseconds of an erase and of a write.
-TYPICAL, WORST = (22_000, 85), (40_000, 125)
+TYPICAL = (22_000, 82)
+WORST = {"g0b1re": (40_000, 125), "g474re": (24_500, 84)}
 
-# Both examples send the actuator's frame with this period. A poll may delay it.
-PERIOD, JITTER = 50 * MS, 15 * MS
+# Both examples send this frame with this period, and a poll may delay it. Only the doser also
+# drives the pin.
+ACTUATOR, PERIOD, JITTER = 0x202, 50 * MS, 15 * MS
 
 CUTS = 3
 
@@ -47,21 +49,23 @@ E_PAGE = -31
 class Example:
     # The identifier and the byte of a command that makes the actuator run.
     command: tuple[int, int]
-    # The jumpers on a NUCLEO-G474RE.
-    g474_id_pins: tuple[tuple[str, int], ...]
+    chips: dict[str, Chip]
     longest_gap: Callable[[Board], int]
     has_refused: Callable[[Board], bool]
 
 
 PUMP = Example(
     command=(0x302, 1),
-    g474_id_pins=(("A", 4), ("A", 7)),
+    chips={"g0b1re": STM32G0B1RE, "g474re": replace(STM32G474RE, id_pins=(("A", 4), ("A", 7)))},
     longest_gap=lambda board: board.read("longest_gap_us"),
     has_refused=lambda board: board.last_error() == E_PAGE,
 )
 DOSER = Example(
     command=(0x210, 255),
-    g474_id_pins=(("B", 4), ("B", 5)),
+    chips={
+        "g0b1re": with_pll(STM32G0B1RE, megahertz=64),
+        "g474re": with_pll(replace(STM32G474RE, id_pins=(("B", 4), ("B", 5))), megahertz=144),
+    },
     longest_gap=lambda board: struct.unpack_from("<QQ", rtt.arguments_of(board, "longest gap"))[1],
     has_refused=lambda board: any(b"would stall the program" in frame for frame in rtt.read_frames(board)),
 )
@@ -92,7 +96,7 @@ class Machine:
         return int(self.devices("Micros"), 16)
 
     def active(self) -> Board:
-        [board] = [board for board in self.boards if board.drives()]
+        [board] = [board for board in self.boards if BOOLEANS[board.ask(f"can IsLastSenderOf {ACTUATOR}")]]
         return board
 
     def set_flash_times(self, erase: int, write: int) -> None:
@@ -100,11 +104,15 @@ class Machine:
             board.ask(f"timedFlash EraseMicros {erase}; timedFlash WriteMicros {write}")
 
     def commission(self) -> None:
+        self.monitor.run(1)
         self.boards[0].press(HOLD)
-        self.monitor.run(JOINING)
+        self.devices("Repeat {} {}".format(*self.example.command))
+        deadline = self.now() + JOINING * 1000 * MS
+        while not self.take_arrivals():
+            assert self.now() < deadline, "the machine does not start"
+            self.monitor.run(0.5)
         # Renode delivers a frame at the end of a quantum.
         self.monitor.ask('emulation SetGlobalQuantum "0.0002"')
-        self.devices("Repeat {} {}".format(*self.example.command))
         self.monitor.run(RETURN)
 
     def run_without_drop(self, is_done: Callable[[], bool], step: float) -> int:
@@ -117,6 +125,7 @@ class Machine:
             assert self.now() < begin + 120_000 * MS, "the condition is never met"
             self.monitor.run(step)
             assert active.ask("time Drops") == drops, f"the pin has dropped before {self.now()} us"
+        assert self.active() is active, "the output has moved to another board"
         longest = max(second - first for first, second in pairwise([begin, *self.take_arrivals(), self.now()]))
         assert longest <= PERIOD + JITTER, f"the actuator had no frame for {longest} us"
         self.check()
@@ -143,8 +152,11 @@ class Machine:
         return self.run_without_drop(lambda: all(new > old for old, new in zip(before, counts())), 1)
 
     def wait_for_erase_of_standby(self) -> None:
-        standbys = [board for board in self.boards if not board.drives()]
-        self.run_without_drop(lambda: any(flash(board, "EraseRemainder") > 25 * MS for board in standbys), 0.014)
+        """Runs until a standby is in the first half of an erase."""
+        active = self.active()
+        standbys = [board for board in self.boards if board is not active]
+        half = flash(active, "EraseMicros") // 2
+        self.run_without_drop(lambda: any(flash(board, "EraseRemainder") > half for board in standbys), half / 1e6)
 
     def cut_power(self) -> int:
         """Returns the time from the active board's power loss to the next board's first frame."""
@@ -172,13 +184,13 @@ class Machine:
         assert max(gaps) <= self.longest_gap
 
 
-def measure(example: Example, chip: Chip, program: Path) -> None:
+def measure(example: Example, chip_name: str, program: Path) -> None:
     with start_renode() as monitor:
-        machine = Machine(monitor, example, chip, program)
+        machine = Machine(monitor, example, example.chips[chip_name], program)
         bit_rate = int(machine.boards[0].ask("can BitRate"), 16)
-        print(f"{chip.megahertz} MHz, {bit_rate // 1000} kbit/s, reported longest gap {machine.longest_gap / MS:.0f} ms", flush=True)
+        print(f"{bit_rate // 1000} kbit/s, reported longest gap {machine.longest_gap / MS:.0f} ms", flush=True)
         machine.commission()
-        machine.set_flash_times(*WORST)
+        machine.set_flash_times(*WORST[chip_name])
         print(f"the active board executes {machine.measure_load():.1f} million instructions a second", flush=True)
         interval = machine.wait_for_snapshots()
         print(f"no drop during erases and snapshots; frames at most {interval / MS:.0f} ms apart", flush=True)
@@ -186,13 +198,13 @@ def measure(example: Example, chip: Chip, program: Path) -> None:
         for _ in range(CUTS):
             machine.wait_for_erase_of_standby()
             gaps.append(machine.cut_power())
-        machine.report("gaps while a standby erases for 40 ms", gaps)
+        machine.report("gaps while a standby erases, with the worst flash times", gaps)
         machine.set_flash_times(*TYPICAL)
         gaps = []
         for cut in range(2 * CUTS):
             machine.wait(0.007 * (cut + 1))  # for another phase of the heartbeats
             gaps.append(machine.cut_power())
-        machine.report("gaps at other times, with erases of 22 ms", gaps)
+        machine.report("gaps at other times, with typical flash times", gaps)
 
 
 def check_refusal(example: Example, chip: Chip, program: Path) -> None:
@@ -212,10 +224,9 @@ def main() -> None:
     match sys.argv[1:]:
         case ["pump" | "doser" as name, "g0b1re" | "g474re" as chip_name, program, *others] if len(others) <= 1:
             example = PUMP if name == "pump" else DOSER
-            chip = STM32G0B1RE if chip_name == "g0b1re" else replace(STM32G474RE, id_pins=example.g474_id_pins)
             for other in others:
-                check_refusal(example, chip, Path(other).resolve())
-            measure(example, chip, Path(program).resolve())
+                check_refusal(example, example.chips[chip_name], Path(other).resolve())
+            measure(example, chip_name, Path(program).resolve())
         case _:
             sys.exit(__doc__)
 

@@ -36,4 +36,5 @@ def arguments_of(board: Board, text: str) -> bytes:
     symbols = subprocess.check_output(["arm-none-eabi-nm", board.program], text=True)
     [index] = re.findall(rf"^(\w+) . \{{.*{text}", symbols, re.MULTILINE)
     [frame] = [frame for frame in read_frames(board) if frame.startswith(int(index, 16).to_bytes(2, "little"))]
-    return frame[2:]
+    # The timestamp of Embassy has 8 bytes.
+    return frame[10 if "defmt_timestamp" in symbols else 2 :]

@@ -31,6 +31,7 @@ class Chip:
     has_plug: bool = False
     # Entries that replace wrong ones of the description.
     overrides: str = ""
+    # The crystal, as in board.h.
     megahertz: int = 16
     # The port and the pin of each jumper, lowest bit first.
     id_pins: tuple[tuple[str, int], ...] = (("A", 4), ("A", 5))
@@ -108,6 +109,12 @@ STM32F103 = Chip(
     log=range(0x0803_A000, 0x0804_0000),
     corrections=("sysbus WriteWord 0x1FFFF7E0 256",),
 )
+
+
+def with_pll(chip: Chip, megahertz: int) -> Chip:
+    """Speeds up the processor and TIM2. Wait states leave about one instruction in two cycles."""
+    clocks = (f"cpu PerformanceInMips {megahertz // 2}", f"time Hertz {megahertz * 1_000_000}")
+    return replace(chip, corrections=chip.corrections + clocks)
 
 
 def add_second_bus(chip: Chip, name: str, *descriptions: str) -> Chip:

@@ -2,12 +2,18 @@
 #![no_std]
 #![no_main]
 
+use embassy_stm32::rcc::{Pll, PllMul, PllPreDiv, PllRDiv, PllSource, Sysclk};
 use quoring::controller::{Controller, Memory};
 use {defmt_rtt as _, panic_probe as _};
 
 #[embassy_executor::main]
 async fn main(_spawner: embassy_executor::Spawner) {
-    let p = embassy_stm32::init(quoring::stm32_config!(crystal: 24 MHz));
+    // Short timeouts mean frequent heartbeats, which need a faster clock than the crystal's.
+    let mut config = quoring::stm32_config!(crystal: 24 MHz);
+    let (prediv, mul, divr) = (PllPreDiv::DIV3, PllMul::MUL36, Some(PllRDiv::DIV2)); // 144 MHz
+    config.rcc.pll = Some(Pll { source: PllSource::HSE, prediv, mul, divp: None, divq: None, divr });
+    config.rcc.sys = Sysclk::PLL1_R;
+    let p = embassy_stm32::init(config);
     let board = quoring::stm32_board!(p, {
         family: G4,
         can: FDCAN1 { rx: PA11, tx: PA12 },
