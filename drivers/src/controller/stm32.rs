@@ -50,8 +50,9 @@ pub use self::timer::{Tim2, Tim2State};
 ///   128 KiB on an H7. End `FLASH` in `memory.x` before them.
 /// - `separate_bank`, optional: `true` if the log is in a flash bank without code. Erases then do
 ///   not stall the program, so the controller derives a much shorter election timeout. An H7
-///   always needs such a bank. A boot loader must not leave handlers or routines in it that run
-///   later, and the program must neither read that bank nor write or erase any flash itself.
+///   always needs such a bank. Neither your code nor DMA may read that bank, and the program must
+///   not write or erase any flash itself. If the banks can be swapped, read the chip id, the
+///   calibration values and the OTP area before the controller starts.
 /// - `watchdog`: its timeout, from 250 to 30,000 ms. It starts with the controller.
 /// - `seed`, optional: a `u64` from the chip's random number generator, if it has one.
 /// - `on_fault`, optional: a `fn()` that runs before the reset after a hard fault or a stray NMI.
@@ -73,7 +74,8 @@ pub use self::timer::{Tim2, Tim2State};
 /// are not those of `embassy-time`. A hardware compare ends the output pin, and the timer's
 /// interrupt withdraws late frames, also while the tasks hang. An output frame that still waits is
 /// withdrawn 4 ms before the lease ends with a separate bank. Without one, an erase can stall that
-/// interrupt, so it is 46 ms. If the crystal stops, the clock security system resets the chip.
+/// interrupt, so it is 46 ms on a G0 and 31 ms on a G4. If the crystal stops, the clock security
+/// system resets the chip.
 ///
 /// Start the controller as the tutorial does. `defmt::unwrap!(Controller::new(..))` moves it twice,
 /// which costs 3.5 KiB of stack.

@@ -33,11 +33,12 @@ impl Stm32Family {
     /// Returns the worst-case times of the flash. The log of an H7 is always in a separate bank.
     #[must_use]
     pub const fn flash_timing(self, has_separate_bank: bool) -> FlashTiming {
-        match self {
-            Self::G0 | Self::G4 if has_separate_bank => FlashTiming::STM32_SEPARATE_BANK,
-            Self::G0 | Self::G4 => FlashTiming::STM32_SHARED_BANK,
+        let timing = match self {
+            Self::G0 => FlashTiming::STM32G0,
+            Self::G4 => FlashTiming::STM32G4,
             Self::H7 => H7_TIMING,
-        }
+        };
+        if has_separate_bank { timing.in_separate_bank() } else { timing }
     }
 }
 

@@ -113,7 +113,8 @@ fn a_separate_bank_needs_two_banks() {
 
 #[test]
 fn only_a_shared_bank_adds_an_erase_to_the_latency_of_withdrawal() {
-    assert_eq!(Tim2::<Fixed<G4, false>>::LATENCY.0, 45_000);
+    assert_eq!(Tim2::<Fixed<G0, false>>::LATENCY.0, 45_000);
+    assert_eq!(Tim2::<Fixed<G4, false>>::LATENCY.0, 29_500);
     assert_eq!(Tim2::<Fixed<G4, true>>::LATENCY.0, 3000);
     assert_eq!(Tim2::<Fixed<H7, false>>::LATENCY.0, 3000);
 }

@@ -54,8 +54,15 @@ impl<const FAMILY: u8> Timed<FAMILY> {
 
     fn new() -> Self {
         let (now, words) = (Instant(0), vec![0; BANK.len() / 4]);
-        let model =
-            Model { now, busy_until: now, acr: Self::CACHE, cr: LOCK, has_first_key: false, is_cache_stale: false, words };
+        let model = Model {
+            now,
+            busy_until: now,
+            acr: Self::CACHE,
+            cr: LOCK,
+            has_first_key: false,
+            is_cache_stale: false,
+            words,
+        };
         Self(Box::leak(Box::new(RefCell::new(model))))
     }
 
@@ -72,7 +79,7 @@ impl<const FAMILY: u8> Timed<FAMILY> {
 
 impl<const FAMILY: u8> Stm32Chip for Timed<FAMILY> {
     const FAMILY: Stm32Family = Fixed::<FAMILY>::FAMILY;
-    const FLASH: FlashTiming = FlashTiming::STM32_SEPARATE_BANK;
+    const FLASH: FlashTiming = Self::FAMILY.flash_timing(true);
 
     fn get(self, address: u32) -> u32 {
         let model = &mut *self.0.borrow_mut();
@@ -101,7 +108,10 @@ impl<const FAMILY: u8> Stm32Chip for Timed<FAMILY> {
                 model.acr = value;
             }
             KEYR => {
-                assert_eq!((model.cr & LOCK, value), (LOCK, [0x4567_0123, 0xCDEF_89AB][usize::from(model.has_first_key)]));
+                assert_eq!(
+                    (model.cr & LOCK, value),
+                    (LOCK, [0x4567_0123, 0xCDEF_89AB][usize::from(model.has_first_key)])
+                );
                 model.has_first_key ^= true;
                 model.cr &= if model.has_first_key { !0 } else { !LOCK };
             }
