@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Runs the doser of `drivers/examples/chips` in Renode: first on three STM32G0B1, then on one of
-them beside two STM32H743.
+them beside two STM32H743, which have a much longer election timeout.
 
 usage: doser.py G0B1_PROGRAM H743_PROGRAM
 
@@ -27,9 +27,11 @@ from stm32 import (
 
 # A button must be held for 3 s. A blank board listens to an id for as long, and then starts.
 HOLD, JOINING = 3.1, 6
-FAILOVER = 3
 
-# The longest lease, and the timeout of the watchdog in main.rs.
+# Enough for a failover. An H743 derives an election timeout of 4 s from its erase time.
+G0B1_FAILOVER, H743_FAILOVER = 3, 8
+
+# The longest lease of a G0B1, and the timeout of the watchdog in main.rs.
 LEASE, WATCHDOG = 0.6, 1
 
 # The longest dose, which outlasts each test.
@@ -46,8 +48,9 @@ NMI, USAGE_FAULT = 2, 6
 
 
 class Doser:
-    def __init__(self, monitor: Monitor, boards: list[tuple[Chip, Path]]) -> None:
+    def __init__(self, monitor: Monitor, boards: list[tuple[Chip, Path]], failover: float) -> None:
         self.monitor = monitor
+        self.failover = failover
         self.boards = connect_boards(monitor, boards)
         self.boards[0].add_devices("DoserDevices")
 
@@ -92,13 +95,13 @@ class Doser:
     def goes_on_without(self, board: Board) -> None:
         """Checks that the other two boards commit commands."""
         board.switch_off()
-        self.monitor.run(FAILOVER)
+        self.monitor.run(self.failover)
         self.dose(0)
         assert self.is_off()
         self.dose(DOSE)
         self.active()
         board.switch_on()
-        self.monitor.run(FAILOVER)
+        self.monitor.run(self.failover)
 
 
 def stack_of(board: Board) -> range:
@@ -147,7 +150,7 @@ def a_new_machine_waits_for_commissioning_and_then_doses(doser: Doser) -> None:
     doser.dose(DOSE)
     assert doser.is_off()
     doser.boards[0].press(HOLD)
-    doser.monitor.run(JOINING + FAILOVER)
+    doser.monitor.run(JOINING + doser.failover)
     assert doser.is_off() and doser.frames_in(0.2, "Frames") > 0
     doser.dose(2)
     doser.active()
@@ -159,10 +162,10 @@ def the_dose_goes_on_when_the_active_board_loses_power(doser: Doser) -> None:
     doser.dose(DOSE)
     old = doser.active()
     old.switch_off()
-    doser.monitor.run(FAILOVER)
+    doser.monitor.run(doser.failover)
     assert doser.active() is not old
     old.switch_on()
-    doser.monitor.run(FAILOVER)
+    doser.monitor.run(doser.failover)
 
 
 def a_hang_ends_the_pin_and_the_frames_and_then_the_watchdog_resets(doser: Doser) -> None:
@@ -181,10 +184,10 @@ def a_hang_ends_the_pin_and_the_frames_and_then_the_watchdog_resets(doser: Doser
     assert not is_started(old), "the watchdog has not reset the board"
     old.ask("cpu RemoveAllHooks")
     replace_idle(old, WAIT_FOR_EVENT)
-    doser.monitor.run(FAILOVER)
+    doser.monitor.run(doser.failover)
     assert doser.active() is not old
     old.switch_on()
-    doser.monitor.run(FAILOVER)
+    doser.monitor.run(doser.failover)
     doser.goes_on_without(doser.active())
 
 
@@ -196,7 +199,7 @@ def a_hard_fault_resets_at_once(doser: Doser) -> None:
     doser.monitor.run(0.03)
     assert not old.drives()
     replace_idle(old, WAIT_FOR_EVENT)
-    doser.monitor.run(FAILOVER)
+    doser.monitor.run(doser.failover)
     doser.active()
 
 
@@ -205,7 +208,7 @@ def nobody_doses_without_the_sensor(doser: Doser) -> None:
     doser.monitor.run(0.3 + LEASE)
     assert doser.is_off()
     doser.devices("HasSensor true")
-    doser.monitor.run(FAILOVER)
+    doser.monitor.run(doser.failover)
     doser.dose(DOSE)
     doser.active()
 
@@ -213,7 +216,7 @@ def nobody_doses_without_the_sensor(doser: Doser) -> None:
 def a_blank_spare_replaces_the_active_board(doser: Doser) -> None:
     spare = doser.active()
     doser.put_spare_for(spare)
-    doser.monitor.run(JOINING + FAILOVER)
+    doser.monitor.run(JOINING + doser.failover)
     doser.goes_on_without(doser.others(spare)[0])
 
 
@@ -235,7 +238,7 @@ def a_torn_flash_word_does_not_stop_the_start_but_another_nmi_resets(doser: Dose
     assert not is_started(board)
     board.ask("cpu RemoveAllHooks")
     board.switch_on()
-    doser.monitor.run(JOINING + FAILOVER)
+    doser.monitor.run(JOINING + doser.failover)
     doser.goes_on_without(doser.boards[0])
 
 
@@ -250,29 +253,29 @@ def a_board_that_is_alone_is_erased_and_joins_as_a_spare(doser: Doser) -> None:
     board.set_button(is_pressed=False, pin=ERASE_BUTTON)
     doser.monitor.run(1)
     board.plug(0, is_in=True)
-    doser.monitor.run(JOINING + FAILOVER)
+    doser.monitor.run(JOINING + doser.failover)
     doser.goes_on_without(doser.boards[0])
 
 
 def begin_on_a_board_with_a_loose_plug_does_nothing(doser: Doser) -> None:
     loose = doser.active()
     loose.plug(0, is_in=False)
-    doser.monitor.run(FAILOVER)
+    doser.monitor.run(doser.failover)
     loose.press(HOLD)
-    doser.monitor.run(FAILOVER)
+    doser.monitor.run(doser.failover)
     assert doser.active() is not loose
     loose.plug(0, is_in=True)
-    doser.monitor.run(FAILOVER)
+    doser.monitor.run(doser.failover)
 
 
 def the_last_board_with_a_log_rescues_the_machine(doser: Doser) -> None:
     survivor = doser.boards[1]
     for board in doser.others(survivor):
         doser.put_spare_for(board)
-    doser.monitor.run(JOINING + FAILOVER)
+    doser.monitor.run(JOINING + doser.failover)
     assert doser.is_off()
     survivor.press(HOLD)
-    doser.monitor.run(2 * JOINING + FAILOVER)
+    doser.monitor.run(2 * JOINING + doser.failover)
     doser.dose(DOSE)
     doser.active()
     doser.goes_on_without(survivor)
@@ -291,7 +294,7 @@ def all_boards_start_again_after_the_log_has_wrapped(doser: Doser) -> None:
     for board in doser.boards:
         board.switch_off()
         board.switch_on()
-    doser.monitor.run(2 * FAILOVER)
+    doser.monitor.run(2 * doser.failover)
     doser.dose(0)
     assert doser.is_off()
     doser.dose(DOSE)
@@ -300,7 +303,7 @@ def all_boards_start_again_after_the_log_has_wrapped(doser: Doser) -> None:
 
 def run_alike(g0b1: Path) -> None:
     with start_renode() as monitor:
-        doser = Doser(monitor, [(STM32G0B1, g0b1)] * 3)
+        doser = Doser(monitor, [(STM32G0B1, g0b1)] * 3, G0B1_FAILOVER)
         for board in doser.boards:
             board.ask(f"flashController HasTwoBanks {board.number > 0}")
             paint_stack(board)
@@ -324,7 +327,7 @@ def run_alike(g0b1: Path) -> None:
 
 def run_mixed(g0b1: Path, h743: Path) -> None:
     with start_renode() as monitor:
-        Doser(monitor, [(STM32G0B1, g0b1), (NUCLEO_H743, h743), (NUCLEO_H743, h743)]).run(
+        Doser(monitor, [(STM32G0B1, g0b1), (NUCLEO_H743, h743), (NUCLEO_H743, h743)], H743_FAILOVER).run(
             a_new_machine_waits_for_commissioning_and_then_doses,
             the_dose_goes_on_when_the_active_board_loses_power,
             a_board_that_is_alone_is_erased_and_joins_as_a_spare,

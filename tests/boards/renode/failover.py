@@ -17,6 +17,7 @@ from pathlib import Path
 from statistics import median
 
 import rtt
+from doser import paint_stack, peak_stack
 from monitor import BOOLEANS, Monitor, start_renode
 from stm32 import STM32G0B1RE, STM32G474RE, Board, Chip, connect_boards, with_pll
 
@@ -83,6 +84,8 @@ class Machine:
         self.boards[0].add_devices("FailoverDevices")
         for board in self.boards:
             board.ask(f"can ClockMegahertz {chip.megahertz}")
+            if example is DOSER:
+                paint_stack(board)
         monitor.run(0.1)
         self.longest_gap = example.longest_gap(self.boards[0])
 
@@ -205,6 +208,8 @@ def measure(example: Example, chip_name: str, program: Path) -> None:
             machine.wait(0.007 * (cut + 1))  # for another phase of the heartbeats
             gaps.append(machine.cut_power())
         machine.report("gaps at other times, with typical flash times", gaps)
+        if example is DOSER:
+            print(f"peak stack: {max(map(peak_stack, machine.boards))} bytes", flush=True)
 
 
 def check_refusal(example: Example, chip: Chip, program: Path) -> None:
