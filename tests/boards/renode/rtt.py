@@ -37,4 +37,4 @@ def arguments_of(board: Board, text: str) -> bytes:
     [index] = re.findall(rf"^(\w+) . \{{.*{text}", symbols, re.MULTILINE)
     [frame] = [frame for frame in read_frames(board) if frame.startswith(int(index, 16).to_bytes(2, "little"))]
     # The timestamp of Embassy has 8 bytes.
-    return frame[10 if "defmt_timestamp" in symbols else 2 :]
+    return frame[10 if '"defmt_timestamp"' in symbols else 2 :]
