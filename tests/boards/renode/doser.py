@@ -28,8 +28,8 @@ from stm32 import (
 # A button must be held for 3 s. A blank board listens to an id for as long, and then starts.
 HOLD, JOINING = 3.1, 6
 
-# Enough for a failover. An H743 derives an election timeout of 4 s from its erase time.
-G0B1_FAILOVER, H743_FAILOVER = 3, 8
+# Enough for a failover or a start. An H743 derives an election timeout of 4 s from its erase time.
+G0B1_FAILOVER, H743_FAILOVER = 3, 12
 
 # The longest lease of a G0B1, and the timeout of the watchdog in main.rs.
 LEASE, WATCHDOG = 0.6, 1
