@@ -33,6 +33,7 @@ list_rows() {
         echo "$name | Rust, separate bank:$program-rust $settings $runs"
         echo "$name | C, shared bank:$program-tested $settings runs=100 background=0"
         echo "$name | 0.1.4:$program-0.1.4 $settings $runs $hours background=0 timeout=$timeout"
+        [ -z "$hours" ] || echo "$name | C, separate bank, idle timeouts:$program-tested $settings load=2 $hours"
     done
 }
 

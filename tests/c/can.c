@@ -141,6 +141,55 @@ static void the_macro_declares_enough_memory(void)
     }
 }
 
+static void the_start_accepts_all_derived_timeouts(void)
+{
+    static const quoring_flash_timing_t instant_flash;
+    for (uint8_t nodes = 1; nodes <= 5; nodes++) {
+        for (uint8_t share = 0; share <= 100; share += 5) {
+            for (uint16_t frame = 128; frame <= 256; frame += 16) {
+                quoring_can_t can = can_of(0);
+                can.share = share;
+                new_world(1, nodes);
+                first->config.frame = frame;
+                quoring_add_can(&first->config, &can);
+                EXPECT(quoring_derive_timeouts(&first->config, &instant_flash, 0, 0, NULL), QUORING_OK);
+                EXPECT(power_on(first), QUORING_OK);
+            }
+        }
+    }
+}
+
+static void timeouts_are_derived_only_from_settings_that_allow_it(void)
+{
+    static const quoring_flash_timing_t flash = {2700, 24500, true}, endless = {UINT32_MAX, UINT32_MAX, false};
+    const quoring_can_t can = can_of(0);
+    quoring_config_t *config = &first->config;
+    uint32_t gap_us = 0;
+    new_world(1, 3);
+    config->election_timeout_us = 7777777;
+    config->lease_drift_ppm = 200;
+    EXPECT(quoring_derive_timeouts(config, &flash, 0, 0, &gap_us), QUORING_E_BUS);
+    quoring_add_can(config, &can);
+    EXPECT(quoring_derive_timeouts(config, NULL, 0, 0, &gap_us), QUORING_E_ARGUMENT);
+    EXPECT(quoring_derive_timeouts(NULL, &flash, 0, 0, &gap_us), QUORING_E_ARGUMENT);
+    EXPECT(quoring_derive_timeouts(config, &flash, 76, 0, &gap_us), QUORING_E_ARGUMENT);
+    EXPECT(quoring_derive_timeouts(config, &endless, 0, 0, &gap_us), QUORING_E_TIMEOUTS);
+    config->key = KEY;
+    EXPECT(quoring_derive_timeouts(config, &flash, 0, 0, &gap_us), QUORING_E_KEY);
+    CHECK(config->election_timeout_us == 7777777 && gap_us == 0);
+
+    quoring_add_sealed_can(config, &can);
+    EXPECT(quoring_derive_timeouts(config, &flash, 0, 0, &gap_us), QUORING_OK);
+    const uint32_t with_key_us = config->election_timeout_us;
+    CHECK(gap_us > with_key_us + flash.erase_us);
+    config->key = NULL;
+    quoring_add_can(config, &can);
+    EXPECT(quoring_derive_timeouts(config, &flash, 0, 0, NULL), QUORING_OK);
+    CHECK(config->election_timeout_us < with_key_us);
+    EXPECT(quoring_derive_timeouts(config, &flash, 0, SECOND, NULL), QUORING_OK);
+    CHECK(config->election_timeout_us > SECOND);
+}
+
 int main(void)
 {
     each_kind_of_frame_carries_commands();
@@ -149,5 +198,7 @@ int main(void)
     frames_that_no_filter_has_stopped_do_no_harm();
     a_wrong_setting_is_named_and_a_later_call_replaces_it();
     the_macro_declares_enough_memory();
+    the_start_accepts_all_derived_timeouts();
+    timeouts_are_derived_only_from_settings_that_allow_it();
     return 0;
 }

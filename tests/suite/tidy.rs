@@ -81,6 +81,7 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
     let sealed_ram = kb("with sealed links: all RAM, the deepest stack included");
     let sealed_leader = first("with sealed links: instructions per entry, leader");
     let failover = first("from the kill of the leader to a write, ms") / 1000.0;
+    let idle = "500 kbit/s, idle | C, separate bank";
     let small = kb("all flash, on a Cortex-M0");
     let small_ram = kb("statics") + kb("deepest stack of the start");
     let pump = nth("`pump`, STM32G0B1", 2) / 1000.0;
@@ -88,6 +89,11 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
     let doser = chips.lines().find(|line| line.starts_with("| [`stm32g0b1`]"));
     let doser = doser.and_then(|row| number(row.rsplit('|').nth(2)?.trim())).expect("its flash") / 1000.0;
     vec![
+        ("README.md", "takes about # ms**", nth(idle, 3)),
+        ("README.md", "1,000: # ms)", nth(idle, 4)),
+        ("README.md", "bus needs # ms", nth("500 kbit/s, half full | C, separate bank", 3)),
+        ("drivers/guide/failover.md", "is about # ms**", nth(idle, 3)),
+        ("drivers/guide/failover.md", "takes about # ms at", nth(idle, 6)),
         ("README.md", "and network | # kB", kb("the core alone: all flash, on a Cortex-M0")),
         ("README.md", "and medium | # kB", kb("with its own link: all flash, on a Cortex-M0")),
         ("README.md", "its RAM | # kB", small),
@@ -118,6 +124,7 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
         ("drivers/guide/main-loop.md", "has # kB left", kb("left of 128 KiB, beside a log of 12 KiB")),
         ("drivers/guide/members.md", "feature takes about # kB of flash", members - flash),
         ("drivers/guide/members.md", "program takes about # kB of flash", witness),
+        ("drivers/guide/members.md", "CAN needs # kB of flash", first("a witness on CAN")),
         ("drivers/guide/members.md", "and # kB of RAM", witness_ram),
         ("drivers/guide/pictures.md", "about # kB of flash", first("`recording`")),
         ("drivers/guide/pictures.md", "up to # bytes of the recorder", nth("`recording`", 1)),

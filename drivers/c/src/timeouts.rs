@@ -31,6 +31,8 @@ pub fn derive(
     require(raw.additions.failed == 0, Code::E_ADDITION)?;
     (raw.election_timeout_us, raw.heartbeat_us) = (0, 0);
     let mut node = raft_config(&raw)?;
+    // Without a lease, the timeout could be too short for the link's share of the bus.
+    node.lease_drift = Some(raw.lease_drift_ppm);
     // The calculation is the same on a witness, which is no valid node.
     node.id = node.voters.iter().find(|id| !is_witness(&raw, *id)).unwrap_or(node.id);
     let timing = BoardTiming {

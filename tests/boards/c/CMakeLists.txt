@@ -31,8 +31,8 @@ target_compile_definitions(count_crc PRIVATE CRC_UNIT QUORING_STM32G0 QUORING_ST
 set_source_files_properties("${port}/stm32_crc.c" PROPERTIES COMPILE_OPTIONS -mcpu=cortex-m0plus)
 
 # The name of each of these images lists its macros.
-foreach(name CAN SEALED_CAN SECOND_CAN SECOND_SEALED_CAN RS485 TIME VERSIONS DIGESTS WITNESS CRC DIAGNOSIS HEALTH
-    TEXTS CAN-TIME SEALED_CAN-TIME NO_NODE-WITNESS NO_NODE-WITNESS-CAN KEY-NAMES)
+foreach(name CAN SEALED_CAN SECOND_CAN SECOND_SEALED_CAN RS485 TIME VERSIONS DIGESTS WITNESS CRC TIMEOUTS DIAGNOSIS
+    HEALTH TEXTS CAN-TIME SEALED_CAN-TIME NO_NODE-WITNESS NO_NODE-WITNESS-CAN KEY-NAMES)
   add_image(${name} additions.c)
   string(REPLACE "-" ";" macros "${name}")
   target_compile_definitions(${name} PRIVATE ${macros})

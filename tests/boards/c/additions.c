@@ -50,6 +50,9 @@ int main(void)
 #ifdef CRC
     quoring_add_crc(&config, NULL);
 #endif
+#ifdef TIMEOUTS
+    quoring_derive_timeouts(&config, NULL, 0, 0, NULL);
+#endif
 #ifdef DIAGNOSIS
     quoring_diagnose(NULL, NULL);
 #endif

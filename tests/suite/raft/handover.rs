@@ -1,6 +1,6 @@
 //! A leader hands the output over without a hole.
 
-use quoring_core::{Duration, Instant, Planted, TransferError};
+use quoring_core::{Duration, Instant, Planted, Refused, TransferError};
 use quoring_tests::{Cluster, Settings, THREE, assert_finds, ms, node, set};
 
 use crate::output_lease::assert_next_lease_after;
@@ -49,6 +49,16 @@ fn a_leader_commits_while_its_lease_runs_out() {
     let end = cluster[0].lease_end();
     cluster.play("transfer 0; work");
     assert_eq!(cluster[0].lease_end(), end);
+}
+
+#[test]
+fn with_a_short_timeout_commands_wait_for_the_handover_or_its_failure() {
+    let mut cluster = driven(Settings { election_timeout: ms(100), heartbeat_interval: ms(10), ..LEASED });
+    let propose = |cluster: &mut Cluster| cluster.call(0, |raft, now| raft.propose(now, b"x").map(drop));
+    cluster.play("transfer 0 to 1; crash 1");
+    assert!(matches!(propose(&mut cluster), Err(Refused::Busy)));
+    assert_eq!(time_without_driver(&mut cluster, 200), ms(0));
+    assert_eq!(propose(&mut cluster), Ok(()));
 }
 
 #[test]

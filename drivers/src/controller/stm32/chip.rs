@@ -4,9 +4,9 @@ use quoring_core::Duration;
 
 use crate::controller::FlashTiming;
 
-/// Its words have 32 bytes, and its sectors 128 KiB.
+/// Its words have 32 bytes, and its sectors 128 KiB. Erases are this fast only with wide writes.
 const H7_TIMING: FlashTiming =
-    FlashTiming { write: Duration::from_millis(2), erase: Duration::from_millis(4000), erases_in_background: true };
+    FlashTiming { write: Duration(1600), erase: Duration::from_millis(2200), erases_in_background: true };
 
 /// The families that `stm32_board!` supports.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

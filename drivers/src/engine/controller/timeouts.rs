@@ -37,7 +37,9 @@ impl BoardTiming {
         let frames = round_trip_frames(config.peers().len(), self.message_size.into());
         // With tags, messages are longer, and a heartbeat takes a frame for each follower.
         let frames = if self.has_key { frames + frames / 2 } else { frames };
-        let free = (100 - self.bus_load.min(HIGHEST_BUS_LOAD)).min(self.bus.share().unwrap_or(100)).max(1);
+        // The link refuses a share that the timeouts would fill, so a part of it stays unused.
+        let usable_share = self.bus.share().map_or(100, |share| share - share / 4);
+        let free = (100 - self.bus_load.min(HIGHEST_BUS_LOAD)).min(usable_share).max(1);
         let (frame_time, _) = divide_word(self.bus.micros_of_frame(8).saturating_mul(100), free.into());
         let round_trip = Duration(frame_time.into()).times(frames);
         Platform {

@@ -8,7 +8,7 @@ use quoring_boards::figures::{Mode, SizeTable, Unit};
 use crate::Extent;
 
 /// The rows of additions, and their names in `additions.c` and `sizes.c`.
-const ADDITIONS: [(&str, &str); 13] = [
+const ADDITIONS: [(&str, &str); 14] = [
     ("`quoring_add_can`", "CAN"),
     ("`quoring_add_sealed_can`", "SEALED_CAN"),
     ("`quoring_add_second_can`, with both buses", "SECOND_CAN"),
@@ -19,6 +19,7 @@ const ADDITIONS: [(&str, &str); 13] = [
     ("`quoring_add_digests`", "DIGESTS"),
     ("`quoring_add_witness`", "WITNESS"),
     ("`quoring_add_crc`", "CRC"),
+    ("`quoring_derive_timeouts`", "TIMEOUTS"),
     ("`quoring_diagnose`", "DIAGNOSIS"),
     ("`quoring_health`", "HEALTH"),
     ("`quoring_waits_for`, with all texts", "TEXTS"),
