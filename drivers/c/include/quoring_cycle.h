@@ -22,7 +22,7 @@ typedef struct {
 } quoring_warning_t;
 
 typedef struct {
-    uint64_t memory[22];
+    uint64_t memory[23];
 } quoring_cycle_t;
 
 typedef struct {

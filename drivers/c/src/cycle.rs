@@ -82,8 +82,10 @@ pub fn configure(
     if health_id != 0 {
         reserved.add_service(address(health_id, flags, 0));
     }
-    let [election_timeout, release, port_margin] = [timeout, release, margin].map(|micros| Duration(micros.into()));
-    cycle.get()?.settings = CycleSettings { election_timeout, release, port_margin, reserved };
+    let heartbeat = if config.heartbeat_us == 0 { timeout / 10 } else { config.heartbeat_us };
+    let [election_timeout, heartbeat_interval, release, port_margin] =
+        [timeout, heartbeat, release, margin].map(|micros| Duration(micros.into()));
+    cycle.get()?.settings = CycleSettings { election_timeout, heartbeat_interval, release, port_margin, reserved };
     Ok(())
 }
 

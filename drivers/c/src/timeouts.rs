@@ -35,7 +35,7 @@ pub fn derive(
     node.lease_drift = Some(raw.lease_drift_ppm);
     // The calculation is the same on a witness, which is no valid node.
     node.id = node.voters.iter().find(|id| !is_witness(&raw, *id)).unwrap_or(node.id);
-    let timing = BoardTiming {
+    let on = |bus: CanConfig| BoardTiming {
         flash: FlashTiming {
             write: Duration(flash.write_us.into()),
             erase: Duration(flash.erase_us.into()),
@@ -43,11 +43,20 @@ pub fn derive(
             erases_in_background: flash.erases_in_background != 0 && raw.additions.witness_code.is_none(),
         },
         snapshot_pages: raw.flash.snapshot_pages,
-        bus: bus_of(&raw.additions.link)?,
+        bus,
         bus_load,
         message_size: message_size(&raw) as u16,
         has_key: !raw.key.is_null(),
         release: Duration(release.into()),
+    };
+    let timing = match &raw.additions.link {
+        // The slower bus must suffice alone.
+        AddedLink::Two(links) => {
+            let [first, second] = links.get();
+            let (first, second) = (on(bus_of(&first.link)?), on(bus_of(&second.link)?));
+            core::cmp::max_by_key(first, second, |timing| timing.platform(&node).round_trip)
+        }
+        link => on(bus_of(link)?),
     };
     // Without short tags, each heartbeat takes dozens of frames.
     require(!timing.has_key || raw.additions.link_code.is_some_and(|code| code.uses_key), Code::E_KEY)?;
@@ -62,14 +71,6 @@ fn is_witness(raw: &RawConfig, id: NodeId) -> bool {
     raw.additions.witness_code.is_some() && raw.additions.witness_id == id.get()
 }
 
-/// Returns the bus of a link. Of two, it is the slower one, which must suffice alone.
 fn bus_of(link: &AddedLink) -> Result<CanConfig, Code> {
-    match link {
-        AddedLink::Can(can) => can.bus(),
-        AddedLink::Two(links) => {
-            let [first, second] = links.get();
-            Ok(core::cmp::max_by_key(bus_of(&first.link)?, bus_of(&second.link)?, |bus| bus.micros_of_frame(8)))
-        }
-        _ => Err(Code::E_BUS),
-    }
+    if let AddedLink::Can(can) = link { can.bus() } else { Err(Code::E_BUS) }
 }

@@ -79,7 +79,7 @@ impl<'a, S: TypedState + Default, B: Board, const BYTES: usize, const FRAME: usi
         memory.buffers.check(&config, settings.bus).map_err(SetupError::Bus)?;
         let port = board.start_can(settings.bus, &mut settings.filters()).map_err(SetupError::Board)?;
         let mut rules = ControlCycle::default();
-        rules.settings = settings.for_cycles(config.election_timeout, board.margin());
+        rules.settings = settings.for_cycles(&config, board.margin());
         rules.begin(clock.now());
 
         let inputs = memory.inputs.fill([InputSlot::new(Input::optional(0, 0)); SLOTS]);

@@ -184,8 +184,15 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         Ok((config, timing.platform(&config).longest_gap(&config)))
     }
 
-    pub(super) fn for_cycles(&self, election_timeout: Duration, port_margin: Duration) -> CycleSettings {
-        CycleSettings { election_timeout, release: self.release, port_margin, reserved: self.reserved() }
+    pub(super) fn for_cycles(&self, config: &Config, port_margin: Duration) -> CycleSettings {
+        let Config { election_timeout, heartbeat_interval, .. } = *config;
+        CycleSettings {
+            election_timeout,
+            heartbeat_interval,
+            release: self.release,
+            port_margin,
+            reserved: self.reserved(),
+        }
     }
 
     fn reserved(&self) -> ReservedIds {

@@ -72,7 +72,7 @@ impl Platform {
         loop {
             self.set_timeout(config, Duration::from_millis(divide(needed.0.saturating_add(999), 1000).0));
             needed = self.needed_timeout(config);
-            if needed <= config.election_timeout {
+            if needed <= config.election_timeout || needed.0 == u64::MAX {
                 return;
             }
         }

@@ -98,7 +98,7 @@ typedef struct quoring_command_input {
     uint32_t id;
     uint8_t size, flags, bus; /* as for an input. All command inputs must be on the same bus */
     uint8_t tag;              /* `apply` gets this byte unless it is 0, and then `size` bytes of data */
-    uint32_t within_us;       /* a leader accepts it within this time, or never; 0 for three times that of a command */
+    uint32_t within_us;       /* a leader accepts it within this time, or never; 0 for three election timeouts, but at least 600 ms */
 
     struct {
         struct quoring_command_input *next;

@@ -28,6 +28,8 @@ pub(super) const NEVER: Instant = Instant(u64::MAX);
 pub struct CycleSettings {
     /// That of the node.
     pub election_timeout: Duration,
+    /// That of the node.
+    pub heartbeat_interval: Duration,
     /// The time that the output pin takes to go off.
     pub release: Duration,
     /// By how much the port ends a pin or a frame early, to allow for a stall.
@@ -161,7 +163,7 @@ impl ControlCycle {
     /// But the lease must outlast the next stall. And if a shared sensor is late, the other boards
     /// need two heartbeat intervals to say that they miss it too.
     fn grace(&self) -> Duration {
-        let two_heartbeats = micros(self.settings.election_timeout) / 5;
+        let two_heartbeats = micros(self.settings.heartbeat_interval).saturating_mul(2);
         Duration(two_heartbeats.max(self.longest_cycle.saturating_add(micros(CYCLE))).into())
     }
 

@@ -144,9 +144,7 @@ impl CanConfig {
     }
 
     /// Returns about the microseconds of a frame with `len` bytes. A driver may pad it to 8.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn micros_of_frame(&self, len: usize) -> u32 {
+    pub(crate) fn micros_of_frame(&self, len: usize) -> u32 {
         let identifier = if self.is_extended { EXTENDED_BITS } else { 0 };
         if !self.is_fd {
             return micros(FRAME_BITS + identifier, self.bit_rate);
