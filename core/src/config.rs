@@ -146,6 +146,10 @@ impl Config {
     /// erases, too.
     pub const LONGEST_ERASE: Duration = Duration::from_millis(2000);
 
+    /// [`lease_drift`](Self::lease_drift) must be below this.
+    #[doc(hidden)]
+    pub const DRIFT_LIMIT: u32 = 100_000;
+
     /// Returns a configuration with an election timeout of one second, which fits most networks.
     pub const fn new(id: NodeId, cluster: ClusterId, voters: NodeSet) -> Self {
         Self {
@@ -323,7 +327,7 @@ impl Config {
         if self.max_in_flight == 0 || self.max_in_flight > IN_FLIGHT || self.max_in_flight_bytes == 0 {
             return Err(ConfigError::InFlight);
         }
-        if self.lease_drift.is_some_and(|drift| drift >= 100_000) {
+        if self.lease_drift.is_some_and(|drift| drift >= Self::DRIFT_LIMIT) {
             return Err(ConfigError::LeaseDrift);
         }
         if self.snapshot_after == 0 {

@@ -6,3 +6,6 @@ pub const MAX_NODES: usize = 8;
 pub const MAX_PARALLEL: usize = 8;
 /// The size in bytes of the largest word of a flash.
 pub const MAX_WORD: usize = 32;
+
+/// The bytes of the largest message, unless the configuration states them.
+pub const DEFAULT_MESSAGE: u16 = 256;

@@ -3,13 +3,13 @@
 use quoring::parts::controller::{BoardTiming, HIGHEST_BUS_LOAD};
 use quoring::parts::timing::FlashTiming;
 use quoring::transport::can::CanConfig;
-use quoring::{Duration, NodeId};
+use quoring::{ClusterId, Config, Duration, NodeId, NodeSet};
 
 use crate::border::config::Extensible;
 use crate::border::{In, Out};
 use crate::code::{Code, require};
 use crate::config::{AddedLink, RawConfig};
-use crate::settings::{message_size, raft_config};
+use crate::limits::{DEFAULT_MESSAGE, MAX_NODES};
 
 /// `quoring_flash_timing_t`
 #[repr(C)]
@@ -26,15 +26,10 @@ pub fn derive(
     release: u32,
     gap: Out<u32>,
 ) -> Result<(), Code> {
-    let (mut raw, flash) = (config.read()?, flash.aligned()?);
+    let (raw, flash) = (config.read()?, flash.aligned()?);
     require(bus_load <= HIGHEST_BUS_LOAD, Code::E_ARGUMENT)?;
     require(raw.additions.failed == 0, Code::E_ADDITION)?;
-    (raw.election_timeout_us, raw.heartbeat_us) = (0, 0);
-    let mut node = raft_config(&raw)?;
-    // Without a lease, the timeout could be too short for the link's share of the bus.
-    node.lease_drift = Some(raw.lease_drift_ppm);
-    // The calculation is the same on a witness, which is no valid node.
-    node.id = node.voters.iter().find(|id| !is_witness(&raw, *id)).unwrap_or(node.id);
+    let mut node = cluster_of(&raw)?;
     let on = |bus: CanConfig| BoardTiming {
         flash: FlashTiming {
             write: Duration(flash.write_us.into()),
@@ -45,7 +40,7 @@ pub fn derive(
         snapshot_pages: raw.flash.snapshot_pages,
         bus,
         bus_load,
-        message_size: message_size(&raw) as u16,
+        message_size: if raw.frame == 0 { DEFAULT_MESSAGE } else { raw.frame },
         has_key: !raw.key.is_null(),
         release: Duration(release.into()),
     };
@@ -60,15 +55,24 @@ pub fn derive(
     };
     // Without short tags, each heartbeat takes dozens of frames.
     require(!timing.has_key || raw.additions.link_code.is_some_and(|code| code.uses_key), Code::E_KEY)?;
-    timing.derive_timeouts(&mut node)?;
+    timing.derive_timeouts(&mut node).map_err(|_| Code::E_TIMEOUTS)?;
     let micros = |time: Duration| u32::try_from(time.0).map_err(|_| Code::E_TIMEOUTS);
     let longest_gap = micros(timing.platform(&node).longest_gap(&node))?;
     config.set_timeouts(micros(node.election_timeout)?, micros(node.heartbeat_interval)?)?;
     if gap.is_null() { Ok(()) } else { gap.write(longest_gap) }
 }
 
-fn is_witness(raw: &RawConfig, id: NodeId) -> bool {
-    raw.additions.witness_code.is_some() && raw.additions.witness_id == id.get()
+/// Returns the part of a node's configuration on which the timeouts depend. Sharing the code of the
+/// start would make that larger in all programs.
+fn cluster_of(raw: &RawConfig) -> Result<Config, Code> {
+    require((1..=MAX_NODES).contains(&raw.nodes.into()), Code::E_NODES)?;
+    Ok(Config {
+        // Without a lease, the timeout could be too short for the link's share of the bus.
+        lease_drift: Some(raw.lease_drift_ppm),
+        #[cfg(feature = "witness")]
+        witness: raw.additions.witness_code.and(NodeId::new(raw.additions.witness_id)),
+        ..Config::new(NodeId::default(), ClusterId(0), NodeSet::first(raw.nodes.into()))
+    })
 }
 
 fn bus_of(link: &AddedLink) -> Result<CanConfig, Code> {

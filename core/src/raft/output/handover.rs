@@ -38,7 +38,7 @@ pub(super) struct Handover {
 const ROUNDS_UNTIL_LEASE: u8 = 3;
 
 /// Up to this election timeout, a plan is so short that commands can wait for its end.
-const SHORT_TIMEOUT: Duration = Duration::from_millis(150);
+const SHORT_TIMEOUT_US: u32 = 150_000;
 
 /// A transfer that waits for the end of the output lease.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -83,7 +83,8 @@ impl Raft<'_> {
     /// Returns whether commands must wait for a plan. Any command can start an erase on all nodes,
     /// for which the votes would wait. With a short timeout, that would be most of the output gap.
     pub(crate) fn pauses_for_plan(&self) -> bool {
-        self.planned_successor().is_some() && self.config.election_timeout <= SHORT_TIMEOUT
+        // In 32 bits, which take less flash. They hold more than an hour.
+        self.planned_successor().is_some() && self.config.election_timeout.0 as u32 <= SHORT_TIMEOUT_US
     }
 
     /// Forgets the plan, because the transfer has begun or failed.

@@ -54,9 +54,12 @@ impl BoardTiming {
     /// Sets the shortest timeouts that hold.
     ///
     /// # Errors
-    /// The configuration is invalid.
+    /// The drift is invalid.
     pub fn derive_timeouts(&self, config: &mut Config) -> Result<(), ConfigError> {
-        config.validate()?;
+        // With a large one, no timeout would be long enough.
+        if config.lease_drift.is_some_and(|drift| drift >= Config::DRIFT_LIMIT) {
+            return Err(ConfigError::LeaseDrift);
+        }
         let platform = self.platform(config);
         let reserve = CYCLE_RESERVE.0.saturating_add(self.release.0);
         // Two heartbeat intervals of the timeout do not count, which are a fifth of it or more.
