@@ -57,7 +57,10 @@ class Example:
 
 PUMP = Example(
     command=(0x302, 1),
-    chips={"g0b1re": STM32G0B1RE, "g474re": replace(STM32G474RE, id_pins=(("A", 4), ("A", 7)))},
+    chips={
+        "g0b1re": with_pll(STM32G0B1RE, megahertz=64),
+        "g474re": with_pll(replace(STM32G474RE, id_pins=(("A", 4), ("A", 7))), megahertz=144),
+    },
     longest_gap=lambda board: board.read("longest_gap_us"),
     has_refused=lambda board: board.last_error() == E_PAGE,
 )

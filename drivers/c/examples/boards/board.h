@@ -5,11 +5,20 @@
 
 #include "quoring_stm32.h"
 
-/* Processor, timer and CAN all run on a crystal of this frequency. */
+/* CAN runs on a crystal of this frequency. */
 #ifdef QUORING_STM32G4
 enum { BOARD_HZ = 24000000 };
 #else
 enum { BOARD_HZ = 16000000 };
+#endif
+
+/* So do the processor and the timer, unless you define WITH_PLL for a G0 or G4. */
+#if !defined(WITH_PLL)
+enum { BOARD_SYSTEM_HZ = BOARD_HZ };
+#elif defined(QUORING_STM32G4)
+enum { BOARD_SYSTEM_HZ = 144000000 };
+#elif defined(QUORING_STM32G0)
+enum { BOARD_SYSTEM_HZ = 64000000 };
 #endif
 
 extern char log_begin[], log_end[], program_end[]; /* from the linker script */

@@ -39,6 +39,23 @@ static inline void start_crystal(uint32_t rcc_cr)
     while (!(REGISTER(rcc_cr) & 1 << 17)) {}
 }
 
+/* For the G0 and G4. */
+static inline void start_pll(uint32_t rcc_cr, uint32_t configuration)
+{
+    const uint32_t pllcfgr = rcc_cr + 0x0C;
+    REGISTER(pllcfgr) = configuration;
+    enable(rcc_cr, 1 << 24);
+    while (!(REGISTER(rcc_cr) & 1 << 25)) {}
+}
+
+/* For the G0 and G4. It leaves the prefetch off, as an erratum of the G0B1 demands. */
+static inline void set_wait_states(uint32_t count)
+{
+    const uint32_t flash_acr = 0x40022000, latency = 7;
+    REGISTER(flash_acr) = (REGISTER(flash_acr) & ~latency) | count;
+    while ((REGISTER(flash_acr) & latency) != count) {}
+}
+
 static inline void set_mode(uint32_t port, uint32_t pin, uint32_t mode)
 {
     REGISTER(port + MODER) = (REGISTER(port + MODER) & ~(3u << 2 * pin)) | mode << 2 * pin;

@@ -30,7 +30,7 @@ static const quoring_board_t board = {
 static void open_port(void)
 {
     quoring_can_t can = pump_bus;
-    board_check(quoring_stm32_clock(&config, BOARD_HZ));
+    board_check(quoring_stm32_clock(&config, BOARD_SYSTEM_HZ));
     board_check(board_open_flash(&config.flash));
     board_check(quoring_stm32_crc(&config));
     board_check(quoring_stm32_can(&can, BOARD_HZ, quoring_controller_hear));
@@ -45,7 +45,7 @@ static void open_port(void)
 }
 
 #ifdef PUMP_FAST_FAILOVER
-enum { BUS_LOAD_PERCENT = 50 }; /* the most that the devices and the pump's own frames may take */
+enum { BUS_LOAD_PERCENT = 10 }; /* the most that the devices and the pump's own frames may take */
 
 uint32_t longest_gap_us; /* the worst-case failover time, for a debugger */
 

@@ -7,7 +7,7 @@
 #include "frames.h"
 #include "quoring_controller.h"
 
-enum { NODES = 3, FRAME = 128, FIRST_ID = 0x680, BIT_RATE = 250000 };
+enum { NODES = 3, FRAME = 128, FIRST_ID = 0x680, BIT_RATE = 500000 };
 enum { MS = 1000, SECOND = 1000 * MS };
 enum { DRIFT_PPM = 200 }; /* for crystals */
 enum { LOW_LEVEL = 30, HIGH_LEVEL = 80 };

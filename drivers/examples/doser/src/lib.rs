@@ -43,7 +43,8 @@ impl TypedState for Doser {
 pub const FLOW: Input = Input::required(0x182, 1, Duration::from_millis(300));
 pub const PUMP: Output = Output::new(0x202, 1, Duration::from_millis(50));
 
-pub const SETTINGS: Settings<Doser> = Settings::new(3, CanConfig::standard(0x680, 250_000), 0x6C0)
+pub const SETTINGS: Settings<Doser> = Settings::new(3, CanConfig::standard(0x680, 500_000), 0x6C0)
+    .with_bus_load(10)
     .with_inputs(&[FLOW])
     .with_outputs(&[PUMP])
     .with_commands(&[CommandInput::new(0x210, 1, |data| Some(Command::Dose { seconds: data[0] }))])
