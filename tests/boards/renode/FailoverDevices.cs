@@ -23,6 +23,8 @@ namespace Antmicro.Renode.Peripherals.CAN
         // The tool sends this frame every 30 ms.
         public void Repeat(uint id, byte data) => command = new CANMessageFrame(id, new[] { data });
 
+        public void StopCommands() => command = null;
+
         // The times of the frames since the last call that have told the actuator to run.
         public string TakeArrivals()
         {

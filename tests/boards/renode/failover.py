@@ -39,6 +39,15 @@ ACTUATOR, PERIOD, JITTER = 0x202, 50 * MS, 15 * MS
 
 CUTS = 3
 
+# The seconds before a cut, for different phases of the heartbeats.
+PHASES = [0.007 * (cut + 1) for cut in range(2 * CUTS)]
+
+# The seconds in which a command is sent and applied.
+PAUSE = 0.1
+
+# The median gap on the G474 is shorter than this if no commands arrive.
+USUAL_GAP = 100 * MS
+
 # The pages of the two snapshots. The last page of the flash, with the machine id, follows them.
 SNAPSHOTS = (0x0807_E800, 0x0807_F000)
 
@@ -109,10 +118,13 @@ class Machine:
         for board in self.boards:
             board.ask(f"timedFlash EraseMicros {erase}; timedFlash WriteMicros {write}")
 
+    def start_commands(self) -> None:
+        self.devices("Repeat {} {}".format(*self.example.command))
+
     def commission(self) -> None:
         self.monitor.run(1)
         self.boards[0].press(HOLD)
-        self.devices("Repeat {} {}".format(*self.example.command))
+        self.start_commands()
         deadline = self.now() + JOINING * 1000 * MS
         while not self.take_arrivals():
             assert self.now() < deadline, "the machine does not start"
@@ -179,6 +191,18 @@ class Machine:
         self.wait(RETURN)
         return arrivals[0] - cut
 
+    def cut_after(self, seconds: float) -> int:
+        self.wait(seconds)
+        return self.cut_power()
+
+    def cut_without_commands(self, phase: float) -> int:
+        self.devices("StopCommands")
+        gap = self.cut_after(PAUSE + phase)
+        # A doser that has restarted needs a new dose.
+        self.start_commands()
+        self.wait(PAUSE)
+        return gap
+
     def check(self) -> None:
         assert not BOOLEANS[self.boards[0].ask("time HasOverlapped")], "split brain"
         for board in self.boards:
@@ -206,11 +230,11 @@ def measure(example: Example, chip_name: str, program: Path) -> None:
             gaps.append(machine.cut_power())
         machine.report("gaps while a standby erases, with the worst flash times", gaps)
         machine.set_flash_times(*TYPICAL)
-        gaps = []
-        for cut in range(2 * CUTS):
-            machine.wait(0.007 * (cut + 1))  # for another phase of the heartbeats
-            gaps.append(machine.cut_power())
+        gaps = [machine.cut_after(phase) for phase in PHASES]
         machine.report("gaps at other times, with typical flash times", gaps)
+        gaps = [machine.cut_without_commands(phase) for phase in PHASES]
+        machine.report("the same without commands", gaps)
+        assert chip_name != "g474re" or median(gaps) < USUAL_GAP
         if example is DOSER:
             print(f"peak stack: {max(map(peak_stack, machine.boards))} bytes", flush=True)
 
