@@ -28,7 +28,7 @@ from stm32 import (
 # A button must be held for 3 s. A blank board listens to an id for as long, and then starts.
 HOLD, JOINING = 3.1, 6
 
-# Enough for a failover or a start. An H743 derives an election timeout of 4 s from its erase time.
+# Enough for a failover or a start. An H743 derives an election timeout of 2.2 s from its erase time.
 G0B1_FAILOVER, H743_FAILOVER = 3, 12
 
 # The longest lease of a G0B1, and the timeout of the watchdog in main.rs.
@@ -272,7 +272,8 @@ def the_last_board_with_a_log_rescues_the_machine(doser: Doser) -> None:
     survivor = doser.boards[1]
     for board in doser.others(survivor):
         doser.put_spare_for(board)
-    doser.monitor.run(JOINING + doser.failover)
+    # If the survivor leads, it steps down only after eight election timeouts without a commit.
+    doser.monitor.run(JOINING + 3 * doser.failover)
     assert doser.is_off()
     survivor.press(HOLD)
     doser.monitor.run(2 * JOINING + doser.failover)
