@@ -49,7 +49,7 @@ pub fn derive(
         AddedLink::Two(links) => {
             let [first, second] = links.get();
             let (first, second) = (on(bus_of(&first.link)?), on(bus_of(&second.link)?));
-            core::cmp::max_by_key(first, second, |timing| timing.platform(&node).round_trip)
+            core::cmp::max_by_key(first, second, |timing| timing.node_timing(&node).round_trip)
         }
         link => on(bus_of(link)?),
     };
@@ -57,7 +57,7 @@ pub fn derive(
     require(!timing.has_key || raw.additions.link_code.is_some_and(|code| code.uses_key), Code::E_KEY)?;
     timing.derive_timeouts(&mut node).map_err(|_| Code::E_TIMEOUTS)?;
     let micros = |time: Duration| u32::try_from(time.0).map_err(|_| Code::E_TIMEOUTS);
-    let longest_gap = micros(timing.platform(&node).longest_gap(&node))?;
+    let longest_gap = micros(timing.node_timing(&node).longest_gap(&node))?;
     config.set_timeouts(micros(node.election_timeout)?, micros(node.heartbeat_interval)?)?;
     if gap.is_null() { Ok(()) } else { gap.write(longest_gap) }
 }

@@ -181,7 +181,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         (config.id, config.cluster, config.voters, config.spares) = (id, cluster, voters, NodeSet::EMPTY);
         config.lease_drift = Some(self.drift_ppm);
         config.validate()?;
-        Ok((config, timing.platform(&config).longest_gap(&config)))
+        Ok((config, timing.node_timing(&config).longest_gap(&config)))
     }
 
     pub(super) fn for_cycles(&self, config: &Config, port_margin: Duration) -> CycleSettings {

@@ -37,7 +37,7 @@ impl FlashTiming {
 
 /// The flash and the link of a cluster.
 #[derive(Clone, Copy, Debug)]
-pub struct Platform {
+pub struct NodeTiming {
     /// Its `erase` is that of all pages of a snapshot.
     pub flash: FlashTiming,
     /// The longest time for a message and its response.
@@ -48,7 +48,7 @@ pub struct Platform {
     pub release: Duration,
 }
 
-impl Platform {
+impl NodeTiming {
     /// Returns the timeout that a node with this heartbeat interval needs.
     pub fn needed_timeout(&self, config: &Config) -> Duration {
         let write = self.flash.longest_write();

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 
 use anyhow::{Result, ensure};
 use clap::Args;
-use quoring::parts::timing::{FlashTiming, Platform};
+use quoring::parts::timing::{FlashTiming, NodeTiming};
 use quoring::{ClusterId, Config, Duration, NodeId, NodeSet};
 use serde_json::json;
 
@@ -81,7 +81,7 @@ impl Bound {
         let config = self.config(self.timeout.unwrap_or(shortest));
         self.check(&config)?;
         let holds = self.holds(&config);
-        let failover = self.platform().failover_bound(&config);
+        let failover = self.node_timing().failover_bound(&config);
         let gap = self.gap(&config);
         let longest = self.within.and_then(|within| self.longest_timeout(&config, within));
         // Scripts that state neither a lease nor an erase ask only for the bound.
@@ -148,10 +148,10 @@ impl Bound {
     fn shortest_timeout(&self) -> Duration {
         let mut config = self.config(Duration::ZERO);
         let Some(interval) = self.heartbeat else {
-            self.platform().set_shortest_timeout(&mut config, Duration(1));
+            self.node_timing().set_shortest_timeout(&mut config, Duration(1));
             return config.election_timeout;
         };
-        Duration::from_millis(self.platform().needed_timeout(&config).max(interval.times(3)).0.div_ceil(1000))
+        Duration::from_millis(self.node_timing().needed_timeout(&config).max(interval.times(3)).0.div_ceil(1000))
     }
 
     /// Returns the longest election timeout whose gap is `within` this time, if that one holds.
@@ -172,7 +172,7 @@ impl Bound {
     }
 
     fn holds(&self, config: &Config) -> bool {
-        config.election_timeout >= self.platform().needed_timeout(config)
+        config.election_timeout >= self.node_timing().needed_timeout(config)
             && config.heartbeat_interval >= self.shortest_interval()
     }
 
@@ -196,13 +196,13 @@ impl Bound {
 
     /// Returns the longest time without a leader, or with a lease without a driver.
     fn gap(&self, config: &Config) -> Duration {
-        let bound = if self.lease { Platform::longest_gap } else { Platform::failover_bound };
-        bound(&self.platform(), config)
+        let bound = if self.lease { NodeTiming::longest_gap } else { NodeTiming::failover_bound };
+        bound(&self.node_timing(), config)
     }
 
-    fn platform(&self) -> Platform {
+    fn node_timing(&self) -> NodeTiming {
         let erase = self.erase.unwrap_or_default();
-        Platform {
+        NodeTiming {
             flash: FlashTiming { write: self.write, erase, erases_in_background: self.background },
             round_trip: self.longest_round_trip(),
             shortest_heartbeat: self.shortest_interval(),
@@ -216,7 +216,7 @@ impl Bound {
             witness: NodeId::new(2).filter(|_| self.witness),
             ..Config::new(NodeId::default(), ClusterId(0), NodeSet::first(3))
         };
-        self.platform().set_timeout(&mut config, election_timeout);
+        self.node_timing().set_timeout(&mut config, election_timeout);
         config.heartbeat_interval = self.heartbeat.unwrap_or(config.heartbeat_interval);
         config
     }

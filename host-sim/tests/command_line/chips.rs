@@ -35,13 +35,13 @@ fn timeouts(flash: FlashTiming, (bus, bus_load): (CanConfig, u8)) -> String {
     let timing =
         BoardTiming { flash, snapshot_pages: 1, bus, bus_load, message_size: 128, has_key: false, release: ms(0) };
     timing.derive_timeouts(&mut config).unwrap();
-    let platform = timing.platform(&config);
-    let (timeout, gap) = (config.election_timeout.0, platform.longest_gap(&config).0);
+    let node_timing = timing.node_timing(&config);
+    let (timeout, gap) = (config.election_timeout.0, node_timing.longest_gap(&config).0);
 
     let times = [
         ("timeout", config.election_timeout),
         ("heartbeat", config.heartbeat_interval),
-        ("round-trip", platform.round_trip),
+        ("round-trip", node_timing.round_trip),
         ("write", flash.write),
         ("erase", flash.erase),
     ];

@@ -2,7 +2,7 @@
 
 use quoring_core::{Config, ConfigError, Duration, divide_word};
 
-use crate::engine::timing::{FlashTiming, Platform};
+use crate::engine::timing::{FlashTiming, NodeTiming};
 use crate::transport::can::{CanConfig, round_trip_frames};
 
 /// The most that other frames may take of the bus, in percent.
@@ -33,7 +33,7 @@ pub struct BoardTiming {
 
 impl BoardTiming {
     /// Returns the arguments of `quoring bound` for the nodes in `config`.
-    pub fn platform(&self, config: &Config) -> Platform {
+    pub fn node_timing(&self, config: &Config) -> NodeTiming {
         let frames = round_trip_frames(config.peers().len(), self.message_size.into());
         // With tags, messages are longer, and a heartbeat takes a frame for each follower.
         let frames = if self.has_key { frames + frames / 2 } else { frames };
@@ -42,7 +42,7 @@ impl BoardTiming {
         let free = (100 - self.bus_load.min(HIGHEST_BUS_LOAD)).min(usable_share).max(1);
         let (frame_time, _) = divide_word(self.bus.micros_of_frame(8).saturating_mul(100), free.into());
         let round_trip = Duration(frame_time.into()).times(frames);
-        Platform {
+        NodeTiming {
             flash: FlashTiming { erase: self.flash.erase.times(self.snapshot_pages.max(1).into()), ..self.flash },
             round_trip,
             // Heartbeats then take at most an eighth of what is free.
@@ -60,11 +60,11 @@ impl BoardTiming {
         if config.lease_drift.is_some_and(|drift| drift >= Config::DRIFT_LIMIT) {
             return Err(ConfigError::LeaseDrift);
         }
-        let platform = self.platform(config);
+        let node_timing = self.node_timing(config);
         let reserve = CYCLE_RESERVE.0.saturating_add(self.release.0);
         // Two heartbeat intervals of the timeout do not count, which are a fifth of it or more.
-        let heartbeats = platform.shortest_heartbeat.times(2).0.max(reserve / 4);
-        platform.set_shortest_timeout(config, Duration(reserve.saturating_add(heartbeats)));
+        let heartbeats = node_timing.shortest_heartbeat.times(2).0.max(reserve / 4);
+        node_timing.set_shortest_timeout(config, Duration(reserve.saturating_add(heartbeats)));
         Ok(())
     }
 }
