@@ -194,6 +194,22 @@ fn a_single_frame_overtakes_only_the_messages_for_other_peers() {
     assert_eq!(ends.ends[1].receive(&frames), [entries, confirm(1, 5)]);
 }
 
+/// A confirmation with other capabilities or another promise does not fit into a single frame.
+#[test]
+fn a_lost_confirmation_is_sent_again_when_the_leader_repeats_the_round() {
+    let ends = Ends::running(PAIR);
+    let confirmation = [message(11, [1, 0], &[5, 3, 2_000_000])];
+    ends.check(0, &[confirm(1, 5)]);
+    let lost = ends.ends[1].send(&confirmation);
+    assert!(lost.len() > 1, "it is sent in segments");
+    // The first repeat only shows the leader that its history is out of date.
+    let repeat = |_| {
+        ends.check(0, &[confirm(1, 5)]);
+        ends.carry(1, &confirmation).swap_remove(0)
+    };
+    assert_eq!((0..2).flat_map(repeat).collect::<Vec<_>>(), confirmation);
+}
+
 #[test]
 fn a_request_is_repeated_only_after_a_response_or_some_time() {
     let ends = Ends::running(PAIR);
