@@ -14,6 +14,7 @@ use crate::code::{Code, require};
 use crate::config::{AddedLink, RawConfig};
 use crate::functions;
 use crate::handle::NodeHandle;
+use crate::settings::heartbeat_us;
 
 /// `quoring_request_t`, as the slot of a command. A refused request is its error.
 pub type Slot = CommandSlot<i32>;
@@ -82,9 +83,8 @@ pub fn configure(
     if health_id != 0 {
         reserved.add_service(address(health_id, flags, 0));
     }
-    let heartbeat = if config.heartbeat_us == 0 { timeout / 10 } else { config.heartbeat_us };
     let [election_timeout, heartbeat_interval, release, port_margin] =
-        [timeout, heartbeat, release, margin].map(|micros| Duration(micros.into()));
+        [timeout, heartbeat_us(&config, timeout), release, margin].map(|micros| Duration(micros.into()));
     cycle.get()?.settings = CycleSettings { election_timeout, heartbeat_interval, release, port_margin, reserved };
     Ok(())
 }

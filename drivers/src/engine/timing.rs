@@ -29,6 +29,11 @@ impl FlashTiming {
         Self { erases_in_background: true, ..self }
     }
 
+    /// Returns for how long an erase stalls the program.
+    pub(crate) const fn erase_stall(&self) -> Duration {
+        if self.erases_in_background { Duration::ZERO } else { self.erase }
+    }
+
     /// Returns the longest time until a small record is durable.
     const fn longest_write(&self) -> Duration {
         Duration(self.write.0.saturating_add(self.erase.0))
@@ -46,14 +51,19 @@ pub struct NodeTiming {
     pub shortest_heartbeat: Duration,
     /// How long before the end of the lease the output must be switched off.
     pub release: Duration,
+    /// The longest time from a renewal of the lease until the application extends its output.
+    pub cycle: Duration,
 }
 
 impl NodeTiming {
     /// Returns the timeout that a node with this heartbeat interval needs.
     pub fn needed_timeout(&self, config: &Config) -> Duration {
         let write = self.flash.longest_write();
-        let stall = if self.flash.erases_in_background { self.flash.write } else { write };
-        let needed = Duration(config.needed_timeout(self.round_trip, stall).0.saturating_add(self.release.0));
+        let stall = Duration(self.flash.write.0.saturating_add(self.flash.erase_stall().0));
+        let for_link = config.needed_timeout(self.round_trip, stall);
+        // One interval lies between two renewals, and the lease is one shorter than the timeout.
+        let for_cycle = self.cycle.0.saturating_add(config.heartbeat_interval.times(2).0);
+        let needed = Duration(for_link.0.max(for_cycle).saturating_add(self.release.0));
         // A leader waits only so long for a store that erases.
         if write > Config::LONGEST_ERASE { needed.max(write) } else { needed }
     }
@@ -64,10 +74,10 @@ impl NodeTiming {
         config.heartbeat_interval = config.heartbeat_interval.max(self.shortest_heartbeat);
     }
 
-    /// Sets the shortest timeouts from `least` on with which the leader stays, in whole
-    /// milliseconds. The drift must be valid, or there are none.
-    pub fn set_shortest_timeout(&self, config: &mut Config, least: Duration) {
-        let mut needed = least;
+    /// Sets the shortest timeouts with which the leader stays, in whole milliseconds. The drift
+    /// must be valid, or there are none.
+    pub fn set_shortest_timeout(&self, config: &mut Config) {
+        let mut needed = Duration(1);
         // A longer timeout may have a longer heartbeat interval, and then needs a little more.
         loop {
             self.set_timeout(config, Duration::from_millis(divide(needed.0.saturating_add(999), 1000).0));

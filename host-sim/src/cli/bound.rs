@@ -148,7 +148,7 @@ impl Bound {
     fn shortest_timeout(&self) -> Duration {
         let mut config = self.config(Duration::ZERO);
         let Some(interval) = self.heartbeat else {
-            self.node_timing().set_shortest_timeout(&mut config, Duration(1));
+            self.node_timing().set_shortest_timeout(&mut config);
             return config.election_timeout;
         };
         Duration::from_millis(self.node_timing().needed_timeout(&config).max(interval.times(3)).0.div_ceil(1000))
@@ -207,6 +207,7 @@ impl Bound {
             round_trip: self.longest_round_trip(),
             shortest_heartbeat: self.shortest_interval(),
             release: Duration::ZERO,
+            cycle: Duration::ZERO,
         }
     }
 

@@ -93,7 +93,7 @@ pub struct Tim2<C> {
 
 impl<C: Stm32Chip> Tim2<C> {
     /// The longest time for which an erase holds up the interrupt.
-    const STALL: Duration = if C::FLASH.erases_in_background { Duration::ZERO } else { C::FLASH.erase };
+    const STALL: Duration = C::FLASH.erase_stall();
 
     /// The period of the interrupt. Without stalls, the lease can be as short as 50 ms.
     const TICK: Duration = Duration::from_millis(if C::FLASH.erases_in_background { 2 } else { 4 });

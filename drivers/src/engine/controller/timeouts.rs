@@ -48,6 +48,7 @@ impl BoardTiming {
             // Heartbeats then take at most an eighth of what is free.
             shortest_heartbeat: round_trip.times(2),
             release: self.release,
+            cycle: CYCLE_RESERVE,
         }
     }
 
@@ -60,11 +61,7 @@ impl BoardTiming {
         if config.lease_drift.is_some_and(|drift| drift >= Config::DRIFT_LIMIT) {
             return Err(ConfigError::LeaseDrift);
         }
-        let node_timing = self.node_timing(config);
-        let reserve = CYCLE_RESERVE.0.saturating_add(self.release.0);
-        // Two heartbeat intervals of the timeout do not count, which are a fifth of it or more.
-        let heartbeats = node_timing.shortest_heartbeat.times(2).0.max(reserve / 4);
-        node_timing.set_shortest_timeout(config, Duration(reserve.saturating_add(heartbeats)));
+        self.node_timing(config).set_shortest_timeout(config);
         Ok(())
     }
 }

@@ -45,8 +45,7 @@ impl Peripherals {
 
     /// Returns the longest time between two interrupts that withdraw frames.
     pub(super) fn latency(&self) -> Duration {
-        let flash = self.cabinet.flash_timing.get();
-        if flash.erases_in_background { TICK } else { Duration(TICK.0 + flash.erase.0) }
+        Duration(TICK.0 + self.cabinet.flash_timing.get().erase_stall().0)
     }
 
     /// Lets the effects of a cycle happen, and returns when the machine has reached its end.
