@@ -37,7 +37,7 @@ typedef struct {
     uint8_t speed;
     unsigned stops;
     uint64_t timeout_us;
-    uint8_t reasons[8][8]; /* the last one of each board */
+    uint8_t reasons[8][8], health[8][8]; /* the last frame of each board */
 } actuator_t;
 
 static actuator_t actuators[BUSES];
@@ -140,6 +140,7 @@ static void hear_in_actuator(void *context, const quoring_can_frame_t *frame, ui
     (void)flags;
     actuator_t *actuator = context;
     if (frame->id - REASON_ID < 8) memcpy(actuator->reasons[frame->id - REASON_ID], frame->data, 8);
+    if (frame->id - HEALTH_ID < 8) memcpy(actuator->health[frame->id - HEALTH_ID], frame->data, 8);
     if (frame->id == STATUS_ID) quoring_rig_fail("a device hears the other bus.");
     if (frame->id != ORDER_ID) return;
     quoring_rig_origin_t origin = quoring_rig_origin();
@@ -348,6 +349,17 @@ static void a_first_start_that_was_interrupted_needs_the_button_again(void)
     CHECK(is_whole());
 }
 
+static void a_first_start_leaves_no_last_cause(product_t new_product)
+{
+    enum { LAST_CAUSE = 5 };
+    commission(new_product, 1);
+    RUN(5);
+    for (uint8_t id = 0; id < (product.nodes ? product.nodes : 3); id++) {
+        CHECK(actuators[0].health[id][0] != 0);
+        EXPECT(actuators[0].health[id][LAST_CAUSE], 0);
+    }
+}
+
 static void a_slow_cluster_begins_with_one_press(void)
 {
     new_machine((product_t){.timeout_us = 10 * SECOND}, 1);
@@ -514,6 +526,9 @@ int main(void)
     each_machine_gets_its_own_id();
     only_board_0_begins_and_only_beside_all_others();
     a_first_start_that_was_interrupted_needs_the_button_again();
+    a_first_start_leaves_no_last_cause((product_t){0});
+    a_first_start_leaves_no_last_cause((product_t){.nodes = 5, .timeout_us = 500 * MS});
+    a_first_start_leaves_no_last_cause((product_t){.has_fram = true, .timeout_us = 120 * MS});
     a_slow_cluster_begins_with_one_press();
     for (unsigned count = 1; count <= 2; count++) a_spare_joins_after_a_power_cut_in_the_page_of_the_id(count);
     a_spare_with_another_id_is_erased_before_a_rescue();

@@ -97,8 +97,10 @@ impl Diagnosis {
             return;
         }
         self.lasts = 1;
-        // On a busy cluster, each look may find some follower an entry behind.
-        let is_normal = present.cause == Cause::CATCHING_UP;
+        // On a busy cluster, each look may find some follower an entry behind. A new cluster waits
+        // for its last board, and for its commissioning.
+        let is_normal =
+            matches!(present.cause, Cause::CATCHING_UP | Cause::EMPTY_LOG | Cause::COMMISSION | Cause::NEW_CLUSTER);
         // These causes help to find whose fault the errors on the bus are.
         let has_detail = matches!(self.last.cause, Cause::WAS_BUS_OFF | Cause::LOST_MESSAGES);
         if !(is_normal || present.cause == Cause::BUS_ERRORS && has_detail) {
