@@ -11,12 +11,13 @@
 //! | `buttons` | when a button counts as held |
 //! | `machine_id` | which machine a board belongs to, from its flash |
 //! | `frames` | the identifiers and bytes of the service's CAN frames |
-//! | `error_code` | the number of an error in such a frame |
+//! | `error_code`, `error_text` | the number of an error in such a frame, and its text |
 
 mod buttons;
 mod commands;
 mod cycle;
 mod error_code;
+mod error_text;
 mod frames;
 mod identifiers;
 mod input;
