@@ -27,7 +27,7 @@ mod words;
 
 use std::io::Write;
 
-use anyhow::{Result, ensure};
+use anyhow::{Error, Result, anyhow, ensure};
 
 use self::interfaces::Interfaces;
 pub(crate) use self::log::{Identifier, InterfaceName};
@@ -54,26 +54,34 @@ impl Watcher {
     /// Reads the next bytes of the log, and writes the lines of the story that follow from them.
     pub(crate) fn read(&mut self, bytes: &[u8], out: &mut impl Write) -> Result<()> {
         let mut frames = Vec::new();
-        self.reader.read(bytes, &mut frames)?;
-        frames.iter().try_for_each(|frame| self.follow(frame, out))
+        self.reader.read(bytes, &mut frames).and_then(|()| self.follow(&frames, out))
     }
 
     /// Writes the rest of the story, and the summary. Returns whether there is no finding. Fails if
     /// there is none, but the log could not have shown one.
     pub(crate) fn finish(&mut self, has_run_dry: bool, out: &mut impl Write) -> Result<bool> {
         let mut frames = Vec::new();
-        self.reader.finish(&mut frames)?;
-        frames.iter().try_for_each(|frame| self.follow(frame, out))?;
+        self.reader.finish(&mut frames);
+        self.follow(&frames, out)?;
         self.interfaces.finish()?;
         self.tell(out)?;
+        if !self.has_cluster() {
+            self.reader.check()?;
+        }
         ensure!(self.has_cluster(), "{}", Vec::from_iter(self.interfaces.failures()).join("\n"));
-        for remark in self.reader.remarks().chain(self.interfaces.failures()) {
-            writeln!(out, "\n{}", words::wrapped("", &words::capitalized(&remark)))?;
+        write!(out, "{}", self.reader.remarks())?;
+        for failure in self.interfaces.failures() {
+            writeln!(out, "\n{}", words::wrapped("", &words::capitalized(&failure)))?;
         }
         for observer in &self.interfaces.observers {
             write!(out, "\n{}{}", summary::of(observer), verdict(observer, has_run_dry)?)?;
         }
         Ok(self.interfaces.observers.iter().all(|observer| observer.journal.findings.confirmed.is_empty()))
+    }
+
+    /// Puts the remarks about the log before an error, which may follow from them.
+    pub(crate) fn with_remarks(&self, error: Error) -> Error {
+        if error.is::<std::io::Error>() { error } else { anyhow!("{}{error}", self.reader.remarks()) }
     }
 
     /// Returns whether a cluster was found.
@@ -88,23 +96,23 @@ impl Watcher {
         Some(sketch.picture(command, machine::describe(observer).join(" "), &observer.journal))
     }
 
-    fn follow(&mut self, frame: &LoggedFrame, out: &mut impl Write) -> Result<()> {
-        self.interfaces.follow(frame)?;
-        self.tell(out)
+    fn follow(&mut self, frames: &[LoggedFrame], out: &mut impl Write) -> Result<()> {
+        frames.iter().try_for_each(|frame| self.interfaces.follow(frame).and_then(|()| self.tell(out)))
     }
 
     /// Writes the new lines of the story. Each names its interfaces, unless it is about all.
     fn tell(&mut self, out: &mut impl Write) -> Result<()> {
         let digits = if self.options.shows_frames { 6 } else { 2 };
         for observer in &mut self.interfaces.observers {
-            for (time, link, text) in observer.journal.take_story() {
+            for (time, link, text) in observer.journal.story.drain(..) {
                 let names = Vec::from_iter(observer.links.iter().map(|link| link.name));
                 let name = match link {
                     Some(link) => format!("{link}  "),
-                    None if self.reader.interfaces().iter().all(|name| names.contains(name)) => String::new(),
+                    None if self.reader.interfaces.iter().all(|name| names.contains(name)) => String::new(),
                     None => names.join(",") + "  ",
                 };
-                writeln!(out, "{:width$.digits$} s  {name}{text}", time as f64 / 1e6, width = digits + 6)?;
+                let remarks = if text.starts_with("FINDING") { self.reader.remarks() } else { String::new() };
+                writeln!(out, "{remarks}{:width$.digits$} s  {name}{text}", time as f64 / 1e6, width = digits + 6)?;
             }
         }
         Ok(())

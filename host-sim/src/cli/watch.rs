@@ -105,7 +105,7 @@ impl Watch {
             match input.next()? {
                 Arrival::Bytes(bytes) => {
                     has_run_dry = false;
-                    watcher.read(&bytes, &mut story)?;
+                    watcher.read(&bytes, &mut story).map_err(|error| watcher.with_remarks(error))?;
                 }
                 Arrival::Nothing => {
                     has_run_dry = true;
@@ -121,7 +121,7 @@ impl Watch {
             }
         }
         drop(input);
-        let is_clean = watcher.finish(has_run_dry, &mut out)?;
+        let is_clean = watcher.finish(has_run_dry, &mut out).map_err(|error| watcher.with_remarks(error))?;
         out.flush().context("cannot print")?;
         let command = Vec::from_iter(std::env::args().skip(1)).join(" ");
         if let Some(picture) = watcher.picture(format!("quoring {command}")) {

@@ -4,6 +4,7 @@
 use anyhow::Result;
 
 use super::WatchOptions;
+use super::journal::Heartbeat;
 use super::link::LinkObserver;
 use super::log::{InterfaceName, LoggedFrame};
 use super::observer::Observer;
@@ -47,6 +48,13 @@ impl Interfaces {
     pub(super) fn finish(&mut self) -> Result<()> {
         let names = Vec::from_iter(self.searches.iter().map(|search| search.name));
         names.into_iter().try_for_each(|name| self.end_search(name))?;
+        if let Some(place) = self.searches.iter().position(|it| it.has_idle_board && self.observers.is_empty()) {
+            let search = self.searches.remove(place);
+            let (name, frames) = (search.name, &search.frames);
+            let mut observer = Observer::new(name, frames[0].time, Heartbeat::default(), self.options);
+            frames.iter().try_for_each(|frame| observer.follow(frame))?;
+            self.observers.push(observer);
+        }
         self.observers.iter_mut().for_each(Observer::finish);
         Ok(())
     }

@@ -25,14 +25,14 @@ pub(super) struct Journal {
     /// The link about which a rule speaks at present, if it is about one of two.
     link: Option<InterfaceName>,
     /// The lines that have not been printed yet.
-    story: Vec<StoryLine>,
+    pub(super) story: Vec<StoryLine>,
 }
 
 /// A time, the link if the line is about one of two, and a text.
 type StoryLine = (Micros, Option<InterfaceName>, String);
 
 /// How often an idle leader sends.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Heartbeat {
     /// Whether each one has a round, as with a lease.
     pub(super) has_rounds: bool,
@@ -141,9 +141,5 @@ impl Journal {
         for finding in self.findings.review(self.now, self.timeout) {
             self.tell_on(None, format!("FINDING: {}", finding.sentences().0));
         }
-    }
-
-    pub(super) fn take_story(&mut self) -> impl Iterator<Item = StoryLine> {
-        self.story.drain(..)
     }
 }

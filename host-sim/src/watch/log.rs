@@ -10,8 +10,8 @@ mod text;
 use anyhow::{Result, bail};
 
 pub(crate) use self::frame::{Identifier, InterfaceName, LoggedFrame, Payload};
-use self::line::LogLine;
-use self::stamps::Stamps;
+use self::line::{LogLine, words};
+use self::stamps::{StampMeaning, Stamps};
 use self::text::LineSplitter;
 
 /// After so many lines without a frame, the input is no log.
@@ -24,13 +24,8 @@ const INTERFACES: usize = 16;
 #[derive(Default)]
 pub(crate) struct LogReader {
     splitter: LineSplitter,
-    lines: ParsedLines,
-}
-
-#[derive(Default)]
-struct ParsedLines {
     stamps: Stamps,
-    interfaces: Vec<InterfaceName>,
+    pub(super) interfaces: Vec<InterfaceName>,
     count: u64,
     skipped: u64,
     /// The number and the beginning of the first line that was skipped.
@@ -43,38 +38,62 @@ struct ParsedLines {
 impl LogReader {
     /// Reads the next bytes, and appends the frames that they complete.
     pub(crate) fn read(&mut self, bytes: &[u8], frames: &mut Vec<LoggedFrame>) -> Result<()> {
-        self.splitter.split(bytes, |line| self.lines.parse(line, frames))?;
-        if self.lines.count >= LINES_WITHOUT_FRAME || self.lines.lacks_stamps { self.lines.check() } else { Ok(()) }
-    }
-
-    /// Appends the last frames. A last line without an end may be cut anywhere, so it is left out.
-    pub(crate) fn finish(&mut self, frames: &mut Vec<LoggedFrame>) -> Result<()> {
-        self.lines.stamps.release(frames);
-        if self.lines.interfaces.is_empty() {
-            self.lines.skip(self.splitter.rest());
+        let mut splitter = std::mem::take(&mut self.splitter);
+        splitter.split(bytes, |line| self.parse(line, frames))?;
+        self.splitter = splitter;
+        if self.interfaces.is_empty() && (self.count >= LINES_WITHOUT_FRAME || self.lacks_stamps) {
+            self.check()?;
         }
-        self.lines.check()
+        Ok(())
     }
 
-    pub(crate) fn interfaces(&self) -> &[InterfaceName] {
-        &self.lines.interfaces
+    /// Appends the last frames. A last line without an end may be cut anywhere, so it is skipped.
+    pub(crate) fn finish(&mut self, frames: &mut Vec<LoggedFrame>) {
+        self.stamps.release(0, frames);
+        self.count += 1;
+        let splitter = std::mem::take(&mut self.splitter);
+        self.skip(splitter.rest());
     }
 
-    /// Returns sentences about what was left out.
-    pub(crate) fn remarks(&self) -> impl Iterator<Item = String> {
-        let skipped = self.lines.first_skipped.as_ref().map(|(number, text)| match self.lines.skipped {
-            1 => format!("Line {number} is no frame, and was skipped: {text}"),
-            count => format!("{count} lines are no frames, and were skipped. The first is line {number}: {text}"),
-        });
-        let is_cut = !self.splitter.rest().trim_ascii().is_empty();
-        skipped.into_iter().chain(is_cut.then(|| "The last line has no end, and was skipped.".into()))
+    /// Fails with the likely reason if most lines were no frames.
+    pub(crate) fn check(&self) -> Result<()> {
+        match (&self.first_skipped, &self.other_format) {
+            _ if !self.interfaces.is_empty() && 2 * self.skipped <= self.count => Ok(()),
+            _ if self.lacks_stamps => bail!("the frames have no time stamps: log them with `candump -L can0`"),
+            (_, Some(advice)) => bail!("{advice}"),
+            (Some((number, text)), _) => bail!(
+                "this is no log of candump. Line {number} is \"{text}\", and `candump -L can0` writes lines such as \
+                 \"(1700000000.000100) can0 688#3E06040AE6A339DA\". Open a log of another tool in SavvyCAN, and \
+                 save it as \"GVRET Logs\""
+            ),
+            (None, _) => bail!("the log is empty: check the interface, its bit rate, and the cable of the adapter"),
+        }
     }
-}
 
-impl ParsedLines {
+    /// Returns a line for each way in which the frames so far differ from the text.
+    pub(crate) fn remarks(&self) -> String {
+        let mut lines = Vec::new();
+        if let Some((number, text)) = self.first_skipped.as_ref().filter(|_| !self.interfaces.is_empty()) {
+            let Self { skipped, .. } = self;
+            lines.push(format!(
+                "Lines that were skipped as no whole frames: {skipped}. The first is line {number}: {text}"
+            ));
+        }
+        if let jumps @ 1.. = self.stamps.jumps {
+            lines.push(format!(
+                "Time stamps that jump, as at a wrap or with two clocks: {jumps}. They count as no time."
+            ));
+        }
+        let is_scaled = self.stamps.meaning == Some(StampMeaning::Milliseconds);
+        lines.extend(
+            is_scaled.then(|| "The time stamps are too close for microseconds, and count as milliseconds.".into()),
+        );
+        lines.into_iter().map(|line| line + "\n").collect()
+    }
+
     fn parse(&mut self, line: &[u8], frames: &mut Vec<LoggedFrame>) -> Result<()> {
         self.count += 1;
-        let parsed = LogLine::parse(line).or_else(|| savvycan::parse(line));
+        let parsed = LogLine::parse(line).or_else(|| savvycan::parse(line).inspect(|_| self.stamps.are_of_csv = true));
         let Some(LogLine { stamp, interface, id, payload }) = parsed else {
             // `candump -e` explains an error frame in lines that begin with a tab.
             if !line.starts_with(b"\t") && !line.starts_with(savvycan::HEADER) {
@@ -100,28 +119,13 @@ impl ParsedLines {
     }
 
     fn skip(&mut self, line: &[u8]) {
-        if line.trim_ascii().is_empty() {
+        if words(line).next().is_none() {
             return;
         }
         self.skipped += 1;
-        self.first_skipped.get_or_insert_with(|| (self.count.max(1), printable(line.trim_ascii())));
-        if self.interfaces.is_empty() && self.other_format.is_none() {
+        self.first_skipped.get_or_insert_with(|| (self.count, printable(line.trim_ascii())));
+        if self.other_format.is_none() {
             self.other_format = other_formats::advice(line);
-        }
-    }
-
-    /// Fails with the likely reason if no line was a frame.
-    fn check(&self) -> Result<()> {
-        match (&self.first_skipped, &self.other_format) {
-            _ if !self.interfaces.is_empty() => Ok(()),
-            _ if self.lacks_stamps => bail!("the frames have no time stamps: log them with `candump -L can0`"),
-            (_, Some(advice)) => bail!("{advice}"),
-            (Some((number, text)), _) => bail!(
-                "this is no log of candump. Line {number} is \"{text}\", and `candump -L can0` writes lines such as \
-                 \"(1700000000.000100) can0 688#3E06040AE6A339DA\". Open a log of another tool in SavvyCAN, and \
-                 save it as \"GVRET Logs\""
-            ),
-            (None, _) => bail!("the log is empty: check the interface, its bit rate, and the cable of the adapter"),
         }
     }
 }

@@ -4,8 +4,8 @@
 use quoring::{Cause, NodeId, NodeSet, Role};
 
 use super::observer::Observer;
-use super::rules::{LongestPause, NORMAL};
-use super::service::{Reason, ReasonText};
+use super::rules::{LongestPause, NORMAL, all_nodes};
+use super::service::{clause, lacks_node};
 use super::words::{moment, nodes, span};
 
 pub(super) struct BoardState {
@@ -27,12 +27,14 @@ pub(super) enum Condition {
 /// Returns each board as it is now.
 pub(super) fn boards(observer: &Observer) -> impl Iterator<Item = BoardState> {
     let (attendance, journal) = (&observer.whole.attendance, &observer.journal);
-    attendance.members().iter().map(move |id| {
+    let has_no_node = |id: &NodeId| observer.health.fitness.nodes[*id].reason(journal).is_some_and(lacks_node);
+    attendance.members().union(all_nodes().filter(has_no_node).collect()).iter().map(move |id| {
         let (presence, fitness) = (&attendance.nodes[id], &observer.health.fitness.nodes[id]);
-        let reason = Reason::clause(fitness.reason(journal), "it");
+        let reason = clause(fitness.reason(journal), "it");
         let is_silent = presence.is_silent || journal.has_passed(NORMAL, observer.whole.load.last_own_frame());
         let (condition, words) = match fitness.health(journal) {
             Some((health, _)) if health.role == Role::Halted => (Condition::Unfit, "stopped"),
+            _ if has_no_node(&id) => (Condition::Unfit, "not running"),
             _ if is_silent => (Condition::Silent, "silent"),
             Some((health, _)) if health.is_fit && reason.is_empty() => (Condition::Fit, "fit"),
             Some(_) => (Condition::Unfit, "not fit"),

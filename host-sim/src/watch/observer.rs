@@ -8,9 +8,7 @@ use quoring::transport::can::{CanListener, Heard};
 use super::journal::{Heartbeat, Journal};
 use super::link::{Activity, LinkObserver};
 use super::log::{Identifier, InterfaceName, LoggedFrame, Payload};
-use super::rules::{
-    BusLoad, Commands, HealthReports, Leadership, NodeSettings, Output, Recording, Returns, Rounds, Standing,
-};
+use super::rules::{BusLoad, Commands, HealthReports, Leadership, NodeSettings, Output, Recording, Returns};
 use super::service::{Reason, ServiceFrame, decode_service_frame};
 use super::{BusOptions, WatchOptions, machine, words};
 use crate::sim::Micros;
@@ -113,6 +111,7 @@ impl Observer {
         self.whole.attendance.finish(self.leadership.leader, &mut self.journal);
         self.output.finish(&self.whole.attendance, &mut self.journal);
         self.journal.findings.finish(self.journal.timeout);
+        self.health.fitness.finish(self.whole.attendance.known, &mut self.journal);
     }
 
     fn place_of(&self, name: InterfaceName) -> usize {
@@ -122,9 +121,8 @@ impl Observer {
     fn follow_cluster(&mut self, place: usize, frame: &LoggedFrame) -> Result<()> {
         let heard = self.links[place].listener.hear(frame.id.number, frame.data());
         self.show(place, frame, || words::frame(&heard));
-        let (link, leader) = (&mut self.links[place], self.leadership.leader());
-        let standing = Standing { known: self.whole.attendance.known, leader };
-        if !self.journal.on(link.label(), |journal| link.strangers.admits(frame, &heard, standing, journal)) {
+        let (link, known, leader) = (&mut self.links[place], self.whole.attendance.known, self.leadership.leader());
+        if !self.journal.on(link.label(), |journal| link.strangers.admits(frame, &heard, known, leader, journal)) {
             self.add_other(place, frame);
             return Ok(());
         }
@@ -161,7 +159,7 @@ impl Observer {
         match service {
             Some(ServiceFrame::Announcement(..)) => self.has_service = true,
             Some(ServiceFrame::Health(health)) => {
-                Rounds::hear_health(&health, journal);
+                journal.heartbeat.has_rounds |= health.holds_lease;
                 self.settings.hear_health(&health);
                 self.health.hear(&health, self.returns.nodes[health.id].joins, journal);
                 self.output.update(&self.health.fitness, journal);
@@ -202,7 +200,7 @@ impl Observer {
         whole.check_timeouts(journal);
         self.links.iter_mut().for_each(|link| link.check_timeouts(whole, journal));
         self.returns.check_timeouts(&whole.attendance, journal);
-        self.health.fitness.check_timeouts(&self.returns, journal);
+        self.health.fitness.check_timeouts(whole.attendance.known, &self.returns, journal);
         self.output.update(&self.health.fitness, journal);
         whole.absences.check_timeouts(&self.leadership, &self.settings, journal);
         self.settings.check_timeouts(&whole.attendance, &self.leadership, journal);

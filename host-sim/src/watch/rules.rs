@@ -37,9 +37,8 @@ pub(super) use self::losses::Losses;
 pub(super) use self::output::Output;
 pub(super) use self::recording::{Copies, Recording};
 pub(super) use self::returns::Returns;
-pub(super) use self::rounds::Rounds;
 pub(super) use self::settings::NodeSettings;
-pub(super) use self::strangers::{Standing, Strangers};
+pub(super) use self::strangers::Strangers;
 use super::journal::Journal;
 use crate::sim::Micros;
 

@@ -12,7 +12,7 @@ pub(super) use self::candidate::Candidate;
 use super::WatchOptions;
 use super::log::{Identifier, InterfaceName, LoggedFrame};
 use super::rules::Stretch;
-use super::service::{ServiceFrame, decode_service_frame};
+use super::service::{ServiceFrame, decode_service_frame, lacks_node};
 use super::words::{listed, nodes};
 use crate::sim::Micros;
 
@@ -36,6 +36,8 @@ pub(super) struct BlockSearch {
     weeded_at: Micros,
     /// The nodes that have sent health frames.
     reporters: NodeSet,
+    /// Whether a board has said why it runs no node.
+    pub(super) has_idle_board: bool,
 }
 
 impl BlockSearch {
@@ -49,6 +51,7 @@ impl BlockSearch {
             candidates: BTreeMap::new(),
             weeded_at: 0,
             reporters: NodeSet::EMPTY,
+            has_idle_board: false,
         }
     }
 
@@ -59,8 +62,10 @@ impl BlockSearch {
         }
         self.frames.push_back(*frame);
         self.all.add(frame);
-        if let Some(ServiceFrame::Health(health)) = decode_service_frame(frame, self.health_id) {
-            self.reporters.insert(health.id);
+        match decode_service_frame(frame, self.health_id) {
+            Some(ServiceFrame::Health(health)) => self.reporters.insert(health.id),
+            Some(ServiceFrame::Reason(_, reason)) => self.has_idle_board |= lacks_node(reason),
+            _ => {}
         }
         self.candidate_for(frame).is_some_and(|candidate| candidate.hear(frame))
     }
@@ -88,22 +93,20 @@ impl BlockSearch {
     pub(super) fn failure(&self) -> String {
         let Stretch { frames, errors, .. } = self.all;
         let place = self.wanted.map(|first| format!(" from {first:#X} on")).unwrap_or_default();
-        let advice = match (self.best().ok().flatten(), self.all.dominant()) {
+        let advice = match self.best().ok().flatten() {
             _ if errors > frames => {
                 "Most are error frames: check the bit rate of the adapter, and the termination.".into()
             }
-            (Some(lone), _) => format!(
+            Some(lone) => format!(
                 "Some frames may be those of {}, but other nodes are missing: check their power and the filters of \
                  the log, and give --first-id {} if that is yours.",
                 nodes(lone.speakers()),
                 lone.block
             ),
-            (_, Some(id)) if frames > 1 => format!(
-                "Most have the identifier {id}: check that this device leaves time for others, and that the nodes \
-                 have power."
-            ),
-            _ if self.wanted.is_some() => "Without --first-id, all identifiers are searched.".into(),
-            _ => "Check the power of the nodes, that the adapter is on their bus, and its filters.".into(),
+            None if self.wanted.is_some() => "Without --first-id, all identifiers are searched.".into(),
+            None => "Give the right --health-id, because boards that wait for BEGIN send only service frames. Then \
+                     check their power, the adapter's bus and filters, and that no device fills the bus."
+                .into(),
         };
         format!("no cluster sends on {}{place}, in {} frames. {advice}", self.name, frames + errors)
     }

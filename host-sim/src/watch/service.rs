@@ -1,47 +1,53 @@
 //! The frames in which boards tell about themselves: health frames, and the announcements and
 //! reasons of a controller. The engine decodes them.
 
+use quoring::parts::controller::ErrorCode;
 pub(super) use quoring::parts::controller::{ServiceFrame, ServiceReason as Reason, WarningKind};
 
 use super::log::LoggedFrame;
+use super::words::capitalized;
 
 /// `health_id` is the identifier of the health frames of node 0.
 pub(super) fn decode_service_frame(frame: &LoggedFrame, health_id: Option<u32>) -> Option<ServiceFrame> {
     ServiceFrame::decode(health_id?, frame.id.number, frame.data())
 }
 
-/// The sentences about a reason.
-pub(super) trait ReasonText: Sized {
-    /// Returns the end of a sentence about the board, and what to do.
-    fn texts(self) -> (String, &'static str);
-
-    /// Returns words such as `: it misses the input 0x181 on the first bus`, or none.
-    fn clause(reason: Option<Self>, subject: &str) -> String {
-        reason.map(|reason| format!(": {subject} {}", reason.texts().0)).unwrap_or_default()
-    }
+/// Returns whether a board with this reason runs no node.
+pub(super) const fn lacks_node(reason: Reason) -> bool {
+    matches!(reason, Reason::NoId | Reason::Error(1..))
 }
 
-impl ReasonText for Reason {
-    fn texts(self) -> (String, &'static str) {
-        let frame = |id: u32, bus: u8| format!("{id:#05X} on the {} bus", if bus == 0 { "first" } else { "second" });
-        match self {
-            Self::Input { id, bus, cause } => (format!("misses the input {}", frame(id, bus)), input_remedy(cause)),
-            Self::Output { id, bus } => {
-                (format!("cannot send the output {}", frame(id, bus)), "Check the plug and the cable for that bus.")
-            }
-            Self::OwnCheck => {
-                ("fails a check of the product".into(), "Check the sensors and actuators that `control` checks.")
-            }
-            Self::NoId => (
-                "waits for the id of the machine".into(),
-                "In a new machine, hold BEGIN on board 0. Otherwise check that it hears the other boards.",
-            ),
-            Self::Error(error) => {
-                (format!("has stopped with the error -{error}"), "Look that number up in `quoring.h`.")
-            }
-            Self::Unknown(kind) => (format!("gives the reason {kind}"), "A later version of this program knows it."),
+/// Returns words such as `: it misses the input 0x181 on the first bus`, or none.
+pub(super) fn clause(reason: Option<Reason>, subject: &str) -> String {
+    reason.map(|reason| format!(": {subject} {}", reason_texts(reason).0)).unwrap_or_default()
+}
+
+/// Returns the end of a sentence about the board, and what to do.
+pub(super) fn reason_texts(reason: Reason) -> (String, String) {
+    const LATER: &str = "A later version of this program knows it.";
+    let frame = |id: u32, bus: u8| format!("{id:#05X} on the {} bus", if bus == 0 { "first" } else { "second" });
+    let (seen, remedy) = match reason {
+        Reason::Input { id, bus, cause } => (format!("misses the input {}", frame(id, bus)), input_remedy(cause)),
+        Reason::Output { id, bus } => {
+            (format!("cannot send the output {}", frame(id, bus)), "Check the plug and the cable for that bus.")
         }
-    }
+        Reason::OwnCheck => {
+            ("fails a check of the product".into(), "Check the sensors and actuators that `control` checks.")
+        }
+        Reason::NoId => (
+            "waits for the id of the machine".into(),
+            "In a new machine, hold BEGIN on board 0. Otherwise check that it hears the other boards.",
+        ),
+        Reason::Error(error) => match ErrorCode(-i32::from(error)).text().and_then(|text| text.to_str().ok()) {
+            Some(text) => {
+                let (cause, fix) = text.split_once(": ").unwrap_or((text, "correct that in its firmware"));
+                return (format!("reports that {cause} (error -{error})"), capitalized(fix) + ".");
+            }
+            None => (format!("reports the error -{error}"), LATER),
+        },
+        Reason::Unknown(kind) => (format!("gives the reason {kind}"), LATER),
+    };
+    (seen, remedy.into())
 }
 
 const fn input_remedy(cause: WarningKind) -> &'static str {

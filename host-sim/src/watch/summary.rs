@@ -57,7 +57,7 @@ fn place(link: &LinkObserver) -> String {
 fn load(observer: &Observer, link: &LinkObserver) -> String {
     let load = &link.own.as_ref().unwrap_or(&observer.whole).load;
     let seconds = (observer.journal.now - load.start).max(1) as f64 / 1e6;
-    let bit_rate = load.bit_rate();
+    let bit_rate = load.bit_rate;
     let amount = |rate: f64| match bit_rate {
         Some(bit_rate) => format!("{:.1} %", 100.0 * rate / bit_rate as f64),
         None => format!("{:.1} kbit/s", rate / 1e3),

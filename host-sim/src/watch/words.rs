@@ -6,7 +6,7 @@ use quoring::transport::can::{Gist, Heard};
 use quoring::{Health, NodeSet};
 
 use super::log::LoggedFrame;
-use super::service::{ReasonText, ServiceFrame};
+use super::service::{ServiceFrame, reason_texts};
 use crate::sim::Micros;
 
 /// The width of a paragraph.
@@ -91,7 +91,7 @@ pub(super) fn other_frame(frame: &LoggedFrame, service: Option<ServiceFrame>) ->
     match service {
         Some(ServiceFrame::Announcement(node, _)) => format!("node {node} announces its machine"),
         Some(ServiceFrame::Health(report)) => health(&report),
-        Some(ServiceFrame::Reason(node, reason)) => format!("node {node} {}", reason.texts().0),
+        Some(ServiceFrame::Reason(node, reason)) => format!("node {node} {}", reason_texts(reason).0),
         None => if frame.is_from_bus() { "another device" } else { "an error frame" }.into(),
     }
 }

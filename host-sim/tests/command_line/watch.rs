@@ -7,6 +7,7 @@ mod healthy;
 mod inputs;
 mod machine;
 mod recordings;
+mod service;
 mod story;
 mod two_buses;
 mod two_links;

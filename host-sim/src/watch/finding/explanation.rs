@@ -42,7 +42,10 @@ impl Finding {
         let stops_all = cause.blocks_bus() || matches!(cause, ClusterSilent | BusSilent | SharedJoin);
         let has_errors = matches!(cause, BadSender | BadReceiver | BusErrors | SharedBusOff);
         let follows = match other.symptom {
-            Halts(_) | NoNode(_) => false,
+            NoNode(_) => false,
+            Halts(_) => is_same_node && matches!(cause, NoNode(_)),
+            // Boards without a node send only service frames.
+            ClusterSilent | BusSilent | Stands if matches!(cause, NewMachine | NoNode(Reason::Error(_))) => true,
             NoLogs => matches!(cause, Reports(trouble) if trouble.cause == Cause::LOST_LOGS),
             Unplugged | Stalls | LosesFrames if cause == Restarts => false,
             Babbler(_) | FullBus => cause.blocks_bus(),

@@ -42,7 +42,7 @@ impl<'l> LogLine<'l> {
             Some(rest) => split(rest, b')').and_then(|(text, rest)| Some((Some(stamp(text)?), rest)))?,
             None => (None, line),
         };
-        let mut words = rest.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
+        let mut words = words(rest);
         let interface = words.next().filter(|name| name.iter().all(u8::is_ascii_graphic))?;
         let mut first = words.next()?;
         if let b"RX" | b"TX" = first {
@@ -56,6 +56,11 @@ impl<'l> LogLine<'l> {
     }
 }
 
+/// Splits a text at spaces, and at the separators of a spreadsheet.
+pub(super) fn words(text: &[u8]) -> impl Iterator<Item = &[u8]> {
+    text.split(|byte| b" \t,;".contains(byte)).filter(|word| !word.is_empty())
+}
+
 /// Parses what follows the `#`.
 fn compact_frame(id: Identifier, text: &[u8]) -> Option<(Identifier, Payload)> {
     let (kind, digits): (PayloadKind, &[u8]) = match text {
@@ -64,7 +69,7 @@ fn compact_frame(id: Identifier, text: &[u8]) -> Option<(Identifier, Payload)> {
         // A length code above 8 follows an underscore.
         [digits @ .., b'_', _] | digits => (Payload::Classic, digits),
     };
-    frame(id, kind, digits.len().div_ceil(2), digits.chunks(2))
+    frame(id, kind, digits.len().div_ceil(2), digits.chunks_exact(2))
 }
 
 /// Parses a length in brackets, which has two digits for CAN FD, and the bytes.
@@ -76,7 +81,7 @@ fn spaced_frame<'l>(id: Identifier, words: impl Iterator<Item = &'l [u8]>) -> Op
     frame(id, kind, len, words)
 }
 
-/// Parses so many bytes, each of which is a pair of digits.
+/// Parses so many bytes, each of which has one or two digits.
 pub(super) fn frame<'l>(
     id: Identifier,
     kind: PayloadKind,
@@ -85,7 +90,7 @@ pub(super) fn frame<'l>(
 ) -> Option<(Identifier, Payload)> {
     let mut bytes = [0; FD_BYTES];
     for byte in bytes.get_mut(..len)? {
-        *byte = number(pairs.next().filter(|pair| pair.len() == 2)?, 16)? as u8;
+        *byte = number(pairs.next().filter(|pair| pair.len() <= 2)?, 16)? as u8;
     }
     let payload = match id.number {
         number if number & ERROR_FLAG == 0 => kind(CanFrame::new(id.to_id()?, &bytes[..len])),

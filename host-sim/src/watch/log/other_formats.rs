@@ -20,6 +20,9 @@ pub(super) fn advice(line: &[u8]) -> Option<String> {
     if COMPRESSED.iter().any(|start| line.starts_with(start)) {
         return Some("the log is compressed: unpack it, as in `zcat bus.log.gz | quoring watch`".into());
     }
+    if line.split(|byte| *byte == b'E').nth(1).is_some_and(|exponent| exponent.starts_with(b"+1")) {
+        return Some("a spreadsheet has rounded the time stamps: use the file as it was recorded".into());
+    }
     let (_, suffix) = CONVERTIBLE.iter().find(|(start, _)| line.starts_with(start))?;
     let package = if *suffix == "mf4" { "\"python-can[mf4]\"" } else { "python-can" };
     Some(format!(

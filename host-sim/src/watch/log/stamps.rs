@@ -1,110 +1,137 @@
 //! The time stamps of a log, which count from 1970, from its start, or from the frame before.
+//!
+//! A stamp that jumps counts only if the next ones follow it. Otherwise it is from a second clock,
+//! as the frames of the host may be, and would look like a pause.
+
+use std::collections::VecDeque;
 
 use anyhow::{Result, ensure};
 
 use super::frame::{InterfaceName, LoggedFrame};
 use crate::sim::Micros;
 
-/// A first stamp above this is no distance between two frames.
-const LONGEST_DISTANCE: Micros = 1_000_000_000;
-
 /// `candump -td` and `-tz` write the same digits. So many frames tell them apart.
 const SAMPLE: usize = 24;
+
+/// For how many frames, or for how long, a jump waits for a stamp that contradicts it. As many
+/// frames tell the unit of a CSV, and as many equal stamps show a clock that is too coarse.
+const WINDOW: usize = 256;
+const PATIENCE: Micros = 1_000_000;
 
 /// An adapter may report its own frames and those of others out of order, by up to this time.
 const JITTER: Micros = 100_000;
 
-/// A clock that counts only in multiples of this is too coarse.
-const COARSE_STEP: Micros = 100_000;
+/// No bus has more than one frame in this time.
+const SHORTEST_FRAME: Micros = 40;
 
-/// So many frames with equal stamps show such a clock, or one that stands still.
-const EQUAL_STAMPS: u32 = 256;
+/// A longer step, of 11 days, is that of a clock that was set.
+const LONGEST_PAUSE: Micros = 1_000_000_000_000;
 
-/// So many frames that are late by more than [`JITTER`] are no accident. Each one is forgotten
-/// after so many others.
-const LATE_FRAMES: u32 = 32;
-
-/// Turns stamps into the time since the first frame. If the clock was set back, no time passes.
+/// Turns stamps into the time since the first frame. No time passes when the clock wraps or is set.
 #[derive(Default)]
 pub(super) struct Stamps {
-    meaning: Option<StampMeaning>,
-    /// The frames that wait until the meaning is known.
-    held: Vec<LoggedFrame>,
-    /// The latest stamp, and its interface.
-    last: Option<(Micros, InterfaceName)>,
+    pub(super) are_of_csv: bool,
+    pub(super) meaning: Option<StampMeaning>,
+    /// The frames that wait for later stamps.
+    held: VecDeque<LoggedFrame>,
+    /// The latest stamp that has counted, and its interface.
+    last: (Micros, InterfaceName),
     now: Micros,
-    /// The frames with the stamp of the one before them, since the last finer step.
-    equal: u32,
-    /// It rises by [`LATE_FRAMES`] with each late frame, and falls by 1 with each other one.
-    disorder: u32,
+    pub(super) jumps: u64,
+    /// The frames with the stamp of the one before them, since the last step finer than [`JITTER`].
+    equal: usize,
+    /// It rises by 3 with each stamp of a second clock, and falls by 1 with each other one.
+    disorder: usize,
 }
 
-#[derive(Clone, Copy)]
-enum StampMeaning {
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum StampMeaning {
     Instants,
+    Milliseconds,
     Distances,
 }
 
 impl Stamps {
     /// Takes a frame whose time is its stamp, and appends those whose time is known.
     pub(super) fn add(&mut self, frame: LoggedFrame, frames: &mut Vec<LoggedFrame>) {
-        if let Some(meaning) = self.meaning {
-            return frames.push(self.timed(frame, meaning));
-        }
-        self.held.push(frame);
-        if frame.time > LONGEST_DISTANCE || self.held.len() == SAMPLE {
-            self.release(frames);
+        self.hold(frame);
+        if self.meaning.is_some() || self.held.len() == if self.are_of_csv { WINDOW } else { SAMPLE } {
+            self.release(WINDOW, frames);
         }
     }
 
-    /// Decides what the stamps mean, and appends the frames that have waited for it.
-    pub(super) fn release(&mut self, frames: &mut Vec<LoggedFrame>) {
-        let held = std::mem::take(&mut self.held);
-        // The stamps of two clocks go back, too, but not on one interface, and none is tiny.
-        let of_first = Vec::from_iter(held.iter().filter(|frame| frame.interface == held[0].interface));
-        let steps_back = of_first.windows(2).filter(|pair| pair[1].time < pair[0].time).count();
-        let are_distances = steps_back > of_first.len() / 8 && held.iter().skip(1).any(|frame| frame.time < JITTER);
-        let meaning = if are_distances { StampMeaning::Distances } else { StampMeaning::Instants };
-        let meaning = *self.meaning.get_or_insert(meaning);
-        frames.extend(held.into_iter().map(|frame| self.timed(frame, meaning)));
+    /// Appends the frames whose time is known, and then more until fewer than `most` wait.
+    pub(super) fn release(&mut self, most: usize, frames: &mut Vec<LoggedFrame>) {
+        if self.meaning.is_none() && !self.held.is_empty() {
+            self.find_meaning();
+        }
+        while let Some(&frame) = self.held.front() {
+            let (last, interface) = self.last;
+            let (is_late, is_jump) = (frame.time + JITTER < last, frame.time.abs_diff(last) > JITTER);
+            let goes_on = |it: &LoggedFrame| it.time + JITTER >= last && (is_late || it.time + JITTER < frame.time);
+            let is_stray = is_late && interface != frame.interface || is_jump && self.held.iter().any(goes_on);
+            let is_due = self.held.len() >= most || self.held[self.held.len() - 1].time > frame.time + PATIENCE;
+            if is_jump && !is_stray && !is_due {
+                return;
+            }
+            let step = frame.time.checked_sub(last).filter(|step| !is_stray && *step < LONGEST_PAUSE);
+            self.jumps += u64::from(is_jump && step.is_none());
+            self.disorder = if is_stray { self.disorder + 3 } else { self.disorder.saturating_sub(1) };
+            if !is_stray {
+                let step = step.unwrap_or(0);
+                self.equal = if step % JITTER == 0 { self.equal + usize::from(step == 0) } else { 0 };
+                // Longer than any log, and short enough for all calculations.
+                self.now = (self.now + step).min(1 << 56);
+                self.last = if is_late || frame.time > last { (frame.time, frame.interface) } else { self.last };
+            }
+            self.held.pop_front();
+            frames.push(LoggedFrame { time: self.now, ..frame });
+        }
     }
 
     /// Fails if the stamps so far cannot show a pause.
     pub(super) fn check(&self) -> Result<()> {
         ensure!(
-            self.equal < EQUAL_STAMPS,
-            "the time stamps stand still or are too coarse, so the log cannot show a pause: record it with \
-             `candump -L` without -H, or with stamps in milliseconds or finer"
+            self.equal < WINDOW,
+            "the time stamps stand still, wrap too soon or are too coarse, so the log cannot show a pause: record it \
+             with `candump -L` without -H, or with stamps in milliseconds or finer"
         );
         ensure!(
-            self.disorder < LATE_FRAMES * LATE_FRAMES,
-            "the time stamps jump back and forth, as those of two clocks do: record all buses with one \
-             `candump -L can0 can1` without -H, or with one adapter that has two channels"
+            self.disorder < 4 * WINDOW,
+            "the time stamps jump back and forth, as those of two clocks do, or of one that wraps: record with \
+             `candump -L can0 can1` without -H, or with one adapter that only listens"
         );
         Ok(())
     }
 
-    fn timed(&mut self, frame: LoggedFrame, meaning: StampMeaning) -> LoggedFrame {
-        /// Longer than any log, and short enough for all calculations.
-        const END: Micros = 1 << 56;
-        let passed = match meaning {
-            StampMeaning::Distances => frame.time,
-            StampMeaning::Instants => self.advance(&frame),
+    fn hold(&mut self, frame: LoggedFrame) {
+        let time = match self.meaning {
+            Some(StampMeaning::Milliseconds) => frame.time * 1000,
+            Some(StampMeaning::Distances) => {
+                (self.held.back().map_or(self.last.0, |it| it.time) + frame.time) % (1 << 62)
+            }
+            _ => frame.time,
         };
-        self.equal = if passed % COARSE_STEP == 0 { self.equal + u32::from(passed == 0) } else { 0 };
-        self.now = END.min(self.now + passed);
-        LoggedFrame { time: self.now, ..frame }
+        self.held.push_back(LoggedFrame { time, ..frame });
     }
 
-    /// Returns the time since the latest stamp.
-    fn advance(&mut self, frame: &LoggedFrame) -> Micros {
-        let (last, interface) = *self.last.get_or_insert((frame.time, frame.interface));
-        let is_late = frame.time + JITTER < last;
-        self.disorder = if is_late { self.disorder + LATE_FRAMES } else { self.disorder.saturating_sub(1) };
-        let is_set_back = is_late && interface == frame.interface;
-        if frame.time > last || is_set_back {
-            self.last = Some((frame.time, frame.interface));
-        }
-        frame.time.saturating_sub(last)
+    fn find_meaning(&mut self) {
+        let sample = Vec::from(std::mem::take(&mut self.held));
+        // The stamps of two clocks go back, too, but not on one interface, and none is tiny.
+        let of_first = Vec::from_iter(sample.iter().filter(|frame| frame.interface == sample[0].interface));
+        let steps_back = of_first.windows(2).filter(|pair| pair[1].time < pair[0].time).count();
+        let are_distances = steps_back > of_first.len() / 8 && sample[1..].iter().any(|frame| frame.time < JITTER);
+        let is_dense = |last: &LoggedFrame| last.time.abs_diff(sample[0].time) < WINDOW as u64 * SHORTEST_FRAME;
+        self.meaning = Some(match sample.get(WINDOW - 1) {
+            Some(last) if is_dense(last) => StampMeaning::Milliseconds,
+            _ if are_distances => StampMeaning::Distances,
+            _ => StampMeaning::Instants,
+        });
+        sample.into_iter().for_each(|frame| self.hold(frame));
+        // The first frame may be of the second clock.
+        let has_neighbor =
+            |it: &&LoggedFrame| self.held.iter().filter(|o| o.time.abs_diff(it.time) <= JITTER).count() > 1;
+        let first = self.held.iter().take(2).find(has_neighbor).unwrap_or(&self.held[0]);
+        self.last = (first.time, first.interface);
     }
 }

@@ -22,8 +22,8 @@ pub(super) struct LineSplitter {
 impl LineSplitter {
     /// Passes on each line that these bytes complete, without its end.
     pub(super) fn split(&mut self, bytes: &[u8], mut take: impl FnMut(&[u8]) -> Result<()>) -> Result<()> {
-        // Without its zeros, the UTF-16 of a log is ASCII.
-        for &byte in bytes.iter().filter(|byte| **byte != 0) {
+        // Without its zeros, the UTF-16 of a log is ASCII. A spreadsheet may put cells in quotes.
+        for &byte in bytes.iter().filter(|byte| !matches!(byte, 0 | b'"')) {
             match byte {
                 b'\n' if self.is_after_return => {}
                 b'\n' | b'\r' => {

@@ -121,7 +121,8 @@ impl Absence {
         let is_led = leadership.leader.is_some_and(|leader| {
             leader.since < self.since + journal.timeout && !journal.has_passed(1, leader.last_response)
         });
-        settings.barrier(node, leadership.leader()).or(self.deafness()).or(self.isolation().filter(|_| is_led))
+        let isolation = self.isolation().filter(|_| is_led && leadership.witness != Some(node));
+        settings.barrier(node, leadership.leader()).or(self.deafness()).or(isolation)
     }
 
     /// A node that hears a hello stops asking for it, and begins to send messages.

@@ -183,11 +183,14 @@ impl Presence {
         self.longest_pause.add(awaited.start, awaited.end);
         let is_long = |start: Micros| 2 * awaited.end.saturating_sub(start) > HALF_INTERVALS_OF_FAULT * interval;
         let is_sure = has_led || requests.count > REQUESTS_IN_VAIN;
+        // A node that was last heard as the bus came back may still wait for frames that were lost.
+        let has_bus = !(journal.bus_works_since..journal.bus_works_since + interval).contains(&last);
         Some(Pause {
             start: last,
             was_leader: self.was_leader,
             is_fault: self.is_silent || is_sure && is_long(awaited.start),
-            is_own: journal.has_passed(2 * NORMAL, last) || is_long(awaited.start.max(journal.bus_works_since)),
+            is_own: journal.has_passed(2 * NORMAL, last)
+                || has_bus && is_long(awaited.start.max(journal.bus_works_since)),
         })
     }
 }

@@ -23,6 +23,9 @@ const MEMORY: u64 = 60;
 /// The frames that a node must have sent before it is compared with others.
 const SAMPLE: f64 = 24.0;
 
+/// A node may get so many fewer hits than its share by chance.
+const CHANCE: f64 = 3.0;
+
 /// Shares differ clearly by the first factor, and are alike within the second.
 const CONTRAST: f64 = 2.5;
 const CLOSE: f64 = 1.7;
@@ -87,21 +90,22 @@ impl BusErrors {
         if count < ERRORS || journal.has_passed(1, last) {
             return;
         }
-        // A node that gets no frame through any more has fallen silent when the errors began.
-        let has_vanished = |node: &NodeId| {
-            let presence = &attendance.nodes[*node];
-            presence.is_silent && presence.silent_since().abs_diff(first) < journal.timeout
-        };
-        if let Some(node) =
-            all_nodes().find(has_vanished).filter(|_| journal.has_passed(NORMAL, first) && self.is_dense())
-        {
+        // A node that gets no frame through any more has fallen silent when the errors began, while
+        // others are still heard.
+        let silent_since = |node: &NodeId| attendance.nodes[*node].silent_since();
+        let has_vanished =
+            |it: &NodeId| attendance.nodes[*it].is_silent && silent_since(it).abs_diff(first) < journal.timeout;
+        let bus_works = attendance.known.iter().any(|node| !journal.has_passed(1, silent_since(&node)));
+        let is_dense = f64::from(self.errors.count) > self.nodes.0.iter().map(|node| node.frames).sum();
+        let is_lasting = bus_works && is_dense && journal.has_passed(NORMAL, first);
+        if let Some(node) = all_nodes().find(has_vanished).filter(|_| is_lasting) {
             return journal.find(Symptom::BadSender.of(node), first);
         }
-        let verdict = self.culprit();
+        // Only another culprit replaces a culprit.
+        let verdict = self.culprit().or(self.verdict);
         let withdrawn = std::mem::replace(&mut self.verdict, verdict).filter(|earlier| Some(*earlier) != verdict);
         withdrawn.into_iter().for_each(|finding| journal.findings.withdraw(finding, start));
-        let since = if verdict.or(withdrawn).is_some() { start } else { first };
-        journal.find(verdict.unwrap_or(Symptom::BusErrors.of_bus()), since);
+        journal.find(verdict.unwrap_or(Symptom::BusErrors.of_bus()), if verdict.is_some() { start } else { first });
     }
 
     /// Returns whether a response has come before its request. It then answers the copy on the
@@ -109,11 +113,6 @@ impl BusErrors {
     fn may_overtake_request(&self, heard: &Heard, journal: &Journal) -> bool {
         let is_unasked = journal.now > self.request_at + journal.interval() / 2;
         journal.two_links.is_some() && is_unasked && matches!(heard.gist, Gist::Response { .. })
-    }
-
-    /// Returns whether there are more errors than frames.
-    fn is_dense(&self) -> bool {
-        f64::from(self.errors.count) > self.nodes.0.iter().map(|node| node.frames).sum()
     }
 
     fn culprit(&self) -> Option<Finding> {
@@ -125,25 +124,26 @@ impl BusErrors {
         if !has_samples || most.share() < SHARE_OF_SPARKS {
             return None;
         }
-        let stands_out = most.sure_share() > CONTRAST * next.sure_share();
         // Any errors hit the first frame after a pause most. That is the leader's, or follows it.
         let &(leader, first) = nodes.iter().max_by_key(|(_, it)| it.requests)?;
-        let is_clear = if leader == most_hit {
-            most.share() > CLOSE * next.share()
-        } else {
-            most.share() > CONTRAST * first.share()
-        };
-        let exceeds_least = |node: Attempts| node.share() > CONTRAST * least.share();
-        if stands_out && is_clear || most.share() > CLOSE * SHARE_OF_RECEIVER && exceeds_least(most) {
+        let tops_all = nodes.iter().all(|(id, it)| *id == most_hit || most.share() > CLOSE * it.share());
+        let is_clear = tops_all && (leader == most_hit || most.share() > CONTRAST * first.share());
+        let is_hopeless = most.share() > CLOSE * SHARE_OF_RECEIVER && most.share() > CONTRAST * least.share();
+        if most.exceeds(next) && is_clear || is_hopeless {
             return Some(Symptom::BadSender.of(most_hit));
         }
-        let are_alike =
-            !stands_out && nodes[1..].iter().all(|(_, it)| exceeds_least(*it) && it.share() < SHARE_OF_RECEIVER);
-        are_alike.then(|| Symptom::BadReceiver.of(least_hit))
+        // The frames of a bad receiver follow one error by chance, but hardly two.
+        let are_alike = most.sure_share() < CLOSE * nodes[1].1.sure_share() && most.share() < SHARE_OF_RECEIVER;
+        (nodes[1].1.exceeds(least) && are_alike).then(|| Symptom::BadReceiver.of(least_hit))
     }
 }
 
 impl Attempts {
+    /// Returns whether two errors in a row clearly hit this node more than the other one.
+    fn exceeds(&self, other: Self) -> bool {
+        self.sure_share() * other.frames > CONTRAST * (other.after_two_errors + CHANCE)
+    }
+
     fn share(&self) -> f64 {
         self.after_error / self.frames
     }

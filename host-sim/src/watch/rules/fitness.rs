@@ -2,13 +2,13 @@
 //! actuator that all share may show on only one board at a time, so a board is blamed only if
 //! another one drives meanwhile.
 
-use quoring::{Health, NodeId, Role};
+use quoring::{Health, NodeId, NodeSet, Role};
 
 use super::{NORMAL, PerNode, Returns, Series, all_nodes};
 use crate::sim::Micros;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
-use crate::watch::service::{Reason, ReasonText};
+use crate::watch::service::{Reason, clause, lacks_node, reason_texts};
 
 /// For how many timeouts after its start a board may still wait for its inputs.
 const WARM_UP: u64 = 2 * NORMAL;
@@ -17,9 +17,8 @@ const WARM_UP: u64 = 2 * NORMAL;
 const SIGNS: u32 = 2;
 const MEMORY: u64 = 120;
 
-/// The boards repeat a reason once a second, and a blank one listens for three before it starts.
+/// The boards repeat a reason once a second.
 const REASON_LASTS: Micros = 1_500_000;
-const LONGEST_START: Micros = 6_000_000;
 
 /// A board that sends health frames does so at least once in this time, or in [`NORMAL`] timeouts.
 const HEALTH_LASTS: Micros = 6_000_000;
@@ -65,10 +64,7 @@ impl Fitness {
         board.waits_since = board.waits_since.or(Some(journal.now)).filter(|_| waits);
         // A new leader waits for a moment, but not from one frame to the next.
         board.denies_output = is_unfit || board.waits_since.is_some_and(|time| journal.now > time + journal.interval());
-        board.reason = board.reason.filter(|_| !health.is_fit);
-        if before.is_none() {
-            journal.findings.withdraw(Symptom::NoNode(Reason::NoId).of(health.id), 0);
-        }
+        board.reason = board.reason.filter(|it| !health.is_fit && it.reason != Reason::NoId);
         if !is_unfit && board.unfit_since.take().is_some() {
             journal.tell(format!("Node {} is fit again.", health.id));
         }
@@ -87,23 +83,34 @@ impl Fitness {
         let is_same = board.reason(journal) == Some(reason);
         let since = board.reason.filter(|_| is_same).map_or(journal.now, |it| it.since);
         board.reason = Some(Sighting { reason, since, last: journal.now });
-        if matches!(reason, Reason::Error(_)) || reason == Reason::NoId && journal.now >= since + LONGEST_START {
-            journal.find(Symptom::NoNode(reason).of(node), since);
+        if reason == Reason::NoId && !is_same {
+            journal.tell(format!("Node {node} {}.", reason_texts(reason).0));
         }
         board.denies_output = true;
     }
 
     /// Takes a new reason as a sign, without waiting for a health frame. But a board that starts
-    /// gives one, too, shortly before it joins the bus.
-    pub(crate) fn check_timeouts(&mut self, returns: &Returns, journal: &mut Journal) {
+    /// gives one, too, shortly before it joins the bus. `known` are the nodes that have run.
+    pub(crate) fn check_timeouts(&mut self, known: NodeSet, returns: &Returns, journal: &mut Journal) {
         for node in all_nodes() {
             let board = &self.nodes[node];
-            let is_due = board.reason.is_some_and(|it| journal.now >= it.since + journal.timeout / 2);
-            let has_node =
-                matches!(board.reason(journal), Some(Reason::Input { .. } | Reason::Output { .. } | Reason::OwnCheck));
-            if is_due && has_node && board.unfit_since.is_none() && board.health(journal).is_some() {
+            let Some((reason, Sighting { since, .. })) = board.reason(journal).zip(board.reason) else { continue };
+            let is_due = journal.now >= since + journal.timeout / 2;
+            if reason == Reason::NoId && known.is_empty() {
+                journal.find(Symptom::NewMachine.of_bus(), journal.start);
+            } else if lacks_node(reason) {
+                journal.find(Symptom::NoNode(reason).of(node), since);
+            } else if is_due && board.unfit_since.is_none() && board.health(journal).is_some() {
                 self.hear_unfit(node, returns.nodes[node].joins, journal);
             }
+        }
+    }
+
+    /// Takes back the waits for the machine id that have ended. They have only explained others.
+    pub(crate) fn finish(&self, known: NodeSet, journal: &mut Journal) {
+        for node in known.iter().filter(|node| self.nodes[*node].reason.is_none_or(|it| it.reason != Reason::NoId)) {
+            journal.findings.withdraw(Symptom::NoNode(Reason::NoId).of(node), 0);
+            journal.findings.withdraw(Symptom::NewMachine.of_bus(), 0);
         }
     }
 
@@ -113,7 +120,7 @@ impl Fitness {
         }
         let reason = self.nodes[node].reason(journal);
         if self.nodes[node].unfit_since.is_none() {
-            journal.tell(format!("Node {node} is not fit{}.", Reason::clause(reason, "it")));
+            journal.tell(format!("Node {node} is not fit{}.", clause(reason, "it")));
         }
         let since = *self.nodes[node].unfit_since.get_or_insert(journal.now);
         self.nodes[node].last_unfit = Some(Sighting { reason, since, last: journal.now });

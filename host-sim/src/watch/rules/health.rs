@@ -66,7 +66,7 @@ impl HealthReports {
         let trouble = ReportedTrouble { cause, nodes: nodes.bits() & u32::from(u8::MAX) };
         let finding = match cause {
             // Other frames show these better. On a busy cluster, some follower is always behind.
-            Cause::NONE | Cause::LOST_MESSAGES | Cause::UNFIT | Cause::CATCHING_UP => return,
+            Cause::NONE | Cause::LOST_MESSAGES | Cause::UNFIT | Cause::MISSING_MEMBERS | Cause::CATCHING_UP => return,
             // All of these nodes say the same.
             Cause::LOST_LOGS => Symptom::Reports(trouble).of(nodes.iter().next().unwrap_or(health.id)),
             Cause::DUPLICATE_ID => Symptom::Twins.of(health.id),
@@ -85,11 +85,14 @@ impl HealthReports {
         journal.find(finding, since);
     }
 
-    /// A bad transmitter takes only its own node off the bus.
+    /// A bad transmitter takes only its own node off the bus. So can the bad receiver of another
+    /// node, which then loses messages.
     fn is_own_bus_off(&mut self, health: &Health, journal: &Journal) -> bool {
-        self.bus_offs[health.id].add(TOGETHER, journal);
+        let count = self.bus_offs[health.id].add(TOGETHER, journal);
         let is_recent = |node: &NodeId| self.bus_offs[*node].is_within(TOGETHER * journal.timeout, journal);
-        self.bus_offs[health.id].count >= BUS_OFFS && all_nodes().filter(is_recent).count() == 1
+        let mut reports = self.fitness.nodes.0.iter().filter_map(|board| board.health);
+        let has_losses = reports.any(|(other, _)| other.last.cause == Cause::LOST_MESSAGES);
+        count >= BUS_OFFS && all_nodes().filter(is_recent).count() == 1 && !has_losses
     }
 
     /// Both ends report the trouble of a link. If only one of several followers has it, it is
@@ -103,7 +106,8 @@ impl HealthReports {
         let troubled = reports.iter().filter(|(health, _)| health.present.cause == cause);
         let followers = troubled.fold(NodeSet::EMPTY, |all, (health, _)| all.union(ends(health)));
         let is_second = cause == Cause::SECOND_LINK;
-        let node = followers.iter().next().filter(|_| followers.len() == 1 && reports.len() > 2);
+        let spared = reports.iter().filter(|(health, _)| health.role == Role::Follower && health.present.is_none());
+        let node = followers.iter().next().filter(|_| followers.len() == 1 && spared.count() > 0);
         let finding = Finding { node, ..Symptom::BadLink { is_second }.of_bus() };
         let link = journal.two_links.map(|links| links[usize::from(is_second)]);
         journal.on(link, |journal| journal.find(finding, since));

@@ -21,7 +21,7 @@ pub(crate) struct Leadership {
     has_chunk: PerNode<bool>,
     /// The nodes that have sent what no witness sends.
     pub(crate) with_log: NodeSet,
-    witness: Option<NodeId>,
+    pub(super) witness: Option<NodeId>,
     /// The term of each node's last message, unless an election may have changed it.
     terms: PerNode<Option<Term>>,
     /// When each node has last taken part in an election, and has last responded to the leader.

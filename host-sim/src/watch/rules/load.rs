@@ -18,7 +18,7 @@ const SLOWEST_FULL_BUS: f64 = 45_000.0;
 const SURGE: f64 = 1.5;
 
 pub(crate) struct BusLoad {
-    bit_rate: Option<u64>,
+    pub(crate) bit_rate: Option<u64>,
     data_bit_rate: Option<u64>,
     /// The frames of all devices and those of the cluster, since `start`.
     pub(crate) all: Meter,
@@ -72,9 +72,9 @@ impl BusLoad {
     /// Adds a frame of the cluster. Returns whether it ends a pause for which no node is to blame.
     pub(crate) fn add_own(&mut self, frame: &LoggedFrame, journal: &mut Journal) -> bool {
         let bits = self.add(frame, journal);
-        self.own.add(bits);
         let was_blocked = self.judge_pause(journal);
-        let was_silent = journal.has_passed(NORMAL, self.pause.start);
+        self.own.add(bits);
+        let was_silent = journal.has_passed(2, self.pause.start);
         if std::mem::take(&mut self.is_silence_told) {
             journal.tell(format!("The cluster is heard again, after {}.", span(journal.now - self.pause.start)));
         }
@@ -97,10 +97,6 @@ impl BusLoad {
 
     pub(crate) const fn last_own_frame(&self) -> Micros {
         self.pause.start
-    }
-
-    pub(crate) const fn bit_rate(&self) -> Option<u64> {
-        self.bit_rate
     }
 
     /// Counts a frame of any device, and returns its time in bits of the nominal bit rate.
@@ -167,7 +163,7 @@ impl BusLoad {
     }
 
     fn tell_silence(&mut self, journal: &mut Journal) {
-        if !std::mem::replace(&mut self.is_silence_told, true) {
+        if self.own.bits > 0.0 && !std::mem::replace(&mut self.is_silence_told, true) {
             journal.tell_of(self.pause.start, "The whole cluster is silent.".into());
         }
     }

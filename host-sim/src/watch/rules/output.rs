@@ -8,7 +8,8 @@ use quoring::transport::can::{Gist, Heard};
 use quoring::{NodeId, NodeSet};
 
 use super::leadership::Leader;
-use super::{Attendance, Fitness, LongestPause, NORMAL, Rounds, Series};
+use super::rounds::Rounds;
+use super::{Attendance, Fitness, LongestPause, NORMAL, Series};
 use crate::sim::Micros;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;

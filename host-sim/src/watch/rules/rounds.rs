@@ -1,8 +1,7 @@
 //! Whether the cluster has a lease, so that each heartbeat has a round. Reads have rounds, too.
 //!
-//! The search makes the first guess. After that, only this rule writes `heartbeat.has_rounds`.
+//! The search makes the first guess. After that, only this rule and a health frame change it.
 
-use quoring::Health;
 use quoring::transport::can::{Gist, Heard};
 
 use super::leadership::Leader;
@@ -22,10 +21,6 @@ pub(crate) struct Rounds {
 }
 
 impl Rounds {
-    pub(crate) const fn hear_health(health: &Health, journal: &mut Journal) {
-        journal.heartbeat.has_rounds |= health.holds_lease;
-    }
-
     pub(super) fn hear_leader(&mut self, heard: &Heard, journal: &mut Journal) {
         let Gist::Request { round: Some(_), .. } = heard.gist else { return };
         journal.heartbeat.has_rounds |= self.series.add(1, journal) >= ROUNDS_OF_LEASE;

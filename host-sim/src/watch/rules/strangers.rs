@@ -29,13 +29,6 @@ pub(crate) struct Strangers {
     nodes: PerNode<Utterances>,
 }
 
-/// The nodes that have shown to be nodes, and their leader.
-#[derive(Clone, Copy)]
-pub(crate) struct Standing {
-    pub(crate) known: NodeSet,
-    pub(crate) leader: Option<NodeId>,
-}
-
 #[derive(Clone, Copy, Default)]
 struct Utterances {
     last: Option<Payload>,
@@ -50,12 +43,13 @@ struct Utterances {
 }
 
 impl Strangers {
-    /// Returns whether a frame may be news from a node.
+    /// Returns whether a frame may be news from a node. `known` have shown to be nodes.
     pub(crate) fn admits(
         &mut self,
         frame: &LoggedFrame,
         heard: &Heard,
-        standing: Standing,
+        known: NodeSet,
+        leader: Option<NodeId>,
         journal: &mut Journal,
     ) -> bool {
         let node = &mut self.nodes[heard.sender];
@@ -63,7 +57,7 @@ impl Strangers {
             journal.find(Symptom::Repeats.of(heard.sender), node.equal.first);
             return false;
         }
-        let is_baseless = node.is_baseless(heard, standing, journal);
+        let is_baseless = node.is_baseless(heard, known, leader, journal);
         if heard.gist != Gist::Foreign && !is_baseless && !self.ignores_hello(heard) {
             return true;
         }
@@ -102,12 +96,12 @@ impl Strangers {
 
 impl Utterances {
     /// Returns whether requests or responses go on, although they do not concern the leader.
-    fn is_baseless(&mut self, heard: &Heard, standing: Standing, journal: &Journal) -> bool {
-        let is_known = standing.known.contains(heard.sender);
+    fn is_baseless(&mut self, heard: &Heard, known: NodeSet, leader: Option<NodeId>, journal: &Journal) -> bool {
+        let is_known = known.contains(heard.sender);
         let has_base = match heard.gist {
             _ if heard.details.is_some() => true,
-            Gist::Request { .. } => standing.leader == Some(heard.sender),
-            Gist::Response { .. } => is_known && standing.leader.is_some_and(|leader| heard.receivers.contains(leader)),
+            Gist::Request { .. } => leader == Some(heard.sender),
+            Gist::Response { .. } => is_known && leader.is_some_and(|leader| heard.receivers.contains(leader)),
             _ => true,
         };
         // A node has a few such frames in each change of the leader.

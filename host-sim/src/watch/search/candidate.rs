@@ -41,6 +41,8 @@ pub(crate) struct Candidate {
     proved_at: Option<Micros>,
     /// The first times between two heartbeats without a round, and between two with one.
     intervals: [Vec<Micros>; 2],
+    /// The election timeout, if a node has named it.
+    promise: Micros,
 }
 
 /// The requests for one node.
@@ -66,6 +68,7 @@ impl Candidate {
             exchanges: 0,
             proved_at: None,
             intervals: Default::default(),
+            promise: 0,
         }
     }
 
@@ -73,6 +76,7 @@ impl Candidate {
     pub(super) fn hear(&mut self, frame: &LoggedFrame) -> bool {
         let heard = self.listener.hear(frame.id.number, frame.data());
         self.fingerprint.hear(&heard);
+        self.promise = self.promise.max(heard.details.and_then(|details| details.promise).unwrap_or(0).into());
         match heard.gist {
             Gist::Foreign => self.signs = self.signs.saturating_sub(1),
             Gist::Join { .. } | Gist::Hello { .. } => self.add_sign(heard.sender),
@@ -105,7 +109,9 @@ impl Candidate {
         let has_rounds = self.intervals[1].len() > 2;
         let mut intervals = self.intervals[usize::from(has_rounds)].clone();
         intervals.sort_unstable();
-        Heartbeat { interval: intervals.get(intervals.len() / 2).copied().unwrap_or(0), has_rounds }
+        // At a start or a handover, rounds follow each other at once.
+        let interval = intervals.get(intervals.len() / 2).copied().unwrap_or(0).max(self.promise / 10);
+        Heartbeat { interval, has_rounds }
     }
 
     fn add_sign(&mut self, node: NodeId) {

@@ -68,6 +68,8 @@ fn all_forms_of_one_log_give_the_same_output() {
             log.replace('\n', "\r\n"),
             log.replace('\n', " R\n\n"),
             format!("\u{FEFF}{}", log.to_lowercase()),
+            log.lines().map(|line| format!("\"{line}\";;\r\n;;\r\n")).collect(),
+            log.replace(' ', "\t"),
             in_columns(&log, |now, _| seconds(now), "", ""),
             in_columns(&log, |now, _| seconds(now % 100_000_000), "RX - -  ", ""),
             in_columns(&log, |now, last| seconds(now - last), "", "   'a #[.] b'"),
@@ -90,8 +92,22 @@ fn other_lines_and_a_cut_last_line_are_skipped_and_counted() {
     );
     let output = watch(format!("$ candump -L can0\n{log}{others}^C\n{stamp} can0 689#43"), "").text(1);
     assert_eq!(findings(&output), ["Node 0 was silent."]);
-    contains(&output, "2 lines are no frames, and were skipped. The first is line 1: $ candump");
-    contains(&output, "The last line has no end");
+    let (before_summary, _) = output.split_once("has the lease").unwrap();
+    contains(before_summary, "skipped as no whole frames: 3. The first is line 1: $ candump");
+}
+
+#[test]
+fn skipped_lines_are_counted_before_any_error() {
+    let log = power_cut(CLASSIC);
+    let short = String::from_iter(log.split_inclusive('\n').take(250)) + "oops\n";
+    let damaged = log.replace(" 68", " ?68").replace(" 69", " ?69");
+    let count = damaged.matches('?').count();
+    for (log, skipped, cause) in [(short, 1, "too short"), (damaged, count, "no log of candump")] {
+        let ended = watch(log, "--timeout 5s");
+        let first_line = format!("error: Lines that were skipped as no whole frames: {skipped}.");
+        assert!(ended.code == 2 && ended.messages.starts_with(&first_line), "{}", ended.messages);
+        contains(&ended.messages, cause);
+    }
 }
 
 #[test]

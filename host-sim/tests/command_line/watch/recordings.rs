@@ -1,7 +1,7 @@
 //! A log that cannot show a fault is refused, and the adapter's troubles are not the machine's.
 
 use super::inputs::power_cut;
-use super::machine::{CLASSIC, TAGS};
+use super::machine::{CLASSIC, EXTENDED, Product, TAGS};
 use super::two_buses::TwoBuses;
 use super::{findings, rewritten, watch};
 use crate::common::{Expected, contains};
@@ -42,6 +42,42 @@ fn stamps_of_two_clocks_are_refused() {
     // Small stamps that go back and forth are no distances between frames.
     for log in [ahead(50_000), rewritten(&ahead(5_000), |line| line.time %= 100_000_000)] {
         contains(&watch(log, &machine.options()).text(0), "No findings.");
+    }
+}
+
+#[test]
+fn frames_that_the_host_stamps_with_its_own_clock_are_no_pause() {
+    let log = healthy_log();
+    for offset in [-1_700_000_000_000_000, -5_000_000, -300_000, 300_000, 5_000_000, 90_000_000_000_000] {
+        let mut number = 0;
+        let every_tenth = rewritten(&log, |line| {
+            line.time = line.time.saturating_add_signed(if number % 10 == 0 { offset } else { 0 });
+            number += 1;
+        });
+        let with_bursts = |(number, text): (usize, &str)| {
+            let own =
+                rewritten(text, |line| (line.time, line.frame) = (line.time.saturating_add_signed(offset), "301#01"));
+            format!("{text}\n{}", own.repeat(if number % 700 == 100 { 100 } else { 0 }))
+        };
+        for log in [every_tenth, log.lines().enumerate().map(with_bursts).collect()] {
+            let output = watch(log, &CLASSIC.options()).text(0);
+            contains(&output, "show no gap");
+            contains(&output, "Time stamps that jump");
+        }
+    }
+}
+
+#[test]
+fn stamps_that_wrap_give_no_gap() {
+    let log = healthy_log();
+    let wrapping = |period: u64| as_csv(&log, |time| (time % period).cast_signed() - (period / 2).cast_signed());
+    for period in [2_000_000, 1 << 22] {
+        let output = watch(wrapping(period), &CLASSIC.options()).text(0);
+        contains(&output, "show no gap");
+        contains(&output, "Time stamps that jump");
+    }
+    for period in [1 << 16, 1_000_000] {
+        watch(wrapping(period), &CLASSIC.options()).refused("wrap");
     }
 }
 
@@ -119,14 +155,62 @@ fn the_csv_of_savvycan_gives_the_same_as_candump_and_keeps_the_buses_apart() {
     let log = machine.take_log();
     let expected = watch(&log, "").text(1);
     assert_eq!(findings(&expected), ["On can1, node 2 was silent."]);
-    for (column, direction) in [("Dir,", "Rx,"), ("", "")] {
-        let mut csv = format!("Time Stamp,ID,Extended,{column}Bus,LEN,D1,D2,D3,D4,D5,D6,D7,D8\r\n");
-        rewritten(&log, |line| {
-            let (id, data) = line.frame.split_once('#').unwrap();
-            let bytes = (0..8).map(|at| data.get(2 * at..2 * at + 2).unwrap_or("00").to_owned() + ",");
-            let (time, bus, len) = (line.time, &line.interface[3..], data.len() / 2);
-            csv += &format!("{time},{id:0>8},{},{direction}{bus},{len},{}\r\n", id.len() > 3, String::from_iter(bytes));
-        });
-        assert_eq!(watch(csv, "").text(1), expected);
+    let csv = as_csv(&log, u64::cast_signed);
+    assert_eq!(watch(&csv, "").text(1), expected);
+    assert_eq!(watch(csv.replace("Dir,", "").replace("Rx,", ""), "").text(1), expected);
+}
+
+#[test]
+fn a_csv_gives_the_same_with_negative_stamps_and_from_a_spreadsheet() {
+    for product in [Product { first_id: 0x6E0, ..CLASSIC }, EXTENDED] {
+        let log = power_cut(product);
+        let expected = watch(&log, "").text(1);
+        let csv = as_csv(&log, |time| (time % 1_000_000_000).cast_signed());
+        let forms = [
+            as_csv(&log, |time| time.cast_signed() - 3_500_000_000_000_000),
+            from_spreadsheet(&csv, ","),
+            from_spreadsheet(&csv, ";").replace("TRUE", "WAHR").replace("FALSE", "FALSCH"),
+            from_spreadsheet(&csv, "\t"),
+            csv.lines().map(|line| format!("\"{}\"\n", line.replace(',', "\",\""))).collect(),
+        ];
+        for (number, form) in forms.iter().enumerate() {
+            assert_eq!(watch(form, "").text(1), expected, "form {number}");
+        }
+        watch(from_spreadsheet(&as_csv(&log, u64::cast_signed), ","), "").refused("a spreadsheet has rounded");
     }
+}
+
+#[test]
+fn a_csv_with_stamps_in_milliseconds_is_read_as_such() {
+    let log = rewritten(&power_cut(CLASSIC), |line| line.time -= line.time % 1000);
+    let output = watch(as_csv(&log, |time| (time / 1000).cast_signed()), "").text(1);
+    let remark = "The time stamps are too close for microseconds, and count as milliseconds.\n";
+    contains(&output, remark);
+    assert_eq!(output.replace(remark, ""), watch(&log, "").text(1));
+}
+
+/// Returns a log as SavvyCAN saves it.
+fn as_csv(log: &str, stamp: impl Fn(u64) -> i64) -> String {
+    let mut csv = String::from("Time Stamp,ID,Extended,Dir,Bus,LEN,D1,D2,D3,D4,D5,D6,D7,D8\r\n");
+    rewritten(log, |line| {
+        let (id, data) = line.frame.split_once('#').unwrap();
+        let bytes = (0..8).map(|at| data.get(2 * at..2 * at + 2).unwrap_or("00").to_owned() + ",");
+        let (time, bus, len) = (stamp(line.time), &line.interface[3..], data.len() / 2);
+        csv += &format!("{time},{id:0>8},{},Rx,{bus},{len},{}\r\n", id.len() > 3, String::from_iter(bytes));
+    });
+    csv
+}
+
+/// Returns a CSV after a spreadsheet has taken each cell for a number if it could.
+fn from_spreadsheet(csv: &str, separator: &str) -> String {
+    let cell = |text: &str| match text.parse::<f64>() {
+        Ok(number) if text.contains('E') || number.abs() >= 1e11 => {
+            let rounded = format!("{number:.2E}");
+            let (mantissa, exponent) = rounded.split_once('E').unwrap();
+            format!("{mantissa}E+{exponent:0>2}")
+        }
+        Ok(number) => number.to_string(),
+        Err(_) => text.replace("true", "TRUE").replace("false", "FALSE"),
+    };
+    csv.lines().map(|line| Vec::from_iter(line.split(',').map(cell)).join(separator) + "\r\n").collect()
 }
