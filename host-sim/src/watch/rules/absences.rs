@@ -121,8 +121,9 @@ impl Absence {
         let is_led = leadership.leader.is_some_and(|leader| {
             leader.since < self.since + journal.timeout && !journal.has_passed(1, leader.last_response)
         });
-        let isolation = self.isolation().filter(|_| is_led && leadership.witness != Some(node));
-        settings.barrier(node, leadership.leader()).or(self.deafness()).or(isolation)
+        // A witness gets no requests, and sends only what it is asked for.
+        let symptom = self.deafness().or(self.isolation().filter(|_| is_led));
+        settings.barrier(node, leadership.leader()).or(symptom.filter(|_| leadership.witness != Some(node)))
     }
 
     /// A node that hears a hello stops asking for it, and begins to send messages.

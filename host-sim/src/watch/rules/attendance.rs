@@ -67,8 +67,11 @@ impl Attendance {
         let names_peers = is_hello && !heard.receivers.contains(heard.sender);
         let leads = leader.is_some_and(|it| it.id == heard.sender) && matches!(heard.gist, Gist::Request { .. });
         let asked = if names_peers || leads { heard.receivers } else { heard.receivers.intersection(self.known) };
-        if !matches!(heard.gist, Gist::Response { .. }) {
-            asked.without(heard.sender).iter().for_each(|node| _ = self.nodes[node].requests.add(2 * NORMAL, journal));
+        for node in asked.without(heard.sender).iter().filter(|_| !matches!(heard.gist, Gist::Response { .. })) {
+            // The copy on a second link is no further request.
+            if journal.two_links.is_none() || !self.nodes[node].requests.is_within(journal.interval() / 4, journal) {
+                self.nodes[node].requests.add(2 * NORMAL, journal);
+            }
         }
         self.nodes[heard.sender].speak(heard, leader, journal)
     }

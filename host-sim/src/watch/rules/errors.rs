@@ -129,19 +129,21 @@ impl BusErrors {
         let tops_all = nodes.iter().all(|(id, it)| *id == most_hit || most.share() > CLOSE * it.share());
         let is_clear = tops_all && (leader == most_hit || most.share() > CONTRAST * first.share());
         let is_hopeless = most.share() > CLOSE * SHARE_OF_RECEIVER && most.share() > CONTRAST * least.share();
-        if most.exceeds(next) && is_clear || is_hopeless {
+        if most.exceeds(CONTRAST, next) && is_clear || is_hopeless {
             return Some(Symptom::BadSender.of(most_hit));
         }
-        // The frames of a bad receiver follow one error by chance, but hardly two.
-        let are_alike = most.sure_share() < CLOSE * nodes[1].1.sure_share() && most.share() < SHARE_OF_RECEIVER;
-        (nodes[1].1.exceeds(least) && are_alike).then(|| Symptom::BadReceiver.of(least_hit))
+        // The frames of a bad receiver may follow one error by chance, but hardly two.
+        let fewest = nodes[1].1;
+        let factor = if fewest.share() > CONTRAST * least.share() { CONTRAST } else { CLOSE * CONTRAST };
+        let are_alike = most.sure_share() < CLOSE * fewest.sure_share() && most.share() < SHARE_OF_RECEIVER;
+        (fewest.exceeds(factor, least) && are_alike).then(|| Symptom::BadReceiver.of(least_hit))
     }
 }
 
 impl Attempts {
-    /// Returns whether two errors in a row clearly hit this node more than the other one.
-    fn exceeds(&self, other: Self) -> bool {
-        self.sure_share() * other.frames > CONTRAST * (other.after_two_errors + CHANCE)
+    /// Returns whether two errors in a row hit this node more than the other one, by a factor.
+    fn exceeds(&self, factor: f64, other: Self) -> bool {
+        self.sure_share() * other.frames > factor * (other.after_two_errors + CHANCE)
     }
 
     fn share(&self) -> f64 {

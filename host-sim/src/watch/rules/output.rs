@@ -161,7 +161,7 @@ impl Output {
 
     fn change_holder(&mut self, relies_on_witness: bool, journal: &mut Journal) {
         self.end_drive(journal);
-        self.rounds.forget();
+        self.rounds.series = Series::default();
         self.responders = NodeSet::EMPTY;
         self.awaits_commit = self.lease.is_some() && !relies_on_witness;
         self.lease.iter_mut().for_each(|lease| lease.end = 0);

@@ -21,7 +21,7 @@ use crate::watch::journal::Journal;
 /// So many joins are no maintenance, if each follows the last within [`MEMORY`].
 const JOINS: u32 = 3;
 
-/// An instance number may come back once by chance, but not so often.
+/// An instance number comes back by chance, or after a change while older messages still wait.
 const COMEBACKS: u32 = 2;
 
 /// For how many timeouts a join is remembered.
@@ -83,7 +83,7 @@ impl Returns {
             // Two boards with one id leave another id unused. Each gives way, and joins again.
             let is_recent = |signs: Series| signs.is_within(2 * NORMAL * journal.timeout, journal);
             let Incarnations { joins, comebacks, .. } = *node;
-            let is_no_chance = has_empty_place || comebacks.last > comebacks.first + journal.timeout;
+            let is_no_chance = has_empty_place || comebacks.last > comebacks.first + NORMAL * journal.timeout;
             if comebacks.count >= COMEBACKS && is_recent(comebacks) && is_no_chance {
                 journal.find(Symptom::Twins.of(id), comebacks.first);
             } else if joins.count >= JOINS && is_recent(joins) && has_empty_place {

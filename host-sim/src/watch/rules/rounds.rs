@@ -15,7 +15,7 @@ const ROUNDS_OF_LEASE: u32 = 12;
 #[derive(Default)]
 pub(crate) struct Rounds {
     /// Those of the present leader.
-    series: Series,
+    pub(super) series: Series,
     /// Whether a leader has asked for a promise.
     is_lease_certain: bool,
 }
@@ -35,19 +35,16 @@ impl Rounds {
     pub(super) fn check_for_end(&mut self, journal: &mut Journal) {
         let have_ended = self.series.count > 0 && !self.series.is_within(journal.timeout / 2, journal);
         if have_ended && !self.is_lease_certain {
-            self.forget();
+            self.series = Series::default();
             journal.heartbeat.has_rounds = false;
         }
     }
 
-    /// Finds a leader that sends no rounds, although the cluster has a lease.
+    /// Finds a leader that sends no rounds, although it has a lease, and no witness has elected it.
     pub(super) fn check_for_absence(&self, leader: Leader, journal: &mut Journal) {
-        if journal.heartbeat.has_rounds && self.series.count == 0 && journal.has_passed(2 * NORMAL, leader.since) {
+        let needs_rounds = journal.heartbeat.has_rounds && leader.drives_from.is_none();
+        if needs_rounds && self.series.count == 0 && journal.has_passed(2 * NORMAL, leader.since) {
             journal.find(Symptom::NoRenewal.of(leader.id), leader.since);
         }
-    }
-
-    pub(super) fn forget(&mut self) {
-        self.series = Series::default();
     }
 }

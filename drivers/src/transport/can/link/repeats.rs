@@ -52,7 +52,7 @@ impl CanLink<'_> {
             return true;
         }
         let gist = repeated_part(message);
-        // The leader repeats a round only if it lacks the confirmation, and the lease depends on it.
+        // The leader repeats a round only if it lacks the confirmation, which the lease needs.
         let may_wait = kind != MessageKind::ConfirmResponse && now < peer.unanswered.end;
         let was_sent = may_wait && peer.unanswered.checksums.contains(&(self.sums.crc)(0, gist));
         was_sent || waiting.any(|other| repeated_part(self.unseal(other).message) == gist)
