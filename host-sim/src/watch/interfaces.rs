@@ -48,12 +48,11 @@ impl Interfaces {
     pub(super) fn finish(&mut self) -> Result<()> {
         let names = Vec::from_iter(self.searches.iter().map(|search| search.name));
         names.into_iter().try_for_each(|name| self.end_search(name))?;
-        if let Some(place) = self.searches.iter().position(|it| it.has_idle_board && self.observers.is_empty()) {
-            let search = self.searches.remove(place);
-            let (name, frames) = (search.name, &search.frames);
-            let mut observer = Observer::new(name, frames[0].time, Heartbeat::default(), self.options);
-            frames.iter().try_for_each(|frame| observer.follow(frame))?;
+        if let Some(search) = self.searches.iter().find(|it| it.has_idle_board && self.observers.is_empty()) {
+            let mut observer = Observer::new(search.name, search.frames[0].time, Heartbeat::default(), self.options);
+            search.frames.iter().try_for_each(|frame| observer.follow(frame))?;
             self.observers.push(observer);
+            self.searches.retain(|it| !it.has_idle_board);
         }
         self.observers.iter_mut().for_each(Observer::finish);
         Ok(())
@@ -75,7 +74,8 @@ impl Interfaces {
             let Some(found) = self.searches[place].best()? else { continue };
             let pairs =
                 |link: &LinkObserver| self.options.pairs((name, &found.fingerprint), (link.name, &link.fingerprint));
-            let is_partner = |it: &&mut Observer| it.link(name).is_some() || it.only_link().is_some_and(pairs);
+            let is_partner =
+                |it: &&mut Observer| it.link(name).is_some() || matches!(&it.links[..], [only] if pairs(only));
             if let Some(observer) = self.observers.iter_mut().find(is_partner) {
                 observer.begin(name, found.block);
                 self.searches.remove(place);

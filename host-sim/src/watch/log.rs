@@ -72,23 +72,18 @@ impl LogReader {
 
     /// Returns a line for each way in which the frames so far differ from the text.
     pub(crate) fn remarks(&self) -> String {
-        let mut lines = Vec::new();
-        if let Some((number, text)) = self.first_skipped.as_ref().filter(|_| !self.interfaces.is_empty()) {
-            let Self { skipped, .. } = self;
-            lines.push(format!(
-                "Lines that were skipped as no whole frames: {skipped}. The first is line {number}: {text}"
-            ));
+        let Self { skipped, stamps: Stamps { jumps, meaning, .. }, .. } = self;
+        let mut text = String::new();
+        if let Some((number, line)) = self.first_skipped.as_ref().filter(|_| !self.interfaces.is_empty()) {
+            text += &format!("Lines skipped as unreadable: {skipped}. The first is line {number}: {line}\n");
         }
-        if let jumps @ 1.. = self.stamps.jumps {
-            lines.push(format!(
-                "Time stamps that jump, as at a wrap or with two clocks: {jumps}. They count as no time."
-            ));
+        if *jumps > 0 {
+            text += &format!("Time stamps ignored as jumps of a clock that wraps, or of a second one: {jumps}.\n");
         }
-        let is_scaled = self.stamps.meaning == Some(StampMeaning::Milliseconds);
-        lines.extend(
-            is_scaled.then(|| "The time stamps are too close for microseconds, and count as milliseconds.".into()),
-        );
-        lines.into_iter().map(|line| line + "\n").collect()
+        if *meaning == Some(StampMeaning::Milliseconds) {
+            text += "The time stamps are too close for microseconds, and count as milliseconds.\n";
+        }
+        text
     }
 
     fn parse(&mut self, line: &[u8], frames: &mut Vec<LoggedFrame>) -> Result<()> {

@@ -75,10 +75,6 @@ impl Observer {
         self.links.iter().find(|link| link.name == name)
     }
 
-    pub(super) fn only_link(&self) -> Option<&LinkObserver> {
-        self.links.first().filter(|_| self.links.len() == 1)
-    }
-
     /// Takes the identifiers that the cluster has on one of its links.
     pub(super) fn begin(&mut self, name: InterfaceName, block: Identifier) {
         if self.link(name).is_none() {

@@ -103,9 +103,8 @@ impl BlockSearch {
                 nodes(lone.speakers()),
                 lone.block
             ),
-            None if self.wanted.is_some() => "Without --first-id, all identifiers are searched.".into(),
             None => "Give the right --health-id, because boards that wait for BEGIN send only service frames. Then \
-                     check their power, the adapter's bus and filters, and that no device fills the bus."
+                     check their power, any --first-id, the adapter's filters, and that no device fills the bus."
                 .into(),
         };
         format!("no cluster sends on {}{place}, in {} frames. {advice}", self.name, frames + errors)

@@ -41,7 +41,7 @@ pub(super) fn reason_texts(reason: Reason) -> (String, String) {
         Reason::Error(error) => match ErrorCode(-i32::from(error)).text().and_then(|text| text.to_str().ok()) {
             Some(text) => {
                 let (cause, fix) = text.split_once(": ").unwrap_or((text, "correct that in its firmware"));
-                return (format!("reports that {cause} (error -{error})"), capitalized(fix) + ".");
+                return (format!("reports the error -{error}, \"{cause}\""), capitalized(fix) + ".");
             }
             None => (format!("reports the error -{error}"), LATER),
         },

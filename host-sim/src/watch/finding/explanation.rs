@@ -45,7 +45,7 @@ impl Finding {
             NoNode(_) => false,
             Halts(_) => is_same_node && matches!(cause, NoNode(_)),
             // Boards without a node send only service frames.
-            ClusterSilent | BusSilent | Stands if matches!(cause, NewMachine | NoNode(Reason::Error(_))) => true,
+            ClusterSilent | BusSilent | Stands if cause == NewMachine => true,
             NoLogs => matches!(cause, Reports(trouble) if trouble.cause == Cause::LOST_LOGS),
             Unplugged | Stalls | LosesFrames if cause == Restarts => false,
             Babbler(_) | FullBus => cause.blocks_bus(),

@@ -58,7 +58,8 @@ impl<'l> LogLine<'l> {
 
 /// Splits a text at spaces, and at the separators of a spreadsheet.
 pub(super) fn words(text: &[u8]) -> impl Iterator<Item = &[u8]> {
-    text.split(|byte| b" \t,;".contains(byte)).filter(|word| !word.is_empty())
+    let separators: &[u8] = if text.contains(&b';') { b" \t;" } else { b" \t," };
+    text.split(move |byte| separators.contains(byte)).filter(|word| !word.is_empty())
 }
 
 /// Parses what follows the `#`.

@@ -22,7 +22,7 @@ pub(super) fn parse(line: &[u8]) -> Option<LogLine<'_>> {
     let stamp: i64 = str::from_utf8(cells.next()?).ok()?.parse().ok().filter(|it| (-ORIGIN..ORIGIN).contains(it))?;
     let id = match cells.next()? {
         // A spreadsheet takes 6E2 for a number, and saves 6.00E+02.
-        &[first @ b'1'..=b'7', b'.', b'0', b'0', b'E', b'+', b'0', last] => number(&[first, b'E', last], 16),
+        &[first @ b'1'..=b'7', _, b'0', b'0', b'E', b'+', b'0', last] => number(&[first, b'E', last], 16),
         digits => number(digits, 16),
     };
     let id = id?.try_into().ok()?;

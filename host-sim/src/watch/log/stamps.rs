@@ -18,8 +18,10 @@ const SAMPLE: usize = 24;
 const WINDOW: usize = 256;
 const PATIENCE: Micros = 1_000_000;
 
-/// An adapter may report its own frames and those of others out of order, by up to this time.
+/// An adapter may report its own frames and those of others out of order, by up to this time. A
+/// frame then gets the earliest stamp of the next few.
 const JITTER: Micros = 100_000;
+const LOOKAHEAD: usize = 8;
 
 /// No bus has more than one frame in this time.
 const SHORTEST_FRAME: Micros = 40;
@@ -36,6 +38,8 @@ pub(super) struct Stamps {
     held: VecDeque<LoggedFrame>,
     /// The latest stamp that has counted, and its interface.
     last: (Micros, InterfaceName),
+    /// The latest stamp of a second clock.
+    stray: Option<Micros>,
     now: Micros,
     pub(super) jumps: u64,
     /// The frames with the stamp of the one before them, since the last step finer than [`JITTER`].
@@ -65,11 +69,16 @@ impl Stamps {
         if self.meaning.is_none() && !self.held.is_empty() {
             self.find_meaning();
         }
-        while let Some(&frame) = self.held.front() {
-            let (last, interface) = self.last;
-            let (is_late, is_jump) = (frame.time + JITTER < last, frame.time.abs_diff(last) > JITTER);
+        while self.held.len() > LOOKAHEAD.min(most) {
+            let ((last, interface), mut frame) = (self.last, self.held[0]);
+            let next = self.held.iter().take(LOOKAHEAD).map(|it| it.time);
+            frame.time = next.filter(|time| time + JITTER >= frame.time).min().unwrap_or(frame.time);
+            let (is_late, distance) = (frame.time + JITTER < last, frame.time.abs_diff(last));
+            let is_jump = distance > JITTER;
             let goes_on = |it: &LoggedFrame| it.time + JITTER >= last && (is_late || it.time + JITTER < frame.time);
-            let is_stray = is_late && interface != frame.interface || is_jump && self.held.iter().any(goes_on);
+            let follows_stray = self.stray.is_some_and(|stray| frame.time.abs_diff(stray) < distance / 8);
+            let is_doubtful = is_late && interface != frame.interface || self.held.len() == 1 && distance > PATIENCE;
+            let is_stray = is_jump && (is_doubtful || follows_stray || self.held.iter().any(goes_on));
             let is_due = self.held.len() >= most || self.held[self.held.len() - 1].time > frame.time + PATIENCE;
             if is_jump && !is_stray && !is_due {
                 return;
@@ -77,7 +86,9 @@ impl Stamps {
             let step = frame.time.checked_sub(last).filter(|step| !is_stray && *step < LONGEST_PAUSE);
             self.jumps += u64::from(is_jump && step.is_none());
             self.disorder = if is_stray { self.disorder + 3 } else { self.disorder.saturating_sub(1) };
-            if !is_stray {
+            if is_stray {
+                self.stray = Some(frame.time);
+            } else {
                 let step = step.unwrap_or(0);
                 self.equal = if step % JITTER == 0 { self.equal + usize::from(step == 0) } else { 0 };
                 // Longer than any log, and short enough for all calculations.

@@ -97,11 +97,6 @@ impl Attendance {
         all_nodes().filter(|node| is_missed(&self.nodes[*node])).collect()
     }
 
-    /// Returns whether the others ask for a node that has never been heard.
-    pub(super) fn has_empty_place(&self, journal: &Journal) -> bool {
-        self.missed(journal).iter().any(|node| self.nodes[node].last_frame.is_none())
-    }
-
     /// Forgets the requests to which no node could respond.
     pub(crate) fn forget_requests(&mut self) {
         all_nodes().for_each(|node| self.nodes[node].requests = Series::default());

@@ -112,6 +112,10 @@ impl Fitness {
             journal.findings.withdraw(Symptom::NoNode(Reason::NoId).of(node), 0);
             journal.findings.withdraw(Symptom::NewMachine.of_bus(), 0);
         }
+        // If no node has run at all, service frames have said why.
+        let is_explained = known.is_empty() && self.nodes.0.iter().any(|board| board.reason.is_some());
+        let silence = [Symptom::ClusterSilent, Symptom::BusSilent, Symptom::Stands];
+        journal.findings.confirmed.retain(|it, _| !is_explained || !silence.contains(&it.symptom));
     }
 
     fn hear_unfit(&mut self, node: NodeId, joins: Series, journal: &mut Journal) {

@@ -93,7 +93,7 @@ fn other_lines_and_a_cut_last_line_are_skipped_and_counted() {
     let output = watch(format!("$ candump -L can0\n{log}{others}^C\n{stamp} can0 689#43"), "").text(1);
     assert_eq!(findings(&output), ["Node 0 was silent."]);
     let (before_summary, _) = output.split_once("has the lease").unwrap();
-    contains(before_summary, "skipped as no whole frames: 3. The first is line 1: $ candump");
+    contains(before_summary, "skipped as unreadable: 3. The first is line 1: $ candump");
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn skipped_lines_are_counted_before_any_error() {
     let count = damaged.matches('?').count();
     for (log, skipped, cause) in [(short, 1, "too short"), (damaged, count, "no log of candump")] {
         let ended = watch(log, "--timeout 5s");
-        let first_line = format!("error: Lines that were skipped as no whole frames: {skipped}.");
+        let first_line = format!("error: Lines skipped as unreadable: {skipped}.");
         assert!(ended.code == 2 && ended.messages.starts_with(&first_line), "{}", ended.messages);
         contains(&ended.messages, cause);
     }

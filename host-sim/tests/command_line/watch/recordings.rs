@@ -3,7 +3,7 @@
 use super::inputs::power_cut;
 use super::machine::{CLASSIC, EXTENDED, Product, TAGS};
 use super::two_buses::TwoBuses;
-use super::{findings, rewritten, watch};
+use super::{Line, findings, merged, rewritten, watch};
 use crate::common::{Expected, contains};
 
 const OVERFLOW: &str = "20000004#0001000000000000";
@@ -62,8 +62,40 @@ fn frames_that_the_host_stamps_with_its_own_clock_are_no_pause() {
         for log in [every_tenth, log.lines().enumerate().map(with_bursts).collect()] {
             let output = watch(log, &CLASSIC.options()).text(0);
             contains(&output, "show no gap");
-            contains(&output, "Time stamps that jump");
+            contains(&output, "Time stamps ignored");
         }
+    }
+}
+
+#[test]
+fn the_clock_of_the_host_changes_no_gap_of_the_output() {
+    let machine = Product { foreign: 0, ..CLASSIC }.start(86);
+    machine.run(20);
+    (0..3).for_each(|place| machine.switch_off(place));
+    machine.run(8);
+    (0..3).for_each(|place| machine.restart(place));
+    machine.run(20);
+    let log = machine.take_log();
+    let gaps = |log: &str| {
+        let output = watch(log, &CLASSIC.options()).text(1);
+        output
+            .lines()
+            .find(|line| line.starts_with("The output was off"))
+            .unwrap()
+            .split(" from")
+            .next()
+            .map(String::from)
+    };
+    // The host sends twice a second, also during the outage and after the last frame.
+    let start = 1_800_000_000;
+    let own = String::from_iter(
+        (2..39).map(|half| format!("({}.{:06}) can0 301#01\n", start + half / 2, half % 2 * 500_000 + 250_000)),
+    );
+    for offset in [-3_600_000_000, 90_000, 3_600_000_000] {
+        let shift = |line: &mut Line<'_>| {
+            line.time = line.time.saturating_add_signed(if line.frame == "301#01" { offset } else { 0 })
+        };
+        assert_eq!(gaps(&rewritten(&merged(&log, &own), shift)), gaps(&log), "offset {offset}");
     }
 }
 
@@ -74,7 +106,7 @@ fn stamps_that_wrap_give_no_gap() {
     for period in [2_000_000, 1 << 22] {
         let output = watch(wrapping(period), &CLASSIC.options()).text(0);
         contains(&output, "show no gap");
-        contains(&output, "Time stamps that jump");
+        contains(&output, "Time stamps ignored");
     }
     for period in [1 << 16, 1_000_000] {
         watch(wrapping(period), &CLASSIC.options()).refused("wrap");
@@ -169,7 +201,7 @@ fn a_csv_gives_the_same_with_negative_stamps_and_from_a_spreadsheet() {
         let forms = [
             as_csv(&log, |time| time.cast_signed() - 3_500_000_000_000_000),
             from_spreadsheet(&csv, ","),
-            from_spreadsheet(&csv, ";").replace("TRUE", "WAHR").replace("FALSE", "FALSCH"),
+            from_spreadsheet(&csv, ";").replace("TRUE", "WAHR").replace("FALSE", "FALSCH").replace('.', ","),
             from_spreadsheet(&csv, "\t"),
             csv.lines().map(|line| format!("\"{}\"\n", line.replace(',', "\",\""))).collect(),
         ];

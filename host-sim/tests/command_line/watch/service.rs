@@ -75,12 +75,24 @@ fn a_board_that_keeps_waiting_for_the_id_is_named() {
 
 #[test]
 fn an_error_is_told_with_the_sentence_of_the_library() {
+    const CAUSE: &str = "\"the log or the snapshot needs newer firmware\"";
     let machine = without_nodes(CLASSIC);
     repeat(&machine, &[0, 1, 2], NEEDS_FIRMWARE, 10);
     let output = watch(machine.take_log(), &CLASSIC.options()).text(1);
-    let expected = |node| {
-        format!("Node {node} does not run: it reports that the log or the snapshot needs newer firmware (error -47).")
-    };
+    let expected = |node| format!("Node {node} does not run: it reports the error -47, {CAUSE}.");
     assert_eq!(findings(&output), [0, 1, 2].map(expected));
     contains(&output, "Install it; the log is intact.");
+}
+
+#[test]
+fn a_spare_with_an_error_hides_no_outage_of_the_others() {
+    let machine = CLASSIC.start(42);
+    machine.nodes.led_by_first();
+    machine.switch_off(2);
+    CLASSIC.board(2).attach(machine.bus, 2);
+    repeat(&machine, &[2], NEEDS_FIRMWARE, 5);
+    (0..2).for_each(|place| machine.switch_off(place));
+    repeat(&machine, &[2], NEEDS_FIRMWARE, 5);
+    let output = watch(machine.take_log(), &CLASSIC.options()).text(1);
+    assert!(findings(&output).contains(&"The whole cluster was silent."), "{output}");
 }
