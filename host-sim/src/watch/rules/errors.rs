@@ -20,10 +20,8 @@ const RECENT: u64 = 10;
 /// After how many timeouts without an error the frames of the nodes are counted anew.
 const MEMORY: u64 = 60;
 
-/// The frames that a node must have sent before it is compared with others.
+/// The frames that a node must have sent before it is compared, and the hits it may miss by chance.
 const SAMPLE: f64 = 24.0;
-
-/// A node may get so many fewer hits than its share by chance.
 const CHANCE: f64 = 3.0;
 
 /// Shares differ clearly by the first factor, and are alike within the second.
@@ -102,7 +100,7 @@ impl BusErrors {
             return journal.find(Symptom::BadSender.of(node), first);
         }
         // Only another culprit replaces a culprit.
-        let verdict = self.culprit().or(self.verdict);
+        let verdict = self.culprit(journal).or(self.verdict);
         let withdrawn = std::mem::replace(&mut self.verdict, verdict).filter(|earlier| Some(*earlier) != verdict);
         withdrawn.into_iter().for_each(|finding| journal.findings.withdraw(finding, start));
         journal.find(verdict.unwrap_or(Symptom::BusErrors.of_bus()), if verdict.is_some() { start } else { first });
@@ -115,7 +113,7 @@ impl BusErrors {
         journal.two_links.is_some() && is_unasked && matches!(heard.gist, Gist::Response { .. })
     }
 
-    fn culprit(&self) -> Option<Finding> {
+    fn culprit(&self, journal: &Journal) -> Option<Finding> {
         let mut nodes = Vec::from_iter(all_nodes().map(|id| (id, self.nodes[id])).filter(|(_, it)| it.frames > 0.0));
         nodes.sort_by(|(_, one), (_, other)| one.sure_share().total_cmp(&other.sure_share()));
         let [(least_hit, least), .., (_, next), (most_hit, most)] = nodes[..] else { return None };
@@ -132,11 +130,13 @@ impl BusErrors {
         if most.exceeds(CONTRAST, next) && is_clear || is_hopeless {
             return Some(Symptom::BadSender.of(most_hit));
         }
-        // The frames of a bad receiver may follow one error by chance, but hardly two.
-        let fewest = nodes[1].1;
-        let factor = if fewest.share() > CONTRAST * least.share() { CONTRAST } else { CLOSE * CONTRAST };
+        // The frames of a bad receiver may follow one error by chance, but hardly two. With two
+        // links, responses overtake repeats, so the counts after one error must differ, too.
+        let (fewest, has_one_link) = (nodes[1].1, journal.two_links.is_none());
+        let differs = fewest.share() > CONTRAST * least.share() && fewest.exceeds(CONTRAST, least);
         let are_alike = most.sure_share() < CLOSE * fewest.sure_share() && most.share() < SHARE_OF_RECEIVER;
-        (fewest.exceeds(factor, least) && are_alike).then(|| Symptom::BadReceiver.of(least_hit))
+        let is_spared = differs || has_one_link && fewest.exceeds(CLOSE * CONTRAST, least);
+        (is_spared && are_alike).then(|| Symptom::BadReceiver.of(least_hit))
     }
 }
 
