@@ -6,7 +6,7 @@
 #        benches/failover.sh [0.1.4|rust] NAME=NUMBER...     one row
 set -euo pipefail
 cd "$(dirname "$0")/.."
-program=target/c/judge/failover
+program=target/c/availability/failover
 rows=target/c/failover-rows
 page=benches/RESULTS.md
 

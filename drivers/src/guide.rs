@@ -37,16 +37,16 @@ pages! {
     concepts: "guide/concepts.md"
 
     /// A product in Rust: a dosing pump, its host test, and its firmware for an STM32.
-    integration: "guide/integration.md"
+    integration: "guide/rust-tutorial.md"
 
     /// A product in C: a state, a command, and a device on the bus.
-    c: "guide/c.md"
+    c: "guide/c-tutorial.md"
 
     /// How to test a product in C with power cuts and loose plugs.
-    c_testing: "guide/c-testing.md"
+    c_testing: "guide/testing-in-c.md"
 
     /// How only one board drives a pin or a drive.
-    control: "guide/control.md" {
+    control: "guide/driving-the-output.md" {
         listings! {
             /// The firmware of the test boards that drives an output.
             firmware: "guide/rustdoc/output.txt"
@@ -54,42 +54,42 @@ pages! {
     }
 
     /// The firmware of a product on an STM32.
-    c_ports: "guide/c-ports.md"
+    c_ports: "guide/c-on-stm32.md"
 
     /// The election timeout, and a failover in less than 100 ms.
-    failover: "guide/failover.md"
+    failover: "guide/failover-time.md"
 
     /// What the technician does with the two buttons.
-    technician: "guide/technician.md"
+    technician: "guide/commissioning-and-repair.md"
 
     /// A checklist, the guarantees, and each known exception.
-    limits: "guide/limits.md"
+    limits: "guide/known-limits.md"
 }
 
 // For the designer of a product
 pages! {
     /// How to use C with an RTOS, another chip, or drivers of your own.
-    ports: "guide/ports.md"
+    ports: "guide/other-c-ports.md"
 
     /// Where the log goes, and how long the flash lasts.
-    flash: "guide/flash.md"
+    flash: "guide/flash-storage.md"
 
     /// Which identifiers a cluster takes on CAN, how much of the bus, and how fast it fails over.
-    can: "guide/can.md"
+    can: "guide/can-bus.md"
 
     /// How a second link keeps the cluster working when a wire breaks.
-    two_links: "guide/two-links.md"
+    two_links: "guide/redundant-links.md"
 
     /// How the holder of the lease commands a drive on the bus, and how a panel sends commands.
-    devices: "guide/devices.md"
+    devices: "guide/actuators-and-panels.md"
 
     /// How soon and to which board the output passes.
-    takeover: "guide/takeover.md"
+    takeover: "guide/lease-and-handover.md"
 
     /// How the next board continues a control loop without a jump.
     ///
     #[cfg_attr(doc, doc = include_str!("../guide/rustdoc/pictures.txt"))]
-    regulators: "guide/regulators.md" {
+    regulators: "guide/control-loops.md" {
         listings! {
             /// The part of the example `regulator` that runs on each board.
             controller: "examples/regulator/controller.rs"
@@ -97,10 +97,10 @@ pages! {
     }
 
     /// How to send commands and to read the state, and what is guaranteed.
-    clients: "guide/clients.md"
+    clients: "guide/commands-and-reads.md"
 
     /// Time stamps in entries, and timers of the application.
-    time: "guide/time.md" {
+    time: "guide/time-and-timers.md" {
         listings! {
             /// The application of the example `valve`, which has a deadline.
             valve: "examples/valve/valve.rs"
@@ -111,10 +111,10 @@ pages! {
     snapshots: "guide/snapshots.md"
 
     /// How new firmware changes the types of a typed state and its commands.
-    typed_updates: "guide/typed-updates.md"
+    typed_updates: "guide/changing-a-typed-state.md"
 
     /// How to add, remove and exchange nodes while the cluster runs, and how to use a witness.
-    members: "guide/members.md"
+    members: "guide/membership.md"
 
     /// What authentication protects, and how to install and replace keys.
     security: "guide/security.md"
@@ -132,28 +132,28 @@ pages! {
     operations: "guide/operations.md"
 
     /// What is wrong with a node, as a number and as a frame on the bus.
-    diagnosis: "guide/diagnosis.md"
+    diagnosis: "guide/diagnostics.md"
 
     /// What a CAN adapter shows of a cluster: its story, its faults and its reserve.
-    watch: "guide/watch.md"
+    watch: "guide/bus-monitoring.md"
 
     /// Pages that show what a cluster did, and what a flash chip holds.
     ///
     // rustdoc copies no pictures, so `.ci/docs.py --write` turns them into text.
     #[cfg_attr(doc, doc = include_str!("../guide/rustdoc/pictures.txt"))]
-    pictures: "guide/pictures.md"
+    pictures: "guide/timelines-and-flash-maps.md"
 
     /// How to bring a running cluster to a new version of Quoring, and back.
-    updating: "guide/updating.md"
+    updating: "guide/updating-quoring.md"
 }
 
 // For Rust
 pages! {
     /// Three nodes on your computer, with a leader that loses power.
-    first_steps: "guide/first-steps.md"
+    first_steps: "guide/quick-start.md"
 
     /// How to set up a project for a chip: memory, ids, clock, output and watchdog.
-    board: "guide/board.md" {
+    board: "guide/board-bring-up.md" {
         /// Programs for boards that you can buy.
         ///
         /// Each is a cargo project in the folder `drivers/examples/chips` of the repository.
@@ -187,13 +187,13 @@ pages! {
     }
 
     /// How to run a node without an executor.
-    main_loop: "guide/main-loop.md"
+    main_loop: "guide/rust-in-a-main-loop.md"
 
     /// How to run a node on an executor, without the controller.
-    executor: "guide/executor.md"
+    executor: "guide/rust-with-embassy.md"
 
     /// Which transport fits which network.
-    links: "guide/links.md" {
+    links: "guide/transports.md" {
         listings! {
             /// A loop that sends log entries once for all followers.
             multicast: "examples/multicast/replicate.rs"
@@ -201,22 +201,22 @@ pages! {
     }
 
     /// How to test an application, a store, a transport or a clock.
-    testing: "guide/testing.md"
+    testing: "guide/testing-in-rust.md"
 
     /// The crates and their features, and how to get them with and without a network.
-    packages: "guide/packages.md"
+    packages: "guide/crates-and-features.md"
 }
 
 // For Linux
 pages! {
     /// How to share a state between programs on `tokio`, and to run a job on one of them.
-    tokio: "guide/tokio.md"
+    tokio: "guide/tokio-service.md"
 
     /// How to run a node, its application and its clients on one thread of a host.
-    linux: "guide/linux.md"
+    linux: "guide/event-loop.md"
 
     /// How to install, monitor and restart `quoring serve`.
-    serve: "guide/serve.md"
+    serve: "guide/key-value-store.md"
 
     /// How a program in another language uses the key-value store of `quoring serve`.
     protocol: "PROTOCOL.md"

@@ -59,7 +59,7 @@
 //!
 //! Only a command must fit into `FRAME`, with 80 bytes more. The state must fit into the flash for
 //! one snapshot, with 950 bytes more. Saving and restoring need
-//! [stack for four times its size](crate::guide::snapshots#a-typed-state).
+//! [stack for four times its size](crate::guide::snapshots).
 //!
 //! - A longer command is not sent, and a reply of more than 32 bytes is not delivered: see
 //!   [`Error`].

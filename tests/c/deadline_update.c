@@ -2,7 +2,7 @@
  * folder of the libraries, as for the judge. */
 #include <string.h>
 
-#include "judge/libraries.h"
+#include "availability/libraries.h"
 #include "quoring_time.h"
 #include "quoring_updates.h"
 #include "world.h"

@@ -92,8 +92,8 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
         ("README.md", "takes about # ms**", nth(idle, 3)),
         ("README.md", "1,000: # ms)", nth(idle, 4)),
         ("README.md", "bus needs # ms", nth("500 kbit/s, half full | C, separate bank", 3)),
-        ("drivers/guide/failover.md", "is about # ms**", nth(idle, 3)),
-        ("drivers/guide/failover.md", "takes about # ms at", nth(idle, 6)),
+        ("drivers/guide/failover-time.md", "is about # ms**", nth(idle, 3)),
+        ("drivers/guide/failover-time.md", "takes about # ms at", nth(idle, 6)),
         ("README.md", "and network | # kB", kb("the core alone: all flash, on a Cortex-M0")),
         ("README.md", "and medium | # kB", kb("with its own link: all flash, on a Cortex-M0")),
         ("README.md", "its RAM | # kB", small),
@@ -105,7 +105,7 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
         ("README.md", "share one | # and", nth("64 clients: writes per second", 4)),
         ("README.md", "and # | | bytes", nth("64 clients: writes per second", 5)),
         ("core/src/lib.rs", "about # kB of flash", kb("the core alone: all flash, on a Cortex-M3")),
-        ("drivers/guide/packages.md", "about # kB of flash", kb("a small typed state: added flash")),
+        ("drivers/guide/crates-and-features.md", "about # kB of flash", kb("a small typed state: added flash")),
         ("drivers/guide/snapshots.md", "needs # kB of stack", kb("a typed state of 2 kB: deepest stack to restore")),
         ("drivers/c/examples/pump/README.md", "takes # kB of flash", pump),
         ("drivers/flash-log/STORE.md", "programs about # bytes", first("8 | 2,048 | 1")),
@@ -116,22 +116,26 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
         ("drivers/guide/tuning.md", "or # kB with a key", kb("with a key: deepest stack of `quoring_start`")),
         ("drivers/guide/tuning.md", "about # kB of RAM", kb("`quoring_memory`")),
         ("drivers/guide/tuning.md", "and # kB of stack", kb("deepest stack of `quoring_start`")),
-        ("drivers/guide/clients.md", "about # kB of flash", first("`session-guard`")),
-        ("drivers/guide/takeover.md", "takes # instructions", first("`OutputLease::holds`")),
-        ("drivers/guide/flash.md", "about # instructions", first("reading back")),
-        ("drivers/guide/main-loop.md", "about # kB of flash", small),
-        ("drivers/guide/main-loop.md", "and # kB of RAM", small_ram),
-        ("drivers/guide/main-loop.md", "has # kB left", kb("left of 128 KiB, beside a log of 12 KiB")),
-        ("drivers/guide/members.md", "feature takes about # kB of flash", members - flash),
-        ("drivers/guide/members.md", "program takes about # kB of flash", witness),
-        ("drivers/guide/members.md", "CAN needs # kB of flash", first("a witness on CAN")),
-        ("drivers/guide/members.md", "and # kB of RAM", witness_ram),
-        ("drivers/guide/pictures.md", "about # kB of flash", first("`recording`")),
-        ("drivers/guide/pictures.md", "up to # bytes of the recorder", nth("`recording`", 1)),
+        ("drivers/guide/commands-and-reads.md", "about # kB of flash", first("`session-guard`")),
+        ("drivers/guide/lease-and-handover.md", "takes # instructions", first("`OutputLease::holds`")),
+        ("drivers/guide/flash-storage.md", "about # instructions", first("reading back")),
+        ("drivers/guide/rust-in-a-main-loop.md", "about # kB of flash", small),
+        ("drivers/guide/rust-in-a-main-loop.md", "and # kB of RAM", small_ram),
+        ("drivers/guide/rust-in-a-main-loop.md", "has # kB left", kb("left of 128 KiB, beside a log of 12 KiB")),
+        ("drivers/guide/membership.md", "feature takes about # kB of flash", members - flash),
+        ("drivers/guide/membership.md", "program takes about # kB of flash", witness),
+        ("drivers/guide/membership.md", "CAN needs # kB of flash", first("a witness on CAN")),
+        ("drivers/guide/membership.md", "and # kB of RAM", witness_ram),
+        ("drivers/guide/timelines-and-flash-maps.md", "about # kB of flash", first("`recording`")),
+        ("drivers/guide/timelines-and-flash-maps.md", "up to # bytes of the recorder", nth("`recording`", 1)),
         ("drivers/guide/security.md", "about # kB of flash", kb("with sealed links: all flash") - flash),
         ("drivers/guide/security.md", "and # kB of RAM", sealed_ram - ram),
         ("drivers/guide/security.md", "needs # instructions", sealed_leader - leader),
-        ("drivers/guide/time.md", "about # kB of flash", kb("with versions and time stamps: all flash") - flash),
+        (
+            "drivers/guide/time-and-timers.md",
+            "about # kB of flash",
+            kb("with versions and time stamps: all flash") - flash,
+        ),
         ("drivers/guide/tuning.md", "about # s from the kill", failover),
     ]
 }
@@ -182,7 +186,7 @@ fn each_size_and_count_of_instructions_on_a_page_is_compared_with_its_measuremen
 fn the_tutorial_shows_the_code_that_is_built() {
     for file in ["doser/src/lib.rs", "doser/tests/machine.rs", "chips/stm32g0b1/src/main.rs"] {
         let code = read(&format!("drivers/examples/{file}"));
-        assert!(read("drivers/guide/integration.md").contains(&code), "copy {file} to the page");
+        assert!(read("drivers/guide/rust-tutorial.md").contains(&code), "copy {file} to the page");
     }
 }
 

@@ -1,5 +1,5 @@
 /* Quoring on CAN and CAN FD, beside other devices. The frequent messages take one frame.
- * The page can.md of the manual says which identifiers, timeouts and share to choose. */
+ * The page can-bus.md of the manual says which identifiers, timeouts and share to choose. */
 #ifndef QUORING_CAN_H
 #define QUORING_CAN_H
 

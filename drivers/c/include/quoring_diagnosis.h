@@ -1,5 +1,5 @@
 /* What is wrong with a node, as a number with a memory, and as a frame of eight bytes.
- * The page diagnosis.md of the manual has the meaning of each number and its remedy. */
+ * The page diagnostics.md of the manual has the meaning of each number and its remedy. */
 #ifndef QUORING_DIAGNOSIS_H
 #define QUORING_DIAGNOSIS_H
 

@@ -1,5 +1,5 @@
 /* Two links as one, so that a broken wire does not stop the cluster. Each message is sent on both.
- * The page two-links.md of the manual says how to wire them, and what they cost.
+ * The page redundant-links.md of the manual says how to wire them, and what they cost.
  *
  *     static quoring_links_t links;
  *     quoring_add_can(&config, &bus_a);

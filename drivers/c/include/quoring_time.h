@@ -1,5 +1,5 @@
 /* The time of the cluster, and a deadline in the replicated state. Never start a timer in `apply`:
- * it runs again for old commands after a start. The page time.md of the manual has the promises. */
+ * it runs again for old commands after a start. The page time-and-timers.md of the manual has the promises. */
 #ifndef QUORING_TIME_H
 #define QUORING_TIME_H
 

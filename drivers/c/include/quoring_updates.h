@@ -1,5 +1,5 @@
 /* New firmware, board by board: versions of commands, and the comparison of the states.
- * The page operations.md of the manual has the steps. */
+ * The page firmware-updates.md of the manual has the steps. */
 #ifndef QUORING_UPDATES_H
 #define QUORING_UPDATES_H
 

@@ -5,7 +5,7 @@ use core::cell::Cell;
 use quoring::plain::{PlainEntry, StateMachine, StateRefused};
 use quoring::{CommandContext, RESPONSE_LIMIT, Response, UpdateError};
 
-use crate::border::RawApp;
+use crate::ffi::RawApp;
 use crate::node::Node;
 #[cfg(feature = "time")]
 use crate::timer::Timer;

@@ -5,8 +5,8 @@
 
 use core::task::Poll;
 
-use crate::border::RawClock;
 use crate::code::{Code, FlashFailed};
+use crate::ffi::RawClock;
 
 const SECOND: u32 = 1_000_000;
 

@@ -7,10 +7,10 @@ use quoring::parts::Sizes;
 
 use crate::application::AfterPoll;
 use crate::arena::Arena;
-use crate::border::{
+use crate::code::Code;
+use crate::ffi::{
     CrcFunction, In, RawApp, RawCan, RawClock, RawFlash, RawHooks, RawLink, RawRs485, Stored, TimerFunctions,
 };
-use crate::code::Code;
 use crate::link::AnyLink;
 
 /// A valid configuration.

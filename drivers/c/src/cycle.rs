@@ -9,9 +9,9 @@ use quoring::parts::controller::{
 use quoring::transport::redundant::Side;
 use quoring::{Cause, Duration, Instant};
 
-use crate::border::{EXTENDED, In, Kept, Out};
 use crate::code::{Code, require};
 use crate::config::{AddedLink, RawConfig};
+use crate::ffi::{EXTENDED, In, Kept, Out};
 use crate::functions;
 use crate::handle::NodeHandle;
 use crate::settings::heartbeat_us;

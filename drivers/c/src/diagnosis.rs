@@ -2,8 +2,8 @@
 
 use quoring::{Cause, Diagnosis, NodeSet, Trouble};
 
-use crate::border::{Kept, Out};
 use crate::code::Code;
+use crate::ffi::{Kept, Out};
 use crate::handle::NodeHandle;
 use crate::waits::{Sentence, symptoms};
 

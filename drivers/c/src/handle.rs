@@ -5,8 +5,8 @@ use core::cell::Cell;
 use quoring::{OutputLease, plain};
 
 use crate::application::Application;
-use crate::border::Handle;
 use crate::code::Code;
+use crate::ffi::Handle;
 use crate::node::{Guarded, Node};
 
 pub type NodeHandle = Handle<CNode>;

@@ -2,7 +2,7 @@
 //!
 //! All long work of the library uses the flash again and again, so each access is a chance for it.
 
-use crate::border::{RawClock, RawHooks};
+use crate::ffi::{RawClock, RawHooks};
 
 /// The microseconds of work after which the hook is due. It may sleep for a tick of 10 ms, so a
 /// shorter time would slow a start down too much.

@@ -4,9 +4,9 @@
 use quoring::transport::sealed::SipMac;
 
 use crate::arena::Arena;
-use crate::border::RawLink;
 use crate::code::{Code, require};
 use crate::config::Settings;
+use crate::ffi::RawLink;
 #[cfg(feature = "key")]
 use crate::link::LinkBelow;
 #[cfg(feature = "key")]

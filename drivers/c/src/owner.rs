@@ -16,9 +16,9 @@ use quoring::store::medium::Medium;
 use quoring::store::paged::SnapshotHeader;
 use quoring::{DEFAULT_CRC32C, LogStore};
 
-use crate::border::RawFlash;
 use crate::code::{Code, FlashFailed};
 use crate::devices::{Flash, Store};
+use crate::ffi::RawFlash;
 use crate::limits::MAX_WORD;
 
 /// Size in bytes of the note: whole words of any medium.

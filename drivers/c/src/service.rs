@@ -4,10 +4,10 @@ use quoring::parts::controller::{self, BOARDS, BoardFacts, ButtonAction, Machine
 use quoring::store::medium::{Geometry, Medium};
 use quoring::{Duration, Instant, NodeId, NodeSet};
 
-use crate::border::{In, Kept, Out, RawCanFrame};
 use crate::code::Code;
 use crate::config::RawConfig;
 use crate::devices::Flash;
+use crate::ffi::{In, Kept, Out, RawCanFrame};
 use crate::handle::NodeHandle;
 
 /// `quoring_service_facts_t`

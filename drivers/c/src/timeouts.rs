@@ -5,10 +5,10 @@ use quoring::parts::timing::FlashTiming;
 use quoring::transport::can::CanConfig;
 use quoring::{ClusterId, Config, Duration, NodeId, NodeSet};
 
-use crate::border::config::Extensible;
-use crate::border::{In, Out};
 use crate::code::{Code, require};
 use crate::config::{AddedLink, RawConfig};
+use crate::ffi::config::Extensible;
+use crate::ffi::{In, Out};
 use crate::limits::{DEFAULT_MESSAGE, MAX_NODES};
 
 /// `quoring_flash_timing_t`

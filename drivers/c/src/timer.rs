@@ -4,7 +4,7 @@ use core::cell::Cell;
 
 use quoring::{Instant, LocalTimer, Timestamp};
 
-use crate::border::{RawApp, TimerFunctions};
+use crate::ffi::{RawApp, TimerFunctions};
 
 /// `QUORING_NEVER`
 const NEVER: u64 = u64::MAX;

@@ -7,8 +7,8 @@ use quoring::parts::Symptoms;
 use quoring::{Trouble, WaitReport};
 
 use crate::application::Application;
-use crate::border::Out;
 use crate::code::{Code, text};
+use crate::ffi::Out;
 use crate::node::Node;
 
 /// A C string in the caller's buffer. What does not fit is left out.

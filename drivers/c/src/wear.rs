@@ -1,6 +1,6 @@
 //! How fast a node wears its flash out.
 
-use crate::border::RawFlash;
+use crate::ffi::RawFlash;
 
 const SECONDS_IN_DAY: u64 = 24 * 60 * 60;
 

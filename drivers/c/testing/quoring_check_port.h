@@ -1,5 +1,5 @@
 /* Checks the callbacks of a port on the board. Compile check_port.c and check_pair.c with your
- * firmware. They need no allocator and no printf. See the page ports.md of the manual. */
+ * firmware. They need no allocator and no printf. See the page other-c-ports.md of the manual. */
 #ifndef QUORING_CHECK_PORT_H
 #define QUORING_CHECK_PORT_H
 

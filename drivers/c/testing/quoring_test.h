@@ -1,5 +1,5 @@
 /* A test rig for your computer: it runs your `apply` and your control loop on virtual boards, in
- * virtual time, with faults that follow from a seed. See the page c-testing.md of the manual.
+ * virtual time, with faults that follow from a seed. See the page testing-in-c.md of the manual.
  *
  * In CMake, link quoring::rig. Otherwise, compile rig*.c with your test, and for a controller also
  * the folders `controller` here and in `ports`. Use one rig at a time, from one thread.

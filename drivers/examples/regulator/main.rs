@@ -72,7 +72,7 @@ fn simulate() -> Result<Vec<Episode>> {
 }
 
 fn report(episodes: &[Episode]) {
-    println!("| incident | times | longest without a driver, ms |\n|---|--:|--:|");
+    println!("| incident | times | longest output gap, ms |\n|---|--:|--:|");
     for (incident, name) in [
         (Incident::PowerCut, "power cut"),
         (Incident::PowerCutInWrite, "power cut within a write"),

@@ -25,7 +25,7 @@ const SETTLE: Duration = Duration::from_millis(5000);
 /// commands. `old_command` and `new_command` return a command for a random number.
 ///
 /// `version` is the `Config::command_version` of the new firmware. The old firmware has the version
-/// before it. [Changing a typed state](crate::guide::typed_updates#testing-an-update) has an
+/// before it. [Changing a typed state](crate::guide::typed_updates) has an
 /// example.
 ///
 /// # Panics

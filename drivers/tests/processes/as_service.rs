@@ -186,7 +186,7 @@ fn the_status_for_monitoring_has_the_keys_of_the_guide_and_shows_a_missing_node(
     assert_eq!(status()["voters"], json!([0, 1, 2]));
     for object in [status(), status()["peers"][0].take()] {
         for key in object.as_object().unwrap().keys() {
-            assert!(include_str!("../../guide/serve.md").contains(&format!("`{key}`")), "{key}");
+            assert!(include_str!("../../guide/key-value-store.md").contains(&format!("`{key}`")), "{key}");
         }
     }
     cluster.kill((leader + 1) % 3);
@@ -363,7 +363,7 @@ fn a_job_in_the_background_of_a_terminal_serves() {
 #[ignore = "needs systemd-analyze"]
 fn systemd_accepts_the_unit_of_the_guide() {
     let machine = Machine::new("unit");
-    let (_, rest) = include_str!("../../guide/serve.md").split_once("```ini\n").unwrap();
+    let (_, rest) = include_str!("../../guide/key-value-store.md").split_once("```ini\n").unwrap();
     let (unit, _) = rest.split_once("```").unwrap();
     // The program must exist.
     machine.write("quoring@.service", &unit.replace("/usr/local/bin/quoring", "/bin/true"));

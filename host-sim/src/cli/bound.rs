@@ -113,7 +113,7 @@ impl Bound {
         }
         print(format_args!("A new leader commits within {} after the old one failed.", readable(failover)));
         if self.lease {
-            print(format_args!("The output has no driver for at most {}.", readable(gap)));
+            print(format_args!("The output gap is at most {}.", readable(gap)));
         }
         if let Some(within) = self.within.map(readable) {
             let advice = match longest.map(readable) {

@@ -45,7 +45,7 @@ const RANDOM_CLUSTER: ClusterOptions = ClusterOptions {
 
 const NEXT_STEPS: &str = "\
 Break a cluster yourself:  cargo run --release -- serve --dev
-Build your own:            drivers/guide/first-steps.md, or c.md beside it for C";
+Build your own:            drivers/guide/rust-tutorial.md or drivers/guide/c-tutorial.md";
 
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Options of the demonstration")]

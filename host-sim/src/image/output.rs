@@ -121,7 +121,7 @@ fn count(number: usize, one: &str, many: &str) -> String {
 /// Writes a line for each torn or damaged item, and for every batch and record if `entries` is
 /// true.
 fn write_item(text: &mut String, page: &Page, item: &Finding, entries: bool) {
-    const TORN: &str = "torn by a loss of power, ignored";
+    const TORN: &str = "torn by a power loss, ignored";
     let mut line = |offset: u32, what: String| _ = writeln!(text, "{:>16} {offset:>8}  {what}", "at byte");
     match *item {
         Finding::Torn { offset, bytes } => line(offset, format!("{TORN}: a batch of {bytes} bytes")),

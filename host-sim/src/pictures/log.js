@@ -5,7 +5,7 @@ const HEADER = 128, BATCH = 12, RECORD = 16;
 const unit = Math.max(16, medium?.word ?? 16);
 const USES = {
   live: "live records", covered: "covered by a snapshot", dead: "dead records", snapshot: "snapshots",
-  header: "headers and padding", torn: "torn by a loss of power", damaged: "damaged", old: "to be erased", free: "free",
+  header: "headers and padding", torn: "torn by a power loss", damaged: "damaged", old: "to be erased", free: "free",
 };
 
 /// Returns the parts of a page in use: records, headers, and what a loss of power has torn.
@@ -25,7 +25,7 @@ function partsOf(page) {
           text: `${what}, term ${term}${preview ? `, ${readable(preview)}` : ""}` });
       }
     } else if (kind.startsWith("torn")) {
-      parts.push({ from: offset, to: offset + Math.max(unit, bytes), use: "torn", text: "torn by a loss of power" });
+      parts.push({ from: offset, to: offset + Math.max(unit, bytes), use: "torn", text: "torn by a power loss" });
     } else {
       parts.push({ from: offset, to: medium.page, use: "damaged", text: damage });
     }

@@ -460,7 +460,7 @@ document.title = data.command;
 const runFacts = () => [["entries", commits.at(-1)[1]],
   ["leaders", reigns.length], ["events", events.length],
   ["no leader, at most", duration(longest(vacancies))], ["no commit, at most", duration(longest(waits))],
-  ...drives.length ? [["no driver, at most", duration(longest(gaps))]] : []];
+  ...drives.length ? [["longest output gap", duration(longest(gaps))]] : []];
 for (const [name, value] of data.isOfBus ? boardFacts() : runFacts()) {
   const fact = $("facts").appendChild(document.createElement("div"));
   fact.appendChild(document.createElement("dt")).textContent = name;

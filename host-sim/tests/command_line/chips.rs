@@ -56,7 +56,7 @@ fn timeouts(flash: FlashTiming, (bus, bus_load): (CanConfig, u8)) -> String {
 fn the_guide_has_the_derived_timeouts_of_the_usual_chips_and_bound_agrees() {
     for (name, flash) in FLASHES {
         let row = format!("| {name} | {} |", BUSES.map(|bus| timeouts(flash, bus)).join(" | "));
-        assert_published(include_str!("../../../drivers/guide/failover.md"), &row);
+        assert_published(include_str!("../../../drivers/guide/failover-time.md"), &row);
     }
 }
 
@@ -73,6 +73,6 @@ fn the_guide_has_the_life_of_each_usual_chip() {
         let years = wear["years"].as_f64().unwrap().floor();
         // `tests/boards/renode/starts.py` checks the last column.
         let row = format!("| {name} | {pages} × {page_kib} KiB | {years} |");
-        assert_published(include_str!("../../../drivers/guide/c-ports.md"), &row);
+        assert_published(include_str!("../../../drivers/guide/c-on-stm32.md"), &row);
     }
 }

@@ -198,5 +198,5 @@ fn the_guide_has_the_years_that_a_saved_counter_leaves_the_flash() {
         });
         format!("| {interval} | {} |\n", years.join(" | "))
     });
-    assert_figures_published(include_str!("../../../drivers/guide/flash.md"), &rows.concat(), 1.05);
+    assert_figures_published(include_str!("../../../drivers/guide/flash-storage.md"), &rows.concat(), 1.05);
 }

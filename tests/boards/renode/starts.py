@@ -12,7 +12,7 @@ from full_logs import Pages, build, fill_logs
 from monitor import ROOT, Monitor, address_of, start_renode
 from stm32 import STM32G0B1, STM32H743, Chip, connect_boards
 
-GUIDE = ROOT / "drivers/guide/c-ports.md"
+GUIDE = ROOT / "drivers/guide/c-on-stm32.md"
 CLUSTER, FRAME, STATE_BYTES = 7, 128, 8
 
 # The hook is due after 20 ms, and the work between two reads may add as much as a poll takes.

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../judge/libraries.h"
+#include "../availability/libraries.h"
 #include "machine.h"
 #include "old.h"
 

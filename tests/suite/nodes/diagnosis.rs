@@ -175,7 +175,7 @@ fn the_guide_has_each_cause_with_its_remedy() {
         let (what, remedy) = sentence.split_once(": ").unwrap_or((&sentence, ""));
         format!("| {} | `{name}` | {what} | {remedy} |\n", cause.0).replace("|  |", "| |")
     });
-    assert_published(include_str!("../../../drivers/guide/diagnosis.md"), &rows.collect::<String>());
+    assert_published(include_str!("../../../drivers/guide/diagnostics.md"), &rows.collect::<String>());
 }
 
 #[test]

@@ -2,10 +2,10 @@
 
 use quoring::{Config, checked_crc32c};
 
-use crate::border::config::{Addition, Extensible};
-use crate::border::{CrcFunction, In};
 use crate::code::{Code, require};
 use crate::config::{Kind, RawCrc};
+use crate::ffi::config::{Addition, Extensible};
+use crate::ffi::{CrcFunction, In};
 
 /// The library as one C file is made from WebAssembly, and cannot have a variable for the function.
 const IS_POSSIBLE: bool = !cfg!(target_family = "wasm");

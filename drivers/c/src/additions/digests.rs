@@ -3,10 +3,10 @@
 #[cfg(feature = "digests")]
 use quoring::OnDifference;
 
-use crate::border::In;
-use crate::border::config::{Addition, Extensible};
 use crate::code::{Code, require};
 use crate::config::Kind;
+use crate::ffi::In;
+use crate::ffi::config::{Addition, Extensible};
 
 /// The entries between two comparisons, unless the caller names a number.
 const DEFAULT_INTERVAL: u32 = 256;

@@ -3,10 +3,10 @@
 use quoring::UpdateError;
 
 use crate::application::{AfterPoll, Application};
-use crate::border::config::{Addition, Extensible};
-use crate::border::{In, RawTime};
 use crate::code::{Code, require};
 use crate::config::Kind;
+use crate::ffi::config::{Addition, Extensible};
+use crate::ffi::{In, RawTime};
 use crate::handle::NodeHandle;
 use crate::node::Node;
 

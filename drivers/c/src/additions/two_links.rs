@@ -7,10 +7,10 @@ use quoring::transport::sealed::SipMac;
 
 use super::{can, rs485};
 use crate::arena::Arena;
-use crate::border::config::{Addition, Extensible};
-use crate::border::{In, Out, RawCan, RawLink, RawRs485};
 use crate::code::{Code, require};
 use crate::config::{AddedLink, Kind, LinkCode, OneLink, Settings, StoredLinks};
+use crate::ffi::config::{Addition, Extensible};
+use crate::ffi::{In, Out, RawCan, RawLink, RawRs485};
 use crate::handle::NodeHandle;
 #[cfg(feature = "key")]
 use crate::link::sealed::{SealedLinks, read_key};

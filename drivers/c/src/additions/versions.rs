@@ -2,10 +2,10 @@
 
 use quoring::plain::Request;
 
-use crate::border::In;
-use crate::border::config::{Addition, Extensible};
 use crate::code::{Code, require};
 use crate::config::Kind;
+use crate::ffi::In;
+use crate::ffi::config::{Addition, Extensible};
 use crate::handle::NodeHandle;
 
 /// `quoring_versions_t`, after its size.

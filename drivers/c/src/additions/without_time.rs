@@ -1,9 +1,9 @@
 //! `quoring_time.h` in a library without the feature.
 
-use crate::border::config::{Addition, Extensible};
-use crate::border::{In, RawTime};
 use crate::code::Code;
 use crate::config::Kind;
+use crate::ffi::config::{Addition, Extensible};
+use crate::ffi::{In, RawTime};
 use crate::handle::NodeHandle;
 
 pub fn add(config: Extensible, _: In<Addition<RawTime>>) -> Result<(), Code> {

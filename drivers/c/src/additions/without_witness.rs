@@ -1,10 +1,10 @@
 //! `quoring_witness.h` in a library without the feature.
 
 pub use self::start as start_without_key;
-use crate::border::config::{Addition, Extensible};
-use crate::border::{Given, In, Out};
 use crate::code::Code;
 use crate::config::{Kind, RawConfig};
+use crate::ffi::config::{Addition, Extensible};
+use crate::ffi::{Given, In, Out};
 pub use crate::handle::NodeHandle as WitnessHandle;
 use crate::node::STOPPED;
 

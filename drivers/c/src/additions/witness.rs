@@ -8,11 +8,11 @@ use quoring::store::medium::Defect;
 use quoring::{Clock, Config, NodeId, WitnessError};
 
 use crate::arena::Arena;
-use crate::border::config::{Addition, Extensible};
-use crate::border::{Given, Handle, In, Out, RawClock};
 use crate::code::{Code, FlashFailed, require};
 use crate::config::{Kind, RawAdditions, RawConfig, Settings};
 use crate::devices::Flash;
+use crate::ffi::config::{Addition, Extensible};
+use crate::ffi::{Given, Handle, In, Out, RawClock};
 use crate::limits::MAX_WORD;
 use crate::link::AnyLink;
 use crate::new_link::{self, NewLink};

@@ -5,7 +5,7 @@ use core::any::Any;
 use quoring::plain::Link;
 use quoring::transport::redundant::Redundant;
 
-use crate::border::RawClock;
+use crate::ffi::RawClock;
 use crate::limits::MAX_NODES;
 
 /// The link of a node, of any kind.

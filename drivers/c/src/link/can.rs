@@ -5,9 +5,9 @@ use core::task::{Context, Poll};
 use quoring::mutex::NoopRawMutex;
 use quoring::transport::can::{BusState, Can, CanFrame, CanPort, ExtendedId, Id, StandardId};
 
-use crate::border::{EXTENDED, RawCan, RawCanFrame};
 use crate::code::Code;
 use crate::devices::BoardClock;
+use crate::ffi::{EXTENDED, RawCan, RawCanFrame};
 
 pub type CanLink = Can<'static, NoopRawMutex, Controller, BoardClock>;
 

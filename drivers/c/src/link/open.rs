@@ -3,7 +3,7 @@
 use quoring::plain::{Link, Received, Sending};
 use quoring::{Config, NodeId};
 
-use crate::border::RawLink;
+use crate::ffi::RawLink;
 
 /// The caller's link as it is.
 pub struct OpenLink {

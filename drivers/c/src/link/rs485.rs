@@ -3,7 +3,7 @@
 use quoring::plain::Sending;
 use quoring::transport::half_duplex::{HalfDuplexLink, SerialPort};
 
-use crate::border::{RawClock, RawRs485};
+use crate::ffi::{RawClock, RawRs485};
 
 pub type LineLink = HalfDuplexLink<'static, RawRs485, RawClock>;
 

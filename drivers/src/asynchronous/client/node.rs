@@ -289,7 +289,7 @@ impl<'a, P: Platform> Node<'a, P> {
     /// If this node leads and `preferred` is up to date, this node hands over to it. If that fails,
     /// it tries again after ten election timeouts, because no commands are accepted during a
     /// transfer. If `preferred` keeps losing the leadership or failing to take it, it gets it only
-    /// after [a wait that doubles](crate::guide::takeover#handovers).
+    /// after [a wait that doubles](crate::guide::takeover).
     pub async fn prefer_leader(&self, preferred: NodeId) {
         let mut preference = Preference::new(preferred);
         let mut watch = self.watch();
@@ -352,7 +352,7 @@ impl<'a, P: Platform> Node<'a, P> {
     ///   passes them on, and hands over.
     /// - A leader that is being removed drives on until one of the new voters is fit.
     /// - A leader whose deadline has run out hands over even if it is fit again, and the cluster
-    ///   [prefers other nodes](crate::guide::takeover#who-drives-next) for a while.
+    ///   [prefers other nodes](crate::guide::takeover) for a while.
     pub fn set_fit_until(&self, deadline: Instant) {
         let now = self.shared.now();
         self.shared.step(|state| crate::engine::set_fit_until(&mut state.raft, now, deadline));

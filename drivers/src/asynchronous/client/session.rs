@@ -93,7 +93,7 @@ impl<'a, P: Platform> Session<'a, P> {
 
     /// Sends a command as [`propose`](Self::propose) does, but a leader accepts it before the
     /// `deadline` on this node's clock or never. That also holds if you drop the future. The guide
-    /// has [the exact promise](crate::guide::clients#commands-that-expire).
+    /// has [the exact promise](crate::guide::clients).
     ///
     /// On a follower, the command waits until the leader has accepted the node's other commands, so
     /// a stream that never pauses lets it expire. It also takes 20 bytes more of `FORWARD`.

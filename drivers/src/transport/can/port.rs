@@ -15,7 +15,7 @@ use embedded_can::Id;
 
 use crate::transport::copy;
 
-/// The driver of a CAN controller. [The guide](crate::guide::can#in-rust) names the ports for
+/// The driver of a CAN controller. [The guide](crate::guide::can) names the ports for
 /// common ones.
 ///
 /// # Contract

@@ -83,7 +83,7 @@ impl CanConfig {
     /// make no pauses, which suits only a bus without other devices.
     ///
     /// The default is 25, or up to 90 if the timeouts need more.
-    /// [The guide](crate::guide::can#the-share-of-the-bus) says how to choose.
+    /// [The guide](crate::guide::can) says how to choose.
     ///
     /// If a cluster with a lease needs 45 % or more for its timeouts, a node keeps only one message
     /// with commands in flight to each peer, so that the renewal does not wait behind several.

@@ -15,7 +15,7 @@
 //!
 //! | part | measures | page |
 //! |---|---|---|
-//! | `room` | programs that must fit their chip; it fails if one does not | results |
+//! | `headroom` | programs that must fit their chip; it fails if one does not | results |
 //! | `rust` | the mps2 image, the instructions of three emulated boards, a witness | results |
 //! | `small` | a node in a chip with 128 KiB, also without CAN, and the core alone | results |
 //! | `typed` | the flash, RAM and stack of a typed state | results |
@@ -32,11 +32,11 @@ mod ethernet;
 #[cfg(unix)]
 mod functions;
 #[cfg(unix)]
+mod headroom;
+#[cfg(unix)]
 mod profile;
 #[cfg(unix)]
 mod release;
-#[cfg(unix)]
-mod room;
 #[cfg(unix)]
 mod run;
 #[cfg(unix)]
@@ -65,11 +65,11 @@ fn main() -> anyhow::Result<()> {
 }
 
 #[cfg(unix)]
-const PARTS: [&str; 7] = ["room", "rust", "small", "typed", "c", "can", "chips"];
+const PARTS: [&str; 7] = ["headroom", "rust", "small", "typed", "c", "can", "chips"];
 
 #[cfg(unix)]
 const USAGE: &str =
-    "usage: budget [--check | --write] [room | rust | small | typed | c | can | chips]..., or budget --functions";
+    "usage: budget [--check | --write] [headroom | rust | small | typed | c | can | chips]..., or budget --functions";
 
 #[cfg(unix)]
 fn main() -> Result<()> {
@@ -88,7 +88,7 @@ fn main() -> Result<()> {
 #[cfg(unix)]
 fn measure(part: &str, mode: Mode) -> Result<()> {
     match part {
-        "room" => room::measure(mode),
+        "headroom" => headroom::measure(mode),
         "rust" => publish("budget", rust::rows, mode),
         "small" => publish("budget small", small::rows, mode),
         "typed" => publish("budget typed", typed::rows, mode),

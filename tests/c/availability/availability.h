@@ -1,6 +1,6 @@
 /* What the files of the judge share. Times are microseconds of the rig. */
-#ifndef JUDGE_H
-#define JUDGE_H
+#ifndef AVAILABILITY_H
+#define AVAILABILITY_H
 
 #include "libraries.h"
 #include "quoring_test.h"

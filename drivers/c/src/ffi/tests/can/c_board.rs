@@ -14,12 +14,12 @@ use quoring_kit::can_bus::{Port, standard};
 use quoring_kit::{CLUSTER, clock, executor, leak, ms, now, until_every};
 
 use super::{BIT_RATE, DATA_BIT_RATE, DRIFT, FIRST_ID, KEY, Setup, WITNESS};
-use crate::border::config::{Addition, Extensible};
-use crate::border::tests::board::{self, Devices};
-use crate::border::{CanFunctions, ClockFunction, FD, Given, Handle, In, Out, RawCan, RawCanFrame, UserData};
 use crate::code::Code;
 use crate::config::RawConfig;
 use crate::exports;
+use crate::ffi::config::{Addition, Extensible};
+use crate::ffi::tests::board::{self, Devices};
+use crate::ffi::{CanFunctions, ClockFunction, FD, Given, Handle, In, Out, RawCan, RawCanFrame, UserData};
 use crate::handle::NodeHandle;
 use crate::reports::RawStatus;
 

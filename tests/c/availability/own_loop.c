@@ -1,5 +1,5 @@
 /* Firmware with a loop of its own, on today's library or that of a release. */
-#include "judge.h"
+#include "availability.h"
 #include "rig_parts.h"
 
 /* These times are scaled. */

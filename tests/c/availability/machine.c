@@ -1,5 +1,5 @@
 /* The machine that the judge tries: its boards, what all firmware shares, and an actuator. */
-#include "judge.h"
+#include "availability.h"
 #include "quoring_witness.h"
 #include "rig_parts.h"
 

@@ -5,13 +5,13 @@ use std::mem::MaybeUninit;
 use quoring::{DEFAULT_CRC32C, RESPONSE_LIMIT};
 
 use super::board::{Devices, config};
-use crate::border::config::{Addition, Extensible};
-use crate::border::{CrcFunction, Given, Handle, In, Out, RawHooks};
 use crate::code::Code;
 use crate::exports::{
     quoring_add_crc, quoring_add_hooks, quoring_format, quoring_memory, quoring_poll, quoring_result,
     quoring_start_abi1, quoring_status, quoring_submit,
 };
+use crate::ffi::config::{Addition, Extensible};
+use crate::ffi::{CrcFunction, Given, Handle, In, Out, RawHooks};
 use crate::handle::NodeHandle;
 use crate::reports::RawStatus;
 

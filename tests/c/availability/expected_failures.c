@@ -1,6 +1,6 @@
-/* The runs of the long check that meet a known limit of drivers/guide/limits.md. Read the trace of
+/* The runs of the long check that meet a known limit of drivers/guide/known-limits.md. Read the trace of
  * a run before you add it, and add its limit to that page if it is missing there. */
-#include "judge.h"
+#include "availability.h"
 
 /* These are rows of the table in "A takeover is late, or gaps are frequent". */
 #define DEAF_LEADER "a board that misses or destroys most frames leads"

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "judge.h"
+#include "availability.h"
 #include "rig_parts.h"
 
 /* The table has a row for each kind of trouble, and then these. */
@@ -41,7 +41,7 @@ static bool passes(const quoring_rig_verdict_t *verdict, const excuse_t *excuse)
     if (!excuse) return !verdict->broken;
     bool is_excused = verdict->broken == RULE(excuse->rule) && !(verdict->broken & GUARANTEES);
     if (is_excused) printf("  This is a known limit: %s.\n", excuse->limit);
-    if (!verdict->broken) printf("  This run needs no excuse any more. Delete it from tests/c/judge/excuses.c.\n");
+    if (!verdict->broken) printf("  This run needs no excuse any more. Delete it from tests/c/availability/expected_failures.c.\n");
     return is_excused;
 }
 
@@ -109,6 +109,6 @@ int main(int count, char **words)
         return 2;
     }
     if (!trace) print_table(rows);
-    if (!trace && rows[ALL].failed) printf("To see a run: SEEDS='NUMBER trace' tests/c/check judge\n");
+    if (!trace && rows[ALL].failed) printf("To see a run: SEEDS='NUMBER trace' tests/c/check availability\n");
     return has_failed;
 }

@@ -126,7 +126,7 @@ def read_run(folder: str, seed: int) -> Run:
     """Runs a seed. The log of an odd one begins late, when the cluster sends no whole messages any more."""
     run = Run(seed)
     # The judge's own verdict on the run does not matter here.
-    trace = output_of([f"{folder}/judge", folder, str(seed), "bus"], "")
+    trace = output_of([f"{folder}/availability", folder, str(seed), "bus"], "")
     for line in trace.splitlines():
         if line.startswith("("):
             if seed % 2 == 0 or run.timeout:

@@ -107,7 +107,7 @@ def main() -> None:
     print_seeds(baseline, released, tested)
     print_table(baseline, released, tested)
     if sentence := complaint(baseline, released, tested):
-        sys.exit(f"{sentence} To see a run: SEEDS='NUMBER trace' tests/c/check controller_judge")
+        sys.exit(f"{sentence} To see a run: SEEDS='NUMBER trace' tests/c/check controller_availability")
 
 
 if __name__ == "__main__":

@@ -35,7 +35,7 @@ struct Program {
     /// The bytes of flash below its log.
     space: u64,
     /// How many of them must stay free.
-    room: u64,
+    headroom: u64,
     /// Links the program, and returns its bytes of flash.
     link: fn() -> Result<u64>,
     /// The least extent in which it is linked.
@@ -46,7 +46,7 @@ const PROGRAMS: [Program; 11] = [
     Program {
         name: "`stm32g474` of 0.1.1",
         space: STM32G474,
-        room: 0,
+        headroom: 0,
         link: || released_stm32g474(RELEASE_0_1_1),
         extent: Extent::Shared,
     },
@@ -55,77 +55,77 @@ const PROGRAMS: [Program; 11] = [
     Program {
         name: "`stm32g474` of 0.1.2",
         space: STM32G474,
-        room: 0,
+        headroom: 0,
         link: || released_stm32g474(RELEASE_0_1_2),
         extent: Extent::All,
     },
     Program {
         name: "`battery` of 0.1.2, STM32G0B1",
         space: BELOW_SMALL_LOG,
-        room: 0,
+        headroom: 0,
         link: || battery(&released_example(RELEASE_0_1_2, "battery")?, RELEASE_0_1_2),
         extent: Extent::Shared,
     },
     Program {
         name: "`battery` of 0.1.3, STM32G0B1",
         space: BELOW_SMALL_LOG,
-        room: 0,
+        headroom: 0,
         link: || battery(&released_example(RELEASE_0_1_3, "battery")?, RELEASE_0_1_3),
         extent: Extent::Shared,
     },
     Program {
         name: "`pump` of 0.1.3, STM32G0B1",
         space: BELOW_LOG_OF_PUMP,
-        room: 0,
+        headroom: 0,
         link: || pump(&released_example(RELEASE_0_1_3, "pump")?, RELEASE_0_1_3),
         extent: Extent::Shared,
     },
     Program {
         name: "`battery` of 0.1.4, STM32G0B1",
         space: BELOW_SMALL_LOG,
-        room: 0,
+        headroom: 0,
         link: || battery(&released_example(RELEASE_0_1_4, "battery")?, RELEASE_0_1_4),
         extent: Extent::Shared,
     },
     Program {
         name: "`pump` of 0.1.4, STM32G0B1",
         space: BELOW_LOG_OF_PUMP,
-        room: 0,
+        headroom: 0,
         link: || pump(&released_example(RELEASE_0_1_4, "pump")?, RELEASE_0_1_4),
         extent: Extent::Shared,
     },
     Program {
         name: "`battery`, STM32G0B1",
         space: BELOW_SMALL_LOG,
-        room: 0,
+        headroom: 0,
         link: || battery(&setup::source(C_EXAMPLES).join("battery"), "today"),
         extent: Extent::Shared,
     },
-    // Its room is for a boot loader, and for what users add.
+    // Its headroom is for a boot loader, and for what users add.
     Program {
         name: "`pump`, STM32G0B1",
         space: BELOW_LOG_OF_PUMP,
-        room: 64_000,
+        headroom: 64_000,
         link: || pump(&setup::source(C_EXAMPLES).join("pump"), "today"),
         extent: Extent::Shared,
     },
     Program {
         name: "Rust node on CAN, Cortex-M0",
         space: SmallBoard::FLASH - SmallBoard::STORE,
-        room: 10_000,
+        headroom: 10_000,
         link: || flash(&Firmware::SMALL.build()?),
         extent: Extent::Shared,
     },
     Program {
         name: "C node on CAN with a key and time, Cortex-M3",
         space: BELOW_SMALL_LOG,
-        room: 8_000,
+        headroom: 8_000,
         link: || flash(&c::build("SEALED_CAN-TIME", Features::Small)?),
         extent: Extent::Shared,
     },
 ];
 
-/// Links the programs and publishes their sizes. In each mode, it fails if one lacks its room.
+/// Links the programs and publishes their sizes. In each mode, it fails if one lacks its headroom.
 pub(crate) fn measure(mode: Mode) -> Result<()> {
     let extent = Extent::of(mode);
     let mut faults = Vec::new();
@@ -140,13 +140,13 @@ pub(crate) fn measure(mode: Mode) -> Result<()> {
 impl Program {
     fn measure(&self, mode: Mode) -> Result<()> {
         let flash = (self.link)()?;
-        let published = TABLE.publish(self.name, &[self.space, self.room, flash], mode);
+        let published = TABLE.publish(self.name, &[self.space, self.headroom, flash], mode);
         self.check_room(flash).and(published)
     }
 
     fn check_room(&self, flash: u64) -> Result<()> {
-        let excess = (flash + self.room).saturating_sub(self.space);
-        ensure!(excess == 0, "it must leave {} bytes free, and is {excess} bytes too large for that", self.room);
+        let excess = (flash + self.headroom).saturating_sub(self.space);
+        ensure!(excess == 0, "it must leave {} bytes free, and is {excess} bytes too large for that", self.headroom);
         Ok(())
     }
 }
@@ -209,7 +209,7 @@ mod tests {
 
     #[test]
     fn one_byte_of_the_room_is_an_error() {
-        let program = Program { space: 1000, room: 100, ..PROGRAMS[0] };
+        let program = Program { space: 1000, headroom: 100, ..PROGRAMS[0] };
         assert_eq!([1, 900, 901, 2000].map(|flash| program.check_room(flash).is_ok()), [true, true, false, false]);
     }
 }

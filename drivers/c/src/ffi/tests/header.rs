@@ -13,15 +13,15 @@ use quoring::{Cause, Diagnosis, Trouble};
 use crate::additions::digests::{NO_DIGESTS, RawDigests};
 use crate::additions::versions::RawVersions;
 use crate::application::RawEntry;
-use crate::border::config::Addition;
-use crate::border::{
-    CrcFunction, EXTENDED, FD, NO_READ_BACK, RawApp, RawCan, RawCanFrame, RawFlash, RawHooks, RawLink, RawRs485,
-    RawTime,
-};
 use crate::code::Code;
 use crate::config::{OneLink, RawAdditions, RawConfig};
 use crate::counters::RawCounter;
 use crate::cycle::{RawFrameFacts, RawReason};
+use crate::ffi::config::Addition;
+use crate::ffi::{
+    CrcFunction, EXTENDED, FD, NO_READ_BACK, RawApp, RawCan, RawCanFrame, RawFlash, RawHooks, RawLink, RawRs485,
+    RawTime,
+};
 use crate::functions::VERSION;
 use crate::reports::{EVENT_TEXTS, NO_NODE, RawEvent, RawPeer, RawStatus};
 use crate::service::{RawFacts, RawOrders, RawServiceFrame, action_number};

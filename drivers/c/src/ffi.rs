@@ -1,4 +1,4 @@
-//! The border to C: all uses of the caller's pointers and functions.
+//! The FFI boundary: all uses of the caller's pointers and functions.
 //!
 //! Only C creates values of the pointer types here, so each keeps what `quoring.h` says about it.
 //! Null is checked, but sizes and lifetimes cannot be. Structures are copied at any alignment,

@@ -19,12 +19,12 @@ use quoring::{
 };
 
 use super::board::{Devices, config};
-use crate::border::{Given, Handle, In, Out};
 use crate::code::Code;
 use crate::config::RawConfig;
 use crate::exports::{
     quoring_command_limit, quoring_memory, quoring_poll, quoring_start_abi1, quoring_submit, quoring_transfer,
 };
+use crate::ffi::{Given, Handle, In, Out};
 
 const MESSAGE: usize = 128;
 

@@ -6,9 +6,9 @@ use std::mem::zeroed;
 use std::rc::Rc;
 use std::{ptr, slice};
 
-use crate::border::{AppFunctions, ClockFunction, FlashFunctions, LinkFunctions, RawClock, RawLink, UserData};
 use crate::code::Code;
 use crate::config::RawConfig;
+use crate::ffi::{AppFunctions, ClockFunction, FlashFunctions, LinkFunctions, RawClock, RawLink, UserData};
 
 const PAGE: usize = 1024;
 

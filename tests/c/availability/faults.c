@@ -1,5 +1,5 @@
 /* The troubles of the field: which ones a seed draws, and when they come and go. */
-#include "judge.h"
+#include "availability.h"
 #include "rig_parts.h"
 
 /* These times are scaled. */

@@ -3,7 +3,7 @@
  *
  *  G. The actuator gets no frame after the end of its lease, or after one with a higher token.
  *  H. The rig finds nothing else, such as states that differ. */
-#include "judge.h"
+#include "availability.h"
 
 quoring_rig_verdict_t run(uint64_t seed, FILE *trace)
 {

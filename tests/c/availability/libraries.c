@@ -3,7 +3,7 @@
 #include <dlfcn.h>
 #include <stdlib.h>
 
-#include "judge.h"
+#include "availability.h"
 #include "quoring_cycle.h"
 #include "quoring_service.h"
 #include "quoring_time.h"
