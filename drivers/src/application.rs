@@ -1,4 +1,4 @@
-//! Applications as types, which run unchanged on a board, in a test cluster and in the simulator.
+//! The `Application` trait: the same type runs on a board, in a test cluster and in the simulator.
 
 use quoring_core::Response;
 #[cfg(feature = "time")]
@@ -12,14 +12,14 @@ use crate::engine::applier::{CommandContext, RestoreError, SaveError};
 #[cfg(feature = "typed")]
 use crate::engine::applier::{StoredFingerprint, TypedContext};
 
-/// A replicated state machine: the state of an application, and what a command does to it.
+/// A replicated state machine: the application's state, and how commands change it.
 ///
 /// [`Committed::update`] keeps it up to date. [`testing::Cluster`](crate::guide::testing) and the
 /// simulator test the same type on a host.
 ///
-/// The same commands must lead to the same state and to the same responses on every node. So do not
-/// read clocks, sensors or random numbers here: put such values into the commands. For deadlines,
-/// use the [time of the cluster](crate::guide::time).
+/// It must be deterministic: the same commands must produce the same state and responses on every
+/// node. Do not read clocks, sensors or random numbers here; put such values into the commands. For
+/// deadlines, use [cluster time](crate::guide::time).
 ///
 /// ```
 /// use quoring::state::{Application, Response, RestoreError, SaveError, StateReader, StateWriter};
@@ -61,9 +61,9 @@ pub trait Application {
         self.apply(command)
     }
 
-    /// Returns the function that accepts the commands which this firmware knows; by default, none.
-    /// It takes the place of [`Config::admit`](crate::Config::admit). If the log has another
-    /// command, the node stops with [`Halt::UnknownCommand`](crate::Halt::UnknownCommand).
+    /// Returns a function that accepts the commands this firmware knows; by default, none. It
+    /// replaces [`Config::admit`](crate::Config::admit). If the log contains an unknown command,
+    /// the node halts with [`Halt::UnknownCommand`](crate::Halt::UnknownCommand).
     #[cfg(feature = "typed")]
     fn known_commands(&self) -> Option<crate::Admit> {
         None
@@ -75,7 +75,7 @@ pub trait Application {
         None
     }
 
-    /// Changes the state when the time of the cluster, `now`, has reached the
+    /// Updates the state when cluster time, `now`, reaches the
     /// [`next_deadline`](Self::next_deadline). It must remove that deadline or move it to a later
     /// time. All nodes call this before the same entry.
     ///
@@ -96,24 +96,24 @@ pub trait Application {
     /// Writes the whole state into a snapshot, in any number of pieces.
     ///
     /// # Errors
-    /// Those of the writer.
+    /// Any error from the writer.
     async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError>;
 
-    /// Replaces the whole state by that of a snapshot. Bytes that are left over are ignored.
+    /// Replaces the whole state with the snapshot's. Trailing bytes are ignored.
     ///
     /// # Errors
-    /// Those of the reader, or [`RestoreError::Refused`] for a state that this firmware does not
-    /// know. The state may then be half replaced. After [`RestoreError::TooShort`] or
+    /// Any error from the reader, or [`RestoreError::Refused`] for a state that this firmware does
+    /// not know. The state may then be partly replaced. After [`RestoreError::TooShort`] or
     /// [`RestoreError::Incomplete`], the next update restores again, 10 ms later. After `Refused`,
     /// or 100 failures in a row, the node halts with
     /// [`Halt::StateRefused`](crate::Halt::StateRefused).
     async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError>;
 
-    /// Writes into `digest` what must be the same on all nodes: the whole state, unless you write
-    /// less. Only [`Committed::compare_states`] needs it.
+    /// Writes the data that must match on all nodes into `digest`; by default, the whole state.
+    /// Only [`Committed::compare_states`] uses it.
     ///
     /// # Errors
-    /// Those of `save`.
+    /// The same as `save`.
     #[cfg(feature = "digests")]
     async fn digest(&self, digest: &mut DigestWriter) -> Result<(), SaveError> {
         self.save(digest).await
@@ -177,7 +177,7 @@ pub trait StateWriter {
     /// See [`SaveError`].
     async fn write(&mut self, bytes: &[u8]) -> Result<(), SaveError>;
 
-    /// Returns what a typed state must know, if this is the snapshot of a node.
+    /// Returns the context for a typed state, if a node is saving this snapshot.
     #[doc(hidden)]
     #[cfg(feature = "typed")]
     fn typed_context(&self) -> Option<TypedContext> {
@@ -197,7 +197,7 @@ pub trait StateReader {
     /// Copies the next bytes into `buffer` until it is full.
     ///
     /// # Errors
-    /// [`RestoreError::TooShort`] if the state ends before. See [`RestoreError`] for others.
+    /// [`RestoreError::TooShort`] if the state ends early. See [`RestoreError`] for others.
     async fn fill(&mut self, mut buffer: &mut [u8]) -> Result<(), RestoreError> {
         while !buffer.is_empty() {
             let len = self.read(buffer).await?;
@@ -223,14 +223,14 @@ pub trait StateReader {
         Ok(rest)
     }
 
-    /// Returns what a typed state must know, if this is the snapshot of a node.
+    /// Returns the context for a typed state, if a node is restoring this snapshot.
     #[doc(hidden)]
     #[cfg(feature = "typed")]
     fn typed_context(&self) -> Option<TypedContext> {
         None
     }
 
-    /// Takes what a typed state has found in the snapshot.
+    /// Receives the fingerprint that a typed state found in the snapshot.
     #[doc(hidden)]
     #[cfg(feature = "typed")]
     fn handle_fingerprint(&mut self, stored: StoredFingerprint) {

@@ -1,4 +1,4 @@
-//! The asynchronous front end: a future for each task of the engine, and the core under a lock.
+//! The async front end: a future for each task of the engine, and the core under a lock.
 
 // First, because rustdoc shows the methods of `Node` in the order of the modules.
 pub(crate) mod client;

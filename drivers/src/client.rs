@@ -1,7 +1,7 @@
-//! The commands and reads that are on their way, and the reasons why they fail.
+//! In-flight commands and reads, and their errors.
 //!
 //! The methods of [`Node`](crate::Node), [`Session`](crate::Session) and [`Stream`](crate::Stream)
-//! return these types. [Clients](crate::guide::clients) says what is guaranteed.
+//! return these types. [Commands and reads](crate::guide::clients) states the guarantees.
 
 pub use quoring_core::{ClientId, CloseReason, Lost, Rejection, RequestId};
 

@@ -8,7 +8,7 @@
 //! With the feature `event-loop`, hosts also have `event_loop::LoopClock`.
 //!
 //! [`OnBoard`] adds a random number and the id of the chip to a clock. [`check_runs_during`] checks
-//! on a board that a clock does not stand still.
+//! on a board that a clock does not stall.
 
 mod check;
 #[cfg(feature = "embassy-time")]

@@ -1,9 +1,10 @@
-//! A complete hot-standby controller: one board of several drives the output, and another one takes
-//! over when it fails. [The tutorial](crate::guide::integration) builds a product with it.
+//! A complete hot-standby controller: the active board drives the output, and a standby takes over
+//! when it fails. The [Rust tutorial](crate::guide::integration) builds a product with it.
 //!
-//! You write a [state](crate::typed::TypedState), the [`Settings`], and a function that gets each
-//! [`Cycle`]. The [`Controller`] replicates the state, monitors the inputs, ends the outputs in
-//! time, feeds the watchdog, sends the health frames, and serves the buttons BEGIN and ERASE.
+//! You write a [state](crate::typed::TypedState), the [`Settings`], and a control function that is
+//! called with each [`Cycle`]. The [`Controller`] replicates the state, monitors the inputs,
+//! switches the outputs off in time, feeds the watchdog, sends the health frames, and handles the
+//! BEGIN and ERASE buttons.
 //!
 //! | to run it | pass the settings and your function to |
 //! |---|---|
@@ -43,5 +44,5 @@ pub use crate::engine::timing::FlashTiming;
 #[doc(no_inline)]
 pub use crate::transport::can::CanConfig;
 
-/// The most data bytes in an input or an output.
+/// The maximum data length of an input or output, in bytes.
 const DATA: usize = 8;

@@ -1,21 +1,22 @@
-//! Checksums from the CRC unit of a chip.
+//! Checksums with a chip's hardware CRC unit.
 
 use core::fmt;
 
 use quoring_ring::DEFAULT_CRC32C;
 
-/// The longest input of the comparison. It has more than 255 bytes, and ends within a word.
+/// The longest self-test input. It exceeds 255 bytes, and ends within a word.
 const LONGEST: usize = 259;
 
-/// The bytes of the comparison, from which inputs begin at each place in a word.
+/// The self-test data. Inputs start at every offset within a word.
 #[repr(align(4))]
 struct Sample([u8; LONGEST + 3]);
 
-/// Returns `crc` if it computes the same as the software, for [`Config::crc`](crate::Config::crc).
+/// Returns `crc` if it matches the software implementation, for
+/// [`Config::crc`](crate::Config::crc).
 ///
-/// Pass each function for a CRC unit through this at each start, before the log is opened. With a
-/// wrong one, a good log would look damaged. The comparison has inputs of many lengths at each
-/// alignment, empty ones among them, and continues checksums that `crc` has not computed before.
+/// Check each hardware CRC function with this at each start, before the log is opened. With a wrong
+/// one, a good log would look damaged. The self-test uses inputs of many lengths at each alignment,
+/// empty ones among them, and continues checksums that `crc` has not computed before.
 ///
 /// # Errors
 /// [`WrongCrc`] if a result differs.

@@ -1,8 +1,8 @@
 //! An event loop for hosts: one thread runs a node, its application and its clients.
 //!
 //! [`EventLoop`] is the executor. [`LoopClock`] and [`LoopUdp`] are the clock and the transport of
-//! a node on it, and [`TcpListener`] accepts the clients. The [guide](crate::guide::linux) has the
-//! rules for a service.
+//! a node on it, and [`TcpListener`] accepts the clients. [Event loop on
+//! Linux](crate::guide::linux) lists the rules for a service.
 //!
 //! One turn of the loop:
 //!
@@ -13,8 +13,8 @@
 //! ```
 //!
 //! The spawned tasks come first, so that the node finds the commands of all clients, and sends and
-//! writes them together. But after a millisecond the main future gets one too, so that no crowd of
-//! clients can hold up heartbeats or snapshots.
+//! writes them together. But after a millisecond the main future gets one too, so that a burst of
+//! clients cannot delay heartbeats or snapshots.
 //!
 //! # A service
 //!
@@ -167,7 +167,7 @@ impl EventLoop {
     /// Creates a loop without tasks.
     ///
     /// # Errors
-    /// The operating system returned an error, for instance because too many files are open.
+    /// The operating system returned an error, for example because too many files are open.
     pub fn new() -> io::Result<Self> {
         let poll = mio::Poll::new()?;
         let queue = Arc::new(RunQueue::new(mio::Waker::new(poll.registry(), WAKE_UP)?));
@@ -194,7 +194,7 @@ impl EventLoop {
     }
 
     /// Runs `main` and the spawned tasks until `main` ends, and returns its result. Make the node
-    /// and its application a part of `main`: it never waits behind a crowd of tasks.
+    /// and its application a part of `main`: it never waits behind a backlog of tasks.
     ///
     /// # Panics
     /// A task panics, this is called by a future that the loop runs, or the operating system cannot

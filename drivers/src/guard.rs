@@ -1,13 +1,13 @@
-//! A guard for an actuator of your own on the bus. It lets the actuator obey only the present
-//! holder of the output lease, refuse old frames, and go safe by itself.
-//! [The guide](crate::guide::devices) explains it.
+//! A guard for your own actuator on the bus. With it, the actuator obeys only the current lease
+//! holder, rejects stale frames, and enters its safe state on its own. See [Actuators and
+//! panels](crate::guide::devices).
 //!
 //! ```text
 //!   actuator --- status: its time, 3 bytes ------------------> all boards
-//!   actuator <-- header: token and stamp, 4 bytes; a value --- the holder
+//!   actuator <-- header: token and stamp, 4 bytes; a value --- the active node
 //! ```
 //!
-//! The stamp is the actuator's own time at which the frame was made, so it tells the frame's age.
+//! The stamp is the actuator's own time at which the frame was made, so it gives the frame's age.
 //! All times are milliseconds of the caller's own clock, and may wrap. The bytes are those of
 //! `quoring_guard.h` in C. This module uses nothing else of the library, and stores nothing.
 //!
@@ -26,7 +26,7 @@
 /// Times and stamps have 24 bits on the bus.
 const STAMP_MASK: u32 = 0xFF_FFFF;
 
-/// The side of the actuator.
+/// The actuator's side of the protocol.
 #[derive(Clone, Debug)]
 pub struct Guard {
     offset: u32,
@@ -44,7 +44,8 @@ struct Accepted {
 }
 
 impl Accepted {
-    /// Returns whether it is of a later holder than `last`, or a later frame of the same.
+    /// Returns whether it comes from a later lease holder than `last`, or is a later frame from the
+    /// same one.
     fn is_newer_than(&self, last: &Self) -> bool {
         match self.token.wrapping_sub(last.token).cast_signed() {
             0 => (self.stamp.wrapping_sub(last.stamp) << 8).cast_signed() > 0,
@@ -57,9 +58,9 @@ impl Guard {
     /// Creates a guard, which is not live at first.
     ///
     /// - It refuses frames that are older than `max_age_ms`, or than `hold_ms` if that is less.
-    /// - It stays live for `hold_ms` after a frame. To ride through a takeover, choose more than
-    ///   `quoring bound --lease` prints.
-    /// - `random` must differ at each start. A count of the starts times 2^20 will do.
+    /// - It stays live for `hold_ms` after a frame. To ride through a failover, choose more than
+    ///   the time that `quoring bound --lease` prints.
+    /// - `random` must differ at each start. A boot counter times 2^20 will do.
     #[must_use]
     pub const fn new(max_age_ms: u16, hold_ms: u16, random: u32) -> Self {
         let max_age_ms = if max_age_ms < hold_ms { max_age_ms } else { hold_ms };
@@ -74,7 +75,7 @@ impl Guard {
     }
 
     /// Returns whether to obey the value behind this header. Of two frames with the same stamp, it
-    /// takes only the first. So use one guard for each kind of frame, all with the same `random`.
+    /// accepts only the first. So use one guard for each kind of frame, all with the same `random`.
     pub fn accept(&mut self, header: [u8; 4], now_ms: u32) -> bool {
         let [token, ..] = header;
         let frame = Accepted { token, stamp: u32::from_le_bytes(header) >> 8, at_ms: now_ms };
@@ -97,8 +98,8 @@ impl Guard {
         self.last.is_some()
     }
 
-    /// Forgets the token, so that a rescued or new cluster is obeyed. That is safe, because the
-    /// frames of earlier holders are too old by then.
+    /// Forgets the fencing token, so that a rescued or new cluster is obeyed. That is safe, because
+    /// the frames of earlier lease holders are too old by then.
     fn forget_after_hold(&mut self, now_ms: u32) {
         self.last = self.last.filter(|last| now_ms.wrapping_sub(last.at_ms) <= self.hold_ms.into());
     }
@@ -118,14 +119,15 @@ impl Device {
         Self { heard: None }
     }
 
-    /// Takes the time from a status of the actuator. `now_ms` must not be earlier than its arrival.
+    /// Records the time from the actuator's status frame. `now_ms` must not be earlier than its
+    /// arrival.
     pub const fn hear(&mut self, time: [u8; 3], now_ms: u32) {
         let [low, middle, high] = time;
         self.heard = Some((u32::from_le_bytes([low, middle, high, 0]), now_ms));
     }
 
-    /// Returns the header for a value. Read the clock once, and pass the
-    /// [token](crate::OutputLease::token) for that time. Returns `None`, and there is nothing to
+    /// Returns the header for a value. Read the clock once, and pass the [fencing
+    /// token](crate::OutputLease::token) for that time. Returns `None`, and there is nothing to
     /// send, if the token is 0 or no status has come for 10 s.
     #[must_use]
     pub fn header(&self, token: u32, now_ms: u32) -> Option<[u8; 4]> {

@@ -1,6 +1,6 @@
-//! Changes of the cluster: its members, its leader and its firmware.
+//! Membership changes, leadership transfer and firmware checks.
 //!
-//! [Members](crate::guide::members) shows how to add, remove and exchange nodes, and how to use a
+//! [Membership](crate::guide::members) shows how to add, remove and replace nodes, and how to use a
 //! witness.
 
 #[cfg(feature = "witness")]

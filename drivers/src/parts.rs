@@ -1,5 +1,5 @@
-//! What the C library, the simulator and the macros need beyond the interface for users. This
-//! module may change in any version.
+//! What the C library, the simulator and the macros need beyond the public API. This module may
+//! change in any version.
 
 pub use quoring_ring::Memory;
 

@@ -1,10 +1,12 @@
-//! A node for programs without an executor, such as a main loop or an RTIC task. It has no future,
-//! lock or waker, and works only while you call [`PlainNode::poll`]. The C library is such a node.
+//! A polled node, for programs without an executor, such as a main loop or an RTIC task. It has no
+//! future, lock or waker, and works only while you call [`PlainNode::poll`]. The C library is such
+//! a node.
 //!
-//! It runs the same engine as an asynchronous node, so a cluster may have both kinds.
-//! [In a main loop](crate::guide::main_loop) has a whole program.
+//! It runs the same engine as an async node, so a cluster may have both kinds. [Rust in a main
+//! loop](crate::guide::main_loop) shows a complete program.
 //!
-//! One round of a poll takes a message to its result, and a command to the link:
+//! In one round of a poll, a received message is processed to its result, and a command reaches the
+//! link:
 //!
 //! ```text
 //! receiver --> applier --> ticker --> requests --> replicators --> log writer
@@ -32,7 +34,7 @@ mod time;
 #[cfg(feature = "witness")]
 mod witness;
 
-/// Runs a repair such as [`format_log`](crate::format_log) to its end, before the node starts.
+/// Runs a repair such as [`format_log`](crate::format_log) to completion, before the node starts.
 pub use embassy_futures::block_on;
 pub use quoring_ports::{Link, PolledStore, Received, Sending, SnapshotPiece, Write, WriteError};
 

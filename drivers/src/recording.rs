@@ -1,4 +1,4 @@
-//! Recordings of a node, to repeat on a host what happened on a board. Needs the feature
+//! Recordings of a node, to replay on a host what happened on a board. Needs the feature
 //! `recording`.
 //!
 //! ```
@@ -23,7 +23,7 @@ pub use quoring_core::recording::Recorder;
 /// A recorder in RAM. It keeps the start of the node, and after it the newest parts that fit into
 /// `SIZE` bytes.
 ///
-/// While nothing was overwritten, the whole run can be repeated. Later, only the recorded states
+/// While nothing was overwritten, the whole run can be replayed. Later, only the recorded states
 /// and the received messages can be shown.
 ///
 /// ```text
@@ -105,7 +105,8 @@ impl<const SIZE: usize> RecorderMemory<SIZE> {
     fn begin(&mut self, length: usize, is_start: bool) {
         let size = (LENGTH + length) as u32;
         if is_start {
-            // The ring begins after the start. Until the start is written, it is the whole ring.
+            // The ring follows the node's start record. Until that is written, it is the whole
+            // ring.
             (self.magic, self.size) = (MAGIC, SIZE as u32);
             (self.lost, self.pinned, self.oldest, self.used) = (0, 0, 0, 0);
         } else if self.pinned == 0 {

@@ -1,5 +1,5 @@
-//! A whole node for a program on `tokio` or any other executor: a log in a folder, authenticated
-//! UDP, and your application. The [guide](crate::guide::tokio) has a complete program.
+//! A complete node for a program on `tokio` or any other executor: a log in a folder, authenticated
+//! UDP, and your application. [Tokio service](crate::guide::tokio) shows a complete program.
 
 mod jobs;
 mod locked;
@@ -26,7 +26,7 @@ use crate::store::file::FileSize;
 use crate::{Application, Clock, ClusterId, Config, Duration, Lost, Node, NodeId, NodeSet, ProposeError};
 use crate::{Response, Session, Term};
 
-/// How often a service looks whether there is a leader, or whether it has the lease.
+/// How often a service checks whether there is a leader, or whether it has the lease.
 const RETRY: Duration = Duration::from_millis(10);
 
 /// What a [`Service`] needs to start.
@@ -43,9 +43,9 @@ pub struct ServiceConfig {
     pub size: FileSize,
     /// The random secret that all nodes of the cluster have, and no other machine.
     pub key: [u8; 16],
-    /// What tells this machine from others, so that a copy of the log does not start there. `None`
-    /// stands for [`machine_id`](crate::clock::system::machine_id), and an empty id for no check.
-    /// A byte order mark before a text does not count, nor does a line break or a zero after it.
+    /// The unique id of this machine, so that a copy of the log does not start there. `None` stands
+    /// for [`machine_id`](crate::clock::system::machine_id), and an empty id for no check. A byte
+    /// order mark before a text does not count, nor does a line break or a zero after it.
     pub machine_id: Option<Vec<u8>>,
 }
 
@@ -67,7 +67,7 @@ impl ServiceConfig {
 }
 
 /// The handle of a node that runs on a thread of its own until the process ends. Copy it to any
-/// task. No method waits for the disk or the network by blocking.
+/// task. No method blocks on the disk or the network.
 pub struct Service<A: 'static>(&'static Running<A>);
 
 /// What the handles share with the thread of the node.
@@ -102,8 +102,8 @@ impl<A: Application + Send> Service<A> {
         self.unless_stopped(self.propose_in_session(command)).await.unwrap_or(Err(Lost::Halted.into()))
     }
 
-    /// Calls `look` with a state that has every command which was done before this call, on any
-    /// machine. It waits for as long as there is no majority.
+    /// Calls `look` with a state that reflects every command that completed before this call, on
+    /// any machine. It waits for as long as there is no majority.
     ///
     /// # Errors
     /// The node has stopped.
@@ -117,14 +117,14 @@ impl<A: Application + Send> Service<A> {
         Ok(self.read_local(look))
     }
 
-    /// Calls `look` at once with the state of this machine, which may be an old one.
+    /// Calls `look` at once with the state of this machine, which may be stale.
     pub fn read_local<T>(&self, look: impl FnOnce(&A) -> T) -> T {
         look(&Locked(&self.0.application).lock())
     }
 
-    /// Runs a job on one machine at a time: the one with the lease. When the lease ends, the future
-    /// of the job is dropped, and the next holder calls `job` anew. Its argument is higher for
-    /// each later holder, so that a server can refuse what an earlier holder still sends.
+    /// Runs a job on one machine at a time: the lease holder. When the lease ends, the job's future
+    /// is dropped, and the next lease holder calls `job` again. Its argument is a fencing token, so
+    /// that a server can reject late requests from an earlier lease holder.
     ///
     /// Returns the result of the job if that ends, and the lease then stays here. If the job panics
     /// or this future is dropped, the lease passes to a machine on which such a call waits.
@@ -159,7 +159,7 @@ impl<A: Application + Send> Service<A> {
         io::Error::other(self.0.failure.wait().await.as_str())
     }
 
-    /// Returns the node, for its status, its events, more sessions or a change of the members.
+    /// Returns the node, for its status, its events, more sessions or a membership change.
     pub const fn node(&self) -> Node<'static, ServicePlatform> {
         self.0.node
     }
@@ -185,7 +185,7 @@ impl<A: Application + Send> Service<A> {
         }
     }
 
-    /// Polls `job` only while this node holds the lease with this token.
+    /// Polls `job` only while this node holds the lease with this fencing token.
     async fn while_holding<T>(&self, token: Term, job: impl Future<Output = T>) -> Option<T> {
         let mut job = pin!(job);
         while self.token() == Some(token) {

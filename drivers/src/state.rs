@@ -1,4 +1,4 @@
-//! A replicated state whose commands and snapshots are bytes in a format of your own.
+//! A replicated state whose commands and snapshots are bytes in your own format.
 //!
 //! Pass a [`ByteState`] or your own [`Application`] to
 //! [`Committed::update`](crate::Committed::update), or perform each [`Step`] yourself.

@@ -1,8 +1,8 @@
-//! What a node tells about itself: its events, its progress and its faults.
+//! A node's events, progress and faults.
 //!
-//! Begin with [`Node::status`](crate::Node::status) and
-//! [`Node::waits_for`](crate::Node::waits_for). [Diagnosis](crate::guide::diagnosis) explains the
-//! numbers of the faults.
+//! Start with [`Node::status`](crate::Node::status) and
+//! [`Node::waits_for`](crate::Node::waits_for). [Diagnostics](crate::guide::diagnosis) explains the
+//! fault codes.
 
 pub use quoring_core::{Cause, EntryId, Event, LogIndex, PeerStatus, Refusals, StepDownReason, Term, Trouble};
 pub use quoring_ring::Position;

@@ -1,4 +1,4 @@
-//! Tests of your own application, store, transport and clock on a host.
+//! Host tests for your application, store, transport and clock.
 //!
 //! [`Cluster`] runs your [`Application`](crate::Application) on a cluster in one process:
 //!

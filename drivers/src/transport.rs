@@ -19,8 +19,8 @@
 //!
 //! With the feature `event-loop`, hosts also have `event_loop::LoopUdp`.
 //!
-//! The [guide](crate::guide::links) says which link needs what, and
-//! [`LINKS.md`](crate::guide::formats::links) draws the bytes.
+//! [Transports](crate::guide::links) helps to choose one, and
+//! [`LINKS.md`](crate::guide::formats::links) specifies the wire formats.
 
 #[cfg(feature = "can")]
 pub mod can;

@@ -1,8 +1,8 @@
-//! A state and commands as types of your own, which `serde` and `postcard` turn into bytes.
+//! Replicated state and commands as your own Rust types, serialized with `serde` and `postcard`.
 //!
 //! Implement [`TypedState`] once, and put the state into the replica that suits your program:
 //!
-//! | it runs | in a | which sends commands with |
+//! | environment | replica | methods for commands |
 //! |---|---|---|
 //! | on an executor, such as Embassy | [`SharedReplica`] | `propose` and `send` |
 //! | in a main loop | [`Replica`] | `submit` |
@@ -51,27 +51,27 @@
 //!
 //! # Sizes
 //!
-//! The number after the state, `BYTES`, is the most that the encoded state or a command takes. A
-//! `u8` or a `bool` takes one byte, a `u16` up to three, a `u32` up to five, a `u64` up to ten, and
-//! an `f32` four. A variant or a length adds one byte below 128, and two below 16,384. For a list
-//! or a text, take `heapless` 0.9 with its feature `serde`: a `Vec<u32, 8>` takes up to 1 + 8 × 5
+//! The replica's `BYTES` parameter is the maximum encoded size of the state or a command. A `u8` or
+//! a `bool` takes one byte, a `u16` up to three, a `u32` up to five, a `u64` up to ten, and an
+//! `f32` four. A variant or a length adds one byte below 128, and two below 16,384. For a list or a
+//! string, use `heapless` 0.9 with its feature `serde`: a `Vec<u32, 8>` takes up to 1 + 8 × 5
 //! bytes.
 //!
-//! Only a command must fit into `FRAME`, with 80 bytes more. The state must fit into the flash for
-//! one snapshot, with 950 bytes more. Saving and restoring need
-//! [stack for four times its size](crate::guide::snapshots).
+//! Only a command must fit into `FRAME`, plus 80 bytes. The state must fit into the flash for one
+//! snapshot, plus 950 bytes. Saving and restoring need [four times its size in
+//! stack](crate::guide::snapshots).
 //!
 //! - A longer command is not sent, and a reply of more than 32 bytes is not delivered: see
 //!   [`Error`].
-//! - A longer state is not saved. The node reports that and goes on, until its log is full. Send
+//! - A longer state is not saved. The node reports that and continues, until its log is full. Send
 //!   commands that shrink the state, or install firmware with a higher `BYTES`.
 //!
 //! # Determinism
 //!
-//! Healthy nodes differ if a state or a command has one of these:
+//! Healthy nodes diverge if a state or command uses one of these:
 //!
-//! - **`HashMap` or `HashSet`:** each node iterates and encodes in another order. Use `BTreeMap`
-//!   and `BTreeSet`. `check_typed` finds it.
+//! - **`HashMap` or `HashSet`:** each node iterates and encodes in a different order. Use
+//!   `BTreeMap` and `BTreeSet`. `check_typed` finds it.
 //! - **`#[serde(skip)]` on a field:** a restore resets the field. `check_typed` finds it.
 //! - **`#[serde(other)]`:** old firmware applies a new variant as that one instead of halting.
 //!   `check_typed_update` finds it.
@@ -84,10 +84,10 @@
 //!
 //! You can append variants to any enum, and fields to the outermost struct. Other changes of the
 //! state need a `Migration`, and other changes of a command need a new variant. Without one, the
-//! updated node halts and keeps its log. [Changing a typed state](crate::guide::typed_updates) has
-//! the rules, and a test for an update.
+//! updated node halts and keeps its log. [Changing a typed state](crate::guide::typed_updates)
+//! lists the rules, and a test for an update.
 //!
-//! Bytes that are no command are refused before they reach the log. That check takes the place of
+//! Bytes that are not a valid command are rejected before they reach the log. That check replaces
 //! `Config::admit`. A node that finds a command of newer firmware in its log never skips it, but
 //! halts with [`Halt::UnknownCommand`](crate::Halt::UnknownCommand).
 

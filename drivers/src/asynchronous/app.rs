@@ -28,15 +28,14 @@ use crate::engine::Halt;
 use crate::engine::applier::{Applier, ApplierNeed, RestoreError, Restoring, committed};
 use crate::store::LogStore;
 
-/// The pause before a step that the application has left undone comes again. Without it, the
-/// processor would never sleep, and tasks of a lower priority would never run.
+/// The delay before an unfinished step is retried. Without it, the processor would never sleep, and
+/// lower-priority tasks would starve.
 const RETRY_PAUSE: Duration = Duration::from_millis(10);
 
 /// The handle for the application. It yields the committed commands, and snapshots to save and to
 /// restore.
 ///
-/// Each committed entry comes once, in the order of the log, and only when it is durable on this
-/// node.
+/// Each committed entry is delivered once, in log order, and only after it is durable on this node.
 pub struct Committed<'a, P: Platform> {
     shared: &'a Shared<'a, P>,
     applier: Applier<'a>,
@@ -51,7 +50,7 @@ enum Current {
     None,
     Apply,
     Save,
-    /// A step that comes again unless it is done.
+    /// A step that is repeated until it is done.
     Repeating,
 }
 
@@ -65,8 +64,8 @@ pub enum Step<'s, 'a, P: Platform> {
     /// Replace your state by this snapshot. This is the first step after a restart if the store
     /// holds a snapshot. It also comes when this node was behind and the leader sent its snapshot.
     Restore(Restore<'s, 'a, P>),
-    /// The time that you set with `Committed::set_timer` has come; this is the current time of the
-    /// cluster. All nodes get this step before the same entry. It never comes if you set no timer.
+    /// The timer set with `Committed::set_timer` has fired; the value is the current cluster time.
+    /// All nodes get this step before the same entry. It never occurs without a timer.
     Timer(Timestamp),
 }
 
@@ -186,10 +185,11 @@ impl<'a, P: Platform> Committed<'a, P> {
         self.applier.finish(&mut self.shared, response);
     }
 
-    /// Returns whether another entry is committed already. An application with a store of its own
-    /// can collect entries in one transaction, and end it when this returns `false`. The entry may
-    /// be one that is not a step, such as the first one of a new leader. The transaction may then
-    /// stay open until the next command. If it is lost, the log still has its commands.
+    /// Returns whether another entry is already committed. An application with its own database can
+    /// batch entries in one transaction, and commit it when this returns `false`. The next entry
+    /// may not produce a step, such as a new leader's first entry. The transaction may then stay
+    /// open until the next command. If the transaction is lost, the log still contains its
+    /// commands.
     pub fn has_next(&self) -> bool {
         // An entry that was dropped without a response is completed only by the next step.
         let last = if matches!(self.current, Current::Apply) { self.applier.entry() } else { self.applier.applied() };

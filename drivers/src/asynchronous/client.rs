@@ -1,5 +1,5 @@
-//! The handles of clients: for commands, sessions, streams, linearizable reads, leadership
-//! transfer, changes of the members, and watching the node.
+//! Client handles for commands, sessions, streams, linearizable reads, leadership transfer,
+//! membership changes and status changes.
 
 // First, because rustdoc shows the methods of `Node` in the order of the modules.
 mod node;

@@ -33,17 +33,16 @@ use crate::sizes::{checked_entries, checked_ring};
 /// }
 /// ```
 ///
-/// The ring has space for eight messages, and one entry for each 64 bytes, unless you say
-/// otherwise. `ring` counts units of 8 bytes. It and `entries` are powers of two, so this does not
-/// compile:
+/// The ring has space for eight messages, and one entry for each 64 bytes, by default. `ring`
+/// counts units of 8 bytes. It and `entries` are powers of two, so this does not compile:
 ///
 /// ```compile_fail,E0080
 /// # use quoring::{Platform, resources};
 /// fn start<Board: Platform>(memory: &mut resources!(Board, nodes: 3, frame: 256, ring: 100)) {}
 /// ```
 ///
-/// Use one constant for `frame` and for the largest record in the type of the store. If the store
-/// takes less, the start fails with [`RecordTooSmall`](crate::ConfigError::RecordTooSmall).
+/// Use one constant for `frame` and for the largest record in the type of the store. If the store's
+/// limit is lower, the start fails with [`RecordTooSmall`](crate::ConfigError::RecordTooSmall).
 #[macro_export]
 macro_rules! resources {
     ($platform:ty, nodes: $nodes:expr, frame: $frame:expr $(, ring: $ring:expr)? $(, entries: $entries:expr)?
@@ -71,7 +70,7 @@ macro_rules! resources {
 
 /// All memory of one node. The node allocates nothing.
 ///
-/// | parameter | is |
+/// | parameter | meaning |
 /// |---|---|
 /// | `RING` | the size of the log buffer in RAM, in units of 8 bytes: a power of two |
 /// | `ENTRIES` | the largest number of entries in that buffer: a power of two |
@@ -79,11 +78,12 @@ macro_rules! resources {
 /// | `FRAME` | the size of the largest message in bytes |
 /// | `CLIENTS` | the largest number of clients that wait for a response on this node, 1 to 64 |
 /// | `SESSIONS` | the largest number of sessions in the cluster; 0 if you use none |
-/// | `FORWARD` | the buffer for commands on their way to the leader, in bytes; usually `FRAME` |
-/// | `BATCH` | how many bytes of entries one write to the store takes; at least `FRAME` |
+/// | `FORWARD` | the buffer for commands being forwarded to the leader, in bytes; usually `FRAME` |
+/// | `BATCH` | the maximum size of one write to the store, in bytes; at least `FRAME` |
 ///
-/// [Tuning](crate::guide::tuning) says how to choose them. Use the same `SESSIONS` on all nodes: a
-/// node [halts](crate::Halt::Sessions) if the cluster keeps more sessions than it has space for.
+/// [Tuning](crate::guide::tuning) explains how to choose them. Use the same `SESSIONS` on all
+/// nodes: a node [halts](crate::Halt::Sessions) if the cluster keeps more sessions than it has
+/// space for.
 ///
 /// The initial image is all zero, so a static goes into `.bss`:
 ///

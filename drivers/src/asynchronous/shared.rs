@@ -75,7 +75,7 @@ pub(crate) struct Wakers<'a, P: Platform> {
     /// The task that waits until the stream is closed.
     pub(crate) stream_closed: Wake<P::Mutex>,
     pub(crate) replicators: &'a [Doorbell<P::Mutex>],
-    /// The clients in the table of waiters, by slot.
+    /// The clients in the waiter table, by slot.
     pub(crate) waiters: &'a [TaskWaker<P::Mutex>],
 }
 
@@ -86,7 +86,7 @@ pub(crate) struct State<'a> {
     pub(crate) waiter_table: WaiterTable<'a>,
     /// The deadline at which the ticker wakes up.
     pub(crate) ticker_deadline: Instant,
-    /// The latest time that the clock has shown.
+    /// The latest clock reading.
     pub(crate) latest_time: Instant,
     /// The clients that wait for a read, or for a transfer of leadership.
     pub(crate) waiter_list: WaiterList,
@@ -170,7 +170,7 @@ impl<'a, P: Platform> Shared<'a, P> {
     /// Runs `access` under the lock. It must change nothing that a task watches; use
     /// [`step`](Self::step) for that.
     pub(crate) fn with<R>(&self, access: impl FnOnce(&mut State<'a>) -> R) -> R {
-        // `borrow_mut` would be a call in a build for size.
+        // `borrow_mut` would be a function call in a size-optimized build.
         self.state.lock(|state| match state.try_borrow_mut() {
             Ok(mut state) => access(&mut state),
             Err(_) => called_under_lock(),
@@ -198,7 +198,7 @@ impl<'a, P: Platform> Shared<'a, P> {
         FrontEnd::now(&mut front)
     }
 
-    /// Returns the time for the stamp of a command. Without time stamps, the clock is not read.
+    /// Returns the time for the stamp of a command. Without timestamps, the clock is not read.
     pub(crate) fn stamp_time(&self) -> Instant {
         if cfg!(feature = "time") { self.now() } else { Instant(0) }
     }
@@ -341,7 +341,7 @@ impl<'a, P: Platform> Shared<'a, P> {
     }
 }
 
-/// Ends the program. The many users of the lock share this code.
+/// Panics. The many users of the lock share this code.
 #[cold]
 #[inline(never)]
 fn called_under_lock() -> ! {

@@ -17,7 +17,7 @@ type Started<'a, P, const PEERS: usize> = (Node<'a, P>, Committed<'a, P>, Runner
 
 /// Starts a node: replays its log from the store and returns its three handles. The node does
 /// nothing until its [`Runner`] runs. No other task of the executor runs while it reads the log, so
-/// mind [the watchdog](crate::guide::board).
+/// allow for that in [the watchdog timeout](crate::guide::board).
 ///
 /// Cancel-safe: if the future is dropped, so are store, transport and clock.
 ///

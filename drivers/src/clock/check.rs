@@ -1,4 +1,4 @@
-//! The check of a clock on its board.
+//! An on-target check that a clock keeps running.
 
 use core::fmt;
 
@@ -6,16 +6,16 @@ use quoring_core::Duration;
 
 use super::Clock;
 
-/// The clock has shown less time than has passed.
+/// The clock advanced by less than the elapsed time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub struct LostTime {
-    /// The time that the clock has shown; 0 if it went back.
+    /// The measured time; 0 if the clock went backward.
     pub shown: Duration,
 }
 
-/// Checks on a board that `clock` runs on during `action`, which takes at least `shortest`.
+/// Checks on a board that `clock` keeps running during `action`, which takes at least `shortest`.
 ///
 /// Before you rely on the [output lease](crate::guide::control), call it with the erase of a spare
 /// page that holds data, and with each sleep mode that you use. Let another timer end the sleep.
@@ -32,7 +32,7 @@ pub struct LostTime {
 /// ```
 ///
 /// # Errors
-/// The clock has shown less than `shortest`.
+/// The clock advanced by less than `shortest`.
 pub fn check_runs_during(clock: &impl Clock, shortest: Duration, action: impl FnOnce()) -> Result<(), LostTime> {
     let before = clock.now();
     action();

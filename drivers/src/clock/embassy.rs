@@ -12,7 +12,7 @@ use super::Clock;
 /// timer queue, that is an executor of embassy.
 ///
 /// A driver with a 16-bit timer loses time if an erase keeps interrupts off for long. For a lease,
-/// see [the clocks of chips](crate::guide::board).
+/// see the section on clocks in [Board bring-up](crate::guide::board).
 ///
 /// `Duration` and `Instant` convert to and from those of Embassy:
 ///

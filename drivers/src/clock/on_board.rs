@@ -1,4 +1,4 @@
-//! A clock that knows its board.
+//! A clock that also provides the chip's unique id and a random seed.
 
 use quoring_core::{Duration, Instant};
 use quoring_ring::{DEFAULT_CRC32C, continue_crc32c};
@@ -16,7 +16,7 @@ use super::Clock;
 /// let clock = OnBoard::new(EmbassyClock, &parts.uid, parts.random);
 /// ```
 ///
-/// [On your board](crate::guide::board) says where chips have the two numbers.
+/// [Board bring-up](crate::guide::board) lists where to find both on each chip.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub struct OnBoard<C> {
@@ -38,9 +38,8 @@ impl<C> OnBoard<C> {
     /// none, pass `&[]`. An id of which all bits are equal counts as none: it comes from memory
     /// that was never written.
     ///
-    /// `random` is a new number from the generator of the chip at each start, of 32 or 64 bits. If
-    /// the chip has none, pass 0, not a constant or the time: ciphers that need random numbers rely
-    /// on it.
+    /// `random` is a fresh 32- or 64-bit number from the chip's RNG at each start. If the chip has
+    /// none, pass 0, not a constant or the time: ciphers that need random numbers rely on it.
     #[must_use]
     pub fn new(clock: C, uid: &[u8], random: u64) -> Self {
         let is_blank = [0, 0xFF].iter().any(|blank| uid.iter().all(|byte| byte == blank));
@@ -51,8 +50,7 @@ impl<C> OnBoard<C> {
         Self { clock, board, random, shortest_erase: UNKNOWN }
     }
 
-    /// Sets the time that an erase of the board's flash takes at least: see
-    /// [`Clock::shortest_erase`].
+    /// Sets the minimum erase time of the board's flash: see [`Clock::shortest_erase`].
     #[must_use]
     pub fn with_shortest_erase(self, time: Duration) -> Self {
         Self { shortest_erase: time.0.min((UNKNOWN - 1).into()) as u32, ..self }

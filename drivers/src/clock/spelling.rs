@@ -1,7 +1,7 @@
-//! The id of a machine, as editors, shells and the device tree write it.
+//! Text encodings of a machine id, as editors, shells and the device tree write it.
 //!
-//! A log knows its machine only by a checksum of the id. So it cannot tell which bytes were the id
-//! and which were added, and the usual additions are tried.
+//! A log stores only a checksum of the machine id. That cannot show which bytes were the id and
+//! which were added, so the common additions are tried.
 
 use std::string::String;
 use std::vec::Vec;
@@ -27,7 +27,7 @@ impl MachineId<'_> {
             return if owner == 0 { Vec::new() } else { self.0.into() };
         }
         let Some(text) = self.text() else { return self.0.into() };
-        // A new log takes a usual spelling as it is, so that version 0.1.2 can open it.
+        // A new log uses a common encoding unchanged, so that version 0.1.2 can open it.
         let fits = |spelling: &Vec<u8>| if owner == 0 { spelling == self.0 } else { number(spelling) == owner };
         spellings(&text).find(fits).unwrap_or_else(|| text.as_bytes().into())
     }
@@ -44,7 +44,7 @@ impl MachineId<'_> {
         number(self.0) == 0 || self.text().is_some_and(|text| text.is_empty())
     }
 
-    /// Returns the id without its additions; `None` if it is no text.
+    /// Returns the id without its additions; `None` if it is not text.
     fn text(self) -> Option<String> {
         let text = match self.0.strip_prefix(b"\xFF\xFE").map(<[u8]>::as_chunks) {
             Some((units, [])) => {

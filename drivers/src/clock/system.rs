@@ -52,7 +52,7 @@ impl Clock for SystemClock {
 }
 
 /// Returns an id of this machine for [`OnBoard`](super::OnBoard), so that a copy of the log in
-/// `folder` does not start on another one. It is empty if the machine has none that lasts.
+/// `folder` does not start on another one. It is empty if the machine has no persistent id.
 ///
 /// It is the serial number in the device tree, which most Linux boards have. Otherwise it is
 /// `/etc/machine-id`, if that is on the file system of the folder. Elsewhere it may be new at each

@@ -7,7 +7,8 @@ use super::FlashTiming;
 use crate::transport::can::{CanConfig, CanFrame, CanPort, Id, NotSent};
 
 /// The hardware of one board. Implement it only for a chip that
-/// [`stm32_board!`](crate::stm32_board) does not support: see [On your board](crate::guide::board).
+/// [`stm32_board!`](crate::stm32_board) does not support: see [Board
+/// bring-up](crate::guide::board).
 pub trait Board {
     /// The flash for the log, such as `store::nor::Nor`. The controller uses all its pages, and
     /// needs six or more.
@@ -28,8 +29,7 @@ pub trait Board {
     /// Returns the flash.
     fn flash(&mut self) -> &mut Self::Flash;
 
-    /// Returns the worst-case times of that flash, from its data sheet. The timeouts follow from
-    /// them.
+    /// Returns the worst-case flash timing from the data sheet. The timeouts are derived from it.
     fn flash_timing(&self) -> FlashTiming;
 
     /// Starts the CAN controller. It is called once. The port must receive the cluster's frames and
@@ -54,16 +54,17 @@ pub trait Board {
     /// must switch it off, even if the program hangs.
     fn drive_until(&mut self, end: Instant);
 
-    /// Returns how long before its end a frame is withdrawn or the pin goes off, at most.
+    /// Returns the maximum time by which a frame is withdrawn, or the pin goes off, before its
+    /// `end`.
     fn margin(&self) -> Duration;
 
-    /// Feeds the watchdog. It is called in each cycle, and during long work on the flash.
+    /// Feeds the watchdog. It is called in each cycle, and during long flash operations.
     fn feed_watchdog(&mut self);
 
-    /// Returns whether the BEGIN button is down.
+    /// Returns whether the BEGIN button is pressed.
     fn is_begin_pressed(&mut self) -> bool;
 
-    /// Returns whether the ERASE button is down.
+    /// Returns whether the ERASE button is pressed.
     fn is_erase_pressed(&mut self) -> bool;
 
     /// Resets the chip, after an erase or a rescue.

@@ -1,4 +1,4 @@
-//! Commands, from the product and from the frames of a tool.
+//! Commands submitted by the product, or decoded from a tool's CAN frames.
 
 use core::fmt;
 use core::mem::{Discriminant, discriminant};
@@ -13,10 +13,10 @@ use crate::typed::Error;
 /// How many commands of the product can be in flight.
 pub(super) const IN_FLIGHT: usize = 4;
 
-/// A CAN frame of a tool or a panel that becomes a command of type `C`.
+/// A CAN frame from a tool or panel that is decoded into a command of type `C`.
 ///
-/// Each frame takes effect at most once and in bus order, also while no board is fit. It can be
-/// lost in a failover, so let the tool check the effect. Each command wears the flash: use an
+/// Each frame takes effect at most once and in bus order, even while no board is healthy. It can be
+/// lost in a failover, so have the tool check the effect. Each command wears the flash: use an
 /// [`Input`] for a periodic frame.
 pub struct CommandInput<C> {
     input: Input,
@@ -74,9 +74,9 @@ pub(super) struct Submissions<C>([Option<(Discriminant<C>, SubmissionState)>; IN
 #[derive(Clone, Copy)]
 enum SubmissionState {
     Pending(Request),
-    /// It has failed at once. The next cycle shows that.
+    /// The submission failed immediately. The next cycle reports it.
     Refused(Error),
-    /// This cycle shows the result.
+    /// The result is visible in this cycle.
     Ended(Result<Response, Error>),
 }
 

@@ -1,4 +1,4 @@
-//! What a product sees and does in one cycle.
+//! The product's view of one control cycle.
 
 use core::fmt;
 
@@ -13,13 +13,13 @@ use crate::plain::Request;
 use crate::transport::can::CanFrame;
 use crate::typed::{Error, Replica, TypedState};
 
-/// Hands a command to the node, with its time to expire.
+/// Submits a command to the node, with its expiry time.
 type Submit<'c, C> = &'c mut dyn FnMut(&C, Duration) -> Result<Request, Error>;
 
-/// One cycle of a product with the state `S`: read the inputs, and set the outputs.
+/// One control cycle of a product with the state `S`: read the inputs, and set the outputs.
 ///
-/// Your function gets a cycle on every running board, at least every 20 ms, and must not wait.
-/// The outputs take effect only on the active board. **Set them in every cycle:** otherwise the pin
+/// Your function is called on every running board, at least every 20 ms, and must not block. The
+/// outputs take effect only on the active board. **Set them in every cycle:** otherwise the pin
 /// goes off and the frames stop.
 pub struct Cycle<'c, S: TypedState> {
     pub(super) state: &'c S,
@@ -42,7 +42,7 @@ pub struct Cycle<'c, S: TypedState> {
 }
 
 impl<'c, S: TypedState> Cycle<'c, S> {
-    /// Returns the replicated state. On a standby board, it may be old.
+    /// Returns the replicated state. On a standby board, it may be stale.
     pub const fn state(&self) -> &'c S {
         self.state
     }
@@ -57,18 +57,19 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         self.now
     }
 
-    /// Returns the state's [`next_deadline`](TypedState::next_deadline) on this board's clock.
-    /// It ends an output in time even if the other boards are gone.
+    /// Returns the state's [`next_deadline`](TypedState::next_deadline) on this board's clock. Use
+    /// it to switch an output off in time even if the other boards have failed.
     ///
-    /// A span counts from when its command is committed, and [can end early](crate::guide::time) by
-    /// about a tenth of the election timeout. The result is in the past if there is no deadline, or
-    /// if this board has restarted since it was set, as it does in a rescue.
+    /// The interval starts when its command is committed, and [can end early](crate::guide::time)
+    /// by about a tenth of the election timeout. The result is in the past if there is no deadline,
+    /// or if this board has restarted since it was set, as it does in a rescue.
     #[cfg(feature = "time")]
     pub const fn deadline(&self) -> Instant {
         self.deadline
     }
 
-    /// Returns the data of an input's last frame, followed by zeros. It is all zeros until then.
+    /// Returns the data of an input's last frame, padded with zeros. It is all zeros before the
+    /// first frame.
     pub fn data(&self, input: Input) -> [u8; 8] {
         self.slot(input).map_or([0; DATA], |slot| slot.data)
     }
@@ -78,7 +79,7 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         self.slot(input).is_none_or(|slot| slot.age.is_none() || slot.history.is_missing())
     }
 
-    /// Returns the age of an input's last frame, which is up to one cycle too high.
+    /// Returns the age of an input's last frame, overestimated by up to one cycle.
     pub fn age(&self, input: Input) -> Option<Duration> {
         self.slot(input)?.age
     }
@@ -88,7 +89,7 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         self.slot(input).map_or(0, |slot| slot.count)
     }
 
-    /// Sets the data of an output, which must have its size.
+    /// Sets the data of an output. Its length must match the output's size.
     pub fn set(&mut self, output: Output, data: &[u8]) {
         match self.outputs.iter().zip(&mut *self.output_slots).find(|(listed, _)| **listed == output) {
             None => self.fail(Reason::Unlisted(output.address.id)),
@@ -108,14 +109,15 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         self.pin_end = end.saturating_sub(self.settings.release);
     }
 
-    /// Says that a check of your own has failed. The board is unfit until a cycle passes without
-    /// this call, and another board takes over.
+    /// Reports that one of your own checks has failed. The board is unhealthy until a cycle passes
+    /// without this call, and another board takes over.
     pub fn unfit(&mut self) {
         self.fail(Reason::OwnCheck);
     }
 
     /// Submits a command, unless one of the same enum variant, or four others, are still in flight.
-    /// Returns whether it has. So call it in each cycle while the state is not what you want.
+    /// Returns whether it was submitted. You can call it in each cycle while the state is not what
+    /// you want.
     ///
     /// The command expires unless a leader accepts it within an election timeout, or 200 ms if that
     /// is longer. For a frame that all boards receive, use a
@@ -124,20 +126,20 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         self.submit_within(command, self.default_expiry)
     }
 
-    /// Does the same as [`submit`](Self::submit), with another time to expire.
+    /// Like [`submit`](Self::submit), with a custom expiry time.
     pub fn submit_within(&mut self, command: S::Command, time: Duration) -> bool {
         self.submissions.submit(&command, || (self.submit)(&command, time))
     }
 
-    /// Returns the reply or the error, if a submitted command of this variant has ended in this
-    /// cycle. Ask before you submit the next one.
+    /// Returns the reply or the error, if a submitted command of this variant has completed in this
+    /// cycle. Check it before you submit the next one.
     pub fn result(&self, command: &S::Command) -> Option<Result<S::Reply, Error>> {
         Some(self.submissions.result(command)?.and_then(|response| Replica::<S, 0>::decode_reply(&response)))
     }
 
-    /// Sends a frame of up to 8 bytes from any board, even an unfit one. Returns whether the CAN
-    /// controller has taken it. If it still waits after `within`, all waiting frames are withdrawn,
-    /// so allow for a busy bus.
+    /// Sends a frame of up to 8 bytes from any board, even an unhealthy one. Returns whether the
+    /// CAN controller accepted it. If it is still queued after `within`, all queued frames are
+    /// withdrawn, so allow for a busy bus.
     ///
     /// Give each board its own identifier. This sends a status twice a second:
     ///

@@ -1,4 +1,4 @@
-//! The board's flash: the pages of the log, and a last one for the machine id.
+//! The board's flash: the log pages, followed by one page for the machine id.
 
 use core::cell::RefCell;
 use core::fmt;
@@ -12,11 +12,11 @@ use super::Board;
 use super::hardware::Hardware;
 use crate::engine::controller::{id_page, load_machine_id};
 
-/// No erase takes this long. The watchdog is fed during the wait, so it would never end one.
+/// Longer than any erase. The watchdog is fed during the wait, so it would not catch a stuck erase.
 const LONGEST_WAIT: Duration = Duration::from_millis(30_000);
 
 /// The flash driver has returned an error, or has been busy for 30 seconds.
-// Without the driver's details, the code of the log is smaller.
+// Dropping the driver's error details keeps the log code smaller.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub struct FlashFailed;
@@ -51,7 +51,7 @@ impl<B: Board> LogFlash<'_, B> {
         if self.load_machine_id()? == id { Ok(()) } else { Err(FlashFailed) }
     }
 
-    /// Waits for an erase that a stopped node has begun.
+    /// Waits for an erase that a stopped node has started.
     pub(super) fn finish_erase(&mut self) {
         let erasing = self.0.borrow().erasing;
         if let Some(offset) = erasing {

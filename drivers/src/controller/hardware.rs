@@ -14,7 +14,7 @@ use crate::transport::can::{BusState, CanConfig, CanFrame, CanPort, raw_id};
 /// How many frames of the cluster, and how many of command inputs, can wait.
 pub(super) const QUEUE: usize = 16;
 
-/// The most frames in one call of [`FrameSorter::receive`], so that a flooded bus cannot hold it.
+/// The most frames in one call of [`FrameSorter::receive`], so that a flooded bus cannot block it.
 const BURST: usize = 64;
 
 pub(super) struct Hardware<'a, B: Board> {
@@ -28,8 +28,8 @@ pub(super) struct Hardware<'a, B: Board> {
     pub(super) busy_since: Option<Instant>,
 }
 
-/// Sorts the received frames. The inputs are checked before the node is polled, so the cluster's
-/// frames between them must wait here.
+/// Demultiplexes received frames. The inputs are checked before the node is polled, so the
+/// cluster's frames between them must wait here.
 pub(super) struct FrameSorter<'a, P> {
     pub(super) port: P,
     bus: CanConfig,
@@ -49,7 +49,7 @@ pub(super) struct FrameSorter<'a, P> {
 
 /// A frame of a command input.
 pub(super) struct ToolFrame {
-    /// It has arrived after this time.
+    /// The frame arrived after this time.
     pub(super) earliest: Instant,
     pub(super) address: FrameAddress,
     pub(super) data: Vec<u8, DATA, u8>,
@@ -95,8 +95,8 @@ impl<'a, P: CanPort> FrameSorter<'a, P> {
         count > 0
     }
 
-    /// Runs the service. Its frames count as heard now: with the time before a long erase, the
-    /// other boards would seem silent, which permits ERASE.
+    /// Runs the service. Its frames are timestamped now: with a timestamp from before a long erase,
+    /// the other boards would seem silent, which permits ERASE.
     pub(super) fn step_service(&mut self, facts: &BoardFacts) -> ServiceActions {
         for (board, announced) in self.announced.iter_mut().enumerate() {
             if let Some(machine) = announced.take() {

@@ -26,15 +26,16 @@ pub(super) enum InputKind {
 }
 
 impl Input {
-    /// No output may run without this input: a board that misses it for `timeout` is unfit, and
-    /// another one takes over.
+    /// An input that the outputs depend on: a board that misses it for `timeout` is unhealthy, and
+    /// another board takes over.
     #[must_use]
     pub const fn required(id: u32, size: u8, timeout: Duration) -> Self {
         Self { kind: InputKind::Required, timeout, ..Self::optional(id, size) }
     }
 
-    /// A board that misses this input for `timeout` stays fit, but yields to one that hears all
-    /// monitored inputs. Check [`Cycle::is_missing`](super::Cycle::is_missing) before you use it.
+    /// A board that misses this input for `timeout` stays healthy, but yields to one that receives
+    /// all monitored inputs. Check [`Cycle::is_missing`](super::Cycle::is_missing) before you use
+    /// it.
     #[must_use]
     pub const fn monitored(id: u32, size: u8, timeout: Duration) -> Self {
         Self { kind: InputKind::Monitored, timeout, ..Self::optional(id, size) }
@@ -75,7 +76,7 @@ impl InputSlot {
         Self { input, data: [0; DATA], age: None, count: 0, history, is_unchecked: false, last_size: None }
     }
 
-    /// Takes the data of a frame. Returns `false` if that is too short.
+    /// Stores the data of a frame. Returns `false` if the frame is too short.
     pub(super) fn hear(&mut self, data: &[u8]) -> bool {
         self.last_size = Some(data.len() as u8);
         let Some(data) = data.get(..self.input.size.into()) else { return false };
@@ -92,7 +93,7 @@ impl InputSlot {
             timeout: matches!(kind, InputKind::Required | InputKind::Monitored).then_some(timeout),
             is_monitored: kind == InputKind::Monitored,
             has_frame: core::mem::take(&mut self.is_unchecked),
-            // The size of a command input is only a minimum, so longer frames are no mistake.
+            // The size of a command input is only a minimum, so longer frames are not an error.
             last_size: self.last_size.filter(|last| kind != InputKind::Command || *last < size),
         };
         self.age = rules.check_input(&facts, &mut self.history);

@@ -15,13 +15,13 @@ use super::outputs::OutputSlot;
 use crate::plain::PlainResources;
 use crate::transport::can::{CanBuffers, CanFrame};
 
-/// As in C, because all boards of a machine need the same number.
+/// The same as in C, because all boards of a machine must agree on it.
 pub(super) const SESSIONS: usize = 8;
 
 /// The memory of a controller on the board `B`. The defaults suit three boards:
 /// `let mut memory: Memory<_> = Memory::new();`
 ///
-/// | parameter | is at least |
+/// | parameter | minimum |
 /// |---|---|
 /// | `PEERS` | the number of other boards |
 /// | `FRAME` | the same as in the [`Settings`](super::Settings) |

@@ -1,4 +1,4 @@
-//! The node of a board: its start, once the machine id is known, and the repairs of its log.
+//! Starting a board's node once the machine id is known, and repairing its log.
 
 use core::cell::RefCell;
 
@@ -116,7 +116,7 @@ impl<'a, B: Board, const FRAME: usize, const PAGES: usize> Launcher<'a, B, FRAME
         }
     }
 
-    /// Makes the board blank. The id goes last, so that no log is ever without it.
+    /// Makes the board blank. The id is erased last, so that a log never exists without it.
     #[inline(never)]
     pub(super) fn erase(&self) {
         LogFlash(self.hardware).finish_erase();

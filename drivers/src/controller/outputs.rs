@@ -7,7 +7,8 @@ use crate::engine::controller::FrameAddress;
 use crate::transport::can::{CanFrame, NotSent};
 
 /// A periodic CAN frame for an actuator. Only the active board sends it, and a frame that would
-/// arrive after a failover is withdrawn. The actuator must go safe when the frames stop.
+/// arrive after a failover is withdrawn. The actuator must enter its safe state when the frames
+/// stop.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Output {
     pub(crate) address: FrameAddress,

@@ -1,4 +1,4 @@
-//! What a controller says about itself.
+//! A controller's status report: faults, waits and warnings.
 
 use core::fmt;
 
@@ -19,7 +19,7 @@ pub struct Report {
     pub reason: Option<Reason>,
     /// What its node waits for.
     pub wait: Option<Wait>,
-    /// A mistake or a fault that does not stop it.
+    /// A misconfiguration or fault that does not stop the board.
     pub warning: Option<Warning>,
 }
 
@@ -30,11 +30,11 @@ pub struct Report {
 pub enum Reason {
     /// It does not receive the required input with this identifier.
     MissingInput(u32),
-    /// The product has called [`Cycle::unfit`](super::Cycle::unfit).
+    /// The product called [`Cycle::unfit`](super::Cycle::unfit).
     OwnCheck,
     /// The product uses the frame with this identifier, but the settings do not list it.
     Unlisted(u32),
-    /// The product sets the output with this identifier to data of another size.
+    /// The product sets the output with this identifier to data of the wrong size.
     OutputSize(u32),
     /// The product sends a frame that is too long, or whose identifier is reserved or an output's.
     InvalidFrame(u32),
@@ -52,24 +52,24 @@ pub enum Reason {
     Restarting,
 }
 
-/// A mistake or a fault that does not stop a board. A `u32` is the identifier of a frame.
+/// A misconfiguration or fault that does not stop a board. A `u32` is the identifier of a frame.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum Warning {
-    /// The product's function has taken this long, more than a cycle.
+    /// The control function took this long, which is more than a cycle.
     SlowControl(Duration),
     /// The frames of an input have only this many bytes.
     ShortFrame(u32, u8),
-    /// The frames of an input arrive at this interval, after their timeout.
+    /// The frames of an input arrive at this interval, which exceeds their timeout.
     ShortTimeout(u32, Duration),
     /// A frame of a command input was dropped.
     DroppedCommand(u32),
     /// A monitored input is missing.
     SilentDevice(u32),
-    /// An input has data, but the size 0.
+    /// An input carries data, but its size is 0.
     NoSize(u32),
-    /// The state cannot be saved or updated, and the node goes on.
+    /// The state cannot be saved or updated, and the node continues.
     State(UpdateError),
 }
 
@@ -180,7 +180,7 @@ impl fmt::Display for Warning {
     }
 }
 
-/// Logs a report when it has changed. It looks once a second, so a failover logs little.
+/// Logs a report when it has changed. It checks once a second, so a failover logs little.
 #[cfg(any(feature = "defmt", feature = "log"))]
 pub(super) struct Logger {
     logged: Report,

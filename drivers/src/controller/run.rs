@@ -22,7 +22,8 @@ use crate::engine::controller::{CYCLE, ControlCycle, FrameGate, ServiceReason};
 use crate::plain::PlainNode;
 use crate::typed::{Replica, TRAILER_LIMIT, TypedState};
 
-/// The controller of one board. [The tutorial](crate::guide::integration) has a whole program.
+/// The controller of one board. The [Rust tutorial](crate::guide::integration) shows a complete
+/// program.
 ///
 /// Under an executor, await [`run`](Self::run). In a main loop, call [`step`](Self::step).
 pub struct Controller<'a, S: TypedState + 'static, B: Board, const BYTES: usize, const FRAME: usize, const PAGES: usize>
@@ -36,9 +37,9 @@ pub struct Controller<'a, S: TypedState + 'static, B: Board, const BYTES: usize,
     /// Why the node has not started, or has halted.
     pub(super) error: Option<Reason>,
     pub(super) service: ServiceState,
-    /// Why the running node is unfit.
+    /// Why the running node is unhealthy.
     pub(super) unfitness: Option<ServiceReason>,
-    /// Whether the product has run, without a failure in its last cycle.
+    /// Whether the control function has run, and its last cycle passed.
     pub(super) has_passed: bool,
     pub(super) failure: Option<Reason>,
     /// The last error of the state, and until when it is reported.
@@ -59,11 +60,11 @@ impl<'a, S: TypedState + Default, B: Board, const BYTES: usize, const FRAME: usi
     /// machine is `S::default()`.
     ///
     /// On a small chip, use the result in place, with `match &mut Controller::new(..)`. Moving the
-    /// controller out of it can take several kilobytes of stack.
+    /// controller out of it can cost several kilobytes of stack.
     ///
     /// # Errors
-    /// The settings do not suit the board or the memory. A problem with the log is no error: the
-    /// controller runs, [reports](Self::report) it, and serves ERASE.
+    /// The settings do not suit the board or the memory. A problem with the log is not an error:
+    /// the controller runs, [reports](Self::report) it, and handles ERASE.
     #[inline(never)] // Its temporaries must not stay on the stack below the cycles.
     pub fn new<const PEERS: usize, const SLOTS: usize>(
         settings: Settings<S, BYTES, FRAME>,
@@ -140,7 +141,7 @@ impl<'a, S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const 
     /// Runs one cycle, and returns the time of the next one. Call it earlier when a frame arrives.
     ///
     /// It calls `control` if the node runs, and blocks for that and for one [`PlainNode::poll`].
-    /// Starting the node or repairing the log can take seconds, in which it feeds the watchdog.
+    /// Starting the node or repairing the log can take seconds, during which it feeds the watchdog.
     pub fn step(&mut self, control: impl FnOnce(&mut Cycle<'_, S>)) -> Instant {
         let begin = self.clock.now();
         self.check_frames(begin);
@@ -170,7 +171,7 @@ impl<'a, S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const 
         select(frame, self.clock.sleep_until(time)).await;
     }
 
-    /// Returns this board's copy of the state, which may be old.
+    /// Returns this board's copy of the state, which may be stale.
     pub fn state(&self) -> &S {
         &self.replica
     }
@@ -180,8 +181,9 @@ impl<'a, S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const 
         self.launcher.config.election_timeout
     }
 
-    /// Returns the longest time without an active board after that has failed, if nothing else
-    /// fails and no frame is lost. Most failovers take little more than the election timeout.
+    /// Returns the worst-case failover time: the output gap after the active board fails, if
+    /// nothing else fails and no frame is lost. Most failovers take little more than the election
+    /// timeout.
     pub const fn longest_gap(&self) -> Duration {
         self.longest_gap
     }
@@ -196,8 +198,8 @@ impl<'a, S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const 
         }
     }
 
-    /// Returns the node once it has started, for instance to read its status or to prefer a leader.
-    /// Leave its poll and its fitness to the controller.
+    /// Returns the node once it has started, for example to read its status or to prefer a leader.
+    /// Leave polling and health reporting to the controller.
     pub fn node(
         &mut self,
     ) -> Option<

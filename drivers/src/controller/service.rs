@@ -1,4 +1,4 @@
-//! Tells the engine's service what the board sees, and carries out its actions.
+//! Passes the board's state to the engine's service logic, and carries out its actions.
 
 use core::task::{Context, Waker};
 
@@ -24,10 +24,10 @@ const PERIOD: Duration = Duration::from_millis(1000);
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub enum Button {
-    /// On board 0 of a new machine, it commissions that. On the only surviving board, it rescues
-    /// the machine, if blank spares are in all other places.
+    /// On board 0 of a new machine, commissions the machine. On the only surviving board, rescues
+    /// the machine, if all other slots hold blank spares.
     Begin,
-    /// It makes a board blank, if that hears no other board or its node does not run.
+    /// Erases a board, if it hears no other board or its node is not running.
     Erase,
 }
 
@@ -54,7 +54,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
     Controller<'_, S, B, BYTES, FRAME, PAGES>
 {
     /// Acts in the next cycle as if this button had been held, for a service tool in place of the
-    /// buttons. Call it only because a person has just asked for it.
+    /// buttons. Call it only on an operator's direct request.
     pub const fn press(&mut self, button: Button) {
         self.service.pressed = match button {
             Button::Begin => BEGIN,
@@ -140,7 +140,8 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         is_commissioned
     }
 
-    /// Stops the node, changes its log, and resets the board. The button repeats a failed repair.
+    /// Stops the node, changes its log, and resets the board. Pressing the button again retries a
+    /// failed repair.
     fn repair(&mut self, repair: ButtonAction) {
         let tag = self.node.as_ref().map(PlainNode::log_tag);
         self.node = None;

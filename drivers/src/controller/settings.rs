@@ -11,9 +11,9 @@ use crate::engine::controller::{
 use crate::transport::can::CanConfig;
 use crate::typed::TypedState;
 
-/// The service takes this many identifiers below `health_id`, and as many from there on.
+/// The service reserves this many identifiers below `health_id`, and as many from there on.
 const HEALTH_IDS: u32 = 16;
-/// That of CANopen. A lower number is meant as kbit/s.
+/// The lowest CANopen bit rate. A lower value was probably meant as kbit/s.
 const LOWEST_BIT_RATE: u32 = 10_000;
 
 /// The settings of a product with the state `S`. All its boards use the same.
@@ -40,7 +40,7 @@ pub struct Settings<S: TypedState + 'static, const BYTES: usize = 64, const FRAM
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum SetupError {
-    /// There are not 1 to 8 boards, or more than `PEERS` + 1 of the [`Memory`](super::Memory).
+    /// The number of boards is not 1 to 8, or exceeds `PEERS` + 1 of the [`Memory`](super::Memory).
     Boards,
     /// The board has this id, which is not below the number of boards.
     BoardId(u8),
@@ -81,7 +81,7 @@ pub enum SetupError {
 impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, FRAME> {
     /// Creates the settings for this many `boards`, usually three, on a `bus`.
     ///
-    /// The boards reserve two ranges of 32 CAN identifiers: the one that begins at the first
+    /// The boards reserve two ranges of 32 CAN identifiers: the one that starts at the first
     /// identifier of `bus`, and `health_id - 16..health_id + 16`. `health_id` is a multiple of 16.
     #[must_use]
     pub const fn new(boards: u8, bus: CanConfig, health_id: u32) -> Self {
@@ -119,15 +119,15 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         Self { commands, ..self }
     }
 
-    /// Sets the time that the load on the pin takes to go off. The pin ends so much earlier, both
-    /// at a deadline and before another board takes over.
+    /// Sets the release time: how long the load on the pin takes to turn off. The pin goes off this
+    /// much earlier, both at a deadline and before another board takes over.
     #[must_use]
     pub const fn with_release(self, release: Duration) -> Self {
         Self { release, ..self }
     }
 
-    /// Sets how much of the bus the product's frames and other devices take, in percent, up to 75.
-    /// The default is 50. A lower load gives a faster [failover](crate::guide::failover).
+    /// Sets the bus load from the product's frames and other devices, in percent, up to 75. The
+    /// default is 50. A lower load shortens the [failover time](crate::guide::failover).
     #[must_use]
     pub const fn with_bus_load(self, bus_load: u8) -> Self {
         Self { bus_load, ..self }
@@ -161,7 +161,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         Self { configure, ..self }
     }
 
-    /// Returns the configuration of a board's node, and the longest gap of a failover.
+    /// Returns the configuration of a board's node, and the worst-case failover time.
     pub(crate) fn config(&self, id: NodeId, flash: FlashTiming) -> Result<(Config, Duration), ConfigError> {
         let (cluster, voters) = (ClusterId(0), NodeSet::first(self.boards.into()));
         let mut config = Config::new(id, cluster, voters);
@@ -226,7 +226,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         let reserved = self.reserved();
         require(reserved.check_service().kind == WarningKind::NONE, SetupError::HealthId)?;
         require(self.bus.bit_rate() >= LOWEST_BIT_RATE, SetupError::BitRate)?;
-        // Such a number is meant as milliseconds. No cluster would keep a leader with it.
+        // Such a value was probably meant as milliseconds. No cluster would keep a leader with it.
         require(self.election_timeout.is_none_or(|timeout| timeout.0 > 5000), SetupError::ElectionTimeout)?;
         require(self.bus_load <= HIGHEST_BUS_LOAD, SetupError::BusLoad)?;
         require(self.all_inputs().count().max(self.outputs.len()) <= slots, SetupError::Slots)?;

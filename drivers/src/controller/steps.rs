@@ -14,7 +14,7 @@ use crate::plain::PlainNode;
 use crate::transport::can::{CanFrame, CanPort};
 use crate::typed::{Error, Replica, TypedState};
 
-/// An output that has found no space is offered again after this time.
+/// The retry delay for an output frame when the CAN controller is full.
 const RETRY: Duration = Duration::from_millis(1);
 
 impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGES: usize>
@@ -32,7 +32,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         }
         if !runs {
             frames.cluster_frames.clear();
-            // Some ports begin the recovery from bus-off in this call.
+            // Some ports start the recovery from bus-off in this call.
             frames.port.state();
         }
         self.rules.begin(now);
@@ -121,7 +121,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         queue.len() < before
     }
 
-    /// Calls `control`. Returns until when it wants the pin on, and whether it has made a request.
+    /// Calls `control`. Returns until when it wants the pin on, and whether it made a request.
     fn run_product(&mut self, now: Instant, control: impl FnOnce(&mut Cycle<'_, S>)) -> (Instant, bool) {
         let Some(node) = self.node.as_mut().filter(|node| !node.is_restoring()) else { return (Instant(0), false) };
         self.submissions.collect(|request| node.result(request).map_err(Error::of_request));

@@ -71,11 +71,11 @@ pub use self::timer::{Tim2, Tim2State};
 /// and TIM17 share the interrupts of FDCAN, and so cannot have their own.
 ///
 /// TIM2 is the controller's clock, so the board needs no time driver of Embassy, and its instants
-/// are not those of `embassy-time`. A hardware compare ends the output pin, and the timer's
-/// interrupt withdraws late frames, also while the tasks hang. An output frame that still waits is
-/// withdrawn 4 ms before the lease ends with a separate bank. Without one, an erase can stall that
-/// interrupt, so it is 46 ms on a G0 and 31 ms on a G4. If the crystal stops, the clock security
-/// system resets the chip.
+/// are not those of `embassy-time`. A hardware compare switches the output pin off, and the timer's
+/// interrupt withdraws late frames, also while the tasks hang. An output frame that is still queued
+/// is withdrawn 4 ms before the lease ends with a separate bank. Without one, an erase can stall
+/// that interrupt, so it is 46 ms on a G0 and 31 ms on a G4. If the crystal stops, the clock
+/// security system resets the chip.
 ///
 /// Start the controller as the tutorial does. `defmt::unwrap!(Controller::new(..))` moves it twice,
 /// which costs 3.5 KiB of stack.
@@ -84,11 +84,11 @@ pub use self::timer::{Tim2, Tim2State};
 /// - The program depends on `cortex-m`, `cortex-m-rt`, and `embassy-stm32` with its feature
 ///   `unstable-pac`.
 /// - **The panic handler must reset the chip**, which also empties the CAN controller. If it spins
-///   with interrupts off, a waiting frame can leave late, until the watchdog bites. `panic-reset`
+///   with interrupts off, a waiting frame can leave late, until the watchdog fires. `panic-reset`
 ///   is suitable, and so is `panic-probe`, which ends in a hard fault.
-/// - You switch the brown-out reset on in the option bytes.
-/// - No other interrupt or critical section delays that of TIM2 for more than 1 ms, and the chip
-///   does not enter Stop mode.
+/// - Brown-out reset is enabled in the option bytes.
+/// - No other interrupt or critical section delays the TIM2 interrupt for more than 1 ms, and the
+///   chip does not enter Stop mode.
 ///
 /// # Panics
 /// With a message that names the fix, if:

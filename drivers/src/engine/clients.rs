@@ -1,5 +1,5 @@
-//! The requests of clients. Each is polled with the core until it has its result: again when a
-//! write ends, when `applied` moves, and after the changes that it names.
+//! Client requests. Each is polled until it has a result: when a write completes, when `applied`
+//! advances, and after the changes that it subscribes to.
 
 mod awaited;
 mod error;

@@ -1,5 +1,5 @@
-//! The checks of the node's clock. With a clock that goes back or stands still, a node would miss
-//! its deadlines, and keep its lease for too long.
+//! Clock checks. If its clock goes backward or stalls, a node would miss its deadlines and hold its
+//! lease for too long.
 
 use quoring_core::{Config, Duration, Instant};
 use quoring_ports::{Clock, LogStore};
@@ -7,8 +7,8 @@ use quoring_ports::{Clock, LogStore};
 use super::{FrontEnd, Halt};
 
 /// The usual tick of a HAL or an RTOS, in microseconds. If no interrupt runs during an erase, such
-/// a clock shows the tick that was pending, and perhaps one more while the page is read back. An
-/// imitation of flash takes less time, and an exact clock hardly ever shows so round a number.
+/// a clock shows the tick that was pending, and perhaps one more while the page is read back.
+/// Emulated flash takes less time, and an exact clock hardly ever shows so round a number.
 const TICK: u32 = 1000;
 
 /// Returns the time, and stops the node if it has gone back.
@@ -33,15 +33,16 @@ fn handle_step_back<'a>(front: &mut impl FrontEnd<'a>, latest: Instant) {
     }
 }
 
-/// Returns how far ahead the end of a lease can seem, unless the clock has gone back; 0 without
-/// leases. A lease lasts less than one timeout, and the caller's time may be as old as a stall.
+/// Returns how far in the future a lease can appear to end, unless the clock has gone back; 0
+/// without leases. A lease lasts less than one timeout, and the caller's time may be as old as a
+/// stall.
 pub(super) const fn lease_horizon(config: &Config) -> Duration {
     let timeout = config.election_timeout.0;
     if config.lease_drift.is_some() { Duration(timeout.saturating_add(timeout)) } else { Duration::ZERO }
 }
 
-/// Measures one write to the store, to check that the clock runs on if a page is erased. Only a
-/// lease depends on that.
+/// Measures one write to the store, to check that the clock keeps running during a page erase. Only
+/// a lease depends on that.
 #[derive(Default)]
 pub(crate) struct EraseWatch {
     /// The low half of the time in microseconds.

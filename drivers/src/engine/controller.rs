@@ -1,12 +1,12 @@
-//! The decisions of a controller, without I/O. The controllers in Rust and C are adapters.
+//! The controller's decision logic, without I/O. The Rust and C controllers are adapters around it.
 //!
 //! | module | decides |
 //! |---|---|
-//! | `cycle` | whether the board is fit, and when its output ends |
+//! | `cycle` | whether the board is healthy, and when its output goes off |
 //! | `timeouts` | the election timeout that suits the flash and the bus |
 //! | `input` | when an input is missing |
-//! | `identifiers`, `warning` | which mistakes of a product are reported |
-//! | `commands` | when a slot takes a command, and which frames of a tool become commands |
+//! | `identifiers`, `warning` | which product misconfigurations are reported |
+//! | `commands` | when a slot accepts a command, and which of a tool's frames become commands |
 //! | `service` | what the buttons do, when a new machine starts, and which machine a spare joins |
 //! | `buttons` | when a button counts as held |
 //! | `machine_id` | which machine a board belongs to, from its flash |
@@ -40,5 +40,5 @@ pub use self::service::{BoardFacts, ButtonAction, MachineService, NodeFacts, Ser
 pub use self::timeouts::{BoardTiming, HIGHEST_BUS_LOAD};
 pub use self::warning::{CycleWarning, WarningKind};
 
-/// The most boards in a machine.
+/// The maximum number of boards in a machine.
 pub const BOARDS: usize = 8;

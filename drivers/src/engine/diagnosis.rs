@@ -1,5 +1,5 @@
-//! What is wrong with a node now, and what was wrong last. The program keeps the memory for that,
-//! so one that never asks pays nothing.
+//! A node's current fault and its last one. The program owns this memory, so diagnostics cost
+//! nothing unless they are used.
 
 use quoring_core::{Cause, Duration, Instant, NodeSet, Trouble};
 use quoring_ports::LinkReport;
@@ -8,17 +8,17 @@ use super::bus_errors::BusErrors;
 use super::health::{NORMAL, waits_for};
 use super::{Common, Core, Halt};
 
-/// For how many election timeouts the troubles that follow from one do not replace it.
-const CONSEQUENCES: u32 = 10;
+/// For how many election timeouts a fault is not replaced by its secondary faults.
+const SECONDARY_FAULT_TIMEOUTS: u32 = 10;
 
-/// The troubles that leave only a count behind, in the order of [`Symptoms::counts`].
+/// The faults that are visible only as counters, in the order of [`Symptoms::counts`].
 const COUNTED: [Cause; 6] =
     [Cause::STRANGER, Cause::WAS_BUS_OFF, Cause::LOST_MESSAGES, Cause::WORN_PAGES, Cause::LOST_LEASE, Cause::ELECTIONS];
 
-/// The present trouble of a node, and its last one.
+/// A node's current fault, and its last one.
 ///
-/// Begin a new one when the node starts, and pass it to `diagnose` or `health` about once in each
-/// election timeout. [The guide](crate::guide::diagnosis) has the causes and their remedies.
+/// Create one when the node starts, and pass it to `diagnose` or `health` about once per election
+/// timeout. [Diagnostics](crate::guide::diagnosis) lists the causes and their fixes.
 #[derive(Clone, Copy, Debug, Default)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[repr(C)] // It begins `quoring_diagnosis_t`, so any bytes must be a valid value.
@@ -26,20 +26,20 @@ pub struct Diagnosis {
     present: Trouble,
     last: Trouble,
     count: u16,
-    /// 1 if the present trouble has lasted longer than is normal.
+    /// 1 if the present fault has lasted longer than is normal.
     lasts: u8,
     /// The term of the first leader that the node has known; 0 before that.
     first_term: u32,
     /// When the present cause was first seen.
     since: Instant,
-    /// When the last trouble was last seen.
+    /// When the last fault was last seen.
     last_at: Instant,
-    /// The low bits of each count at the last look.
+    /// The low bits of each count at the last update.
     counts: [u16; COUNTED.len()],
     bus_errors: BusErrors,
 }
 
-/// All that a diagnosis is made from.
+/// The inputs of a diagnosis.
 #[allow(missing_debug_implementations)] // Only the C library names it.
 pub struct Symptoms<'s, 'a> {
     pub(crate) common: &'s Common<'a>,
@@ -66,28 +66,29 @@ impl Diagnosis {
         }
     }
 
-    /// Returns what is wrong now. Most causes are normal for a moment: see [`lasts`](Self::lasts).
+    /// Returns the current fault. Most causes are normal for a moment: see [`lasts`](Self::lasts).
     pub const fn present(&self) -> Trouble {
         self.present
     }
 
-    /// Returns whether the present cause has been there for three election timeouts.
+    /// Returns whether the current cause has persisted for three election timeouts.
     pub const fn lasts(&self) -> bool {
         self.lasts != 0
     }
 
-    /// Returns the last trouble that has lasted or was counted. It stays when the trouble is over.
+    /// Returns the last fault that persisted or was counted. It stays set after the fault clears.
     pub const fn last(&self) -> Trouble {
         self.last
     }
 
-    /// Returns how often the last trouble has happened, at most 65,535. A trouble that the node
-    /// counts, such as a bus-off, is counted since the start. Others are counted in a row.
+    /// Returns how often the last fault has occurred, at most 65,535. For a fault that the node
+    /// counts, such as a bus-off, this is the total since startup. For others, it is the number in
+    /// a row.
     pub const fn count(&self) -> u16 {
         self.count
     }
 
-    /// Follows the present trouble, and remembers it when it begins to last.
+    /// Tracks the current fault, and records it once it persists.
     fn follow(&mut self, present: Trouble, now: Instant, timeout: Duration) {
         if present.cause != self.present.cause {
             (self.since, self.lasts) = (now, 0);
@@ -97,11 +98,11 @@ impl Diagnosis {
             return;
         }
         self.lasts = 1;
-        // On a busy cluster, each look may find some follower an entry behind. A new cluster waits
-        // for its last board, and for its commissioning.
+        // On a busy cluster, each update may find some follower an entry behind. A new cluster
+        // waits for its last board, and for its commissioning.
         let is_normal =
             matches!(present.cause, Cause::CATCHING_UP | Cause::EMPTY_LOG | Cause::COMMISSION | Cause::NEW_CLUSTER);
-        // These causes help to find whose fault the errors on the bus are.
+        // These causes help to locate the source of bus errors.
         let has_detail = matches!(self.last.cause, Cause::WAS_BUS_OFF | Cause::LOST_MESSAGES);
         if !(is_normal || present.cause == Cause::BUS_ERRORS && has_detail) {
             let before = if present.cause == self.last.cause { self.count } else { 0 };
@@ -109,9 +110,10 @@ impl Diagnosis {
         }
     }
 
-    /// Makes this the last trouble, unless it may follow from the one before it.
+    /// Records this as the last fault, unless it may be a consequence of the previous one.
     fn remember(&mut self, trouble: Trouble, count: u32, now: Instant, timeout: Duration) {
-        let may_follow = trouble.cause > self.last.cause && now - self.last_at < timeout.times(CONSEQUENCES);
+        let may_follow =
+            trouble.cause > self.last.cause && now - self.last_at < timeout.times(SECONDARY_FAULT_TIMEOUTS);
         if self.last.is_none() || !may_follow {
             (self.last, self.count, self.last_at) = (trouble, count.min(u16::MAX.into()) as u16, now);
         }
@@ -119,8 +121,8 @@ impl Diagnosis {
 }
 
 impl Symptoms<'_, '_> {
-    /// Adds the mistake of a program that reports its fitness, but has not switched the lease on.
-    /// It is not for C, whose controller reports its fitness even if it has no output.
+    /// Adds a fault if the program reports its health but has not enabled the lease. Not for C,
+    /// whose controller reports its health even without an output.
     #[must_use]
     pub fn check_lease(mut self) -> Self {
         if self.raft.lacks_lease() && self.link.fault.is_none() {
@@ -129,7 +131,7 @@ impl Symptoms<'_, '_> {
         self
     }
 
-    /// Brings a diagnosis up to date.
+    /// Updates a diagnosis.
     #[inline(never)]
     pub fn update(&self, diagnosis: &mut Diagnosis) {
         let Self { raft, now, .. } = *self;
@@ -143,17 +145,17 @@ impl Symptoms<'_, '_> {
             }
         }
         let mut present = self.present();
-        // Errors that stop the cluster show as that, and are over with it.
+        // Errors that stop the cluster are reported as that outage, and clear with it.
         let rides_through = raft.leader().is_some() && self.link.fault.is_none();
-        diagnosis.bus_errors.look(self.link.bus_errors, rides_through.then_some(now), timeout);
-        if matches!(present.cause, Cause::NONE | Cause::CATCHING_UP) && diagnosis.bus_errors.recur(now) {
+        diagnosis.bus_errors.update(self.link.bus_errors, rides_through.then_some(now), timeout);
+        if matches!(present.cause, Cause::NONE | Cause::CATCHING_UP) && diagnosis.bus_errors.are_recurring(now) {
             present = Trouble::own(Cause::BUS_ERRORS);
         }
         diagnosis.follow(present, now, timeout);
     }
 
-    /// Returns what keeps the node or its cluster from working fully. Of several troubles, it is
-    /// the one from which the others may follow.
+    /// Returns what keeps the node or its cluster from working fully. Of several faults, it is the
+    /// likely root cause.
     #[inline(never)]
     pub fn obstacle(&self) -> Trouble {
         if let Some(halt) = self.halt {
@@ -172,8 +174,8 @@ impl Symptoms<'_, '_> {
         if misses_nodes && !nodes.is_empty() { Trouble { cause: Cause::OTHER_KEY, nodes } } else { trouble }
     }
 
-    /// Returns the obstacle, or a trouble that nobody must wait for. A cluster has that one while
-    /// it gets the lease node by node.
+    /// Returns the obstacle, or else a fault that blocks nothing. That one occurs while the lease
+    /// is enabled node by node.
     fn present(&self) -> Trouble {
         let obstacle = self.obstacle();
         if obstacle.is_none() { of_any(Cause::NO_PROMISE, self.raft.voters_without_promise()) } else { obstacle }
@@ -187,7 +189,7 @@ impl Symptoms<'_, '_> {
         Trouble::NONE
     }
 
-    /// Returns how often each trouble of [`COUNTED`] has happened.
+    /// Returns how often each fault of [`COUNTED`] has happened.
     fn counts(&self, first_term: u32) -> [u32; COUNTED.len()] {
         let Self { common, raft, link, now, .. } = *self;
         [
@@ -201,7 +203,7 @@ impl Symptoms<'_, '_> {
     }
 }
 
-/// Returns the trouble if it concerns any node.
+/// Returns the fault if it concerns any node.
 const fn of_any(cause: Cause, nodes: NodeSet) -> Trouble {
     if nodes.is_empty() { Trouble::NONE } else { Trouble { cause, nodes } }
 }

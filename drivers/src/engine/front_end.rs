@@ -1,4 +1,4 @@
-//! What the tasks of the engine ask of the front end that runs them.
+//! The interface that the engine's tasks need from a front end.
 
 use core::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 
@@ -26,7 +26,7 @@ pub(crate) trait FrontEnd<'a>: Sized {
     /// Returns the clock. Tasks read it with [`now`](Self::now).
     fn clock(&self) -> &impl Clock;
 
-    /// Notes a reading of the clock, and returns the latest time that it has shown.
+    /// Records a clock reading, and returns the latest time seen so far.
     fn advance_latest_time(&mut self, now: Instant) -> Instant;
 
     /// Runs `access`, which must not give another task work.
@@ -50,7 +50,7 @@ pub(crate) trait FrontEnd<'a>: Sized {
     /// Schedules the log writer and the applier, because of a new snapshot.
     fn schedule_snapshot_users(&mut self);
 
-    fn outlook(&mut self) -> Outlook;
+    fn apply_hints(&mut self) -> ApplyHints;
 
     /// Tells the core that `entry` is applied, and its clients the outcome.
     fn handle_applied(&mut self, entry: EntryId, request: Option<&RequestKey>, outcome: Result<&Response, Lost>);
@@ -58,7 +58,7 @@ pub(crate) trait FrontEnd<'a>: Sized {
     /// Tells the core and the clients that a snapshot up to `index` is restored, with `sessions`.
     fn handle_restored(&mut self, index: LogIndex, sessions: &SessionTable<'_>);
 
-    /// Returns whether a snapshot is being saved while the applier goes on.
+    /// Returns whether a snapshot is being saved while the applier continues.
     fn has_detached_save(&self) -> bool {
         false
     }
@@ -96,13 +96,13 @@ pub(crate) trait FrontEnd<'a>: Sized {
         self.with_core(|raft| raft.snapshot().is_none_or(|newest| !newest.equals(snapshot)))
     }
 
-    /// Returns whether this node has a protocol fault, for a test. Normal builds have none.
+    /// Returns whether this node has an injected bug, for a test. Normal builds have none.
     fn has_fault(&mut self, fault: Planted) -> bool {
         cfg!(feature = "planted-faults") && self.with_core(|raft| has_fault(raft, fault))
     }
 }
 
-/// Returns whether a core has a protocol fault, for a test. Normal builds have none.
+/// Returns whether a core has an injected bug, for a test. Normal builds have none.
 #[cfg_attr(not(feature = "planted-faults"), expect(unused_variables))]
 pub(crate) fn has_fault(raft: &Core<'_>, fault: Planted) -> bool {
     #[cfg(feature = "planted-faults")]
@@ -113,7 +113,7 @@ pub(crate) fn has_fault(raft: &Core<'_>, fault: Planted) -> bool {
 }
 
 /// What the applier must know before it copies committed entries.
-pub(crate) struct Outlook {
+pub(crate) struct ApplyHints {
     /// The entry after which the next snapshot is due.
     pub(crate) next_snapshot: LogIndex,
     /// Whether a client may wait for one of the entries.
@@ -130,13 +130,13 @@ pub(crate) struct Common<'a> {
     pub(crate) lease_horizon: Duration,
     pub(crate) checksum: Checksum,
     pub(crate) crc: Crc32c,
-    /// The size in bytes of the largest snapshot that the store takes.
+    /// The size in bytes of the largest snapshot that the store accepts.
     pub(crate) snapshot_limit: u64,
     /// The applier must look for a snapshot to save or to restore.
     pub(crate) snapshot_pending: Flag,
-    /// The log writer must look what may be purged.
+    /// The log writer must check what may be purged.
     pub(crate) purge_pending: Flag,
-    /// The number of pages that the store has given up, at most 255.
+    /// The number of pages that the store has retired, at most 255.
     pub(crate) worn_pages: AtomicU8,
     pub(crate) snapshot_fault: SnapshotFault,
 }

@@ -1,4 +1,4 @@
-//! The generations at the beginning of a durable snapshot. The core needs them before the applier
+//! The generations at the start of a durable snapshot. The core needs them before the applier
 //! restores the rest.
 
 use quoring_core::sessions::{GENERATIONS_LIMIT, generations_in};

@@ -10,7 +10,7 @@ use quoring_ports::{Defect, LogStore};
 ///
 /// If the store failed, restart the node when the medium works again, or start it with a blank
 /// medium: it then recovers its log from the other nodes. Never start a node from a copy of an
-/// earlier state. [Operations](crate::guide::operations) has the details.
+/// earlier state. [Operations](crate::guide::operations) describes the procedures.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
@@ -40,10 +40,11 @@ pub enum Halt {
     /// this one again with a blank medium.
     DuplicateId,
     /// This firmware is too old: the cluster uses a newer version of the application's commands, or
-    /// time stamps. The medium is intact. Take no other node back, and install the newer firmware
-    /// on this one. [Operations](crate::guide::operations) says when the old code can run again.
+    /// timestamps. The medium is intact. Do not roll back any other node, and install the newer
+    /// firmware on this one. [Firmware updates](crate::guide::firmware_updates) explains when the
+    /// old code can run again.
     Firmware {
-        /// The version of commands that the cluster uses.
+        /// The command version that the cluster uses.
         command_version: u32,
     },
     /// The state of the application after this entry differs from that of most other nodes: see
@@ -56,7 +57,7 @@ pub enum Halt {
         /// The number of sessions that the cluster keeps.
         needed: u32,
     },
-    /// The [`Clock`](crate::Clock) went back, for instance because a counter of 32 bits wrapped
+    /// The [`Clock`](crate::Clock) went backward, for example because a 32-bit counter wrapped
     /// around. Start the node again; its medium is intact. Then correct the clock.
     Clock,
     /// A write or an erase had no effect. Remove the medium's write protection at each start, and
@@ -205,11 +206,11 @@ impl fmt::Display for Halt {
 
 impl core::error::Error for Halt {}
 
-/// Says what to do with firmware that lacks time stamps.
+/// The advice for firmware that lacks timestamps.
 #[cfg(feature = "versions")]
 pub(crate) const NEEDS_TIME: &str = "the cluster uses time stamps; build the firmware with the feature `time`";
 
-/// Says what to do with firmware that lacks this version of the commands.
+/// Writes the advice for firmware that lacks this command version.
 #[cfg(feature = "versions")]
 pub(crate) fn write_advice(f: &mut fmt::Formatter<'_>, version: u32) -> fmt::Result {
     write!(

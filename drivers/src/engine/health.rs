@@ -26,7 +26,7 @@ pub struct WaitReports {
     pub(crate) next_check: Instant,
 }
 
-/// A line for the log: what a node waits for, and for how long it has.
+/// A log message: what a node is waiting for, and for how long.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
@@ -60,7 +60,7 @@ impl WaitReports {
         }
     }
 
-    /// Returns the report that is due. It looks at the node once in each election timeout.
+    /// Returns the report that is due. It samples the node once per election timeout.
     pub(crate) fn poll(&mut self, common: &Common<'_>, raft: &Core<'_>, now: Instant) -> Option<WaitReport> {
         if now < self.next_check || raft.is_halted() {
             return None;

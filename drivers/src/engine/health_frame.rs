@@ -1,4 +1,4 @@
-//! The health of a node in eight bytes. `LINKS.md` draws them.
+//! The health of a node in eight bytes. `LINKS.md` specifies them.
 
 use quoring_core::{Cause, NodeId, NodeSet, Role, Trouble};
 
@@ -17,9 +17,9 @@ const NO_NODE: u8 = 15;
 /// The unit of [`Health::frame`], in bytes.
 const FRAME_UNIT: u16 = 16;
 
-/// How a node is, for a frame that the product sends with an identifier of its own.
+/// A node's health, for a frame that the product sends with its own identifier.
 ///
-/// The frame has space for the ids 0 to 7, which a cluster on CAN has.
+/// The frame supports node ids 0 to 7, as used on CAN.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[allow(clippy::struct_excessive_bools)] // They are the flags of the format.
@@ -28,11 +28,11 @@ pub struct Health {
     pub id: NodeId,
     /// Its role.
     pub role: Role,
-    /// Whether it could drive the output.
+    /// Whether it is healthy enough to drive the output.
     pub is_fit: bool,
-    /// Whether it may drive the output now.
+    /// Whether it holds the lease, and so may drive the output now.
     pub holds_lease: bool,
-    /// Whether its configuration has the drift that a lease needs.
+    /// Whether it is configured with the clock drift bound that a lease needs.
     pub uses_lease: bool,
     /// The peers that it should hear, and has not heard for an election timeout. A follower of a
     /// leader misses none.
@@ -51,7 +51,7 @@ pub struct Health {
 }
 
 impl Symptoms<'_, '_> {
-    /// Brings a diagnosis up to date, and returns the health of the node.
+    /// Updates a diagnosis, and returns the node's health.
     pub fn health(&self, diagnosis: &mut Diagnosis) -> Health {
         self.update(diagnosis);
         let Self { common, raft, now, .. } = *self;
@@ -91,7 +91,7 @@ impl Health {
         ]
     }
 
-    /// Reads the data of a frame. Returns `None` if it is no health frame of this version.
+    /// Reads the data of a frame. Returns `None` if it is not a health frame of this version.
     pub fn decode(data: &[u8]) -> Option<Self> {
         let &[head, flags, missing, cause, nodes, last_cause, count, frame] = data.first_chunk()?;
         let has_flag = |bit: u8| flags >> bit & 1 != 0;

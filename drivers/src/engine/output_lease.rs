@@ -5,16 +5,15 @@ use quoring_ring::Reader;
 
 use crate::engine::{Common, Core};
 
-/// A handle for the output lease, the right to drive the outputs of a redundant controller. At most
-/// one node holds the lease at any instant. [Takeover](crate::guide::takeover) has an example.
+/// A handle for the output lease: the right to drive the outputs. It prevents split brain: at most
+/// one node holds it at any instant. [Lease and handover](crate::guide::takeover) shows an example.
 ///
 /// The leader holds the lease while a quorum has promised to elect no other leader, and after its
-/// application has applied all commands of earlier leaders. It needs
+/// application has applied all commands of earlier leaders. The lease requires
 /// [`Config::lease_drift`](crate::Config::lease_drift).
 ///
-/// Every interrupt may use the handle, on any core, also one that critical sections do not mask. A
-/// program that was stopped for a while, for instance by a debugger, then sees that its lease has
-/// ended.
+/// Any interrupt on any core may use the handle, even one that critical sections do not mask. A
+/// program that was paused, for example by a debugger, sees that its lease has expired.
 ///
 /// ```
 /// # use quoring::{Duration, Instant, OutputLease};
@@ -25,11 +24,11 @@ use crate::engine::{Common, Core};
 /// }
 /// ```
 ///
-/// The output must be released at [`end`](Self::end), even if the program hangs. So whenever you
-/// drive the output, write that time to the compare register of a timer that switches it off.
-/// An interrupt is not enough, because on many chips none runs while the flash is erased.
+/// The output must be off at [`end`](Self::end), even if the program hangs. So whenever you drive
+/// the output, write that time to the compare register of a timer that switches it off. An
+/// interrupt is not enough, because on many chips none can run during a flash erase.
 ///
-/// Two nodes can hold the lease if a clock stands still or drifts too much, or after a wrong
+/// Two nodes can hold the lease at once if a clock stalls or drifts too much, or after an incorrect
 /// repair. [Known limits](crate::guide::limits) lists all cases.
 #[derive(Clone, Copy, Debug)]
 pub struct OutputLease<'a> {
@@ -42,9 +41,9 @@ impl<'a> OutputLease<'a> {
         Self { ring: common.ring, horizon: common.lease_horizon }
     }
 
-    /// Returns whether this node may drive the outputs at `now`, a time of the node's clock. Takes
-    /// a few instructions. It returns `false` if the end is more than two election timeouts away,
-    /// because the clock must then have gone back.
+    /// Returns whether this node may drive the outputs at `now` on the node's clock. Costs a few
+    /// instructions. It returns `false` if the end is more than two election timeouts away, because
+    /// the clock must then have gone back.
     ///
     /// If the output changes later than that, because the program is interrupted or the hardware is
     /// slow, add the longest delay to `now`.
@@ -61,11 +60,12 @@ impl<'a> OutputLease<'a> {
         Instant(self.ring.lease())
     }
 
-    /// Returns a number that is higher for each later holder; `None` if this node holds no lease.
-    /// Send it with each command to an actuator that refuses lower numbers than it has seen.
+    /// Returns the fencing token, which increases with each new lease holder; `None` if this node
+    /// holds no lease. Send it with each command to an actuator that rejects tokens lower than the
+    /// highest it has seen.
     #[must_use]
     pub fn token(&self, now: Instant) -> Option<Term> {
-        // In this order: if the lease ends and another one begins in between, the token is too old
+        // In this order: if the lease ends and another one starts in between, the token is too old
         // instead of too new.
         let term = Term(self.ring.last_led());
         (self.holds(now) && term > Term::ZERO).then_some(term)
@@ -73,7 +73,7 @@ impl<'a> OutputLease<'a> {
 }
 
 /// Passes the program's deadline to the core. Logs once if the lease is off, because no node would
-/// ever drive.
+/// ever become active.
 #[inline]
 pub(crate) fn set_fit_until(raft: &mut Core<'_>, now: Instant, deadline: Instant) {
     #[cfg(any(feature = "defmt", feature = "log"))]

@@ -1,5 +1,5 @@
-//! The reason why the store has not taken the last snapshot. The node tells it while its log still
-//! has space for commands.
+//! Why the last snapshot was not stored. The node reports it while its log still has space for
+//! commands.
 
 use core::sync::atomic::{AtomicU8, Ordering};
 

@@ -1,4 +1,4 @@
-//! The start of the engine, from the log that a front end has read.
+//! Starting the engine from the log that a front end has replayed.
 
 use core::fmt;
 use core::num::NonZeroU32;
@@ -29,10 +29,10 @@ use super::{Common, Core, Flag, Halt};
 pub enum StartError<E> {
     /// The configuration is invalid, or does not fit the resources or the store. Correct it.
     Config(ConfigError),
-    /// The store could not read its log. [Operations](crate::guide::operations) says what to do.
+    /// The store could not read its log. [Operations](crate::guide::operations) describes the fix.
     Store(E),
-    /// The log in the store is inconsistent. [Operations](crate::guide::operations) says what to
-    /// do.
+    /// The log in the store is inconsistent. [Operations](crate::guide::operations) describes the
+    /// fix.
     Recovery(RecoveryError),
 }
 
@@ -172,7 +172,7 @@ fn complete(config: &mut Config, sessions: u32, link: LinkTraits, clock: &impl C
         fewer => fewer.min(sessions),
     };
     config.capabilities = config.capabilities.with_sessions(session_limit as u16);
-    // Boards without random numbers at least draw different ones.
+    // Boards without an RNG then still get different seeds.
     config.seed ^= clock.seed() ^ u64::from(clock.board());
     config.has_authentic_frames = link.authenticates;
 }

@@ -1,5 +1,5 @@
-//! A time slice: the time for which the applier or a poll may go on before the program gets the
-//! processor back, for instance to feed its watchdog.
+//! A time slice: the time for which the applier or a poll may run before the program gets the
+//! processor back, for example to feed its watchdog.
 
 use quoring_core::Instant;
 

@@ -11,8 +11,8 @@ pub struct FlashTiming {
     pub write: Duration,
     /// The time to erase a page; zero for FRAM.
     pub erase: Duration,
-    /// Whether the program runs on during an erase. It then delays commands and votes, but neither
-    /// heartbeats nor the lease.
+    /// Whether the program keeps running during an erase. It then delays commands and votes, but
+    /// neither heartbeats nor the lease.
     pub erases_in_background: bool,
 }
 
@@ -93,7 +93,7 @@ impl NodeTiming {
         config.failover_bound(self.round_trip, self.flash.longest_write())
     }
 
-    /// Returns the longest time without an active node after it has failed.
+    /// Returns the worst-case output gap after the active node fails.
     pub const fn longest_gap(&self, config: &Config) -> Duration {
         config.takeover_bound(self.round_trip, self.flash.longest_write())
     }

@@ -4,9 +4,9 @@ use quoring_core::{LogIndex, Term};
 use quoring_ring::{Position, Reader};
 
 /// A lock-free view of a node's progress, from [`Node::watermarks`](crate::Node::watermarks). Each
-/// method takes one atomic 32-bit load.
+/// method costs one atomic 32-bit load.
 ///
-/// Every interrupt may use it, also one that critical sections do not mask. Such an interrupt must
+/// Any interrupt may use it, even one that critical sections do not mask. Such an interrupt must
 /// not use the [`Node`](crate::Node) itself, and must not wake tasks.
 ///
 /// Except for [`leading`](Self::leading), no value ever decreases: if the log is truncated, the new

@@ -8,7 +8,7 @@ use quoring_ring::Crc32c;
 
 use crate::store::medium::{Defect, Geometry, Medium};
 
-/// Size in bytes of a buffer for a message, with the trailer of a sealed one.
+/// Size in bytes of a buffer for a message, with the trailer for authentication.
 #[cfg(feature = "sealed")]
 pub(crate) const BUFFER: usize = quoring_core::Witness::FRAME + crate::transport::sealed::SEAL;
 #[cfg(not(feature = "sealed"))]
@@ -88,7 +88,7 @@ impl<M: Medium> Voter<M> {
             return Err(WitnessError::TooFewPages);
         }
         let votes = match [0, 1].map(|page| read(&mut medium, page, cluster, crc)) {
-            // A loss of power tears one page at most, so the medium does not answer.
+            // A power loss tears one page at most, so the medium itself has failed.
             [Err(error), Err(_)] => return Err(WitnessError::Medium(error)),
             [first, second] => [first.unwrap_or(None), second.unwrap_or(None)],
         };
@@ -97,7 +97,7 @@ impl<M: Medium> Voter<M> {
         let mut voter = Self { witness, medium, cluster, crc };
         #[cfg(feature = "planted-faults")]
         voter.witness.plant(config.planted);
-        // A loss of power may have separated the two writes, or one page is damaged.
+        // A power loss may have separated the two writes, or one page is damaged.
         for (page, stored) in (0..).zip(votes) {
             if let Some(vote) = vote
                 && stored != Some(vote)
@@ -169,7 +169,7 @@ impl<M: Medium> Voter<M> {
     }
 }
 
-/// Returns the vote on a page. After a loss of power, error correction may report a torn one.
+/// Returns the vote on a page. After a power loss, error correction may report a torn one.
 fn read<M: Medium>(
     medium: &mut M,
     page: u32,

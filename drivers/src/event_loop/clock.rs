@@ -16,8 +16,8 @@ use crate::clock::system::SystemClock;
 /// The monotonic clock of the host, with sleeps that an [`EventLoop`](super::EventLoop) ends.
 ///
 /// A sleep ends only when the loop has looked at its sockets after the deadline. So a node that was
-/// blocked by its disk first receives the heartbeats that have arrived meanwhile, and does not take
-/// its leader for dead. On Linux, a sleep ends up to a millisecond late.
+/// blocked by its disk first receives the heartbeats that have arrived meanwhile, and does not
+/// assume that its leader has failed. On Linux, a sleep ends up to a millisecond late.
 #[derive(Clone, Debug)]
 pub struct LoopClock {
     time: SystemClock,
@@ -29,7 +29,7 @@ pub struct LoopClock {
 struct Sleeps {
     /// The wakers by deadline and number.
     wakers: BTreeMap<(Instant, u64), Waker>,
-    /// The number of the last sleep that began.
+    /// The number of the last sleep that started.
     number: u64,
     /// When the loop last looked at its sockets.
     reached: Instant,

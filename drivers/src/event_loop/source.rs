@@ -1,7 +1,7 @@
 //! Sockets that a loop watches.
 //!
 //! The system reports only changes, so a socket is registered once. It remembers whether it may
-//! have something to read, which saves the calls that would only say that it has not.
+//! have something to read, which saves the calls that would only report that it has not.
 
 use std::io::{self, ErrorKind};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,7 +15,7 @@ use slab::Slab;
 
 use super::lock;
 
-/// Whether the system reports new data also if the last read did not fail with `WouldBlock`.
+/// Whether the system reports new data even if the last read did not fail with `WouldBlock`.
 const REPORTS_ALL_DATA: bool = cfg!(any(target_os = "linux", target_os = "android"));
 
 /// The number of bytes that a socket has taken.

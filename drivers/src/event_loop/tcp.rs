@@ -49,7 +49,7 @@ impl TcpListener {
     /// Waits for the next connection, and returns it with the address of the client. Cancel-safe.
     ///
     /// # Errors
-    /// The operating system returned an error, for instance because too many files are open. Try
+    /// The operating system returned an error, for example because too many files are open. Try
     /// again after a pause.
     pub async fn accept(&mut self) -> io::Result<(TcpStream, SocketAddr)> {
         let Self { source, burst } = self;
@@ -71,7 +71,7 @@ impl TcpListener {
     }
 }
 
-/// Switches keepalive on. Otherwise the connection of a client that has lost power stays for ever.
+/// Switches keepalive on. Otherwise the connection of a client that has lost power stays forever.
 #[cfg(target_os = "linux")]
 fn probe_when_idle(socket: &mio::net::TcpStream) -> nix::Result<()> {
     use nix::sys::socket::{setsockopt, sockopt};

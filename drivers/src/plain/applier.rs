@@ -149,7 +149,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
             return read(front, restoring, space).map(drop);
         }
         if *offset == 0 {
-            // It stays set if a newer snapshot supersedes this one: the state is half replaced.
+            // It stays set if a newer snapshot supersedes this one: the state is partly replaced.
             self.is_restoring = true;
             state.begin_restore(&context(applier, restoring.snapshot(), 0));
         }

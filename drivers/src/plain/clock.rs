@@ -7,7 +7,7 @@ use quoring_ports::Clock;
 /// A clock that is one function, which returns the time as [`Clock::now`] describes it. Wrap it in
 /// [`OnBoard`](crate::clock::OnBoard).
 ///
-/// It has no timer, because a plain node never sleeps. An asynchronous node would spin with it.
+/// It has no timer, because a polled node never sleeps. An async node would spin with it.
 #[derive(Clone, Copy, Debug)]
 pub struct Uptime(pub fn() -> Instant);
 

@@ -8,7 +8,7 @@ use crate::engine::controller::{ControlCycle, FrameGate, NodeFacts, QueuedFrame,
 
 #[doc(hidden)]
 impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
-    /// Sets the fitness from the checks of a cycle. Returns why the board cannot drive.
+    /// Sets the node's health from a cycle's checks. Returns why the board cannot become active.
     pub fn set_fitness(&mut self, cycle: &ControlCycle, has_passed: bool) -> Option<ServiceReason> {
         let fitness = cycle.fitness(has_passed, self.front.raft.role() == Role::Leader);
         self.front.raft.set_degraded(fitness.is_degraded);

@@ -1,4 +1,4 @@
-//! The diagnosis of a plain node.
+//! The diagnosis of a polled node.
 
 use quoring_core::{Cause, Instant, Trouble};
 use quoring_ports::{Clock, Link, LinkReport, PolledStore};

@@ -9,7 +9,7 @@ use super::store::StoreUser;
 use crate::engine::{FrontEnd, Halted};
 
 impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
-    /// Begins or continues one write.
+    /// Starts or continues one write.
     pub(super) fn write_log(&mut self) -> Result<(), Halted> {
         let Self { front, store, log_writer, .. } = self;
         front.check_halted()?;

@@ -1,4 +1,4 @@
-//! The memory of a plain node: as one value for Rust, and piece by piece for the C library.
+//! The memory of a polled node: as one value for Rust, and piece by piece for the C library.
 
 use core::fmt;
 
@@ -13,10 +13,10 @@ use super::requests::{RequestSlot, Sender};
 use crate::engine::start;
 use crate::sizes::{checked_entries, checked_ring};
 
-/// All memory of a plain node, except for its store and its link. Its initial image is all zero, so
-/// a static takes no flash.
+/// All memory of a polled node, except for its store and its link. Its initial image is all zero,
+/// so a static uses no flash.
 ///
-/// | parameter | is |
+/// | parameter | meaning |
 /// |---|---|
 /// | `RING` | the size of the log buffer in RAM, in units of 8 bytes: a power of two |
 /// | `ENTRIES` | the largest number of entries in that buffer: a power of two |
@@ -24,9 +24,9 @@ use crate::sizes::{checked_entries, checked_ring};
 /// | `FRAME` | the size of the largest message in bytes |
 /// | `REQUESTS` | how many requests may wait for their results; each takes `FRAME` bytes |
 /// | `SESSIONS` | the sum of `PARALLEL` of all nodes, or more; the same on all nodes |
-/// | `PARALLEL` | commands on their way at a time. If more than 1, they take effect in any order |
+/// | `PARALLEL` | the number of commands in flight. If more than 1, they take effect in any order |
 ///
-/// [Tuning](crate::guide::tuning) says how to choose the first four.
+/// [Tuning](crate::guide::tuning) explains how to choose the first four.
 pub struct PlainResources<
     'a,
     const RING: usize,
@@ -178,13 +178,15 @@ impl Sizes {
         record.saturating_sub(HEADER + RequestId::SIZE)
     }
 
-    /// Returns the most bytes that a snapshot takes besides the state of the application.
+    /// Returns the maximum number of bytes that a snapshot takes besides the state of the
+    /// application.
     pub const fn snapshot_overhead(&self) -> usize {
         snapshot_overhead(self.sessions)
     }
 }
 
-/// Returns the most bytes that a snapshot with so many sessions takes besides the state.
+/// Returns the maximum number of bytes that a snapshot with so many sessions takes besides the
+/// state.
 pub(crate) const fn snapshot_overhead(sessions: usize) -> usize {
     IMAGE_HEADER + LogState::SIZE + sessions * (SESSION_HEADER + RESPONSE_LIMIT)
 }

@@ -140,7 +140,7 @@ fn next_message(
             replicator::finish_chunk(front, batch, read, buffer)?
         }
     };
-    // Also if the link cannot seal the message: it then has work of its own.
+    // Even if the link cannot seal the message: it then has work of its own.
     front.due.round |= has_more || len.is_some();
     Ok(len)
 }

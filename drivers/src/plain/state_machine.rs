@@ -1,4 +1,4 @@
-//! The application of a plain node.
+//! The application of a polled node.
 
 use core::fmt;
 
@@ -16,11 +16,11 @@ use crate::{Application, ByteState};
 /// The size in bytes of the pieces in which a state is saved and restored.
 pub const PIECE: usize = 64;
 
-/// The replicated state, and what a command does to it. It is an [`Application`] whose snapshots
-/// are copied without waiting. For a state of a few bytes, take [`ByteState`].
+/// The replicated state, and how commands change it. It is an [`Application`] whose snapshots are
+/// copied without waiting. For a state of a few bytes, use [`ByteState`].
 ///
-/// The same commands must lead to the same state and to the same responses on every node. So do not
-/// read clocks, sensors or random numbers here: put such values into the commands.
+/// It must be deterministic: the same commands must produce the same state and responses on every
+/// node. Do not read clocks, sensors or random numbers here; put such values into the commands.
 ///
 /// ```
 /// use quoring::Response;
@@ -57,7 +57,7 @@ pub trait StateMachine {
     fn save(&self, offset: usize, piece: &mut [u8]) -> usize;
 
     /// Copies `piece` into the state at `offset`. The pieces come in order, and an empty one is the
-    /// end. They may begin again at offset 0 at any time.
+    /// end. They may start again at offset 0 at any time.
     ///
     /// # Errors
     /// This firmware cannot read the snapshot. The node stops.
@@ -68,7 +68,7 @@ pub trait StateMachine {
         let _ = snapshot;
     }
 
-    /// Fails if the state that was announced cannot be saved. The node reports that, and goes on.
+    /// Fails if the state that was announced cannot be saved. The node reports that, and continues.
     ///
     /// # Errors
     /// See [`SaveError`](crate::SaveError).
@@ -135,15 +135,15 @@ pub struct PlainEntry<'e> {
     request: Option<RequestId>,
 }
 
-/// What an application knows about a snapshot, apart from its bytes.
+/// The metadata of a snapshot.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub struct SnapshotContext {
     /// The last entry that the snapshot covers.
     pub last: EntryId,
-    /// The version of commands that the cluster used after that entry. All members can read a
-    /// snapshot in the form of this version.
+    /// The command version that the cluster used after that entry. All members can read a snapshot
+    /// in the form of this version.
     #[cfg(feature = "versions")]
     pub command_version: u8,
     #[cfg(feature = "typed")]

@@ -1,4 +1,4 @@
-//! What a plain node tells about itself. A program links only what it asks for.
+//! The status of a polled node. A program links only the methods that it calls.
 
 use core::fmt;
 
@@ -20,7 +20,8 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
         Watermarks::new(self.front.common.ring, self.front.raft.committed(), self.front.raft.applied())
     }
 
-    /// Returns whether the application's state is half replaced by a snapshot. Do not use it then.
+    /// Returns whether the application's state is partly replaced by a snapshot. Do not use it
+    /// then.
     pub const fn is_restoring(&self) -> bool {
         self.is_restoring
     }
@@ -52,7 +53,7 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
         tolerates_failure(&self.front.common, &self.front.raft, self.front.clock.now())
     }
 
-    /// Takes the oldest event, for your log. The node keeps the last eight.
+    /// Removes and returns the oldest event, for your log. The node keeps the last eight.
     pub fn poll_event(&mut self) -> Option<Event> {
         self.front.raft.poll_event()
     }
@@ -62,7 +63,7 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
         *self.front.raft.refusals()
     }
 
-    /// Returns the size in bytes of the largest command that [`submit`](Self::submit) takes.
+    /// Returns the size in bytes of the largest command that [`submit`](Self::submit) accepts.
     pub fn command_limit(&self) -> usize {
         self.front.raft.request_limit()
     }
@@ -94,12 +95,12 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
         self.store.device.worn_pages()
     }
 
-    /// Returns the link, for instance to read its counters.
+    /// Returns the link, for example to read its counters.
     pub const fn link(&self) -> &L {
         self.link
     }
 
-    /// Returns the link, for instance to hand it a frame.
+    /// Returns the link, for example to hand it a frame.
     pub const fn link_mut(&mut self) -> &mut L {
         self.link
     }

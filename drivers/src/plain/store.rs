@@ -9,7 +9,7 @@ use crate::engine::FrontEnd;
 use crate::engine::clock_check::EraseWatch;
 use crate::engine::generations::GenerationsReader;
 
-/// The store of a plain node.
+/// The store of a polled node.
 ///
 /// A task keeps it while its write is pending. When the write has ended, so has the task's turn in
 /// that round. So each other task gets the store before this one has it again.
@@ -35,17 +35,17 @@ impl<'a, S: PolledStore> Store<'a, S> {
         Self { device, writer: None, erase_watch: EraseWatch::default(), has_erased: false }
     }
 
-    /// Returns whether a task may read, or begin a write.
+    /// Returns whether a task may read, or start a write.
     pub(super) const fn is_free(&self) -> bool {
         self.writer.is_none()
     }
 
-    /// Returns whether a write has stopped after an erase, and can go on at once.
+    /// Returns whether a write has stopped after an erase, and can continue at once.
     pub(super) const fn has_paused(&self) -> bool {
         self.has_erased && !self.is_free()
     }
 
-    /// Returns whether `task` may begin or continue a write.
+    /// Returns whether `task` may start or continue a write.
     pub(super) fn is_free_for(&self, task: StoreUser) -> bool {
         self.writer.is_none_or(|writer| writer == task)
     }

@@ -1,4 +1,4 @@
-//! The time of the cluster and local timers, for a plain node.
+//! Cluster time and local timers, for a polled node.
 
 use quoring_core::{Instant, Timestamp};
 use quoring_ports::{Clock, Link, PolledStore};
@@ -18,7 +18,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
         check_time(&self.front.raft)
     }
 
-    /// Does what [`LocalTimer::update`] does for an asynchronous node. Call it after each poll.
+    /// Does what [`LocalTimer::update`] does for an async node. Call it after each poll.
     ///
     /// From the next poll on, the node makes one read in each heartbeat interval, to find out how
     /// old the commands are that it applies.
@@ -30,22 +30,22 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
         end
     }
 
-    /// Updates a timer without an effect on who drives. The C library keeps such a timer until the
-    /// program asks for it.
+    /// Updates a timer without an effect on which node becomes active. The C library keeps such a
+    /// timer until the program asks for it.
     #[doc(hidden)]
     pub fn update_unreported_timer(&mut self, timer: &mut LocalTimer, deadline: Option<Timestamp>) -> Instant {
         self.front.timer_reads.get_or_insert(StartedRoutine::new(TimerReads::NEW));
         self.applier.update_local_timer(timer, deadline)
     }
 
-    /// Shows deadlines their index and version only from an entry on that all members have agreed
-    /// on, because the C library showed neither up to 0.1.4. Call it before the first poll.
+    /// Gives deadlines their index and version only from an entry that all members have agreed on,
+    /// because the C library provided neither up to 0.1.4. Call it before the first poll.
     #[doc(hidden)]
     pub fn ask_for_deadline_context(&mut self) {
         self.front.step_core(|raft| raft.ask_for_deadline_context());
     }
 
-    /// Lets the only timer of the C library decide who drives.
+    /// Lets the C library's only timer influence which node becomes active.
     #[doc(hidden)]
     pub fn report_only_timer(&mut self, timer: &LocalTimer) {
         self.front.step_core(|raft| timer.report(raft));

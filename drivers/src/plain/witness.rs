@@ -31,7 +31,7 @@ impl<'a, M: Medium, L: Link + ?Sized, C: Clock> PlainWitness<'a, M, L, C> {
     /// Starts a witness, as [`Witness::new`](crate::Witness::new) does.
     ///
     /// # Errors
-    /// Those of that function.
+    /// The errors of that function.
     pub fn start(config: &Config, medium: M, link: &'a mut L, clock: C) -> Result<Self, WitnessError<M::Error>> {
         let voter = block_on(Voter::start(config, medium))?;
         link.set_incarnation(incarnation(config));
@@ -80,7 +80,7 @@ impl<'a, M: Medium, L: Link + ?Sized, C: Clock> PlainWitness<'a, M, L, C> {
         self.voter.vote()
     }
 
-    /// Returns the link, for instance to read its counters.
+    /// Returns the link, for example to read its counters.
     pub const fn link(&self) -> &L {
         self.link
     }

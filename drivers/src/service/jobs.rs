@@ -1,5 +1,5 @@
-//! Whether this machine has a job for the lease. A leader without one gives way to a machine that
-//! has one.
+//! Whether this machine has a job for the lease. A leader without one yields to a machine that has
+//! one.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -17,7 +17,7 @@ struct Calls {
     /// The number of calls that wait for the lease or run their job.
     open: usize,
     /// Whether the last job has ended by itself. It keeps the lease here until another machine
-    /// leads, because the others would begin it anew.
+    /// leads, because the others would start it anew.
     has_ended: bool,
 }
 

@@ -1,4 +1,4 @@
-//! A model of a CAN bus and its controllers: arbitration, acknowledgement, error counters, bus-off,
+//! A model of a CAN bus and its controllers: arbitration, acknowledgment, error counters, bus-off,
 //! full queues, lost and doubled frames, and the traffic of other devices.
 
 // Only Quoring's own tests use it directly.
@@ -154,7 +154,7 @@ pub struct Wires {
     pub is_foreign_first: bool,
     /// The frames of other devices that wait for the bus.
     foreign: Vec<CanFrame>,
-    /// What `candump -L` has written, error frames included. A test begins it with an empty text.
+    /// What `candump -L` has written, error frames included. A test starts it with an empty text.
     pub log: Option<String>,
     /// Gets each frame of a controller that has arrived, with the place of its sender.
     pub tap: Option<Tap>,
@@ -170,7 +170,7 @@ pub struct Bus {
     has_frame: Signal<NoopRawMutex, ()>,
 }
 
-/// A frame on its way, with each of its senders and its place there.
+/// A frame in flight, with each of its senders and its place there.
 struct Transmission {
     frame: CanFrame,
     format: Format,
@@ -216,7 +216,7 @@ impl Bus {
     /// Pulls the plug of a controller.
     pub fn unplug(&self, place: usize) {
         let mut controller = self.controller(place);
-        // Frames without an acknowledgement soon make it error-passive.
+        // Frames without an acknowledgment soon make it error-passive.
         (controller.is_unplugged, controller.errors) = (true, controller.errors.max(128));
     }
 

@@ -26,7 +26,7 @@ const SLEEP_LIMIT: time::Duration = time::Duration::from_secs(10);
 /// ```
 ///
 /// # Panics
-/// The clock does something else. The message says what.
+/// The clock does something else. The panic message explains what.
 pub async fn check_clock(clock: &impl Clock) {
     let mut clock = CheckedClock::new(clock);
     for _ in 0..10_000 {
@@ -61,8 +61,8 @@ pub async fn check_clock(clock: &impl Clock) {
     }
 }
 
-/// Tests that a [`Clock`] does not wrap around within 100 days, as a counter of 32 bits does: after
-/// 72 minutes if it counts microseconds, and after 49.7 days if it counts milliseconds.
+/// Tests that a [`Clock`] does not wrap around within 100 days, as a 32-bit counter does: after 72
+/// minutes if it counts microseconds, and after 49.7 days if it counts milliseconds.
 ///
 /// Give the clock a counter that the test controls. `advance` moves it forward by the given time,
 /// which is one minute.
@@ -136,7 +136,7 @@ impl<'c, C: Clock> CheckedClock<'c, C> {
         now
     }
 
-    /// Sleeps, but not for ever: a clock that wraps around meanwhile never reaches the deadline.
+    /// Sleeps, but not forever: a clock that wraps around meanwhile never reaches the deadline.
     async fn sleep_until(&mut self, deadline: Instant) {
         let waker = Arc::new(Mutex::new(Waker::noop().clone()));
         let (start, alarm) = (time::Instant::now(), Arc::downgrade(&waker));

@@ -45,7 +45,7 @@ const LARGEST: usize = 256;
 /// ```
 ///
 /// # Panics
-/// The store breaks a rule. The message says which one.
+/// The store breaks a rule. The panic message explains which one.
 pub async fn check_store<S: LogStore>(cluster: ClusterId, open: impl FnMut() -> S) {
     let mut test = Test { cluster, open, expected: Expected::default() };
     let mut store = test.reopen().await;
@@ -182,7 +182,7 @@ impl<S: LogStore, F: FnMut() -> S> Test<F> {
         while store.needs_maintenance() && store.maintain().await.expect("the store can tidy up") {}
     }
 
-    /// Begins a new term, whose first entry replaces the entries after `last`.
+    /// Starts a new term, whose first entry replaces the entries after `last`.
     fn truncate(&mut self, last: u64) {
         (self.expected.last, self.expected.term) = (last, self.expected.term + 1);
         self.expected.entries.split_off(&(last + 1));
@@ -206,7 +206,7 @@ impl<S: LogStore, F: FnMut() -> S> Test<F> {
         self.reopen().await
     }
 
-    /// Saves two snapshots, and begins a third one.
+    /// Saves two snapshots, and starts a third one.
     async fn save_and_purge(&mut self, mut store: S) -> S {
         for round in 0..3_u8 {
             self.append(&mut store, &[(Kind::Command, 3)]).await;

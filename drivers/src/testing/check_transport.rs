@@ -35,7 +35,7 @@ const MESSAGES: usize = 200;
 /// ```
 ///
 /// # Panics
-/// The transport breaks a rule. The panic says which one.
+/// The transport breaks a rule. The panic message explains which one.
 pub async fn check_transport<T: Transport>(ends: [(NodeId, T); 2], limit: usize, clock: &impl Clock) {
     let [(first, a), (second, b)] = &ends;
     // Rules 1 to 3: both ends send and receive at the same time.

@@ -52,9 +52,8 @@ pub type TestNode = Node<'static, TestPlatform>;
 /// A cluster of up to seven nodes that runs your application in one process, in virtual time. The
 /// nodes use the tasks that firmware uses, and simulated flash.
 ///
-/// The same test takes the same course each time. All methods run the cluster until they are done,
-/// and panic if that never happens, for instance because too few nodes run. Nodes are numbered from
-/// 0.
+/// Tests are deterministic. All methods run the cluster until they are done, and panic if that
+/// never happens, for example because too few nodes run. Nodes are numbered from 0.
 pub struct Cluster<const NODES: usize, A = ()> {
     executor: Executor,
     network: &'static Network,
@@ -78,15 +77,15 @@ struct Member<A> {
 }
 
 impl<const NODES: usize> Cluster<NODES> {
-    /// Starts a cluster. Each node begins with a clone of `application`. If clones share their
+    /// Starts a cluster. Each node starts with a clone of `application`. If clones share their
     /// state, as with an `Arc`, use [`with_factory`](Self::with_factory).
     #[allow(clippy::new_ret_no_self)] // So that `Cluster::<3>::new` needs no second parameter.
     pub fn new<A: Application + Clone + 'static>(application: A) -> Cluster<NODES, A> {
         Self::with_config(application, |_| {})
     }
 
-    /// Starts a cluster with your settings, such as time stamps or a command version. `configure`
-    /// is called at each start of a node. With time stamps, this returns when the time runs.
+    /// Starts a cluster with your settings, such as timestamps or a command version. `configure` is
+    /// called at each start of a node. With timestamps, this returns once cluster time is running.
     pub fn with_config<A: Application + Clone + 'static>(
         application: A,
         configure: impl Fn(&mut Config) + 'static,
@@ -128,7 +127,7 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
     /// exactly once.
     ///
     /// # Panics
-    /// The command is refused, for instance because it is too long.
+    /// The command is refused, for example because it is too long.
     pub fn propose(&self, command: &[u8]) -> Response {
         let node = self.node(self.reachable().next().expect("a node runs"));
         self.run(async {
@@ -195,7 +194,7 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
         })
     }
 
-    /// Stops a node, as a loss of power does. Its flash keeps the log.
+    /// Stops a node, as a power loss does. Its flash keeps the log.
     pub fn kill(&self, node: usize) {
         let member = &self.members[node];
         member.node.set(None);
@@ -246,7 +245,7 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
     }
 
     /// Lets each page of a node's flash wear out after `erases` to twice as many erases.
-    /// [`Node::worn_pages`] tells when that has begun.
+    /// [`Node::worn_pages`] reports when that has started.
     pub fn wear_out(&self, node: usize, erases: u32) {
         self.members[node].flash.0.borrow_mut().set_endurance(erases);
     }
@@ -261,8 +260,7 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
         self.isolated.set(NodeSet::EMPTY);
     }
 
-    /// Returns the handle of a node, for instance to read or to open a stream in
-    /// [`run`](Self::run).
+    /// Returns the handle of a node, for example to read or to open a stream in [`run`](Self::run).
     ///
     /// # Panics
     /// The node does not run.
@@ -285,7 +283,7 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
         self.run(self.executor.sleep(span));
     }
 
-    /// Waits until the time of the cluster runs, if it is switched on for all nodes.
+    /// Waits until cluster time is running, if it is switched on for all nodes.
     #[cfg(feature = "time")]
     fn run_until_time_runs(&self) {
         let any_has = |error| (0..NODES).any(|node| self.node(node).check_time() == Err(error));
@@ -298,7 +296,7 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
         }
     }
 
-    /// Returns the version of commands in use. If it is below `wanted`, it gets time to rise.
+    /// Returns the command version in use. If it is below `wanted`, it gets time to rise.
     #[cfg(feature = "typed")]
     pub(crate) fn command_version(&self, wanted: u8) -> u8 {
         let in_use = || self.reachable().map(|node| self.node(node).command_version()).max().unwrap_or(0);

@@ -153,7 +153,7 @@ impl Executor {
     /// Runs all tasks until `main` ends, and returns its result.
     ///
     /// # Panics
-    /// All tasks wait for each other, or wake each other for ever.
+    /// All tasks wait for each other, or wake each other forever.
     pub fn run<T>(&self, main: impl Future<Output = T>) -> T {
         let (mut main, main_waker) = (pin!(main), self.0.waker(MAIN));
         main_waker.wake_by_ref();

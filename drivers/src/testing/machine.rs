@@ -1,4 +1,4 @@
-//! A whole machine on a host: boards that run a product's controller, their bus, and their sensors.
+//! A simulated machine on a host: boards running a product's controller, their bus, and sensors.
 
 mod actuators;
 mod board;
@@ -80,12 +80,12 @@ const STEP: Duration = Duration::from_millis(1);
 /// assert!(machine.state().is_on);
 /// ```
 ///
-/// Boards are numbered from 0. Time passes only in methods that say "runs", and a test takes the
-/// same course each time. Each board has a watchdog of 1 s, and by default the flash of an STM32G0,
-/// whose erase stalls it for 40 ms.
+/// Boards are numbered from 0. Time passes only in methods that say "runs", and tests are
+/// deterministic. Each board has a watchdog of 1 s, and by default the flash of an STM32G0, whose
+/// erase stalls it for 40 ms.
 ///
 /// # Panics
-/// The test fails on split brain (two boards drive), a lost command, diverging states, refused
+/// The test fails on split brain (two active boards), a lost command, diverging states, invalid
 /// settings, or a wait of two virtual minutes.
 pub struct Machine<S> {
     executor: Executor,
@@ -96,7 +96,7 @@ pub struct Machine<S> {
 }
 
 impl<S: TypedState + Default + 'static> Machine<S> {
-    /// Switches blank boards on. Set the inputs, and then call [`commission`](Self::commission).
+    /// Powers up blank boards. Set the inputs, and then call [`commission`](Self::commission).
     pub fn new<const BYTES: usize, const FRAME: usize>(
         settings: Settings<S, BYTES, FRAME>,
         control: fn(&mut Cycle<'_, S>),
@@ -104,8 +104,8 @@ impl<S: TypedState + Default + 'static> Machine<S> {
         Self::with_factory(settings, move |_| control)
     }
 
-    /// Does the same for a closure with local state: `create(board)` returns it at each start.
-    /// This gives each board a door switch, which the test can open:
+    /// Like [`new`](Self::new), for a closure with local state: `create(board)` returns it at each
+    /// start. This gives each board a door switch, which the test can open:
     ///
     /// ```
     /// # use quoring::{controller::{CanConfig, Settings}, testing::Machine};
@@ -161,8 +161,8 @@ impl<S> Machine<S> {
         self.with_blank_boards()
     }
 
-    /// Starts again with blank boards that have this flash. Their timeouts follow from it, so use
-    /// that of your firmware, such as `FlashTiming::STM32G4.in_separate_bank()`.
+    /// Starts again with blank boards that have this flash. Their timeouts are derived from it, so
+    /// use your firmware's timing, such as `FlashTiming::STM32G4.in_separate_bank()`.
     #[must_use]
     pub fn with_flash(self, timing: FlashTiming) -> Self {
         self.cabinet.flash_timing.set(timing);
@@ -229,7 +229,8 @@ impl<S> Machine<S> {
         self.set_sensor(input, data, period, Rc::new(|| true));
     }
 
-    /// Does the same for a drive that sends its status only while it receives `output`.
+    /// Like [`set_input`](Self::set_input), for a drive that sends its status only while it
+    /// receives `output`.
     pub fn set_reply(&self, input: Input, data: &[u8], period: Duration, output: Output) {
         let (cabinet, executor) = (Rc::clone(&self.cabinet), self.executor.clone());
         self.set_sensor(input, data, period, Rc::new(move || recent_frame(&cabinet, executor.now(), output).is_some()));
@@ -240,7 +241,7 @@ impl<S> Machine<S> {
         self.sensors.borrow_mut().silence(&self.executor, can_id(input.address));
     }
 
-    /// Keeps a sensor's frames from one board.
+    /// Blocks a sensor's frames for one board.
     pub fn block_input(&self, board: usize, input: Input) {
         self.slot(board).blocked.borrow_mut().push(can_id(input.address));
     }
@@ -255,7 +256,7 @@ impl<S> Machine<S> {
         self.cabinet.bus.inject(CanFrame::new(can_id(FrameAddress::of(id)), data));
     }
 
-    /// Holds a button for four seconds, in which the machine runs.
+    /// Holds a button for four seconds, during which the machine runs.
     pub fn hold(&self, board: usize, button: Button) {
         for (held, time) in [(None, PAUSE), (Some(button), HOLD), (None, PAUSE)] {
             self.slot(board).held.set(held);
@@ -338,7 +339,7 @@ impl<S> Machine<S> {
         self.cabinet.actuators.borrow().is_pin_on(self.now())
     }
 
-    /// Returns for how long the pins have been on in all.
+    /// Returns the total time for which the pins have been on.
     #[must_use]
     pub fn pin_time(&self) -> Duration {
         self.cabinet.actuators.borrow().pin_time(self.now())
@@ -382,7 +383,7 @@ impl<S> Machine<S> {
         self.any_board().election_timeout
     }
 
-    /// Returns their [longest gap](crate::controller::Controller::longest_gap).
+    /// Returns the boards' [worst-case failover time](crate::controller::Controller::longest_gap).
     #[must_use]
     #[track_caller]
     pub fn longest_gap(&self) -> Duration {

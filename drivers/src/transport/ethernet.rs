@@ -1,5 +1,5 @@
 //! A transport over raw Ethernet, for network chips with a driver of `embassy-net-driver`.
-//! `LINKS.md` draws the bytes.
+//! `LINKS.md` specifies the wire format.
 
 mod copy;
 mod port;

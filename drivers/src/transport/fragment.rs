@@ -1,5 +1,5 @@
-//! Fragmentation: a transport for links with small datagrams, such as radios. `LINKS.md` draws the
-//! bytes. It works on CAN too, but `transport::can` needs far fewer frames there.
+//! Fragmentation: a transport for links with small datagrams, such as radios. `LINKS.md` specifies
+//! the wire format. It works on CAN too, but `transport::can` needs far fewer frames there.
 //!
 //! It makes no pauses. To leave a part of a bus to other devices, pause in the `send` of your link.
 
@@ -98,7 +98,7 @@ pub struct Fragments<'b, M: RawMutex, T, const FRAGMENT: usize, const FRAME: usi
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub struct DropCounts {
-    /// Messages that were incomplete when the next one began, that failed their checksum, or that
+    /// Messages that were incomplete when the next one started, that failed their checksum, or that
     /// were larger than the buffer.
     pub frames: u32,
     /// Fragments that were too short, late, duplicated, from unknown nodes, or of messages that are
@@ -144,7 +144,7 @@ impl<'b, M: RawMutex, T: Transport, const FRAGMENT: usize, const FRAME: usize, c
         }
     }
 
-    /// Replaces the function that computes CRC-32C checksums, for instance by one that uses
+    /// Replaces the function that computes CRC-32C checksums, for example by one that uses
     /// hardware.
     #[must_use]
     pub const fn with_crc(mut self, crc: Crc32c) -> Self {

@@ -43,7 +43,7 @@ const HEARTBEATS_IN_TIMEOUT: u64 = 6;
 /// ones. That number grows after damaged frames, which are a sign of collisions. A frame that
 /// collides is lost, as on any [`Transport`](super::Transport).
 ///
-/// [Links](crate::guide::links) has an example.
+/// [Transports](crate::guide::links) shows an example.
 ///
 /// - Call [`tune`] for the configuration of the node: a slow line needs longer timeouts.
 /// - `D` is the pin that enables the transmitter, or [`NoPin`]. It is high while a frame is sent.

@@ -48,7 +48,7 @@ pub struct Radio<M: RawMutex, D, const PEERS: usize> {
     interrupt: Signal<M, ()>,
 }
 
-/// The claim of a packet to the device. It ends also if its future is dropped.
+/// The claim of a packet to the device. It ends even if its future is dropped.
 struct Claim<'a>(&'a AtomicBool);
 
 impl<M: RawMutex, D: PacketRadio, const PEERS: usize> Radio<M, D, PEERS> {

@@ -1,5 +1,5 @@
-//! One link made of two, so that a broken wire does not stop the cluster.
-//! [The guide](crate::guide::two_links) shows its use.
+//! One link made of two, so that a broken wire does not stop the cluster. See [Redundant
+//! links](crate::guide::two_links).
 //!
 //! Each message is sent on both links, and all that arrives in time is passed on. Raft copes with
 //! duplicates, so nothing switches over, no byte is added, and other nodes may have only one link.
@@ -31,8 +31,8 @@ use self::watch::Watch;
 pub use super::sealed::redundant::{BelowSeal, SealedRedundant};
 use crate::clock::Clock;
 
-/// A link that sends on the two links `A` and `B`, and receives from both. It is for a
-/// [plain node](crate::plain) or a plain witness.
+/// A link that sends on the two links `A` and `B`, and receives from both. It is for a [polled
+/// node](crate::plain) or a `PlainWitness`.
 ///
 /// `C` is the clock of the node, and `PEERS` is at least the number of the other nodes. To use a
 /// key, put `Sealed` or `SealedRedundant` above this link, and no seal below it.
@@ -108,12 +108,12 @@ impl<A: Link, B: Link, C: Clock, const PEERS: usize> Redundant<A, B, C, PEERS> {
         })
     }
 
-    /// Returns how one of the links works.
+    /// Returns the status of one link.
     pub fn status(&self, side: Side) -> LinkStatus {
         self.watch.status(side, self.clock.now())
     }
 
-    /// Returns the first link, for instance to read its counters.
+    /// Returns the first link, for example to read its counters.
     pub const fn first(&self) -> &A {
         &self.first
     }
@@ -123,7 +123,7 @@ impl<A: Link, B: Link, C: Clock, const PEERS: usize> Redundant<A, B, C, PEERS> {
         &self.second
     }
 
-    /// Returns both links, for instance to hand them frames. Do not send or receive with them.
+    /// Returns both links, for example to hand them frames. Do not send or receive with them.
     pub const fn links_mut(&mut self) -> (&mut A, &mut B) {
         (&mut self.first, &mut self.second)
     }

@@ -1,5 +1,5 @@
-//! A transport over a serial line: a reader and a writer of `embedded-io-async`. `LINKS.md` draws
-//! the bytes.
+//! A transport over a serial line: a reader and a writer of `embedded-io-async`. `LINKS.md`
+//! specifies the wire format.
 
 mod cobs;
 mod lines;
@@ -136,7 +136,7 @@ impl<M: RawMutex, R: Read, W: Write, A: LineAccess> Serial<M, R, W, A> {
         }
     }
 
-    /// Replaces the function that computes CRC-32C checksums, for instance by one that uses
+    /// Replaces the function that computes CRC-32C checksums, for example by one that uses
     /// hardware.
     #[must_use]
     pub const fn with_crc(mut self, crc: Crc32c) -> Self {
@@ -195,7 +195,7 @@ impl<M: RawMutex, R: Read, W: Write, A: LineAccess> Transport for Serial<M, R, W
         let mut input = self.input.lock().await;
         let mut frame = Frame::new(buffer);
         if input.is_in_frame {
-            // The beginning of this frame is in the buffer of a future that was dropped.
+            // The start of this frame is in the buffer of a future that was dropped.
             frame.fail(Fault::Damaged);
         }
         loop {

@@ -8,10 +8,10 @@ use super::codec::{self, Padding, Unencodable};
 use super::{Error, TypedState, meaning};
 use crate::{CommandContext, RESPONSE_LIMIT, Rejection, Response};
 
-/// The code with which a node rejects bytes that are no command.
+/// The code with which a node rejects bytes that are not a valid command.
 pub(super) const UNKNOWN: Rejection = Rejection(u8::MAX);
 
-/// The most bytes that appended fields may add to a command.
+/// The maximum number of bytes that appended fields may add to a command.
 const APPENDED_LIMIT: usize = 255;
 
 /// Decodes a command. Fields that were appended to it since it was sent are zero. It must take all
@@ -53,7 +53,7 @@ pub(super) fn check_version<S: TypedState>(command: &S::Command, in_use: u8) -> 
 
 /// Applies a command. A reply that is too long becomes an empty response.
 pub(super) fn apply<S: TypedState>(state: &mut S, command: &[u8], context: CommandContext) -> Response {
-    // A node halts before it gets here with bytes that are no command.
+    // A node halts before it gets here with bytes that are not a valid command.
     let Some(command) = decode(command) else { return Response::EMPTY };
     let mut bytes = [0; RESPONSE_LIMIT];
     match codec::encode(&state.apply_with_context(command, context), &mut bytes) {

@@ -5,7 +5,8 @@ use core::fmt;
 use crate::plain::RequestError;
 use crate::{CloseReason, Lost, ProposeError, RESPONSE_LIMIT, Refused};
 
-/// The reason why a command has no reply. Each variant says whether the command has taken effect.
+/// The reason why a command has no reply. Each variant documents whether the command has taken
+/// effect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
@@ -28,11 +29,11 @@ pub enum Error {
     },
     /// No effect: this node or the leader cannot decode the command.
     UnknownCommand,
-    /// It has taken effect, but its reply has more than 32 bytes.
+    /// The command took effect, but its reply has more than 32 bytes.
     ReplyTooLong,
-    /// It has taken effect, but this firmware cannot decode its reply.
+    /// The command took effect, but this firmware cannot decode its reply.
     UnknownReply,
-    /// A plain node has no such request. Its result was fetched, or it was forgotten.
+    /// A polled node has no such request. Its result was fetched, or it was forgotten.
     NotFound,
     /// No effect: the bytes of the command would be decoded as another command. The usual cause is
     /// `#[serde(skip)]` on a variant that is not the last one.
@@ -58,7 +59,7 @@ impl From<ProposeError> for Error {
 }
 
 impl Error {
-    /// Converts the error of a plain node's command, which is neither a transfer nor a change.
+    /// Converts the error of a polled node's command, which is neither a transfer nor a change.
     pub(crate) fn of_request(error: RequestError) -> Self {
         match error {
             RequestError::Refused(refused) => refused.into(),

@@ -143,7 +143,7 @@ impl Tail {
         (cells.map_or(0, |(_, count)| count * CELL), None)
     }
 
-    /// Checks that this firmware reads the commands after the snapshot as they were meant.
+    /// Checks that this firmware reads the commands after the snapshot as their writer did.
     pub(super) fn check_commands<C: Serialize + DeserializeOwned>(
         &self,
         fingerprint: &Fingerprint,

@@ -1,4 +1,4 @@
-//! A hash of what a value means: its numbers and text, with the names of its fields and variants.
+//! A semantic hash of a value: its numbers and text, with its field and variant names.
 //!
 //! Postcard stores no names, so equal bytes can mean different things. Two values with equal hashes
 //! have the same data under the same names. The hash ignores what cannot change a value: names of

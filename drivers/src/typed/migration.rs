@@ -16,7 +16,7 @@ type Convert<S> = fn(&S, &mut dyn FnMut(&mut dyn Form)) -> S;
 /// A conversion between the state `S` and its type in the previous firmware, for
 /// [`TypedState::MIGRATION`](super::TypedState::MIGRATION).
 ///
-/// [Changing a typed state](crate::guide::typed_updates) has an example.
+/// [Changing a typed state](crate::guide::typed_updates) shows an example.
 pub struct Migration<S> {
     version: u8,
     convert: Convert<S>,

@@ -23,7 +23,8 @@ const ENUMS: usize = 16;
 const VARIANTS: u8 = 0x80;
 /// An enum has ended after this many indexes in a row without a valid probe.
 const GAP: u8 = 4;
-/// The most bytes that a probe sets: the index of its variant, and fields that reject ones.
+/// The maximum number of bytes that a probe sets: the index of its variant, and fields that reject
+/// ones.
 const STEPS: usize = 5;
 /// The bit in the first byte of a record, so that none is all zeros.
 const TAG: u8 = 0x40;

@@ -20,7 +20,7 @@ use crate::{RestoreError, SaveError, StateReader, StateWriter};
 /// One node's copy of the state `S`, for a main loop, a `Service` or a test. The state and each
 /// command take at most `BYTES` bytes.
 ///
-/// It shows the fields of `S`, which may be behind. Only commands change them.
+/// It dereferences to `S`, which may be stale. Only commands change the state.
 ///
 /// ```
 /// use core::task::Poll;
@@ -52,17 +52,17 @@ use crate::{RestoreError, SaveError, StateReader, StateWriter};
 /// }
 /// ```
 ///
-/// A type of your own that wraps a replica must pass on all methods of its traits, also the
-/// provided ones, and the writer and the reader of a snapshot themselves. Otherwise a node may not
-/// detect a changed type, and halts instead of migrating.
+/// A type of your own that wraps a replica must forward all trait methods, including the provided
+/// ones, and pass the snapshot writer and reader on unwrapped. Otherwise a node may not detect a
+/// changed type, and halts instead of migrating.
 #[derive(Clone)]
 pub struct Replica<S, const BYTES: usize> {
     state: S,
-    /// The snapshot that a plain node is copying.
+    /// The snapshot that a polled node is copying.
     snapshot: StateBytes<BYTES>,
     /// The outcome of encoding it.
     encoded: Result<(), SaveError>,
-    /// The context of the snapshot that a plain node is restoring, and the outcome.
+    /// The context of the snapshot that a polled node is restoring, and the outcome.
     restoring: Option<TypedContext>,
     restored: RestoreOutcome,
 }

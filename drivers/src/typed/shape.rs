@@ -10,7 +10,7 @@ pub(super) const FIELD_HASHES: usize = 24;
 
 #[derive(Clone, Copy, Default)]
 pub(super) struct Shape {
-    /// The number of outermost fields. A value that is no struct or variant counts as one field.
+    /// The number of outermost fields. A value that is not a struct or variant counts as one field.
     pub(super) count: u8,
     /// The name and the value of each field. The first hash also covers the variant around them.
     pub(super) fields: [u16; FIELD_HASHES],

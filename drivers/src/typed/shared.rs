@@ -17,7 +17,7 @@ use crate::{Admit, Application, CommandContext, Committed, Halt, Instant, LogInd
 use crate::{RestoreError, SaveError, Session, StateReader, StateWriter, Stream, UpdateError};
 
 /// One node's copy of the state `S`, which the tasks of an executor share. The state and each
-/// command take at most `BYTES` bytes. The [front page](crate) has a program with one.
+/// command take at most `BYTES` bytes. The [front page](crate) shows an example.
 ///
 /// The [mutex](crate::mutex) `M` is never held across an `.await`. With `ThreadModeRawMutex` or
 /// `CriticalSectionRawMutex`, the replica can be a `static`. The latter holds up interrupts while
@@ -45,7 +45,7 @@ impl<M: RawMutex, S: TypedState, const BYTES: usize> SharedReplica<M, S, BYTES> 
     /// Keeps the state up to date until the node halts, and returns the reason. Run it in a task.
     ///
     /// `updated` sees the state whenever it may have changed. After a start, it sees old values
-    /// until the node has caught up. `report` gets the errors after which the node goes on.
+    /// until the node has caught up. `report` gets the errors after which the node continues.
     pub async fn follow<P: Platform>(
         &self,
         mut committed: Committed<'_, P>,
@@ -108,16 +108,16 @@ impl<M: RawMutex, S: TypedState, const BYTES: usize> SharedReplica<M, S, BYTES> 
         Ok(async move { command::decode_reply::<S>(&sent.await.map_err(Error::Lost)?) })
     }
 
-    /// Calls `look` with a state that has every command which was committed before this call.
+    /// Calls `look` with a state that reflects every command committed before this call.
     ///
     /// # Errors
-    /// Those of [`Node::read`]: no leader is known, or the node has halted.
+    /// The errors of [`Node::read`]: no leader is known, or the node has halted.
     pub async fn read<P: Platform, T>(&self, node: Node<'_, P>, look: impl FnOnce(&S) -> T) -> Result<T, Error> {
         node.read().await?;
         Ok(self.read_local(look))
     }
 
-    /// Calls `look` at once with the state of this node, which may be behind.
+    /// Calls `look` at once with the state of this node, which may be stale.
     ///
     /// # Panics
     /// It is called from `apply`, which has the state already.

@@ -7,18 +7,19 @@ use crate::CommandContext;
 #[cfg(feature = "time")]
 use crate::Timestamp;
 
-/// The state that all nodes share, and what a command does to it.
+/// The replicated state, and how commands change it.
 ///
-/// The same commands must lead to the same state and to the same replies on every node. So do not
-/// read clocks, sensors or random numbers here: put such values into the commands. If a command
-/// does not suit the state, leave the state as it is, and say so in the reply.
+/// It must be deterministic: the same commands must produce the same state and replies on every
+/// node. Do not read clocks, sensors or random numbers here; put such values into the commands. If
+/// a command is invalid in the current state, leave the state unchanged and report that in the
+/// reply.
 ///
-/// The [module](super) has an example.
+/// The [module](super) shows an example.
 pub trait TypedState: Serialize + DeserializeOwned {
     /// What clients send, usually an enum.
     type Command: Serialize + DeserializeOwned;
 
-    /// What the sender of a command gets back. It has up to 32 bytes.
+    /// The reply to a command's sender, at most 32 bytes when encoded.
     type Reply: Serialize + DeserializeOwned;
 
     /// The conversion from the type that the state had in the previous firmware; by default, none.
@@ -68,7 +69,7 @@ pub trait TypedState: Serialize + DeserializeOwned {
         None
     }
 
-    /// Changes the state when that deadline has come, and removes it or moves it to a later time.
+    /// Changes the state when that deadline expires, and removes it or moves it to a later time.
     /// **It is not called while the node has no majority.**
     #[cfg(feature = "time")]
     fn handle_deadline(&mut self, now: Timestamp) {

@@ -25,11 +25,10 @@ const SETTLE: Duration = Duration::from_millis(5000);
 /// commands. `old_command` and `new_command` return a command for a random number.
 ///
 /// `version` is the `Config::command_version` of the new firmware. The old firmware has the version
-/// before it. [Changing a typed state](crate::guide::typed_updates) has an
-/// example.
+/// before it. [Changing a typed state](crate::guide::typed_updates) shows an example.
 ///
 /// # Panics
-/// - A node halts, for instance because a type has changed without a migration.
+/// - A node halts, for example because a type has changed without a migration.
 /// - The nodes have different states.
 /// - One firmware reads a command of the other differently, or cannot read it.
 pub fn check_typed_update<Old, New, const OLD_BYTES: usize, const NEW_BYTES: usize>(

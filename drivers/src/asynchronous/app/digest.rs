@@ -15,8 +15,8 @@ impl<P: Platform> Committed<'_, P> {
     /// [`update`](Self::update) computes the digests with [`Application::digest`]. If you handle
     /// the steps yourself, see [`needs_digest`](Self::needs_digest).
     ///
-    /// The same state must give the same digest, so write a hash map in a fixed order. While
-    /// firmware is updated, the digests of both versions must be the same, too.
+    /// The same state must give the same digest, so write a hash map in a fixed order. During a
+    /// firmware update, both versions must also produce the same digest.
     pub const fn compare_states(&mut self, interval: u32, on_difference: OnDifference) {
         self.applier.compare_states(interval, on_difference);
     }
@@ -27,8 +27,8 @@ impl<P: Platform> Committed<'_, P> {
         self.applier.needs_digest()
     }
 
-    /// Reports a digest of the state, for instance a checksum. Nodes with the same state must
-    /// report the same digest.
+    /// Reports a digest of the state, for example a checksum. Nodes with the same state must report
+    /// the same digest.
     pub fn report_digest(&mut self, value: u32) {
         self.applier.report_digest(&mut self.shared, value);
     }

@@ -39,8 +39,8 @@ impl<P: Platform> Entry<'_, '_, P> {
         self.committed.applier.entry().term
     }
 
-    /// Returns the version of commands that the cluster used when the entry was appended. Let a new
-    /// meaning of an old command begin with a version, so that all nodes change at the same entry.
+    /// Returns the command version that the cluster used when the entry was appended. Tie any
+    /// change in a command's meaning to a version, so that all nodes switch at the same entry.
     #[cfg(feature = "versions")]
     pub const fn command_version(&self) -> u8 {
         self.committed.applier.command_version()
@@ -52,7 +52,7 @@ impl<P: Platform> Entry<'_, '_, P> {
     }
 
     /// Completes the entry, and sends `response` to the client if it waits on this node. A response
-    /// is cut after [`RESPONSE_LIMIT`](crate::RESPONSE_LIMIT) bytes.
+    /// is truncated to [`RESPONSE_LIMIT`](crate::RESPONSE_LIMIT) bytes.
     pub fn respond(self, response: &[u8]) {
         let cut = response.get(..response.len().min(crate::RESPONSE_LIMIT)).expected().unwrap_or_default();
         self.committed.current = Current::None;

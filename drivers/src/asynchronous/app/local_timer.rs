@@ -1,4 +1,4 @@
-//! Deadlines of the cluster on the node's own clock, which runs also without a majority.
+//! Cluster deadlines on the node's own clock, which keeps running without a quorum.
 
 use quoring_core::{Instant, Timestamp};
 
@@ -11,8 +11,8 @@ use crate::engine::applier::LocalTimer;
 use crate::engine::clients::{NextPoll, Routine, TimerReads};
 
 impl LocalTimer {
-    /// Takes the current deadline of the output, and returns the time on the node's clock until
-    /// which the output may be on. Call it after each update or step.
+    /// Sets the output's current deadline, and returns the time on the node's clock until which the
+    /// output may stay on. Call it after each update or step.
     ///
     /// The result changes only with the deadline. It is 0 without a deadline, and for one that was
     /// set before this node had caught up after its start.
@@ -26,9 +26,9 @@ impl LocalTimer {
 }
 
 impl<P: Platform> Node<'_, P> {
-    /// Finds out how old the commands are that this node applies, with one [`read`](Self::read) in
-    /// each heartbeat interval. Without it, a [`LocalTimer`] never lets its output on. Run it in a
-    /// task of its own. Returns when the node has stopped.
+    /// Bounds the age of the commands that this node applies, with one [`read`](Self::read) per
+    /// heartbeat interval. Without it, a [`LocalTimer`] never enables its output. Run it in its own
+    /// task. Returns when the node has stopped.
     ///
     /// Cancel-safe.
     pub async fn run_local_timers(&self) -> Halt {

@@ -26,7 +26,7 @@ pub struct Restore<'s, 'a, P: Platform> {
 }
 
 impl<'s, 'a, P: Platform> Restore<'s, 'a, P> {
-    /// Creates the step after the table of sessions was restored.
+    /// Creates the step after the session table was restored.
     pub(super) const fn new(committed: &'s mut Committed<'a, P>, restoring: Restoring) -> Self {
         committed.current = Current::Repeating;
         Self { committed, restoring, length: restoring.rest() }
@@ -42,7 +42,7 @@ impl<'s, 'a, P: Platform> Restore<'s, 'a, P> {
         self.restoring.snapshot().last.term
     }
 
-    /// Returns the version of commands that the cluster used when the snapshot was saved.
+    /// Returns the command version that the cluster used when the snapshot was saved.
     #[cfg(feature = "versions")]
     pub const fn command_version(&self) -> u8 {
         self.committed.applier.command_version()
@@ -97,7 +97,7 @@ impl<'s, 'a, P: Platform> Restore<'s, 'a, P> {
 }
 
 impl<P: Platform> Committed<'_, P> {
-    /// Restores the table of sessions at the beginning of the snapshot.
+    /// Restores the session table at the start of the snapshot.
     pub(super) async fn restore_table(&mut self, restoring: &mut Restoring) -> Result<(), RestoreError> {
         loop {
             let space = restoring.table_space(&mut self.shared, &mut self.applier).map_err(RestoreError::Halted)?;
@@ -121,7 +121,7 @@ async fn read_piece<P: Platform>(
 }
 
 impl<P: Platform> Drop for Restore<'_, '_, P> {
-    /// The released type has a destructor. The applier asks for an unfinished snapshot by itself.
+    /// The released type implements `Drop`. The applier retries an unfinished restore by itself.
     fn drop(&mut self) {}
 }
 

@@ -23,7 +23,7 @@ use crate::store::LogStore;
 /// node may halt, because a write to the store is unfinished ([`LogStore`], rule 5).
 ///
 /// If the same state gives the same bytes on every node, a new leader can continue to send a
-/// snapshot that the last leader began to send.
+/// snapshot that the last leader started to send.
 pub struct Save<'s, 'a, P: Platform> {
     /// The application's handle; `None` if the snapshot is detached from it.
     pub(super) committed: Option<&'s mut Committed<'a, P>>,
@@ -62,21 +62,21 @@ impl<'s, 'a, P: Platform> Save<'s, 'a, P> {
         self.saving.snapshot().last.term
     }
 
-    /// Returns the version of commands that the cluster uses after that entry. All members can read
-    /// a snapshot in the form of this version.
+    /// Returns the command version that the cluster uses after that entry. All members can read a
+    /// snapshot in the form of this version.
     #[cfg(feature = "versions")]
     pub const fn command_version(&self) -> u8 {
         self.command_version
     }
 
-    /// Returns the size in bytes of the largest state that the store takes.
+    /// Returns the size in bytes of the largest state that the store accepts.
     pub const fn limit(&self) -> u64 {
         self.saving.limit()
     }
 
     /// Detaches the snapshot from [`Committed`], so that entries are applied while it is written,
-    /// for example by another task. It must contain the state after entry [`index`](Self::index)
-    /// all the same: write a copy of the state that you made before the next step.
+    /// for example by another task. It must still contain the state as of entry
+    /// [`index`](Self::index): write a copy of the state that you made before the next step.
     ///
     /// The node requests no other snapshot until this one is finished or dropped. Commands wait
     /// while this call writes the sessions, and whenever a page of the snapshot is erased.
@@ -150,8 +150,8 @@ impl<'s, 'a, P: Platform> Save<'s, 'a, P> {
         self.finish_in_place().await
     }
 
-    /// Makes the snapshot durable without moving this value. A move inside a future is a call of
-    /// `memmove`, which takes 1.6 kB on a chip.
+    /// Makes the snapshot durable without moving this value. A move inside a future is a call to
+    /// `memmove`, which costs 1.6 kB on a chip.
     pub(super) async fn finish_in_place(&mut self) -> Result<(), SaveError> {
         self.written?;
         self.write_sessions().await?;
@@ -162,7 +162,7 @@ impl<'s, 'a, P: Platform> Save<'s, 'a, P> {
         Ok(())
     }
 
-    /// Writes what is left of the table of sessions, which precedes the application's state.
+    /// Writes what is left of the session table, which precedes the application's state.
     async fn write_sessions(&mut self) -> Result<(), SaveError> {
         let Some(committed) = &mut self.committed else { return Ok(()) };
         loop {

@@ -1,4 +1,4 @@
-//! The time of the cluster for the application, and its timer.
+//! Cluster time and the application's timer.
 
 use quoring_core::Timestamp;
 
@@ -12,14 +12,14 @@ impl<P: Platform> Committed<'_, P> {
     /// each step with the earliest deadline in your state: then all nodes set the same timer, also
     /// after a restart. Needs [`Config::time_stamps`](crate::Config::time_stamps).
     ///
-    /// A time that has passed already is the next step. If the time does not run, the node reports
+    /// A time in the past fires as the next step. If cluster time is not running, the node reports
     /// [`Event::TimerWithoutTime`](crate::Event::TimerWithoutTime).
     pub fn set_timer(&mut self, at: Option<Timestamp>) {
         self.applier.set_timer(&mut self.shared, at);
     }
 
-    /// Returns the index, the time and the version for the [`Step::Timer`](super::Step::Timer)
-    /// that has just come. They are the same on all nodes. A step borrows this handle, so call this
+    /// Returns the index, the time and the version for the [`Step::Timer`](super::Step::Timer) that
+    /// has just fired. They are the same on all nodes. A step borrows this handle, so call this
     /// after the `match` on the step.
     pub const fn deadline_context(&self) -> CommandContext {
         self.applier.deadline_context()
@@ -27,8 +27,8 @@ impl<P: Platform> Committed<'_, P> {
 }
 
 impl<P: Platform> Node<'_, P> {
-    /// Checks whether the time of the cluster runs, according to the entries that this node has
-    /// applied. [`watch`](Self::watch) tells when that changes.
+    /// Checks whether cluster time is running, according to the entries that this node has applied.
+    /// [`watch`](Self::watch) reports when that changes.
     ///
     /// # Errors
     /// See [`TimeError`].
@@ -39,7 +39,7 @@ impl<P: Platform> Node<'_, P> {
 
 impl<P: Platform> Entry<'_, '_, P> {
     /// Returns the time at which the leader appended the entry, to about a millisecond. All nodes
-    /// see the same time, and it never goes back. It is 0 while the time does not run; in the
+    /// see the same time, and it never goes back. It is 0 while cluster time is not running; in the
     /// [`context`](Self::context), that is an error.
     pub const fn time(&self) -> Timestamp {
         self.committed.applier.time()

@@ -37,11 +37,11 @@ impl<P: Platform> Committed<'_, P> {
     /// }
     /// ```
     ///
-    /// This loop never keeps the processor busy: a step that has failed comes again after a pause.
+    /// A loop around this never spins: a failed step is retried after a delay.
     ///
     /// After a restart, the state passes through old values until the node has caught up. A reader
-    /// that waits for [`Node::read`](crate::Node::read) must look into the state that `apply`
-    /// changes, not into a copy that is made after this function.
+    /// that waits for [`Node::read`](crate::Node::read) must read the state that `apply` changes,
+    /// not a copy that is made after this function.
     ///
     /// Not cancel-safe: see [`Save`].
     ///
@@ -106,8 +106,8 @@ impl<P: Platform> Committed<'_, P> {
         }
     }
 
-    /// Decides whether the application gets another attempt. A reader cannot rewind, so that is
-    /// the only way to try an older form of the state.
+    /// Decides whether the application gets another attempt. A reader cannot rewind, so that is the
+    /// only way to try an older state format.
     fn handle_restored(&mut self, restored: Result<(), RestoreError>) -> Result<(), UpdateError> {
         let failures = core::mem::take(&mut self.failed_restores) + 1;
         match restored {

@@ -8,7 +8,7 @@ use crate::{Node, Platform};
 impl<P: Platform> Node<'_, P> {
     /// Checks whether firmware with these capabilities can run in the cluster. Call it before you
     /// install older firmware, and update no other node meanwhile. Only the command version and
-    /// [`Capabilities::TIME`], which stands for the feature `time`, are compared.
+    /// [`Capabilities::TIME`], which corresponds to the feature `time`, are compared.
     ///
     /// Cancel-safe.
     ///

@@ -11,9 +11,9 @@ use crate::asynchronous::shared::Shared;
 use crate::asynchronous::shared::waiter_list::ListWaiter;
 use crate::engine::clients::ChangeOfMembers;
 
-/// A change of the members of the cluster. Await it until the new members are in force.
+/// A membership change. Await it until the new membership is in effect.
 ///
-/// Dropping it does not cancel a change that has begun.
+/// Dropping it does not cancel a change that has started.
 #[must_use = "the change begins only when this is awaited"]
 pub struct MembersChange<'a, P: Platform> {
     waiter: ListWaiter<'a, P>,

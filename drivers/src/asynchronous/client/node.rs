@@ -60,7 +60,7 @@ pub struct Node<'a, P: Platform> {
 /// # Everyday methods
 impl<'a, P: Platform> Node<'a, P> {
     /// Opens a session, whose commands take effect exactly once, from any node. Waits while there
-    /// is no leader, and while it would end a protected session.
+    /// is no leader, and while it would evict a protected session.
     ///
     /// # Errors
     /// See [`ProposeError`].
@@ -98,8 +98,8 @@ impl<'a, P: Platform> Node<'a, P> {
         OutputLease::new(&self.shared.common)
     }
 
-    /// Returns what this node waits for, or `None` if there is nothing. Its text says what to do.
-    /// Only the leader knows of the state of other nodes.
+    /// Returns what this node is waiting for, if anything. The text describes the fix. Only the
+    /// leader knows the state of other nodes.
     pub fn waits_for(&self) -> Option<Wait> {
         let now = self.shared.now();
         self.shared.with(|state| waits_for(&self.shared.common, &state.raft, now))
@@ -130,11 +130,11 @@ impl<'a, P: Platform> Node<'a, P> {
         self.try_append(|state, now| state.raft.propose_all(now, commands))
     }
 
-    /// Appends `command` only if this node still leads in `term`. So a decision that was made from
-    /// the state in that term has no effect after another node has taken over.
+    /// Appends `command` only if this node still leads in `term`. A decision based on that term's
+    /// state then has no effect after a failover.
     ///
     /// # Errors
-    /// [`Refused::TermEnded`], and those of [`try_propose`](Self::try_propose).
+    /// [`Refused::TermEnded`], and the errors of [`try_propose`](Self::try_propose).
     pub fn try_propose_in_term(&self, term: Term, command: &[u8]) -> Result<Proposal<'a, P>, Refused> {
         self.try_append(|state, now| propose_in_term(&mut state.raft, now, term, command))
     }
@@ -168,7 +168,7 @@ impl<'a, P: Platform> Node<'a, P> {
     /// Resumes a session that was opened earlier or on another node. `next` is the number of its
     /// next command; the first command of a session has number 1.
     ///
-    /// That command may have been sent before. So if it expires, is taken back or cannot be sent
+    /// That command may have been sent before. So if it expires, is withdrawn or cannot be sent
     /// from this node, it ends as [`Lost`](crate::Lost). It is rejected only when the leader has
     /// confirmed that no earlier attempt takes effect. [`Refused::TooManyPending`] says nothing
     /// about earlier attempts: send the same command again.
@@ -180,14 +180,14 @@ impl<'a, P: Platform> Node<'a, P> {
     /// date. Call this on a leader before you shut it down. New proposals wait meanwhile. Await it
     /// for the id of the node that takes over.
     ///
-    /// With an [output lease](OutputLease), this node first leads and drives on until that has run
-    /// out, for up to an election timeout. The successor then drives after a few round trips. The
-    /// result follows the successor's first lease by about two heartbeat intervals, so this node
-    /// can then be switched off without an output gap. If no node takes over, the transfer fails
-    /// with `TimedOut` after two election timeouts without a leader.
+    /// With an [output lease](OutputLease), this node first stays leader and active until its lease
+    /// expires, which takes up to an election timeout. The successor becomes active a few round
+    /// trips later. The result arrives about two heartbeat intervals after the successor's first
+    /// lease, so this node can then be switched off without an output gap. If no node takes over,
+    /// the transfer fails with `TimedOut` after two election timeouts without a leader.
     ///
-    /// A peer that lags, or has been silent for half an election timeout, is then no successor. If
-    /// the successor fails while the lease runs out, this node chooses another one, unless `to`
+    /// A peer that lags, or has been silent for half an election timeout, is then not eligible. If
+    /// the successor fails before the lease expires, this node chooses another one, unless `to`
     /// names it. If either node lacks `Capabilities::HANDOVER`, this node hands over at once.
     ///
     /// # Errors
@@ -198,27 +198,28 @@ impl<'a, P: Platform> Node<'a, P> {
     }
 
     /// Hands over as [`transfer`](Self::transfer) does, but gives up the output lease at once, for
-    /// instance because the power is failing. Commands go on after a few round trips, but nobody
-    /// drives the output for an election timeout.
+    /// example because the power is failing. Commands resume after a few round trips, but there is
+    /// an output gap of one election timeout.
     ///
     /// If this node cannot be sure that its successor waits that long, it first waits for the end
-    /// of its lease, and takes no commands meanwhile. That is the case while the election timeouts
-    /// differ, and while the lease depends on the vote of a witness.
+    /// of its lease, and accepts no commands meanwhile. That is the case while the election
+    /// timeouts differ, and while the lease depends on the vote of a witness.
     ///
     /// # Errors
-    /// Those of [`transfer`](Self::transfer).
+    /// The errors of [`transfer`](Self::transfer).
     pub const fn transfer_at_once(&self, to: Option<NodeId>) -> LeadershipTransfer<'a, P> {
         LeadershipTransfer::new(self.shared, Transfer::at_once(to))
     }
 
-    /// Changes the members of the cluster to `members`. Works on the leader only. New voters first
-    /// receive the log as learners.
+    /// Changes the cluster membership to `members`. Works on the leader only. New voters first
+    /// catch up as learners.
     ///
     /// If leadership changes meanwhile, ask the new leader for the same members: the change is
-    /// completed, or begins again. To remove a node that never came, ask for members without it.
+    /// completed, or starts again. To remove a node that never joined, request a membership without
+    /// it.
     ///
-    /// Replace or erase no board until the change has succeeded. Otherwise the cluster can stop:
-    /// see [known limits](crate::guide::limits).
+    /// Do not replace or erase a board until the change has succeeded. Otherwise the cluster can
+    /// stall: see [Known limits](crate::guide::limits).
     ///
     /// # Errors
     /// See [`MembersError`](crate::MembersError).
@@ -231,22 +232,22 @@ impl<'a, P: Platform> Node<'a, P> {
         self.shared.with(|state| *state.raft.members())
     }
 
-    /// Returns the highest version of commands that may be proposed: all members know it, and it
-    /// never decreases. See [`Config::command_version`](crate::Config::command_version).
+    /// Returns the highest command version that may be proposed: all members know it, and it never
+    /// decreases. See [`Config::command_version`](crate::Config::command_version).
     #[cfg(feature = "versions")]
     pub fn command_version(&self) -> u8 {
         self.shared.with(|state| state.raft.log_state().capabilities().command_version())
     }
 
-    /// Returns the nodes whose application has another state than most others, as far as this
-    /// leader knows. See [`Committed::compare_states`](crate::Committed::compare_states).
+    /// Returns the nodes whose application state differs from the majority's, as far as this leader
+    /// knows. See [`Committed::compare_states`](crate::Committed::compare_states).
     #[cfg(feature = "digests")]
     pub fn different_states(&self) -> crate::NodeSet {
         self.shared.with(|state| state.raft.different_states())
     }
 
-    /// Returns the generation of each node id: how often a board has taken the place of another.
-    /// Unless it is [`Generations::FIRST`], firmware with Quoring 0.1.0 or 0.1.1 no longer runs.
+    /// Returns the generation of each node id: how often its board has been replaced. Unless it is
+    /// [`Generations::FIRST`], firmware with Quoring 0.1.0 or 0.1.1 no longer runs.
     pub fn generations(&self) -> Generations {
         self.shared.with(|state| *state.raft.generations())
     }
@@ -258,9 +259,9 @@ impl<'a, P: Platform> Node<'a, P> {
         self.shared.with(|state| state.raft.log_tag())
     }
 
-    /// Returns how many pages of its medium this node has given up since its start, because they no
-    /// longer hold what is written to them. If it is above 0, replace the medium soon: the node
-    /// stops with [`Halt::WornOut`] when too few pages are left.
+    /// Returns how many worn pages this node has retired since it started, because they no longer
+    /// retain data. If it is above 0, replace the medium soon: the node halts with
+    /// [`Halt::WornOut`] when too few pages are left.
     pub fn worn_pages(&self) -> u16 {
         self.shared.common.worn_pages.load(Ordering::Relaxed).into()
     }
@@ -272,7 +273,7 @@ impl<'a, P: Platform> Node<'a, P> {
     }
 
     /// Returns the transport of the node. Some transports can be changed while the node runs: UDP
-    /// transports take a new address of a peer with `set_peer`.
+    /// transports accept a new peer address through `set_peer`.
     pub const fn transport(&self) -> &'a P::Transport {
         self.shared.transport
     }
@@ -283,13 +284,13 @@ impl<'a, P: Platform> Node<'a, P> {
         Watermarks::new(self.shared.common.ring, status.committed, status.applied)
     }
 
-    /// Lets `preferred` lead whenever it can, for instance because it is wired to the outputs. Run
-    /// this in a task of its own on all nodes. Returns when this node has stopped.
+    /// Lets `preferred` lead whenever it can, for example because it is wired to the outputs. Run
+    /// this in its own task on all nodes. Returns when this node has stopped.
     ///
     /// If this node leads and `preferred` is up to date, this node hands over to it. If that fails,
     /// it tries again after ten election timeouts, because no commands are accepted during a
-    /// transfer. If `preferred` keeps losing the leadership or failing to take it, it gets it only
-    /// after [a wait that doubles](crate::guide::takeover).
+    /// transfer. If `preferred` keeps losing leadership or failing to take over, handovers to it
+    /// [back off exponentially](crate::guide::takeover).
     pub async fn prefer_leader(&self, preferred: NodeId) {
         let mut preference = Preference::new(preferred);
         let mut watch = self.watch();
@@ -307,30 +308,30 @@ impl<'a, P: Platform> Node<'a, P> {
         poll_fn(|cx| waiter.poll(cx, |state, now| Some(poll(state, now)).filter(is_pause))).await
     }
 
-    /// Tells this node that the leader has probably failed, for instance when the link to it goes
-    /// down or its reset line moves. The node then asks for votes at once, instead of after the
-    /// election timeout. It wins only if enough other nodes have such a hint, too, or hear no
-    /// leader any more. A wrong hint does no harm. With leases it has no effect, because a lease
+    /// Tells this node that the leader has probably failed, for example when the link to it goes
+    /// down or its reset line toggles. The node then asks for votes at once, instead of after the
+    /// election timeout. It wins only if enough other nodes have such a hint, too, or no longer
+    /// hear a leader. A wrong hint does no harm. With leases it has no effect, because a lease
     /// lasts as long as the timeout.
     pub fn suspect_leader(&self) {
         let now = self.shared.now();
         self.shared.step(|state| state.raft.suspect_leader(now));
     }
 
-    /// Lets blank nodes begin a new cluster only when a person confirms it with
-    /// [`commission`](Self::commission). They cannot tell a first start from the loss of all logs.
+    /// Makes blank nodes wait for an operator to call [`commission`](Self::commission) before they
+    /// form a new cluster. On their own, they cannot tell a first start from the loss of all logs.
     ///
     /// Call it on all nodes and spares at each start, before the node's tasks run. It has no effect
-    /// on a node that has a log or recovers one.
+    /// on a node that has a log or is recovering one.
     pub fn require_commission(&self) {
         self.shared.with(|state| state.raft.require_commission());
     }
 
-    /// Begins a new cluster with an empty state, if [`waits_for`](Self::waits_for) returns
+    /// Commissions a new cluster with an empty state, if [`waits_for`](Self::waits_for) returns
     /// [`Wait::Commission`](crate::Wait::Commission) with the id of this node.
     ///
-    /// Call it only for a button or a service command. If power fails before the first entry is
-    /// stored, the nodes wait for another call.
+    /// Call it only in response to a button or a service command. If power fails before the first
+    /// entry is stored, the nodes wait for another call.
     ///
     /// # Errors
     /// See [`CommissionError`]. The node does not remember the call.
@@ -339,19 +340,20 @@ impl<'a, P: Platform> Node<'a, P> {
         self.shared.step(|state| state.raft.commission(now))
     }
 
-    /// Says that this node can drive the outputs until `deadline`, a time of its clock. Call it on
-    /// all nodes, in each cycle of the control loop whose checks have passed. Each call replaces
-    /// the last deadline, so `Instant(0)` makes the node unfit at once. It is fit until the first.
+    /// Declares this node healthy ("fit") to drive the outputs until `deadline` on its clock. Call
+    /// it on all nodes, in each control cycle whose checks pass. Each call replaces the previous
+    /// deadline, so `Instant(0)` makes the node unhealthy at once. A node is healthy until the
+    /// first call.
     ///
-    /// The output lease never lasts beyond the deadline. After it, a leader hands over to a node
-    /// that is fit. See [takeover](crate::guide::takeover).
+    /// The output lease never extends beyond the deadline. Once it passes, a leader hands over to a
+    /// healthy node. See [Lease and handover](crate::guide::takeover).
     ///
     /// - A planned handover waits only until the deadline. If you shorten a deadline, it waits for
-    ///   the end that the output's timer may still have.
-    /// - An unfit node asks for votes after the others. If only it has the newest entries, it wins,
-    ///   passes them on, and hands over.
-    /// - A leader that is being removed drives on until one of the new voters is fit.
-    /// - A leader whose deadline has run out hands over even if it is fit again, and the cluster
+    ///   the later time that the output's timer may still be set to.
+    /// - An unhealthy node starts an election later than the others. If only it has the newest
+    ///   entries, it wins, replicates them, and hands over.
+    /// - A leader that is being removed stays active until one of the new voters is healthy.
+    /// - A leader whose deadline has passed hands over even if it is healthy again, and the cluster
     ///   [prefers other nodes](crate::guide::takeover) for a while.
     pub fn set_fit_until(&self, deadline: Instant) {
         let now = self.shared.now();
@@ -364,22 +366,22 @@ impl<'a, P: Platform> Node<'a, P> {
         self.shared.step(|state| state.raft.set_has_job(has_job));
     }
 
-    /// Makes this node unfit while its application has had an entry to apply for longer than
-    /// `timeout`, which must exceed the time to save a snapshot. Call it after each start.
+    /// Marks this node unhealthy while an entry has been waiting for the application for longer
+    /// than `timeout`, which must exceed the time to save a snapshot. Call it after each start.
     ///
     /// With an output lease, the default is ten seconds. `Duration(u64::MAX)` switches the check
     /// off, which is the default without a lease.
     ///
-    /// After `timeout`, a leader hands over, and another node drives within an election timeout.
-    /// `waits_for` reports `Wait::Application` after `timeout` or three election timeouts,
+    /// After `timeout`, a leader hands over, and another node becomes active within an election
+    /// timeout. `waits_for` reports `Wait::Application` after `timeout` or three election timeouts,
     /// whichever is shorter.
     pub fn set_application_timeout(&self, timeout: Duration) {
         self.shared.with(|state| state.raft.set_application_timeout(timeout));
     }
 
-    /// Returns how often the output lease of this node has ended since its start, other than in a
-    /// planned handover. If it grows without a fault, the election timeout is too short, or the
-    /// deadlines of [`set_fit_until`](Self::set_fit_until) are.
+    /// Returns how often this node has lost its output lease since it started, not counting planned
+    /// handovers. If the count grows without a fault, the election timeout or the deadlines of
+    /// [`set_fit_until`](Self::set_fit_until) are too short.
     pub fn lease_drops(&self) -> u32 {
         let now = self.shared.now();
         self.shared.with(|state| state.raft.lease_drops(now))
@@ -390,13 +392,13 @@ impl<'a, P: Platform> Node<'a, P> {
         self.shared.with(|state| *state.raft.refusals())
     }
 
-    /// Returns the size in bytes of the largest command that [`propose`](Self::propose) takes.
+    /// Returns the size in bytes of the largest command that [`propose`](Self::propose) accepts.
     pub fn command_limit(&self) -> usize {
         self.shared.with(|state| state.raft.command_limit())
     }
 
-    /// Returns a handle to wait for changes of the role, the leader or the members, for the
-    /// beginning and the end of recovery, and for a halt.
+    /// Returns a handle to wait for changes of the role, the leader or the members, for the start
+    /// and end of recovery, and for a halt.
     pub const fn watch(&self) -> NodeWatch<'a, P> {
         NodeWatch::new(self.shared)
     }
@@ -411,8 +413,8 @@ impl<'a, P: Platform> Node<'a, P> {
         poll_fn(|cx| waiter.poll(cx, |state, _| state.raft.poll_event())).await
     }
 
-    /// Writes all events to your log, with the crates `log` or `defmt`. Spawn it as a task of its
-    /// own. It ends when the node has stopped.
+    /// Writes all events to your log, with the crates `log` or `defmt`. Spawn it as its own task.
+    /// It ends when the node has stopped.
     #[cfg(any(feature = "defmt", feature = "log"))]
     pub async fn log_events(self) {
         loop {

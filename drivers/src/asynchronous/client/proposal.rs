@@ -45,7 +45,7 @@ impl<P: Platform> Future for Proposal<'_, P> {
     }
 }
 
-/// A client's slot in the table of waiters. Dropping it frees the slot.
+/// A client's slot in the waiter table. Dropping it frees the slot.
 pub(crate) struct Waiter<'a, P: Platform> {
     pub(crate) shared: &'a Shared<'a, P>,
     pub(crate) slot: usize,

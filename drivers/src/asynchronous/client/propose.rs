@@ -1,4 +1,4 @@
-//! The way of a command on the leader: into the log, and then to its response.
+//! The leader's write path for a client: append the command, then wait for its response.
 
 use core::pin::Pin;
 use core::task::{Context, Poll, ready};

@@ -15,8 +15,8 @@ use crate::engine::clients::Read;
 /// committed before the first poll is applied on this node. Then read the state of the application
 /// before you await anything else.
 ///
-/// Any number of reads can wait. They share the leader's rounds of messages and take no memory of
-/// the node.
+/// Any number of reads can wait. They share the leader's confirmation rounds and use none of the
+/// node's memory.
 ///
 /// Cancel-safe. Once it was polled, poll it again whenever it is woken, or drop it: each waiting
 /// read wakes the next one.

@@ -19,11 +19,11 @@ use crate::asynchronous::shared::{Shared, State};
 use crate::engine::clients::{ClientSession, Command, Deadline, ProposeError, ResumableSession, SessionId};
 use crate::engine::has_fault;
 
-/// A session of a client with the cluster. The cluster remembers the number of the last command
-/// and its response, so a command that is sent again does not take effect again.
+/// A client session. The cluster stores the sequence number and response of the last command, so a
+/// retried command does not take effect twice.
 ///
-/// A session sends one command at a time. The cluster keeps a limited number of sessions: when a
-/// new one needs space, the session that was used the longest time ago expires.
+/// A session sends one command at a time. The cluster keeps a limited number of sessions: a new one
+/// evicts the least recently used session if there is no free slot.
 pub struct Session<'a, P: Platform> {
     shared: &'a Shared<'a, P>,
     client: ResumableSession,
@@ -60,7 +60,8 @@ impl<'a, P: Platform> Session<'a, P> {
         self.client.session.id()
     }
 
-    /// Returns the number of the next command. A command that is refused uses up none.
+    /// Returns the sequence number of the next command. A refused command does not consume a
+    /// number.
     pub const fn next_sequence(&self) -> u32 {
         self.client.session.next_sequence()
     }
@@ -77,7 +78,7 @@ impl<'a, P: Platform> Session<'a, P> {
         waiters.wake();
     }
 
-    /// Sends a command, again after each change of leader, until it is applied, and returns the
+    /// Sends a command, retries it after each leader change until it is applied, and returns the
     /// application's response. The command takes effect at most once.
     ///
     /// Dropping the future does not withdraw the command: it may take effect until a later command
@@ -91,12 +92,12 @@ impl<'a, P: Platform> Session<'a, P> {
         PendingRequest::new(self, slot, Command { bytes: command, deadline: None }).await
     }
 
-    /// Sends a command as [`propose`](Self::propose) does, but a leader accepts it before the
-    /// `deadline` on this node's clock or never. That also holds if you drop the future. The guide
-    /// has [the exact promise](crate::guide::clients).
+    /// Like [`propose`](Self::propose), but a leader accepts the command before `deadline` on this
+    /// node's clock, or never. That also holds if you drop the future. [Commands and
+    /// reads](crate::guide::clients) states the exact guarantee.
     ///
     /// On a follower, the command waits until the leader has accepted the node's other commands, so
-    /// a stream that never pauses lets it expire. It also takes 20 bytes more of `FORWARD`.
+    /// a stream that never pauses lets it expire. It also needs 20 more bytes of `FORWARD`.
     ///
     /// # Errors
     /// [`Refused::Expired`]: the command will never take effect. [`Refused::Unsupported`]: the
@@ -113,9 +114,9 @@ impl<'a, P: Platform> Session<'a, P> {
         }
     }
 
-    /// Sends a command as [`propose`](Self::propose) does, but takes it back when `cancel` ends,
-    /// if it has not left this node. Otherwise it waits for the outcome. Dropping the future does
-    /// not withdraw a command that has left.
+    /// Like [`propose`](Self::propose), but withdraws the command when `cancel` completes, if it
+    /// has not left this node. Otherwise it waits for the outcome. Dropping the future does not
+    /// withdraw a command that has left.
     ///
     /// # Errors
     /// [`Refused::Canceled`]: the command will never take effect. For the others, see
@@ -141,7 +142,7 @@ impl<'a, P: Platform> Session<'a, P> {
     }
 }
 
-/// Takes a slot for the request that has begun, or refuses the request.
+/// Allocates a slot for the request that has started, or refuses the request.
 fn take_slot(state: &mut State<'_>, client: &mut ResumableSession) -> Result<usize, ProposeError> {
     if state.raft.is_halted() {
         return Err(client.refuse(Refused::Halted));
@@ -155,7 +156,7 @@ fn take_slot(state: &mut State<'_>, client: &mut ResumableSession) -> Result<usi
     Ok(slot)
 }
 
-/// The request that a session has begun, and the slot in which its client waits.
+/// The request that a session has started, and the slot in which its client waits.
 struct PendingRequest<'r, 'a, P: Platform> {
     waiter: Waiter<'a, P>,
     client: &'r mut ResumableSession,

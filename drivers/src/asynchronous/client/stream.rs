@@ -35,11 +35,11 @@ use crate::{Clock, Platform};
 /// ```
 ///
 /// Commands take effect in the order in which they were sent, each at most once. A stream closes
-/// when the leader changes or refuses a command. The commands that took effect are then the first
-/// ones that were sent, without a gap. A closed stream stays closed: open another one.
+/// when the leader changes or refuses a command. The commands that took effect are then a prefix of
+/// those that were sent. A closed stream stays closed: open another one.
 ///
-/// While the leader or this node has Quoring 0.1.0 or 0.1.1, a command can in rare cases be
-/// appended a second time: see [updating](crate::guide::updating).
+/// While the leader or this node runs Quoring 0.1.0 or 0.1.1, a command can in rare cases be
+/// appended a second time: see [Updating Quoring](crate::guide::updating).
 pub struct Stream<'a, P: Platform> {
     shared: &'a Shared<'a, P>,
     number: u16,
@@ -81,8 +81,8 @@ impl<'a, P: Platform> Stream<'a, P> {
     /// Sends a command as soon as there is space for it. Await the returned [`Sent`] for the
     /// application's response.
     ///
-    /// Each [`Sent`] takes a slot in the table of waiting clients until it is awaited or dropped.
-    /// If you keep them all, `send` waits forever.
+    /// Each [`Sent`] occupies a slot in the table of waiting clients until it is awaited or
+    /// dropped. If you keep them all, `send` waits forever.
     ///
     /// Cancel-safe: if the future is dropped before it is ready, nothing was sent.
     ///
@@ -174,7 +174,7 @@ impl<'a, P: Platform> Stream<'a, P> {
                     Route::Forwarded => state.check_forwarder(),
                     Route::Direct(term) => state.check_leadership(now, term).map(|result| result.map(|()| client)),
                 };
-                // In the same step, so that a later change of leader closes the stream.
+                // In the same step, so that a later leader change closes the stream.
                 if let Some(Ok(client)) = outcome {
                     state.stream.open = Some((number, Some((route, client))));
                 }
@@ -190,7 +190,7 @@ impl<'a, P: Platform> Stream<'a, P> {
         self.shared.with(|state| state.raft.request_limit())
     }
 
-    /// Returns whether several commands can be on their way to the leader. If not, because the
+    /// Returns whether several commands can be in flight to the leader. If not, because the
     /// transport sends one message at a time, the next command waits until the last one has
     /// arrived.
     pub const fn pipelines(&self) -> bool {
@@ -223,9 +223,9 @@ impl<'a, P: Platform> Stream<'a, P> {
         Ok(slots.map(|slot| Sent { waiter: Waiter { shared, slot } }))
     }
 
-    /// Sends commands without waiting: all of them, or none. They have no handles, and take no
-    /// slots in the table of waiting clients. Returns how many commands of this stream were sent so
-    /// far; all of them have taken effect when [`applied`](Self::applied) returns as many.
+    /// Sends commands without waiting: all of them, or none. They have no handles, and use no slots
+    /// in the table of waiting clients. Returns how many commands of this stream were sent so far;
+    /// all of them have taken effect when [`applied`](Self::applied) returns as many.
     ///
     /// There may be any number of commands, as long as they fit into one message together.
     ///
@@ -289,7 +289,7 @@ impl<'a, P: Platform> Stream<'a, P> {
 }
 
 impl<P: Platform> StreamWatch<'_, P> {
-    /// Returns the reason why the stream is closed; `None` while it is open. Takes one atomic load.
+    /// Returns the reason why the stream is closed; `None` while it is open. Costs one atomic load.
     pub fn closed(&self) -> Option<CloseReason> {
         read_status(self.shared.stream_status.load(Ordering::Acquire), self.number)
     }

@@ -14,7 +14,7 @@ use crate::engine::clients::Transfer;
 /// A transfer of leadership to another node. Await it for the id of that node; this node is then no
 /// longer the leader.
 ///
-/// Dropping it does not cancel a transfer that has begun.
+/// Dropping it does not cancel a transfer that has started.
 #[must_use = "the transfer begins only when this is awaited"]
 pub struct LeadershipTransfer<'a, P: Platform> {
     waiter: ListWaiter<'a, P>,

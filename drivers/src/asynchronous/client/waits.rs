@@ -1,4 +1,4 @@
-//! What is wrong with a node: its diagnosis, and reports of what it waits for.
+//! Node diagnostics: the current fault, and reports of long waits.
 
 use core::fmt;
 
@@ -6,8 +6,7 @@ use crate::engine::diagnosis::Symptoms;
 use crate::engine::health::{WaitReport, WaitReports, tolerates_failure};
 use crate::{Clock, Diagnosis, Health, Node, Platform, Transport};
 
-/// A handle that reports the waits of a node that last longer than usual. It takes no memory of the
-/// node.
+/// A handle that reports unusually long waits. It uses none of the node's memory.
 pub struct WaitWatch<'a, P: Platform> {
     node: Node<'a, P>,
     reports: WaitReports,
@@ -22,7 +21,7 @@ impl<'a, P: Platform> Node<'a, P> {
         self.shared.with(|state| tolerates_failure(&self.shared.common, &state.raft, now))
     }
 
-    /// Brings a diagnosis up to date: what is wrong now, and what was wrong last.
+    /// Updates a diagnosis with the current fault and the last one.
     pub fn diagnose(&self, diagnosis: &mut Diagnosis) {
         self.examine(|symptoms| symptoms.update(diagnosis));
     }
@@ -45,7 +44,7 @@ impl<'a, P: Platform> Node<'a, P> {
     }
 
     /// Writes the reports of [`watch_waits`](Self::watch_waits) to your log, with the crates `log`
-    /// or `defmt`. Spawn it as a task of its own. It ends when the node has stopped.
+    /// or `defmt`. Spawn it as its own task. It ends when the node has stopped.
     #[cfg(any(feature = "defmt", feature = "log"))]
     pub async fn log_waits(self) {
         let mut watch = self.watch_waits();
@@ -63,7 +62,7 @@ impl<P: Platform> WaitWatch<'_, P> {
     /// election timeouts, then each time that its duration has doubled or it names other nodes, and
     /// when it has ended.
     ///
-    /// It looks at the node once in each election timeout. Cancel-safe.
+    /// It samples the node once per election timeout. Cancel-safe.
     pub async fn next(&mut self) -> Option<WaitReport> {
         let shared = self.node.shared;
         while !shared.is_halted() {

@@ -9,8 +9,8 @@ use crate::asynchronous::Platform;
 use crate::asynchronous::shared::waiter_list::ListWaiter;
 use crate::asynchronous::shared::{Shared, State};
 
-/// A handle to wait for changes of a node's status. Any number of tasks can have one. It takes no
-/// memory of the node.
+/// A handle to wait for changes of a node's status. Any number of tasks can have one. It uses none
+/// of the node's memory.
 pub struct NodeWatch<'a, P: Platform> {
     shared: &'a Shared<'a, P>,
     /// The node's count of changes when this watch returned its status.
@@ -23,7 +23,7 @@ impl<'a, P: Platform> NodeWatch<'a, P> {
     }
 
     /// Waits until the role of the node, the leader or the members have changed since the last
-    /// call, or recovery has begun or ended. Returns the new status. The first call returns at
+    /// call, or recovery has started or ended. Returns the new status. The first call returns at
     /// once.
     ///
     /// No change is lost: if the status changed between two calls, the second one returns at once,

@@ -44,7 +44,7 @@ impl State<'_> {
             effects.table = self.waiter_table.interrupt(&Interruption::Resigned);
         }
         if changes.has(ClientSession::WAKES_ON) {
-            // A command that waits for space, and a stream, go the same way as that of a session.
+            // A command that waits for space, and a stream, are woken like session requests.
             let waiters = self.waiter_table.session_waiters().union(self.waiter_table.space_waiters());
             effects.table = effects.table.union(waiters);
             effects.wakes_stream = self.has_stream();

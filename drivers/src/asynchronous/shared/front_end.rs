@@ -8,7 +8,7 @@ use super::Shared;
 use super::effects::SpaceWaiters;
 use super::waiter_list::DeferredWake;
 use crate::engine::clients::{Interruption, RequestKey};
-use crate::engine::{Common, Core, FrontEnd, Halt, Outlook};
+use crate::engine::{ApplyHints, Common, Core, FrontEnd, Halt};
 use crate::{Clock, Platform};
 
 impl<'a, P: Platform> FrontEnd<'a> for &Shared<'a, P> {
@@ -74,8 +74,8 @@ impl<'a, P: Platform> FrontEnd<'a> for &Shared<'a, P> {
         self.wakers.committed.notify();
     }
 
-    fn outlook(&mut self) -> Outlook {
-        self.with(|state| Outlook {
+    fn apply_hints(&mut self) -> ApplyHints {
+        self.with(|state| ApplyHints {
             next_snapshot: state.raft.next_snapshot(),
             is_awaited: state.awaits_application(),
             #[cfg(feature = "time")]

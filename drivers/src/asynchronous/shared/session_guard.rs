@@ -1,9 +1,9 @@
-//! Protection of the sessions that are in use: a new session waits instead of ending one of them.
+//! Session protection: a new session waits instead of evicting one that is in use.
 //!
 //! Which session expires is a function of the log, the same on all nodes and in all versions. So
 //! the rule is applied before a request to open a session enters the log. Each node notes when the
-//! sessions were used, and has one such request on its way at a time. It sends the request only if
-//! there is space for one of each member, because it does not know of theirs yet.
+//! sessions were used, and has one such request in flight at a time. It sends the request only if
+//! there is space for one from each member, because it does not know of theirs yet.
 
 use core::future::poll_fn;
 use core::pin::pin;
@@ -51,7 +51,7 @@ impl<'a> SessionGuard<'a> {
     }
 
     /// Notes that the request in entry `index` has opened or used its session, which has this
-    /// `position` in the table of sessions.
+    /// `position` in the session table.
     pub(crate) fn note_request(&mut self, now: Instant, index: LogIndex, request: &RequestId, position: usize) {
         if request.sequence == 0 {
             self.limit = request.session as usize;
@@ -100,7 +100,8 @@ pub(crate) struct OpenTurn<'a, P: Platform> {
 }
 
 impl<'a, P: Platform> OpenTurn<'a, P> {
-    /// Waits until a new session ends no protected one. Returns `None` if none are protected.
+    /// Waits until a new session would evict no protected one. Returns `None` if none are
+    /// protected.
     pub(crate) async fn take(shared: &'a Shared<'a, P>) -> Result<Option<Self>, Refused> {
         if !shared.with(State::join_opening_clients)? {
             return Ok(None);

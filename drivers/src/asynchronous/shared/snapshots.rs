@@ -5,7 +5,7 @@ use quoring_ports::{LogStore, SnapshotError, SnapshotPiece, WriteError};
 
 use crate::engine::generations::GenerationsReader;
 
-/// Writes a piece of a snapshot. The first one begins the snapshot, and the last one finishes it.
+/// Writes a piece of a snapshot. The first one starts the snapshot, and the last one finishes it.
 pub(crate) async fn write<S: LogStore>(store: &mut S, piece: &SnapshotPiece<'_>) -> Result<(), WriteError> {
     let with_defect = |error: SnapshotError<S::Error>| error.map_store(|error| S::defect(&error));
     if piece.offset == 0 {

@@ -14,7 +14,7 @@ impl<'a, P: Platform> Shared<'a, P> {
     /// Waits for the store, to append to it. Only for the log writer, which goes before all other
     /// tasks: they wait for what it makes durable.
     pub(crate) async fn write_store(&self) -> StoreGuard<'_, 'a, P> {
-        // Before the wait, so that the others are told also if this future is dropped.
+        // Before the wait, so that the others are told even if this future is dropped.
         let notifier = ReleaseNotifier(self);
         let store = self.wakers.log_writer.wake.until(|| self.try_write()).await;
         self.writer_is_waiting.store(false, Ordering::Relaxed);

@@ -138,7 +138,7 @@ impl State<'_> {
         }
     }
 
-    /// Sends all commands or none, and returns their slots in the table of waiters. `next` is the
+    /// Sends all commands or none, and returns their slots in the waiter table. `next` is the
     /// number of the first command on the leader; a forwarder counts by itself.
     pub(crate) fn send<const N: usize>(
         &mut self,
@@ -194,7 +194,7 @@ impl State<'_> {
                 if let ForwarderState::Closed(closed) = forwarder.state {
                     return Err(SendFailure::Refused(closed));
                 }
-                // The leader would reject the same commands. Checking here saves the way there.
+                // The leader would reject the same commands. Checking here saves a round trip.
                 commands.iter().try_for_each(|command| self.raft.check_command(command, RequestId::SIZE))?;
                 self.raft.forward(now, Kind::Stream, requests)?;
             }

@@ -1,4 +1,4 @@
-//! A list of waiting tasks that takes the node the memory of one waker, however many wait.
+//! An intrusive list of waiting tasks. It costs the node one waker, however many tasks wait.
 //!
 //! Each task leaves its waker at the head of the list, and keeps the waker that was there before in
 //! its own future. A task that is woken wakes the next one:

@@ -17,7 +17,7 @@ pub(crate) enum WaiterState {
     Free = 0,
     /// The command waits for space in the log.
     AwaitingSpace = 1,
-    /// The command is on its way.
+    /// The command is in flight.
     Awaiting(Awaited) = 2,
     /// The application has applied the command.
     Applied(Response) = 3,
@@ -224,7 +224,7 @@ impl WakeSet {
     }
 
     /// Removes the first slot of a set that is not empty, and returns it.
-    // Inlined, it takes a dozen instructions in ten places.
+    // Inlined, it would cost a dozen instructions in ten places.
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     const fn take_first(&mut self) -> usize {
         let slot = self.0.trailing_zeros() as usize;

@@ -48,7 +48,7 @@ impl<M: RawMutex> Doorbell<M> {
     }
 }
 
-/// What a task leaves behind when it waits for work.
+/// The wake-up state of a task that waits for work.
 pub(crate) struct Sleeper<M: RawMutex> {
     /// Its waker, if it is a future of its own.
     pub(crate) wake: Wake<M>,

@@ -68,7 +68,7 @@ impl<'a, P: Platform> Receiver<'a, P> {
             };
             burst = if has_waited.load(Ordering::Relaxed) { 0 } else { burst + 1 };
             if burst == MAX_BURST {
-                // Nor must a link that always has another message.
+                // The same applies to a link that always has another message.
                 burst = 0;
                 yield_now().await;
             }

@@ -68,7 +68,7 @@ impl<'a, P: Platform> Replicator<'a, P> {
     /// if there is no peer.
     ///
     /// The message is already [sealed](Transport::seal). It may be lost, like any message. If it
-    /// has log entries, they begin at [`ENTRIES_OFFSET`](crate::transport::ENTRIES_OFFSET).
+    /// has log entries, they start at [`ENTRIES_OFFSET`](crate::transport::ENTRIES_OFFSET).
     ///
     /// Cancel-safe. But a peer that is behind gets nothing if each call is dropped before the store
     /// has read its entries.

@@ -8,7 +8,7 @@ use crate::engine::Halt;
 
 /// The handle for the executor: all tasks of a node. Nothing happens before they run.
 ///
-/// Dropping it, or one of its futures, stops the node like a loss of power.
+/// Dropping it, or one of its futures, stops the node like a power loss.
 ///
 /// `PEERS` is the number of other nodes. So a task takes a `Runner<'static, Board>` in a cluster of
 /// three, and a `Runner<'static, Board, 4>` in one of five.
@@ -24,7 +24,7 @@ pub struct Tasks<'a, P: Platform, const PEERS: usize = 2> {
     pub replicators: [Replicator<'a, P>; PEERS],
     /// Receives messages.
     pub receiver: Receiver<'a, P>,
-    /// Keeps the timeouts.
+    /// Handles timeouts.
     pub ticker: Ticker<'a, P>,
 }
 

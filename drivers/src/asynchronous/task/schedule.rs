@@ -1,4 +1,4 @@
-//! How the tasks wait. They say what they watch, and a [`Schedule`] gets them polled again.
+//! How the tasks wait. They declare what they watch, and a [`Schedule`] gets them polled again.
 
 use core::future::poll_fn;
 use core::task::{Context, Poll};

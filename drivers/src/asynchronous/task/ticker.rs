@@ -1,4 +1,4 @@
-//! The task that keeps the deadlines of the core.
+//! The task that handles the core's deadlines.
 
 use core::fmt;
 use core::future::poll_fn;
@@ -13,8 +13,8 @@ use crate::asynchronous::shared::{NEVER, Shared};
 use crate::engine::Halt;
 use crate::engine::ticker::tick;
 
-/// The task that keeps the deadlines of the node, such as election timeouts. It sleeps until the
-/// next one.
+/// The task that handles the node's deadlines, such as election timeouts. It sleeps until the next
+/// one.
 pub struct Ticker<'a, P: Platform> {
     shared: &'a Shared<'a, P>,
 }

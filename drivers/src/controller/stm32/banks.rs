@@ -1,5 +1,5 @@
-//! Where the pages of the flash are. An erase names the physical bank, so this depends on the
-//! option bytes, and on whether a boot loader has swapped the banks.
+//! The flash bank layout. An erase names the physical bank, so this depends on the option bytes,
+//! and on whether a boot loader has swapped the banks.
 
 use core::ops::Range;
 

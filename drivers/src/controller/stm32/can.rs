@@ -1,4 +1,4 @@
-//! The start of an FDCAN controller: its bit rates, filters and interrupts.
+//! FDCAN setup: bit rates, filters and interrupts.
 
 use crate::controller::IdFilter;
 use crate::transport::can::raw_id;

@@ -47,8 +47,8 @@ macro_rules! __stm32_has_crystal {
     }};
 }
 
-/// Lets a stopped crystal raise the NMI, whose handler resets the chip. Otherwise TIM2 would stand
-/// still with the pin on until the watchdog bites.
+/// Lets a stopped crystal raise the NMI, whose handler resets the chip. Otherwise TIM2 would stop
+/// with the pin on until the watchdog fires.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __stm32_monitor_crystal {

@@ -1,6 +1,6 @@
 //! The flash driver for the log.
 //!
-//! The blocking driver of `embassy-stm32` 0.6 does not fit. On an H7, its erase blocks the tasks
+//! The blocking driver of `embassy-stm32` 0.6 is unsuitable. On an H7, its erase blocks the tasks
 //! for seconds, which ends the lease. On a G0, it waits only for the busy flag of bank 1. Nor does
 //! it notice swapped banks.
 
@@ -29,7 +29,7 @@ struct Registers {
     cr_lock: u32,
     /// The bits of CR that belong to the program, besides the lock.
     cr_kept: u32,
-    /// The bit of ACR that enables the cache for data from flash. Two bits above, one empties it.
+    /// The bit of ACR that enables the flash data cache. The bit two above it resets the cache.
     acr_cache: u32,
     /// A number of polls that outlasts an erase.
     longest_wait: u32,
@@ -109,7 +109,7 @@ impl<C: Stm32Chip> Stm32Flash<C> {
         let registers = Self::REGISTERS;
         self.wait()?;
         self.kept = self.get(registers.cr) & (registers.cr_lock | registers.cr_kept);
-        // Keys for a controller that is unlocked would lock it until the next reset.
+        // Writing the keys to an unlocked controller would lock it until the next reset.
         if self.kept & registers.cr_lock != 0 {
             self.put(registers.keyr, 0x4567_0123);
             self.put(registers.keyr, 0xCDEF_89AB);

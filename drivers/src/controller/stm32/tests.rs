@@ -76,7 +76,7 @@ fn a_log_in_a_wrong_place_is_refused() {
     assert!(refusal(Fixed::<H7>(&[(H7_FLASH_KIB, 1024)]), 0x0804_0000..0x0810_0000).contains("second flash bank"));
 }
 
-/// The second bank of these chips begins at 0x0804_0000.
+/// The second bank of these chips starts at 0x0804_0000.
 fn check_separate_bank(chip: impl Stm32Chip) {
     let (first, second) = (0x0803_0000..0x0804_0000, 0x0807_0000..0x0808_0000);
     assert_eq!(refusal_with(chip, second.clone(), 0x0800_0000..0x0804_0000), "none");

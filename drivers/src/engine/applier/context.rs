@@ -1,4 +1,4 @@
-//! What an application knows about a command, apart from its bytes.
+//! The metadata of a command.
 
 use quoring_core::LogIndex;
 #[cfg(feature = "time")]
@@ -33,14 +33,14 @@ impl CommandContext {
         }
     }
 
-    /// Returns the same context with another version of commands.
+    /// Returns the same context with another command version.
     #[cfg(feature = "versions")]
     #[must_use]
     pub const fn with_command_version(self, command_version: u8) -> Self {
         Self { command_version, ..self }
     }
 
-    /// Returns the same context with another time. At 0, the time has not begun to run.
+    /// Returns the same context with another time. At 0, cluster time has not started.
     #[cfg(feature = "time")]
     #[must_use]
     pub const fn with_time(self, time: Timestamp) -> Self {
@@ -53,7 +53,7 @@ impl CommandContext {
         self.index
     }
 
-    /// Returns the version of commands that the cluster used when the entry was appended.
+    /// Returns the command version that the cluster used when the entry was appended.
     #[cfg(feature = "versions")]
     pub const fn command_version(&self) -> u8 {
         self.command_version
@@ -69,7 +69,7 @@ impl CommandContext {
         if self.time.0 > 0 { Ok(self.time) } else { Err(TimeError::NotRunning) }
     }
 
-    /// Returns the time, which is 0 while it does not run.
+    /// Returns the time, which is 0 while cluster time is not running.
     #[cfg(feature = "time")]
     pub(crate) const fn timestamp(&self) -> Timestamp {
         self.time

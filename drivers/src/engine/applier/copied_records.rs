@@ -6,7 +6,7 @@ use quoring_ring::{ALIGN, Expected, HEADER, Header};
 /// from the ring with it. They are committed and durable, so they never change.
 #[derive(Clone, Copy)]
 pub(super) struct CopiedRecords {
-    /// Where the current record begins.
+    /// Where the current record starts.
     start: usize,
     /// Where its payload ends.
     payload_end: usize,

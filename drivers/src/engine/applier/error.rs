@@ -13,12 +13,12 @@ use crate::engine::{FrontEnd, Halt};
 pub enum UpdateError {
     /// The node has stopped. The state does not change any more.
     Halted(Halt),
-    /// The state could not be saved. The node goes on, but its log fills up.
+    /// The state could not be saved. The node continues, but its log fills up.
     Save(SaveError),
-    /// The state could not be restored, and may be half replaced. The next update tries again, up
+    /// The state could not be restored, and may be partly replaced. The next update tries again, up
     /// to [a limit](crate::Application::restore).
     Restore(RestoreError),
-    /// The application has a deadline that cannot come. The next update goes on.
+    /// The application has a deadline that can never fire. The next update continues.
     #[cfg(feature = "time")]
     Time(TimeError),
     /// [`handle_deadline`](crate::Application::handle_deadline) has not removed the deadline or
@@ -35,8 +35,8 @@ pub enum SaveError {
     /// The state is larger than this many bytes, the limit of the store. Give the store more space
     /// for snapshots: without them the log fills up, and the leader accepts no more commands.
     TooLarge(u64),
-    /// A snapshot from the leader has replaced it, or the medium has not taken it. Drop it and ask
-    /// for the next step.
+    /// A snapshot from the leader has replaced it, or the medium failed to store it. Drop it and
+    /// ask for the next step.
     Superseded,
     /// The node has stopped.
     Halted(Halt),
@@ -68,8 +68,8 @@ pub enum RestoreError {
     TooShort,
     /// The node has stopped.
     Halted(Halt),
-    /// The bytes are no state that this firmware knows. Return it from your `restore` to halt the
-    /// node without another attempt.
+    /// The bytes are not a state that this firmware knows. Return it from your `restore` to halt
+    /// the node without another attempt.
     Refused,
     /// The node halts with [`Halt::StateTypeChanged`].
     #[cfg(feature = "typed")]
@@ -91,7 +91,8 @@ impl SaveError {
         }
     }
 
-    /// Lets the node tell that it waits for a smaller state, if the application has found that.
+    /// Makes the node report that it waits for a smaller state, if the application found it too
+    /// large.
     #[cfg(feature = "typed")]
     pub(crate) fn note(self, common: &crate::engine::Common<'_>) {
         if self.needs_smaller_state() {

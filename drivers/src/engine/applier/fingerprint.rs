@@ -1,7 +1,7 @@
 //! When the snapshots of a typed state get a fingerprint.
 //!
-//! Only a fingerprint tells later firmware how the commands in the log were meant. So a node saves
-//! a snapshot at its next entry if its newest one has no current fingerprint.
+//! Only a fingerprint tells later firmware how to interpret the commands in the log. So a node
+//! saves a snapshot at its next entry if its newest one has no current fingerprint.
 
 use super::Applier;
 use crate::engine::FrontEnd;
@@ -13,7 +13,8 @@ use crate::engine::FrontEnd;
 pub struct TypedContext {
     #[cfg(feature = "versions")]
     pub(crate) command_version: u8,
-    /// The most bytes that state and fingerprint may take together; 0 for no fingerprint.
+    /// The maximum number of bytes that state and fingerprint may take together; 0 for no
+    /// fingerprint.
     pub(crate) space: usize,
     /// Whether no command, deadline or snapshot has changed the state yet.
     pub(crate) is_initial: bool,
@@ -53,7 +54,8 @@ impl Fingerprinting {
         self.is_initial = false;
     }
 
-    /// Notes that a snapshot is being saved. If that fails, the next regular one must do.
+    /// Notes that a snapshot is being saved. If that fails, the next regular snapshot has to
+    /// suffice.
     pub(super) const fn handle_save(&mut self) {
         self.needs_snapshot = false;
     }
@@ -81,7 +83,7 @@ impl<'a> Applier<'a> {
         }
     }
 
-    /// Takes what the application has found in the snapshot that it restores.
+    /// Handles the fingerprint that the application found in the snapshot being restored.
     pub(crate) fn handle_fingerprint(&mut self, front: &mut impl FrontEnd<'a>, stored: StoredFingerprint) {
         // Without `known_commands`, a leader would not hide the trailer from 0.1.4.
         self.fingerprinting.is_on |=

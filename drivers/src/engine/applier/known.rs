@@ -1,5 +1,5 @@
-//! Applications that tell which commands they know. Other bytes do not enter the log through this
-//! node, and are never skipped if they are in it, because other nodes may apply them.
+//! Applications that declare which commands they know. Other bytes do not enter the log through
+//! this node, and are never skipped if they are in it, because other nodes may apply them.
 
 use quoring_core::Admit;
 
@@ -18,7 +18,7 @@ impl<'a> Applier<'a> {
             }
             raft.holds_generations()
         });
-        // A node that holds the generations must be able to go back to 0.1.4, so it writes
+        // A node that holds back the generations must be able to roll back to 0.1.4, so it writes
         // fingerprints only once it has restored one.
         if !is_held && front.common().snapshot_limit > 0 {
             self.fingerprinting.switch_on();

@@ -1,4 +1,4 @@
-//! Restoring a snapshot: first the table of sessions, then the application's state.
+//! Restoring a snapshot: first the session table, then the application's state.
 
 use quoring_core::sessions::{IMAGE_HEADER, SESSION_HEADER, has_generations, response_len, session_count};
 use quoring_core::{EntryId, NodeId, Snapshot};
@@ -12,8 +12,8 @@ use crate::engine::{FrontEnd, Halt};
 
 /// A snapshot that is being restored.
 ///
-/// The table of sessions consists of parts: a head, and one for each session. The first bytes of a
-/// part tell its length, so each is collected in the applier's buffer with a few reads.
+/// The session table consists of parts: a head, and one for each session. The first bytes of a part
+/// tell its length, so each is collected in the applier's buffer with a few reads.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Restoring {
     snapshot: Snapshot,
@@ -66,7 +66,7 @@ impl Restoring {
         buffer.get_mut(..len).expected().unwrap_or_default()
     }
 
-    /// Takes the bytes that were read into `space`, and returns their number. The last ones count
+    /// Handles the bytes that were read into `space`, and returns their number. The last ones count
     /// only if the checksum of the whole snapshot is correct.
     pub(crate) fn handle_read<'a, E>(
         &mut self,

@@ -1,4 +1,4 @@
-//! Saving a snapshot: first the table of sessions, then the application's state, then the end.
+//! Saving a snapshot: first the session table, then the application's state, then the end.
 
 use quoring_core::Snapshot;
 use quoring_core::sessions::generations_len;
@@ -12,11 +12,11 @@ use crate::engine::{Common, FrontEnd, Halt};
 pub(crate) struct Saving {
     /// The snapshot, with the length and the checksum of the bytes so far.
     snapshot: Snapshot,
-    /// The size in bytes of the largest state that the store takes.
+    /// The size in bytes of the largest state that the store accepts.
     limit: u64,
-    /// How many parts of the table of sessions are written.
+    /// How many parts of the session table are written.
     parts_written: usize,
-    /// How many will be, when the piece in the buffer is.
+    /// The value of `parts_written` once the piece in the buffer is written.
     parts_copied: usize,
 }
 
@@ -45,7 +45,7 @@ impl<'a> Applier<'a> {
         })
     }
 
-    /// Goes on without having finished the snapshot. The core asks again later.
+    /// Continues without having finished the snapshot. The core asks again later.
     pub(crate) fn decline_snapshot(&self, front: &mut impl FrontEnd<'a>) {
         let now = front.now();
         front.with_core(|raft| raft.handle_snapshot_declined(now, self.applied.index));
@@ -60,8 +60,8 @@ impl Saving {
         Self { snapshot, limit, parts_written: 0, parts_copied: 0 }
     }
 
-    /// Copies the next piece of the table of sessions to the beginning of the applier's buffer, and
-    /// returns it. It is empty after the last one.
+    /// Copies the next piece of the session table to the start of the applier's buffer, and returns
+    /// it. It is empty after the last one.
     pub(crate) fn copy_table<'a, 'b>(
         &mut self,
         front: &mut impl FrontEnd<'a>,
@@ -95,7 +95,7 @@ impl Saving {
         Ok(SnapshotPiece { snapshot: &self.snapshot, offset, bytes, is_last: bytes.is_empty() })
     }
 
-    /// Takes the outcome of writing that piece. Call it before another task gets the store: core
+    /// Handles the outcome of writing that piece. Call it before another task gets the store: core
     /// and store must always agree on the newest snapshot.
     pub(crate) fn handle_written<'a>(
         &mut self,

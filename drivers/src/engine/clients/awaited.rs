@@ -1,4 +1,4 @@
-//! What a client waits for, and which outcome each end of that wait has.
+//! What a client waits for, and the outcome for each way that the wait can end.
 
 use quoring_core::sessions::SessionTable;
 use quoring_core::{EntryId, LogIndex, Lost, RequestId, Response};
@@ -41,7 +41,7 @@ impl Awaited {
         }
     }
 
-    /// Returns the outcome of the command after an interruption; `None` if the wait goes on.
+    /// Returns the outcome of the command after an interruption; `None` if the wait continues.
     #[inline]
     pub(crate) fn outcome_after(&self, interruption: &Interruption<'_>) -> Option<Result<Response, Lost>> {
         match (interruption, self) {

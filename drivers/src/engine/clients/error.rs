@@ -1,4 +1,4 @@
-//! The reasons why a request fails, and what they say about its effect.
+//! Request errors, and whether the request may have taken effect.
 
 use core::fmt;
 
@@ -26,12 +26,12 @@ pub enum RequestError {
     Lost(Lost),
     /// Leadership was not transferred.
     Transfer(TransferError),
-    /// The change of members was not completed. If it had begun, its new nodes may be learners, and
-    /// the leader may still complete it: ask for the members that you want.
+    /// The membership change was not completed. If it had started, its new nodes may be learners,
+    /// and the leader may still complete it: ask for the members that you want.
     Members(MembersError),
     /// There is no such request. Its result was fetched, or it was forgotten.
     NotFound,
-    /// The request cannot be taken back, because it has left this node. Fetch its result.
+    /// The request cannot be withdrawn, because it has left this node. Fetch its result.
     TooLate,
     /// The firmware must not be installed.
     #[cfg(feature = "versions")]

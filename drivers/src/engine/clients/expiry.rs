@@ -1,15 +1,15 @@
 //! Commands that expire.
 //!
-//! # The promise
+//! # Guarantee
 //! The command takes effect only if two things happen between the call and the deadline: a majority
-//! commits an entry, and then a leader puts the command into its log. [`Refused::Expired`] says
-//! that it has not taken effect and never will. The deadline assumes clocks that run on, at rates
-//! within 12 % of each other. The result assumes nothing about clocks.
+//! commits an entry, and then a leader puts the command into its log. [`Refused::Expired`] means
+//! that it has not taken effect and never will. The deadline assumes clocks that keep running, at
+//! rates within 12 % of each other. The result assumes nothing about clocks.
 //!
 //! The commit itself can have no deadline: a new leader that finds the entry cannot know whether
 //! the old one has applied it.
 //!
-//! # How
+//! # Protocol
 //! An expired command never enters a log, so appliers, replays and snapshots have nothing to
 //! decide. The client uses two kinds of entries without an effect. A *probe* only shows that a
 //! majority commits. The outcome of an *inquiry* is that of the command, or
@@ -47,7 +47,7 @@ pub(crate) struct Deadline {
 type AdvanceExpiry =
     fn(&mut Expiry, &Deadline, &mut Submission, &mut Core<'_>, Instant, &[u8]) -> Result<(), ProposeError>;
 
-/// How far a command with a deadline is.
+/// The progress of a command with a deadline.
 #[derive(Clone, Copy)]
 pub(super) struct Expiry {
     phase: ExpiryPhase,
@@ -73,8 +73,8 @@ impl Deadline {
 impl Expiry {
     pub(super) const NEW: Self = Self { phase: ExpiryPhase::New, inquiry: Inquiry::Odd };
 
-    /// Takes the submission as far as it can go, and may replace it by a probe or an inquiry. Also
-    /// call it at the deadline.
+    /// Advances the submission as far as possible, and may replace it by a probe or an inquiry.
+    /// Also call it at the deadline.
     fn advance(
         &mut self,
         deadline: &Deadline,
@@ -109,7 +109,7 @@ impl Expiry {
         Ok(())
     }
 
-    /// Takes the outcome of the request on its way. Returns whether it was a probe, or an inquiry
+    /// Handles the outcome of the request in flight. Returns whether it was a probe, or an inquiry
     /// without the command. The command is then to be submitted next.
     pub(super) fn handle_outcome(&mut self, outcome: Result<&Response, Lost>) -> bool {
         let is_unsent = match self.phase {

@@ -12,9 +12,9 @@ use crate::engine::halt::{NEEDS_TIME, write_advice};
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum FirmwareError {
-    /// The cluster uses this version of the commands. Install firmware that knows it.
+    /// The cluster uses this command version. Install firmware that knows it.
     CommandVersion(u8),
-    /// The cluster uses time stamps. Build the firmware with the feature `time`.
+    /// The cluster uses timestamps. Build the firmware with the feature `time`.
     TimeStamps,
     /// The cluster could not be asked. Try again, or ask another node.
     Refused(Refused),

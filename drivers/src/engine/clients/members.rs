@@ -1,4 +1,4 @@
-//! Changes of the members (Raft paper, section 6).
+//! Membership changes (Raft paper, section 6).
 
 use quoring_core::{Instant, Members, MembersError, Refused};
 

@@ -39,7 +39,7 @@ pub(crate) enum Progress {
 }
 
 impl Operation {
-    /// The changes after which a read, a transfer or a change of the members may get further.
+    /// The changes after which a read, a transfer or a membership change may get further.
     pub(crate) const WAKES_ON: u16 = Changes::CLIENTS;
 
     pub(crate) const fn read() -> Self {
@@ -69,7 +69,7 @@ impl Operation {
         }
     }
 
-    /// Returns whether it waits for earlier changes, and later ones wait for it.
+    /// Returns whether it is serialized with other leader and membership changes.
     pub(crate) const fn is_in_line(&self) -> bool {
         match self {
             Self::Transfer(transfer, _) => !transfer.is_at_once(),
@@ -79,7 +79,7 @@ impl Operation {
     }
 
     /// Returns the error for the case that this node gives it up. Other nodes may complete a change
-    /// that has begun.
+    /// that has started.
     pub(crate) const fn error_for(&self, reason: Refused) -> RequestError {
         let has_begun = match self {
             Self::Transfer(transfer, _) => transfer.has_begun(),
@@ -139,7 +139,7 @@ fn advance_members(watched: &mut WatchedChange, raft: &mut Core<'_>, now: Instan
     }
 }
 
-/// Ends a request. A node that is no member says so, also if it was not added yet.
+/// Ends a request. A node that is not a member reports that, even if it has not been added yet.
 fn refusal(raft: &Core<'_>, refused: Refused) -> Progress {
     let refused = if raft.is_outside() { Refused::NotMember } else { refused };
     Progress::Done(Err(RequestError::Refused(refused)))

@@ -1,8 +1,8 @@
 //! A preferred leader: each other node that leads hands over to it.
 //!
-//! The preferred node may fail each time that it drives, and forgets that if it resets. So the
-//! other nodes count how often it has lost the leadership, and make it wait longer each time. A
-//! transfer that fails counts as a loss, too, because it may have cost the output.
+//! The preferred node may fail each time it becomes active, and a reset erases its memory of that.
+//! So the other nodes count how often it has lost leadership, and back off for longer each time. A
+//! failed transfer also counts as a loss, because it may have caused an output gap.
 
 use quoring_core::{Duration, Instant, NodeId, PeerStatus, Planted, TransferError};
 
@@ -25,9 +25,9 @@ pub(crate) struct Preference {
     transfer: Option<Transfer>,
     /// Whether the last known leader is the preferred node.
     leads: bool,
-    /// When it has begun to lead, or else the time of its last loss.
+    /// When it has started to lead, or else the time of its last loss.
     since: Instant,
-    /// How often it has lost the leadership, or has failed to take it over.
+    /// How often it has lost leadership, or has failed to take it over.
     losses: u8,
 }
 
@@ -40,7 +40,7 @@ impl Preference {
         self.preferred
     }
 
-    /// Notes when the preferred node begins and ceases to lead.
+    /// Notes when the preferred node starts and ceases to lead.
     fn watch_leader(&mut self, raft: &Core<'_>, now: Instant) {
         if raft.leader().is_none_or(|leader| (leader == self.preferred) == self.leads) {
             return;

@@ -4,7 +4,7 @@ use quoring_core::{Instant, LogIndex, ReadRound, Refused};
 
 use crate::engine::Core;
 
-/// How far a read is.
+/// The progress of a read.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Read {
     /// It was not polled yet.

@@ -1,12 +1,12 @@
 //! A session that its client can resume, after a restart or on another node.
 //!
-//! # The promise
+//! # Guarantee
 //! The first command of a resumed session is a *repeat*: an attempt before the resumption may have
 //! stored it. A refusal covers that attempt, too. Only [`Refused::TooManyPending`] does not, and
 //! keeps the number for the same command.
 //!
-//! # How
-//! A repeat that this node refuses or takes back is lost. But a client that resumes its session for
+//! # Protocol
+//! A repeat that this node refuses or withdraws is lost. But a client that resumes its session for
 //! each command should still learn that the application rejects one:
 //!
 //! ```text
@@ -38,14 +38,14 @@ pub(crate) struct ResumableSession {
     repeat: Repeat,
 }
 
-/// How far the repeat is.
+/// The progress of the repeat.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Repeat {
     /// The session was opened here, or the repeat has ended.
     None,
     /// The next command is the repeat, if it has this checksum or none is known yet.
     Expected(Option<u32>),
-    /// The repeat is on its way. This is its checksum.
+    /// The repeat is in flight. This is its checksum.
     Sending(u32),
     /// The leader of this term has rejected the repeat.
     Probing(Term, Rejection),
@@ -103,7 +103,7 @@ impl ResumableSession {
         self.poll(raft, now, command)
     }
 
-    /// Takes the outcome of the awaited request. Returns the result of the call, if it has ended.
+    /// Handles the outcome of the awaited request. Returns the result of the call, if it has ended.
     pub(crate) fn handle_outcome(
         &mut self,
         raft: &Core<'_>,
@@ -128,7 +128,7 @@ impl ResumableSession {
         }
     }
 
-    /// Takes the command back, and returns its error; `None` if it has left this node.
+    /// Withdraws the command, and returns its error; `None` if it has left this node.
     pub(crate) fn withdraw(&mut self) -> Option<ProposeError> {
         let is_withdrawn = self.session.withdraw(Refused::Canceled);
         is_withdrawn.then(|| self.refuse(Refused::Canceled))

@@ -1,4 +1,4 @@
-//! What a node does by itself, again and again, once the program has asked for it.
+//! Recurring background work of a node, which the program enables.
 
 use quoring_core::Instant;
 

@@ -23,8 +23,8 @@ impl Transfer {
         Self { to, is_at_once: true, successor: None }
     }
 
-    /// Returns the successor when this node no longer leads, or the reason for a failure. After a
-    /// planned transfer users switch this node off, so it also waits for the successor's lease.
+    /// Returns the successor when this node no longer leads, or the reason for a failure. Users
+    /// switch this node off after a planned transfer, so it also waits for the successor's lease.
     pub(crate) fn poll(&mut self, raft: &mut Core<'_>, now: Instant) -> Option<Result<NodeId, TransferError>> {
         let successor = match self.successor {
             // The core may choose again.
@@ -36,7 +36,7 @@ impl Transfer {
         self.successor = Some(successor);
         match raft.status().role {
             Role::Leader => (raft.transfer_target() != Some(successor)).then_some(Err(TransferError::TimedOut)),
-            // The successor did not take over, so this node begins another term.
+            // The successor did not take over, so this node starts another term.
             Role::Candidate => None,
             Role::Halted => Some(Err(TransferError::Refused(Refused::Halted))),
             _ if self.is_at_once || raft.config().lease_drift.is_none() => Some(Ok(successor)),

@@ -1,4 +1,4 @@
-//! A button acts when it is released. So one that sticks never acts, whenever it starts to.
+//! Button debouncing. A button acts on release, so a stuck button never triggers an action.
 
 use quoring_core::{Duration, Instant};
 
@@ -6,10 +6,10 @@ use quoring_core::{Duration, Instant};
 pub const BEGIN: u8 = 1;
 /// The bit of the button ERASE.
 pub const ERASE: u8 = 2;
-/// Each sample has this bit, so a button that is down at the start follows no release.
+/// Set in every sample, so that a button held since startup does not count as a press.
 const KNOWN: u8 = 0x80;
 
-/// A shorter change does not count.
+/// The debounce time.
 const BOUNCE: Duration = Duration::from_millis(100);
 const SHORTEST_HOLD: Duration = Duration::from_millis(3000);
 const LONGEST_HOLD: Duration = Duration::from_millis(15_000);
@@ -27,7 +27,7 @@ pub(super) struct Buttons {
 }
 
 impl Buttons {
-    /// Takes the buttons that are down. Returns those that were just released after a hold, or 0.
+    /// Samples the pressed buttons. Returns those that were just released after a hold, or 0.
     pub(super) fn update(&mut self, now: Instant, down: u8) -> u8 {
         let sample = KNOWN | down;
         if sample != self.sample {

@@ -1,6 +1,6 @@
-//! The two ways of a command: from the product through a slot, and from a tool's frame.
+//! The two command sources: the product, through a slot, and a tool's CAN frames.
 //!
-//! # Why a frame becomes at most one command, in the order of the bus
+//! # Why a frame becomes at most one command, in bus order
 //! All boards receive the frame, and it has no number by which copies could be recognized. If each
 //! board submitted it, a slow board's copy could undo the next frame.
 //!
@@ -9,7 +9,8 @@
 //! frame was on the bus. So the log of a leader contains no other leader's entry for a queued
 //! frame, nor for a later frame. By log matching, neither does any log that contains the new entry.
 //!
-//! A failed leader sends no entries, so its successor appends the frames of the failover.
+//! A failed leader sends no entries, so its successor appends the frames that arrived during the
+//! failover.
 
 use core::task::Poll;
 
@@ -24,8 +25,8 @@ const FRAME_TIMEOUTS: u32 = 3;
 /// A shorter election timeout does not shorten the expiry of commands. They wait for erases, even
 /// if the heartbeats do not.
 const SHORTEST_EXPIRY: Duration = Duration::from_millis(200);
-/// The oldest frames give way, because the newest one may be a STOP, and an interrupt cannot make
-/// space for it.
+/// Below this, the oldest frames are dropped: the newest one may be a STOP, and an interrupt cannot
+/// free space for it.
 const LEAST_FREE_PERCENT: u8 = 25;
 
 /// A slot for one request at a time. The default of `T` stands for none.
@@ -34,7 +35,7 @@ const LEAST_FREE_PERCENT: u8 = 25;
 pub struct CommandSlot<T>(T);
 
 impl<T: Copy + Default + PartialEq> CommandSlot<T> {
-    /// Makes a request, unless the last one is still pending. Returns whether it has.
+    /// Makes a request, unless the last one is still pending. Returns whether it was made.
     pub fn start(&mut self, request: impl FnOnce() -> T) -> bool {
         let is_free = self.0 == T::default();
         if is_free {
@@ -72,7 +73,7 @@ pub struct QueuedFrame {
     pub frame: FrameAddress,
     /// The longest time for which it can have waited.
     pub age: Duration,
-    /// For how long it may wait, if the product says so.
+    /// How long it may wait, if the product sets a limit.
     pub expiry: Option<Duration>,
     /// How much of the queue is free.
     pub free_percent: u8,
@@ -81,7 +82,7 @@ pub struct QueuedFrame {
 /// Decides which queued frames become commands. It consists of integers, and starts as zeros.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct FrameGate {
-    /// The last entry of the log that this board has not appended as its present leader.
+    /// The last log entry that this board did not append as the current leader.
     index: LogIndex,
     term: Term,
     /// In how many more cycles the queue is dropped.
@@ -89,7 +90,8 @@ pub struct FrameGate {
 }
 
 impl FrameGate {
-    /// Takes that last entry. Call it once in each cycle, after the poll of the node.
+    /// Records the last entry inherited from another leader. Call it once in each cycle, after the
+    /// poll of the node.
     pub fn follow_log(&mut self, inherited: EntryId) {
         self.closed_cycles = self.closed_cycles.saturating_sub(1);
         if (self.index, self.term) != (inherited.index, inherited.term) {

@@ -1,10 +1,11 @@
-//! The decisions of one cycle: whether the board is fit, and when its output ends.
+//! Per-cycle decisions: whether the board is healthy (fit), and when its output must go off.
 //!
 //! ```text
 //! begin -> check_output -> check_input -> fitness -> poll the node -> control -> end -> pin_end
 //! ```
 //!
-//! The fitness comes before the poll, so that no lease is extended without the inputs.
+//! Health is evaluated before the node is polled, so that no lease is extended while inputs are
+//! missing.
 
 use quoring_core::{Duration, Instant};
 
@@ -17,22 +18,22 @@ use super::warning::{CycleWarning, WarningKind};
 pub const CYCLE: Duration = Duration::from_millis(20);
 /// For how long a single event stays a warning.
 pub const EVENT_WARNING: Duration = Duration::from_millis(10_000);
-/// A board is fit as soon as its fault ends, but a loose contact fails again soon. So for this many
-/// election timeouts, other boards come first.
-const DISTRUST_TIMEOUTS: u32 = 2;
+/// A board is healthy as soon as its fault clears, but a loose contact soon fails again. So other
+/// boards are preferred for this many election timeouts.
+const HOLDOFF_TIMEOUTS: u32 = 2;
 
 pub(super) const NEVER: Instant = Instant(u64::MAX);
 
-/// What does not change between cycles.
+/// Settings that are constant across cycles.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct CycleSettings {
-    /// That of the node.
+    /// The node's election timeout.
     pub election_timeout: Duration,
-    /// That of the node.
+    /// The node's heartbeat interval.
     pub heartbeat_interval: Duration,
     /// The time that the output pin takes to go off.
     pub release: Duration,
-    /// By how much the port ends a pin or a frame early, to allow for a stall.
+    /// How early the port switches the pin off or withdraws a frame, to allow for a stall.
     pub port_margin: Duration,
     /// The identifiers that the product must not use.
     pub reserved: ReservedIds,
@@ -50,14 +51,14 @@ pub struct OutputFacts {
     pub has_bus_fault: bool,
 }
 
-/// What a board must tell its node.
+/// The health that a board reports to its node.
 #[derive(Clone, Copy, Debug)]
 pub struct BoardFitness {
-    /// Why the board cannot drive.
+    /// Why the board cannot become active.
     pub reason: Option<ServiceReason>,
     /// The argument of `set_fit_until`.
     pub until: Instant,
-    /// Whether the board should drive only if no other one is better.
+    /// Whether the board should become active only if no better one is available.
     pub is_degraded: bool,
 }
 
@@ -75,8 +76,8 @@ pub struct ControlCycle {
     /// The warning about a recent event, and when it ends.
     event: CycleWarning,
     event_end: Instant,
-    /// Until when the board is the last choice, because it has missed an output or an input.
-    distrusted_until: Instant,
+    /// Until when the board is the last choice, because an output or input has failed.
+    holdoff_until: Instant,
 
     // The results of this cycle's checks.
     warning: CycleWarning,
@@ -111,7 +112,7 @@ impl ControlCycle {
         }
     }
 
-    /// Checks an input. Returns the age of its last frame, which is up to one cycle too high.
+    /// Checks an input. Returns the age of its last frame, overestimated by up to one cycle.
     pub fn check_input(&mut self, input: &InputFacts, history: &mut InputHistory) -> Option<Duration> {
         if input.has_frame {
             history.hear(self.previous);
@@ -134,25 +135,27 @@ impl ControlCycle {
     }
 
     fn miss(&mut self, reason: ServiceReason) {
-        self.distrusted_until = self.now + self.settings.election_timeout.times(DISTRUST_TIMEOUTS);
+        self.holdoff_until = self.now + self.settings.election_timeout.times(HOLDOFF_TIMEOUTS);
         if self.missing.0 == 0 {
             self.missing = reason.fields();
         }
     }
 
-    /// Returns the fitness after the checks. `has_passed` is the result of the product's own ones.
+    /// Returns the board's health after the checks. `has_passed` is the result of the product's own
+    /// checks.
     pub fn fitness(&self, has_passed: bool, is_leader: bool) -> BoardFitness {
         let reason = match self.missing {
             (0, ..) => (!has_passed).then_some(ServiceReason::OwnCheck),
             (kind, bus, cause, id) => Some(ServiceReason::new(kind, bus, cause, id)),
         };
         let is_degraded = if is_leader {
-            // If a device fails for all boards, the followers say so first, and the leader stays.
+            // If a device fails for all boards, the followers report it first, and the leader
+            // stays.
             self.now >= self.monitored_end + Duration(self.settings.election_timeout.0 / 2)
         } else {
-            self.now >= self.monitored_end || self.now < self.distrusted_until
+            self.now >= self.monitored_end || self.now < self.holdoff_until
         };
-        // The output ends before the lease, but must not end before the inputs do.
+        // The output goes off before the lease ends, but must stay on until the inputs time out.
         let end = self.required_end + self.grace() + self.settings.release + self.settings.port_margin;
         BoardFitness { reason, until: if reason.is_some() { Instant(0) } else { end }, is_degraded }
     }
@@ -161,7 +164,7 @@ impl ControlCycle {
     ///
     /// A successor waits for the end of the lease, so that should come soon after an input is lost.
     /// But the lease must outlast the next stall. And if a shared sensor is late, the other boards
-    /// need two heartbeat intervals to say that they miss it too.
+    /// need two heartbeat intervals to report that they miss it too.
     fn grace(&self) -> Duration {
         let two_heartbeats = micros(self.settings.heartbeat_interval).saturating_mul(2);
         Duration(two_heartbeats.max(self.longest_cycle.saturating_add(micros(CYCLE))).into())
@@ -174,8 +177,8 @@ impl ControlCycle {
 
     /// Notes how long the poll of the node and the product's `control` have taken.
     ///
-    /// Returns whether the poll has stalled the board. The fitness must then be set again before
-    /// the outputs, which may have to outlast another stall.
+    /// Returns whether the poll has stalled the board. The health must then be set again before the
+    /// outputs, which may have to outlast another stall.
     pub fn end(&mut self, poll: Duration, control: Duration) -> bool {
         self.stall = if poll >= CYCLE { poll } else { Duration::ZERO };
         self.required_end = self.required_end + self.stall;

@@ -1,4 +1,4 @@
-//! The numbers with which a reason frame names an error. They are the results of `quoring.h`.
+//! The error codes in a reason frame. They are the result codes of `quoring.h`.
 
 use quoring_core::ConfigError;
 use quoring_flash_log::paged::Error as LogError;

@@ -1,4 +1,4 @@
-//! The frames in which boards report on themselves. `LINKS.md` describes their bytes.
+//! The status frames that boards send. `LINKS.md` describes their bytes.
 
 use quoring_core::NodeId;
 
@@ -20,11 +20,11 @@ pub enum ServiceFrame {
     Announcement(NodeId, u32),
     /// The health of a node.
     Health(Health),
-    /// A board, and why it cannot drive.
+    /// A board, and why it cannot become active.
     Reason(NodeId, ServiceReason),
 }
 
-/// Why a board cannot drive.
+/// Why a board cannot become active.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum ServiceReason {
     /// It does not receive an input.
@@ -33,7 +33,7 @@ pub enum ServiceReason {
         id: u32,
         /// 0, or 1 for the second bus.
         bus: u8,
-        /// The mistake in the product that explains it, if any.
+        /// The product misconfiguration that explains it, if any.
         cause: WarningKind,
     },
     /// It cannot send an output.

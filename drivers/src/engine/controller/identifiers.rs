@@ -2,7 +2,7 @@
 
 use super::warning::{CycleWarning, WarningKind};
 
-/// The cluster and the service each take this many identifiers in a row.
+/// The cluster and the service each reserve this many consecutive identifiers.
 const RANGE: u32 = 32;
 const EXTENDED: u32 = 1 << 31;
 

@@ -1,4 +1,4 @@
-//! When an input counts as missing, and which mistake explains that.
+//! Input timeouts, and the misconfigurations that can explain them.
 
 use quoring_core::{Duration, Instant};
 
@@ -18,7 +18,7 @@ pub struct InputFacts {
     pub size: u8,
     /// The input is missing after this time without a frame.
     pub timeout: Option<Duration>,
-    /// Whether the board stays fit while the input is missing.
+    /// Whether the board stays healthy while the input is missing.
     pub is_monitored: bool,
     /// Whether a frame has arrived since the last cycle.
     pub has_frame: bool,
@@ -26,7 +26,7 @@ pub struct InputFacts {
     pub last_size: Option<u8>,
 }
 
-/// The past of an input. It consists of integers, and starts as zeros.
+/// The history of an input. It consists of integers, and starts as zeros.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct InputHistory {
     /// The earliest time at which the last frame can have arrived.
@@ -85,7 +85,7 @@ impl InputHistory {
         deadline
     }
 
-    /// Returns the mistake in the settings of the input that its frames show.
+    /// Returns the misconfiguration of the input that its frames reveal.
     pub(super) fn mistake(&self, now: Instant, input: &InputFacts) -> CycleWarning {
         let is_missing = self.lateness == 0 || self.is_missing();
         let still_arrives = now - self.heard_at <= Duration(self.interval.into()).times(2);

@@ -1,7 +1,7 @@
-//! The id of the machine, in the flash page after those of the node. Its inverse follows it, and
-//! shows that it is whole.
+//! The machine id, stored in the flash page after the node's pages. Its bitwise inverse follows it
+//! as an integrity check.
 //!
-//! A board that wrongly counts as blank would take another id, and its log would never open again.
+//! A board that wrongly counts as blank would adopt another id, and its log would never open again.
 //! So without a valid id page, the log decides: each of its pages names the cluster.
 
 use quoring_flash_log::paged::PageHeader;

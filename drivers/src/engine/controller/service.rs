@@ -1,4 +1,4 @@
-//! What the buttons do: the first start of a machine, the rescue, and the erasing of a used board.
+//! The service buttons: commissioning a machine, rescuing it, and erasing a used board.
 
 use quoring_core::{Duration, Instant, NodeId, NodeSet, Wait};
 
@@ -11,9 +11,10 @@ const SILENCE: Duration = Duration::from_millis(2500);
 const LISTENING: Duration = Duration::from_millis(3000);
 /// A repair needs this long without a leader.
 const NO_LEADER: Duration = Duration::from_millis(10_000);
-/// The others take the id of a new machine within this time, and respond within these timeouts.
-const FOUNDING: Duration = Duration::from_millis(10_000);
-const FOUNDING_TIMEOUTS: u32 = 5;
+/// The other boards adopt a new machine's id within this time, and respond within this many
+/// election timeouts.
+const COMMISSIONING: Duration = Duration::from_millis(10_000);
+const COMMISSIONING_TIMEOUTS: u32 = 5;
 
 /// The state of a board's service. It consists of integers, and starts as zeros.
 #[derive(Clone, Copy, Debug, Default)]
@@ -25,9 +26,10 @@ pub struct MachineService {
     /// The last id that was announced, and since when no other one was.
     heard_machine: u32,
     heard_machine_since: Instant,
-    /// Until when a reason frame shows another board. One with an error announces nothing.
+    /// Until when another board counts as present because of its reason frame. A board with an
+    /// error sends no announcements.
     reason_heard_until: Instant,
-    founding_until: Instant,
+    commissioning_until: Instant,
     /// No repair is allowed before this time, because a leader was known.
     repairs_from: Instant,
 }
@@ -41,7 +43,7 @@ pub struct BoardFacts {
     pub id: NodeId,
     /// All boards of the machine, at most [`BOARDS`].
     pub boards: NodeSet,
-    /// That of its node.
+    /// Its node's election timeout.
     pub election_timeout: Duration,
     /// The id of its machine; 0 while it has none.
     pub machine: u32,
@@ -111,7 +113,7 @@ impl BoardFacts {
         self.boards.without(self.id)
     }
 
-    /// Spares in all other places show that the old cluster is gone, and not merely unplugged.
+    /// Spares in all other slots show that the old cluster is gone, and not merely unplugged.
     fn are_other_logs_lost(&self) -> bool {
         let wait = self.node.and_then(|node| node.wait);
         matches!(wait, Some(Wait::LostLogs { recovering }) if self.others().difference(recovering).is_empty())
@@ -123,7 +125,7 @@ impl BoardFacts {
 }
 
 impl MachineService {
-    /// Takes the announcement of a board: the id of its machine, or 0 if it has no log.
+    /// Records a board's announcement: the id of its machine, or 0 if it has no log.
     pub fn hear(&mut self, now: Instant, board: usize, machine: u32) {
         if let (Some(announced), Some(until)) = (self.announced.get_mut(board), self.heard_until.get_mut(board)) {
             (*announced, *until) = (machine, now + SILENCE);
@@ -145,10 +147,10 @@ impl MachineService {
         if !board.has_error {
             actions.join = self.machine_to_join(board);
             if board.node.is_some_and(|node| node.has_entries) {
-                self.founding_until = Instant(0);
+                self.commissioning_until = Instant(0);
             }
             // Board 0 announces a new id until the others have started with it.
-            let is_founding = board.now < self.founding_until;
+            let is_founding = board.now < self.commissioning_until;
             actions.commission = is_founding && board.node.is_some();
             actions.announce = Some(if is_founding || board.has_log() { board.machine } else { 0 });
             // After a rescue, this board is the only voter.
@@ -160,7 +162,7 @@ impl MachineService {
         }
         let is_quiet = !board.runs() || board.now >= self.repairs_from;
         match self.buttons.update(board.now, board.buttons) | board.pressed {
-            // The only voter always leads, so it could never be erased.
+            // A sole voter is always the leader, so it could otherwise never be erased.
             ERASE if (is_quiet || board.is_only_voter()) && self.may_erase(board) => {
                 actions.action = Some(ButtonAction::Erase)
             }
@@ -179,7 +181,7 @@ impl MachineService {
 
     fn may_erase(&self, board: &BoardFacts) -> bool {
         let heard = || board.boards.iter().filter_map(|other| self.announcement(board.now, other));
-        // Beside other boards, this one may have the last log.
+        // If other boards are present, this one may hold the last copy of the log.
         let hears_none = heard().next().is_none();
         if board.is_firmware_too_old {
             // Its log is intact. The other boards may have halted for the same reason.
@@ -199,7 +201,7 @@ impl MachineService {
         actions.commission = board.node.is_some();
         if board.id.get() == 0 && are_others_blank {
             actions.action = (board.machine == 0 && actions.join.is_none()).then_some(ButtonAction::CreateMachine);
-            self.founding_until = board.now + FOUNDING + board.election_timeout.times(FOUNDING_TIMEOUTS);
+            self.commissioning_until = board.now + COMMISSIONING + board.election_timeout.times(COMMISSIONING_TIMEOUTS);
         }
     }
 

@@ -5,7 +5,7 @@ use quoring_core::{Config, ConfigError, Duration, divide_word};
 use crate::engine::timing::{FlashTiming, NodeTiming};
 use crate::transport::can::{CanConfig, round_trip_frames};
 
-/// The most that other frames may take of the bus, in percent.
+/// The maximum bus load from other frames, in percent.
 pub const HIGHEST_BUS_LOAD: u8 = 75;
 
 /// The output is extended only between two cycles. So a lease must outlast its renewal by a poll of
@@ -21,11 +21,11 @@ pub struct BoardTiming {
     pub snapshot_pages: u16,
     /// The bus; of two, the slower one.
     pub bus: CanConfig,
-    /// The percentage of it that other frames take, up to [`HIGHEST_BUS_LOAD`].
+    /// The bus load from other frames in percent, up to [`HIGHEST_BUS_LOAD`].
     pub bus_load: u8,
     /// The bytes of the longest message.
     pub message_size: u16,
-    /// Whether the messages are sealed with short tags.
+    /// Whether the messages are authenticated with short tags.
     pub has_key: bool,
     /// The time that the output takes to go off.
     pub release: Duration,
@@ -52,12 +52,12 @@ impl BoardTiming {
         }
     }
 
-    /// Sets the shortest timeouts that hold.
+    /// Sets the shortest timeouts that are safe.
     ///
     /// # Errors
     /// The drift is invalid.
     pub fn derive_timeouts(&self, config: &mut Config) -> Result<(), ConfigError> {
-        // With a large one, no timeout would be long enough.
+        // With a large drift, no timeout would be long enough.
         if config.lease_drift.is_some_and(|drift| drift >= Config::DRIFT_LIMIT) {
             return Err(ConfigError::LeaseDrift);
         }

@@ -1,4 +1,4 @@
-//! What a controller reports without stopping: ordinary mistakes in a product, and silent devices.
+//! Warnings that do not stop a controller: common product misconfigurations, and silent devices.
 
 /// The kind of a warning. The numbers are those of `quoring_controller.h` and of the reason frame.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
@@ -32,7 +32,7 @@ impl WarningKind {
 pub struct CycleWarning {
     /// The CAN identifier, if it concerns a frame.
     pub id: u32,
-    /// Bytes or microseconds, as the kind says.
+    /// Bytes or microseconds, depending on the kind.
     pub value: u32,
     /// What is wrong.
     pub kind: WarningKind,

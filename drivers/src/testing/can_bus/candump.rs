@@ -7,7 +7,7 @@ use super::Format;
 use crate::Instant;
 use crate::transport::can::{CanFrame, Id};
 
-/// The seconds since 1970 at which the virtual time begins.
+/// The seconds since 1970 at which the virtual time starts.
 const EPOCH: u64 = 1_800_000_000;
 
 /// The error frame with which Linux reports a violation of the protocol.

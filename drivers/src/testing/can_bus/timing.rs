@@ -2,7 +2,7 @@
 
 use crate::transport::can::{CanFrame, Id};
 
-/// The delimiter of the CRC, the acknowledgement, the end of the frame, and the pause after it.
+/// The delimiter of the CRC, the acknowledgment, the end of the frame, and the pause after it.
 const TAIL: u64 = 13;
 
 /// How a frame is sent.

@@ -15,7 +15,7 @@ const MAX_ENTRIES: usize = 4096;
 /// not test this rule.
 ///
 /// # Panics
-/// The store breaks a rule. The message says which one.
+/// The store breaks a rule. The panic message explains which one.
 pub async fn check_vote_payload<S: LogStore>(cluster: ClusterId, open: impl FnMut() -> S) {
     let mut test = Test { cluster, open, expected: Expected::default() };
     let mut store = test.reopen().await;
@@ -70,7 +70,7 @@ impl<S: LogStore, F: FnMut() -> S> Test<F> {
         }
     }
 
-    /// Lets the log begin again after the newest snapshot.
+    /// Lets the log start again after the newest snapshot.
     async fn reset(&mut self, store: &mut S) {
         let last = self.expected.snapshot.map(|snapshot| snapshot.last).unwrap_or_default();
         let record = self.record(Kind::Reset, last.term.0, last.index.0, &last.index.0.to_le_bytes());

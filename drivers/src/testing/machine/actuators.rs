@@ -67,7 +67,7 @@ impl Actuators {
         self.successor = Some(board);
     }
 
-    /// Takes a frame that a board has sent.
+    /// Records a frame that a board has sent.
     pub(super) fn receive(&mut self, board: usize, now: Instant, frame: &CanFrame) {
         self.frames.insert(frame.id(), (now, *frame));
         if !self.outputs.contains(&frame.id()) {

@@ -116,7 +116,7 @@ impl Cabinet {
     }
 
     pub(super) fn set_seed(&self, seed: u64) {
-        // The generator needs a seed other than 0, and begins badly with a small one.
+        // The generator needs a seed other than 0, and starts badly with a small one.
         self.random.replace(Random::new((seed << 1 | 1).wrapping_mul(0x9E37_79B9_7F4A_7C15)));
     }
 

@@ -1,4 +1,4 @@
-//! The time of one board from its start to its next reset.
+//! A board's timeline from startup to its next reset.
 //!
 //! A cycle is one call, in which no virtual time passes. So work on the flash moves the chip's time
 //! ahead of the machine's, and what the program then does is delayed until the machine catches up.
@@ -15,7 +15,7 @@ use crate::{Clock, Duration, Instant};
 /// The rate of an exact clock.
 pub(super) const EXACT: u64 = 1_000_000;
 
-/// What a program does to the world.
+/// An externally visible effect of the program.
 pub(super) enum Effect {
     Send(CanFrame, Format),
     /// Keeps the pin on until this time of the machine.

@@ -35,7 +35,7 @@ pub(super) struct Observed {
     pub(super) lease_end: Instant,
     pub(super) election_timeout: Duration,
     pub(super) longest_gap: Duration,
-    /// A new machine has no time stamps yet, so it would refuse a command that needs a timer.
+    /// A new machine has no timestamps yet, so it would refuse a command that needs a timer.
     pub(super) waits_for_time: bool,
 }
 
@@ -66,7 +66,7 @@ pub(super) async fn main<S: TypedState + Default, const BYTES: usize, const FRAM
     while !slot.is_hung.get() {
         slot.pressed.take().into_iter().for_each(|button| controller.press(button));
         let next = controller.step(|cycle| {
-            // Only once in a term: a board that overstays its lease does not take over again.
+            // Only once in a term: a board that overruns its lease does not take over again.
             let term = cycle.status().term;
             if cycle.is_active() && active_term.replace(term) != Some(term) {
                 chip.cause(Effect::TakeOver);

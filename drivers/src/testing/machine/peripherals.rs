@@ -1,4 +1,4 @@
-//! What works beside the program of a board: its pin, its timer interrupt and its watchdog.
+//! The hardware that runs alongside a board's program: its pin, timer interrupt and watchdog.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -33,7 +33,7 @@ pub(super) struct Peripherals {
 
 impl Peripherals {
     pub(super) fn start(cabinet: &Rc<Cabinet>, board: usize) -> Rc<Self> {
-        // Most counters begin at the reset, but some run on from earlier.
+        // Most counters start at the reset, but some keep running across it.
         let origin = Instant(if cabinet.random().is_multiple_of(2) { 0 } else { cabinet.random() % (1 << 40) });
         let chip = Rc::new(Chip::new(cabinet.time.clone(), origin, cabinet.slots[board].clock_rate.get()));
         Rc::new(Self { cabinet: Rc::clone(cabinet), board, chip, can: Cell::default(), has_sent: Signal::new() })

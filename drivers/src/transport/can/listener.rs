@@ -1,7 +1,7 @@
-//! What a device that only listens can know about the frames of a cluster, for `quoring watch`.
+//! A passive decoder of a cluster's CAN frames, for `quoring watch`.
 //!
-//! A healthy cluster may never send a message in full, so the gist of a frame comes from its head
-//! alone. A whole message adds details, but only if its check holds.
+//! A healthy cluster may never send a message in full, so a frame is classified by its head alone.
+//! A whole message adds details, but only if its check holds.
 
 use quoring_core::wire::{Envelope, Message};
 use quoring_core::{ClusterId, NodeId, NodeSet, Term};
@@ -21,19 +21,20 @@ const LONGEST_MESSAGE: usize = 4096;
 /// The number of values of a sender's count of segments, which is in the high bits of a byte.
 const COUNTS: u8 = 32;
 
-/// No node sends one count so often out of turn. A loss does so once, and a doubled frame twice.
+/// No node sends one count out of sequence this often. A loss causes it once, and a duplicate
+/// twice.
 const EQUAL_STRAYS: u8 = 4;
 
-/// No node sends so many segments in a row out of turn, even if the listener loses many.
+/// No node sends so many segments in a row out of sequence, even if the listener loses many.
 const STRAYS_IN_A_ROW: u8 = 12;
 
 /// The decoder for the 32 identifiers of one cluster. It never sends.
 #[allow(missing_debug_implementations)]
 pub struct CanListener {
-    speakers: [Speaker; NODES as usize],
+    senders: [SenderState; NODES as usize],
 }
 
-/// What a frame has told.
+/// The information decoded from a frame.
 #[derive(Clone, Copy, Debug)]
 pub struct Heard {
     /// The node that has the frame's identifier.
@@ -76,7 +77,7 @@ pub enum Gist {
     Witness { has_voted: bool },
     /// The sender has noticed two nodes with the receiver's id.
     DuplicateId,
-    /// A hello of a sealed link, with the id of the sender's key.
+    /// A hello of an authenticated link, with the id of the sender's key.
     Handshake { key: u32 },
     /// Any other message, also an encrypted one.
     Other,
@@ -102,7 +103,7 @@ pub struct MessageDetails {
 }
 
 /// What is known of the frames with the identifiers of one node.
-struct Speaker {
+struct SenderState {
     reassembly: Reassembly,
     incoming: [u8; LONGEST_MESSAGE],
     /// Its last messages to each node, as far as they were heard whole.
@@ -112,7 +113,7 @@ struct Speaker {
 
 /// The counts in the segments with the identifiers of one node.
 struct SegmentCounts {
-    /// That of the last segment that was in turn.
+    /// That of the last segment that was in sequence.
     last: u8,
     /// That of the last segment that was not, and how often it has come.
     stray: u8,
@@ -127,7 +128,7 @@ impl CanListener {
     /// The number of nodes that they tell apart.
     pub const NODES: usize = NODES as usize;
 
-    /// The number of election timeouts for which a node takes any trouble as normal.
+    /// The number of election timeouts for which a node treats any fault as normal.
     pub const NORMAL: u32 = crate::engine::health::NORMAL;
 
     /// Returns the identifier with this number; `None` if it is too large.
@@ -140,22 +141,22 @@ impl CanListener {
     #[must_use]
     #[allow(clippy::new_without_default)]
     pub const fn new() -> Self {
-        Self { speakers: [const { Speaker::new() }; NODES as usize] }
+        Self { senders: [const { SenderState::new() }; NODES as usize] }
     }
 
     /// Decodes a frame with one of the cluster's identifiers.
     pub fn hear(&mut self, id: u32, data: &[u8]) -> Heard {
         let sender = sender_of(id);
-        let speaker = &mut self.speakers[usize::from(sender.get())];
+        let state = &mut self.senders[usize::from(sender.get())];
         match Content::decode(data).filter(|content| has_priority(content, id)) {
             Some(Content::Hello(hello)) if data.starts_with(&hello.encode()) => {
-                speaker.reassembly = Reassembly::EMPTY;
-                // A node that restarts again and again begins with the same count each time.
-                speaker.counts = SegmentCounts::after(speaker.counts.last);
+                state.reassembly = Reassembly::EMPTY;
+                // A node in a reset loop starts with the same count each time.
+                state.counts = SegmentCounts::after(state.counts.last);
                 Heard::of_hello(sender, hello)
             }
             Some(Content::Single(head, check)) => Heard { check: Some(check), ..Heard::of_single(sender, head) },
-            Some(Content::Segment(head, bytes)) => speaker.hear_segment(id, head, bytes),
+            Some(Content::Segment(head, bytes)) => state.hear_segment(id, head, bytes),
             _ => Heard::new(sender, 0, Gist::Foreign),
         }
     }
@@ -211,7 +212,7 @@ impl Heard {
     }
 }
 
-impl Speaker {
+impl SenderState {
     const fn new() -> Self {
         let sent = [const { History::EMPTY }; NODES as usize];
         Self { reassembly: Reassembly::EMPTY, incoming: [0; LONGEST_MESSAGE], sent, counts: SegmentCounts::after(0) }
@@ -237,7 +238,7 @@ impl SegmentCounts {
         Self { last, stray: 0, equal_strays: 0, strays_in_a_row: 0 }
     }
 
-    /// Takes the next count. Returns whether neither losses nor doubled frames explain it.
+    /// Handles the next count. Returns whether neither losses nor doubled frames explain it.
     fn is_foreign(&mut self, count: u8) -> bool {
         let follows = |last: u8| count == (last + 1) % COUNTS;
         if follows(self.last) {

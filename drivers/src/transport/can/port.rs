@@ -15,8 +15,7 @@ use embedded_can::Id;
 
 use crate::transport::copy;
 
-/// The driver of a CAN controller. [The guide](crate::guide::can) names the ports for
-/// common ones.
+/// The driver of a CAN controller. [CAN bus](crate::guide::can) lists the ports for common ones.
 ///
 /// # Contract
 /// 1. **In order**: frames with the same identifier leave in the order in which they were taken.
@@ -36,7 +35,7 @@ pub trait CanPort {
     /// the transport calls it twice in the time of a frame.
     ///
     /// A node without an executor has no task to wake. There, `true` means that the program polls
-    /// the node when a frame has arrived, for instance after an interrupt.
+    /// the node when a frame has arrived, for example after an interrupt.
     const WAKES: bool = true;
 
     /// Takes a frame to send, or returns `Pending` if the controller is full. The port should then

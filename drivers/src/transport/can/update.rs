@@ -1,4 +1,4 @@
-//! The step between `transport::fragment` and this transport, for a cluster that must keep running.
+//! Rolling migration from `transport::fragment` to this transport.
 
 use core::fmt;
 use core::future::pending;

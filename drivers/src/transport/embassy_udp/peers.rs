@@ -27,7 +27,7 @@ const QUEUE_TIMEOUT: Duration = Duration::from_millis(20);
 /// How long a peer counts as known after its last message. The stack forgets addresses after 60 s.
 const KNOWN_FOR: Duration = Duration::from_secs(50);
 
-/// How long messages may be stuck in the queues to unknown peers before the turns begin.
+/// How long messages may be stuck in the queues to unknown peers before the turns start.
 const TURNS_AFTER: Duration = Duration::from_millis(900);
 
 /// The longest duration of a turn. The stack waits for a second after it has asked for another
@@ -48,7 +48,7 @@ pub(super) struct Peers<'d, const PEERS: usize> {
     /// The index of the peer that has its turn, or had the last one.
     turn: Cell<usize>,
     has_turn: Cell<bool>,
-    /// When the next turn begins; `None` if no message waits for an address.
+    /// When the next turn starts; `None` if no message waits for an address.
     next_at: Cell<Option<Instant>>,
 }
 
@@ -133,7 +133,7 @@ impl<'d, const PEERS: usize> Peers<'d, PEERS> {
         found.map(|(index, ((_, address), queue))| (index, address, queue)).ok_or(Error::UnknownPeer(peer))
     }
 
-    /// Ends the current turn if it is over, and begins the next one if messages wait for an
+    /// Ends the current turn if it is over, and starts the next one if messages wait for an
     /// address.
     fn take_turns(&self, now: Instant) {
         let last = self.turn.get();
@@ -146,7 +146,8 @@ impl<'d, const PEERS: usize> Peers<'d, PEERS> {
             queue.clear();
             queue.paused_until.set(now + PAUSE);
         }
-        // Downwards, because the stack has already asked for the first peer before the turns began.
+        // Downwards, because the stack has already asked for the first peer before the turns
+        // started.
         let indices = (0..last).rev().chain((last..PEERS).rev());
         let queues = indices.filter_map(|index| Some((index, self.queues.get(index)?)));
         let mut waiting = queues.filter(|(_, queue)| queue.needs_turn(now));

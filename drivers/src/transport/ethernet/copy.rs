@@ -7,7 +7,7 @@ const COPIES_BLOCKS: bool = cfg!(all(target_arch = "arm", target_os = "none", ta
 /// The bytes that are copied in one round of that loop.
 type Block = [u8; 16];
 
-/// Copies `message` to the beginning of `to`. Returns `None` if it does not fit.
+/// Copies `message` to the start of `to`. Returns `None` if it does not fit.
 pub(super) fn copy_message(to: &mut [u8], message: &[u8]) -> Option<()> {
     let to = to.get_mut(..message.len())?;
     if COPIES_BLOCKS {

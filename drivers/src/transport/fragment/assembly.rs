@@ -16,7 +16,7 @@ pub(super) struct Assembly<const FRAME: usize> {
     /// The number of bits in `seen`.
     count: usize,
     message: u8,
-    /// Whether the message is incomplete. If not, the next fragment begins a new one.
+    /// Whether the message is incomplete. If not, the next fragment starts a new one.
     is_open: bool,
     length: u16,
     sum: u32,
@@ -28,7 +28,7 @@ pub(super) struct Assembly<const FRAME: usize> {
 pub(super) struct Added {
     /// The fragment was dropped.
     pub(super) is_refused: bool,
-    /// The fragment began a new message. The last one was incomplete and is lost.
+    /// The fragment started a new message. The last one was incomplete and is lost.
     pub(super) is_superseded: bool,
     /// The message is complete.
     pub(super) is_complete: bool,

@@ -4,7 +4,7 @@
 //! stop the cluster although the other link is free. That rule has two exceptions:
 //!
 //! - A link that no longer delivers the peer's messages does not count. A cut cable and a
-//!   controller in bus-off take everything, and would let the good link lose its copies.
+//!   controller in bus-off accept everything, and would let the good link lose its copies.
 //! - A busy link gets half a heartbeat interval, unless it has lost its last copy. Otherwise a
 //!   lossy link takes messages that the good one then lacks.
 
@@ -19,7 +19,7 @@ const NO_DEADLINE: Instant = Instant(0);
 /// What the links have done with the message for one peer.
 #[derive(Clone, Copy)]
 pub(super) struct Copies {
-    /// The checksum with which the message begins.
+    /// The checksum with which the message starts.
     checksum: [u8; 4],
     results: [Sending; 2],
     /// When a busy link may lose its copy; [`NO_DEADLINE`] until the other link is done with it.
@@ -36,7 +36,7 @@ pub(super) enum Patience {
 }
 
 impl Copies {
-    /// No message is on its way.
+    /// No message is in flight.
     pub(super) const NONE: Self = Self { checksum: [0; 4], results: [Sending::Busy; 2], deadline: NO_DEADLINE };
 
     /// Makes this the message of the peer, unless another one still waits. The node offers a

@@ -1,6 +1,6 @@
-//! On which links the messages of one peer arrive. Each one is sent on both, so a link that
-//! delivers much less than the other has a fault. A peer that is silent on both is not heard at
-//! all, which says nothing about the links.
+//! Per-link reception counts for one peer. Each message is sent on both links, so a link that
+//! delivers much less than the other has a fault. A peer that is silent on both links reveals
+//! nothing about them.
 
 use quoring_core::{Duration, Instant};
 
@@ -48,7 +48,7 @@ impl Hearing {
         now.0 >= self.end.0
     }
 
-    /// Notes a message. The messages are counted once in each election timeout.
+    /// Notes a message. The messages are counted once per election timeout.
     pub(super) fn add(&mut self, now: Instant, side: Side, times: Times) {
         if self.is_silent(now) {
             *self = Self { latest: side.other(), ..Self::SILENCE };

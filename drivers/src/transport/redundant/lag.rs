@@ -9,9 +9,10 @@
 //!                    |<- limit ->|^^^^^^^^     these are late
 //! ```
 //!
-//! Only a late message is evidence, so a link that loses messages or is cut never counts as late.
-//! A late link stays so until it reaches a mark in time. If the other link falls silent, it cannot.
-//! It then stays late for twice its lag and an election timeout, to outlast the messages in it.
+//! Lag is measured only on delivered messages, so a link that loses messages or is cut never counts
+//! as late. A late link stays so until it reaches a mark in time. If the other link falls silent,
+//! it cannot. It then stays late for twice its lag and an election timeout, to outlast the messages
+//! in it.
 
 use core::cmp::Ordering;
 

@@ -7,7 +7,7 @@ use core::cmp::Ordering;
 use quoring_core::wire::{APPEND_HEADER, VERSION};
 use quoring_ring::Crc32c;
 
-/// The kinds of messages that have a position. `WIRE.md` draws them.
+/// The kinds of messages that have a position. `WIRE.md` specifies them.
 const PRE_VOTE: u8 = 1;
 const PRE_VOTE_RESPONSE: u8 = 3;
 const APPEND: u8 = 5;
@@ -58,8 +58,8 @@ impl Position {
         }
         // Only an append is long enough to have the size of its records there.
         let records = message.get(40..).and_then(<[u8]>::first_chunk).map_or(0, |size| u16::from_le_bytes(*size));
-        // All instances of a node repeat the same rounds. But a twin has a log of its own, and the
-        // node must go on hearing it.
+        // All instances of a node repeat the same rounds. But a duplicate node has a log of its
+        // own, and the node must keep hearing it.
         let instance = if scale == Scale::Indexes { instance } else { 0 };
         let cluster = message.get(8..12)?;
         let number = offset.and_then(|offset| message.get(offset..)?.first_chunk());

@@ -1,5 +1,5 @@
-//! What each link delivers and reports. The cluster does not feel the first fault, so it would
-//! stay hidden until the second one.
+//! Link monitoring. The cluster masks the first link fault, which would otherwise stay latent until
+//! the second one.
 
 use quoring_core::wire::{is_replication, sender_to};
 use quoring_core::{Cause, Config, Instant, NodeId, NodeSet, Trouble};
@@ -11,8 +11,8 @@ use super::hearing::{Hearing, Times};
 use super::lag::Lag;
 use super::position::{Position, Scale};
 
-/// How one of two links works. `fault` clears within two heartbeat intervals, and the other fields
-/// within two election timeouts.
+/// The status of one of the two links. `fault` clears within two heartbeat intervals, and the other
+/// fields within two election timeouts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
@@ -23,7 +23,7 @@ pub struct LinkStatus {
     pub missing: NodeSet,
     /// What keeps this node from sending on the link, such as [`Cause::BUS_OFF`].
     pub fault: Cause,
-    /// Whether it has counted bus errors, a damaged message, or a frame of a stranger.
+    /// Whether it has counted bus errors, a damaged message, or a foreign frame.
     pub has_errors: bool,
 }
 
@@ -121,18 +121,18 @@ impl<const PEERS: usize> Watch<PEERS> {
     ///
     /// A CAN link that hears this node's identifiers falls silent, and later tells the node to
     /// halt. But it may hear the node's other controller, on the same bus. The node need not halt
-    /// while it leads or follows through the other link: if there is a twin, the peers hear both,
-    /// and stop one.
+    /// while it leads or follows through the other link: if there is a duplicate node, the peers
+    /// hear both, and stop one.
     fn is_ignored(&self, side: Side, now: Instant) -> bool {
         self.links[side as usize].hears_own_id && now < self.links[side.other() as usize].replicates_until
     }
 
-    /// Returns whether the reports are due: once in each heartbeat interval.
+    /// Returns whether the reports are due: once per heartbeat interval.
     pub(super) fn is_due(&self, now: Instant) -> bool {
         now >= self.next_reports
     }
 
-    /// Takes the report of each link.
+    /// Handles the report of each link.
     pub(super) fn handle_reports(&mut self, now: Instant, reports: [LinkReport; 2]) {
         self.next_reports = now + self.times.heartbeat;
         let mut sum = LinkReport::NONE;
@@ -165,7 +165,7 @@ impl<const PEERS: usize> Watch<PEERS> {
         }
     }
 
-    /// Returns the trouble of both links together. `faults` are those that they have now.
+    /// Returns the fault of both links together. `faults` are those that they have now.
     fn trouble(&self, now: Instant, faults: [Trouble; 2]) -> Trouble {
         let heard: NodeSet = self.peers.iter().filter(|peer| self.hearing(*peer, now).is_some()).collect();
         let [first, second] = [self.status(Side::First, now), self.status(Side::Second, now)];
@@ -185,8 +185,8 @@ impl<const PEERS: usize> Watch<PEERS> {
 }
 
 impl Findings {
-    /// Keeps the errors of a report for an election timeout. A fault makes a controller unfit, so
-    /// it ends with the second report that lacks it.
+    /// Keeps the errors of a report for an election timeout. A fault makes a controller unhealthy,
+    /// so it ends with the second report that lacks it.
     fn handle_report(&mut self, report: &LinkReport, now: Instant, times: Times) {
         self.hears_own_id = report.fault.cause == Cause::OWN_IDENTIFIERS;
         if !report.fault.is_none() {

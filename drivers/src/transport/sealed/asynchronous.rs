@@ -1,4 +1,4 @@
-//! Sealed links for a node with an executor.
+//! Authenticated links for a node with an executor.
 
 use core::future::{pending, poll_fn};
 use core::pin::pin;
@@ -69,7 +69,7 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Sealed<
         loop {
             let len = {
                 let (mut receiving, mut sending) = (pin!(self.link.receive(buffer)), pin!(self.send_hellos()));
-                // The node goes on listening while it sends a hello: on a shared line, it must
+                // The node continues listening while it sends a hello: on a shared line, it must
                 // hear the others.
                 let received = poll_fn(|cx| {
                     if self.has_hellos.load(Ordering::Relaxed) {

@@ -1,4 +1,4 @@
-//! Sealed messages on CAN, with short tags. `LINKS.md` has the argument why they are safe.
+//! Authenticated messages on CAN, with short tags. `LINKS.md` explains why they are safe.
 
 use core::cell::RefCell;
 use core::fmt;

@@ -1,4 +1,4 @@
-//! The reasons why a link cannot be sealed.
+//! Errors in setting up an authenticated link.
 
 use core::fmt;
 

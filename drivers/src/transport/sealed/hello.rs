@@ -1,4 +1,4 @@
-//! The bytes of a hello, and the keys that are derived from it. `LINKS.md` draws them.
+//! The bytes of a hello, and the keys that are derived from it. `LINKS.md` specifies them.
 
 use quoring_core::{ClusterId, NodeId};
 
@@ -59,7 +59,7 @@ pub(super) enum SessionStage {
 }
 
 impl Key {
-    /// Returns `None` if this is no secret, such as the content of erased flash.
+    /// Returns `None` if this is not a secret, such as the content of erased flash.
     pub(super) fn new(cipher: &impl Cipher, cluster: ClusterId, secret: &[u8; 16]) -> Option<Self> {
         let [first, rest @ ..] = secret;
         if rest.iter().all(|byte| byte == first) {

@@ -1,4 +1,4 @@
-//! The steps between unsealed and sealed links, for a cluster that must keep running.
+//! Rolling migration between unauthenticated and authenticated links.
 
 use core::fmt;
 
@@ -22,7 +22,7 @@ use crate::{Clock, Transport};
 ///    link. If the link cannot carry more, all commands must be 16 bytes below the old limit,
 ///    including those still in the log.
 /// 2. Install `Mixed::sending_sealed(sealed)`. After each node, look at `sealed().counts()` on all
-///    nodes. If `unknown_key` grows, correct the key before you go on.
+///    nodes. If `unknown_key` grows, correct the key before you continue.
 /// 3. Install `sealed` itself. **Only now is the link protected.**
 pub struct Mixed<M: RawMutex, T, C, const PEERS: usize, K = SipMac> {
     sealed: Sealed<M, T, C, PEERS, K>,
@@ -30,12 +30,12 @@ pub struct Mixed<M: RawMutex, T, C, const PEERS: usize, K = SipMac> {
 }
 
 impl<M: RawMutex, T, C, const PEERS: usize, K> Mixed<M, T, C, PEERS, K> {
-    /// Creates the transport of the first step. Its peers may still have unsealed links.
+    /// Creates the transport of the first step. Its peers may still have unauthenticated links.
     pub const fn sending_plain(sealed: Sealed<M, T, C, PEERS, K>) -> Self {
         Self { sealed, sends_sealed: false }
     }
 
-    /// Creates the transport of the second step. Its peers may already have sealed links.
+    /// Creates the transport of the second step. Its peers may already have authenticated links.
     pub const fn sending_sealed(sealed: Sealed<M, T, C, PEERS, K>) -> Self {
         Self { sealed, sends_sealed: true }
     }
@@ -61,7 +61,7 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transpo
     type Error = T::Error;
 
     // Buffers grow by a multiple of 16 bytes for the seal. Messages must not use the rest, because
-    // peers with unsealed links still have the smaller buffers.
+    // peers with unauthenticated links still have the smaller buffers.
     const TRAILER: usize = T::TRAILER + SEAL.next_multiple_of(ALIGN);
 
     fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {

@@ -1,4 +1,4 @@
-//! Sealed links for a node without an executor.
+//! Authenticated links for a node without an executor.
 
 use core::sync::atomic::Ordering;
 

@@ -1,4 +1,4 @@
-//! Sealed messages on two links, with short tags on those that are CAN.
+//! Authenticated messages on two links, with short tags on those that are CAN.
 
 use core::fmt;
 use core::mem::MaybeUninit;
@@ -13,7 +13,7 @@ use crate::Clock;
 use crate::transport::can::{Can, CanPort, TagOf};
 use crate::transport::redundant::{Redundant, Side};
 
-/// What [`SealedCan`](crate::transport::can::SealedCan) is for one bus, for the two links of a
+/// The equivalent of [`SealedCan`](crate::transport::can::SealedCan) for the two links of a
 /// [`Redundant`]. Nodes with one bus and `SealedCan` can be in the same cluster.
 ///
 /// Each bus has its own limit on wrong tags, so that noise on one does not slow the other. A guess

@@ -67,7 +67,7 @@ impl<M: RawMutex, R: Read, W: Write, const PEERS: usize, const FRAME: usize> Lin
         }
     }
 
-    /// Replaces the function that computes CRC-32C checksums, for instance by one that uses
+    /// Replaces the function that computes CRC-32C checksums, for example by one that uses
     /// hardware.
     #[must_use]
     pub fn with_crc(mut self, crc: Crc32c) -> Self {

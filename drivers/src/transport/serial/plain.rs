@@ -20,12 +20,12 @@ pub trait SerialPort {
     /// Returns the next received byte.
     fn try_read(&mut self) -> Option<u8>;
 
-    /// Begins to send at once with the transmitter on, and switches it off after the last stop bit.
+    /// Starts to send at once with the transmitter on, and switches it off after the last stop bit.
     /// It is called with the same bytes for as long as it returns [`Sending::Busy`].
     fn try_write(&mut self, bytes: &[u8]) -> Sending;
 }
 
-/// What [`Serial::shared`](super::Serial::shared) is for an asynchronous node. Poll the node as
+/// The equivalent of [`Serial::shared`](super::Serial::shared) for a polled node. Poll the node as
 /// soon as a byte has arrived.
 pub struct HalfDuplexLink<'b, P, C> {
     port: P,
@@ -41,7 +41,7 @@ pub struct HalfDuplexLink<'b, P, C> {
     crc: Crc32c,
 }
 
-/// How far the outgoing frame is.
+/// The progress of the outgoing frame.
 #[derive(Clone, Copy)]
 enum LineOutput {
     Empty,
@@ -72,7 +72,7 @@ impl<'b, P: SerialPort, C: Clock> HalfDuplexLink<'b, P, C> {
         }
     }
 
-    /// Replaces the function that computes CRC-32C checksums, for instance by one that uses
+    /// Replaces the function that computes CRC-32C checksums, for example by one that uses
     /// hardware.
     #[must_use]
     pub const fn with_crc(mut self, crc: Crc32c) -> Self {
@@ -85,7 +85,7 @@ impl<'b, P: SerialPort, C: Clock> HalfDuplexLink<'b, P, C> {
         self.dropped
     }
 
-    /// Advances the outgoing frame, after all received bytes were read. Returns when to go on.
+    /// Advances the outgoing frame, after all received bytes were read. Returns when to continue.
     fn transmit(&mut self) -> Option<Instant> {
         let now = self.access.clock.now();
         let end = match self.output {

@@ -1,4 +1,4 @@
-//! A buffer that is filled from its beginning.
+//! A buffer that is filled from its start.
 
 use crate::transport::copy;
 

@@ -1,8 +1,9 @@
-//! The bytes in a CAN frame, and the first byte of a message in segments. `LINKS.md` draws them.
+//! The bytes in a CAN frame, and the first byte of a message in segments. `LINKS.md` specifies
+//! them.
 
 use super::history::{CREDIT_BITS, CREDIT_UNIT_BITS, Group, INDEX_BITS, NUMBER_BITS, ROUND_BITS, ShortForm};
 
-/// The version of the format, which each hello tells.
+/// The version of the format, which each hello carries.
 const VERSION: u8 = 1;
 
 /// Some bits of a word: the lowest one, and their number.
@@ -85,7 +86,7 @@ pub(crate) struct Single {
     /// One bit for each node. A response has one receiver.
     pub(crate) receivers: u8,
     pub(crate) is_response: bool,
-    /// The round of a request to confirm the leadership, or of the response.
+    /// The round of a request to confirm leadership, or of the response.
     pub(crate) round: Option<u32>,
     /// An append without entries, or the response to an append.
     pub(crate) replication: Option<ShortForm<'static>>,

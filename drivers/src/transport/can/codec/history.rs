@@ -27,7 +27,7 @@ pub(crate) enum ShortForm<'m> {
     Response { matched: u32, received: u32, credit_units: Option<u32> },
     /// The response of a follower whose entries are all durable.
     Durable { matched: u32, credit: u32 },
-    /// A request to confirm the leadership, or the response.
+    /// A request to confirm leadership, or the response.
     Round(u32),
     /// The changes from the last message of a group.
     Changes { group: Group, changes: &'m [u8] },
@@ -127,7 +127,7 @@ impl History {
         }
     }
 
-    /// Returns the beginning of the last message of a group.
+    /// Returns the start of the last message of a group.
     pub(crate) fn last(&self, group: Group) -> Option<&[u8]> {
         self.last.get(group as usize).map(Excerpt::get).filter(|last| !last.is_empty())
     }

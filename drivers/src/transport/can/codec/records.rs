@@ -16,7 +16,7 @@ const ANY: u8 = 128;
 const NEXT_REQUEST: u8 = 192;
 const NEXT_WITHOUT_FLAGS: u8 = 208;
 
-/// The id of a request, with which the payload of a session or a stream begins.
+/// The id of a request, with which the payload of a session or a stream starts.
 type RequestBytes = [u8; 16];
 
 /// The end of the entries that a follower was sent.

@@ -1,5 +1,5 @@
-//! Short tags: the seal of a message, and the limit on wrong tags. `LINKS.md` has the argument why
-//! four bytes are enough.
+//! Short tags: the seal of a message, and the limit on wrong tags. `LINKS.md` explains why four
+//! bytes are enough.
 
 use quoring_core::{Duration, Instant};
 
@@ -65,7 +65,7 @@ pub(crate) fn seal(buffer: &mut [u8], len: usize, number: u32, tag_of: TagOf<'_>
 }
 
 impl TagLimit {
-    /// Counts a wrong tag. The first one begins a period, and so does the last one.
+    /// Counts a wrong tag. The first one starts a period, and so does the last one.
     pub(crate) fn add(&mut self, now: Instant) {
         self.wrong = if now < self.end { self.wrong.saturating_add(1) } else { 1 };
         if self.wrong == 1 || self.wrong == WRONG_TAGS {

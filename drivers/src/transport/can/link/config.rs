@@ -12,7 +12,7 @@ const IDENTIFIERS: u32 = 32;
 /// The bits of a classic frame with 8 bytes, with typical stuff bits and the pause after it.
 const FRAME_BITS: u32 = 130;
 
-/// Those of them that CAN FD sends with the nominal bit rate.
+/// Those of these bits that CAN FD sends at the nominal bit rate.
 const NOMINAL_BITS: u32 = 32;
 
 /// The bits that an identifier of 29 bits adds.
@@ -26,7 +26,7 @@ const BYTE_BITS: u32 = 10;
 
 /// The settings of a bus. All nodes of a cluster use the same.
 ///
-/// A cluster takes 32 identifiers in a row. The first one is a multiple of 32, so that one filter
+/// A cluster uses 32 consecutive identifiers. The first one is a multiple of 32, so that one filter
 /// with [`MASK`](Self::MASK) accepts them all.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
@@ -49,18 +49,18 @@ pub(crate) enum Priority {
 }
 
 impl CanConfig {
-    /// The bits that all identifiers of a cluster have in common. For identifiers of 11 bits, use
-    /// its low 11 bits.
+    /// The bits that all identifiers of a cluster have in common. For 11-bit identifiers, use its
+    /// low 11 bits.
     pub const MASK: u32 = (1 << 29) - IDENTIFIERS;
 
-    /// Returns the settings for classic CAN with identifiers of 11 bits, from `first` on.
-    /// `bit_rate` is the nominal one, in bit/s.
+    /// Returns the settings for classic CAN with 11-bit identifiers, from `first` on. `bit_rate` is
+    /// the nominal one, in bit/s.
     #[must_use]
     pub const fn standard(first: u16, bit_rate: u32) -> Self {
         Self { first: first as u32, is_extended: false, is_fd: false, share: None, bit_rate, data_bit_rate: bit_rate }
     }
 
-    /// Returns the settings for classic CAN with identifiers of 29 bits, from `first` on.
+    /// Returns the settings for classic CAN with 29-bit identifiers, from `first` on.
     #[must_use]
     pub const fn extended(first: u32, bit_rate: u32) -> Self {
         Self { first, is_extended: true, ..Self::standard(0, bit_rate) }
@@ -79,11 +79,11 @@ impl CanConfig {
         Self { data_bit_rate, ..self }
     }
 
-    /// Sets how much of the time of the bus all nodes together may take, in percent. With 100 they
-    /// make no pauses, which suits only a bus without other devices.
+    /// Sets the share of bus time that all nodes together may use, in percent. At 100 they never
+    /// pause, which suits only a bus without other devices.
     ///
-    /// The default is 25, or up to 90 if the timeouts need more.
-    /// [The guide](crate::guide::can) says how to choose.
+    /// The default is 25, or up to 90 if the timeouts need more. [CAN bus](crate::guide::can)
+    /// explains how to choose.
     ///
     /// If a cluster with a lease needs 45 % or more for its timeouts, a node keeps only one message
     /// with commands in flight to each peer, so that the renewal does not wait behind several.

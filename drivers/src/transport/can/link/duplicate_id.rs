@@ -1,5 +1,5 @@
-//! Two nodes with one id. On CAN they destroy each other's frames, so the peers may never notice
-//! both. But a controller does not receive its own frames: each of the two hears the other.
+//! Duplicate node id detection. On CAN they destroy each other's frames, so the peers may never
+//! notice both. But a controller does not receive its own frames: each of the two hears the other.
 //!
 //! ```text
 //!  start --> Listening ---(1) hears no other---> Sending
@@ -8,14 +8,14 @@
 //!             '--(3) goes on hearing it--> the node halts
 //! ```
 //!
-//! In (2), a node that has just joined the cluster gives way sooner than one that belongs to it.
+//! In (2), a node that has just joined the cluster backs off sooner than one that belongs to it.
 //!
 //! Any device can silence a node in this way, but only another node makes it halt. A silent node
 //! lacks the history to verify a checksum, so it relies on its peers: they exchange single frames
-//! with the other one, and would say in a hello if they could not rebuild them.
+//! with the other one, and would report in a hello if they could not rebuild them.
 //!
-//! Anybody on the bus can send such frames, so a node with sealed links leaves out (2), and sends
-//! after (3). Its peers then tell it whether it must halt.
+//! Anybody on the bus can send such frames, so a node with authenticated links leaves out (2), and
+//! sends after (3). Its peers then tell it whether it must halt.
 
 use quoring_core::wire::{Envelope, Message};
 use quoring_core::{Instant, NodeId, Term};
@@ -74,7 +74,7 @@ enum Phase {
 
 impl IdWatch {
     /// Notes the instance number in a message of the node, and whether the node is sealed. With
-    /// sealed links, the first message is a hello.
+    /// authenticated links, the first message is a hello.
     pub(crate) fn observe(&mut self, message: &[u8]) {
         self.instance = Some(layout::INSTANCE.get(message) as u8);
         self.is_sealed |= is_sealed_hello(message);
@@ -90,7 +90,7 @@ impl IdWatch {
         self.exchanges = 0;
     }
 
-    /// Makes a node that listens begin again, because its controller is off the bus.
+    /// Makes a node that listens start again, because its controller is off the bus.
     pub(crate) const fn interrupt(&mut self) {
         if self.is_listening() {
             self.phase = Phase::Deaf;
@@ -123,7 +123,7 @@ impl CanLink<'_> {
     }
 
     /// Handles a frame with this node's identifier. Returns the length of the message in `buffer`
-    /// that tells the node to halt, if it must. Sealed links refuse that message.
+    /// that tells the node to halt, if it must. Authenticated links refuse that message.
     pub(crate) fn handle_own_identifier(
         &mut self,
         now: Instant,
@@ -134,8 +134,8 @@ impl CanLink<'_> {
         let is_proven = self.count_interval(now);
         let IdWatch { instance, is_sealed, .. } = self.id_watch;
         if !self.id_watch.is_listening() {
-            if self.has_sealed_twin(now) {
-                self.wait_for_twin(now);
+            if self.has_sealed_duplicate(now) {
+                self.wait_for_duplicate(now);
             }
             if is_proven && !is_sealed {
                 self.drop_messages();
@@ -145,7 +145,7 @@ impl CanLink<'_> {
             return None;
         }
         let is_node = self.count_exchange(content);
-        // A node with a second link may go on after (3), so this link stays silent.
+        // A node with a second link may continue after (3), so this link stays silent.
         self.listen(now);
         let instance = instance.filter(|_| is_proven && (is_node || is_sealed))?;
         if is_sealed {
@@ -156,8 +156,9 @@ impl CanLink<'_> {
         envelope.encode(self.own, Term::ZERO, &Message::DuplicateId(instance), buffer)
     }
 
-    /// Returns whether this node is sealed, and so goes on sending although it hears another one.
-    pub(super) fn has_sealed_twin(&self, now: Instant) -> bool {
+    /// Returns whether this node uses authentication, and so keeps sending although it hears
+    /// another one.
+    pub(super) fn has_sealed_duplicate(&self, now: Instant) -> bool {
         let is_sealed = cfg!(feature = "sealed") && self.id_watch.is_sealed;
         is_sealed && self.id_watch.counted_at.is_some_and(|last| now < last + self.election_timeout)
     }

@@ -1,6 +1,6 @@
-//! Rules that a test can leave out, to show that they are needed.
+//! Injected bugs: rules that a test can disable, to show that they are needed.
 
-/// A rule of the transport that is left out. For the project's own tests.
+/// A transport rule that is disabled. For the project's own tests.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]

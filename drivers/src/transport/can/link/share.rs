@@ -1,11 +1,11 @@
-//! How much of the bus a cluster takes, in percent of its time.
+//! The cluster's share of bus time, in percent.
 
 use quoring_core::{Config, Duration, divide_word};
 
 use super::config::CanConfig;
 use crate::transport::can::CanError;
 
-/// The share of a cluster that states none.
+/// The share of a cluster that configures none.
 const DEFAULT: u32 = 25;
 
 /// The largest share that a cluster takes unless it is told to. It still leaves gaps.

@@ -1,4 +1,4 @@
-//! What a transport on CAN tells about its bus.
+//! The bus status that a CAN transport reports.
 
 use quoring_core::NodeSet;
 
@@ -17,14 +17,14 @@ pub struct CanStatus {
     pub is_blocked: bool,
     /// Frames that the driver has refused with an error. See [`BusState::Failed`].
     pub failed_writes: u32,
-    /// How much of the time of the bus the cluster may take, in percent.
+    /// The share of bus time that the cluster may use, in percent.
     pub share: u8,
     /// The peers that are known to be on the bus. The others get no messages.
     pub peers: NodeSet,
     /// Whether the node sends nothing, because it listens for another node with its id. It does so
     /// after its start, and while it hears one.
     ///
-    /// Of two such nodes, the newcomer falls silent first. It halts if the peers go on exchanging
+    /// Of two such nodes, the newcomer falls silent first. It halts if the peers keep exchanging
     /// heartbeats with the other one. With authentication, such frames only delay a node, and the
     /// peers decide which one halts.
     pub is_listening: bool,
@@ -45,7 +45,7 @@ pub struct CanStatus {
     pub incomplete: u32,
     /// Short messages that could not be rebuilt, mostly because an earlier one was lost.
     pub not_rebuilt: u32,
-    /// Those of them that had a wrong tag.
+    /// Of those, the messages that had a wrong tag.
     pub wrong_tags: u32,
     /// Whether the node accepts only messages in full, because there were too many wrong tags.
     pub refuses_short_tags: bool,

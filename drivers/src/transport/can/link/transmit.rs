@@ -207,7 +207,7 @@ impl CanLink<'_> {
         Some(())
     }
 
-    /// Begins to send the message of `len` bytes in [`outgoing`](Self::outgoing).
+    /// Starts to send the message of `len` bytes in [`outgoing`](Self::outgoing).
     pub(crate) fn put_message(&mut self, kind: MessageKind, len: usize, receivers: u8) {
         let priority = match kind {
             MessageKind::Election => Priority::Election,

@@ -16,7 +16,7 @@ const SKIPPED: usize = 4;
 ///
 /// The transport asks the driver twice in the time of a frame, so the clock must tick that fast.
 /// Such drivers send the lowest identifier first, so the node uses only one. While another task
-/// blocks, for instance to erase flash, the controller can overflow; the nodes repeat what is lost.
+/// blocks, for example to erase flash, the controller can overflow; the nodes repeat what is lost.
 ///
 /// For the MCP2515, add [`one_at_a_time`](Self::one_at_a_time). The port can [`Withdraw`] frames if
 /// the driver can.

@@ -13,7 +13,8 @@ use super::{BusState, CanFrame, CanPort};
 use crate::clock::Clock;
 use crate::transport::can::CanConfig;
 
-/// A port or driver that can take back the frames that it was given. An interrupt may call it.
+/// A port or driver that can abort frames that are queued for transmission. An interrupt may call
+/// it.
 pub trait Withdraw {
     /// Returns whether a frame of the program may still wait. It may count the cluster's, too.
     ///
@@ -22,7 +23,7 @@ pub trait Withdraw {
     fn is_sending(&mut self) -> bool;
 
     /// Drops all waiting frames, also those in a queue of the driver. The controller may finish a
-    /// frame that it has begun, but must not repeat it.
+    /// frame that it has started, but must not repeat it.
     fn withdraw(&mut self);
 }
 
@@ -37,12 +38,12 @@ pub enum NotSent {
     Expired,
 }
 
-/// A port on which the program sends frames that must not arrive late, such as those for a drive.
-/// A reference to it is the [`CanPort`] of the cluster. [The guide](crate::guide::devices) has the
-/// limits.
+/// A port on which the program sends frames that must not arrive late, such as those for a drive. A
+/// reference to it is the [`CanPort`] of the cluster. [Actuators and panels](crate::guide::devices)
+/// lists the limits.
 ///
 /// An interrupt calls [`withdraw_if_due`](Self::withdraw_if_due), so `M` must be a mutex that
-/// interrupts can take, such as `CriticalSectionRawMutex`. Let the handlers of panics and faults
+/// interrupts can lock, such as `CriticalSectionRawMutex`. Let the handlers of panics and faults
 /// reset the chip, which also resets its controller.
 ///
 /// ```
@@ -112,7 +113,8 @@ impl<M: RawMutex, P: CanPort + Withdraw, C: Clock> SharedPort<M, P, C> {
     /// them. It runs in the node's task, and must not call the transport.
     ///
     /// **The ports for FDCAN and for Linux accept only the cluster's frames.** Add filters as
-    /// [`fdcan_port!`](crate::transport::can::fdcan_port) says, or on Linux read a second socket.
+    /// [`fdcan_port!`](crate::transport::can::fdcan_port) describes, or on Linux read a second
+    /// socket.
     #[must_use]
     pub fn with_listener(self, listener: fn(&CanFrame)) -> Self {
         Self { listener, ..self }
@@ -141,7 +143,7 @@ impl<M: RawMutex, P: CanPort + Withdraw, C: Clock> SharedPort<M, P, C> {
     }
 
     /// Withdraws the waiting frames if one of them would otherwise be late. Call it periodically in
-    /// an interrupt, which runs also if the tasks hang. On Linux, use a thread.
+    /// an interrupt, which runs even if the tasks hang. On Linux, use a thread.
     pub fn withdraw_if_due(&self) {
         self.with(|controller| {
             controller.forget_sent_frames();
@@ -151,7 +153,7 @@ impl<M: RawMutex, P: CanPort + Withdraw, C: Clock> SharedPort<M, P, C> {
         });
     }
 
-    /// Returns how long before its end a frame is withdrawn, at most.
+    /// Returns the maximum time by which a frame is withdrawn before its end.
     pub fn margin(&self) -> Duration {
         self.margin
     }

@@ -24,7 +24,7 @@ const STATE_CHANGES: u32 = 0x004 | 0x040 | 0x100;
 /// `ip link set can0 up type can bitrate 250000 restart-ms 100`.
 ///
 /// While the interface is down or its adapter is unplugged, the state is [`BusState::Failed`]. The
-/// port goes on when an interface with the same name is up again.
+/// port continues when an interface with the same name is up again.
 #[derive(Debug)]
 pub struct SocketCan {
     socket: Async<CanFdSocket>,
@@ -52,12 +52,12 @@ impl SocketCan {
             let advice = format!("{interface} has no CAN FD: set it up with `fd on`, or leave out `with_fd`");
             return Err(io::Error::new(ErrorKind::Unsupported, advice));
         }
-        // No error frame tells of a bus-off that has begun earlier.
+        // No error frame tells of a bus-off that has started earlier.
         let state = if carrier == Some(0) { BusState::Off } else { BusState::Active };
         Ok(Self { interface: Some(interface.into()), state, ..Self::new(socket, bus)? })
     }
 
-    /// Takes a raw CAN socket that is bound, for instance one with filters of your own. The port
+    /// Takes a raw CAN socket that is bound, for example one with filters of your own. The port
     /// cannot open it again, so it stays [`BusState::Failed`] after its adapter was unplugged.
     ///
     /// # Errors

@@ -1,4 +1,4 @@
-//! Withdrawal of frames on Linux, which takes them back only when their interface goes down.
+//! Withdrawal of frames on Linux, which aborts them only when their interface goes down.
 
 use core::task::{Context, Poll};
 use std::collections::VecDeque;
@@ -39,8 +39,8 @@ impl WithdrawingSocketCan {
     /// Opens an interface, as [`SocketCan::open`] does.
     ///
     /// # Errors
-    /// Those of that function. Or the program may not take the interface down, or its driver does
-    /// not report when a frame has left, like those of many USB adapters.
+    /// The errors of that function. Or the program may not take the interface down, or its driver
+    /// does not report when a frame has left, like those of many USB adapters.
     pub fn open(interface: &str, bus: CanConfig) -> io::Result<Self> {
         let port = SocketCan::open(interface, bus)?;
         if flags(interface)? & IFF_ECHO == 0 || confirms_early(interface) {

@@ -81,7 +81,7 @@ macro_rules! __twai_port {
 
                 fn state(&mut self) -> BusState {
                     let is_off = self.twai.is_bus_off();
-                    // Only once: each call begins the recovery again.
+                    // Only once: each call starts the recovery again.
                     if is_off && !self.is_recovering {
                         self.twai.initiate_recovery();
                     }
