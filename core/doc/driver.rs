@@ -4,7 +4,7 @@ use quoring_core::{
 };
 use quoring_ring::{Kind, Record, Records};
 
-/// The size of the largest message in bytes.
+/// The maximum message size in bytes.
 pub const MESSAGE: usize = 128;
 
 /// A ring of 128 times 8 bytes with up to 16 entries, and 2 peers.
@@ -16,9 +16,9 @@ pub trait Board {
     fn log(&self) -> &[u8];
     /// Appends all bytes or none, also if the power fails. Returns whether they are durable.
     fn append(&mut self, records: &[u8]) -> bool;
-    /// Sends a message. It may be lost, repeated or late.
+    /// Sends a message. It may be lost, duplicated or delayed.
     fn send(&mut self, to: NodeId, message: &[u8]);
-    /// Applies a committed command. After a start, all commands come again.
+    /// Applies a committed command. After a restart, all commands are applied again.
     fn apply(&mut self, command: &[u8]);
 }
 
@@ -29,7 +29,7 @@ pub fn start<'a>(
     board: &impl Board,
     now: Instant,
 ) -> Result<Opened<'a>, OpenError> {
-    // This driver has no sessions, and tells its peers so.
+    // This engine supports no sessions, and tells its peers so.
     let config = Config { capabilities: Capabilities::NONE, ..*config };
     let mut log = Recovery::new(config.cluster, config.crc);
     for record in Records::new(board.log()) {
@@ -40,13 +40,13 @@ pub fn start<'a>(
 
 /// Handles a message that has arrived.
 pub fn receive(raft: &mut Raft<'_>, board: &impl Board, now: Instant, message: &[u8]) {
-    // The records in a longer message would not fit the buffers of this driver.
+    // The records in a longer message would not fit the buffers of this engine.
     if message.len() > MESSAGE {
         return;
     }
     loop {
         match raft.handle_message(now, message) {
-            // An invalid message is as good as lost.
+            // An invalid message is treated as lost.
             Ok(Handled::Done) | Err(_) => return,
             Ok(Handled::NeedsFingerprint(index)) => match fingerprint(board, index) {
                 Some(fingerprint) => raft.provide_fingerprint(index, fingerprint),
@@ -81,7 +81,7 @@ fn store(node: &mut Opened<'_>, board: &mut impl Board, now: Instant) -> Option<
     Some(())
 }
 
-/// Moves `applied` up to `committed`. It comes after `store`, so the log has these entries.
+/// Moves `applied` up to `committed`. It runs after `store`, so the log contains these entries.
 fn apply(node: &mut Opened<'_>, board: &mut impl Board) -> Option<()> {
     let mut buffer = [0; MESSAGE];
     while node.raft.applied() < node.raft.committed() {
@@ -135,7 +135,7 @@ fn copy_first(board: &impl Board, batch: &StoreBatch, message: &mut [u8]) -> Opt
     Some((batch.first, bytes.len()))
 }
 
-/// Returns an entry of the log. A later record with the same index replaces an earlier one.
+/// Returns a log entry. A later record with the same index replaces an earlier one.
 fn find(board: &impl Board, index: LogIndex) -> Option<Record<'_>> {
     Records::new(board.log()).flatten().filter(|record| record.header.is_entry_of(index.0)).last()
 }

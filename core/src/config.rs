@@ -12,8 +12,8 @@ use crate::base::types::{ClusterId, Duration, NodeId, Rejection};
 use crate::raft::replication::in_flight::IN_FLIGHT;
 
 /// The application's check of a command before it enters the log. It must depend on the command
-/// alone; checks that depend on the application's state belong where the command is applied.
-/// It sees only the application's commands, and none of the entries that Quoring itself appends.
+/// alone; checks that depend on the application state belong where the command is applied. It sees
+/// only the application's commands, and none of the entries that Quoring itself appends.
 pub type Admit = fn(command: &[u8]) -> Result<(), Rejection>;
 
 /// The configuration of a node: its id, its cluster, and its timeouts.
@@ -21,13 +21,13 @@ pub type Admit = fn(command: &[u8]) -> Result<(), Rejection>;
 pub struct Config {
     /// The id of this node.
     pub id: NodeId,
-    /// The id of the cluster. Messages and records of other clusters are refused.
+    /// The cluster id. Messages and records of other clusters are refused.
     pub cluster: ClusterId,
-    /// The nodes that vote in a new cluster. Later, the log says who votes.
+    /// The nodes that vote in a new cluster. Later, the log determines who votes.
     ///
     /// A blank node asks only the voters and spares that its configuration lists. So on a spare
-    /// board they must include all present members. Otherwise it waits while it hears one that is
-    /// missing, and may begin a second cluster if it hears none.
+    /// board they must include all present members. Otherwise it waits while it hears from an
+    /// unlisted member, and may start a second cluster if it hears from none.
     pub voters: NodeSet,
     /// Other nodes that may become members; see
     /// [`Raft::set_members`](crate::Raft::set_members). A node needs memory for all of them.
@@ -43,7 +43,7 @@ pub struct Config {
     /// The minimum election timeout. A random time of up to a quarter of it is added each time.
     ///
     /// It must be at least [`Self::needed_timeout`]. Otherwise the leader changes, or its lease
-    /// ends, without any fault. [`Self::set_election_timeout`] also sets the heartbeat interval.
+    /// expires, without any fault. [`Self::set_election_timeout`] also sets the heartbeat interval.
     pub election_timeout: Duration,
     /// The interval between heartbeats. A peer that received other messages in an interval gets no
     /// heartbeat in it. At most a third of the election timeout.
@@ -60,46 +60,46 @@ pub struct Config {
     /// leases off.
     ///
     /// All nodes need the same `lease_drift`, and clocks with a resolution below half of the
-    /// heartbeat interval. Do not use leases if a clock can stop, such as during an erase, or while
-    /// its machine sleeps or migrates. Two nodes could then hold the lease: see "Known limits" in
-    /// the guide of the crate `quoring`.
+    /// heartbeat interval. Do not use leases if a clock can stall, such as during an erase, or
+    /// while its machine sleeps or migrates. Two nodes could then hold the lease (split brain): see
+    /// "Known limits" in the `quoring` guide.
     pub lease_drift: Option<u32>,
     /// The features that this node reports to its peers. A leader uses a feature only if no node
     /// lacks it. Use [`Capabilities::NONE`] during a rolling upgrade from a version without them.
-    /// The drivers lower the number of sessions to what the node has memory for.
+    /// The engine lowers the number of sessions to what the node has memory for.
     pub capabilities: Capabilities,
-    /// The highest version of the application's commands that this firmware knows. Increase it with
-    /// each new form of a command. The cluster uses a version only when all members know it. From
-    /// then on, older firmware is refused: see [`Self::hold_command_version`].
+    /// The highest command version that this firmware supports. Increase it with each new form of a
+    /// command. The cluster uses a version only when all members support it. From then on, older
+    /// firmware is refused: see [`Self::hold_command_version`].
     #[cfg(feature = "versions")]
     pub command_version: u8,
-    /// Whether a leader stamps entries with the time of the cluster. Timers of the application need
-    /// it. The same on all nodes. Once the stamps have begun, every leader continues them.
+    /// Whether a leader stamps entries with the cluster time. Timers of the application need it.
+    /// The same on all nodes. Once stamping has started, every later leader continues it.
     #[cfg(feature = "time")]
     pub time_stamps: bool,
-    /// The application's check of each command before it enters the log. A typed state puts its own
-    /// check in its place.
+    /// The application's check of each command before it enters the log. A typed state replaces it
+    /// with its own check.
     pub admit: Admit,
     /// The seed of the random timeouts and of random ids. Nodes may have equal seeds. Use a new
-    /// random number at each start if the hardware has one.
+    /// random number at each start if the hardware provides one.
     pub seed: u64,
     /// The first position of the ring. Any value works; tests use values close to the overflow.
     pub origin: Position,
     /// The function that computes CRC-32C, in software or in hardware. The node trusts it, so pass
     /// one of your own through `quoring::checked_crc32c` first.
     pub crc: Crc32c,
-    /// Whether the transport rejects changed messages. The node then does not verify the checksums
-    /// of the most frequent ones. A driver sets this.
+    /// Whether the transport rejects modified messages. The node then does not verify the checksums
+    /// of the most frequent ones. The engine sets this.
     pub has_authentic_frames: bool,
     /// The receiver of a recording of this node.
     #[cfg(feature = "recording")]
     pub recorder: Option<&'static dyn crate::recording::Recorder>,
-    /// The protocol fault that this node has, for tests of the simulator's checkers.
+    /// The bug injected into this node, to test the simulator's checkers.
     #[cfg(feature = "planted-faults")]
     pub planted: Option<crate::Planted>,
 }
 
-/// The reason why a configuration was refused.
+/// Why a configuration was refused.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
@@ -142,7 +142,7 @@ pub enum ConfigError {
 
 impl Config {
     /// How long a store may erase in the background, however short the election timeout is. A
-    /// leader waits for that: its heartbeats go on meanwhile, and an election would wait for
+    /// leader waits for that: its heartbeats continue meanwhile, and an election would wait for
     /// erases, too.
     pub const LONGEST_ERASE: Duration = Duration::from_millis(2000);
 
@@ -188,8 +188,8 @@ impl Config {
         self.heartbeat_interval = Duration(divide(timeout.0, 10).0);
     }
 
-    /// Keeps the cluster from going above this version of the commands, so that firmware with this
-    /// version can be installed again. One member that holds the version is enough.
+    /// Keeps the cluster from exceeding this command version, so that firmware with this version
+    /// can be installed again. One member that holds the version is enough.
     ///
     /// The node still applies commands up to [`command_version`](Self::command_version) if the
     /// cluster uses them already. The setting is a part of [`capabilities`](Self::capabilities), so
@@ -200,8 +200,8 @@ impl Config {
         self.hold_generations();
     }
 
-    /// Keeps the cluster from its first new generation, so that firmware with Quoring 0.1.0 or
-    /// 0.1.1 can be installed again. Hold them on all boards, because any one may be replaced.
+    /// Prevents the cluster from using generations, so that firmware with Quoring 0.1.0 or 0.1.1
+    /// can be installed again. Call it on all boards, because any one may be replaced.
     ///
     /// **Meanwhile, a board that was replaced can lose commands if it comes back with its log.**
     /// The setting is a part of [`capabilities`](Self::capabilities), so call this after you have
@@ -210,44 +210,47 @@ impl Config {
         self.capabilities = self.capabilities.holding_generations();
     }
 
-    /// Returns the longest time from the failure of the leader to the next commit, if nothing else
-    /// fails and no message is lost.
+    /// Returns the longest time from a leader failure to the next commit, if nothing else fails and
+    /// no message is lost.
     ///
     /// `round_trip` is the longest time for a message and its response, at most a tenth of the
     /// election timeout. `write` is the longest time that the store takes for a small record, well
     /// below the election timeout.
     pub const fn failover_bound(&self, round_trip: Duration, write: Duration) -> Duration {
-        // The timeout with its random part; a voter that still heard the leader, or that gave its
-        // pre-vote to another node first, is asked again; then pre-vote, vote, and the first entry.
+        // The timeout with its random part; a retry for a voter that still heard from the leader,
+        // or that gave its pre-vote to another node first; then pre-vote, vote, and the first
+        // entry.
         let timeout = self.election_timeout.0.saturating_add(self.election_jitter().0);
         let retries = self.heartbeat_interval.times(if self.witness().is_some() { 3 } else { 2 });
         let rounds = Duration(round_trip.0.saturating_add(write.0)).times(4);
         Duration(timeout.saturating_add(retries.0).saturating_add(rounds.0))
     }
 
-    /// Returns the longest time in which no node holds the output lease after its holder has
-    /// failed. The conditions and the arguments are those of [`Self::failover_bound`].
+    /// Returns the longest output gap: the time in which no node holds the output lease after the
+    /// active node has failed. The conditions and the arguments are those of
+    /// [`Self::failover_bound`].
     pub const fn takeover_bound(&self, round_trip: Duration, write: Duration) -> Duration {
-        // A leader with the vote of a witness waits for a timeout. Each one needs a round after its
-        // application has caught up, and may begin that only at the next heartbeat.
+        // A leader with a witness's vote waits for a timeout. Every leader needs a round after its
+        // application has caught up, and may start it only at the next heartbeat.
         let wait = if self.witness().is_some() { self.election_timeout } else { Duration::ZERO };
         let round = self.heartbeat_interval.0.saturating_add(round_trip.0).saturating_add(write.0);
         Duration(self.failover_bound(round_trip, write).0.saturating_add(wait.0).saturating_add(round))
     }
 
-    /// Returns the shortest election timeout with which the leader stays, and keeps its lease if
-    /// [`Self::lease_drift`] is set. With a lease, it depends on the heartbeat interval.
+    /// Returns the shortest election timeout that keeps the leader stable, and its lease unbroken
+    /// if [`Self::lease_drift`] is set. With a lease, it depends on the heartbeat interval.
     ///
     /// `round_trip` is the longest time for a message and its response. `stall` is the longest time
-    /// for which a node does nothing else, such as a blocking erase with its writes.
+    /// for which a node is blocked, such as by a blocking erase with its writes.
     pub fn needed_timeout(&self, round_trip: Duration, stall: Duration) -> Duration {
         const MILLION: u32 = 1_000_000;
         let on_link = round_trip.times(10).0;
         let Some(drift) = self.lease_drift else { return Duration(on_link.saturating_add(stall.0)) };
         // A lease counts from the start of its round, and must last until the end of the next one.
-        // Each of the two can meet a stall of the leader and one of the followers.
+        // Each of the two rounds can be delayed by one leader stall and one follower stall.
         let rounds = on_link.saturating_add(stall.times(4).0);
-        // One interval lies between the rounds, and the lease is one shorter than the timeout.
+        // One interval lies between the rounds, and the lease is one interval shorter than the
+        // timeout.
         let exact = Duration(rounds.saturating_add(self.heartbeat_interval.times(2).0));
         let slowest = MILLION.saturating_sub(drift).max(1);
         let (with_drift, _) = divide(exact.times(MILLION.saturating_add(drift)).0, slowest.into());
@@ -304,7 +307,7 @@ impl Config {
     }
 
     /// Returns all nodes that may be members, except for this one.
-    // Inlined, it takes six instructions in a dozen places.
+    // Inlined, it costs six instructions in a dozen places.
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub const fn peers(&self) -> NodeSet {
         self.nodes().without(self.id)

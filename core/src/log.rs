@@ -1,4 +1,4 @@
-//! What a stored log says, and how a node reads it after a restart.
+//! The contents of a stored log, and how a node reads it after a restart.
 
 pub(crate) mod bootstrap;
 pub(crate) mod capacity;

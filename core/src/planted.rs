@@ -1,10 +1,10 @@
-//! Protocol faults for tests, behind the private feature `planted-faults`. Each fault breaks one
-//! rule of the protocol. Tests use them to prove that the simulator's checkers find such faults.
+//! Injected bugs for tests, behind the private feature `planted-faults`. Each one breaks one
+//! protocol rule. Tests use them to prove that the simulator's checkers detect such bugs.
 //!
-//! The code of a fault is a statement of its own beside the rule that it breaks. So a reader can
-//! skip it, and the rule stands as it would without faults.
+//! Each bug is a separate statement next to the rule that it breaks. A reader can skip it, and the
+//! remaining code is the correct rule.
 
-/// A fault that a node can have.
+/// A bug that can be injected into a node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Planted {
     /// Votes for several candidates in one term. Breaks election safety.
@@ -44,16 +44,16 @@ pub enum Planted {
     ForgetPromise,
     /// Hands over at once to a successor that does not wait for the end of all leases.
     HandOverEarly,
-    /// Releases the output when it has given up its lease, although its timer still runs.
+    /// Releases the output when it has dropped its lease, although its timer still runs.
     ReleaseBeforeTimer,
     /// Releases the output while it waits for the timer of an earlier leader.
     ReleaseWhileCareful,
     /// Uses the release of an earlier handover in a later one.
     KeepRelease,
-    /// Ends a change of voters although a leader may have a lease of the outgoing ones.
+    /// Ends a voter change although a leader may have a lease of the outgoing ones.
     ForgetOldLease,
-    /// Has the fault `SkipPromises`, and also drives an output as soon as the witness has elected
-    /// this leader.
+    /// Includes the bug `SkipPromises`, and also drives an output as soon as the witness has
+    /// elected this leader.
     ForgetWitnessLease,
     /// Leases last one tick longer than voters have promised. Only a test with very short timeouts
     /// finds this.
@@ -73,13 +73,13 @@ pub enum Planted {
     AcknowledgeWhileRecovering,
     /// Finishes recovery before the node has the entries of the others.
     RecoverBehind,
-    /// Begins a new cluster although a node has said that it has a log.
+    /// Starts a new cluster although a node has reported that it has a log.
     FoundBesideLog,
-    /// Ends a change of voters although some entries are not committed yet.
+    /// Ends a voter change although some entries are not committed yet.
     EndChangeEarly,
     /// Finishes recovery with the responses to the first request.
     AskOnce,
-    /// Takes entries before it knows what it has lost, although there are only two voters.
+    /// Accepts entries before it knows what it has lost, although there are only two voters.
     TakeEntriesEarly,
     /// Counts a vote that the node got in this term for the log that it has lost.
     CountForgottenVote,
@@ -108,7 +108,7 @@ pub enum Planted {
     /// Counts the witness for a leader without its vote in the leader's term. Breaks leader
     /// completeness.
     CountWitnessWithoutVote,
-    /// Counts the vote of the witness for entries that the leader itself has not stored.
+    /// Counts the witness's vote for entries that the leader itself has not stored.
     CountWitnessAlone,
     /// The witness votes for another node whose last entry is as old as its last vote.
     WitnessVotesForEqualTerm,
@@ -131,23 +131,23 @@ pub enum Planted {
     CountWithoutSeat,
     /// Keeps its seat although it stores another generation for its id.
     KeepSeat,
-    /// The witness takes all boards with one id for the same node.
+    /// The witness treats all boards with one id as the same node.
     WitnessIgnoresGeneration,
     /// The witness votes for each candidate that names a sponsor.
     WitnessFollowsAnySponsor,
-    /// Appends an ordinary no-op in each term, until the log is full for good.
+    /// Appends an ordinary no-op in each term, until the log is full permanently.
     FillLogWithNoOps,
-    /// Saves the next snapshot although a follower is still taking the last one.
+    /// Saves the next snapshot although a follower is still receiving the last one.
     AbandonSnapshot,
     /// Uses new commands before members with old firmware have been updated.
     AgreeEarly,
-    /// Accepts sealed messages that have arrived before.
+    /// Accepts authenticated messages that have arrived before.
     NoWindow,
     /// Uses one number for several sessions.
     KeepsNumber,
-    /// Begins a session with a peer that has not repeated this node's number.
+    /// Starts a session with a peer that has not repeated this node's number.
     NoEcho,
-    /// Begins a session without a response, so that the peer does not begin it.
+    /// Starts a session without a response, so that the peer does not start it.
     AdoptsSilently,
     /// Derives the key of a session from the number of one node only.
     KeyOfOneStart,
@@ -157,27 +157,27 @@ pub enum Planted {
     HelloAlwaysAnswered,
     /// Accepts messages with a wrong tag.
     OpensUnsealed,
-    /// A board from the factory assigns client ids before it knows whether it is a spare.
+    /// A factory-provisioned board assigns client ids before it knows whether it is a spare.
     InheritSession,
-    /// A command that is refused for want of a place uses up its number.
+    /// A command that is refused for lack of a free slot uses up its number.
     RefusalUsesNumber,
     /// Reports a command as rejected although an earlier attempt may have stored it.
     RejectStored,
     /// Asks the application whether it admits the empty entries of sessions.
     AdmitOwnEntries,
-    /// Goes on with a log that is too small for the longest command even after a purge.
+    /// Continues with a log that is too small for the longest command even after a purge.
     StayBusy,
     /// Keeps the output after a lapse if it is fit again at the next heartbeat.
     StayAfterLapse,
-    /// Never has a record, and hands over to the first of equal successors.
+    /// Never has a penalty, and hands over to the first of equal successors.
     ForgetLapses,
-    /// Waits as long for a clean successor as for one with a penalty.
+    /// Waits as long for a successor without a penalty as for one with a penalty.
     PauseForCleanNode,
     /// Hands over to the preferred node at once, however often that has failed.
     HandBackAtOnce,
-    /// Gives up the lease when it renews its term.
+    /// Drops the lease when it renews its term.
     EndLeaseInRenewal,
-    /// Gives up the lease with each entry that changes the members.
+    /// Drops the lease with each entry that changes the members.
     EndLeaseInChange,
     /// Steps down while a store erases for longer than the election timeout.
     StepDownInErase,
@@ -195,7 +195,7 @@ pub enum Planted {
 }
 
 impl Planted {
-    /// The faults that matter on nodes that keep their media, in a cluster that keeps its members.
+    /// The bugs that matter on nodes that keep their media, in a cluster that keeps its members.
     pub const OF_REPLICATION: [Self; 18] = [
         Self::VoteTwice,
         Self::RespondBeforeDurable,
@@ -217,7 +217,7 @@ impl Planted {
         Self::ApplyTwice,
     ];
 
-    /// The faults that matter only if the medium of a node is replaced.
+    /// The bugs that matter only if the medium of a node is replaced.
     pub const OF_RECOVERY: [Self; 13] = [
         Self::VoteWhileRecovering,
         Self::RecoverByMajority,
@@ -234,7 +234,7 @@ impl Planted {
         Self::RecoverWithDuplicateId,
     ];
 
-    /// The faults that matter only if the members change.
+    /// The bugs that matter only if the members change.
     pub const OF_MEMBERSHIP: [Self; 8] = [
         Self::SkipJoint,
         Self::CommitByNewVoters,
@@ -246,7 +246,7 @@ impl Planted {
         Self::EndChangeEarly,
     ];
 
-    /// The faults that matter only in clusters with a witness.
+    /// The bugs that matter only in clusters with a witness.
     pub const OF_WITNESS: [Self; 9] = [
         Self::CountWitnessWithoutVote,
         Self::CountWitnessAlone,
@@ -259,7 +259,7 @@ impl Planted {
         Self::ForgetWitnessLease,
     ];
 
-    /// The faults that matter only on links with authentication.
+    /// The bugs that matter only on links with authentication.
     pub const OF_SEALS: [Self; 8] = [
         Self::NoWindow,
         Self::KeepsNumber,

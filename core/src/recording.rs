@@ -1,5 +1,5 @@
-//! Recordings of a node: all inputs of its core, in their order. The core is deterministic, so a
-//! host that repeats the inputs gets the same states and the same messages, bit for bit.
+//! Recordings of a node: all inputs of its core, in order. The core is deterministic, so a host
+//! that replays the inputs gets the same states and the same messages, bit for bit.
 //!
 //! ```text
 //!   tasks ---> RecordedRaft ---> Raft
@@ -7,7 +7,7 @@
 //!                   v  Start, TimedInput, TimedInput, ...     each with its length
 //!               Recorder: a ring in RAM, a debug probe
 //! ```
-//! Each [`Start`] begins a new recording. A [`TimedInput`] is encoded by `postcard`.
+//! Each [`Start`] starts a new recording. A [`TimedInput`] is encoded by `postcard`.
 
 mod calls;
 mod start;
@@ -31,7 +31,7 @@ use crate::{
 
 /// The output of a recording. The node calls it under its lock, so it must not wait.
 pub trait Recorder: Sync + fmt::Debug {
-    /// Begins a part with this many bytes. With a [`Start`], a new recording begins.
+    /// Starts a part with this many bytes. With a [`Start`], a new recording starts.
     fn begin(&self, length: usize, is_start: bool);
 
     /// Adds the next bytes of the part.
@@ -40,44 +40,44 @@ pub trait Recorder: Sync + fmt::Debug {
 
 /// The first bytes of a recorder in RAM, by which a tool finds it in a dump.
 pub const MAGIC: [u8; 8] = *b"QUOREC1\0";
-/// The first byte of a part that contains a [`Start`].
+/// The first byte of a part with a [`Start`].
 pub const START: u8 = 0;
-/// The first byte of a part that contains a [`TimedInput`].
+/// The first byte of a part with a [`TimedInput`].
 pub const INPUT: u8 = 1;
-/// The first byte of a part that contains the index and the value of a
+/// The first byte of a part with the index and the value of a
 /// [`StateDigest`](crate::wire::StateDigest).
 pub const DIGEST: u8 = 2;
-/// The first byte of a part that contains the argument of [`Raft::use_generations`].
+/// The first byte of a part with the argument of [`Raft::use_generations`].
 pub const GENERATIONS: u8 = 3;
-/// The first byte of a part that contains the arguments of [`Raft::handle_snapshot_generations`].
+/// The first byte of a part with the arguments of [`Raft::handle_snapshot_generations`].
 pub const SNAPSHOT_GENERATIONS: u8 = 4;
-/// The first byte of a part that contains the argument of [`Raft::restore_promise`].
+/// The first byte of a part with the argument of [`Raft::restore_promise`].
 pub const PROMISE: u8 = 5;
 /// The only byte of a part that stands for [`Raft::handle_clock_stop`].
 pub const CLOCK_STOP: u8 = 6;
-/// The first byte of a part that contains the arguments of [`Raft::transfer_at_once`].
+/// The first byte of a part with the arguments of [`Raft::transfer_at_once`].
 pub const TRANSFER_AT_ONCE: u8 = 7;
-/// The first byte of a part that contains the arguments of [`Raft::set_fit_until`].
+/// The first byte of a part with the arguments of [`Raft::set_fit_until`].
 pub const FIT_UNTIL: u8 = 8;
-/// The first byte of a part that contains the argument of [`Raft::set_application_timeout`].
+/// The first byte of a part with the argument of [`Raft::set_application_timeout`].
 pub const APPLICATION_TIMEOUT: u8 = 9;
-/// The first byte of a part that contains the argument of [`Raft::restore_commit`].
+/// The first byte of a part with the argument of [`Raft::restore_commit`].
 pub const STORED_COMMIT: u8 = 10;
-/// The first byte of a part that contains the arguments of [`Raft::handle_unlisted_node`].
+/// The first byte of a part with the arguments of [`Raft::handle_unlisted_node`].
 pub const UNLISTED_NODE: u8 = 11;
 /// The only byte of a part that stands for [`Raft::require_commission`].
 pub const REQUIRE_COMMISSION: u8 = 12;
-/// The first byte of a part that contains the argument of [`Raft::commission`].
+/// The first byte of a part with the argument of [`Raft::commission`].
 pub const COMMISSION: u8 = 13;
-/// The first byte of a part that contains the argument of [`Raft::handle_link_loss`].
+/// The first byte of a part with the argument of [`Raft::handle_link_loss`].
 pub const LINK_LOSS: u8 = 14;
-/// The first byte of a part that contains the argument of [`Raft::set_has_job`].
+/// The first byte of a part with the argument of [`Raft::set_has_job`].
 pub const HAS_JOB: u8 = 15;
 /// The only byte of a part that declares a typed state.
 pub const TYPED_STATE: u8 = 16;
-/// The first byte of a part that says whether the program is degraded.
+/// The first byte of a part that indicates whether the program is degraded.
 pub const DEGRADED: u8 = 17;
-/// The first byte of a part that contains the deadline and the end of the first local timer.
+/// The first byte of a part with the deadline and the end of the first local timer.
 pub const LOCAL_TIMER: u8 = 18;
 /// The only byte of a part that asks for the context of deadlines.
 pub const DEADLINE_CONTEXT: u8 = 19;
@@ -96,7 +96,7 @@ pub struct TimedInput<'i> {
 ///
 /// Most inputs are calls of the method of [`Raft`] with the same name and arguments.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-#[allow(missing_docs)] // The names say it.
+#[allow(missing_docs)] // The names are self-explanatory.
 pub enum Input<'i> {
     /// The state after the previous input. It has changed.
     State(Summary),
@@ -154,7 +154,7 @@ pub enum Input<'i> {
     Halt,
 }
 
-/// The state of a node, as far as a recording contains it.
+/// The node state, as stored in a recording.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 pub struct Summary {
     /// The role.

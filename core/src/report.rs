@@ -1,4 +1,4 @@
-//! What a node tells its driver: outputs, events, errors, and what it waits for.
+//! What a node reports to its caller: outputs, events, errors, and what it waits for.
 
 pub(crate) mod cause;
 pub(crate) mod changes;

@@ -2,8 +2,7 @@
 //! even if the client sends it again.
 //!
 //! The session table is a pure function of the log, so all nodes have the same table after the same
-//! entry. A retried command is recognized after a change of leader, after a restart, and on any
-//! node.
+//! entry. A retried command is recognized after a leader change, after a restart, and on any node.
 
 mod image;
 mod index;
@@ -28,7 +27,7 @@ pub use self::image::{
     session_count,
 };
 
-/// A session. Its initial value consists of zeros.
+/// A session. Its initial value is all zeros.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Session {
     /// The client.
@@ -168,8 +167,8 @@ impl<'a> SessionTable<'a> {
         }
     }
 
-    /// Opens a session, unless the client has one. The entry says how many sessions the cluster
-    /// keeps, so all nodes expire the same ones. The least recently used sessions expire.
+    /// Opens a session, unless the client has one. The entry specifies how many sessions the
+    /// cluster keeps, so all nodes expire the same ones. The least recently used sessions expire.
     fn open(&mut self, index: LogIndex, request: &RequestId) -> RequestAction {
         let limit = request.session as usize;
         if limit == 0 {
@@ -205,7 +204,7 @@ impl<'a> SessionTable<'a> {
 
     /// Returns the index of the least recently used session.
     fn least_recently_used(&self) -> Option<usize> {
-        // A plain loop takes less flash than `min_by_key`.
+        // A plain loop needs less flash than `min_by_key`.
         let mut oldest: Option<(usize, &Session)> = None;
         for (slot, session) in self.sessions().iter().enumerate() {
             if oldest.is_none_or(|(_, other)| session.last_used < other.last_used) {

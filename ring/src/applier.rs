@@ -1,4 +1,4 @@
-//! The applier's handle, which publishes how far the application is.
+//! The applier's handle, which publishes the application's progress.
 
 use crate::reader::Reader;
 use crate::ring::Ring;

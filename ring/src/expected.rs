@@ -1,4 +1,4 @@
-//! An assertion for values that are always there in a correct program.
+//! An assertion for values that are always present in a correct program.
 
 /// An option that is `None` only because of a bug in this project, for instance a slice within its
 /// buffer or the state of a known peer.

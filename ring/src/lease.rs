@@ -2,8 +2,8 @@
 
 use crate::sync::{AtomicU32, Ordering::Relaxed, Step, acquire, release};
 
-/// A time of 64 bits that one writer moves forward or clears, and that any context reads with two
-/// loads of 32 bits, without waiting.
+/// A 64-bit time that one writer moves forward or clears, and that any context reads with two
+/// 32-bit loads, without waiting.
 ///
 /// ```text
 ///   high: 6    low: [ low half for even high halves | for odd ones ]

@@ -21,7 +21,7 @@ use crate::writer::Writer;
 /// The memory of a ring of `UNITS` times 8 bytes. The latest `SLOTS` entries can be found by their
 /// index.
 ///
-/// Both numbers are powers of two. The initial value consists of zeros, so a static takes no flash:
+/// Both numbers are powers of two. The initial value is all zeros, so a static needs no flash:
 ///
 /// ```
 /// use quoring_ring::{Checksum, DEFAULT_CRC32C, Kind, Origin, Storage};
@@ -65,7 +65,7 @@ pub struct Handles<'r> {
     pub writer: Writer<'r>,
     /// Copies records to the store.
     pub flusher: Flusher<'r>,
-    /// Publishes how far the application is.
+    /// Publishes the application's progress.
     pub applier: Applier<'r>,
     /// Reads the ring. It can be copied.
     pub reader: Reader<'r>,

@@ -27,7 +27,7 @@ pub trait WakerCell {
 /// ```
 ///
 /// At least one side sees the other side's store, so no wake-up is lost. A task may be woken
-/// without need.
+/// spuriously.
 #[derive(Debug, Default)]
 pub struct Wake<C> {
     want: AtomicBool,
@@ -85,7 +85,7 @@ impl<C: WakerCell> Wake<C> {
         condition().map_or(Poll::Pending, Poll::Ready)
     }
 
-    /// Implements `poll_until`. `watches` says whether the waker is registered already.
+    /// Implements `poll_until`. `watches` indicates whether the waker is registered already.
     fn poll_watching<T>(
         &self,
         mut watches: bool,
@@ -131,8 +131,8 @@ impl<C: WakerCell> Wake<C> {
 
     /// Waits until `condition` returns a result.
     ///
-    /// Cancel-safe: dropping the future costs at most one wake-up without need. Polling it after it
-    /// has completed checks the condition again and never panics.
+    /// Cancel-safe: dropping the future costs at most one spurious wake-up. Polling it after it has
+    /// completed checks the condition again and never panics.
     pub fn until<T>(&self, mut condition: impl FnMut() -> Option<T>) -> impl Future<Output = T> {
         poll_fn(move |cx| self.poll_until(cx, &mut condition))
     }

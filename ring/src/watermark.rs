@@ -37,8 +37,8 @@ pub(crate) struct CoreMarks {
     /// ring has only successive entries and pads. It is stored after `tail` and before `accepted`.
     /// A value that has wrapped around only makes a reader slower.
     pub(crate) gap: AtomicU32,
-    /// The term of this node while it leads, otherwise 0. It is cleared before anything of another
-    /// leader is written.
+    /// The node's term while it leads, otherwise 0. It is cleared before anything of another leader
+    /// is written.
     pub(crate) leading: AtomicU32,
     /// The last term that this node has led, or 0.
     pub(crate) last_led: AtomicU32,
@@ -143,7 +143,7 @@ impl Watermarks {
 ///
 /// The reader keeps the base, and updates it before the index can have moved by 2^31.
 #[must_use]
-// Inlined, it takes a dozen instructions in a dozen places.
+// Inlined, it costs a dozen instructions in a dozen places.
 #[cfg_attr(target_pointer_width = "32", inline(never))]
 pub const fn extend(base: u64, low: u32) -> u64 {
     let distance = low.wrapping_sub(base as u32).cast_signed();

@@ -195,7 +195,7 @@ fn applier(mut applier: Applier<'_>, cluster: &Cluster) -> BTreeMap<u64, u32> {
 
 #[test]
 fn leaders_come_and_go_while_others_read() {
-    // The other threads would wait for ever for one that has failed.
+    // The other threads would wait forever for one that has failed.
     std::panic::set_hook(Box::new(|failure| {
         let _ = writeln!(std::io::stderr(), "leaders_come_and_go_while_others_read: {failure}");
         std::process::exit(101);

@@ -1,9 +1,9 @@
-//! What a node supports. Nodes tell each other before they use it.
+//! The features that a node supports. Nodes report them to each other before using them.
 
 use super::members::CAN_CHANGE;
 
-/// What a node supports: a set of features, one bit each; the highest version of the application's
-/// commands; and the number of sessions that the node can keep. Unknown bits are ignored.
+/// What a node supports: a set of features, one bit each; the highest command version; and the
+/// number of sessions that the node can keep. Unknown bits are ignored.
 ///
 /// ```text
 ///  31      16 15              8 7 6  5        4          3             2      1         0
@@ -11,8 +11,9 @@ use super::members::CAN_CHANGE;
 ///  | sessions | command version | 0 | limits | handover | generations | time | members | clients |
 ///  +----------+-----------------+---+--------+----------+-------------+------+---------+---------+
 /// ```
-/// In its reports, a follower also sets bit 6 while it is unfit, and bit 7 while it has a record.
-/// It clears bit 2 while it lacks its local timer, and bit 5 to ask for the context of deadlines.
+/// In its reports, a follower also sets bit 6 while it is not fit, and bit 7 while it has a
+/// penalty. It clears bit 2 while it lacks its local timer, and bit 5 to request the deadline
+/// context.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "recording", derive(serde::Serialize, serde::Deserialize))]
@@ -22,9 +23,9 @@ const FEATURES: u32 = 0xFF;
 /// Only with forwarded commands: the sender raises its client ids above those of earlier boards.
 /// From a leader, the bit is [`Capabilities::TIME_LIMITS`].
 const RAISES_IDS: u32 = 0x20;
-/// In the report of a follower: it is not fit to drive outputs.
+/// In a follower's report: it is not fit to drive outputs.
 const UNFIT: u32 = 0x40;
-/// In a configuration: the node keeps the cluster from its first new generation. It is never sent.
+/// In a configuration: the node prevents the cluster from using generations. It is never sent.
 const HOLDS_GENERATIONS: u32 = 0x40;
 /// In a configuration: the command version is the highest one to report. It is never sent.
 #[cfg(feature = "versions")]
@@ -35,20 +36,20 @@ impl Capabilities {
     pub const NONE: Self = Self(0);
     /// Accepts forwarded commands, and entries of sessions and streams.
     pub const CLIENTS: Self = Self(1);
-    /// Follows changes of the members.
+    /// Supports membership changes.
     pub const MEMBERS: Self = Self(2);
-    /// Knows the time of the cluster.
+    /// Supports cluster time.
     pub const TIME: Self = Self(4);
-    /// Lets the cluster begin to use generations. The node adds this by itself.
+    /// Lets the cluster start using generations. The node adds this by itself.
     pub(crate) const GENERATIONS: Self = Self(8);
-    /// Releases the output in a leadership transfer, and takes it over without a wait.
+    /// Releases the output in a leadership transfer, and takes it over without waiting.
     pub const HANDOVER: Self = Self(16);
     /// As a leader, checks the time limits of forwarded commands.
     pub const TIME_LIMITS: Self = Self(32);
-    /// In the report of a follower: it has failed at the output lately.
+    /// In a follower's report: it has a penalty, because it recently lost the output.
     pub(crate) const PENALTY: Self = Self(0x80);
-    /// In the log: `on_deadline` in C sees its index and version. Every node with the time can
-    /// apply what follows, so it is no requirement on the firmware of this release.
+    /// In the log: `on_deadline` in C sees its index and version. Every node that supports cluster
+    /// time can apply the later entries, so firmware of this release does not need the bit.
     #[cfg(feature = "time")]
     pub(crate) const DEADLINE_CONTEXT: Self = Self(0x80);
     /// All features of this version, with any number of sessions.
@@ -71,7 +72,7 @@ impl Capabilities {
         self.0
     }
 
-    /// Returns whether the set contains all features of `other`, and knows its command version.
+    /// Returns whether the set contains all features of `other`, and supports its command version.
     pub const fn has(self, other: Self) -> bool {
         self.0 & other.0 & FEATURES == other.0 & FEATURES && self.command_version() >= other.command_version()
     }
@@ -92,7 +93,7 @@ impl Capabilities {
         Self(self.0 & 0xFFFF | (sessions as u32) << 16)
     }
 
-    /// Returns the highest version of the application's commands that the node knows.
+    /// Returns the highest command version that the node supports.
     pub const fn command_version(self) -> u8 {
         (self.0 >> 8) as u8
     }
@@ -114,35 +115,35 @@ impl Capabilities {
         Self(self.0 & !(other.0 & FEATURES))
     }
 
-    /// Returns the same set for a node that keeps the cluster from its first new generation.
+    /// Returns the same set for a node that prevents the cluster from using generations.
     pub(crate) const fn holding_generations(self) -> Self {
         Self(self.0 | HOLDS_GENERATIONS)
     }
 
-    /// Returns a configured set without what it says about generations, and whether it holds them.
+    /// Returns a configured set without its generation bits, and whether it disables generations.
     pub(crate) const fn split_generations(self) -> (Self, bool) {
         (Self(self.0 & !(HOLDS_GENERATIONS | Self::GENERATIONS.0)), self.0 & HOLDS_GENERATIONS != 0)
     }
 
-    /// Returns the set that a follower reports while it is unfit.
+    /// Returns the set that a follower reports while it is not fit.
     pub(crate) const fn of_unfit_node(self) -> Self {
         Self(self.0 | UNFIT)
     }
 
-    /// Returns whether the follower that has reported this set is unfit.
+    /// Returns whether the follower that has reported this set is not fit.
     pub(crate) const fn is_of_unfit_node(self) -> bool {
         self.0 & UNFIT != 0
     }
 
-    /// Returns the set in the confirmation of a follower that asks for the context of deadlines. No
-    /// bit is free, but no release has confirmed with the handover and without time limits, which
-    /// matter only in a leader.
+    /// Returns the set with which a follower requests the deadline context in its confirmation. No
+    /// bit is free, so it reports handover without time limits. No release has sent that
+    /// combination, and time limits matter only in a leader.
     #[cfg(feature = "time")]
     pub(crate) const fn asking_for_context(self) -> Self {
         self.without(Self::TIME_LIMITS)
     }
 
-    /// Returns whether the follower that has confirmed with this set asks for that context.
+    /// Returns whether the follower that has confirmed with this set requests the deadline context.
     #[cfg(feature = "time")]
     pub(crate) const fn asks_for_context(self) -> bool {
         self.has_any(Self::HANDOVER) && !self.has_any(Self::TIME_LIMITS)
@@ -162,8 +163,8 @@ impl Capabilities {
         Self(self.0 | RAISES_IDS)
     }
 
-    /// Returns the set of the node that has sent this one with forwarded commands, and whether that
-    /// node raises its client ids.
+    /// Decodes a set that came with forwarded commands. Returns the sender's capabilities, and
+    /// whether the sender raises its client ids.
     pub(crate) const fn split_forwarder(self) -> (Self, bool) {
         (Self(self.0 & !RAISES_IDS), self.0 & RAISES_IDS != 0)
     }
@@ -175,7 +176,8 @@ impl Capabilities {
         Self(self.0 | HELD).with_command_version(version)
     }
 
-    /// Returns what a node reports that is configured with this set and knows version `known`.
+    /// Returns the set to report for a node that is configured with this set and supports version
+    /// `known`.
     #[cfg(feature = "versions")]
     #[must_use]
     pub(crate) const fn reported(self, known: u8) -> Self {

@@ -1,11 +1,11 @@
-//! Division for small chips. That of the compiler's library takes 1 kB of flash for 64 bits, and on
+//! Division for small chips. The compiler's runtime library needs 1 kB of flash for 64 bits, and on
 //! a Cortex-M0 another 400 bytes for 32 bits.
 
 /// Returns the quotient and the remainder. Division by zero returns `u64::MAX` and `number`.
 #[cfg_attr(target_pointer_width = "32", inline(never))]
 pub const fn divide(number: u64, by: u64) -> (u64, u64) {
-    // One bit after the other, which is slow: do not use this for every message. The bits of the
-    // number leave `quotient` at the top, and the bits of the result enter it below.
+    // Bit by bit, which is slow: do not use this for every message. The bits of the number shift
+    // out of the top of `quotient`, and the bits of the result shift in at the bottom.
     let (mut quotient, mut rest, mut bits) = (number, 0_u64, 0);
     while bits < u64::BITS {
         let overflows = rest >> 63 == 1;

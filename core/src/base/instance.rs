@@ -1,5 +1,5 @@
-//! Instance numbers: a byte in each message that tells the starts of a node apart, and two nodes
-//! with one id.
+//! Instance numbers: a byte in each message that distinguishes successive starts of a node, and two
+//! nodes with the same id.
 //!
 //! ```text
 //!   bit   7 .. 2   1       0
@@ -7,10 +7,10 @@
 //!        | random | asked | 0 |      0 as a whole: no message has arrived
 //!        +--------+-------+---+
 //! ```
-//! Each recovery begins with `asked` = 0. When all others have responded to the first request, or
-//! the recovery ends without that, the node takes another number, with 1. So they notice the loss
-//! of a log whatever the random numbers are: many boards have none, and all their starts look
-//! alike. Bit 0 is 1 in version 0.1.0, which does not know these rules.
+//! Each recovery starts with `asked` = 0. When all peers have responded to the first request, or
+//! the recovery ends earlier, the node switches to a number with `asked` = 1. So peers detect a
+//! lost log even without random numbers: many boards have no entropy source, and all their starts
+//! look alike. Bit 0 is 1 in version 0.1.0, which predates these rules.
 
 const ASKED: u8 = 0b10;
 

@@ -1,7 +1,6 @@
 //! Memory for a value that is created later.
 
-/// Memory for a value that is created later. An empty one consists of zeros, so a static takes no
-/// space in flash.
+/// Memory for a value that is created later. An empty one is all zeros, so a static needs no flash.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[repr(u8)]
 pub enum Late<T> {
@@ -14,7 +13,7 @@ pub enum Late<T> {
 impl<T> Late<T> {
     /// Stores the value.
     pub fn fill(&mut self, value: T) -> &mut T {
-        // There is no old value to drop. Code that drops it would take flash.
+        // There is no old value to drop. Drop code would cost flash.
         core::mem::forget(core::mem::replace(self, Self::Filled(value)));
         match self {
             Self::Filled(value) => value,

@@ -120,8 +120,8 @@ impl Members {
         suffices(self.voters, seated, seatless) && suffices(self.outgoing(), seated, seatless)
     }
 
-    /// Returns whether a set of voters, new or outgoing, is in both configurations. If none is,
-    /// a change of voters was committed between them.
+    /// Returns whether a set of voters, new or outgoing, is in both configurations. If none is, a
+    /// voter change was committed between them.
     pub(crate) fn shares_voters_with(&self, other: &Self) -> bool {
         let has = |voters: NodeSet| other.voters == voters || other.outgoing() == voters;
         has(self.voters) || self.is_joint() && has(self.outgoing())

@@ -64,7 +64,7 @@ impl NodeSet {
     }
 
     /// Adds `node`.
-    // Inlined, it takes six instructions in a dozen places.
+    // Inlined, it costs six instructions in a dozen places.
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub const fn insert(&mut self, node: NodeId) {
         self.0 |= bit(node);
@@ -140,7 +140,7 @@ struct Ids(NodeSet);
 impl Iterator for Ids {
     type Item = NodeId;
 
-    // Inlined, it takes a dozen instructions in a dozen places.
+    // Inlined, it costs a dozen instructions in a dozen places.
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn next(&mut self) -> Option<NodeId> {
         let rest = self.0.0;

@@ -8,7 +8,7 @@
 //!        +---------+---+------+--------+-------+
 //! ```
 //! `first` is 0 in the second request of a start, and `seat` is 1 in a request for a seat. `legacy`
-//! is 1 if the sender does not know generations; bits 2 and 3 are then random, too.
+//! is 1 if the sender does not support generations; bits 2 and 3 are then random, too.
 //!
 //! A leader asks its witness with a number that no recovering node uses:
 //!
@@ -31,12 +31,12 @@ const ALWAYS: u32 = 0b1000;
 #[cfg(feature = "witness")]
 const USED: u32 = 0b1_0000;
 
-/// Returns the number of a request from a node that does not know generations.
+/// Returns the number of a request from a node that does not support generations.
 pub(crate) const fn legacy(random: u32, is_second: bool) -> u32 {
     (random | LEGACY | FIRST) ^ is_second as u32
 }
 
-/// Returns the number of the same request from a node that knows generations.
+/// Returns the number of the same request from a node that supports generations.
 pub(crate) const fn with_generations(nonce: u32) -> u32 {
     nonce & !(LEGACY | SEAT) | ALWAYS
 }
@@ -46,7 +46,7 @@ pub(crate) const fn for_seat(random: u32) -> u32 {
     with_generations(random) | SEAT | FIRST
 }
 
-/// Returns whether the sender of this request knows generations.
+/// Returns whether the sender of this request supports generations.
 pub(crate) const fn knows_generations(nonce: u32) -> bool {
     nonce & (ALWAYS | LEGACY) == ALWAYS
 }

@@ -70,7 +70,7 @@ pub struct RequestId {
 }
 
 impl RequestId {
-    /// The size of the encoded form in bytes.
+    /// The encoded size in bytes.
     pub const SIZE: usize = 16;
 
     /// A *probe*, without its client: an [`Inquiry`] about a number that no command has. Its client
@@ -94,11 +94,12 @@ impl RequestId {
     }
 }
 
-/// A request of a session that only asks what has become of another one. It has the same id, except
-/// for one of the two highest bits of `session`. Nodes that do not know inquiries see an expired
-/// session, so it has no effect on any node.
+/// A request of a session that only asks for the outcome of another request. It has the same id,
+/// except for one of the two highest bits of `session`. Nodes that do not support inquiries see an
+/// expired session, so it has no effect on any node.
 ///
-/// Successive inquiries take turns in the bit, so that a repeat of one is not taken for the next.
+/// Successive inquiries alternate between the two bits, so that a duplicate is not mistaken for the
+/// next inquiry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]

@@ -37,7 +37,7 @@ impl Response {
     }
 }
 
-/// Converts an array, whose length is checked when you build.
+/// Converts an array, whose length is checked at compile time.
 impl<const N: usize> From<[u8; N]> for Response {
     fn from(bytes: [u8; N]) -> Self {
         const { assert!(N <= RESPONSE_LIMIT, "a response has at most 32 bytes") };
@@ -45,7 +45,7 @@ impl<const N: usize> From<[u8; N]> for Response {
     }
 }
 
-/// Converts a byte string such as `b"done"`, whose length is checked when you build.
+/// Converts a byte string such as `b"done"`, whose length is checked at compile time.
 impl<const N: usize> From<&[u8; N]> for Response {
     fn from(bytes: &[u8; N]) -> Self {
         (*bytes).into()

@@ -2,7 +2,7 @@
 
 use core::cell::Cell;
 
-/// Drops the first element: each later one takes the place before it. The last one stays, too.
+/// Shifts all elements one place toward the front, dropping the first. The last slot is unchanged.
 pub(crate) fn shift_by_one<T: Copy>(elements: &mut [T]) {
     if let [others @ .., last] = elements {
         let mut moved = *last;

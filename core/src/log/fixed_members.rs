@@ -4,7 +4,7 @@
 use crate::base::members::Members;
 use crate::base::types::{LogIndex, NodeId};
 
-/// The members of the cluster. They never change.
+/// The cluster members. They never change.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub struct FixedMembers(Members);
 

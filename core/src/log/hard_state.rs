@@ -1,4 +1,4 @@
-//! The hard state of a node: what it must not forget in a crash. A vote record of the log stores
+//! The hard state of a node: the state that must survive a crash. A vote record of the log stores
 //! it.
 //!
 //! ```text
@@ -27,8 +27,8 @@ pub(crate) const VOTER: u8 = 0x40;
 const LEASES: u8 = 0x20;
 const CANDIDATE: u8 = 0x1F;
 
-/// The lowest incarnation of a board that has voted or recovered. One from the factory counts only
-/// its starts, and stays below it: see `raft/rejoin/factory.rs`.
+/// The lowest incarnation of a board that has voted or recovered. A factory-provisioned board
+/// counts only its starts, and stays below it: see `raft/rejoin/factory.rs`.
 pub(crate) const USED_INCARNATION: u32 = 1 << 16;
 
 /// The lowest incarnation of a board that has taken a seat: see `raft/rejoin/seat.rs`. Firmware

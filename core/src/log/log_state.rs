@@ -1,5 +1,4 @@
-//! What the log says about itself, apart from commands and members: the capabilities that its
-//! entries need, and the time of the cluster.
+//! Metadata derived from the log: the capabilities that its entries need, and the cluster time.
 
 #[cfg(feature = "time")]
 use quoring_ring::{Header, Kind};
@@ -12,13 +11,13 @@ use crate::base::capabilities::Capabilities;
 #[cfg(feature = "time")]
 use crate::base::types::{Duration, Timestamp};
 
-/// What the log up to a certain entry says about itself. Like the sessions, it is a pure function
-/// of the log, so all nodes agree on it. Without the feature `versions`, it says nothing.
+/// The metadata derived from the log up to a certain entry. Like the sessions, it is a pure
+/// function of the log, so all nodes agree on it. Without the feature `versions`, it is empty.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "recording", derive(serde::Serialize, serde::Deserialize))]
 pub struct LogState {
-    /// What all members support for good: later entries may need it.
+    /// The capabilities that the cluster has adopted permanently: later entries may need them.
     #[cfg(feature = "versions")]
     capabilities: Capabilities,
     /// The time of the last entry.
@@ -37,7 +36,7 @@ impl LogState {
     /// The size in bytes of the encoded state.
     pub const SIZE: usize = 12;
 
-    /// Returns what all members support for good.
+    /// Returns the capabilities that the cluster has adopted permanently.
     pub const fn capabilities(&self) -> Capabilities {
         #[cfg(feature = "versions")]
         return self.capabilities.needed();

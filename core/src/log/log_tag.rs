@@ -1,4 +1,4 @@
-//! A number that names the state of a node's log.
+//! A number that identifies the state of a node's log.
 
 use core::fmt;
 
@@ -8,10 +8,10 @@ use super::replay::Recovered;
 use crate::base::types::{EntryId, NodeId};
 use crate::config::Config;
 
-/// A number that names the state of one node's log: its cluster, its node and its last entry.
+/// A number that identifies the state of one node's log: its cluster, its node and its last entry.
 ///
-/// A repair takes the tag of the log that a person has chosen, and changes no other log. So it does
-/// no harm if it is repeated, or if a spare board has the same firmware.
+/// A repair takes the tag of the log that an operator has chosen, and changes no other log. So it
+/// does no harm if it is repeated, or if a spare board has the same firmware.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub struct LogTag(pub u32);

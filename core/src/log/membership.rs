@@ -58,8 +58,7 @@ impl Membership {
         self.previous.index
     }
 
-    /// Returns whether the newest configuration ends a change of voters: the one before it is
-    /// joint.
+    /// Returns whether the newest configuration ends a voter change: the one before it is joint.
     pub(crate) const fn ends_change(&self) -> bool {
         self.previous.members.is_joint() && !self.newest.members.is_joint()
     }

@@ -1,5 +1,5 @@
-//! The replay of a node's stored log at its start. The public types call it recovery. Elsewhere in
-//! the core, that word means that a node without a log refills it from the other nodes: see
+//! Replay of a node's stored log at startup. The public types call it recovery. Elsewhere in the
+//! core, *recovery* means that a node without a log fetches it from the other nodes: see
 //! `raft/rejoin/recover.rs`.
 
 use core::fmt;
@@ -19,7 +19,7 @@ use crate::base::capabilities::Capabilities;
 use crate::base::members::{CAN_CHANGE, Members};
 use crate::base::types::{ClusterId, Duration, EntryId, Fingerprint, LogIndex, Term};
 
-/// The state of a node, built from the records of its log in the order in which they were written.
+/// The node state, built from the records of its log in the order in which they were written.
 ///
 /// A store calls [`snapshot`](Self::snapshot) if it holds one, then [`start`](Self::start) if the
 /// beginning of its log was purged, then [`record`](Self::record) for each record. The results help
@@ -47,7 +47,7 @@ pub struct Recovery {
 pub struct Recovered {
     /// The term, the vote and the incarnation.
     pub hard: HardState,
-    /// The bootstrap id of the cluster, from the log or the snapshot; 0 for an empty log.
+    /// The cluster's bootstrap id, from the log or the snapshot; 0 for an empty log.
     pub bootstrap_id: u32,
     /// The newest configurations, from the log or the snapshot; without members for an empty log.
     pub membership: Membership,
@@ -64,7 +64,7 @@ pub struct Recovered {
     pub needs_reset: bool,
 }
 
-/// What a log says besides [`Recovered`], whose fields are fixed by its releases.
+/// The replayed state that is not in [`Recovered`], whose fields are frozen by earlier releases.
 #[derive(Debug)]
 #[doc(hidden)]
 pub struct Remembered {
@@ -81,7 +81,7 @@ impl Recovered {
         if self.needs_reset { covered.previous() } else { covered }
     }
 
-    /// Returns the members of the cluster according to the log; without voters for an empty one.
+    /// Returns the cluster members according to the log; without voters for an empty one.
     pub const fn members(&self) -> &Members {
         self.membership.members()
     }
@@ -111,11 +111,11 @@ pub enum RecoveredRecord {
     Reset(EntryId),
 }
 
-/// The reason why a record does not continue the log. The log is invalid from this record on.
+/// Why a record does not continue the log. The log is invalid from this record on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
-#[repr(u32)] // With a tag of one byte, a chip would pass the error on byte by byte.
+#[repr(u32)] // With a one-byte tag, a microcontroller would copy the error byte by byte.
 pub enum RecoveryError {
     /// The record is damaged, or of another cluster.
     Record(RecordError),
@@ -148,7 +148,7 @@ impl Recovery {
         }
     }
 
-    /// Forgets all that was added, for a store that reads its log once more.
+    /// Discards everything that was added, for a store that reads its log once more.
     #[inline(never)] // The new value leaves the stack before the log is read.
     pub fn clear(&mut self) {
         *self = Self::with_checksum(self.checksum);
@@ -199,7 +199,7 @@ impl Recovery {
     }
 
     /// Returns for how long the node has promised to elect no other leader when it confirmed a
-    /// lease; 0 if the log does not say. Pass it to
+    /// lease; 0 if the log does not record it. Pass it to
     /// [`Raft::restore_promise`](crate::Raft::restore_promise).
     pub const fn promise(&self) -> Duration {
         Duration(self.promise as u64)
@@ -443,8 +443,8 @@ mod tests {
         assert_eq!((recovered.terms.last_term(), term, vote), (Term(3), Term(5), NodeId::new(1)));
     }
 
-    /// Bug: a snapshot with a later term than the newest vote record made the node recover without
-    /// need.
+    /// Bug: a snapshot with a later term than the newest vote record made the node recover
+    /// needlessly.
     #[test]
     fn a_snapshot_of_a_later_term_keeps_the_right_to_vote() {
         let mut recovery = empty();

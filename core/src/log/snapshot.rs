@@ -6,7 +6,7 @@ use super::Membership;
 use crate::base::members::Members;
 use crate::base::types::EntryId;
 
-/// The description of a snapshot. Its bytes are the session table and the application's state; see
+/// The description of a snapshot. Its bytes are the session table and the application state; see
 /// `drivers/SNAPSHOT.md`.
 ///
 /// Snapshots with equal descriptions have equal bytes, whichever node made them. A new leader can
@@ -21,15 +21,15 @@ pub struct Snapshot {
     pub length: u64,
     /// The CRC-32C of the bytes.
     pub checksum: u32,
-    /// The bootstrap id of the cluster. It is not in messages with snapshot chunks, because their
+    /// The cluster's bootstrap id. It is not in messages with snapshot chunks, because their
     /// message contains it.
     pub bootstrap_id: NonZeroU32,
-    /// The members of the cluster as of the last entry.
+    /// The cluster members as of the last entry.
     pub members: Members,
 }
 
 impl Snapshot {
-    /// Does what `==` does, with one copy of that code on a chip.
+    /// Equivalent to `==`, but compiled only once on a microcontroller.
     #[doc(hidden)]
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub fn equals(&self, other: &Self) -> bool {

@@ -10,8 +10,8 @@ use crate::base::types::{EntryId, Fingerprint, LogIndex, Term};
 /// The maximum number of runs. Older terms are read from the ring or from the store.
 pub const RUNS: usize = 16;
 
-/// The payload of a provisional no-op; see `raft/replication/no_op.rs`. An ordinary one has none.
-/// The flags cannot tell them apart, because they advance the time of the cluster.
+/// The payload of a provisional no-op; see `raft/replication/no_op.rs`. An ordinary no-op has none.
+/// The flags cannot distinguish them, because they advance the cluster time.
 pub(crate) const PROVISIONAL: [u8; 1] = [1];
 
 /// The terms of the newest entries. When the cache is full, it forgets the oldest run, so elections

@@ -1,4 +1,4 @@
-//! How the commands of clients on any node get their share of the leader's log.
+//! Admission of client commands, from any node, to the leader's log.
 
 pub(crate) mod admission;
 mod fair_share;

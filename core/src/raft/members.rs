@@ -1,4 +1,4 @@
-//! Whose votes count: changes of the members, and the use of a witness.
+//! The set of voters: membership changes, and use of a witness.
 
 pub(super) mod change;
 mod witness;

@@ -1,4 +1,4 @@
-//! The whole start of a node in one call, for drivers of users. `start.rs` has the rules.
+//! Node startup in one call, for custom engines. See `start.rs` for the rules.
 
 #[cfg(test)]
 mod tests;
@@ -15,7 +15,7 @@ use crate::config::{Config, ConfigError};
 use crate::log::generations::Generations;
 use crate::log::replay::{Recovery, RecoveryError};
 
-/// All memory of a [`Raft`] and its ring. It consists of zeros, so a static takes no flash.
+/// All memory of a [`Raft`] and its ring. It is all zeros, so a static needs no flash.
 ///
 /// The ring has `UNITS` times 8 bytes for up to `ENTRIES` entries; both are powers of two. `PEERS`
 /// is the number of other nodes.
@@ -25,7 +25,7 @@ pub struct RaftMemory<'a, const UNITS: usize, const ENTRIES: usize, const PEERS:
     raft: Late<Raft<'a>>,
 }
 
-/// A node that [`Raft::open`] has started, with the driver's handles of its ring.
+/// A node that [`Raft::open`] has started, with the caller's handles to its ring.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Opened<'a> {
@@ -39,7 +39,7 @@ pub struct Opened<'a> {
     pub reader: Reader<'a>,
 }
 
-/// The reason why [`Raft::open`] did not start a node.
+/// Why [`Raft::open`] did not start a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
@@ -55,11 +55,11 @@ pub enum OpenError {
 }
 
 impl<'a> Raft<'a> {
-    /// Starts a node as a follower, with all that its log says. [`Raft`] has an example.
+    /// Starts a node as a follower, with all the state from its log. See [`Raft`] for an example.
     ///
-    /// `message_limit` is the size of the largest message in bytes. `log` has got all records of
-    /// the store, and none if that is blank. `in_snapshot` are the
-    /// [generations](Self::generations_at) in the newest snapshot; `None` if there is no snapshot.
+    /// `message_limit` is the maximum message size in bytes. `log` has replayed all records of the
+    /// store, if any. `in_snapshot` are the [generations](Self::generations_at) in the newest
+    /// snapshot; `None` if there is no snapshot.
     ///
     /// # Errors
     /// See [`OpenError`].

@@ -1,4 +1,5 @@
-//! The output: why two boards never drive it, and which one drives next.
+//! Output control: how split brain is prevented, and which node becomes active next. The *active
+//! node* is the one that drives the output.
 //!
 //! ```text
 //!   leader A    round |------------- lease -------------|
@@ -6,53 +7,56 @@
 //!   leader B                                                    elected, round |--- lease ---
 //! ```
 //!
-//! In a *round*, the leader asks all nodes to confirm that it still leads. With leases, it starts
-//! one in each heartbeat interval. Reads use the same rounds, so `reads/read_index.rs` has them.
+//! In a *round*, the leader asks all nodes to confirm that it is still the leader. With leases, it
+//! starts a round in each heartbeat interval. Reads use the same rounds: see `reads/read_index.rs`.
 //!
-//! # Why two boards never drive
-//! The names in brackets are those of the conditions in `tests/proof/Lease.lean`.
+//! # Why at most one node is active
+//! The names in parentheses are the matching conditions in `tests/proof/Lease.lean`.
 //!
-//! 1. A node drives only within a lease. A majority grants that by confirming a round, and it
-//!    counts from the start of the round: `extend_lease` (`granted`).
+//! 1. A node drives the output only while it holds a lease. A quorum grants the lease by confirming
+//!    a round, and the lease runs from the start of the round: `extend_lease` (`granted`).
 //! 2. A node that confirms a round *promises* to grant no vote for an election timeout:
-//!    `give_promise` (`waits`). After a restart it waits as long again: `restore_promise`. The
-//!    leader grants none until its lease has ended: `end_lease` (`waitsItself`). Quorums overlap,
-//!    so each election needs the vote of one of these nodes. A promise ends early if the leader
-//!    resigns, which it does only after its lease: `election/resignation.rs` (`resigns`).
-//! 3. The lease is shorter than the promise, however the clocks drift within their bound:
-//!    `lease_length` (`short`).
-//! 4. A new board does not know the promise of the one that it replaces, so it waits before its
-//!    first vote: `take_seat`. New voters have promised nothing, so a change of voters ends only
-//!    after the lease that the old ones have granted: `leave_joint` (`finalWaitsForLease`).
-//! 5. A successor gets votes in spite of the promises. So it first waits as long as its own
-//!    promise: `begin_output` (`successor`). It grants no vote meanwhile: `begin_lease`. If that
-//!    wait might be too short, the old leader waits before it hands over: `handover_time`.
-//! 6. A successor need not wait if the last leader has said that no timer drives any more:
-//!    `are_outputs_off` (`releaseWaitsForTimer`). Nor if it is that leader itself: `renew_term`
-//!    (`renewal`).
-//! 7. A witness promises nothing, but it stays with its leader until a later term has begun. So a
-//!    leader lets that happen early only when the other nodes have promised for its lease:
-//!    `is_lease_promised` (`WaitsForPromises`). Older versions lack this rule, so a leader that the
-//!    witness has elected waits like a successor (`CarefulWithWitness`).
+//!    `give_promise` (`waits`). After a restart it waits for the full promise again:
+//!    `restore_promise`. The leader grants no vote until its lease has expired: `end_lease`
+//!    (`waitsItself`). Quorums overlap, so each election needs the vote of one of these nodes. A
+//!    promise ends early if the leader resigns, which it does only after its lease has expired:
+//!    `election/resignation.rs` (`resigns`).
+//! 3. The lease is shorter than the promise, for any clock drift within the bound: `lease_length`
+//!    (`short`).
+//! 4. A replacement board does not know the old board's promise, so it waits before its first vote:
+//!    `take_seat`. New voters have promised nothing, so a voter change completes only after the
+//!    lease from the old voters has expired: `leave_joint` (`finalWaitsForLease`).
+//! 5. The successor in a leadership transfer gets votes despite the promises. So it waits for the
+//!    length of its own promise before it drives: `begin_output` (`successor`). It grants no vote
+//!    meanwhile: `begin_lease`. If that wait might be too short, the old leader waits before it
+//!    hands over: `handover_time`.
+//! 6. A successor need not wait if the previous leader has reported that all output timers have
+//!    expired: `are_outputs_off` (`releaseWaitsForTimer`). Nor need a leader that succeeds itself:
+//!    `renew_term` (`renewal`).
+//! 7. A witness makes no promise, but it stays bound to its leader until a later term has started.
+//!    So a leader lets the next term start early only when the other nodes' promises cover its
+//!    lease: `is_lease_promised` (`WaitsForPromises`). Older versions lack this rule, so a leader
+//!    elected with the witness's vote waits like a successor (`CarefulWithWitness`).
 //!
 //! The argument assumes that:
 //!
-//! - all nodes use leases, and their clocks never stop and keep within `Config::lease_drift`;
-//! - a timer switches the output off at the end of the lease;
-//! - stores keep the promises, and no node starts from a copy of a log;
+//! - all nodes use leases, and their clocks run continuously and stay within `Config::lease_drift`;
+//! - a timer switches the output off when the lease expires;
+//! - stores persist the promises, and no node starts from a copy of a log;
 //! - no board is replaced while the election timeout is being shortened;
-//! - with a witness, no leader of an older version has a longer timeout than a later leader.
+//! - with a witness, no leader that runs an older version has a longer timeout than a later leader.
 //!
-//! # Who drives next
-//! 1. A fit holder whose lease is being extended stays, unless the program asks for a handover.
-//! 2. Only a lost output counts against a node. A leader gets a *penalty* when its lease or fitness
-//!    runs out: `note_lapse`.
+//! # Choosing the next active node
+//! 1. A healthy (*fit*) active node stays active while its lease is extended, unless the program
+//!    requests a handover.
+//! 2. Only losing the output demotes a node. A leader gets a *penalty* when its lease or its
+//!    fitness deadline expires, which is called a *lapse*: `note_lapse`.
 //! 3. A leader that has just lost the output offers it to a *ready* node: one that has just
 //!    responded, is fit, and has applied its log: `offer_output`.
-//! 4. A penalty only changes the order of successors and candidates. It costs at most a quarter of
-//!    an election timeout: `campaign_delay`.
-//! 5. A node that lacks its local timer comes after those whose timers run. As an exception to
-//!    rule 1, it offers them the output: `seeks_timer`.
+//! 4. A penalty only changes the order of successors and candidates. It delays an election by at
+//!    most a quarter of the election timeout: `campaign_delay`.
+//! 5. A node that lacks its local timer ranks below those whose timers run. As an exception to rule
+//!    1, it offers them the output: `seeks_timer`.
 
 mod fitness;
 mod handover;
@@ -79,7 +83,7 @@ use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::report::event::Role;
 
-/// What a node knows about the output. Only the files of this folder can change it.
+/// A node's output state. Only the files in this folder can change it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct Output {
     lease: Lease,
@@ -107,13 +111,13 @@ impl Output {
 
 impl Raft<'_> {
     /// Prepares the output for the term that this node has just won. Call it when the first index
-    /// of that term is known, and before the election is forgotten.
+    /// of that term is known, and before the election state is cleared.
     pub(crate) fn begin_output(&mut self) {
         let must_wait =
             if self.state.election.is_successor() { !self.may_drive_at_once() } else { self.is_elected_by_witness() };
         self.begin_lease(if must_wait { self.now + self.promise() } else { Instant(0) });
         self.forget_plan();
-        self.begin_office();
+        self.reset_backoff_and_offer();
         self.count_election_for_timer();
     }
 
@@ -124,14 +128,14 @@ impl Raft<'_> {
         }
     }
 
-    /// Checks what the argument above relies on.
+    /// Checks the invariants that the argument above relies on.
     pub(crate) fn assert_output_invariants(&self) {
         let (published, lease) = (Instant(self.ring.reader().lease()), &self.state.output.lease);
         assert!(published <= lease.end(), "the output lease outlasts the lease");
         assert!(published <= lease.driven_until(), "a handover would not wait for the output lease");
         assert!(published <= self.fit_until(), "the output lease outlasts the fitness");
         let may_have_lease = self.state.role == Role::Leader || self.is_renewing_term();
-        // The checker of reads must find this fault by itself.
+        // The read checker must detect this injected bug by itself.
         let may_have_lease = may_have_lease || self.has_fault(Planted::StaleLease);
         assert!(may_have_lease || lease.end() == Instant(0), "a node that does not lead has a lease");
     }

@@ -8,14 +8,14 @@ impl Pending {
     pub(crate) const NONE: Self = Self(0);
     /// A vote request or pre-vote request.
     pub(crate) const VOTE_REQUEST: Self = Self(1);
-    /// The response to a vote request. `VOTE_GRANTED` says whether the vote was granted. A newer
-    /// response replaces an older one.
+    /// The response to a vote request. `VOTE_GRANTED` indicates whether the vote was granted. A
+    /// newer response replaces an older one.
     pub(crate) const VOTE_RESPONSE: Self = Self(2);
     pub(crate) const PRE_VOTE_RESPONSE: Self = Self(4);
     pub(crate) const VOTE_GRANTED: Self = Self(8);
     /// An append that asks for a response, with or without entries.
     pub(crate) const HEARTBEAT: Self = Self(16);
-    /// The term of this node, for a peer with an earlier term.
+    /// This node's term, for a peer with an earlier term.
     pub(crate) const HIGHER_TERM: Self = Self(32);
 
     /// The request to confirm the current read round, and the response.

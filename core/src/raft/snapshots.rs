@@ -1,4 +1,4 @@
-//! How snapshots take the place of entries, in the node's own log and for a follower that lags.
+//! How snapshots replace entries, in the node's own log and for a follower that lags.
 
 mod catch_up;
 pub(super) mod install;

@@ -1,4 +1,4 @@
-//! The start of a node, from its configuration and from what its log says.
+//! Node startup, from the configuration and the replayed log.
 
 use heapless::Deque;
 use quoring_ring::{Checksum, Writer, record_size};
@@ -114,7 +114,7 @@ impl<'a> Raft<'a> {
         Ok(raft)
     }
 
-    /// Completes the start with the rest of what the log says.
+    /// Completes the start with the rest of the replayed state.
     #[doc(hidden)]
     #[inline(always)]
     pub fn restore(&mut self, now: Instant, remembered: &Remembered) {
@@ -126,7 +126,7 @@ impl<'a> Raft<'a> {
 
     /// Gives each peer its element of `peers`.
     fn assign_peers(&mut self) {
-        // A plain loop takes less flash than two `zip`s.
+        // A plain loop needs less flash than two `zip`s.
         let mut number = 0;
         for node in self.config.peers().iter() {
             let Some(peer) = self.peers.get_mut(usize::from(number)) else { return };

@@ -35,8 +35,8 @@ use crate::wire::Envelope;
 ///
 /// The fields with a comment are those that all rules share. Each other one is the state of a
 /// subject: only the files in the folder of its type can reach into it.
-// The order of the fields is fixed: short instructions reach only the first ones, so these are the
-// ones that are used most.
+// The field order is fixed: short instructions reach only the first ones, so these are the ones
+// that are used most.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 #[repr(C)]
 pub struct State {
@@ -46,11 +46,11 @@ pub struct State {
     pub(super) leader: Option<NodeId>,
     pub(super) joining: Joining,
     pub(super) snapshot_pause: SnapshotPause,
-    /// What the driver must attend to.
+    /// What the caller must handle.
     pub(super) changes: Changes,
     /// The paper's persistent state: `currentTerm` and `votedFor`.
     pub(super) hard: Hard,
-    /// The members of the cluster.
+    /// The cluster members.
     pub(super) membership: Membership,
     pub(super) election: Election,
     /// What the header of each message says about this node.
@@ -71,7 +71,7 @@ pub struct State {
     pub(super) witness: WitnessUse,
     pub(super) fair_share: FairShare,
     pub(super) client_limit: ClientLimit,
-    /// What the log up to the last applied entry says about itself.
+    /// The metadata derived from the log up to the last applied entry.
     pub(super) log: LogState,
     pub(super) clock: ClusterClock,
     pub(super) store: StoreSpace,
@@ -110,10 +110,11 @@ impl State {
     }
 
     /// Returns this state without positions in the ring, and without what its role does not use.
-    pub(crate) fn essence(&self, flushed: quoring_ring::Position) -> Self {
-        let mut state = Self { hard: self.hard.relative_to(flushed), leading: self.leading.essence(), ..self.clone() };
+    pub(crate) fn canonical(&self, flushed: quoring_ring::Position) -> Self {
+        let mut state =
+            Self { hard: self.hard.relative_to(flushed), leading: self.leading.canonical(), ..self.clone() };
         (state.terms, state.changes) = Default::default();
-        state.joining = self.joining.essence(self.durable);
+        state.joining = self.joining.canonical(self.durable);
         if state.role != Role::Leader {
             (state.leading, state.change, state.reports, state.witness) = Default::default();
         }

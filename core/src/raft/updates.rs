@@ -1,7 +1,7 @@
-//! What all nodes must agree on while their firmware changes: capabilities, time and state.
+//! What all nodes must agree on during firmware updates: capabilities, time and state.
 //!
-//! A file `without_*.rs` stands in for a feature that is not compiled. Its functions do nothing, so
-//! the other rules call them without a condition.
+//! A file `without_*.rs` contains stubs for a feature that is not compiled. They do nothing, so the
+//! other rules call them unconditionally.
 
 pub(super) mod capabilities;
 #[cfg(feature = "digests")]

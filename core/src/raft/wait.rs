@@ -1,5 +1,5 @@
-//! What a node waits for. It follows from the state of the protocol, so it takes no code in
-//! programs that do not ask.
+//! What a node waits for. It is derived from the protocol state, so programs that never ask contain
+//! no code for it.
 
 use super::Raft;
 use crate::base::members::CAN_CHANGE;
@@ -10,11 +10,11 @@ use crate::report::error::Refused;
 use crate::report::event::Role;
 use crate::report::wait::Wait;
 
-/// What has made a message one of another cluster.
+/// Why a message was attributed to another cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum Mismatch {
     None,
-    /// The id of the cluster.
+    /// The cluster id.
     Settings,
     /// That id or the bootstrap id, which the log has.
     Log,
@@ -56,7 +56,7 @@ impl Raft<'_> {
             && !self.recovery_members().all().contains(self.config.id)
     }
 
-    /// Returns the refusal for a client. A node that was removed says so instead of `usual`,
+    /// Returns the refusal for a client. A node that was removed reports that instead of `usual`,
     /// because trying again would not help. The clients of a spare try again until it is added.
     pub(super) fn refusal(&self, usual: Refused) -> Refused {
         let was_removed = self.state.membership.has_removed(self.config.id);

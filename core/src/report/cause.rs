@@ -1,12 +1,13 @@
-//! The causes of trouble as numbers, and the sentence that each number stands for.
+//! Fault causes as numeric codes, and the message for each code.
 
 use core::fmt;
 
 use crate::base::node_set::NodeSet;
 
-/// What is wrong with a node, as a number that keeps its meaning in later versions.
+/// What is wrong with a node, as a code that stays stable in later versions.
 ///
-/// Those may add numbers. Where one trouble can follow from another, it has the higher number.
+/// Later versions may add codes. If one fault can result from another, the consequence has the
+/// higher code.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[repr(transparent)]
@@ -14,8 +15,8 @@ pub struct Cause(pub u8);
 
 /// A cause, and the nodes that it concerns.
 ///
-/// `Display` writes the end of a sentence whose subject is the node that has the trouble, with the
-/// way out. Only a program that uses it contains the texts.
+/// `Display` writes the end of a sentence whose subject is the node with the fault, including the
+/// remedy. Only a program that uses it contains the texts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[repr(C)] // It is `quoring_trouble_t`.
@@ -134,7 +135,7 @@ causes! {
         "waits for " nodes " to catch up: stop no other node until then; if this lasts, check that all nodes have the \
          same `frame`",
 
-    // What follows from most of the others.
+    // Consequences of most of the others.
     LOST_LEASE = 60: "has lost the lease: check the load of the link, the control loop and the timeouts",
     ELECTIONS = 61:
         "has seen the leader change: if no handover or restart explains that, check the load of the link and the \
@@ -142,10 +143,10 @@ causes! {
 }
 
 impl Trouble {
-    /// No trouble.
+    /// No fault.
     pub const NONE: Self = Self::own(Cause::NONE);
 
-    /// Returns a trouble that concerns no other node.
+    /// Returns a fault that concerns no other node.
     pub const fn own(cause: Cause) -> Self {
         Self { nodes: NodeSet::EMPTY, cause }
     }
@@ -155,7 +156,7 @@ impl Trouble {
         self.cause.0 == Cause::NONE.0
     }
 
-    /// Writes what `Display` writes, without the code for formats.
+    /// Writes what `Display` writes, without the formatting code.
     ///
     /// # Errors
     /// Those of `out`.

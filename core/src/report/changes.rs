@@ -1,4 +1,4 @@
-//! The changes that an input caused. They tell the driver which tasks have work.
+//! The changes that an input caused. They tell the caller which tasks have work.
 
 use crate::base::node_set::NodeSet;
 
@@ -27,9 +27,9 @@ impl Changes {
     pub const LEADER: u16 = 32;
     /// A read round or a leadership transfer ended, so waiting clients can continue.
     pub const CLIENTS: u16 = 64;
-    /// The state of the forwarder changed, or the leader accepted forwarded commands.
+    /// The forwarder's state changed, or the leader accepted forwarded commands.
     pub const FORWARDER: u16 = 128;
-    /// Role, leader or members changed, or recovery began or ended.
+    /// Role, leader or members changed, or recovery started or ended.
     pub const STATUS: u16 = 256;
     /// There is an [event](crate::Raft::poll_event).
     pub const EVENT: u16 = 512;

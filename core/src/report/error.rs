@@ -5,11 +5,11 @@ use core::fmt;
 use crate::base::node_set::NodeSet;
 use crate::base::types::{NodeId, Rejection};
 
-/// The reason why a node refuses a request. Nothing of the request was stored.
+/// Why a node refuses a request. Nothing of the request was stored.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
-#[repr(u32)] // With a tag of one byte, a chip would pass the error on byte by byte.
+#[repr(u32)] // With a one-byte tag, a microcontroller would copy the error byte by byte.
 pub enum Refused {
     /// Another node leads. Send the request to that node.
     NotLeader {
@@ -27,7 +27,7 @@ pub enum Refused {
     },
     /// The application rejected the command ([`Config::admit`](crate::Config::admit)).
     Rejected(Rejection),
-    /// A node of the cluster has an older version, or a configuration without this feature.
+    /// A cluster node has an older version, or a configuration without this feature.
     Unsupported,
     /// The node cannot accept the request yet: the log or a buffer is full, leadership is being
     /// transferred, or a new leader waits for responses of its peers. Try again later.
@@ -47,9 +47,9 @@ pub enum Refused {
     /// A node that was not added yet refuses with [`NoLeader`](Self::NoLeader) or
     /// [`Recovering`](Self::Recovering) instead, so that its clients wait for it.
     NotMember,
-    /// The command has not reached the log before its deadline. Send it again if it is still right.
+    /// The command has not reached the log before its deadline. Send it again if it is still valid.
     Expired,
-    /// The client has taken the command back before it left the node.
+    /// The client canceled the command before it left the node.
     Canceled,
 }
 
@@ -82,19 +82,19 @@ impl fmt::Display for Refused {
 
 impl core::error::Error for Refused {}
 
-/// The reason why leadership was not transferred.
+/// Why leadership was not transferred.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum TransferError {
     /// This node does not lead, or has stopped.
     Refused(Refused),
-    /// The peer does not exist, is unfit, or has not responded within an election timeout. Or it
-    /// lags, so that nobody would drive the output for a while.
+    /// The peer does not exist, is not fit, or has not responded within an election timeout. Or it
+    /// lags, so that the output would be off for a while.
     NoSuccessor,
-    /// The successor did not take over within an election timeout. This node still leads and takes
-    /// commands again. It refuses another transfer for one more election timeout. With the output
-    /// lease, this is also the result if this node has stepped down and no other node leads.
+    /// The successor did not take over within an election timeout. This node still leads and
+    /// accepts commands again. It refuses another transfer for one more election timeout. With the
+    /// output lease, this is also the result if this node has stepped down and no other node leads.
     TimedOut,
 }
 
@@ -110,12 +110,12 @@ impl fmt::Display for TransferError {
 
 impl core::error::Error for TransferError {}
 
-/// The reason why the members of the cluster were not changed.
+/// Why the cluster members were not changed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum MembersError {
-    /// This node does not lead, or cannot accept the request yet. After a change of leadership, the
+    /// This node does not lead, or cannot accept the request yet. After a leadership change, the
     /// change may be complete or not. Ask the new leader for the same members.
     Refused(Refused),
     /// The configuration of the leader does not list these nodes. Add them to it on all nodes.
@@ -147,7 +147,7 @@ impl fmt::Display for MembersError {
 
 impl core::error::Error for MembersError {}
 
-/// The reason why the outcome of an accepted proposal is unknown, or why it was not applied.
+/// Why the outcome of an accepted proposal is unknown, or why it was not applied.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[repr(u8)]
@@ -184,17 +184,17 @@ impl fmt::Display for Lost {
 
 impl core::error::Error for Lost {}
 
-/// The reason why a node refuses a commission. It does not remember the call.
+/// Why a node refuses a commission. It does not remember the call.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum CommissionError {
-    /// The node does not wait for a commission: the cluster has begun, a node has not responded
-    /// yet, or none is required. `waits_for` says what it waits for.
+    /// The node does not wait for a commission: the cluster has started, a node has not responded
+    /// yet, or none is required. `waits_for` returns what it waits for.
     NotWaiting,
-    /// The cluster waits for a commission, but another node takes the call.
+    /// The cluster waits for a commission, but another node must receive the call.
     OtherNode {
-        /// That node.
+        /// The node to call.
         node: NodeId,
     },
 }

@@ -1,5 +1,5 @@
-//! What a node reports about itself: events for its log output, its status, and counters of refused
-//! messages.
+//! What a node reports about itself: events for its diagnostic log, its status, and counters of
+//! refused messages.
 
 #![allow(deprecated)] // The deprecated variants still have texts.
 
@@ -26,11 +26,11 @@ pub enum Role {
     Candidate,
     /// Leads the cluster.
     Leader,
-    /// Has stopped for good, for example because its store failed.
+    /// Has stopped permanently, for example because its store failed.
     Halted,
 }
 
-/// An event worth a line in the log output.
+/// An event worth logging.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
@@ -94,7 +94,7 @@ pub enum Event {
     /// The cluster continues the log of one that had lost a majority of its voters. Commands that
     /// were committed before may be missing.
     ContinuesAfterLoss,
-    /// The leader commits with the vote of the witness, because other nodes are silent. The newest
+    /// The leader commits with the witness's vote, because other nodes are silent. The newest
     /// entries may exist on this node only.
     #[cfg(feature = "witness")]
     ReliesOnWitness {
@@ -102,8 +102,8 @@ pub enum Event {
         term: Term,
     },
     /// The node recovers: it may have lost entries that it acknowledged, or its vote (Viewstamped
-    /// Replication Revisited, section 4.3). Its votes and acknowledgements do not count until it
-    /// has recovered.
+    /// Replication Revisited, section 4.3). Its votes and acknowledgments do not count until it has
+    /// recovered.
     Recovering {
         /// The nodes that have not responded yet.
         unanswered: NodeSet,
@@ -111,7 +111,7 @@ pub enum Event {
         /// entries may be lost, and recovery does not finish.
         recovering: NodeSet,
     },
-    /// The node has recovered and votes again, also after a loss of power.
+    /// The node has recovered and votes again, also after a power loss.
     Recovered,
     /// This leader has appended an entry that gives a node id to a new board.
     NewGeneration {
@@ -128,8 +128,8 @@ pub enum Event {
         /// The id.
         node: NodeId,
     },
-    /// The application of a node has another state than that of others, although it has applied the
-    /// same entries. Its code is not deterministic, or its memory was damaged.
+    /// A node's application state differs from that of other nodes, although it has applied the
+    /// same entries. Its code is not deterministic, or its memory was corrupted.
     #[cfg(feature = "digests")]
     StateDiffers {
         /// The node.
@@ -141,19 +141,19 @@ pub enum Event {
     },
     /// The node stopped. It sends no more messages.
     Halted,
-    /// The application has set a timer, but the time of the cluster does not run. It begins when
-    /// [`Config::time_stamps`](crate::Config::time_stamps) is set and all members are on.
+    /// The application has set a timer, but the cluster time is not running. It starts when
+    /// [`Config::time_stamps`](crate::Config::time_stamps) is set and all members are running.
     #[cfg(feature = "time")]
     TimerWithoutTime,
     /// The ring or the message size is so small that no command of a session or a stream fits.
     /// Enlarge them, or build the node without sessions.
     NoSpaceForSessions,
-    /// The node's clock has stood still during an erase. A leader then has no lease until a
-    /// majority confirms it again. Read a hardware counter, not a tick that an interrupt counts.
+    /// The node's clock stalled during an erase. A leader then has no lease until a majority
+    /// confirms it again. Read a hardware counter, not a tick that an interrupt counts.
     ClockStood,
 }
 
-/// The reason why a leader stepped down without having heard of a later term.
+/// Why a leader stepped down without having heard of a later term.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
@@ -252,7 +252,7 @@ pub struct Status {
     pub term: Term,
     /// The leader of the term, if it is known.
     pub leader: Option<NodeId>,
-    /// The members of the cluster according to the log.
+    /// The cluster members according to the log.
     pub members: Members,
     /// The last entry of the log.
     pub last: LogIndex,
@@ -317,7 +317,7 @@ pub struct Refusals {
     pub stale_term: u32,
     /// Responses that came too late to be used, and appends of an earlier pipeline.
     pub stale_response: u32,
-    /// Messages that no correct node sends, such as an acknowledgement of entries that the leader
+    /// Messages that no correct node sends, such as an acknowledgment of entries that the leader
     /// does not have.
     pub invalid: u32,
     /// Appends with a damaged record.

@@ -1,4 +1,4 @@
-//! The outputs of the core: what its driver should do.
+//! The outputs of the core: what the caller should do.
 
 use quoring_ring::Position;
 
@@ -36,8 +36,8 @@ pub enum Transmit {
     Frame(usize),
     /// The buffer starts with the message's header. Copy these entries from the ring after it,
     /// check that this node still leads the same term, and send the message. If the copy fails,
-    /// call [`Raft::retry_from_store`](crate::Raft::retry_from_store). Other peers may take the
-    /// same message: see [`Raft::share_append`](crate::Raft::share_append).
+    /// call [`Raft::retry_from_store`](crate::Raft::retry_from_store). Other peers may get the same
+    /// message: see [`Raft::share_append`](crate::Raft::share_append).
     FromRing(RingBatch),
     /// The entries are no longer in the ring. Read them from the store into the buffer, then call
     /// [`Raft::finish_append`](crate::Raft::finish_append), which writes the header.
@@ -53,7 +53,7 @@ pub enum Transmit {
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "recording", derive(serde::Serialize, serde::Deserialize))]
 pub struct RingBatch {
-    /// The term of this leader. Do not send the entries in a later term.
+    /// This leader's term. Do not send the entries in a later term.
     pub term: Term,
     /// The position of the entries in the ring.
     pub start: Position,
@@ -82,7 +82,7 @@ impl RingBatch {
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "recording", derive(serde::Serialize, serde::Deserialize))]
 pub struct StoreBatch {
-    /// The term of this leader. Do not send the entries in a later term.
+    /// This leader's term. Do not send the entries in a later term.
     pub term: Term,
     /// The first entry.
     pub first: LogIndex,
@@ -104,13 +104,13 @@ pub struct StoreBatch {
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "recording", derive(serde::Serialize, serde::Deserialize))]
 pub struct ChunkBatch {
-    /// The term of this leader. Do not send the chunk in a later term.
+    /// This leader's term. Do not send the chunk in a later term.
     pub term: Term,
     /// The snapshot.
     pub snapshot: Snapshot,
-    /// The offset of the chunk in the snapshot.
+    /// The chunk offset in the snapshot.
     pub offset: u64,
-    /// The size of the chunk in bytes.
+    /// The chunk size in bytes.
     pub len: usize,
     pub(crate) peer: NodeId,
     pub(crate) pipeline: u32,
@@ -123,11 +123,11 @@ pub struct ChunkBatch {
 pub struct Chunk {
     /// The snapshot.
     pub snapshot: Snapshot,
-    /// The offset of the chunk in the snapshot. At 0 the store begins a new snapshot.
+    /// The chunk offset in the snapshot. At 0 the store starts a new snapshot.
     pub offset: u64,
-    /// The offset of the chunk in the message.
+    /// The chunk offset in the message.
     pub at: usize,
-    /// The size of the chunk in bytes.
+    /// The chunk size in bytes.
     pub len: usize,
 }
 
@@ -153,7 +153,7 @@ pub enum ChunkResult {
     TooLarge,
 }
 
-/// The reason why an append was not processed to its end.
+/// Why an append was not processed completely.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Interruption {
     /// The fingerprint of this entry must be read from the store.

@@ -9,12 +9,12 @@ use crate::base::node_set::NodeSet;
 use crate::base::types::NodeId;
 
 /// What a node waits for. Each wait is normal for a few election timeouts. If it lasts longer, an
-/// operator must act: the text of `Display` says how.
+/// operator must act: the text of `Display` describes how.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum Wait {
-    /// The log of this node is empty, and no node that it hears has one. A new cluster begins when
+    /// The log of this node is empty, and no node that it hears has one. A new cluster starts when
     /// all its nodes have responded.
     NewCluster {
         /// The nodes that have not responded.
@@ -45,7 +45,7 @@ pub enum Wait {
     },
     /// The log is full. The application must apply its entries and save a snapshot.
     Snapshot,
-    /// The leader cannot complete a change of the members.
+    /// The leader cannot complete a membership change.
     NewVoters {
         /// The new voters that do not respond.
         silent: NodeSet,
@@ -65,7 +65,7 @@ pub enum Wait {
         /// The members.
         nodes: NodeSet,
     },
-    /// The witness cannot yet stand in for every node: it is blank, or the leader relies on its
+    /// The witness cannot yet substitute for every node: it is blank, or the leader relies on its
     /// vote.
     Witness {
         /// The witness.
@@ -74,41 +74,42 @@ pub enum Wait {
     /// The node has stopped.
     Restart,
     /// The node is blank, and hears a cluster with a node that its configuration does not list. It
-    /// begins no second cluster.
+    /// starts no second cluster.
     Configuration {
         /// One of the missing nodes.
         unlisted: NodeId,
     },
-    /// The last snapshot was larger than the store takes, so the log is filling up. Commands can
-    /// still make the state smaller. It ends with the next snapshot that fits.
+    /// The last snapshot was larger than the store can hold, so the log is filling up. Commands can
+    /// still make the state smaller. The wait ends with the next snapshot that fits.
     SmallerState,
-    /// The medium has not taken the last snapshot. It ends with the next one that it takes.
+    /// The medium failed to store the last snapshot. The wait ends with the next successful one.
     SnapshotRetry,
     /// The application has had an entry to apply for three election timeouts, or for its own
     /// timeout if that is shorter.
     Application,
-    /// These nodes cannot drive the output: their control loops have not said that they are fit, or
-    /// their applications hang or are behind.
+    /// These nodes cannot drive the output: their control loops have not reported that they are
+    /// fit, or their applications hang or are behind.
     Fitness {
         /// The nodes. A follower knows only of itself.
         unfit: NodeSet,
     },
-    /// All nodes have responded that their logs are empty. A new cluster begins when a person
-    /// confirms that with `commission`. Only a node that has called `require_commission` waits so.
+    /// All nodes have responded that their logs are empty. A new cluster starts when an operator
+    /// confirms that with `commission`. Only a node that has called `require_commission` waits for
+    /// this.
     Commission {
-        /// The node that takes the call.
+        /// The node that must receive the call.
         node: NodeId,
     },
     /// Never returned. Version 0.1.3 returned it after three losses of the link or the output.
     #[deprecated(since = "0.1.4", note = "the diagnosis counts lost leases, and names faults of the link")]
     Lapses,
-    /// This node misses nodes that are on the link, but their log is of another cluster than its
-    /// own. One of the boards has run elsewhere, as a used spare has, and must be erased.
+    /// The missing nodes are on the link, but their log belongs to another cluster. One of the
+    /// boards has run elsewhere, as a used spare has, and must be erased.
     OtherCluster {
         /// The nodes whose messages it has refused.
         nodes: NodeSet,
     },
-    /// This node misses nodes that are on the link, but have another cluster id or other voters.
+    /// The missing nodes are on the link, but have another cluster id or other voters.
     OtherSettings {
         /// The nodes whose messages it has refused.
         nodes: NodeSet,
@@ -148,7 +149,7 @@ impl From<Wait> for Trouble {
     }
 }
 
-/// Writes the wait as the end of a sentence whose subject is the node, with the way out.
+/// Writes the wait as the end of a sentence whose subject is the node, including the remedy.
 impl fmt::Display for Wait {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         Trouble::from(*self).write(f)

@@ -1,7 +1,8 @@
 //! Finding the session of a client.
 //!
-//! Hosts may have hundreds of sessions, so they have a hash table with chains. It lies in bytes of
-//! the sessions that would be padding. Chips have few sessions, and search them to save flash.
+//! Hosts may have hundreds of sessions, so they have a hash table with chains. It is stored in
+//! bytes of the sessions that would be padding. Microcontrollers have few sessions, and search
+//! linearly to save flash.
 
 use super::{Session, SessionTable};
 use crate::base::request::ClientId;

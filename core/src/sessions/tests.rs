@@ -115,7 +115,7 @@ fn an_expired_session_stays_expired() {
 type Model = BTreeMap<u64, (u32, u64, Response, u32)>;
 
 /// Opening a session and applying a request count as use; a repeated request does not. All nodes
-/// must expire the same sessions, so the opening entry says how many are kept.
+/// must expire the same sessions, so the opening entry specifies how many are kept.
 fn model(model: &mut Model, slots: usize, index: u64, request: &RequestId, response_text: &Response) -> RequestAction {
     let (client, limit) = (request.client.0, request.session as usize);
     match (request.sequence, model.get_mut(&client)) {

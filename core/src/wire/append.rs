@@ -42,7 +42,7 @@ pub struct Append<'b> {
 pub struct AppendResponse {
     /// The pipeline of the append.
     pub pipeline: u32,
-    /// The number of bytes that the follower can take now.
+    /// The number of bytes that the follower can accept now.
     pub credit: u32,
     /// The last entry that matches the leader's log and is durable.
     pub matched: LogIndex,
@@ -60,7 +60,7 @@ pub struct AppendRefusal {
     pub hint: LogIndex,
     /// The pipeline of the append.
     pub pipeline: u32,
-    /// The number of bytes that the follower can take now.
+    /// The number of bytes that the follower can accept now.
     pub credit: u32,
     /// The term of the entry `hint`.
     pub hint_term: Term,

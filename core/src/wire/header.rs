@@ -18,10 +18,10 @@ const KIND_BITS: u32 = 5;
 /// receives.
 #[derive(Clone, Copy, Debug)]
 pub struct Envelope {
-    /// The id of the cluster.
+    /// The cluster id.
     pub cluster: ClusterId,
-    /// The bootstrap id of the cluster; 0 if the node does not know it yet. It separates the
-    /// cluster from an earlier one with the same id.
+    /// The cluster's bootstrap id; 0 if the node does not know it yet. It separates the cluster
+    /// from an earlier one with the same id.
     pub bootstrap_id: u32,
     /// The id of this node.
     pub node: NodeId,
@@ -41,11 +41,11 @@ pub(crate) struct Sender {
     pub(crate) term: Term,
 }
 
-/// The reason why a message was refused. The message was ignored.
+/// Why a message was refused. The message was ignored.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
-#[repr(u32)] // With a tag of one byte, a chip would pass the error on byte by byte.
+#[repr(u32)] // With a one-byte tag, a microcontroller would copy the error byte by byte.
 pub enum FrameError {
     /// The message has the wrong length for its kind.
     Length,
@@ -159,7 +159,7 @@ pub fn sender_to(bytes: &[u8], to: NodeId) -> Option<NodeId> {
     NodeId::new(u8_at::<6, HEADER>(header)).filter(|&from| from != to && u8_at::<7, HEADER>(header) == to.get())
 }
 
-/// Returns the instance number of the sender; 0 if the message is too short.
+/// Returns the sender's instance number; 0 if the message is too short.
 pub(crate) fn instance(bytes: &[u8]) -> u8 {
     bytes.first_chunk::<HEADER>().map_or(0, u8_at::<5, HEADER>)
 }

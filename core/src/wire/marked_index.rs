@@ -1,4 +1,4 @@
-//! The last index in a vote request to a witness. The witness only repeats the index, and no log
+//! The last index in a vote request to a witness. The witness only echoes the index, and no log
 //! reaches its highest bits. So these bits identify the sender.
 //!
 //! ```text
@@ -22,7 +22,7 @@ const SPONSORED: u8 = 0x80;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct MarkedIndex {
     pub(crate) index: LogIndex,
-    /// The generation of the sender.
+    /// The sender's generation.
     pub(crate) generation: u8,
     /// A node that has voted for the sender, and its generation.
     pub(crate) sponsor: Option<(NodeId, u8)>,

@@ -16,7 +16,7 @@ use crate::log::snapshot::Snapshot;
 pub struct InstallSnapshot<'b> {
     /// The description of the snapshot. Every chunk contains it, so any chunk may arrive first.
     pub snapshot: Snapshot,
-    /// The offset of the chunk in the snapshot.
+    /// The chunk offset in the snapshot.
     pub offset: u64,
     /// The pipeline of this chunk.
     pub pipeline: u32,

@@ -1,4 +1,4 @@
-//! The message with a digest of the application's state. `WIRE.md` describes its bytes.
+//! The message with a digest of the application state. `WIRE.md` describes its bytes.
 
 use quoring_ring::Crc32c;
 
@@ -7,7 +7,7 @@ use super::kinds::{STATE_DIGEST, STATE_DIGEST_SIZE as SIZE};
 use crate::base::bytes::{put_u32, put_u64, u32_at, u64_at};
 use crate::base::types::{LogIndex, NodeId, Term};
 
-/// A digest of the application's state after an entry.
+/// A digest of the application state after an entry.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub struct StateDigest {

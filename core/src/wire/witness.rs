@@ -15,7 +15,7 @@ pub struct WitnessRequest {
     pub adopted: u32,
 }
 
-/// The last vote of a witness.
+/// A witness's last vote.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub struct WitnessResponse {

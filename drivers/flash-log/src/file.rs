@@ -46,8 +46,8 @@ pub const LARGEST: usize = quoring_ring::record_size(u16::MAX as usize);
 /// The pages have the same format as on flash: see [`PagedLog`].
 ///
 /// # A full disk
-/// The file has its full size from the beginning. Whether a full disk can stop a running node
-/// depends on the file system:
+/// The file has its full size from creation. Whether a full disk can stop a running node depends on
+/// the file system:
 ///
 /// | file system | a full disk |
 /// |---|---|
@@ -56,10 +56,10 @@ pub const LARGEST: usize = quoring_ring::record_size(u16::MAX as usize);
 /// | btrfs after a snapshot of the volume, or with a log that 0.1.0 created | stops the node |
 /// | others that copy on write, such as ZFS | stops the node: give the log a partition of its own |
 ///
-/// # What a start writes
-/// After a failed sync, the system may show data that its disk lacks. So a start writes again what
-/// the last run may have written last: one batch, the newest snapshot, and the headers of free
-/// pages. With `quoring::new`, a start that is refused writes none of it.
+/// # Writes at startup
+/// After a failed sync, the page cache may contain data that is not on the disk. So a start
+/// rewrites what the last run may have written last: one batch, the newest snapshot, and the
+/// headers of free pages. With `quoring::new`, a start that is refused writes none of it.
 ///
 /// # Blocking writes
 /// An append is one write and one `fdatasync`, and a few more when a page is full. They **block the
@@ -68,13 +68,14 @@ pub const LARGEST: usize = quoring_ring::record_size(u16::MAX as usize);
 /// If the log is lost or damaged, start the node with an empty folder. It recovers from the other
 /// nodes before it votes.
 ///
-/// `MAX_RECORD` is the size of the largest record. That of the node's largest message is enough.
+/// `MAX_RECORD` is the size of the largest record. The size of the node's largest message is
+/// enough.
 #[derive(Debug)]
 pub struct FileLog<const MAX_RECORD: usize = LARGEST> {
     log: Pages<FileMedium, MAX_RECORD>,
     path: Arc<Path>,
     folder: Folder,
-    /// What the last replay has left to be written again.
+    /// What the last replay has left to be rewritten.
     doubt: Option<Doubt>,
     /// Whether the next replay leaves that to `finish_repairs`.
     defers_repairs: bool,
@@ -96,7 +97,7 @@ pub struct FileSize {
 }
 
 impl FileSize {
-    /// Returns a size with pages of `page` bytes. The fields say which values are allowed.
+    /// Returns a size with pages of `page` bytes. The fields document which values are allowed.
     #[must_use]
     pub const fn new(page: u32, log_pages: u16, snapshot_pages: u16) -> Self {
         Self { page, log_pages, snapshot_pages }

@@ -1,7 +1,8 @@
 //! A log store on NOR flash, on FRAM or in a file, for a node of `quoring` or on its own.
 //!
 //! [`PagedLog`] keeps the log and two snapshots in constant memory. Power may fail at any moment:
-//! everything that was acknowledged survives, and a write that was not is either whole or gone.
+//! everything that was acknowledged survives, and an unacknowledged write is either complete or
+//! absent.
 //!
 //! | storage | use | feature |
 //! |---|---|---|
@@ -10,7 +11,7 @@
 //! | FRAM, MRAM or flash on an SPI bus | the drivers `spi::Fram` and `spi::SpiFlash` | `spi` |
 //! | any other memory | [`PagedLog`] on your own [`Medium`] | |
 //! | a folder on a host | `file::FileLog` | `std` |
-//! | RAM, which loses everything with power | [`PagedLog`] on [`ram::Ram`] | |
+//! | RAM, which loses everything on power loss | [`PagedLog`] on [`ram::Ram`] | |
 //! | simulated flash with power cuts, for tests | [`PagedLog`] on `mock::MockFlash` | `std` |
 //!
 //! `STORE.md` in this crate describes the format byte by byte.

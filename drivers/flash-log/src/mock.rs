@@ -25,8 +25,8 @@ pub use self::spi::{ChipKind, MockSpiChip};
 ///
 /// - A word is programmed at most once between two erases, and only as a whole. A call that breaks
 ///   a rule fails, changes nothing, and is [counted](Counters::violations).
-/// - Power can be [cut](Self::cut_after) in any operation. [`Tear`] says what the interrupted one
-///   leaves. Then nothing works until [`restore_power`](Self::restore_power).
+/// - Power can be [cut](Self::cut_after) in any operation. [`Tear`] selects what the interrupted
+///   one leaves. Then nothing works until [`restore_power`](Self::restore_power).
 /// - Pages [wear out](Self::with_endurance), if you want. Calls can also fail while the power is
 ///   on: see [`fail_reads`](Self::fail_reads) and [`fail_after`](Self::fail_after).
 /// - If the [`Geometry`] is not ordered, flash programs up to [`PROGRAM`] bytes at once, and a cut
@@ -43,7 +43,7 @@ pub struct MockFlash {
     words: Vec<Word>,
     wear: Vec<u32>,
     endurance: Option<u32>,
-    /// The offsets and masks of the bits that no erase brings back.
+    /// The offsets and masks of the bits that no erase restores.
     worn_bits: Vec<(usize, u8)>,
     /// The same for the bits that read differently from start to start.
     weak_bits: Vec<(usize, u8)>,
@@ -181,7 +181,7 @@ impl MockFlash {
         self.random = Random(seed);
     }
 
-    /// Schedules a power cut in the operation after the next `operations` ones. `tear` says what
+    /// Schedules a power cut in the operation after the next `operations` ones. `tear` selects what
     /// that operation leaves.
     pub fn cut_after(&mut self, operations: u64, tear: Tear) {
         self.power = Power::Cut(operations, tear);
@@ -216,7 +216,7 @@ impl MockFlash {
         &self.bytes
     }
 
-    /// Flips bit `bit` (0 to 7) of the byte at `offset`, as ageing flash does.
+    /// Flips bit `bit` (0 to 7) of the byte at `offset`, as aging flash does.
     ///
     /// # Panics
     /// The offset is outside the medium.

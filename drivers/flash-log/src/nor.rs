@@ -22,7 +22,7 @@ use crate::paged::{LayoutError, Owner, PagedLog};
 /// |---|---|
 /// | `LOG_PAGES` | the number of pages for the log; the others are for the two snapshots |
 /// | `WORD` | the bytes that the flash programs at a time: `WRITE_SIZE` of the driver, or more |
-/// | `FRAME` | the size of the node's largest message |
+/// | `FRAME` | the node's maximum message size |
 pub type NorLog<F, const LOG_PAGES: usize, const WORD: usize, const FRAME: usize> =
     PagedLog<Nor<F>, LOG_PAGES, WORD, FRAME>;
 
@@ -201,13 +201,13 @@ impl<F: BackgroundErase, const OFFSET: u32, const SIZE: u32> BackgroundErase for
 /// }
 /// ```
 ///
-/// The log uses the device from its first byte on. Give it a partition of its own, as
-/// `embassy_embedded_hal::flash::partition` makes it.
+/// The log uses the device from its first byte on. Give it a partition of its own, such as one from
+/// `embassy_embedded_hal::flash::partition`.
 ///
 /// # Requirements
 /// - `write` returns only after the bytes are programmed.
 /// - `read` returns an error for a word that fails its error correction. Flash inside many chips
-///   raises a fault of the processor instead: put [`Guarded`] around it.
+///   raises a CPU fault instead: put [`Guarded`] around it.
 /// - Buffers begin at a multiple of 4 in memory, as some drivers require.
 /// - An interrupted write may leave any bits in the aligned 256 bytes that it was programming, as
 ///   on SPI flash. If the flash programs word by word, use

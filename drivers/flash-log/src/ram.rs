@@ -5,10 +5,10 @@ use core::task::Poll;
 
 use quoring_ports::{Geometry, Medium};
 
-/// A [`Medium`] in RAM that **loses everything with power**: `PAGES` pages of `PAGE` bytes.
+/// A [`Medium`] in RAM that **loses everything on power loss**: `PAGES` pages of `PAGE` bytes.
 ///
 /// It is for demonstrations and tests. **Do not use it for a controller**: when a majority of the
-/// boards is reset together, the cluster waits for a person. FRAM wears as little.
+/// boards is reset together, the cluster waits for an operator. FRAM does not wear out either.
 ///
 /// If the stack is small, put it into a `static` and give the log a `&mut` reference.
 #[derive(Clone, Debug)]

@@ -1,7 +1,7 @@
 //! Drivers for memory chips on an SPI bus of `embedded-hal`: [`Fram`] and [`SpiFlash`].
 //!
-//! SPI has no acknowledgement: a chip without power reads as all zeros or all ones, like a blank
-//! one. So both drivers check after each access that the chip still answers.
+//! SPI has no acknowledgment: a chip without power reads as all zeros or all ones, like a blank
+//! one. So both drivers check after each access that the chip still responds.
 
 mod bus;
 mod flash;
@@ -19,12 +19,12 @@ pub use self::fram::{Fram, FramLog};
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum SpiError<E> {
-    /// The driver of the bus failed.
+    /// The bus driver failed.
     Bus(E),
-    /// The chip does not answer. Check its supply, its wires and the mode of the bus, and wake it
-    /// if it sleeps.
+    /// The chip does not respond. Check its supply, its wiring and the SPI mode, and wake it if it
+    /// sleeps.
     NoAnswer,
-    /// The chip has another size. Give it in bytes; the names of chips count bits.
+    /// The chip has another size. Give it in bytes; part numbers count bits.
     WrongSize,
     /// A part of the FRAM is protected. Clear the bits BP0 and BP1 of its status register.
     Protected,
@@ -35,8 +35,8 @@ pub enum SpiError<E> {
     OutOfBounds,
     /// The range of an erase does not consist of whole pages.
     NotAligned,
-    /// The flash takes addresses of four bytes, and the driver cannot change that. The log is
-    /// unchanged. Switch the chip to three bytes first, or use another driver.
+    /// The flash uses 4-byte addresses, and the driver cannot change that. The log is unchanged.
+    /// Switch the chip to 3-byte addresses first, or use another driver.
     FourByteAddresses,
 }
 

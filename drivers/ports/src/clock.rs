@@ -6,11 +6,11 @@ use quoring_core::{Duration, Instant};
 #[allow(async_fn_in_trait)] // As for `LogStore`.
 pub trait Clock {
     /// Returns the time in microseconds since any origin. It never decreases: a node stops if it
-    /// does. Extend a counter that wraps around to 64 bits.
+    /// does. Extend a wrapping counter to 64 bits.
     ///
-    /// With a lease it must also never stand still, or two nodes can drive the output. So read a
-    /// hardware counter that runs on during an erase and in sleep, not a tick that an interrupt
-    /// counts. See "Known limits" in the guide of the crate `quoring`.
+    /// With a lease it must also never stall, or two nodes can drive the output (split brain). So
+    /// read a hardware counter that keeps running during an erase and in sleep, not a tick that an
+    /// interrupt counts. See "Known limits" in the `quoring` guide.
     fn now(&self) -> Instant;
 
     /// Returns a random number that differs at each start, for instance from a hardware generator.
@@ -27,15 +27,15 @@ pub trait Clock {
         0
     }
 
-    /// Returns the time that an erase of this board's flash takes at least, such as half of the
-    /// usual time in its data sheet. If the clock shows less for an erase, it has stood still: the
-    /// node reports that, and gives up its lease until a majority confirms it again.
+    /// Returns the minimum erase time of this board's flash, such as half of the typical time in
+    /// its data sheet. If the clock measures less for an erase, it has stalled: the node reports
+    /// that, and drops its lease until a majority confirms it again.
     ///
-    /// With `None`, the node concludes that only from exactly 1 or 2 ms, which is what a tick of a
-    /// millisecond shows. [`Duration::ZERO`] switches the check off.
+    /// With `None`, the node assumes a stall only if it measures exactly 1 or 2 ms, which is what a
+    /// 1 ms tick shows. [`Duration::ZERO`] switches the check off.
     ///
     /// With `None`, an erase that takes no time at all is accepted, because that is right for
-    /// imitations of flash. FRAM and files are never checked.
+    /// emulated flash. FRAM and files are never checked.
     fn shortest_erase(&self) -> Option<Duration> {
         None
     }

@@ -1,14 +1,14 @@
 //! The interfaces between a Quoring node and its platform.
 //!
-//! | trait | is | implemented by |
+//! | trait | role | implemented by |
 //! |---|---|---|
 //! | [`LogStore`] | the storage of the replicated log | `quoring-flash-log` |
 //! | [`Medium`] | the storage device under `quoring-flash-log` | adapters for flash and files |
 //! | [`Transport`] | the network between nodes | `quoring` |
 //! | [`Clock`] | the time of a node | `quoring` |
 //!
-//! A node without an executor uses its store as a [`PolledStore`], and a [`Link`] in place of a
-//! transport.
+//! A polled node, which has no executor, uses its store as a [`PolledStore`], and a [`Link`] in
+//! place of a transport.
 //!
 //! Depend on this crate to write your own implementation. To run a node, depend on `quoring`, which
 //! exports these traits too.

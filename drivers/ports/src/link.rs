@@ -1,4 +1,4 @@
-//! The network for a node without an executor.
+//! The network for a polled node, which has no executor.
 
 use quoring_core::{Config, Instant, NodeId};
 
@@ -6,19 +6,20 @@ use crate::LinkReport;
 #[cfg(doc)]
 use crate::Transport;
 
-/// The network between nodes, as a main loop uses it: no call waits.
+/// The network between nodes, as a main loop uses it: no call blocks.
 ///
-/// Messages may be lost, repeated, damaged, reordered and delayed, but two messages are never
+/// Messages may be lost, duplicated, corrupted, reordered and delayed, but two messages are never
 /// joined. A simple link needs only [`try_send`](Self::try_send) and
 /// [`try_receive`](Self::try_receive).
 pub trait Link {
     /// Takes a copy of `message` for `peer`. The link must not stay busy forever for a dead peer.
     fn try_send(&mut self, peer: NodeId, message: &[u8]) -> Sending;
 
-    /// Copies the next message into `buffer`. A message that is longer is dropped or cut.
+    /// Copies the next message into `buffer`. A message that is longer is dropped or truncated.
     ///
     /// The node calls this again after it has sent messages, so the link can do its own work here.
-    /// It does not while the last message waits for the store, at most for a few writes or erases.
+    /// It is not called while the last message waits for the store, at most for a few writes or
+    /// erases.
     fn try_receive(&mut self, buffer: &mut [u8]) -> Received;
 
     /// See [`Transport::TRAILER`]. The value never changes.
@@ -81,8 +82,8 @@ pub trait Link {
         true
     }
 
-    /// Returns whether it is normal that each message arrives twice. A seal above this link then
-    /// does not count the second copy as replayed. The value never changes.
+    /// Returns whether it is normal that each message arrives twice. An authentication layer above
+    /// this link then does not count the second copy as replayed. The value never changes.
     fn delivers_twice(&self) -> bool
     where
         Self: Sized,
@@ -96,11 +97,11 @@ pub trait Link {
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[must_use]
 pub enum Sending {
-    /// The link has taken the message.
+    /// The link has accepted the message.
     Taken,
     /// There is no space now. The node offers the same message again later.
     Busy,
-    /// The message is lost. The node counts that, and goes on.
+    /// The message is lost. The node counts that, and continues.
     Failed,
 }
 
@@ -113,7 +114,7 @@ pub enum Received {
     Frame(usize),
     /// No message has arrived.
     Nothing,
-    /// There is no message yet, and the link has work of its own at this time, which may have
-    /// passed.
+    /// There is no message yet, and the link must be polled again at this time, which may be in the
+    /// past.
     NothingUntil(Instant),
 }

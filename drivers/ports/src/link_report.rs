@@ -2,8 +2,8 @@
 
 use quoring_core::{NodeSet, Trouble};
 
-/// The part of a link in the diagnosis of its node. Begin with [`NONE`](Self::NONE), and set what
-/// the link knows. The counts run from the start of the link, and wrap.
+/// A link's contribution to the diagnosis of its node. Start with [`NONE`](Self::NONE), and set
+/// what the link knows. The counters start at 0 with the link, and wrap.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
@@ -12,7 +12,7 @@ pub struct LinkReport {
     pub fault: Trouble,
     /// Frames of other devices with the addresses of the cluster.
     pub foreign_frames: u32,
-    /// How often errors have taken the node off the bus.
+    /// The number of bus-off events.
     pub bus_offs: u32,
     /// How often the node has seen so many errors on the bus that its controller left the normal
     /// state. Any device on the bus may have caused them.

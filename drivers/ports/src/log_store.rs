@@ -10,8 +10,8 @@ use crate::medium::Defect;
 /// The storage of a node's log and of its two newest snapshots.
 ///
 /// A *record* is a 16-byte header and a payload, padded to 16 bytes; `quoring-ring` defines it as
-/// `Record`. It describes itself and does not depend on where it lies. The store keeps records of
-/// three kinds in one order:
+/// `Record`. It is self-describing and position-independent. The store keeps records of three kinds
+/// in one order:
 ///
 /// - An *entry* with index `i` replaces everything that the log held from `i` on.
 /// - A *vote* has no index. It holds term, vote and incarnation, and sometimes a payload.
@@ -19,14 +19,14 @@ use crate::medium::Defect;
 ///   names.
 ///
 /// # Contract
-/// 1. **Durable**: when [`append`](Self::append) returns `Ok`, the batch survives loss of power.
+/// 1. **Durable**: when [`append`](Self::append) returns `Ok`, the batch survives power loss.
 /// 2. **Prefix-ordered**: if [`recover`](Self::recover) finds any byte of a batch, it finds all
 ///    earlier batches whole. The tail may be torn, but nothing before it may be missing.
 /// 3. **Nothing invented**: replay yields only records that were appended, in their order, each
 ///    at most once.
 /// 4. **Fail-stop**: after an error that carries [`Error`](Self::Error), the node halts and calls
 ///    nothing but the two methods that read. Part of what was being written may be durable.
-/// 5. **Cancelled writes**: when the future of a method that writes is dropped before it is done,
+/// 5. **Canceled writes**: when the future of a method that writes is dropped before it is done,
 ///    any prefix of the write may be durable. The store is used again only after `recover`.
 /// 6. **Newest**: [`read`](Self::read) returns the newest record of an index, never a truncated
 ///    one.
@@ -39,20 +39,20 @@ use crate::medium::Defect;
 /// 10. **Payload of a vote**: the payload of the newest vote that has one survives purges and
 ///     resets. If the record itself is removed, `recover` passes the payload to
 ///     [`Recovery::removed_promise`] and [`Recovery::removed_commit`], before any later vote. If a
-///     store breaks this rule, two boards can drive the output after the election timeout was
-///     shortened, and a follower with a full log can stop the cluster. Only the commit index may be
-///     forgotten at a reset.
+///     store breaks this rule, two boards can drive the output (split brain) after the election
+///     timeout was shortened, and a follower with a full log can stop the cluster. Only the commit
+///     index may be forgotten at a reset.
 ///
 /// A store that never purges and holds no snapshots needs the first three methods only.
 // The futures need not be `Send`: each task runs where its executor is.
 #[allow(async_fn_in_trait)]
 pub trait LogStore {
-    /// The error of the medium.
+    /// The medium's error.
     type Error: Debug;
 
     /// Reads the log: passes the newest snapshot, the beginning of the log and each record to
-    /// `log`, the oldest first. `log` checks and numbers them. A torn tail is skipped forever.
-    /// Called before everything else. It may be called again, also after appends.
+    /// `log`, oldest first. `log` checks and numbers them. A torn tail is skipped forever. Called
+    /// before everything else. It may be called again, also after appends.
     ///
     /// # Errors
     /// The medium cannot be read, or holds something other than a log with a torn tail. The node
@@ -100,7 +100,7 @@ pub trait LogStore {
     /// The entry is not there, does not fit, or cannot be read.
     async fn read(&mut self, index: LogIndex, buffer: &mut [u8]) -> Result<usize, ReadError<Self::Error>>;
 
-    /// How much fits, and where the log begins.
+    /// Returns the capacity of the log, and where it starts.
     fn capacity(&self) -> Capacity {
         Capacity::UNLIMITED
     }
@@ -111,8 +111,8 @@ pub trait LogStore {
         usize::MAX
     }
 
-    /// The number of parts of the medium that the store has given up since its start, because they
-    /// no longer hold what is written to them. Replace the medium soon if it is above 0.
+    /// The number of parts of the medium that the store has retired since startup, because they no
+    /// longer hold what is written to them. Replace the medium soon if it is above 0.
     fn worn_pages(&self) -> u16 {
         0
     }
@@ -138,8 +138,8 @@ pub trait LogStore {
         false
     }
 
-    /// Does one piece of maintenance ahead of need, such as erasing the next page, and returns
-    /// whether it did. Called when nothing waits to be appended.
+    /// Does one piece of maintenance in advance, such as erasing the next page, and returns whether
+    /// it did. Called when nothing waits to be appended.
     ///
     /// # Errors
     /// The medium failed. The node halts.
@@ -148,8 +148,8 @@ pub trait LogStore {
     }
 
     /// Returns whether an erase of flash has ended since the last call. The node then checks that
-    /// [its clock has run on](crate::Clock::shortest_erase), and lets other tasks run. A store that
-    /// wraps another one must pass the call on.
+    /// [its clock kept running](crate::Clock::shortest_erase), and lets other tasks run. A store
+    /// that wraps another one must pass the call on.
     fn take_erased(&mut self) -> bool {
         false
     }
@@ -159,8 +159,8 @@ pub trait LogStore {
         0
     }
 
-    /// Begins a snapshot that covers the log up to `last`. It takes the place of the older of the
-    /// two snapshots, and of one that is unfinished.
+    /// Starts a snapshot that covers the log up to `last`. It replaces the older of the two
+    /// snapshots, and of one that is unfinished.
     ///
     /// # Errors
     /// The medium failed. The node halts.
@@ -210,22 +210,22 @@ pub trait LogStore {
     }
 }
 
-/// The reason why a snapshot was not written or read.
+/// Why a snapshot was not written or read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SnapshotError<E> {
-    /// Another snapshot has taken its place.
+    /// Another snapshot has replaced it.
     Superseded,
     /// It has more bytes than [`LogStore::snapshot_limit`].
     TooLarge,
     /// The bytes do not continue those that were written before, or the length or the checksum of
-    /// the snapshot is wrong, or the medium has not taken them.
+    /// the snapshot is wrong, or the medium has not stored them.
     Mismatch,
     /// The medium failed. The node halts.
     Store(E),
 }
 
 impl<E> SnapshotError<E> {
-    /// Converts the error of the medium.
+    /// Converts the medium's error.
     pub fn map_store<F>(self, convert: impl FnOnce(E) -> F) -> SnapshotError<F> {
         match self {
             Self::Superseded => SnapshotError::Superseded,
@@ -242,7 +242,7 @@ impl<E> From<E> for SnapshotError<E> {
     }
 }
 
-/// The reason why an entry was not read from the store.
+/// Why an entry was not read from the store.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ReadError<E> {
     /// The store does not hold this index (truncated since, or never written): ask the core again
@@ -256,7 +256,7 @@ pub enum ReadError<E> {
 }
 
 impl<E> ReadError<E> {
-    /// Converts the error of the medium.
+    /// Converts the medium's error.
     pub fn map_store<F>(self, convert: impl FnOnce(E) -> F) -> ReadError<F> {
         match self {
             Self::Missing => ReadError::Missing,

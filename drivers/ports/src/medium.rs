@@ -61,9 +61,9 @@ pub trait Medium {
     /// The medium failed; any data since the last sync may be torn.
     async fn sync(&mut self) -> Result<(), Self::Error>;
 
-    /// Begins or continues an [`erase`](Self::erase) for a node without an executor. The log
-    /// repeats the call until it is ready, and neither reads nor writes in between. The default
-    /// blocks until `erase` is done.
+    /// Starts or continues an [`erase`](Self::erase) for a polled node. The log repeats the call
+    /// until it is ready, and neither reads nor writes in between. The default blocks until `erase`
+    /// is done.
     ///
     /// A medium that wraps another one should forward this and [`poll_sync`](Self::poll_sync).
     ///
@@ -73,7 +73,7 @@ pub trait Medium {
         Poll::Ready(block_on(self.erase(offset)))
     }
 
-    /// Begins or continues a [`sync`](Self::sync) in the same way. The default blocks until `sync`
+    /// Starts or continues a [`sync`](Self::sync) in the same way. The default blocks until `sync`
     /// is done.
     ///
     /// # Errors
@@ -180,7 +180,7 @@ impl<M: Medium> Medium for WithoutReadBack<M> {
     }
 }
 
-/// The reason why a medium does not hold what it was given.
+/// Why a medium does not hold what was written to it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
@@ -189,14 +189,14 @@ pub enum Defect {
     WriteProtected,
     /// An erase cleared more or less than one page.
     PageSize,
-    /// Single bits are wrong, or single pages fail again and again.
+    /// Single bits are wrong, or single pages fail repeatedly.
     WornOut,
-    /// The driver returns errors for one page after the other.
+    /// The driver returns errors for one page after another.
     Refusing,
 }
 
 impl Defect {
-    /// Returns the cause and the way out.
+    /// Returns the cause and the remedy.
     #[must_use]
     pub const fn text(self) -> &'static str {
         match self {
@@ -222,9 +222,9 @@ pub struct Geometry {
     pub erased: Option<u8>,
     /// Whether words become durable in the order in which they are written.
     ///
-    /// If not, a loss of power can have these effects. On flash, any bits may be missing of those
-    /// written to an aligned block of 256 bytes. On a medium without erasing, such as a file, any
-    /// part may be missing of the data written since the last sync.
+    /// If not, a power loss can have these effects. On flash, any of the bits written to an aligned
+    /// 256-byte block may be missing. On a medium without erasing, such as a file, any of the data
+    /// written since the last sync may be missing.
     pub ordered: bool,
 }
 

@@ -1,4 +1,4 @@
-//! The storage of the log for a node without an executor.
+//! The log storage for a polled node, which has no executor.
 
 use core::task::Poll;
 
@@ -16,7 +16,7 @@ pub trait PolledStore: LogStore {
     /// Those of [`LogStore::recover`].
     fn blocking_recover(&mut self, log: &mut Recovery) -> Result<(), Self::Error>;
 
-    /// Begins or continues a write. While it is pending, the node repeats it with the same value,
+    /// Starts or continues a write. While it is pending, the node repeats it with the same value,
     /// and neither reads nor writes anything else. It is pending at least once after each erase:
     /// the node then returns to the program, which can feed its watchdog.
     ///
@@ -69,6 +69,6 @@ pub struct SnapshotPiece<'p> {
     pub is_last: bool,
 }
 
-/// The reason why a [`Write`] has failed. [`SnapshotError::Store`] is a failure of the medium, with
-/// its defect if that is known. The other reasons concern only snapshots.
+/// Why a [`Write`] has failed. [`SnapshotError::Store`] is a failure of the medium, with its defect
+/// if that is known. The other reasons concern only snapshots.
 pub type WriteError = SnapshotError<Option<Defect>>;

@@ -50,8 +50,8 @@ pub trait Transport {
         false
     }
 
-    /// Takes the incarnation. It is durable. Called again and again as long as the transport
-    /// [needs](Self::needs_incarnation) it: a node takes another one after its recovery.
+    /// Sets the incarnation, which is already durable. Called repeatedly as long as the transport
+    /// [needs](Self::needs_incarnation) it: a node gets a new one after its recovery.
     fn set_incarnation(&self, incarnation: u32) {
         let _ = incarnation;
     }
@@ -59,7 +59,7 @@ pub trait Transport {
     /// Sends `message` to `peer`.
     ///
     /// # Errors
-    /// The link refused the message. It is lost, and the node goes on.
+    /// The link refused the message. It is lost, and the node continues.
     async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), Self::Error>;
 
     /// Returns whether several messages can be in flight to one peer. If not, a client stream sends
@@ -70,13 +70,13 @@ pub trait Transport {
     }
 
     /// Returns a node whose messages for this one were dropped since the last call, because the
-    /// configuration does not list it. A blank node then begins no second cluster. A transport that
+    /// configuration does not list it. A blank node then starts no second cluster. A transport that
     /// passes such messages on needs no such method.
     fn take_unlisted_node(&self) -> Option<NodeId> {
         None
     }
 
-    /// Has no effect. The errors that a node sees on its link may all be those of other devices.
+    /// Has no effect. Other devices may cause all the errors that a node sees on its link.
     #[deprecated(since = "0.1.4", note = "no node calls it: tell of errors in `report`")]
     fn take_link_loss(&self) -> bool {
         false
@@ -88,10 +88,10 @@ pub trait Transport {
     }
 
     /// Waits for the next message, copies it into `buffer`, and returns its length. A message that
-    /// is longer than `buffer` is dropped or cut.
+    /// is longer than `buffer` is dropped or truncated.
     ///
     /// # Errors
-    /// The link failed. The node goes on and tries again.
+    /// The link failed. The node continues and retries.
     async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Self::Error>;
 }
 

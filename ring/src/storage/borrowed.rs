@@ -1,4 +1,4 @@
-//! The memory of a ring as slices.
+//! A ring's memory as slices.
 
 use super::{Handles, Origin};
 use crate::arena::{Arena, Unit};
@@ -8,7 +8,7 @@ use crate::ring::{EMPTY, Ring};
 use crate::sync::{AtomicU32, Ordering::Relaxed, Word};
 use crate::watermark::Watermarks;
 
-/// The memory of a ring without its sizes in the type. It is not a part of the interface for users.
+/// A ring's memory without its sizes in the type. It is not part of the public API.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct BorrowedStorage<'r>(pub(super) Ring<'r>);

@@ -16,7 +16,7 @@
 //!
 //! The leader opens a forwarder only with a higher id than the last one of that node. Otherwise
 //! late messages could open one again, and its commands would be appended twice. A node that has
-//! lost its log does not know its earlier ids, so it goes on above the one in the leader's
+//! lost its log does not know its earlier ids, so it continues above the id in the leader's
 //! response.
 
 use quoring_ring::{Expected, Kind, record_size};
@@ -33,7 +33,7 @@ use crate::wire::{FORWARD_HEADER, Forward, ForwardOutcome, ForwardResponse, Item
 
 impl<'a> Raft<'a> {
     /// Sets the memory for commands that this node forwards to its leader. If `pipelines` is false,
-    /// the link takes one message at a time, and the next batch is sent after the response to the
+    /// the link carries one message at a time, and the next batch is sent after the response to the
     /// previous one.
     pub fn set_forward_buffer(&mut self, buffer: &'a mut [u8], pipelines: bool) {
         self.state.forwarder = Forwarder { pipelines, ..Forwarder::default() };
@@ -51,8 +51,8 @@ impl<'a> Raft<'a> {
         ClientId::new(self.config.id, self.state.hard.incarnation, self.state.forwarder.client_count)
     }
 
-    /// Opens a new forwarder to the leader of this term. [`forwarder`](Self::forwarder) tells when
-    /// it is open. After a loss of the log, its client id may change until then.
+    /// Opens a new forwarder to the leader of this term. [`forwarder`](Self::forwarder) reports
+    /// when it is open. After log loss, its client id may change until then.
     ///
     /// # Errors
     /// [`Refused::NoLeader`] if no other node is known to lead; [`Refused::Unsupported`] if the
@@ -162,7 +162,7 @@ impl<'a> Raft<'a> {
         self.message_limit.saturating_sub(FORWARD_HEADER).min(self.forward_buffer.len())
     }
 
-    /// Returns the state of the forwarder.
+    /// Returns the forwarder's state.
     pub fn forwarder(&self) -> ForwarderStatus {
         let Forwarder { state, client, first, sent, next, pipelines, .. } = self.state.forwarder;
         ForwarderStatus { state, client, accepted: first, sent, next, pipelines }
@@ -272,7 +272,7 @@ impl<'a> Raft<'a> {
         Some(len)
     }
 
-    /// Goes on with higher client ids than `known`, which an earlier board with this id has used.
+    /// Continues with higher client ids than `known`, which an earlier board with this id has used.
     fn pass_client_id(&mut self, leader: NodeId, known: ClientId) {
         // That board may have used some more incarnations.
         let gap = known.incarnation().saturating_sub(self.state.hard.incarnation);

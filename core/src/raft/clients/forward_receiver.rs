@@ -90,7 +90,7 @@ impl ForwardReceiver {
         now - Instant(self.round_or_time) >= limit
     }
 
-    /// Goes on after the batch that ends before item `end`.
+    /// Continues after the batch that ends before item `end`.
     pub(super) const fn pass_batch(&mut self, end: u32) {
         self.next = end;
         // If a batch was waiting for space, it was this one.

@@ -54,7 +54,7 @@ pub enum ForwarderState {
     Closed(CloseReason),
 }
 
-/// The reason why a forwarder or a stream of commands is closed.
+/// Why a forwarder or a stream of commands is closed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
@@ -64,7 +64,7 @@ pub enum CloseReason {
     LeaderLost,
     /// The leader does not respond.
     NoResponse,
-    /// A node of the cluster has an older version, or a configuration without this feature.
+    /// A cluster node has an older version, or a configuration without this feature.
     Unsupported,
     /// The application rejected a command. This command and all later ones are not stored. On a
     /// follower, it may be a command of a session: sessions and the stream of a node share its
@@ -155,7 +155,7 @@ impl ForwarderStatus {
 }
 
 impl Forwarder {
-    /// Begins the client ids of a new incarnation.
+    /// Starts the client ids of a new incarnation.
     pub(crate) const fn restart_client_ids(&mut self) {
         self.client_count = 0;
     }

@@ -10,8 +10,8 @@ use crate::planted::Planted;
 use crate::raft::Raft;
 
 impl Raft<'_> {
-    /// Checks that the store is large enough: half of its log takes the largest entry, and
-    /// `record_limit` takes its record. Call it at the start, and whenever the log has shrunk.
+    /// Checks that the store is large enough: the largest entry fits in half of its log, and its
+    /// record fits in `record_limit`. Call it at startup, and whenever the log has shrunk.
     ///
     /// # Errors
     /// [`ConfigError::LogTooSmall`], [`ConfigError::RecordTooSmall`].
@@ -47,7 +47,7 @@ impl Raft<'_> {
     ///
     /// A purge may free less than half of the log, because the newest page stays. When there is
     /// nothing more to purge, clients get the difference from the reserve for a leader's entries.
-    /// Otherwise a long command would wait for ever.
+    /// Otherwise a long command would wait forever.
     pub(crate) fn client_space(&self) -> usize {
         let store = &self.state.store;
         // The attempt itself may have appended an entry with the time.
@@ -58,11 +58,11 @@ impl Raft<'_> {
         store.in_half_full_log(self.ring.capacity()).min(store.commands).max(store.clients)
     }
 
-    /// Returns how many bytes of entries from a leader the store can take now, but at least one
+    /// Returns how many bytes of entries from a leader the store can accept now, but at least one
     /// no-op if that fits.
     pub(crate) fn free_in_store(&self) -> usize {
         if self.state.store.commands / 2 >= self.ring.capacity() {
-            // Normally the store takes more than the ring can hold.
+            // Normally the store has more free space than the ring can hold.
             return usize::MAX;
         }
         let unflushed = self.bytes_since(self.ring.flushed());
@@ -70,7 +70,7 @@ impl Raft<'_> {
         self.state.store.commands.saturating_sub(unflushed).max(control.min(HEADER))
     }
 
-    /// Returns whether the store takes these entries from a leader.
+    /// Returns whether the store has space for these entries from a leader.
     pub(crate) fn fits_in_store(&self, records: &[u8]) -> bool {
         let is_control = |record: Record<'_>| matches!(record.header.kind, Kind::NoOp | Kind::Configuration);
         self.fits_commands(records.len())
@@ -78,7 +78,7 @@ impl Raft<'_> {
                 && Records::new(records).all(|record| record.is_ok_and(is_control))
     }
 
-    /// Returns whether the store takes this many bytes of any entries from a leader.
+    /// Returns whether the store has space for this many bytes of any entries from a leader.
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(crate) fn fits_commands(&self, bytes: usize) -> bool {
         bytes + self.bytes_since(self.ring.flushed()) <= self.state.store.commands

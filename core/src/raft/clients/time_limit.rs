@@ -21,7 +21,7 @@ use crate::wire::Items;
 /// The client of an item that is a time limit. No node assigns this id.
 const TIME_LIMIT: ClientId = ClientId(u64::MAX);
 
-/// The leader's clock may be slower by this part: two RC oscillators that are off by 6 % each.
+/// The leader's clock may be slower by this fraction: two RC oscillators that are off by 6 % each.
 const DRIFT_DIVISOR: u64 = 8;
 
 impl Raft<'_> {

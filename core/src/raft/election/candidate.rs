@@ -1,9 +1,9 @@
-//! The rules for candidates (Raft paper, figure 2): begin a term, ask for votes, and count them.
+//! The rules for candidates (Raft paper, figure 2): start a term, ask for votes, and count them.
 //!
 //! # Votes for a forgotten log
-//! A vote names the instance number of the candidate and its last entry, and counts only if both
-//! are still the same. Otherwise, a node that lost its log and is a candidate of the same term
-//! again would win with a vote for its old log, which may have been newer, or of a voter that has
+//! A vote names the candidate's instance number and its last entry, and counts only if both are
+//! still the same. Otherwise, a node that lost its log and is a candidate of the same term again
+//! would win with a vote for its old log, which may have been newer, or of a voter that has
 //! forgotten it.
 
 use crate::base::node_set::NodeSet;
@@ -15,7 +15,7 @@ use crate::raft::rejoin::seat::Standing;
 use crate::report::event::{Event, Role};
 use crate::wire::{self, VoteRequest, VoteResponse};
 
-/// The last election or pre-vote that this node has begun.
+/// The last election or pre-vote that this node has started.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Election {
     /// The nodes that granted their vote or pre-vote.
@@ -121,7 +121,7 @@ impl Raft<'_> {
         self.count_vote(self.config.id, Standing::Seated);
     }
 
-    /// Counts a vote or a pre-vote, and goes on if this node has won. Each voter counts once.
+    /// Counts a vote or a pre-vote, and continues if this node has won. Each voter counts once.
     pub(super) fn count_vote(&mut self, from: NodeId, standing: Standing) {
         match standing {
             Standing::Seated => self.state.election.add_vote(from),
@@ -152,7 +152,7 @@ impl Raft<'_> {
         if self.has_fault(Planted::CountForgottenVote) {
             return true;
         }
-        // A leader needs the vote of a witness for its term only.
+        // A leader needs the witness's vote for its term only.
         self.state.role == Role::Leader || wire::is_vote_for(bytes, self.last_entry(), self.state.envelope.instance)
     }
 }

@@ -60,8 +60,8 @@ impl Hard {
         self.vote_write = WriteState::Pending;
     }
 
-    /// Makes sure that no other node gets a vote in the current term. It is not written for itself:
-    /// after a restart, the node would still be recovering.
+    /// Makes sure that no other node gets a vote in the current term. This triggers no write: after
+    /// a restart, the node would still be recovering.
     pub(super) fn spend_vote(&mut self, own: NodeId) {
         self.record.vote = self.record.vote.or(Some(own));
     }

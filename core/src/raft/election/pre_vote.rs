@@ -4,12 +4,12 @@
 //! # Split votes
 //! If two nodes became candidates at the same time, both could fail, and the cluster would wait for
 //! another election timeout. So only one of them gets the pre-votes. Of two nodes that ask each
-//! other, the one with the newer log goes on, or else the one with the lower id. The others reserve
-//! their pre-vote for the first node that asks, for one heartbeat interval.
+//! other, the one with the newer log continues, or else the one with the lower id. The others
+//! reserve their pre-vote for the first node that asks, for one heartbeat interval.
 //!
-//! But nodes whose receivers have failed ask for ever. So when a node repeats a request that was
+//! But nodes whose receivers have failed ask forever. So when a node repeats a request that was
 //! granted, every node gets the pre-vote for one interval, and a healthy one needs only one retry.
-//! A pre-candidate gives way only in every second attempt, and only for two intervals.
+//! A pre-candidate yields only in every second attempt, and only for two intervals.
 
 use crate::base::types::{Duration, EntryId, Instant, NodeId};
 use crate::raft::Raft;

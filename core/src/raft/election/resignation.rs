@@ -1,13 +1,13 @@
 //! Resignation: a leader that has stepped down releases the nodes that are bound to it.
 //!
-//! A follower refuses all candidates for an election timeout after it has heard its leader, and a
-//! witness votes for no node that may lack the leader's entries. Both would needlessly wait for a
-//! leader that has stepped down. So they take its pre-vote request as its resignation:
+//! A follower refuses all candidates for an election timeout after it last heard from its leader,
+//! and a witness votes for no node that may lack the leader's entries. Both would wait needlessly
+//! for a leader that has stepped down. So they treat its pre-vote request as its resignation:
 //!
 //! 1. A node asks for pre-votes only when its votes are unlocked. By then its own lease has ended,
 //!    and so has each earlier one for which it had to wait (`resigns` in `Lease.lean`).
-//! 2. It never leads the term again, so the log that its request names has all the entries that it
-//!    has committed (`resign` in `Raft.lean`).
+//! 2. It never leads the term again, so the log that its request names contains all the entries
+//!    that it has committed (`resign` in `Raft.lean`).
 //! 3. A replaced board may ask with the same id. But a follower accepts the request only if that
 //!    log ends in the leader's term, of which no other board with that id has an entry.
 //!

@@ -1,4 +1,4 @@
-//! The edges of these rules that a whole cluster rarely reaches, on single nodes.
+//! Single-node tests of edge cases that a whole cluster rarely reaches.
 
 use super::hard::WriteState;
 use super::timeouts::Timers;
@@ -191,7 +191,7 @@ fn each_new_reservation_of_the_pre_vote_excludes_the_other_nodes() {
     }
 }
 
-/// Nodes 1 to 5 hear nothing, so they ask in each heartbeat interval for ever.
+/// Nodes 1 to 5 hear nothing, so they ask in each heartbeat interval forever.
 #[test]
 fn deaf_nodes_delay_the_pre_vote_for_a_healthy_node_by_at_most_one_retry() {
     const INTERVAL: u64 = 10;

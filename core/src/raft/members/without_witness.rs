@@ -1,5 +1,5 @@
-//! What stands in for `witness_use.rs` and `rejoin/witness_response.rs` without the feature
-//! `witness`. Its functions do nothing, so the other rules call them without a condition.
+//! Stubs for `witness_use.rs` and `rejoin/witness_response.rs` without the feature `witness`. They
+//! do nothing, so the other rules call them unconditionally.
 
 use crate::base::types::NodeId;
 use crate::raft::Raft;

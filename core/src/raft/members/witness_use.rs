@@ -1,5 +1,5 @@
-//! When a node asks the witness for its vote, and when a leader does without it again. `witness.rs`
-//! explains these rules, and says how the vote counts.
+//! When a node asks the witness for its vote, and when a leader stops relying on it. `witness.rs`
+//! explains these rules, and how the vote counts.
 
 use crate::base::capabilities::Capabilities;
 use crate::base::node_set::NodeSet;
@@ -20,8 +20,8 @@ const RESPONSES_BEFORE_VOTE: u8 = 2;
 /// The state of a leader or a candidate about its witness.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct WitnessUse {
-    /// The entry that a peer must acknowledge before a leader with the vote of the witness
-    /// renews its term.
+    /// The entry that a peer must acknowledge before a leader with the witness's vote renews its
+    /// term.
     renewal_index: LogIndex,
     /// For how many ticks a renewal has been due. The leader accepts no commands meanwhile.
     paused_ticks: u8,
@@ -31,7 +31,7 @@ pub(crate) struct WitnessUse {
     has_asked: bool,
     /// For how many ticks in a row the leader has not needed the vote that it has.
     steady_ticks: u32,
-    /// The peers that have confirmed this leader since it began to adopt a blank witness.
+    /// The peers that have confirmed this leader since it started to adopt a blank witness.
     confirmed: NodeSet,
     /// The node that the next vote request names as its sponsor, if that node has voted.
     sponsor: Option<NodeId>,
@@ -56,7 +56,7 @@ impl WitnessUse {
 }
 
 impl Raft<'_> {
-    /// Begins the term of a leader, which may have led the last one, too.
+    /// Starts the term of a leader, which may have led the last one, too.
     pub(crate) fn reset_witness_use(&mut self) {
         let WitnessUse { renewal_index, sponsor, .. } = self.state.witness;
         self.state.witness =
@@ -86,7 +86,7 @@ impl Raft<'_> {
         VoteRequest { last: last.encode(), ..request }
     }
 
-    /// Reports that this leader has the vote of the witness, if it has.
+    /// Reports that this leader has the witness's vote, if it has.
     pub(crate) fn report_witness_vote(&mut self) {
         if self.has_witness_vote() {
             self.state.witness.renewal_index = self.last().max(self.state.leading.first_index());
@@ -129,7 +129,7 @@ impl Raft<'_> {
         self.tick_renewal(is_due);
     }
 
-    /// Takes the next step towards the vote of the witness, if this leader needs that.
+    /// Takes the next step toward the witness's vote, if this leader needs that.
     ///
     /// After this vote, the witness votes for no other node. So the leader first makes sure that
     /// its own receiver works. Once it has asked, it asks until it learns the result.
@@ -140,7 +140,7 @@ impl Raft<'_> {
         }
     }
 
-    /// Returns whether this leader needs the vote of the witness to go on.
+    /// Returns whether this leader needs the witness's vote to make progress.
     fn needs_witness(&self) -> bool {
         // The other nodes may respond and acknowledge nothing: they recover, they are far behind,
         // or their stores hang. A late lease leaves the witness the time to erase two pages.
@@ -210,12 +210,12 @@ impl Raft<'_> {
         (self.config.witness() == Some(to)).then(|| Message::WitnessRequest(self.witness_request(to)))
     }
 
-    /// Returns the request for the last vote of the witness. A leader adopts a blank witness with
-    /// it: after it has committed a new generation, or else if all other voters have confirmed it.
+    /// Returns the request for the witness's last vote. A leader adopts a blank witness with it:
+    /// after it has committed a new generation, or else if all other voters have confirmed it.
     fn witness_request(&mut self, witness: NodeId) -> WitnessRequest {
         let others = self.config.without_witness(self.members().electorate());
-        // A peer with a full log is asked again and again where it matches, so its mode may be
-        // another one now.
+        // A peer with a full log is asked repeatedly where it matches, so its mode may be another
+        // one now.
         let confirmed = self.state.witness.confirmed;
         let confirmed = self.nodes_that(|peer| peer.matched > LogIndex::ZERO && confirmed.contains(peer.node), true);
         // While the voters change, another node could win with the vote that the witness forgot.
@@ -243,7 +243,7 @@ impl Raft<'_> {
         nonce::of_leader(&self.state.generations, witness, self.config.id, round)
     }
 
-    /// Handles the last vote of the witness.
+    /// Handles the witness's last vote.
     pub(crate) fn handle_witness_response(&mut self, from: NodeId, response: &WitnessResponse, mark: Mark) {
         if self.config.witness() != Some(from) {
             self.count_invalid();
@@ -254,7 +254,7 @@ impl Raft<'_> {
         }
     }
 
-    /// Counts the vote of the witness, asks for it, or adopts a blank witness.
+    /// Counts the witness's vote, asks for it, or adopts a blank witness.
     fn handle_witness_as_leader(&mut self, from: NodeId, response: &WitnessResponse, mark: Mark) {
         let vote = response.vote.filter(|_| mark.generation == self.generation_of(from));
         let is_late = response.nonce != self.nonce_for_witness(from);
@@ -267,7 +267,7 @@ impl Raft<'_> {
             self.forget_founding_witness();
         }
         match vote {
-            // The witness may have got its seat since. A new generation would take it away.
+            // The witness may have received its seat since. A new generation would take it away.
             None if is_late => self.count_stale(),
             None => {
                 self.start_adoption(from, response.challenge);
@@ -307,7 +307,7 @@ impl Raft<'_> {
         let challenge = if self.has_unique_id(witness) { challenge } else { 0 };
         let Some(peer) = self.peer(witness).filter(|peer| peer.nonce != challenge) else { return };
         peer.nonce = challenge;
-        peer.has_rival = false;
+        peer.has_duplicate = false;
         peer.record_seat(false);
         self.state.witness.confirmed = NodeSet::EMPTY;
         self.probe_all();

@@ -1,11 +1,13 @@
-//! Fitness: whether the application of a node can drive outputs.
+//! Fitness: whether a node's application is healthy enough to drive outputs.
 //!
-//! The control loop renews a deadline with `set_fit_until`. A node is *unfit* after that deadline,
-//! and while its application hangs. Its output lease ends then. It votes and stores as usual.
+//! The control loop renews a deadline with `set_fit_until`. A node is *not fit* (unhealthy) after
+//! that deadline, and while its application hangs. Its output lease then ends, but it still votes
+//! and stores entries.
 //!
-//! A node is *behind* until its application has replayed the log after a start, and while it needs
-//! more than a heartbeat interval for what is committed, as when it saves a snapshot. It could not
-//! take over at once, so it tells its leader that it is unfit. A holder that is behind drives on.
+//! A node is *behind* until its application has replayed the log after a start, and while applying
+//! the committed entries takes more than a heartbeat interval, as when it saves a snapshot. It
+//! could not take over immediately, so it reports to its leader that it is not fit. An active node
+//! that is behind stays active.
 
 use crate::base::capabilities::Capabilities;
 use crate::base::types::{Duration, Instant, LogIndex};
@@ -17,28 +19,28 @@ use crate::report::event::Role;
 
 /// After this many election timeouts, a node reports that it waits for its application.
 const NORMAL_STALL: u32 = 3;
-/// With leases, a node is unfit after its application has applied nothing for this time, unless the
-/// program sets another. It is long, because saving a snapshot can take seconds.
+/// With leases, a node is not fit after its application has applied nothing for this time, unless
+/// the program sets another timeout. It is long, because saving a snapshot can take seconds.
 const APPLICATION_TIMEOUT: Duration = Duration::from_millis(10_000);
 
 const NO_TIMEOUT: Duration = Duration(u64::MAX);
 const NEVER: Instant = Instant(u64::MAX);
 
-/// What a node knows about its own application.
+/// The health of a node's own application.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Fitness {
     /// The result of the last check.
     is_fit: bool,
     /// Whether the last check has found the application behind.
     is_behind: bool,
-    /// Whether the node has leases, or the program has said something about its fitness.
+    /// Whether the node uses leases, or the program has reported its fitness.
     is_used: bool,
     /// The low half of the last applied index at the last check.
     applied: u32,
-    /// The first check that found the application stalled with an entry to apply; `NEVER` if it has
-    /// none.
+    /// The time of the first check that found the application stalled with an entry to apply;
+    /// `NEVER` if it has none.
     stalled_since: Instant,
-    /// For how long the application may stall before the node is unfit.
+    /// For how long the application may stall before the node is no longer fit.
     application_timeout: Duration,
     /// The application is behind unless it has applied this entry by `goal_deadline`.
     goal: LogIndex,
@@ -69,8 +71,9 @@ impl Fitness {
 }
 
 impl Raft<'_> {
-    /// Says that the application can drive outputs until `deadline`, which replaces the last one.
-    /// The output lease ends then at the latest, and a leader hands over to a node that is fit.
+    /// Declares that the application can drive outputs until `deadline`, which replaces the
+    /// previous deadline. The output lease ends by then at the latest, and a leader hands over to a
+    /// node that is fit.
     pub fn set_fit_until(&mut self, now: Instant, deadline: Instant) {
         self.now = now;
         self.state.output.fitness.until = deadline;
@@ -79,7 +82,7 @@ impl Raft<'_> {
         self.drive_or_offer();
     }
 
-    /// Makes this node unfit while its application has had an entry to apply for longer than
+    /// Marks this node as not fit while its application has had an entry to apply for longer than
     /// `timeout`. With leases, the default is ten seconds.
     pub fn set_application_timeout(&mut self, timeout: Duration) {
         self.state.output.fitness.application_timeout = timeout;
@@ -88,7 +91,7 @@ impl Raft<'_> {
         }
     }
 
-    /// Returns whether the program has set a deadline for its outputs, but the lease is off.
+    /// Returns whether the program has set a deadline for its outputs, but leases are disabled.
     #[doc(hidden)]
     pub const fn lacks_lease(&self) -> bool {
         self.config.lease_drift.is_none() && self.fit_until().0 != NEVER.0
@@ -104,14 +107,14 @@ impl Raft<'_> {
         self.state.output.fitness.is_fit
     }
 
-    /// Notes that the program speaks about its fitness. Such a leader may have to leave while it
-    /// drives.
+    /// Notes that the program reports its fitness. Such a leader may have to hand over while
+    /// active.
     pub(super) fn use_fitness(&mut self) {
         self.state.output.fitness.is_used = true;
         self.use_plans();
     }
 
-    /// Finds out whether this node is fit now, whether it is behind, and whether it is clean.
+    /// Updates whether this node is fit, whether it is behind, and whether it has a penalty.
     #[inline(never)]
     pub(crate) fn check_fitness(&mut self) {
         let (now, applied, last) = (self.now, self.applied(), self.last());
@@ -148,7 +151,7 @@ impl Raft<'_> {
         self.state.output.fitness.is_used || self.peers.iter().any(Progress::is_unfit)
     }
 
-    /// Returns the capabilities that a follower reports, which include whether it is fit and clean.
+    /// Returns the capabilities that a follower reports, including its fitness and penalty bits.
     pub(crate) fn reported_capabilities(&self) -> Capabilities {
         let penalty = if self.reports_penalty() { Capabilities::PENALTY } else { Capabilities::NONE };
         let reported = self.with_timer(self.config.capabilities.with(penalty));
@@ -164,7 +167,7 @@ impl Raft<'_> {
 }
 
 impl Progress {
-    /// Returns whether the peer has reported to this leader that it is unfit.
+    /// Returns whether the peer has reported to this leader that it is not fit.
     pub(crate) fn is_unfit(&self) -> bool {
         self.capabilities.is_some_and(Capabilities::is_of_unfit_node)
     }

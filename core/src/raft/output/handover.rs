@@ -1,14 +1,15 @@
-//! A handover: a leadership transfer that leaves the output undriven only for a moment.
+//! Handover: a leadership transfer with only a brief output gap.
 //!
-//! A successor cannot know when the timer of the old leader switches the output off. So it waits
-//! for an election timeout, unless the output was *released*:
+//! A successor cannot know when the old leader's timer switches the output off. So it waits for an
+//! election timeout, unless the output was *released*:
 //!
-//! 1. A leader that drives first only *plans* the transfer. It goes on, but does not extend its
-//!    output lease. It has told nobody yet, so it can choose another successor, or give up.
-//! 2. The leader begins the transfer when no timer can drive the output any more: each lease that
-//!    it has published has ended, and so have those of earlier leaders. Its request to the
-//!    successor then says that the output is released.
-//! 3. The release holds for the next term only, because the leader of that term may drive again.
+//! 1. An active leader first only *plans* the transfer. It keeps leading, but stops extending its
+//!    output lease. No peer knows of the plan, so the leader can still change the successor, or
+//!    cancel.
+//! 2. The leader starts the transfer when no timer can drive the output any more: each lease that
+//!    it has published has expired, and so have those of earlier leaders. Its request to the
+//!    successor then states that the output is released.
+//! 3. The release is valid for the next term only, because the leader of that term may drive again.
 
 use super::LOWEST_ID;
 use crate::base::capabilities::Capabilities;
@@ -24,7 +25,7 @@ use crate::wire::TimeoutNow;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Handover {
     plan: Option<Plan>,
-    /// Whether the leader's request to the successor says that it may drive outputs at once.
+    /// Whether the leader's request to the successor lets it drive outputs immediately.
     releases: bool,
     /// Whether this node need not wait as the successor: the request has released the output, or
     /// the node renews its own term.
@@ -33,7 +34,7 @@ pub(super) struct Handover {
     awaited_rounds: u8,
 }
 
-/// A leader starts a round only when the last one has given it a lease. But its first request may
+/// A leader starts a round only when the last one has granted it a lease. But its first request may
 /// precede its first round, so a follower is sure of the lease at the third round number.
 const ROUNDS_UNTIL_LEASE: u8 = 3;
 
@@ -44,7 +45,7 @@ const SHORT_TIMEOUT_US: u32 = 150_000;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 struct Plan {
     successor: NodeId,
-    /// The node that the client has named.
+    /// The node that the client requested.
     wanted: Option<NodeId>,
 }
 
@@ -53,9 +54,10 @@ impl Raft<'_> {
     /// Transfers the leadership to `to`, or to the best peer that is fit. Returns the successor.
     /// Until the transfer ends, commands are refused as [`Busy`](crate::Refused::Busy).
     ///
-    /// With leases, this node first leads on until its output lease has run out, so that the
-    /// successor may drive outputs at once. Without `to`, it may choose another one meanwhile. A
-    /// peer that lags is no successor then, because nobody would drive while it catches up.
+    /// With leases, this node keeps leading until its output lease has expired, so that the
+    /// successor may drive outputs at once. Without `to`, it may choose another successor
+    /// meanwhile. A lagging peer is not eligible, because the output would be off while it catches
+    /// up.
     ///
     /// # Errors
     /// See [`TransferError`].
@@ -83,29 +85,29 @@ impl Raft<'_> {
     /// Returns whether commands must wait for a plan. Any command can start an erase on all nodes,
     /// for which the votes would wait. With a short timeout, that would be most of the output gap.
     pub(crate) fn pauses_for_plan(&self) -> bool {
-        // In 32 bits, which take less flash. They hold more than an hour.
+        // 32-bit arithmetic needs less flash, and covers more than an hour.
         self.planned_successor().is_some() && self.config.election_timeout.0 as u32 <= SHORT_TIMEOUT_US
     }
 
-    /// Forgets the plan, because the transfer has begun or failed.
+    /// Clears the plan, because the transfer has started or failed.
     pub(crate) const fn forget_plan(&mut self) {
         self.state.output.handover.plan = None;
     }
 
-    /// Lets the ticks advance plans.
+    /// Enables the tick handler that advances plans.
     pub(super) fn use_plans(&mut self) {
         self.tick_plan = Some(|raft| raft.advance_plan());
     }
 
-    /// Lets the ticks advance the plans of offers. That is 500 bytes smaller than `use_plans`,
+    /// Enables a tick handler for planned offers only. It is 500 bytes smaller than `use_plans`,
     /// which replaces it.
     #[cfg(feature = "time")]
     pub(super) fn use_planned_offers(&mut self) {
         self.tick_plan.get_or_insert(|raft| {
             if raft.planned_successor().is_none() {
-                return Tick::GoesOn;
+                return Tick::Continues;
             }
-            // An output lease that has run out for the plan is no lapse.
+            // An output lease that expires because of the plan is not a lapse.
             raft.publish_output();
             raft.forget_plan();
             raft.notify_clients();
@@ -115,7 +117,8 @@ impl Raft<'_> {
 
     /// Prepares an offer that must wait for the end of the output lease.
     pub(super) fn plan_offer(&mut self, successor: NodeId) {
-        // An unfit leader needs no plan, because it does not extend its output lease anyway.
+        // A leader that is not fit needs no plan, because it does not extend its output lease
+        // anyway.
         if self.can_drive() && self.tick_plan.is_some() && self.transfer_target().is_none() {
             self.state.output.handover.plan = Some(Plan { successor, wanted: None });
         }
@@ -130,10 +133,10 @@ impl Raft<'_> {
         self.notify_clients();
     }
 
-    /// Chooses the successor of the plan again, and begins the transfer when the outputs are off.
-    /// If no peer could take over at once, the leader drops the plan and goes on driving.
+    /// Chooses the successor of the plan again, and starts the transfer when the outputs are off.
+    /// If no peer could take over at once, the leader drops the plan and stays active.
     fn advance_plan(&mut self) -> Tick {
-        let Some(plan) = self.state.output.handover.plan else { return Tick::GoesOn };
+        let Some(plan) = self.state.output.handover.plan else { return Tick::Continues };
         match self.successor_for_plan(plan.wanted) {
             Some(successor) if self.are_outputs_off() => {
                 self.begin_transfer(successor);
@@ -142,12 +145,13 @@ impl Raft<'_> {
             Some(successor) => self.plan_transfer(Plan { successor, ..plan }),
             None => self.drop_plan(),
         }
-        Tick::GoesOn
+        Tick::Continues
     }
 
-    /// Gives up the plan, and extends the output lease again.
+    /// Abandons the plan, and extends the output lease again.
     fn drop_plan(&mut self) {
-        // An output lease that has run out for the plan is no lapse, so it ends before the plan.
+        // An output lease that expires because of the plan is not a lapse, so it ends before the
+        // plan.
         self.publish_output();
         self.fail_transfer();
         self.publish_output();
@@ -155,14 +159,14 @@ impl Raft<'_> {
 
     /// Returns the successor for a plan, which each tick chooses again.
     ///
-    /// A peer that fails or loses messages would leave no active node. So peers that have
-    /// confirmed the last round come first, and the last choice stands among equals: a peer that
-    /// misses one round of the plan is not chosen again. At the start of a term, a peer that has
-    /// yet to report its fitness will do.
+    /// A peer that fails or loses messages would leave no active node. So peers that have confirmed
+    /// the last round come first, and the previous choice wins a tie: a peer that misses one round
+    /// of the plan is not chosen again. At the start of a term, a peer that has yet to report its
+    /// fitness is eligible.
     fn successor_for_plan(&self, wanted: Option<NodeId>) -> Option<NodeId> {
         let ready = |within| self.ready_peers(within).intersection(self.peers_with_release());
         let recent = ready(self.config.heartbeat_interval.times(2));
-        let is_new_term = self.state.leading.ticks_in_office() < 2;
+        let is_new_term = self.state.leading.ticks_as_leader() < 2;
         let choices = [
             recent.intersection(self.state.read_rounds.confirmed()),
             recent,
@@ -203,7 +207,7 @@ impl Raft<'_> {
         self.peers_with_release().contains(peer)
     }
 
-    /// Returns whether no timer of this leader or an earlier one drives an output any more.
+    /// Returns whether no timer of this leader or an earlier one can still drive an output.
     #[inline(never)]
     pub(super) fn are_outputs_off(&self) -> bool {
         let lease = &self.state.output.lease;
@@ -235,7 +239,7 @@ impl Raft<'_> {
         self.start_election_as_successor();
     }
 
-    /// Gives up the lease, and starts an election in which this leader is its own successor.
+    /// Drops the lease, and starts an election in which this leader is its own successor.
     pub(crate) fn succeed_itself(&mut self) {
         self.become_follower(None);
         self.succeed_leader(self.are_outputs_off());

@@ -2,8 +2,8 @@
 //! which the application may drive outputs.
 //!
 //! The leader publishes the end of the output lease in the ring. The application writes that time
-//! to a timer, so an output may be on until the latest end that was ever published, whatever the
-//! node says later.
+//! to a hardware timer, so an output may be on until the latest end that was ever published, even
+//! if the node later withdraws it.
 
 use crate::base::division::divide;
 use crate::base::node_set::NodeSet;
@@ -19,10 +19,10 @@ pub(super) struct Lease {
     voters: NodeSet,
     /// Whether the output lease waits for the application to apply the first entry of the term.
     awaits_application: bool,
-    /// Whether the lease is of the term before a renewal. It then serves the output only.
+    /// Whether the lease is from the term before a renewal. It then serves the output only.
     is_carried_over: bool,
     end: Instant,
-    /// Until when a timer of an earlier leader may drive an output.
+    /// Until when an earlier leader's timer may drive an output.
     outputs_from: Instant,
     driven_until: Instant,
 }
@@ -62,7 +62,7 @@ impl Raft<'_> {
         (knows_commits && end > Instant(0) && !is_carried_over).then_some(end)
     }
 
-    /// Returns how often the output lease of this node has ended since its start, other than in a
+    /// Returns how often the output lease of this node has ended since startup, other than in a
     /// planned handover. The number wraps on overflow.
     pub fn lease_drops(&self, now: Instant) -> u32 {
         self.lease_drops.wrapping_add(self.has_output_dropped(now).into())
@@ -76,19 +76,19 @@ impl Raft<'_> {
         self.lease_end().is_some_and(|end| self.now < end)
     }
 
-    /// Returns whether a timer of an earlier leader may still drive an output.
+    /// Returns whether an earlier leader's timer may still drive an output.
     pub(crate) fn waits_for_earlier_lease(&self) -> bool {
         self.now < self.state.output.lease.outputs_from
     }
 
-    /// Returns whether this node has begun a renewal, and neither leads yet nor has given up.
+    /// Returns whether this node has started a renewal, and has neither won nor abandoned it yet.
     pub(crate) fn is_renewing_term(&self) -> bool {
         let is_carried_over = cfg!(feature = "witness") && self.state.output.lease.is_carried_over;
         is_carried_over && self.state.election.is_successor() && self.state.role != Role::Halted
     }
 
     /// Returns whether the lease is late: a third of the time from the due extension to its end has
-    /// passed. It is never late for want of promises.
+    /// passed. It is never late for lack of promises.
     pub(crate) fn is_lease_late(&self) -> bool {
         let end = self.state.output.lease.end;
         let length = self.lease_length().filter(|_| end > Instant(0) && self.voters_without_promise().is_empty());
@@ -102,8 +102,8 @@ impl Raft<'_> {
         self.state.output.lease.end - self.now > self.config.heartbeat_interval.times(2)
     }
 
-    /// Begins a term in which no node has promised anything yet. The lease of an earlier leader may
-    /// last until `outputs_from`.
+    /// Starts a term in which no node has promised anything yet. An earlier leader's lease may last
+    /// until `outputs_from`.
     pub(super) fn begin_lease(&mut self, outputs_from: Instant) {
         self.state.output.lease.voters = NodeSet::EMPTY.with(self.config.id);
         if self.is_renewing_term() {
@@ -111,7 +111,7 @@ impl Raft<'_> {
         }
         if self.config.lease_drift.is_some() {
             // The winner of the next election would not know of the earlier lease, so this node
-            // takes no part in one.
+            // does not vote meanwhile.
             self.lock_votes(outputs_from);
         }
         let lease = &mut self.state.output.lease;
@@ -128,8 +128,8 @@ impl Raft<'_> {
 
     /// Extends the lease if the nodes that have confirmed a round have promised enough.
     pub(crate) fn extend_lease(&mut self, confirmed: NodeSet, round_start: Instant) {
-        // After a transfer has begun, its successor can win in spite of the promises. So they
-        // support no lease in this term.
+        // After a transfer has started, its successor can win despite the promises. So they support
+        // no lease in this term.
         if self.state.leading.has_allowed_election() && !self.has_fault(Planted::KeepLease) {
             return;
         }
@@ -143,7 +143,7 @@ impl Raft<'_> {
         }
     }
 
-    /// Gives up the lease. Call it before anything is sent that lets another node lead.
+    /// Drops the lease. Call it before anything is sent that lets another node lead.
     pub(crate) fn end_lease(&mut self) {
         // A timer of this node may drive an output until the lease would have ended. Until then,
         // the node votes only for the successor in a transfer, which waits for that timer.
@@ -153,7 +153,7 @@ impl Raft<'_> {
         self.publish_output();
     }
 
-    /// Gives up the lease because the leader changes, unless this node renews its own term.
+    /// Drops the lease because the leader changes, unless this node renews its own term.
     #[inline(never)]
     pub(crate) fn end_lease_unless_renewing(&mut self) {
         if !self.has_fault(Planted::StaleLease) && !self.is_renewing_term() {
@@ -167,7 +167,7 @@ impl Raft<'_> {
     }
 
     /// Returns the length of a lease, counted from the start of its round: the election timeout,
-    /// less the drift of two clocks, and less one heartbeat interval for their resolution.
+    /// minus the drift of two clocks, and minus one heartbeat interval for their resolution.
     fn lease_length(&self) -> Option<Duration> {
         const MILLION: u32 = 1_000_000;
         let drift = self.config.lease_drift?;
@@ -179,7 +179,8 @@ impl Raft<'_> {
         Some(Duration(safe.saturating_sub(self.config.heartbeat_interval.0)))
     }
 
-    /// Extends the output lease. But if that has run out, a ready node gets the offer first.
+    /// Extends the output lease. If it has already expired, first offers the output to a ready
+    /// node.
     #[inline(never)]
     pub(super) fn drive_or_offer(&mut self) {
         self.check_output();
@@ -187,14 +188,14 @@ impl Raft<'_> {
         self.publish_output();
     }
 
-    /// Notes a lapse if the published lease has run out.
+    /// Notes a lapse if the published lease has expired.
     #[inline(never)]
     pub(super) fn check_output(&mut self) {
         if self.has_output_dropped(self.now) {
             count(&mut self.lease_drops);
             self.ring.set_lease(0);
-            // The first leases of a term are short if the election has crowded the link.
-            if self.now < self.state.output.lease.end || self.is_settled() {
+            // The first leases of a term are short if the election has congested the link.
+            if self.now < self.state.output.lease.end || self.is_past_early_window() {
                 self.note_lapse();
             }
         }
@@ -206,7 +207,7 @@ impl Raft<'_> {
         self.check_output();
         self.state.output.lease.awaits_application &= self.applied() < self.state.leading.first_index();
         let end = self.output_end();
-        // A lease that is given up counts as a drop, even if its end is still ahead.
+        // A lease that is withdrawn counts as a drop, even if its end is still ahead.
         if end == Instant(0) && self.has_output_dropped(Instant(u64::MAX)) {
             count(&mut self.lease_drops);
         }
@@ -220,7 +221,7 @@ impl Raft<'_> {
     fn output_end(&self) -> Instant {
         let lease = &self.state.output.lease;
         // The application must first apply all entries of earlier leaders, and their timers must
-        // have run out.
+        // have expired.
         if lease.awaits_application || self.waits_for_earlier_lease() {
             return Instant(0);
         }

@@ -1,9 +1,10 @@
-//! Local timers: a node whose timer is off lets the nodes whose timers run drive first.
+//! Local timers: nodes whose timer is running are preferred as the active node.
 //!
 //! A node *lacks its timer* while the state has a deadline, and its local timer for that deadline
-//! is unknown or has ended. It has restarted, or has got the command much later than the others.
-//! Such a node stays fit, because all nodes may lack their timers, and there may be other outputs.
-//! It only comes last among successors and candidates, and as a leader it offers the output.
+//! is unknown or has expired. This happens if it restarted, or received the command much later than
+//! the others. Such a node stays fit, because all nodes may lack their timers, and there may be
+//! other outputs. It only ranks last among successors and candidates, and as a leader it offers the
+//! output.
 
 use crate::base::capabilities::Capabilities;
 use crate::base::types::{Instant, NodeId, Timestamp};
@@ -14,13 +15,13 @@ use crate::report::changes::Changes;
 /// The local timer of this node that ends first.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct FirstTimer {
-    /// Its deadline in the state. There is no timer once the time of the cluster has reached it.
+    /// Its deadline in the state. There is no timer once the cluster time has reached it.
     deadline: Timestamp,
     /// Its end on the node's clock; 0 if that is unknown.
     end: Instant,
     /// How often this node was elected since the timer was set.
     elections: u8,
-    /// Whether the last leader has handed over to this one.
+    /// Whether this node took over by a handover.
     is_successor: bool,
 }
 
@@ -56,9 +57,9 @@ impl Raft<'_> {
             && self.local_timer().is_some_and(|(_, end)| end <= self.now)
     }
 
-    /// Returns the rank of a peer among successors: its timer counts more than a penalty.
-    pub(super) fn standing(&self, peer: &Progress) -> (bool, bool) {
-        (self.has_timer(peer), peer.is_clean())
+    /// Returns the rank of a peer among successors: its timer outweighs a penalty.
+    pub(super) fn successor_rank(&self, peer: &Progress) -> (bool, bool) {
+        (self.has_timer(peer), peer.has_no_penalty())
     }
 
     /// Returns whether a peer has not reported that it lacks its timer.
@@ -71,32 +72,32 @@ impl Raft<'_> {
         if self.lacks_timer() { reported.without(Capabilities::TIME) } else { reported }
     }
 
-    /// Notes how this node has got the term that it has just won.
+    /// Counts the election that this node has just won, and whether it was a handover.
     pub(super) fn count_election_for_timer(&mut self) {
         let is_successor = self.state.election.is_successor();
         let timer = &mut self.state.output.timer;
         (timer.elections, timer.is_successor) = (timer.elections.saturating_add(1), is_successor);
     }
 
-    /// Returns whether this leader would rather have a node with a timer drive.
+    /// Returns whether this leader wants to hand over to a node whose timer is running.
     pub(super) fn seeks_timer(&self) -> bool {
         let timer = &self.state.output.timer;
         self.lacks_timer()
-            // All timers end a little early, and not at the same moment.
+            // All timers expire a little early, and not at the same moment.
             && timer.end + self.config.election_timeout <= self.now
             // The peers may have applied a command that sets a new deadline.
             && self.applied() >= self.committed()
             // The transfer to this node must be able to succeed.
-            && (!timer.is_successor || self.is_settled())
+            && (!timer.is_successor || self.is_past_early_window())
     }
 
     /// Returns whether `peer` should replace this leader, which is fit but seeks a timer or prefers
-    /// a clean node.
-    pub(super) fn is_better_holder(&self, peer: &Progress) -> bool {
+    /// a node without a penalty.
+    pub(super) fn is_better_active_node(&self, peer: &Progress) -> bool {
         if !self.has_timer(peer) {
-            return peer.is_clean() && self.lacks_timer() && self.prefers_clean_node();
+            return peer.has_no_penalty() && self.lacks_timer() && self.prefers_node_without_penalty();
         }
         // A node that keeps losing the output gets it back at once only the first time.
-        peer.is_clean() || self.seeks_timer() && self.state.output.timer.elections <= 1
+        peer.has_no_penalty() || self.seeks_timer() && self.state.output.timer.elections <= 1
     }
 }

@@ -1,23 +1,24 @@
-//! The promise behind a lease: for how long a node elects no other leader after it has confirmed
-//! one. These rules let the nodes have different election timeouts, so that new firmware can change
-//! the timeout node by node.
+//! The promise behind a lease: how long a node refuses to elect another leader after it has
+//! confirmed the current one. These rules allow different election timeouts in one cluster, so that
+//! a rolling firmware update can change the timeout.
 //!
-//! 1. A leader names its timeout in each request, and a follower promises at least that. Otherwise
-//!    a leader with a longer timeout than most nodes would have no lease.
-//! 2. A node stores its promise before it gives it, and waits as long after a restart. Otherwise
+//! 1. A leader includes its timeout in each request, and a follower promises at least that long.
+//!    Otherwise a leader with a longer timeout than most nodes would have no lease.
+//! 2. A node persists its promise before making it, and waits that long after a restart. Otherwise
 //!    firmware with a shorter timeout would vote too early. It shortens the stored promise only
-//!    when the longer one has run out.
-//! 3. A leader that must wait for the end of earlier leases waits as long as its promise.
+//!    when the longer one has expired.
+//! 3. A leader that must wait for earlier leases to expire waits for the length of its promise.
 //! 4. A leader hands over at once only if the successor is known to wait long enough. Otherwise it
-//!    first waits for the end of all leases itself.
-//! 5. A witness promises nothing. So a leader that counts its vote lets the next term begin early,
-//!    by a handover or a renewal, only when the other nodes have promised for the whole lease.
-//!    Otherwise the witness could elect a node with an entry of that term and a short timeout.
+//!    first waits until all leases have expired.
+//! 5. A witness makes no promise. So a leader that counts its vote lets the next term start early,
+//!    by a handover or a renewal, only when the other nodes have made promises that cover the whole
+//!    lease. Otherwise the witness could elect a node with an entry of that term and a short
+//!    timeout.
 //! 6. Leaders up to version 0.1.4 renew their term without that wait. So with a witness, a vote for
 //!    a successor is a promise, too.
 //!
-//! Versions 0.1.0 and 0.1.1 name no timeout, and promise their own. They store only that they have
-//! made a promise, but not its length. A node that starts on such a log assumes its present
+//! Versions 0.1.0 and 0.1.1 send no timeout, and promise their own. They store only that they have
+//! made a promise, but not its length. A node that starts on such a log assumes its current
 //! timeout.
 
 use crate::base::node_set::NodeSet;
@@ -26,7 +27,7 @@ use crate::planted::Planted;
 use crate::raft::Raft;
 
 impl Raft<'_> {
-    /// Passes in [`Recovery::promise`](crate::Recovery::promise). Call it directly after
+    /// Passes in [`Recovery::promise`](crate::Recovery::promise). Call it right after
     /// [`new`](Self::new), with the same time.
     pub fn restore_promise(&mut self, now: Instant, promise: Duration) {
         if self.has_fault(Planted::ForgetPromise) {
@@ -42,7 +43,7 @@ impl Raft<'_> {
         self.lock_votes(now + promise);
     }
 
-    /// Returns the voters that confirm this leader, but promise too little for its lease.
+    /// Returns the voters that confirm this leader, but whose promise is too short for its lease.
     #[doc(hidden)]
     pub fn voters_without_promise(&self) -> NodeSet {
         let needs_promises = self.leads().is_some() && self.config.lease_drift.is_some();
@@ -67,7 +68,7 @@ impl Raft<'_> {
             return;
         }
         let before = self.promise();
-        // A leader that names no timeout may still use the longer one of this node's earlier
+        // A leader that sends no timeout may still use the longer one of this node's earlier
         // firmware, so the promise stays.
         let length = if asked == 0 { before } else { self.config.election_timeout.max(Duration(asked.into())) };
         self.store_promise(length);
@@ -95,7 +96,7 @@ impl Raft<'_> {
     }
 
     /// Changes the stored promise, unless a longer one still runs. Confirmations and vote requests
-    /// leave only when it is durable.
+    /// are sent only when it is durable.
     fn store_promise(&mut self, length: Duration) {
         if length >= self.promise() || self.state.output.locked_until <= self.now + length {
             self.state.hard.set_promise(micros(length));
@@ -124,7 +125,7 @@ impl Raft<'_> {
     }
 
     /// Returns when this leader may tell `successor` to take over: at once, or when no timer of
-    /// this leader or an earlier one drives an output any more.
+    /// this leader or an earlier one can still drive an output.
     pub(crate) fn handover_time(&self, successor: NodeId) -> Instant {
         if self.has_fault(Planted::HandOverEarly) || self.has_fault(Planted::KeepLease) {
             return Instant(0);
@@ -145,14 +146,14 @@ impl Raft<'_> {
         !self.has_witness_vote() || self.members().is_quorum(self.config.without_witness(promised))
     }
 
-    /// Returns whether a planted fault disables rules 5 and 6.
+    /// Returns whether an injected bug disables rules 5 and 6.
     fn skips_promises(&self) -> bool {
         self.has_fault(Planted::SkipPromises) || self.has_fault(Planted::ForgetWitnessLease)
     }
 }
 
 /// Returns a promise in microseconds, as messages and records contain it. One that does not fit is
-/// shortened, and then supports no lease.
+/// clamped, and then supports no lease.
 fn micros(length: Duration) -> u32 {
     u32::try_from(length.0).unwrap_or(u32::MAX)
 }

@@ -1,17 +1,17 @@
-//! A renewal: the holder begins the next term itself, and drives on meanwhile.
+//! Term renewal: the active node starts the next term itself, and keeps driving the output.
 //!
-//! The vote of a witness counts for one term, in which entries may exist on the leader only. So the
+//! A witness's vote counts for one term, in which entries may exist on the leader only. So the
 //! leader needs another term when the silent node is back: see `raft/members/witness.rs`. No other
-//! node can drive before the lease of the old term ends, so the holder may use all of it:
+//! node can drive before the old term's lease expires, so the lease holder may use all of it:
 //!
-//! 1. The leader has waited for earlier leases, and the other nodes have promised for its own: see
-//!    `promise.rs`. It locks its votes until the end of that lease, and asks for votes as its own
-//!    successor.
-//! 2. Its output lease goes on up to that end. It serves no reads with the old lease, because a
-//!    node that the witness elects commits entries without a wait.
-//! 3. If it wins, it need not wait. Its handovers wait for the ends of both terms.
+//! 1. The leader has waited for earlier leases, and the other nodes' promises cover its own lease:
+//!    see `promise.rs`. It locks its votes until the end of that lease, and asks for votes as its
+//!    own successor.
+//! 2. Its output lease continues until then. It serves no reads with the old lease, because a node
+//!    that the witness elects commits entries without waiting.
+//! 3. If it wins, it need not wait. Its handovers wait for the leases of both terms to expire.
 //!
-//! If it does not win, its lease ends as usual. `Lease.lean` calls this `renewal`.
+//! If it does not win, its lease expires as usual. `Lease.lean` calls this `renewal`.
 
 use crate::planted::Planted;
 use crate::raft::Raft;

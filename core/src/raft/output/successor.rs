@@ -1,5 +1,6 @@
-//! Who drives next: the offer of a leader that has lost the output, the order of successors, and
-//! the order of candidates. These rules only choose among leaders, so safety needs none of them.
+//! Choosing the next active node: the offer that a leader makes after losing the output, the order
+//! of successors, and the order of candidates. These rules only choose among leaders, so safety
+//! does not depend on them.
 
 use crate::base::node_set::NodeSet;
 use crate::base::types::{Duration, NodeId};
@@ -9,7 +10,7 @@ use crate::raft::replication::progress::{Progress, ReplicationMode};
 use crate::raft::replication::transfer::Tick;
 use crate::report::event::Role;
 
-/// The id from which equal successors count, unless the nodes take turns.
+/// The first id in a tie between successors, unless the nodes rotate.
 pub(crate) const LOWEST_ID: u8 = 0;
 
 // The offer.
@@ -24,16 +25,16 @@ impl Raft<'_> {
         if self.ring.reader().lease() > 0 {
             self.count_tick_with_output();
         }
-        self.tick_plan.map_or(Tick::GoesOn, |tick| tick(self))
+        self.tick_plan.map_or(Tick::Continues, |tick| tick(self))
     }
 
     /// Offers the output to a ready node, if this leader has lost it or cannot drive.
     #[inline(never)]
     pub(super) fn offer_output(&mut self) -> Tick {
-        let Some(successor) = self.successor_for_offer() else { return Tick::GoesOn };
+        let Some(successor) = self.successor_for_offer() else { return Tick::Continues };
         if self.can_release_to(successor) && !self.are_outputs_off() {
             self.plan_offer(successor);
-            return Tick::GoesOn;
+            return Tick::Continues;
         }
         self.begin_transfer(successor);
         Tick::Ends
@@ -43,31 +44,31 @@ impl Raft<'_> {
     fn successor_for_offer(&mut self) -> Option<NodeId> {
         let output = &self.state.output;
         let cannot_drive = !self.can_drive() || output.lease.awaits_application() && output.fitness.is_behind();
-        let is_due =
-            self.state.role == Role::Leader && (cannot_drive || self.prefers_clean_node() || self.seeks_timer());
+        let is_due = self.state.role == Role::Leader
+            && (cannot_drive || self.prefers_node_without_penalty() || self.seeks_timer());
         if !is_due || !self.state.leading.can_transfer(self.now) {
             return None;
         }
-        // An earlier choice stands while that node is ready.
+        // An earlier choice is kept while that node is ready.
         let ready = self.ready_peers(self.config.heartbeat_interval.times(2));
         if self.transfer_target().is_some_and(|chosen| ready.contains(chosen)) {
             return None;
         }
-        // The nodes take turns, so that two faulty ones do not pass the output back and forth.
+        // The nodes rotate, so that two faulty ones do not pass the output back and forth.
         let from = if self.has_fault(Planted::ForgetLapses) { LOWEST_ID } else { self.config.id.get() };
         let successor = self.best_successor(ready, from)?;
         #[cfg(not(feature = "time"))]
-        let is_preferred = self.peer(successor)?.is_clean();
+        let is_preferred = self.peer(successor)?.has_no_penalty();
         #[cfg(feature = "time")]
         let is_preferred = {
             let peer = self.peers.get(self.peer_index(successor)?)?;
-            if cannot_drive { peer.is_clean() } else { self.is_better_holder(peer) }
+            if cannot_drive { peer.has_no_penalty() } else { self.is_better_active_node(peer) }
         };
         let is_preferred = is_preferred && !self.has_fault(Planted::PauseForCleanNode);
         let is_better = if cannot_drive {
-            is_preferred || self.has_led_long_enough()
+            is_preferred || self.has_backoff_elapsed()
         } else {
-            // Without a release, nobody would drive for an election timeout.
+            // Without a release, the output would be off for an election timeout.
             is_preferred && (self.can_release_to(successor) || self.config.lease_drift.is_none())
         };
         is_better.then_some(successor)
@@ -76,16 +77,17 @@ impl Raft<'_> {
 
 // The order of successors.
 impl Raft<'_> {
-    /// Returns the best peer in `nodes` that can take over: one with its timer, then a clean one,
-    /// then the one with the most complete log. Among equals it is the first from the id `from` on.
+    /// Returns the best peer in `nodes` that can take over: one with its timer, then one without a
+    /// penalty, then the one with the most complete log. A tie goes to the first id at or after
+    /// `from`.
     ///
-    /// Only an offer begins at this node. If a transfer did, the output would run ahead of a
-    /// person who updates one board after the other.
+    /// Only an offer starts the rotation at this node. If a transfer did, the output would keep
+    /// moving to the next board that a technician is about to update.
     #[inline(never)]
     pub(crate) fn best_successor(&self, nodes: NodeSet, from: u8) -> Option<NodeId> {
         let mut best = None;
         for peer in self.peers.iter().filter(|peer| nodes.contains(peer.node) && self.can_succeed(peer)) {
-            let rank = (self.standing(peer), peer.matched, peer.node.get() >= from);
+            let rank = (self.successor_rank(peer), peer.matched, peer.node.get() >= from);
             if best.is_none_or(|(best_rank, _)| rank > best_rank) {
                 best = Some((rank, peer.node));
             }
@@ -93,8 +95,8 @@ impl Raft<'_> {
         best.map(|(_, node)| node)
     }
 
-    /// Returns the peers that are *ready*: they have responded `within` this time, have said that
-    /// they are fit, and do not lag.
+    /// Returns the peers that are *ready*: they have responded `within` this time, have reported
+    /// that they are fit, and do not lag.
     #[inline(never)]
     pub(super) fn ready_peers(&self, within: Duration) -> NodeSet {
         let is_fit = |peer: &Progress| peer.capabilities.is_some() && !peer.is_unfit();
@@ -125,12 +127,12 @@ impl Raft<'_> {
 
 // The order of candidates.
 impl Raft<'_> {
-    /// Returns the least time that this follower adds to its election timeout, so that better nodes
-    /// ask for votes first.
+    /// Returns the minimum delay that this follower adds to its election timeout, so that better
+    /// nodes ask for votes first.
     ///
-    /// A node that is behind, has a penalty or lacks its timer adds the most that chance may add
-    /// for any node. So the bound of a takeover holds after any history. An unfit node comes after
-    /// these. It must still be able to win: it alone may have the newest log, or all may be unfit.
+    /// A node that is behind, has a penalty or lacks its timer adds the maximum random jitter. So
+    /// the failover time bound holds after any history. A node that is not fit waits longer still.
+    /// It must still be able to win: it alone may have the newest log, or no node may be fit.
     pub(crate) fn campaign_delay(&self) -> Duration {
         let longest_random = self.config.election_jitter();
         if !self.can_drive() {

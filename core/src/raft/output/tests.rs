@@ -1,4 +1,4 @@
-//! The edges of these rules that a whole cluster rarely reaches, on single nodes.
+//! Single-node tests of edge cases that a whole cluster rarely reaches.
 
 use crate::raft::tests::{NOW, config, id, leader, start_as, stored};
 use crate::wire::TimeoutNow;
@@ -131,7 +131,7 @@ fn only_a_successor_pauses_after_an_early_lapse_before_it_hands_over_again() {
             raft.start_election()
         }
         raft.become_leader();
-        assert_eq!(raft.has_led_long_enough(), !is_successor);
+        assert_eq!(raft.has_backoff_elapsed(), !is_successor);
     }
 }
 

@@ -1,4 +1,4 @@
-//! Stands in for `local_timer.rs` without the feature `time`. No node lacks its timer.
+//! Stubs for `local_timer.rs` without the feature `time`. No node lacks its timer.
 
 use crate::base::capabilities::Capabilities;
 use crate::raft::Raft;
@@ -12,8 +12,8 @@ impl Raft<'_> {
         false
     }
 
-    pub(super) fn standing(&self, peer: &Progress) -> bool {
-        peer.is_clean()
+    pub(super) fn successor_rank(&self, peer: &Progress) -> bool {
+        peer.has_no_penalty()
     }
 
     pub(super) const fn with_timer(&self, reported: Capabilities) -> Capabilities {

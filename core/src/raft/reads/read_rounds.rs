@@ -67,6 +67,6 @@ pub(crate) struct PeerRead {
 }
 
 impl PeerRead {
-    /// The round of a request that has got its response. It never completes.
+    /// The round of a request that was answered. It never completes.
     pub(super) const ANSWERED: u64 = u64::MAX;
 }

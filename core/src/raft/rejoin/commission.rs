@@ -1,9 +1,9 @@
-//! The first start that a person confirms. Blank boards cannot tell a first start from the loss of
-//! all logs, or from a second board in the place of the only one with a log.
+//! Commissioning: an operator confirms the first start. Blank boards cannot distinguish a first
+//! start from the loss of all logs, or from a second board in place of the only one with a log.
 //!
 //! No blank board votes without a bootstrap id, and only the lowest voter with a log chooses one:
-//! see `ask_all.rs`. With a commission, it does so in the call of a person instead of by itself.
-//! Nothing else remembers that call, so it cannot begin a later cluster.
+//! see `ask_all.rs`. With commissioning, it does so during the operator's call, not automatically.
+//! The call is not stored, so it cannot start a later cluster.
 
 use crate::base::types::{Instant, NodeId};
 use crate::raft::Raft;
@@ -12,13 +12,13 @@ use crate::report::event::Role;
 use crate::wire::Recover;
 
 impl Raft<'_> {
-    /// Lets blank nodes begin a new cluster only after [`commission`](Self::commission). Call it on
+    /// Lets blank nodes start a new cluster only after [`commission`](Self::commission). Call it on
     /// all nodes, right after [`new`](Self::new). It has no effect on a node with a log.
     pub const fn require_commission(&mut self) {
         self.state.joining.needs_commission = true;
     }
 
-    /// Begins a new cluster, if this node reports [`Wait::Commission`](crate::Wait::Commission)
+    /// Starts a new cluster, if this node reports [`Wait::Commission`](crate::Wait::Commission)
     /// with its own id.
     ///
     /// # Errors
@@ -37,7 +37,7 @@ impl Raft<'_> {
         Ok(())
     }
 
-    /// Returns the node on which a person must confirm the start of a cluster that seems new, if
+    /// Returns the node on which an operator must confirm the start of a cluster that seems new, if
     /// nothing else is missing.
     pub(super) fn node_to_commission(&self) -> Option<NodeId> {
         let is_due =
@@ -46,8 +46,8 @@ impl Raft<'_> {
     }
 
     /// Returns whether the bootstrap id of a voter without entries shows that its cluster may
-    /// begin. A commission needs a response to this node: a request may be of a cluster that was
-    /// lost since.
+    /// start. Commissioning needs a response to this node: a request may come from a cluster that
+    /// was lost since.
     pub(super) const fn shows_commission(&self, state: &Recover) -> bool {
         !self.state.joining.needs_commission || state.nonce == self.state.recovering.nonce
     }

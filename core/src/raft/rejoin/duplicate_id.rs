@@ -1,4 +1,4 @@
-//! Detection of two running nodes with one id, for instance a spare board with a copied
+//! Detection of two running nodes with the same id, for instance a spare board with a copied
 //! configuration. Two such nodes would vote twice, so two leaders could win one term.
 //!
 //! Every message carries the instance number of its sender, see `base/instance.rs`. After a
@@ -9,8 +9,8 @@
 //! Detection takes 64 heartbeat intervals. A node with a blank medium does no harm in the meantime:
 //! it must recover first, and the response of a peer that still hears the other node does not
 //! count. A node with a log can vote at once, so stores refuse a copy from another board. Two nodes
-//! with logs have the same number in one case of 64, and always if they draw the same random
-//! numbers. They are then detected after one of them restarts with another number.
+//! with logs have the same number with a probability of 1 in 64, and always if they draw the same
+//! random numbers. They are then detected after one of them restarts with another number.
 
 use crate::base::division::divide;
 use crate::base::instance::may_have_lost_log;

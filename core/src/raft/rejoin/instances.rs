@@ -31,9 +31,9 @@ impl Instances {
         current.wrapping_sub(self.interval) > 3
     }
 
-    /// Records that the sender of the last message has no log. It then counts as the newer of the
-    /// two nodes, even if it was heard first. But the message may be a late one from a recovery
-    /// that has ended, so it does not take the place of a node whose number shows that it has no
+    /// Records that the sender of the last message has no log. The sender then counts as the newer
+    /// of the two nodes, even if it was heard first. But the message may be a late one from a
+    /// recovery that has ended, so it does not displace a node whose number shows that it has no
     /// log.
     pub(super) const fn note_missing_log(&mut self) {
         if self.last == self.previous && !shows_missing_log(self.newest) {

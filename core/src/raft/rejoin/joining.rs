@@ -1,17 +1,17 @@
-//! The state of a node that outlasts its recovery requests.
+//! The join state that a node keeps across recovery requests.
 
-/// How this node may become a voter, and how far it has got.
+/// How this node may become a voter, and its progress.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Joining {
     /// Whether this node recovers, or the record that ends its recovery is not durable yet.
     pub(super) is_recovering: bool,
-    /// Whether a node of this cluster has said that it has more than the first entry.
+    /// Whether a node of this cluster has reported that it has more than the first entry.
     pub(super) has_known_log: bool,
-    /// Whether a new cluster begins only when a person confirms it.
+    /// Whether a new cluster starts only when an operator confirms it.
     pub(super) needs_commission: bool,
-    /// Whether the driver keeps the generations in its snapshots.
+    /// Whether the caller keeps the generations in its snapshots.
     pub(super) knows_generations: bool,
-    /// Whether the configuration keeps the cluster from its first new generation.
+    /// Whether the configuration prevents the cluster from using generations.
     pub(super) holds_generations: bool,
 }
 
@@ -33,10 +33,10 @@ impl Joining {
         self.knows_generations
     }
 
-    /// Returns this state without what no rule uses, for the explorer. The log is durable up to
-    /// `durable`.
+    /// Returns this state without the parts that no rule reads, for the explorer. The log is
+    /// durable up to `durable`.
     #[cfg(feature = "planted-faults")]
-    pub(crate) fn essence(&self, durable: crate::LogIndex) -> Self {
+    pub(crate) fn canonical(&self, durable: crate::LogIndex) -> Self {
         Self { is_recovering: false, has_known_log: self.has_known_log && durable == crate::LogIndex::ZERO, ..*self }
     }
 }

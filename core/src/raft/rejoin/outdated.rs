@@ -1,9 +1,9 @@
-//! Outdated logs: those that lack a committed change of the voters.
+//! Outdated logs: logs that lack a committed voter change.
 //!
 //! A change needs a majority of the outgoing voters, so a node with an outdated log normally gets
-//! no quorum. But a spare from the factory, an old board or a copy of a log takes the place of a
-//! voter that had the change. If such a log names a pair, a blank board with the other id is all
-//! that it needs. No leader corrects it if its node was removed.
+//! no quorum. But a factory-provisioned spare, an old board or a copy of a log can replace a voter
+//! that had the change. If such a log lists two voters, a blank board with the other id is all that
+//! it needs. No leader corrects it if its node was removed.
 //!
 //! ```text
 //!   the voters were 0, 1     the voters are 0, 2     node 1 starts from an old log
@@ -11,21 +11,21 @@
 //!   node 1: "voters 0, 1"  <---  blank board with id 0  --->  node 2: "voters 0, 2"
 //! ```
 //!
-//! Only the blank board hears both logs, so it must not help to elect node 1.
+//! Only the blank board hears from both nodes, so it must not help to elect node 1.
 //!
 //! # The rules
-//! 1. A recovering board waits for each node with a log that it hears, until a response of that
-//!    node counts. Meanwhile it grants no vote, and does not recover by the rules of `ask_all.rs`.
-//!    No response counts while its sender hears another board with the same id. So an outdated
-//!    node, which hears no other board, would otherwise be the only one that is believed.
-//! 2. A board without a seat helps a candidate only if that has the newest log that the board knows
-//!    of, or has responded with voters that are not outdated. By the rules of `ask_all.rs`, a board
-//!    votes for no older log anyway.
+//! 1. A recovering board waits for a response that counts from every node with a log that it hears.
+//!    Meanwhile it grants no vote, and does not recover by the rules of `ask_all.rs`. No response
+//!    counts while its sender hears another board with the same id. Without this rule, only an
+//!    outdated node, which hears no such board, would be trusted.
+//! 2. A board without a seat helps a candidate only if the candidate has the newest log that the
+//!    board knows of, or has responded with voters that are not outdated. By the rules of
+//!    `ask_all.rs`, a board votes for no older log anyway.
 //!
-//! # Why the cluster goes on
-//! A node that falls silent is no longer waited for. A candidate with an outdated log lacks a
-//! committed entry, so it must not win in any case. All other candidates get their help as soon as
-//! they have responded.
+//! # Why the cluster stays live
+//! The board stops waiting for a node that goes silent. A candidate with an outdated log lacks a
+//! committed entry, so it must not win in any case. All other candidates get the board's help as
+//! soon as they have responded.
 //!
 //! The rules only withhold votes, so the proofs hold with them. They cannot protect a board that
 //! hears no newer log: to that board, the outdated node looks like the partner in a correct repair.
@@ -37,7 +37,7 @@ use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::wire::Recover;
 
-/// What the responses to a recovering node have said about the logs of their senders.
+/// What the responses to a recovering node have revealed about the logs of their senders.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct PeerLogs {
     /// The nodes whose last response showed a log of this cluster, whether it counted or not.
@@ -83,7 +83,7 @@ impl Raft<'_> {
         heard.difference(self.state.recovering.answered)
     }
 
-    /// Returns whether this board, which has no seat, may say so to a candidate with this last
+    /// Returns whether this board, which has no seat, may report that to a candidate with this last
     /// entry.
     pub(crate) fn may_help_without_seat(&self, candidate: NodeId, last: EntryId) -> bool {
         let mut is_current = self.is_newest(last) || self.state.recovering.logs.current.contains(candidate);

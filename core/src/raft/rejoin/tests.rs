@@ -1,4 +1,4 @@
-//! The edges of these rules that a whole cluster rarely reaches, on single nodes.
+//! Single-node tests of edge cases that a whole cluster rarely reaches.
 
 use std::vec::Vec;
 

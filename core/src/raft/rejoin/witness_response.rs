@@ -1,12 +1,12 @@
 //! What a recovering node learns from the witness: its last vote, or that it is blank. Rule 3 of
-//! `founder.rs` says when a blank one is a founder.
+//! `founder.rs` defines when a blank witness is a founder.
 
 use crate::base::types::{NodeId, Term};
 use crate::raft::Raft;
 use crate::wire::{Mark, WitnessResponse};
 
 impl Raft<'_> {
-    /// Handles the response of the witness to a recovery request.
+    /// Handles the witness's response to a recovery request.
     pub(crate) fn handle_witness_in_recovery(&mut self, from: NodeId, response: &WitnessResponse, mark: Mark) {
         if !self.needs_recovery_responses() || response.nonce != self.state.recovering.nonce || self.is_vote_locked() {
             return;
@@ -21,7 +21,7 @@ impl Raft<'_> {
         self.note_recovery_response(from, response.vote.is_none());
     }
 
-    /// Records the challenge of a blank witness, unless this node has begun its second request.
+    /// Records the challenge of a blank witness, unless this node has started its second request.
     fn note_blank_witness(&mut self, challenge: u32) {
         if !self.state.hard.is_voter && !self.state.recovering.is_second && !self.knows_entry() {
             self.state.recovering.support.first_witness = challenge;
@@ -33,7 +33,7 @@ impl Raft<'_> {
         challenge == self.state.recovering.support.first_witness && !self.state.generations.is_used()
     }
 
-    /// Takes no witness for a founder any more.
+    /// Stops treating any witness as a founder.
     pub(crate) const fn forget_founding_witness(&mut self) {
         self.state.recovering.support.first_witness = 0;
     }

@@ -1,5 +1,5 @@
 //! The responses of a follower. It acknowledges only entries that are durable, so a response is
-//! built when the link can take it, not when the append arrives.
+//! built when the link can accept it, not when the append arrives.
 
 use crate::base::types::{LogIndex, NodeId};
 use crate::planted::Planted;
@@ -104,7 +104,7 @@ impl Raft<'_> {
         Some(Message::SnapshotResponse(SnapshotResponse { pipeline, last, received }))
     }
 
-    /// Returns the number of bytes that the ring and the store can take now.
+    /// Returns the number of bytes that the ring and the store can accept now.
     fn receive_credit(&mut self) -> u32 {
         u32::try_from(self.ring.room().min(self.free_in_store())).unwrap_or(u32::MAX)
     }

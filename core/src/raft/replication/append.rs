@@ -39,8 +39,8 @@ impl Raft<'_> {
         interruption
     }
 
-    /// Returns whether this node recovers, and may take no entries yet. It then responds, so that
-    /// the leader at least learns that it runs.
+    /// Returns whether this node recovers, and may not accept entries yet. It then responds, so
+    /// that the leader at least learns that it is running.
     fn declines_entries(&mut self) -> bool {
         let declines = !self.state.hard.is_voter && !self.can_take_entries();
         if declines {
@@ -108,8 +108,8 @@ impl Raft<'_> {
         }
     }
 
-    /// Compares an entry of the log with the leader's. Equal terms are not enough: a node that lost
-    /// its log may have led the same term twice.
+    /// Compares a log entry with the leader's. Equal terms are not enough: a node that lost its log
+    /// may have led the same term twice.
     fn compare(&self, index: LogIndex, leader: Fingerprint) -> EntryMatch {
         let is_committed = index <= self.committed();
         let is_same = match self.term_of(index) {
@@ -168,7 +168,7 @@ impl Raft<'_> {
         None
     }
 
-    /// Returns whether an entry of the log is not yet known to match the leader's.
+    /// Returns whether a log entry is not yet known to match the leader's.
     fn may_differ(&self, index: LogIndex) -> bool {
         if self.has_fault(Planted::AlwaysTruncate) {
             return true;
@@ -225,7 +225,7 @@ impl Raft<'_> {
         let (mut rest, mut index) = (remaining.records, remaining.index);
         let newest = self.state.terms.last_term();
         let mut check = HeaderCheck::new(remaining.prev_term.max(newest), self.state.hard.term);
-        // The leader sends no more than this node said it can take, so one pass is normally enough.
+        // The leader sends no more than this node reported as free, so one pass is normally enough.
         while !rest.is_empty() {
             check.is_at_capabilities = false;
             let accepted = match self.can_write(rest) {
@@ -276,7 +276,7 @@ impl Raft<'_> {
     }
 
     /// Counts entries that were not appended, and schedules a response that tells the leader how
-    /// far the log got.
+    /// far the log extends.
     fn reject_entries(&mut self, error: AppendError) {
         let is_full = error == AppendError::Full;
         count(if is_full { &mut self.refusals.ring_full } else { &mut self.refusals.record });
@@ -284,7 +284,7 @@ impl Raft<'_> {
     }
 }
 
-/// The result of comparing an entry of the log with the leader's.
+/// The result of comparing a log entry with the leader's.
 enum EntryMatch {
     /// The entries are equal.
     Same,
@@ -329,8 +329,8 @@ struct HeaderCheck {
     /// Whether the last entry has an earlier term than the one before it, or a later one than this
     /// node. No correct leader sends it.
     is_invalid: bool,
-    /// Whether the last entry is of the kind `Capabilities`. That kind also raises generations,
-    /// which may take the seat of this board, so such an entry is appended by itself.
+    /// Whether the last entry is of kind `Capabilities`. That kind also raises generations, which
+    /// may take the seat of this board, so such an entry is appended by itself.
     is_at_capabilities: bool,
 }
 

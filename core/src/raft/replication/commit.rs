@@ -1,8 +1,8 @@
 //! The commit rule (Raft paper, figure 2 and section 5.4.2): a leader commits an entry of its own
 //! term that a quorum has stored, and with it all earlier entries.
 //!
-//! A full log needs two exceptions, because it has no space for an entry of the new term: see
-//! `commits_earlier_terms` for two voters, and `stored_commit.rs`.
+//! There are two exceptions for a full log, because it has no space for an entry of the new term:
+//! see `commits_earlier_terms` for two voters, and `stored_commit.rs`.
 
 use crate::base::node_set::NodeSet;
 use crate::base::types::{LogIndex, NodeId};
@@ -93,9 +93,9 @@ impl Raft<'_> {
     /// can lead next, and both have the entries. `Pair.lean` proves it without generations.
     ///
     /// A node normally has generations, and the rule is not proved for them. It then uses the rule
-    /// only if the cluster would otherwise stop: the log or the ring of the other voter is full.
-    /// It never uses it while a change of voters ends, because an outgoing voter could still be
-    /// elected with the help of a blank board (`EarlierTerms.lean`).
+    /// only if the cluster would otherwise stop: the log or the ring of the other voter is full. It
+    /// never uses it while a voter change ends, because an outgoing voter could still be elected
+    /// with the help of a blank board (`EarlierTerms.lean`).
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     fn commits_earlier_terms(&self) -> bool {
         if self.has_fault(Planted::CommitByCounting) {

@@ -1,4 +1,4 @@
-//! What a follower knows about its leader, and what it has yet to tell it.
+//! What a follower knows about its leader, and the responses that are due.
 
 use crate::base::capabilities::Capabilities;
 use crate::base::types::{EntryId, LogIndex};
@@ -62,7 +62,7 @@ impl Following {
         self.confirm_round
     }
 
-    /// Returns whether the leader has this feature; `None` until it has said so.
+    /// Returns whether the leader has this feature; `None` until it has reported its features.
     pub(crate) fn leader_has(&self, feature: Capabilities) -> Option<bool> {
         self.capabilities.map(|leader| leader.has(feature))
     }

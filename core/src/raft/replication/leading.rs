@@ -14,7 +14,7 @@ pub(crate) struct Leading {
     pub(super) ahead: NodeSet,
     pub(super) ticks_without_commit: u16,
     /// The heartbeat ticks since the election.
-    pub(super) ticks_in_office: u32,
+    pub(super) ticks_as_leader: u32,
     /// The position up to which the leader's own log was durable at the last tick.
     last_flushed: Position,
     /// When that position last moved.
@@ -28,7 +28,7 @@ pub(crate) struct Leading {
 }
 
 impl Leading {
-    /// Begins a term whose first entry is `first_index`.
+    /// Starts a term whose first entry is `first_index`.
     pub(super) fn begin(&mut self, now: Instant, first_index: LogIndex, flushed: Position) {
         *self = Self {
             first_index,
@@ -41,7 +41,7 @@ impl Leading {
     }
 
     pub(super) const fn count_tick(&mut self) {
-        self.ticks_in_office = self.ticks_in_office.saturating_add(1);
+        self.ticks_as_leader = self.ticks_as_leader.saturating_add(1);
     }
 
     /// Counts a tick in which entries wait to be committed, or starts to count again.
@@ -58,7 +58,7 @@ impl Leading {
         now - self.flush_moved_at
     }
 
-    /// Begins a transfer. If one is in progress, its deadline stays: commands are refused so long.
+    /// Starts a transfer. If one is in progress, its deadline stays: commands are refused so long.
     pub(super) const fn begin_transfer(&mut self, successor: NodeId, deadline: Instant) {
         if self.successor.is_none() {
             self.transfer_deadline = deadline;
@@ -72,7 +72,7 @@ impl Leading {
     pub(crate) const fn normalize(&mut self, now: Instant, transfer_deadline: Instant) {
         self.flush_moved_at = now;
         self.ticks_without_commit = 0;
-        self.ticks_in_office = 0;
+        self.ticks_as_leader = 0;
         self.transfer_deadline = transfer_deadline;
         self.no_transfer_before = Instant(0);
     }
@@ -80,7 +80,7 @@ impl Leading {
     /// Returns this state without its position in the ring, and without `ahead`, which only saves a
     /// look at the peers.
     #[cfg(feature = "planted-faults")]
-    pub(crate) fn essence(&self) -> Self {
+    pub(crate) fn canonical(&self) -> Self {
         Self { last_flushed: Position::default(), ahead: NodeSet::EMPTY, ..*self }
     }
 
@@ -89,8 +89,8 @@ impl Leading {
         self.first_index
     }
 
-    pub(crate) const fn ticks_in_office(&self) -> u32 {
-        self.ticks_in_office
+    pub(crate) const fn ticks_as_leader(&self) -> u32 {
+        self.ticks_as_leader
     }
 
     /// Returns the number of ticks for which entries have waited to be committed.

@@ -1,11 +1,11 @@
-//! The no-op entry with which a leader begins its term (Raft paper, section 8), in bounded space.
+//! The no-op entry with which a leader starts its term (Raft paper, section 8), in bounded space.
 //!
 //! Only a snapshot frees space, and it needs entries that are committed and applied. If elections
 //! follow each other without that, for instance because a command resets every node that applies
 //! it, their no-ops would fill the log, and no leader could commit anything again.
 //!
 //! So after many such terms, or if the log is full, a leader appends a *provisional* no-op. The
-//! next leader puts its own one in its place, and the log does not grow.
+//! next leader replaces it with its own, and the log does not grow.
 //!
 //! ```text
 //!   leader of term 8    ... 7 7 (8)       on a quorum: all entries before it are committed
@@ -14,15 +14,15 @@
 //! ```
 //!
 //! # Why a leader may replace it
-//! Let the logs keep the replaced no-ops, so that the second line is `7 7 (8) (9)`. These logs
-//! follow the rules of Raft: the leader only appends, and a quorum with `(9)` commits all of it.
-//! The real logs are a shorter form of them, without each provisional no-op that another one
+//! Suppose that the logs kept the replaced no-ops, so that the second line is `7 7 (8) (9)`. These
+//! logs follow the rules of Raft: the leader only appends, and a quorum with `(9)` commits all of
+//! it. The real logs are a shorter form of them, without each provisional no-op that another one
 //! follows. Both forms give the same result in an election, because they end with the same term,
-//! and two logs that end with the same term are beginnings of the same leader's log.
+//! and two logs that end with the same term are prefixes of the same leader's log.
 //!
-//! It remains that no node may know an entry as committed that is replaced later. So the commit
-//! index reaches a provisional no-op only together with an entry after it. Every later leader has
-//! that entry or its replacement, so its log does not end with this no-op.
+//! One condition remains: no node may consider an entry committed that is replaced later. So the
+//! commit index reaches a provisional no-op only together with an entry after it. Every later
+//! leader has that entry or its replacement, so its log does not end with this no-op.
 //!
 //! Followers need no rule: they replace an entry that is not committed, as always.
 
@@ -70,8 +70,9 @@ impl Raft<'_> {
         Ok(id)
     }
 
-    /// Returns how many bytes to send from entry `first` on to a peer that takes `sendable` bytes.
-    /// A follower with a full log reports the space of an ordinary no-op, and takes any no-op.
+    /// Returns how many bytes to send from entry `first` on to a peer that accepts `sendable`
+    /// bytes. A follower with a full log reports the space of an ordinary no-op, and accepts any
+    /// no-op.
     pub(super) fn allow_no_op(&self, first: LogIndex, sendable: usize) -> usize {
         let is_no_op = sendable >= HEADER && self.state.terms.is_provisional(first) == Some(true);
         if is_no_op { sendable.max(2 * HEADER) } else { sendable }
@@ -83,7 +84,7 @@ impl Raft<'_> {
     }
 
     /// Appends an ordinary no-op after the provisional one of this leader, once the application has
-    /// shown that it can free the log. Reads, leases and changes of the members wait for it.
+    /// shown that it can free the log. Reads, leases and membership changes wait for it.
     pub(crate) fn confirm_no_op(&mut self) {
         if self.state.role == Role::Leader
             && self.ends_provisionally()
@@ -102,7 +103,7 @@ impl Raft<'_> {
     fn needs_snapshot_first(&self) -> bool {
         let is_short_of_space = match self.state.store.fill() {
             Fill::Low => false,
-            Fill::Half => self.state.leading.ticks_in_office < SNAPSHOT_TICKS,
+            Fill::Half => self.state.leading.ticks_as_leader < SNAPSHOT_TICKS,
             Fill::AlmostFull => true,
         };
         is_short_of_space && self.entries_since_snapshot() > 0

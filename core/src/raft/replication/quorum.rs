@@ -46,7 +46,7 @@ impl Raft<'_> {
         self.is_quorum_of_nodes(self.nodes_where(test, own))
     }
 
-    /// Returns whether these nodes are a quorum. The vote of a witness counts only with this node.
+    /// Returns whether these nodes are a quorum. A witness's vote counts only with this node.
     pub(super) fn is_quorum_of_nodes(&self, nodes: NodeSet) -> bool {
         let nodes = self.with_counted_witness(nodes);
         if self.has_fault(Planted::CommitByNewVoters) {

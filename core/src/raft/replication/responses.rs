@@ -2,7 +2,8 @@
 //! `Progress::matched` are the paper's `nextIndex` and `matchIndex`.
 //!
 //! A leader does not wait for each response. It sends a *pipeline* of appends without gaps, and
-//! begins another one after a refusal. Responses name their pipeline, and late ones are ignored.
+//! starts a new pipeline after a refusal. Responses identify their pipeline, and late ones are
+//! ignored.
 
 use super::progress::{Progress, ReplicationMode};
 use crate::base::types::{LogIndex, NodeId};
@@ -13,7 +14,7 @@ use crate::report::event::{Role, count};
 use crate::wire::{AppendRefusal, AppendResponse, sender_generation, with_generation};
 
 impl Raft<'_> {
-    /// Handles a successful append: records how far the peer has got, and applies the commit rule.
+    /// Handles a successful append: records the peer's progress, and applies the commit rule.
     pub(crate) fn handle_append_response(&mut self, from: NodeId, response: &AppendResponse) {
         let (last, committed, interval) = (self.last(), self.committed(), self.config.heartbeat_interval);
         if response.matched > response.received || response.received > last {
@@ -62,7 +63,7 @@ impl Raft<'_> {
         (self.standing_of(from, generation), with_generation(response.pipeline, generation))
     }
 
-    /// Goes on with what may have waited for the response of a peer in this mode.
+    /// Resumes what may have waited for the response of a peer in this mode.
     fn resume_transfer_or_change(&mut self, mode: ReplicationMode) {
         if self.state.leading.successor.is_some() {
             self.ask_successor();
@@ -115,7 +116,7 @@ impl Raft<'_> {
         }
     }
 
-    /// Begins a new pipeline to each peer. Only its response shows again that the peer follows.
+    /// Starts a new pipeline to each peer. Only its response shows again that the peer follows.
     pub(crate) fn probe_all(&mut self) {
         for peer in self.peers.iter_mut().filter(|peer| peer.mode != ReplicationMode::Snapshot) {
             peer.probe_again(self.now);

@@ -143,7 +143,7 @@ impl Raft<'_> {
         Some(len)
     }
 
-    /// Returns whether a commit index is the only thing to send to `peer`. The driver may wait a
+    /// Returns whether a commit index is the only thing to send to `peer`. The caller may wait a
     /// moment and send it together with new entries.
     pub fn has_only_commit_pending(&self, peer: NodeId) -> bool {
         let peer = self.peer_index(peer).and_then(|peer_index| self.peers.get(peer_index));
@@ -164,7 +164,7 @@ impl Raft<'_> {
     /// of entries up to `last`. Returns the length of the message, or `None` if it should not be
     /// sent any more.
     ///
-    /// `bytes` may be 0 if not even the first entry fits what the peer can take. The message then
+    /// `bytes` may be 0 if not even the first entry fits what the peer can accept. The message then
     /// contains only the commit index, which may let the peer free space. The entries are retried
     /// later.
     pub fn finish_append(

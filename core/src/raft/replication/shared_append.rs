@@ -1,4 +1,4 @@
-//! One append for several followers, for drivers that have a single buffer.
+//! One append for several followers, for engines with a single buffer.
 
 use super::progress::{Progress, ReplicationMode};
 use crate::base::types::{Fingerprint, LogIndex, NodeId};
@@ -9,11 +9,11 @@ use crate::wire::Append;
 
 impl Raft<'_> {
     /// Turns an append into the next message for another peer, if that peer needs the same entries
-    /// now. So a driver with one buffer copies and encodes entries once for all followers.
+    /// now. So an engine with one buffer copies and encodes entries once for all followers.
     ///
-    /// `buffer` has the whole message of `batch`, with its entries. Returns whether it is for `to`
-    /// now; if not, nothing has changed, and [`poll_transmit`](Self::poll_transmit) has the next
-    /// message.
+    /// `buffer` contains the whole message of `batch`, with its entries. Returns whether it is for
+    /// `to` now; if not, nothing has changed, and [`poll_transmit`](Self::poll_transmit) returns
+    /// the next message.
     pub fn share_append(&mut self, batch: &RingBatch, to: NodeId, buffer: &mut [u8]) -> bool {
         self.try_share_append(batch, to, buffer).is_some()
     }

@@ -37,7 +37,7 @@ pub(crate) struct StoredCommit {
     index: LogIndex,
     /// The bytes by which the log has grown since. After a start, the whole log counts.
     growth: usize,
-    /// Whether the driver restores the index at the start. If not, none is written.
+    /// Whether the caller restores the index at startup. If not, none is written.
     is_used: bool,
 }
 
@@ -49,7 +49,7 @@ impl StoredCommit {
 
 impl Raft<'_> {
     /// Passes in [`Recovery::committed`](crate::Recovery::committed), and lets the node write its
-    /// commit index from time to time. Call it directly after [`new`](Self::new).
+    /// commit index from time to time. Call it right after [`new`](Self::new).
     ///
     /// Without this call, a cluster can stop after a restart of all nodes if its majority needs a
     /// follower with a full log.
@@ -101,7 +101,7 @@ impl Raft<'_> {
 
     /// Lets a leader commit what it knew to be committed before its restart.
     ///
-    /// A node does not do so at its start. If a command resets each node that applies it, a board
+    /// A node does not do so at startup. If a command resets each node that applies it, a board
     /// would then not even run by itself, for instance to receive corrected firmware.
     pub(super) fn commit_stored(&mut self) {
         if self.state.stored_commit.index > self.committed() {

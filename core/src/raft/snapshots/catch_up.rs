@@ -1,18 +1,18 @@
 //! A follower that needs a snapshot catches up, if necessary at the cost of the clients.
 //!
 //! The leader must keep its snapshot and the entries after it until the follower has them. If it
-//! saved the next snapshot whenever its log is full, a follower on a slow link would begin again
-//! and again. So it saves none while a follower is *catching up*:
+//! saved the next snapshot whenever its log is full, a follower on a slow link would keep starting
+//! over. So it saves none while a follower is *catching up*:
 //!
 //! ```text
-//!            stores a chunk                      has got all committed entries,
-//!   other ------------------> catching up -----> makes no progress for PATIENCE,
-//!     ^                                          or must begin the snapshot again
+//!            stores a chunk                      has all committed entries,
+//!   other ------------------> catching up -----> makes no progress for STALL_TIMEOUTS,
+//!     ^                                          or must restart the snapshot
 //!     '------------------------------------------------------'
 //! ```
 //!
-//! Clients would then fill the log and wait for the whole rest of the transfer. Instead, they get
-//! the last eighth of their space in step with the follower's progress: one half with the snapshot,
+//! Clients would then fill the log and wait for the rest of the transfer. Instead, they get the
+//! last eighth of their space in proportion to the follower's progress: one half with the snapshot,
 //! and one half with the entries after it.
 
 use crate::base::division::divide;
@@ -23,7 +23,7 @@ use crate::raft::replication::progress::{Progress, ReplicationMode};
 use crate::report::event::Role;
 
 /// The number of election timeouts without progress after which the leader stops waiting.
-const PATIENCE: u32 = 4;
+const STALL_TIMEOUTS: u32 = 4;
 
 impl Progress {
     const fn is_catching_up(&self) -> bool {
@@ -52,10 +52,10 @@ impl Raft<'_> {
             return;
         }
         let (committed, interval) = (self.committed(), self.config.heartbeat_interval);
-        let patience = self.config.election_timeout.times(PATIENCE);
+        let stall_limit = self.config.election_timeout.times(STALL_TIMEOUTS);
         for peer in self.peers.iter_mut().filter(|peer| peer.is_catching_up()) {
             let has_arrived = peer.mode == ReplicationMode::Replicate && peer.next > committed;
-            let has_stalled = interval.times(peer.catch_up_ticks.into()) > patience;
+            let has_stalled = interval.times(peer.catch_up_ticks.into()) > stall_limit;
             peer.catch_up_ticks = if has_arrived || has_stalled { 0 } else { peer.catch_up_ticks.wrapping_add(1) };
         }
         // Less space may be withheld now.

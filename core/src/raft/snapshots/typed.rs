@@ -1,5 +1,5 @@
-//! Snapshots of a typed state. They have a fingerprint of the application's types, with which a
-//! node checks that it reads the commands in the log as they were meant.
+//! Snapshots of a typed state. They contain a fingerprint of the application's types, with which a
+//! node checks that it decodes the commands in the log correctly.
 
 use crate::base::types::LogIndex;
 use crate::raft::Raft;
@@ -15,7 +15,7 @@ impl Raft<'_> {
         self.state.snapshots.has_typed_state
     }
 
-    /// Returns whether the configuration keeps the way back to an earlier release open.
+    /// Returns whether the configuration allows a rollback to an earlier release.
     pub const fn holds_generations(&self) -> bool {
         self.state.joining.holds_generations()
     }

@@ -1,5 +1,5 @@
-//! Comparison of the application's state. Each node reports a digest of it after the same entries
-//! to the leader, which finds the nodes that differ from the majority.
+//! Divergence detection for the application state. Each node reports a digest of it after the same
+//! entries to the leader, which finds the nodes that differ from the majority.
 //!
 //! ```text
 //!   follower                                     leader
@@ -8,7 +8,7 @@
 //!   differs: it starts again without its log, if the application allows that
 //! ```
 //!
-//! A lost message costs nothing but one comparison. Nodes without this feature ignore them.
+//! A lost message costs only one comparison. Nodes without this feature ignore them.
 
 use super::digests::Digests;
 use crate::base::node_set::NodeSet;
@@ -35,14 +35,14 @@ impl Raft<'_> {
         }
     }
 
-    /// Returns the nodes whose application has another state than most others. Only a leader knows
+    /// Returns the nodes whose application state differs from the majority's. Only a leader knows
     /// them.
     pub fn different_states(&self) -> NodeSet {
         if self.state.role == Role::Leader { self.state.digests.different } else { NodeSet::EMPTY }
     }
 
     /// Returns the entry after which the state of this node differs from that of most others. The
-    /// node should then get rid of its state: hand over if it leads, [halt](Self::halt), and start
+    /// node should then discard its state: hand over if it leads, [halt](Self::halt), and start
     /// again without its log. Its peers are a quorum without it.
     pub fn state_differs(&self) -> Option<LogIndex> {
         let Digests { own, expected, .. } = self.state.digests;
@@ -93,7 +93,7 @@ impl Raft<'_> {
         let (reported, majority) = (comparison.reported(), comparison.majority(members));
         let same = match majority {
             Some(group) => group.nodes,
-            // Nobody can say which state is the right one.
+            // There is no way to tell which state is correct.
             None if members.difference(reported).is_empty() => comparison.group_of(self.config.id),
             None => return,
         };
@@ -104,7 +104,7 @@ impl Raft<'_> {
         self.state.digests.different = self.state.digests.different.difference(same).union(different);
         let Some(group) = majority else { return };
         let expected = StateDigest { value: group.value, ..digest };
-        // One node at a time. And not for ever: an application that is not deterministic soon
+        // One node at a time. And not forever: an application that is not deterministic soon
         // differs again.
         if self.state.digests.told < MAX_TOLD
             && let Some(node) = different.iter().find(|node| self.can_spare(*node))
@@ -125,7 +125,7 @@ impl Raft<'_> {
         self.is_quorum(|peer| peer.node != node && peer.has_caught_up(committed), self.config.id != node)
     }
 
-    /// Records the digest of the majority, from which that of this node may differ.
+    /// Records the majority's digest, from which that of this node may differ.
     fn note_difference(&mut self, expected: StateDigest) {
         self.state.digests.expected = Some(expected);
         // The task of the application asks whether the state differs.

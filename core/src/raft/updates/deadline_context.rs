@@ -1,15 +1,15 @@
 //! From which entry on `on_deadline` in C sees its index and command version.
 //!
-//! Up to 0.1.4, it saw 0 for both. A node cannot simply show the true values: in a cluster with
-//! version 1, a timer that counts from version 1 on would then count on this node, but not on an
-//! old one. Nor is it enough that all nodes are new, because a replay would count the timers that
-//! have ended before. So the log says when the values become visible:
+//! Up to version 0.1.4, it saw 0 for both. A node cannot simply show the true values: in a cluster
+//! with version 1, a timer that counts from version 1 on would then count on this node, but not on
+//! an old one. Nor is it enough that all nodes are new, because a replay would count the timers
+//! that have ended before. So the log determines when the values become visible:
 //!
 //! 1. A node with such a callback *asks* for that in its confirmations.
 //! 2. If all members ask, the leader marks the entry that raises the command version. Without a new
 //!    version, nothing changes for a running cluster, and it can go back to 0.1.4.
 //! 3. Until it has applied that entry, a node that asks shows 0. Snapshots keep the mark.
-//! 4. Old firmware takes the mark for a feature that it lacks, and stops before the next timer.
+//! 4. Old firmware treats the mark as a feature that it lacks, and stops before the next timer.
 
 use crate::base::capabilities::Capabilities;
 use crate::base::node_set::NodeSet;
@@ -17,8 +17,8 @@ use crate::base::types::NodeId;
 use crate::raft::Raft;
 
 impl Raft<'_> {
-    /// Says that the application's deadline handler saw no index and no version with earlier
-    /// releases. Call it at the start.
+    /// Declares that the application's deadline handler saw no index and no version with earlier
+    /// releases. Call it at startup.
     #[doc(hidden)]
     pub const fn ask_for_deadline_context(&mut self) {
         self.state.clock.asking.insert(self.config.id);

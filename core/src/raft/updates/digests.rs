@@ -1,4 +1,4 @@
-//! The digests of the application's state that a leader has received.
+//! The digests of the application state that a leader has received.
 
 use crate::base::node_set::NodeSet;
 use crate::base::types::{LogIndex, NodeId};
@@ -12,8 +12,8 @@ const ENTRIES: usize = 4;
 pub(crate) struct Digests {
     /// The last digest of this node.
     pub(super) own: StateDigest,
-    /// The digest of the majority that this node's state differs from, or that a leader tells the
-    /// nodes that differ.
+    /// The majority's digest that this node's state differs from, or that a leader tells the nodes
+    /// that differ.
     pub(super) expected: Option<StateDigest>,
     /// The nodes that must still get a digest.
     pub(super) unsent: NodeSet,

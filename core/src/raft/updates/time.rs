@@ -1,11 +1,11 @@
-//! The time of the cluster, which stamps all entries.
+//! Cluster time: the time stamps of all entries.
 //!
-//! The first stamp of a leader is an entry with the time. Then the flags of each entry say how long
-//! after the entry before it was appended. If that is too long for eight bits, another entry with
-//! the time comes first. The time of an entry therefore depends on the log alone.
+//! The first stamp of a leader is an entry with the time. Then the flags of each entry encode how
+//! long after the entry before it was appended. If that is too long for eight bits, another entry
+//! with the time comes first. The time of an entry therefore depends on the log alone.
 //!
-//! Each node counts on from the last entry that it has applied. A new leader continues with that:
-//! its clock may show any time, and stamps never go back.
+//! Each node extrapolates from the last entry that it has applied. A new leader continues from
+//! there: its clock may show any time, and stamps never go back.
 
 use quoring_ring::{Kind, record_size};
 
@@ -16,7 +16,7 @@ use crate::raft::Raft;
 use crate::report::changes::Changes;
 use crate::report::event::{Event, Role};
 
-/// The time of the cluster, as this node counts it.
+/// The cluster time, as this node counts it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct ClusterClock {
     /// The time of an entry: the last one of this leader, or the last one that was applied.
@@ -41,7 +41,7 @@ pub(crate) struct ClusterClock {
 }
 
 impl ClusterClock {
-    /// Starts to count, at the start of the node.
+    /// Starts counting, at node startup.
     pub(crate) const fn start(&mut self, now: Instant) {
         self.heard_at = now;
         self.started_at = now;
@@ -52,16 +52,16 @@ impl ClusterClock {
         self.heard_at = now;
     }
 
-    /// Returns the time of the cluster.
+    /// Returns the cluster time.
     fn now(&self, now: Instant) -> Timestamp {
         self.time + (now - self.at)
     }
 
-    /// Returns when a leader writes the time to the log while a timer waits. A loss of power takes
-    /// the time back to the last entry.
+    /// Returns when a leader writes the time to the log while a timer waits. A power loss sets the
+    /// time back to the last entry.
     ///
-    /// The pauses grow with the time since the start. So most of a short time with power counts,
-    /// and a long one hardly wears the flash.
+    /// The pauses grow with the time since the start. So most of a short uptime is counted, and a
+    /// long uptime hardly wears the flash.
     fn next_save(&self) -> Instant {
         const SHORTEST: Duration = Duration::from_millis(2000);
         const LONGEST: Duration = Duration::from_millis(60 * 60 * 1000);
@@ -94,7 +94,7 @@ impl Raft<'_> {
             self.state.clock.time = self.state.log.time;
             self.state.clock.at = self.state.clock.heard_at;
         } else if self.state.log.time.0 > self.state.clock.time.0 {
-            // This leader began to stamp before it had applied the entries of earlier terms.
+            // This leader started to stamp before it had applied the entries of earlier terms.
             self.state.clock.time = self.state.log.time;
         }
     }

@@ -1,14 +1,14 @@
-//! The capabilities of the whole cluster. What every member supports becomes an entry of the log,
-//! and stays in force. So firmware can be updated node by node: entries of a new form are used only
-//! after the last member has got the firmware that knows them.
+//! The capabilities of the whole cluster. What every member supports becomes a log entry, and stays
+//! in force. So firmware can be updated node by node: entries of a new form are used only after the
+//! last member runs firmware that supports them.
 //!
 //! Without this rule, a leader with new firmware would append commands that an old follower cannot
 //! apply. And without an entry, a new leader would not know what its predecessor had found out: a
 //! member that is silent for long would hold up the others after each election.
 //!
 //! The entry cannot be undone, because a client may have built a command for the new version as
-//! soon as it is applied. So it rests only on recent reports: a member that had new firmware
-//! earlier in the term may have got the old one back.
+//! soon as it is applied. So it relies only on recent reports: a member that had new firmware
+//! earlier in the term may have been rolled back.
 
 use quoring_ring::{Kind, record_size};
 
@@ -19,7 +19,7 @@ use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::pending::Pending;
 
-/// The reports on which a leader's next entry with capabilities rests.
+/// The reports on which a leader's next entry with capabilities relies.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct RecentReports {
     /// The last such entry that this leader has appended.
@@ -41,8 +41,8 @@ impl RecentReports {
 }
 
 impl Raft<'_> {
-    /// Appends what all members support if the log does not say it yet, and asks the members that
-    /// support less: they may have got new firmware.
+    /// Appends what all members support if the log does not record it yet, and asks the members
+    /// that support less: they may have received new firmware.
     pub(crate) fn tick_capabilities(&mut self) {
         let (wanted, known) = (self.wanted_capabilities(), self.state.log.capabilities());
         if known.has(wanted) || self.applied() < self.state.reports.recent.entry.max(self.state.leading.first_index()) {
@@ -91,7 +91,7 @@ impl Raft<'_> {
             && !self.state.reports.recent.peers.contains(peer)
     }
 
-    /// Returns these capabilities with the version of the application's commands.
+    /// Returns these capabilities with the command version.
     pub(super) const fn with_command_version(&self, capabilities: Capabilities) -> Capabilities {
         capabilities.reported(self.config.command_version)
     }

@@ -1,4 +1,4 @@
-//! What stands in for `digests.rs` and `compare.rs` without the feature `digests`.
+//! Stubs for `digests.rs` and `compare.rs` without the feature `digests`.
 
 use crate::base::types::NodeId;
 use crate::raft::Raft;

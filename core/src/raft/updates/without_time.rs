@@ -1,4 +1,4 @@
-//! What stands in for `time.rs` without the feature `time`: entries have no stamps.
+//! Stubs for `time.rs` without the feature `time`: entries have no stamps.
 
 use crate::base::types::Instant;
 use crate::raft::Raft;

@@ -1,5 +1,5 @@
-//! What stands in for `versions.rs` without the feature `versions`: a leader puts no capabilities
-//! into the log.
+//! Stubs for `versions.rs` without the feature `versions`: a leader puts no capabilities into the
+//! log.
 
 use crate::base::capabilities::Capabilities;
 use crate::base::types::NodeId;

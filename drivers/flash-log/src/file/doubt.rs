@@ -1,14 +1,14 @@
-//! What a start writes again, because only the cache of the system may have it.
+//! The data that a start rewrites, because it may exist only in the page cache.
 //!
-//! After a failed sync, Linux goes on showing the data that never reached the disk, also to the
+//! After a failed sync, Linux keeps returning the data that never reached the disk, also to the
 //! next process, and no later sync writes it. A node that started from such data would acknowledge
-//! entries and votes that a power cut takes away.
+//! entries and votes that a power cut would lose.
 //!
-//! **The guarantee: all that replay has read is on the disk before the node acts on it.**
+//! **The guarantee: everything that replay has read is on the disk before the node acts on it.**
 //!
 //! 1. Only what was written after the last successful sync can differ from the disk.
 //! 2. The log knows where that can be. It stops at a failed sync, and writes nothing new until a
-//!    start has written these places again and synced them. So doubts never pile up.
+//!    start has written these places again and synced them. So unsynced regions never accumulate.
 //! 3. The system may drop such data at any time, and show the older data of the disk from then on.
 //!    So the places are hashed before replay and again when they are written. If both agree,
 //!    replay has seen what the disk gets. Otherwise the start fails.
@@ -28,7 +28,7 @@ const CHUNK: usize = 16 * 1024;
 #[derive(Debug)]
 pub(super) struct Doubt {
     places: Vec<Range<u32>>,
-    /// The hash of their content before replay. A CRC would not do: it is the same for all
+    /// The hash of their content before replay. A CRC would not work: it is the same for all
     /// headers, because they end with their own.
     hash: u64,
 }

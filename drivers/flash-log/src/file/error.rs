@@ -26,7 +26,7 @@ pub enum Error {
     NotALog(Arc<Path>),
     /// The log has a format version that is not supported.
     Version {
-        /// The path of the log.
+        /// The log's path.
         path: Arc<Path>,
         /// Its format version.
         found: u16,
@@ -34,14 +34,14 @@ pub enum Error {
     /// The log belongs to another node or cluster. Check the folder, the id of the node and that of
     /// the cluster: one of them is more likely wrong than the log.
     WrongOwner {
-        /// The path of the log.
+        /// The log's path.
         path: Arc<Path>,
         /// The owner of the log.
         owner: Owner,
     },
     /// The log was created with another size. Open it with that one.
     WrongSize {
-        /// The path of the log.
+        /// The log's path.
         path: Arc<Path>,
         /// The size of the log.
         found: FileSize,
@@ -54,7 +54,7 @@ pub enum Error {
     Zeros(Arc<Path>),
     /// The file has a wrong length. Check the disk, or start with an empty folder.
     Length {
-        /// The path of the log.
+        /// The log's path.
         path: Arc<Path>,
         /// Its length in bytes.
         found: u64,
@@ -63,7 +63,7 @@ pub enum Error {
     },
     /// The pages of the log reported an error.
     Log {
-        /// The path of the log.
+        /// The log's path.
         path: Arc<Path>,
         /// The error.
         error: paged::Error<IoError>,

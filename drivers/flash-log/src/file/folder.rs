@@ -70,12 +70,12 @@ impl Folder {
         Ok(FileMedium::new(log, &header))
     }
 
-    /// Returns the number of the machine in the file `board`, or 0.
+    /// Returns the machine number in the file `board`, or 0.
     pub(super) fn board(&self) -> Result<u32, Error> {
         let (path, mut number) = (self.path.join("board"), [0; 4]);
         if is_there(&path)? {
             let file = NamedFile::open_read_only(path)?;
-            // After a loss of power, a new file may be empty or hold zeros.
+            // After a power loss, a new file may be empty or hold zeros.
             if file.length()? >= number.len() as u64 {
                 file.read_at(0, &mut number)?;
             }
@@ -83,7 +83,7 @@ impl Folder {
         Ok(u32::from_le_bytes(number))
     }
 
-    /// Writes the number of the machine to that file, unless it has another one.
+    /// Writes the machine number to that file, unless it has another one.
     pub(super) fn claim(&self, board: u32) -> Result<(), Error> {
         let path = self.path.join("board");
         match self.board()? {

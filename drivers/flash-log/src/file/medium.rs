@@ -19,8 +19,8 @@ const JOINED: usize = 16 * 1024;
 
 /// The pages of a log file, as a [`Medium`] without erase.
 ///
-/// Written data stays in memory until [`sync`](Medium::sync). Until then, a loss of power or the
-/// end of the process may discard any part of it.
+/// Written data stays in memory until [`sync`](Medium::sync). Until then, a power loss or the end
+/// of the process may discard any part of it.
 #[derive(Debug)]
 pub struct FileMedium {
     pub(super) file: NamedFile,
@@ -53,7 +53,7 @@ impl FileMedium {
         Self { file, geometry, pending: Vec::with_capacity(JOINED), pending_at: 0, thread: None, report: |_| {} }
     }
 
-    /// Starts a thread, which takes the syncs for which `is_wanted` returns `true`.
+    /// Starts a thread, which performs the syncs for which `is_wanted` returns `true`.
     pub(super) fn start_sync_thread(&mut self, is_wanted: fn() -> bool) -> Result<(), IoError> {
         // The system tells each open file of an error once. With a clone, a sync that nobody waits
         // for could take the error away from the next one.

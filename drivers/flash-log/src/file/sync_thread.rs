@@ -37,7 +37,7 @@ impl SyncThread {
         Ok(Self { requests, thread: AssertUnwindSafe(Some(thread)), is_wanted })
     }
 
-    /// Begins a sync and waits for its end.
+    /// Starts a sync and waits for its end.
     pub(super) async fn sync(&self) -> io::Result<()> {
         let request = Arc::<Request>::default();
         self.requests.send(Arc::clone(&request)).map_err(|_| io::Error::other("the thread that syncs has ended"))?;

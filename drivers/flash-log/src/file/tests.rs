@@ -112,7 +112,7 @@ impl Content {
         self.entries.last().unwrap().clone()
     }
 
-    /// Begins a term that keeps so many entries.
+    /// Starts a term that keeps so many entries.
     fn truncate(&mut self, kept: usize) {
         self.entries.truncate(kept);
         self.truncations += 1;

@@ -22,7 +22,7 @@ const ENABLE_WRITE: u8 = 0x06;
 const ERASE: u8 = 0x20;
 const READ_ID: u8 = 0x9F;
 
-/// Stands for a command that the chip has not taken.
+/// Stands for a command that the chip has ignored.
 const IGNORED: u8 = 0;
 
 const SECTOR: u32 = 4096;
@@ -32,8 +32,8 @@ const SECTOR: u32 = 4096;
 /// Like a real chip, it reports no error. It ignores a write without the write-enable latch or to a
 /// protected block, and the upper bits of an address. Without power, it reads as an open line.
 ///
-/// It also takes the commands with which a boot loader puts it to sleep, suspends an erase, or
-/// chooses addresses of four bytes or a bank.
+/// It also accepts the commands with which a boot loader puts it to sleep, suspends an erase, or
+/// chooses 4-byte addresses or a bank.
 #[derive(Clone, Debug)]
 pub struct MockSpiChip(Rc<RefCell<Chip>>);
 
@@ -119,12 +119,13 @@ impl MockSpiChip {
         self.0.borrow_mut().maker = maker;
     }
 
-    /// Lets a flash take addresses of four bytes whatever it is told, as the MX25L25735 does.
+    /// Lets a flash use 4-byte addresses regardless of commands, as the MX25L25735 does.
     pub fn fix_addresses_at_four_bytes(&self) {
         self.0.borrow_mut().has_only_four_bytes = true;
     }
 
-    /// Leaves a flash as a program does that has run from it over two lines: in a continuous read.
+    /// Puts a flash into continuous read mode, as a program leaves it after running from it over
+    /// two data lines.
     pub fn begin_continuous_read(&self) {
         let mut chip = self.0.borrow_mut();
         // The bits that end it follow the address.

@@ -1,4 +1,4 @@
-//! Weak bits: they are programmed so little that they read differently from start to start.
+//! Weak bits: marginally programmed bits that read differently on each start.
 
 use super::MockFlash;
 
@@ -12,7 +12,7 @@ impl MockFlash {
     }
 
     /// Makes bit `bit` (0 to 7) of the byte at `offset` weak until its page is erased: each
-    /// [`restore_power`](Self::restore_power) chooses its value anew.
+    /// [`restore_power`](Self::restore_power) chooses its value again.
     pub fn weaken_bit(&mut self, offset: u32, bit: u8) {
         self.weak_bits.push((offset as usize, 1 << (bit & 7)));
     }

@@ -1,4 +1,4 @@
-//! Flash that wears out: bits that no erase brings back.
+//! Flash that wears out: bits that no erase restores.
 
 use super::MockFlash;
 
@@ -16,7 +16,7 @@ impl MockFlash {
         self.endurance = Some(erases);
     }
 
-    /// Wears out bit `bit` (0 to 7) of the byte at `offset`: no erase brings it back any more.
+    /// Wears out bit `bit` (0 to 7) of the byte at `offset`: no erase restores it any more.
     pub fn wear_out_bit(&mut self, offset: u32, bit: u8) {
         self.worn_bits.push((offset as usize, 1 << (bit & 7)));
         self.keep_worn_bits(offset as usize, 1);

@@ -1,4 +1,4 @@
-//! Flash that erases while the node goes on.
+//! Background erase: the node keeps running while the flash erases.
 
 use core::fmt;
 use core::task::{Poll, ready};
@@ -10,13 +10,13 @@ use quoring_ports::{Clock, Geometry, Medium};
 use super::{Nor, assert_fits};
 use crate::paged::{LayoutError, Owner, PagedLog};
 
-/// The time after which an asynchronous node asks the flash again.
+/// The interval at which an asynchronous node polls the flash.
 const POLL_INTERVAL: Duration = Duration(500);
 
 /// The time after which an erase has failed. The largest sectors take 4 s.
 const ERASE_LIMIT: Duration = Duration::from_millis(10_000);
 
-/// A flash driver that can begin an erase without waiting for its end.
+/// A flash driver that can start an erase without waiting for its end.
 ///
 /// An erase that has not ended after 10 s stops the node. `Partition`, `Sectors` and `Guarded` pass
 /// this trait on. Two common drivers lack what it needs:
@@ -26,7 +26,7 @@ const ERASE_LIMIT: Duration = Duration::from_millis(10_000);
 /// - `embassy-nrf` does not offer the partial erase of the nRF52. Implement this trait on the
 ///   registers, with one slice in each `is_erase_done`.
 pub trait BackgroundErase: NorFlash {
-    /// Begins to erase the page `from..to`. Only [`is_erase_done`](Self::is_erase_done) is called
+    /// Starts erasing the page `from..to`. Only [`is_erase_done`](Self::is_erase_done) is called
     /// until that returns `true` or an error.
     ///
     /// # Errors
@@ -86,8 +86,8 @@ pub enum BackgroundError<E> {
 }
 
 impl<F: BackgroundErase, C: Clock> Background<F, C> {
-    /// Lets `nor` erase in the background. The `clock` limits the time of an erase, and wakes an
-    /// asynchronous node to ask for its end.
+    /// Lets `nor` erase in the background. The `clock` limits the erase time, and wakes an
+    /// asynchronous node to poll for completion.
     pub const fn new(nor: Nor<F>, clock: C) -> Self {
         Self { nor, clock, running: None }
     }
@@ -111,7 +111,7 @@ impl<F: BackgroundErase, C: Clock> Background<F, C> {
         }
     }
 
-    /// Returns the flash when it takes commands. That blocks only if an erase was abandoned.
+    /// Returns the flash when it accepts commands. That blocks only if an erase was abandoned.
     fn idle(&mut self) -> Result<&mut Nor<F>, BackgroundError<F::Error>> {
         while self.poll_idle()?.is_pending() {}
         Ok(&mut self.nor)

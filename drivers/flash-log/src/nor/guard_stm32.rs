@@ -15,7 +15,7 @@
 /// On an STM32G0 with more than 128 KiB, the guard switches prefetch off, because that can fetch
 /// wrong instructions at a branch between the banks (erratum 2.2.10 of ES0548).
 ///
-/// If the data cache of an STM32H7 is on, the guard cleans and empties it before each read.
+/// If the data cache of an STM32H7 is on, the guard cleans and invalidates it before each read.
 ///
 /// The program needs the crates `cortex-m`, `cortex-m-rt`, and `embassy-stm32` with its feature
 /// `unstable-pac`.
@@ -131,7 +131,7 @@ macro_rules! guard_stm32_flash {
     (bus_fault) => {
         /// Reads flash, and returns whether it has rejected no word.
         fn flash_guard(read: &mut dyn FnMut()) -> bool {
-            // BFHFNMIGN: code that runs with all faults masked goes on after a bus fault.
+            // BFHFNMIGN: code that runs with all faults masked continues after a bus fault.
             const IGNORE: u32 = 1 << 8;
             if ::cortex_m::peripheral::SCB::dcache_enabled() {
                 // SAFETY: the handles have no bytes, and cleaning the cache changes no value.
@@ -155,7 +155,7 @@ macro_rules! guard_stm32_flash {
             for bank in [0, 1] {
                 let bank = ::embassy_stm32::pac::FLASH.bank(bank);
                 is_right &= !bank.sr().read().dbeccerr();
-                // The driver would take these flags for a failure of its next write.
+                // The driver would mistake these flags for a failure of its next write.
                 bank.ccr().write(|w| {
                     w.set_clr_dbeccerr(true);
                     w.set_clr_sneccerr(true);

@@ -1,13 +1,13 @@
-//! Flash that raises a fault of the processor for a torn word.
+//! Flash that raises a CPU fault for a torn word.
 
 use embedded_storage::nor_flash::{ErrorType, NorFlash, NorFlashError, NorFlashErrorKind, ReadNorFlash};
 
 use super::BackgroundErase;
 
-/// Flash inside a chip whose error correction raises a fault of the processor, instead of an error
-/// of the driver. This adapter turns the fault into an error.
+/// An adapter for on-chip flash whose ECC raises a CPU fault instead of a driver error. It turns
+/// the fault into an error.
 ///
-/// A loss of power leaves a torn word, and the log reads it at each start. On the chips below, that
+/// A power loss leaves a torn word, and the log reads it at each start. On the chips below, that
 /// read ends in a fault, for which most programs have no handler: the board would never start
 /// again.
 ///

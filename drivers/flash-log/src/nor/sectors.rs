@@ -10,7 +10,7 @@ use crate::paged::LayoutError;
 /// The sectors of the flash `F` as pages of `PAGE` bytes, for chips whose sectors have different
 /// sizes, such as the STM32F4 and F7.
 ///
-/// Each page is the beginning of a sector; the rest of a larger sector stays unused. Neighbouring
+/// Each page is the beginning of a sector; the rest of a larger sector stays unused. Neighboring
 /// sectors may form one page together.
 ///
 /// ```
@@ -80,8 +80,8 @@ impl<F: NorFlash, const PAGE: usize> ReadNorFlash for Sectors<F, PAGE> {
     fn read(&mut self, mut offset: u32, bytes: &mut [u8]) -> Result<(), Self::Error> {
         let mut rest = bytes;
         while !rest.is_empty() {
-            let (place, room) = self.place(offset)?;
-            let count = room.min(rest.len());
+            let (place, space) = self.place(offset)?;
+            let count = space.min(rest.len());
             let (now, later) = rest.split_at_mut_checked(count).ok_or(PartitionError::OutOfBounds)?;
             self.flash.read(place, now).map_err(PartitionError::Flash)?;
             (offset, rest) = (offset + count as u32, later);
@@ -109,8 +109,8 @@ impl<F: NorFlash, const PAGE: usize> NorFlash for Sectors<F, PAGE> {
     fn write(&mut self, mut offset: u32, bytes: &[u8]) -> Result<(), Self::Error> {
         let mut rest = bytes;
         while !rest.is_empty() {
-            let (place, room) = self.place(offset)?;
-            let (now, later) = rest.split_at_checked(room).unwrap_or((rest, &[]));
+            let (place, space) = self.place(offset)?;
+            let (now, later) = rest.split_at_checked(space).unwrap_or((rest, &[]));
             self.flash.write(place, now).map_err(PartitionError::Flash)?;
             (offset, rest) = (offset + now.len() as u32, later);
         }

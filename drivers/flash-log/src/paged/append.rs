@@ -1,4 +1,4 @@
-//! Appending batches, and beginning and erasing pages.
+//! Appending batches, and opening and erasing pages.
 
 use core::ops::ControlFlow::{self, Break, Continue};
 
@@ -83,9 +83,9 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     fn fitting_length(&self, batch: &[u8]) -> usize {
         let format = &self.io.format;
         let Some(head) = self.pages.newest() else { return 0 };
-        let room = format.page().saturating_sub(self.tail);
+        let space = format.page().saturating_sub(self.tail);
         let open = self.can_open();
-        if open && batch.len() <= MAX_BATCH_BODY as usize && format.extent(batch.len() as u32) <= room {
+        if open && batch.len() <= MAX_BATCH_BODY as usize && format.extent(batch.len() as u32) <= space {
             return batch.len();
         }
         let (mut live, mut taken) = (self.pages.get(head).live, 0);
@@ -93,7 +93,8 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             let size = record.bytes.len() as u32;
             let all = taken + size;
             let entry = record.header.kind.is_entry();
-            if format.extent(all) > room || all > MAX_BATCH_BODY || entry && !open && !self.leaves_reserve(live, size) {
+            if format.extent(all) > space || all > MAX_BATCH_BODY || entry && !open && !self.leaves_reserve(live, size)
+            {
                 break;
             }
             taken = all;
@@ -138,13 +139,13 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.merge(run)
     }
 
-    /// Returns whether a new page can be begun while another one remains for a merge.
+    /// Returns whether a new page can be opened while another one remains for a merge.
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub(super) fn can_open(&self) -> bool {
         self.pages.available() >= 2 && self.sequence < u32::MAX
     }
 
-    /// Begins the next page, or erases one for it.
+    /// Opens the next page, or erases one for it.
     fn open_page(&mut self) -> Result<Operation, Failure<M::Error>> {
         let number = match self.find_erased()? {
             Continue(number) => number,

@@ -61,7 +61,7 @@ pub(super) struct NewBatch {
 }
 
 impl NewBatch {
-    /// Begins batch `number` of a page, which has `body` bytes of records.
+    /// Starts batch `number` of a page, which has `body` bytes of records.
     pub(super) const fn new(format: &Format, number: u16, seed: u32, body: u32) -> Self {
         let after_header = format.extent(body) - BATCH_HEADER;
         Self {

@@ -1,4 +1,4 @@
-//! Distinguishes a blank medium from one that does not answer and from one with foreign data.
+//! Distinguishes a blank medium from one that does not respond and from one with foreign data.
 
 use core::mem;
 use core::ops::RangeInclusive;

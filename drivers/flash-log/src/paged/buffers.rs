@@ -8,7 +8,7 @@ use quoring_ring::Memory;
 use super::page::Page;
 use super::{Layout, LayoutError, Owner, PagedLog};
 
-/// The types of the buffers of a [`PagedLog`]. It is not a part of the interface for users.
+/// The types of the buffers of a [`PagedLog`]. It is not part of the public API.
 #[doc(hidden)]
 pub trait Buffers {
     /// The state of each page.

@@ -11,22 +11,23 @@ use super::format::Owner;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
-#[repr(u32)] // With a tag of one byte, a chip would pass the error on byte by byte.
+#[repr(u32)] // With a one-byte tag, a microcontroller would copy the error byte by byte.
 pub enum Error<E> {
     /// The medium failed.
     Medium(E),
     /// The log is full of entries that may not be removed yet. Make it larger, or take a snapshot.
     /// The first records of the batch may be durable.
     Full,
-    /// The record has this many bytes, more than the log was configured for. Nothing was written.
+    /// The record is this many bytes long, more than the log was configured for. Nothing was
+    /// written.
     TooLarge(u32),
     /// The batch does not consist of whole records that continue the log. Nothing was written. This
     /// is a bug of the caller.
     Record(RecoveryError),
-    /// Acknowledged data is damaged. If that stays after a restart, and the partition has not
-    /// moved, erase the medium: the node recovers from the other nodes before it votes.
+    /// Acknowledged data is damaged. If the error persists after a restart, and the partition has
+    /// not moved, erase the medium: the node recovers from the other nodes before it votes.
     Corrupt {
-        /// The number of the page.
+        /// The page number.
         page: u32,
         /// The offset in the page.
         offset: u32,
@@ -49,11 +50,11 @@ pub enum Error<E> {
     WrongGeometry,
     /// The log was not replayed yet. Call `recover` before it is used.
     NotRecovered,
-    /// An earlier write failed or was cancelled. Call `recover` before the next one.
+    /// An earlier write failed or was canceled. Call `recover` before the next one.
     Halted,
-    /// The log has begun 2^32 pages, and has no number for another one.
+    /// The log has opened 2^32 pages, and has no number for another one.
     Exhausted,
-    /// So many pages no longer hold their bits that the log cannot go on. Replace the medium.
+    /// Too many pages are worn out for the log to continue. Replace the medium.
     WornOut,
     /// Another board has written the log. If it is a copy, erase the medium: the node then recovers
     /// from the others. If the medium was moved here, start the node with that board's unique id or
@@ -63,8 +64,8 @@ pub enum Error<E> {
     WriteProtected,
     /// An erase cleared more or less than one page. Correct the page size, and format the medium.
     PageSize,
-    /// The driver returns errors for the writes or erases of one page after the other. Check the
-    /// medium's power supply and its write protection, and start again.
+    /// The driver returns errors for writes or erases on one page after another. Check the medium's
+    /// power supply and its write protection, and start again.
     Refusing,
 }
 
@@ -79,7 +80,7 @@ pub enum Damage {
     Batch,
     /// A batch has a wrong number: the one before it is missing.
     Number,
-    /// The page has fewer batches than the next page says.
+    /// The page has fewer batches than the next page records.
     Missing,
     /// The page before this one is missing, or a page exists twice.
     Order,
@@ -89,7 +90,7 @@ pub enum Damage {
     Entry,
 }
 
-/// The reason why a log cannot be created with this layout.
+/// Why a log cannot be created with this layout.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
@@ -105,7 +106,7 @@ pub enum LayoutError {
     /// Log and snapshots need this many pages, more than the medium or `MAX_PAGES`.
     TooManyPages(u32),
     /// There are no pages for the two snapshots. The flash needs at least this many pages, of which
-    /// the log takes all but two.
+    /// the log uses all but two.
     NoSnapshots {
         /// The smallest number of pages.
         pages: u32,

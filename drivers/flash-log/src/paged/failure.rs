@@ -1,4 +1,4 @@
-//! Errors on their way through the log.
+//! Error propagation inside the log.
 //!
 //! An [`Error`] has 24 bytes, and each `?` would copy them. So the log notes its own errors in one
 //! place, and its functions return a [`Failure`], which fits into a register.

@@ -16,7 +16,7 @@ const SLOT_MAGIC: [u8; 3] = *b"QPS";
 /// The offset of the checksum in a header.
 const SUM: usize = 60;
 
-/// The reason why a page was begun.
+/// Why a page was opened.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub enum Origin {
@@ -34,27 +34,27 @@ pub struct PageHeader {
     pub owner: Owner,
     /// The division of the medium.
     pub layout: Layout,
-    /// Bytes of a word, when the page was begun.
+    /// Bytes of a word, when the page was opened.
     pub word: u32,
     /// Whether the medium writes words in order. It decides where batches begin after a restart.
     pub ordered: bool,
     /// Bytes of a page.
     pub page: u32,
-    /// The reason why the page was begun.
+    /// Why the page was opened.
     pub origin: Origin,
-    /// The sequence number of the page. It rises by one with each page that is begun.
+    /// The sequence number of the page. It rises by one with each page that is opened.
     pub sequence: u32,
     /// The first rank of the page in the order of the log.
     pub first_rank: u32,
     /// The last rank. A merged page has the ranks of all pages that it replaces.
     pub last_rank: u32,
-    /// The sequence number of the page before, when this one was begun.
+    /// The sequence number of the page before, when this one was opened.
     pub previous: u32,
     /// The number of batches on the page before, at that time.
     pub previous_batches: u16,
     /// The last entry of the log before this page.
     pub before: EntryId,
-    /// The newest term, when the page was begun.
+    /// The newest term, when the page was opened.
     pub term: Term,
     /// The flags of the newest vote record of that term; 0 for none.
     pub vote: u8,

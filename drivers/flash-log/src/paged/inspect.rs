@@ -17,19 +17,19 @@ use quoring_ports::Medium;
 pub enum Finding {
     /// A page with a valid header. The items on it follow.
     Page {
-        /// The number of the page.
+        /// The page number.
         number: u32,
         /// Its header.
         header: PageHeader,
     },
     /// A page without a header, which is free.
     Free {
-        /// The number of the page.
+        /// The page number.
         number: u32,
     },
     /// A page whose header has an unsupported version.
     Unknown {
-        /// The number of the page.
+        /// The page number.
         number: u32,
     },
     /// A whole batch. Its records follow.
@@ -60,7 +60,7 @@ pub enum Finding {
         /// The offset of the remains.
         offset: u32,
     },
-    /// Damage that no loss of power explains.
+    /// Damage that no power loss explains.
     Corrupt {
         /// The offset of the damage.
         offset: u32,
@@ -76,7 +76,8 @@ pub enum Finding {
     },
 }
 
-/// Returns the first valid page header on a medium. It tells the owner and the layout of the log.
+/// Returns the first valid page header on a medium. It identifies the owner and the layout of the
+/// log.
 ///
 /// # Errors
 /// The medium failed.

@@ -7,10 +7,10 @@ use quoring_core::divide_word;
 
 use super::batch::NewBatch;
 use super::buffers::{Aligned, Buffers};
+use super::correction::Corrections;
 use super::error::Error;
 use super::format::{Format, HEADER, field};
 use super::headers::PageHeader;
-use super::mend::Corrections;
 use super::operation::{Erase, Operation};
 use super::writer::{Writer, copy_bytes};
 use quoring_ports::Medium;
@@ -231,7 +231,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         self.is_blank(base, base + self.format.page())
     }
 
-    /// Reads the header of a page from the first copy that is valid.
+    /// Reads a page header from the first copy that is valid.
     pub(super) fn header(&mut self, number: usize) -> Result<ReadHeader, M::Error> {
         let base = self.format.base(number);
         match self.header_copy(base) {
@@ -255,7 +255,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         Ok(self.array(at)?.and_then(|bytes| PageHeader::parse(bytes, crc)))
     }
 
-    /// Begins a sequential write at `at`.
+    /// Starts a sequential write at `at`.
     pub(super) const fn begin(&mut self, at: u32) {
         self.forget();
         self.writer.begin(at);

@@ -14,10 +14,10 @@ use super::page::{Page, PageState};
 use super::records::Checksums;
 use quoring_ports::Medium;
 
-/// Two neighbouring pages, or one page twice.
+/// Two neighboring pages, or one page twice.
 pub(super) type Run = (usize, usize);
 
-/// The number of times that all pages are begun anew before one with lasting entries is, too.
+/// How many times all pages are reused before a page with long-lived entries is rewritten.
 const STAY: u32 = 8;
 
 /// The free bytes that a node needs for an election: its vote, a no-op, and a reserve for votes.
@@ -26,8 +26,8 @@ const ELECTION: u32 = 8 * quoring_ring::HEADER as u32;
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
     PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
-    /// Returns a page whose entries have stayed for long while the other pages were used again
-    /// and again. When they move to another page, it wears like the others.
+    /// Returns a page with long-lived entries that stayed in place while the other pages were
+    /// reused. Moving the entries levels the wear.
     pub(super) fn find_unworn(&self) -> Option<Run> {
         let limit = STAY * u32::from(self.io.format.layout.log_pages);
         let is_unworn = |page: &Page| page.is(PageState::Live) && self.sequence - page.sequence > limit;
@@ -52,12 +52,12 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         spare * self.page_capacity < bytes && self.free_bytes() < bytes
     }
 
-    /// Returns the cheapest useful merge: two neighbours that fit on one page, or else the newest
+    /// Returns the cheapest useful merge: two neighbors that fit on one page, or else the newest
     /// page alone if that frees `need` bytes.
     pub(super) fn find_merge(&self, need: u32) -> Option<Run> {
         let format = &self.io.format;
         let head = self.pages.newest()?;
-        // While a page can be begun, those that may be erased are used in turn, without a merge.
+        // While a page can be opened, those that may be erased are used in turn, without a merge.
         let mut first = if self.can_open() { self.pages.oldest_kept() } else { self.pages.oldest() }?;
         let (mut pair, mut least) = (None, MAX_BATCH_BODY + 1);
         while let Some(second) = self.pages.next(first) {

@@ -1,5 +1,5 @@
-//! Finding the oldest page of the log. Before it, there may be pages whose erasing was interrupted
-//! or has failed.
+//! Finding the oldest page of the log. Before it, there may be pages whose erase was interrupted or
+//! has failed.
 
 use quoring_ports::Medium;
 
@@ -13,7 +13,7 @@ use super::page::PageState;
 pub(super) enum Search {
     /// Most logs have none, and the search would read a page once more.
     Nowhere,
-    /// Up to the first intact page. That is enough after a loss of power.
+    /// Up to the first intact page. That is enough after a power loss.
     OldestPages,
     /// Everywhere, because a page that cannot be erased may stay intact.
     AllPages,

@@ -25,7 +25,7 @@ pub(super) enum Operation {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Erase {
     base: u32,
-    /// Its [used neighbours](Io::used_neighbours) that are not known to have survived the erase.
+    /// Its [used neighbors](Io::used_neighbors) that are not known to have survived the erase.
     pub(super) neighbours: u8,
     /// Whether an erase of flash has ended of which the node has not been told yet.
     is_untold: bool,
@@ -79,7 +79,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         }
     }
 
-    /// Begins or continues the operation.
+    /// Starts or continues the operation.
     pub(super) fn poll_finish(&mut self, operation: Operation) -> Poll<Result<(), Failure<M::Error>>> {
         Poll::Ready(match operation {
             Operation::Erase => {

@@ -46,7 +46,7 @@ pub(super) enum PageState {
     Clean,
     /// Part of the log.
     Live,
-    /// Given up, because it no longer holds its bits.
+    /// Retired, because it is worn out.
     Worn,
 }
 
@@ -58,7 +58,7 @@ pub(super) enum Health {
     Refused,
     /// It was erased once since then.
     OnTrial,
-    /// It no longer holds its bits. It is given up when its records are not needed any more.
+    /// It is worn out. It is retired when its records are not needed any more.
     Worn,
 }
 
@@ -104,8 +104,8 @@ impl Page {
         needs_recount: false,
     };
 
-    /// An unused page before the first replay. It consists of zeros, so a table of them is built
-    /// in its place and not on the stack.
+    /// An unused page before the first replay. It is all zeros, so a table of them is built in its
+    /// place and not on the stack.
     pub(super) const ZERO: Self = Self { begin: LogIndex::ZERO, ..Self::NONE };
 
     /// Takes the numbers from the header of the page.

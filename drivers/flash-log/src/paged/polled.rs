@@ -1,4 +1,4 @@
-//! The log for a node without an executor.
+//! The log for a polled node.
 
 use core::task::Poll;
 
@@ -49,7 +49,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         Ok(())
     }
 
-    /// Takes the steps of a write until it is done, the medium is busy, or a page was erased.
+    /// Runs the steps of a write until it is done, the medium is busy, or a page was erased.
     fn take_steps(&mut self, write: &Write<'_>) -> Result<Poll<()>, SnapshotError<Failure<M::Error>>> {
         let mut next = self.progress.pending.take();
         if next.is_none() {

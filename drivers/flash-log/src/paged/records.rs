@@ -144,7 +144,7 @@ impl ReadPosition {
 }
 
 impl LiveRecords {
-    /// Begins an iteration over the live entries of `page`.
+    /// Starts an iteration over the live entries of `page`.
     pub(super) const fn new(cursor: RecordCursor, page: &Page) -> Self {
         let (none, all) = (LogIndex::ZERO, LogIndex(u64::MAX));
         // Without replacements on this page, indices only rise, and no search for replacements is

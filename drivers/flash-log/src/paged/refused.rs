@@ -1,7 +1,7 @@
-//! Writes and erases for which the driver of the flash returns an error.
+//! Writes and erases for which the flash driver returns an error.
 //!
-//! Nothing of such an operation counts, and its page takes no write until it is erased. A page that
-//! refuses again after that is worn. So a passing fault costs an erase, and a lasting one a page.
+//! Such an operation counts as not done, and its page gets no write until it is erased. A page that
+//! fails again after that is worn. So a transient fault costs an erase, and a permanent one a page.
 //!
 //! An erase that has cleared too little gets a second attempt, too. If that fails as well, the
 //! cause is the page size or a write protection, and the log stops.
@@ -39,7 +39,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.spoil_snapshot()
     }
 
-    /// Handles a failed operation of a write. If it returns `Ok`, the write goes on.
+    /// Handles a failed operation of a write. If it returns `Ok`, the write continues.
     pub(super) fn handle_failure(
         &mut self,
         operation: Operation,

@@ -6,11 +6,11 @@ use quoring_ring::{HEADER, Header, Kind, Record};
 use super::PagedLog;
 use super::append::entry_index;
 use super::buffers::Buffers;
+use super::correction::Corrections;
 use super::error::{Damage, Error};
 use super::failure::{Failure, Flaw};
 use super::format::field;
 use super::headers::{Origin, PageHeader};
-use super::mend::Corrections;
 use super::oldest::Search;
 use super::page::{Page, PageState};
 use super::records::{Checksums, RecordCursor};
@@ -33,9 +33,9 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     /// Reads the pages that [`find_pages`](Self::find_pages) found, and passes their content to
     /// `log`.
     ///
-    /// The first reading counts on an intact log. Damage and missing entries count only if two more
-    /// readings find them, too. The headers are read in between, so one passing fault of the medium
-    /// cannot spoil both of these.
+    /// The first pass assumes an intact log. Damage and missing entries count only if two more
+    /// passes find them, too. The headers are read in between, so one transient medium fault cannot
+    /// affect both.
     pub(super) fn find_log(&mut self, log: &mut Recovery) -> Result<(), Failure<M::Error>> {
         let mut search = Search::Nowhere;
         loop {
@@ -133,8 +133,8 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         if same && header.layout == format.layout { Ok(()) } else { Err(self.io.fail(Error::WrongGeometry)) }
     }
 
-    /// Takes the number of the board as the salt of new pages, unless the newest page has that of
-    /// another board.
+    /// Takes the board number as the salt of new pages, unless the newest page has that of another
+    /// board.
     pub(super) fn salt_with_board(&mut self, board: u32) -> Result<(), Error<M::Error>> {
         let is_own = |salt| salt == 0 || salt == board;
         if !is_own(self.salt) {
@@ -227,7 +227,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         let page = self.pages.get(number);
         let follower = self.pages.get(next);
         let is_named = header.previous == page.sequence;
-        // A page that was merged after the next page was begun has one batch.
+        // A page that was merged after the next page was opened has one batch.
         let is_merged = page.sequence > follower.sequence;
         if page.last_rank + 1 == follower.first_rank && (is_named || is_merged) {
             return Ok(Some(if is_named { header.previous_batches } else { 1 }));
@@ -305,7 +305,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         let format = &self.io.format;
         self.tail = format.next_program_boundary(number, end.max(stray) + 2 * format.unit());
         let base = cursor.scan.base;
-        if cursor.scan.has_mended || self.io.corrections.has_any_in(base..base + format.page()) {
+        if cursor.scan.has_repaired || self.io.corrections.has_any_in(base..base + format.page()) {
             self.pages.set_weak(number);
         }
         // The remains of an interrupted write may read as a batch at the next start. And with one

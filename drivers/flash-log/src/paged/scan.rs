@@ -20,10 +20,10 @@ pub(super) struct PageScan {
     before: Before,
     /// All batches are known to be whole, so their checksums are skipped.
     pub(super) trusted: bool,
-    /// A batch that may have been the last one at a start is mended if possible.
-    pub(super) mends: bool,
-    /// A batch was mended.
-    pub(super) has_mended: bool,
+    /// A batch that may have been the last one at a start is repaired if possible.
+    pub(super) may_repair: bool,
+    /// A batch was repaired.
+    pub(super) has_repaired: bool,
     page: u16,
     /// The number of the next batch, and so of the batches found so far.
     pub(super) number: u16,
@@ -59,7 +59,7 @@ pub(super) enum Scanned {
     Torn,
     /// A written unit without a batch header. A write was interrupted in its first word.
     Stray,
-    /// Damage that no loss of power explains.
+    /// Damage that no power loss explains.
     Corrupt(Flaw),
     /// The end of the page.
     End,
@@ -75,13 +75,13 @@ pub(super) struct BatchParts {
 }
 
 impl PageScan {
-    /// Begins a scan of page `number`, whose checksums start from `seed`.
+    /// Starts a scan of page `number`, whose checksums start from `seed`.
     pub(super) const fn new(format: &Format, number: usize, seed: u32) -> Self {
         Self {
             before: Before::Batch,
             trusted: false,
-            mends: true,
-            has_mended: false,
+            may_repair: true,
+            has_repaired: false,
             page: number as u16,
             number: 0,
             base: format.base(number),
@@ -99,7 +99,7 @@ impl PageScan {
         self.number = number;
     }
 
-    /// Returns the number of the page.
+    /// Returns the page number.
     pub(super) const fn page(&self) -> usize {
         self.page as usize
     }
@@ -123,7 +123,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
             let at = scan.base + scan.at;
             let erases = self.format.geometry.erased.is_some();
             let is_used = (erases || self.format.geometry.ordered) && !self.is_blank(at, at + self.format.unit())?;
-            if is_used && scan.mends && self.mend_header(scan)? {
+            if is_used && scan.may_repair && self.repair_header(scan)? {
                 return Ok(Scanned::Batch);
             }
             if erases && is_used {
@@ -176,8 +176,8 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         Ok(scan.before == Before::Batch || self.format.is_program_boundary(at) || header.number != scan.number)
     }
 
-    /// Takes the batch at the current position if one bit of its header is all that is wrong.
-    fn mend_header(&mut self, scan: &mut PageScan) -> Result<bool, M::Error> {
+    /// Accepts the batch at the current position if its only error is one header bit.
+    fn repair_header(&mut self, scan: &mut PageScan) -> Result<bool, M::Error> {
         let at = scan.base + scan.at;
         let crc = self.format.crc;
         let Some(bytes) = self.array(at)? else { return Ok(false) };
@@ -187,15 +187,15 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
             return Ok(false);
         }
         let mut after = *scan;
-        after.mends = false;
+        after.may_repair = false;
         after.trusted = false;
         if self.read_batch_header(&mut after)?
             && matches!(self.batch(&mut after)?, Scanned::Batch)
             && self.was_last(&after)?
         {
-            after.mends = true;
+            after.may_repair = true;
             after.trusted = scan.trusted;
-            after.has_mended = true;
+            after.has_repaired = true;
             *scan = after;
             return Ok(true);
         }
@@ -242,11 +242,11 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         let tail = (end - self.format.tail()).max(start);
         let found = self.sum(scan.batch_seed, start, tail)?;
         if let Some(found) = found
-            && scan.mends
+            && scan.may_repair
             && self.was_last(scan)?
-            && self.mend(scan, &BatchParts { start, tail, end }, found)?
+            && self.repair_batch(scan, &BatchParts { start, tail, end }, found)?
         {
-            scan.has_mended = true;
+            scan.has_repaired = true;
             return Ok(Scanned::Batch);
         }
         let provable = self.format.geometry.ordered && self.format.geometry.erased.is_some();

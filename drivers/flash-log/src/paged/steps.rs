@@ -1,4 +1,4 @@
-//! Replay and all writes, as steps that never wait.
+//! Replay and all writes, as non-blocking steps.
 //!
 //! A step works until the medium has something slow to do, and returns that operation. The caller
 //! awaits or polls it, and then calls the same function again, until that returns `None`.
@@ -155,7 +155,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             {
                 return Ok(Some(wipe));
             }
-            // Each of the three ends like a write of its own, but this one goes on.
+            // Each of the three ends like a write of its own, but this one continues.
             self.phase = Phase::Failed;
             let erase = self.step_write_snapshot(piece.snapshot.last, piece.offset, piece.bytes)?;
             if erase.is_some() || !piece.is_last {
@@ -166,7 +166,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.step_finish_snapshot(piece.snapshot)
     }
 
-    /// Ends a step. Without an operation it was the last one, and the log takes writes again.
+    /// Ends a step. Without an operation it was the last one, and the log accepts writes again.
     const fn continue_with(&mut self, operation: Option<Operation>) -> Option<Operation> {
         match operation {
             Some(_) => self.progress.stage = Stage::Begun,

@@ -58,7 +58,7 @@ impl VotePayload {
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
     PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
-    /// Writes the payload, if there is one, to a page that is begun. Call it before the header is
+    /// Writes the payload, if there is one, to a page that is opened. Call it before the header is
     /// written, so that no page counts without it.
     pub(super) fn write_vote_payload(&mut self, number: usize) -> Result<(), M::Error> {
         let payload = &self.vote_payload;
@@ -72,7 +72,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.io.push_repeated(0, self.io.format.unit() - MARK)
     }
 
-    /// Takes the payload with which a page was begun. Call it before its records are scanned.
+    /// Takes the payload with which a page was opened. Call it before its records are scanned.
     pub(super) fn read_vote_payload(&mut self, number: usize) -> Result<(), M::Error> {
         let at = self.io.format.base(number) + self.io.format.mark();
         let Some(bytes) = self.io.array::<{ MARK as usize }>(at)? else { return Ok(()) };

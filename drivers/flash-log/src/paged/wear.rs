@@ -57,7 +57,7 @@ impl WearEstimate {
         flushes * self.flush_bytes(records) as u64 + self.erases(flushes, records) * self.page_header_bytes() as u64
     }
 
-    /// Returns the number of pages that `flushes` flushes begin. Each of them costs an erase.
+    /// Returns the number of pages that `flushes` flushes open. Each costs an erase.
     #[must_use]
     pub const fn erases(&self, flushes: u64, records: u32) -> u64 {
         match self.batches_per_page(records) {

@@ -1,4 +1,4 @@
-//! Giving up pages that no longer hold their bits.
+//! Retiring worn-out pages.
 //!
 //! Flash wears out page by page, and most drivers do not notice: an erase leaves some bits behind,
 //! or a word cannot be written. The log reads back what it has written, on media that
@@ -16,7 +16,7 @@ use super::io::Io;
 use super::page::{Health, Page, PageState};
 use super::scan::Scanned;
 
-/// The smallest number of pages with which the log goes on.
+/// The smallest number of pages with which the log can continue.
 const LEAST: usize = 3;
 
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
@@ -37,7 +37,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         let mut scan = self.begin_scan(page);
         scan.seek(at, number);
         // The batch must be exactly as it was written.
-        scan.mends = false;
+        scan.may_repair = false;
         if matches!(self.io.next_batch(&mut scan)?, Scanned::Batch) && scan.found_at == at {
             return Ok(true);
         }
@@ -47,8 +47,8 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         Ok(false)
     }
 
-    /// Checks the page that was begun last, when it is durable. If it cannot be read back, it is
-    /// given up, and the pages that it was to replace count again.
+    /// Checks the page that was opened last, when it is durable. If it cannot be read back, it is
+    /// retired, and the pages that it was to replace count again.
     pub(super) fn check_new_page(&mut self) -> Result<(), Failure<M::Error>> {
         if !self.io.medium.wears_out() || !mem::replace(&mut self.has_new_page, false) {
             return Ok(());
@@ -78,7 +78,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         Ok(())
     }
 
-    /// Gives up a page, or fails if there are too few others to go on. A live page is used until
+    /// Retires a page, or fails if there are too few others to continue. A live page is used until
     /// its records are not needed any more, and a stale one is erased first.
     pub(super) fn give_up(&mut self, number: usize, state: PageState) -> Result<(), Failure<M::Error>> {
         self.set_page_health(number, Health::Worn, state)
@@ -97,30 +97,30 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         if left < LEAST { Err(self.worn_out()) } else { Ok(()) }
     }
 
-    /// Notes what the last snapshot has shown. Without snapshots, a full log cannot go on.
+    /// Notes what the last snapshot has shown. Without snapshots, a full log cannot continue.
     pub(super) fn set_snapshot_health(&mut self, health: Health) -> Result<(), Failure<M::Error>> {
         self.pages.snapshot_health = health;
         if health == Health::Worn && !self.can_open() { Err(self.io.fail(Error::WornOut)) } else { Ok(()) }
     }
 
-    /// Returns the error for a log that cannot go on without the pages that it has given up. A worn
-    /// page refuses twice, so more refusals in a row may have another cause.
+    /// Returns the error for a log that cannot continue without its retired pages. A worn page
+    /// refuses twice, so more refusals in a row may have another cause.
     pub(super) const fn worn_out(&mut self) -> Failure<M::Error> {
         self.io.fail(if self.refusals > 2 { Error::Refusing } else { Error::WornOut })
     }
 
-    /// Returns the error for a log without space. If pages were given up, that is the reason.
+    /// Returns the error for a log without space. If pages were retired, that is the reason.
     pub(super) fn full(&mut self) -> Failure<M::Error> {
         if self.count_worn() > 0 { self.worn_out() } else { self.io.fail(Error::Full) }
     }
 
-    /// Returns the number of pages that were given up since the start.
+    /// Returns the number of pages that were retired since the start.
     pub(super) fn count_worn(&self) -> usize {
         self.pages.worn() + usize::from(self.pages.snapshot_health == Health::Worn)
     }
 }
 
-// Defects that are not wear. No other page would do better, so the log stops if they last.
+// Defects that are not wear. No other page would do better, so the log stops if they persist.
 impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
     /// Fails if nothing is left of a write at `at`.
     pub(super) fn check_written(&mut self, at: u32) -> Result<(), Failure<M::Error>> {
@@ -149,7 +149,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         Ok(matches!(self.readable(base, 2)?, b"QP"))
     }
 
-    /// Checks that an erase has had an effect, on all of the page and on none of its neighbours.
+    /// Checks that an erase has had an effect, on all of the page and on none of its neighbors.
     pub(super) fn check_erase(&mut self, base: u32) -> Result<(), Failure<M::Error>> {
         if !self.medium.wears_out() {
             return Ok(());

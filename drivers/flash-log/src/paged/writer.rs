@@ -1,4 +1,4 @@
-//! Writing bytes in sequence to a medium that takes only whole words.
+//! Sequential byte writes to a medium that accepts only whole words.
 
 use quoring_ports::Medium;
 
@@ -20,7 +20,7 @@ impl<const MAX_WORD: usize> Writer<MAX_WORD> {
         Self { at: 0, filled: 0, word: word as u16, buffer: Aligned([0; MAX_WORD]) }
     }
 
-    /// Begins a write with the word at `at`.
+    /// Starts a write with the word at `at`.
     pub(super) const fn begin(&mut self, at: u32) {
         self.at = at;
         self.filled = 0;

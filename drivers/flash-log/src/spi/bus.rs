@@ -13,7 +13,7 @@ const ENABLE_WRITE: u8 = 0x06;
 /// The bit of the status that shows the write-enable latch.
 const WRITE_ENABLED: u8 = 1 << 1;
 
-/// The number of bytes that addresses of three bytes reach.
+/// The number of bytes that 3-byte addresses reach.
 pub(super) const MAX_SIZE: u32 = 1 << 24;
 
 /// A chip of `size` bytes.
@@ -72,7 +72,7 @@ impl<S: SpiDevice> Bus<S> {
 
     /// Refuses an access beyond the end, where a chip would continue at its beginning.
     pub(super) fn check_bounds(&self, address: u32, length: usize) -> Result<(), SpiError<S::Error>> {
-        let fits = self.size.checked_sub(address).is_some_and(|room| length <= room as usize);
+        let fits = self.size.checked_sub(address).is_some_and(|space| length <= space as usize);
         if fits { Ok(()) } else { Err(SpiError::OutOfBounds) }
     }
 

@@ -32,9 +32,9 @@ const ERASE_POLLS: u32 = 1 << 23;
 
 /// A driver for SPI flash that can erase in the [background](crate::nor::Background).
 ///
-/// It is for chips with addresses of three bytes that erase 4 KiB with the command `0x20` and write
-/// up to 256 bytes with `0x02`, such as the families W25Q, MX25, GD25 and IS25. It does not remove
-/// a write protection. The processor must not run its program from this chip.
+/// It is for chips with 3-byte addresses that erase 4 KiB with the command `0x20` and write up to
+/// 256 bytes with `0x02`, such as the families W25Q, MX25, GD25 and IS25. It does not remove a
+/// write protection. The processor must not run its program from this chip.
 #[derive(Clone, Debug)]
 pub struct SpiFlash<S> {
     bus: Bus<S>,
@@ -43,16 +43,16 @@ pub struct SpiFlash<S> {
 }
 
 impl<S: SpiDevice> SpiFlash<S> {
-    /// Takes the first `size` bytes of a chip, 16 MiB at most. Call it when the chip's time for
-    /// powering up has passed.
+    /// Uses the first `size` bytes of a chip, 16 MiB at most. Call it after the chip's power-up
+    /// time.
     ///
-    /// It undoes what a boot loader may have left: sleep, a continuous read, addresses of four
-    /// bytes, and another bank. It also waits for an erase that is running or suspended. After a
-    /// reset, your boot loader therefore finds the chip with addresses of three bytes.
+    /// It undoes what a boot loader may have left: sleep, a continuous read, 4-byte addresses, and
+    /// another bank. It also waits for an erase that is running or suspended. After a reset, your
+    /// boot loader therefore finds the chip with 3-byte addresses.
     ///
     /// # Errors
-    /// See [`SpiError`]. A chip that keeps addresses of four bytes gives `FourByteAddresses`. One
-    /// that takes commands only on four lines (QPI) gives `NoAnswer`, and so does FRAM that sleeps.
+    /// See [`SpiError`]. A chip that keeps 4-byte addresses gives `FourByteAddresses`. One that
+    /// accepts commands only on four lines (QPI) gives `NoAnswer`, and so does FRAM that sleeps.
     pub fn new(spi: S, size: u32) -> Result<Self, SpiError<S::Error>> {
         let mut flash = Self { bus: Bus { spi, size, address_width: AddressWidth::ThreeBytes }, id: [0; 3] };
         flash.id = flash.wake()?;
@@ -69,13 +69,13 @@ impl<S: SpiDevice> SpiFlash<S> {
         Ok(flash)
     }
 
-    /// Returns the driver of the bus.
+    /// Returns the bus driver.
     pub fn into_inner(self) -> S {
         self.bus.spi
     }
 
-    /// Prepares an access. After an error of the bus, the chip may still be busy with the last one,
-    /// and would ignore the command.
+    /// Prepares an access. After a bus error, the chip may still be busy with the last one, and
+    /// would ignore the command.
     fn prepare(&mut self, address: u32, length: usize) -> Result<(), SpiError<S::Error>> {
         self.bus.check_bounds(address, length)?;
         self.wait(ERASE_POLLS)
@@ -138,12 +138,12 @@ impl<S: SpiDevice> NorFlash for SpiFlash<S> {
         self.prepare(offset, bytes.len())?;
         let mut rest = bytes;
         while !rest.is_empty() {
-            let room = BLOCK - offset % BLOCK;
-            let (now, later) = rest.split_at_checked(room as usize).unwrap_or((rest, &[]));
+            let space = BLOCK - offset % BLOCK;
+            let (now, later) = rest.split_at_checked(space as usize).unwrap_or((rest, &[]));
             self.bus.enable_write()?;
             self.bus.write(offset, now)?;
             self.wait(WRITE_POLLS)?;
-            offset += room;
+            offset += space;
             rest = later;
         }
         self.check_answers()

@@ -20,7 +20,7 @@ const PROBE_ADDRESS: u32 = 1;
 /// A [`PagedLog`] on [`Fram`]. See [`open_fram`](PagedLog::open_fram).
 ///
 /// `LOG_PAGES` pages of `PAGE` bytes are for the log, one is for the driver, and the others are for
-/// the two snapshots. `FRAME` is the size of the node's largest message.
+/// the two snapshots. `FRAME` is the node's maximum message size.
 pub type FramLog<S, const PAGE: u32, const LOG_PAGES: usize, const FRAME: usize> =
     PagedLog<Fram<S, PAGE>, LOG_PAGES, 1, FRAME>;
 
@@ -50,8 +50,8 @@ pub struct Fram<S, const PAGE: u32> {
 }
 
 impl<S: SpiDevice, const PAGE: u32> Fram<S, PAGE> {
-    /// Takes a chip of `size` bytes, and checks it by writing to its first page. Call it when the
-    /// chip's time for powering up has passed.
+    /// Opens a chip of `size` bytes, and checks it by writing to its first page. Call it after the
+    /// chip's power-up time.
     ///
     /// # Errors
     /// See [`SpiError`]. The log on the chip is unchanged.
@@ -66,7 +66,7 @@ impl<S: SpiDevice, const PAGE: u32> Fram<S, PAGE> {
         Ok(fram)
     }
 
-    /// Returns the driver of the bus.
+    /// Returns the bus driver.
     pub fn into_inner(self) -> S {
         self.bus.spi
     }

@@ -152,7 +152,7 @@ fn log_of_small_node(word: u32, page: u64) -> PagedLog<MockFlash, 4, 32, 128> {
     log
 }
 
-/// Nobody drives the output during a start.
+/// The output is off during a start.
 #[test]
 fn a_start_reads_small_batches_about_once() {
     /// The headers of a page are read several times, each time with a whole buffer.

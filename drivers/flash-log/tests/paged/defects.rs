@@ -91,7 +91,7 @@ fn a_product_can_do_without_reading_back() {
     assert_eq!(run(&mut log, 1..5), Ok(()));
 }
 
-/// If an erase takes the neighbours with it, this shows before the first record is acknowledged.
+/// If an erase takes the neighbors with it, this shows before the first record is acknowledged.
 #[test]
 fn a_wrong_page_size_is_not_taken_for_wear() {
     for (sector, entries) in [(256, 200), (512, 200), (2048, 1), (4096, 1)] {
@@ -139,7 +139,7 @@ fn one_such_erase_costs_a_snapshot_only_one_attempt() {
     assert_eq!(save(&mut with_wrong_size, (1, 3), &state), Err(SnapshotError::Store(Error::PageSize)));
 }
 
-/// A second erase would go well, because the neighbour has nothing left to lose.
+/// A second erase would go well, because the neighbor has nothing left to lose.
 #[test]
 fn one_erase_that_takes_a_neighbour_with_it_stops_the_log() {
     let mut log = used_log();
@@ -204,7 +204,7 @@ fn with_batches_of_starts(starts: u64) -> (MockLog, Vec<u32>) {
     (log, batches)
 }
 
-/// A weak bit may read as it should at several starts, so that others join it.
+/// A weak bit may read correctly at several starts, so that others join it.
 #[test]
 fn one_bit_each_in_the_last_batches_of_four_starts_is_corrected() {
     let (log, batches) = with_batches_of_starts(4);

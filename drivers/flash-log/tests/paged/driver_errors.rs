@@ -1,4 +1,4 @@
-//! Flash whose driver returns errors while the power is on, for a moment or for good.
+//! Flash whose driver returns errors while the power is on, transiently or permanently.
 
 use quoring_core::LogIndex;
 use quoring_flash_log::mock::{MockFlash, Tear};

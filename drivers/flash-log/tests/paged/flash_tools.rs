@@ -16,7 +16,8 @@ fn smallest<M: Medium>(medium: M) -> PagedLog<M, 8, 256, RECORD> {
     log
 }
 
-/// Checks that a dump with one or two pages goes on, on the medium that `restore` makes of it.
+/// Checks that a dump with one or two pages keeps working, on the medium that `restore` makes of
+/// it.
 fn check_dumps<M: Medium>(restore: impl Fn(MockFlash) -> M) {
     let mut original = smallest(MockFlash::new(NOR));
     for last in 1..=16 {

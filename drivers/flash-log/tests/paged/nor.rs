@@ -211,7 +211,7 @@ fn flash_without_pages_for_snapshots_is_refused() {
 }
 
 /// Cuts the power at each word that `entries` appends and two snapshots write or erase. Each start
-/// after that replays all acknowledged entries, and the log goes on.
+/// after that replays all acknowledged entries, and the log keeps working.
 fn survives_rejected_words<const WORD: usize, const PAGE: usize, const LOG_PAGES: usize>(pages: u32, entries: u64) {
     let start = |flash: &MockFlash| {
         let chip = Guarded::new(Chip::<1, WORD, PAGE>(flash.clone()), guard);

@@ -1,5 +1,4 @@
-//! Tests of starts, also of boards that restart again and again because of a weak battery or a
-//! watchdog.
+//! Tests of starts, also of boards that restart repeatedly because of a weak battery or a watchdog.
 
 use quoring_flash_log::paged::{Damage, WearEstimate};
 

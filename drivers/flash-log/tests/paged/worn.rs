@@ -1,5 +1,5 @@
-//! Tests of flash that wears out, of which the driver says nothing: bits that no erase brings back,
-//! and cells that fail when they are written.
+//! Tests of flash that wears out, without a driver error: bits that no erase restores, and cells
+//! that fail when they are written.
 
 use super::*;
 
@@ -45,7 +45,7 @@ fn worn_pages_are_given_up_one_by_one() {
     }
 }
 
-/// One worn bit anywhere costs one page and no entry. The log also begins anew on such flash.
+/// One worn bit anywhere costs one page and no entry. The log also starts from blank on such flash.
 #[test]
 fn a_worn_bit_harms_no_entry() {
     for offset in (0..10 * 1024).step_by(53) {

@@ -54,7 +54,7 @@ fn a_sync_is_pending_until_the_disk_has_ended_it() {
     }
 }
 
-/// The future of the first sync is dropped, but the disk goes on with it.
+/// The future of the first sync is dropped, but the disk continues it.
 #[test]
 fn a_write_during_a_sync_waits_for_a_sync_that_begins_after_it() {
     let scratch = Scratch::with_log();

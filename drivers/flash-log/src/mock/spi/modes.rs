@@ -28,7 +28,7 @@ pub(super) struct Modes {
     pub(super) suspended: Option<u32>,
 }
 
-/// Whether a chip takes commands.
+/// Whether a chip accepts commands.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub(super) enum Attention {
     #[default]
@@ -36,7 +36,7 @@ pub(super) enum Attention {
     Asleep,
     /// It misses this many more transactions.
     Waking(u32),
-    /// It takes each transaction for the address of a read, until one has this many bytes of ones.
+    /// It treats each transaction as the address of a read, until one has this many bytes of ones.
     Reading(usize),
 }
 

@@ -1,7 +1,7 @@
-//! Taking a flash over from a boot loader, or from the program that ran before a reset.
+//! Taking over a flash chip from a boot loader, or from the program that ran before a reset.
 //!
-//! The chip's own reset would not do. It breaks off an erase, brings back a write protection that
-//! the program has removed, and lets some chips begin with addresses of four bytes.
+//! The chip's own reset is unsuitable. It aborts an erase, restores a write protection that the
+//! program has removed, and puts some chips into 4-byte address mode.
 
 use embedded_hal::spi::SpiDevice;
 
@@ -23,7 +23,7 @@ const MAKERS_WITH_BANK: [u8; 2] = [0x01, 0x9D];
 const WAKE_POLLS: u32 = 1 << 10;
 
 impl<S: SpiDevice> SpiFlash<S> {
-    /// Makes the chip take commands, and returns its id.
+    /// Makes the chip accept commands, and returns its id.
     pub(super) fn wake(&mut self) -> Result<[u8; 3], SpiError<S::Error>> {
         // Ones after the address end a continuous read. The shorter sequences come first, because a
         // chip that is done with the address drives the line itself.
@@ -54,7 +54,7 @@ impl<S: SpiDevice> SpiFlash<S> {
         self.wait(ERASE_POLLS)
     }
 
-    /// Chooses addresses of three bytes, and the first 16 MiB for them.
+    /// Chooses 3-byte addresses, and the first 16 MiB for them.
     pub(super) fn reset_addresses(&mut self) -> Result<(), SpiError<S::Error>> {
         let [maker, ..] = self.id;
         let write_bank = if MAKERS_WITH_BANK.contains(&maker) { WRITE_BANK } else { WRITE_EXTENDED_ADDRESS };

@@ -1,4 +1,4 @@
-//! Allocation of space for records.
+//! Space allocation for records.
 
 use super::{AppendError, Writer};
 use crate::position::{Position, UNIT};

@@ -1,6 +1,6 @@
-//! Keeping a batch that was the last one at some start, although it does not read as it was
-//! written. It may have been acknowledged: a bit has aged, or an interrupted word read as whole at
-//! an earlier start. It is kept if its records are whole, or if one bit is wrong.
+//! Bit error correction for a batch that was the last one at some start, and does not read back as
+//! written. The batch may have been acknowledged: a bit has aged, or an interrupted word read as
+//! complete at an earlier start. It is kept if its records are intact, or if one bit is wrong.
 
 use core::ops::Range;
 
@@ -14,7 +14,7 @@ use super::records::RecordCursor;
 use super::scan::{BatchParts, PageScan};
 
 /// The wrong bits that all reads correct, each until its page is erased. There can be several,
-/// because a weak bit is not found at a start at which it reads as it should.
+/// because a weak bit goes undetected at a start at which it reads correctly.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Corrections {
     bits: [Correction; 4],
@@ -103,7 +103,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
 
     /// Returns whether the last batch of a scan can be kept despite a wrong checksum. `found` was
     /// computed in the place of the checksum in its header.
-    pub(super) fn mend(&mut self, scan: &PageScan, parts: &BatchParts, found: u32) -> Result<bool, M::Error> {
+    pub(super) fn repair_batch(&mut self, scan: &PageScan, parts: &BatchParts, found: u32) -> Result<bool, M::Error> {
         let BatchParts { start, tail, end } = *parts;
         let prefix = scan.header.prefix;
         if self.is_blank(tail, end)? {
@@ -116,7 +116,7 @@ impl<M: Medium, const MAX_WORD: usize, B: Buffers> Io<M, MAX_WORD, B> {
         // A file loses whole blocks, and old records show in their place.
         let is_file = self.format.geometry.erased.is_none() && !self.format.geometry.ordered;
         if found != prefix {
-            // If the tail agrees with the header, the write has got to its end.
+            // If the tail agrees with the header, the write reached its end.
             let (is_complete, syndrome) = (syndrome == Some(0) && !is_file, found ^ prefix);
             // A syndrome of one bit points to the checksum, which is not behind these bytes.
             return Ok(is_complete
