@@ -1,5 +1,5 @@
 # Builds Quoring for C and C++ from its source, as the target `quoring::quoring`. It needs Rust.
-# `packages/README.md` says how to use it, and describes the packages that need no Rust.
+# `packages/README.md` describes its use, and the packages that need no Rust.
 cmake_minimum_required(VERSION 3.16)
 project(quoring C)
 
@@ -15,7 +15,7 @@ if(target STREQUAL "one_file")
 endif()
 message(STATUS "Quoring: building for ${target}")
 
-# A small library has only keys and the time by default, as in the packages.
+# A small library has only keys and cluster time by default, as in the packages.
 set(is_full ON)
 if(target MATCHES "-small$")
   set(is_full OFF)

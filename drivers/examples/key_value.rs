@@ -14,7 +14,7 @@
 //! kv --dir /var/tmp/node-0 --control stop
 //! ```
 //!
-//! The first node creates a secret key in `/var/tmp/cluster.key`. Nodes believe only messages of
+//! The first node creates a secret key in `/var/tmp/cluster.key`. Nodes accept only messages from
 //! nodes with this key, so copy the file if they run on several machines. Clients need no key.
 //! `--new-key /var/tmp/cluster.key` prints the steps that replace the key while the cluster runs.
 //!

@@ -1,5 +1,5 @@
-//! Three controllers without an executor, of which one drives a valve. When it loses power, another
-//! one takes over. They share this process and its main loop, and their time is simulated.
+//! Three controllers without an executor, of which one drives a valve. When it loses power, a
+//! standby takes over. They share this process and its main loop, and their time is simulated.
 //!
 //! ```text
 //! cargo run -p quoring --example main_loop
@@ -102,7 +102,7 @@ fn now() -> Instant {
     Instant(MICROSECONDS.load(Relaxed))
 }
 
-/// Keeps a value for good. Firmware uses a `static` for that.
+/// Keeps a value forever. Firmware uses a `static` for that.
 fn keep<T>(value: T) -> &'static mut T {
     Box::leak(Box::new(value))
 }

@@ -83,7 +83,7 @@ fn start(id: NodeId, executor: &Executor, network: &'static Network) -> Result<N
             match committed.update(&mut state).await {
                 Ok(()) => {} // `applied` has moved
                 Err(UpdateError::Halted(halt)) => break eprintln!("{halt}"),
-                Err(error) => eprintln!("{error}"), // the node goes on
+                Err(error) => eprintln!("{error}"), // the node continues
             }
         }
     });

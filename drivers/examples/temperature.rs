@@ -84,7 +84,7 @@ fn run() -> Result<(), Box<dyn Error>> {
         match block_on(committed.update(&mut Room)) {
             Ok(()) => {}
             Err(UpdateError::Halted(halt)) => return Err(format!("the node has stopped: {halt}").into()),
-            Err(error) => eprintln!("{error}"), // the node goes on
+            Err(error) => eprintln!("{error}"), // the node continues
         }
     }
 }

@@ -1,5 +1,5 @@
-/* The decisions of the controller's cycle. Only the sources in ports/controller call these
- * functions: a product uses quoring_controller.h. All state starts as zeros. */
+/* The logic of the controller's cycle. Only the sources in ports/controller call these functions: a
+ * product uses quoring_controller.h. Zero-initialize all state. */
 #ifndef QUORING_CYCLE_H
 #define QUORING_CYCLE_H
 
@@ -39,19 +39,19 @@ typedef struct {
     uint32_t timeout_us; /* of an input, or `within_us` of a queued frame; 0 for none */
     uint32_t age_us;     /* of a queued frame */
     uint8_t size, flags, bus;
-    uint8_t last_size; /* 1 more than that of an input's last frame; 0 before the first one */
+    uint8_t last_size; /* size of an input's last frame plus 1; 0 before the first frame */
     bool has_data;     /* an input has a new frame, or an output has a byte that is not 0 */
     bool is_monitored;
     uint8_t free_percent; /* of the queue */
     uint8_t reserved[5];  /* zeros */
 } quoring_frame_facts_t;
 
-/* Takes the settings, before the node starts. `health_id` is 0 without the service. */
+/* Passes the settings, before the node starts. `health_id` is 0 without the service. */
 int quoring_cycle_configure(quoring_cycle_t *cycle, const quoring_config_t *config, uint32_t election_timeout_us,
                             uint32_t release_us, uint32_t port_margin_us, uint32_t health_id, uint8_t flags);
 
-/* Call these in this order. `node` is NULL until it has started. The third returns whether the input
- * is missing, and the fifth whether the fitness must be set again. */
+/* Call these in this order. `node` is NULL until it has started. quoring_cycle_input() returns
+ * whether the input is missing, and quoring_cycle_end() whether the fitness must be set again. */
 int quoring_cycle_begin(quoring_cycle_t *cycle, uint64_t now_us);
 int quoring_cycle_output(quoring_cycle_t *cycle, quoring_t *node, const quoring_frame_facts_t *output);
 bool quoring_cycle_input(quoring_cycle_t *cycle, const quoring_frame_facts_t *input, quoring_input_history_t *history,
@@ -61,15 +61,16 @@ int quoring_cycle_fitness(quoring_cycle_t *cycle, quoring_t *node, bool has_pass
 bool quoring_cycle_end(quoring_cycle_t *cycle, uint64_t poll_us, uint64_t control_us);
 uint64_t quoring_cycle_pin_end(quoring_cycle_t *cycle, quoring_t *node, uint64_t wanted_us);
 
-/* The slot of a command. The first two return QUORING_BUSY unless it is free. The third returns
- * what quoring_result() does, and QUORING_E_REQUEST for a free slot. */
+/* Command slots. Submit and read return QUORING_BUSY unless the slot is free.
+ * quoring_cycle_result() returns the same as quoring_result(), or QUORING_E_REQUEST for a free
+ * slot. */
 int quoring_cycle_submit(quoring_cycle_t *cycle, quoring_t *node, quoring_request_t *slot, const void *command,
                          size_t size, uint32_t within_us);
 int quoring_cycle_read(quoring_t *node, quoring_request_t *slot);
 int quoring_cycle_result(quoring_t *node, quoring_request_t *slot, void *response, size_t *size);
 
-/* The queue of the command inputs. After each poll, update the gate, and then forward the oldest
- * frame until the result is not QUORING_OK. The third function reports a frame without space. */
+/* The command input queue. After each poll, update the gate, and then forward the oldest frame
+ * until the result is not QUORING_OK. quoring_cycle_drop() reports a queue overflow. */
 int quoring_cycle_update_gate(quoring_t *node, quoring_frame_gate_t *gate);
 int quoring_cycle_forward(quoring_cycle_t *cycle, quoring_t *node, quoring_frame_gate_t *gate,
                           const quoring_frame_facts_t *frame, const void *command);

@@ -1,5 +1,5 @@
-/* What is wrong with a node, as a number with a memory, and as a frame of eight bytes.
- * The page diagnostics.md of the manual has the meaning of each number and its remedy. */
+/* A node's current and last fault, as numeric codes and as an 8-byte health frame. The guide's
+ * diagnostics.md lists the meaning and the remedy of each code. */
 #ifndef QUORING_DIAGNOSIS_H
 #define QUORING_DIAGNOSIS_H
 
@@ -9,11 +9,11 @@
 extern "C" {
 #endif
 
-/* A number keeps its meaning. Later versions may add numbers. */
+/* The codes are stable. Later versions may add more. */
 enum {
     QUORING_CAUSE_NONE = 0,
 
-    /* The node has stopped. */
+    /* The node has halted. */
     QUORING_CAUSE_DUPLICATE_ID = 1,
     QUORING_CAUSE_FLASH_FAILED = 2,
     QUORING_CAUSE_STOPPED = 3,
@@ -67,35 +67,36 @@ enum {
     QUORING_CAUSE_WITNESS = 50,
     QUORING_CAUSE_CATCHING_UP = 51,
 
-    /* What follows from most of the others. */
+    /* Consequences of most other causes. */
     QUORING_CAUSE_LOST_LEASE = 60,
     QUORING_CAUSE_ELECTIONS = 61
 };
 
 typedef struct {
-    uint32_t nodes; /* one bit for each node that it concerns; 0 if only the node itself */
+    uint32_t nodes; /* one bit for each affected node; 0 if only the node itself */
     uint8_t cause;
 } quoring_trouble_t;
 
-/* Set it to zeros at each start of the node, and leave it to the functions below. */
+/* Zero it at each node start. Only the functions below may modify it. */
 typedef struct {
     quoring_trouble_t present; /* most causes are normal for a moment: see `lasts` */
-    quoring_trouble_t last;    /* the last one that has lasted or was counted, also if it is over */
-    uint16_t count;            /* how often the last one has happened */
-    bool lasts;                /* the present one has been there for three election timeouts */
+    quoring_trouble_t last;    /* the last fault that persisted or was counted, even if cleared */
+    uint16_t count;            /* occurrences of `last` */
+    bool lasts;                /* `present` has persisted for three election timeouts */
     uint8_t memory[45];
 } quoring_diagnosis_t;
 
-/* Brings the diagnosis up to date. Call it about once in each election timeout. It also works on a
- * node that has stopped. */
+/* Updates the diagnosis. Call it about once per election timeout. It also works on a halted
+ * node. */
 int quoring_diagnose(quoring_t *node, quoring_diagnosis_t *diagnosis);
 
-/* Does the same, and fills the eight bytes of a health frame. Send it with an identifier of your
- * own plus the id of the node, outside of the cluster's 32. `quoring watch` reads such frames. */
+/* Like quoring_diagnose(), and fills the eight bytes of a health frame. Send it with your own base
+ * identifier plus the node id, outside the cluster's 32. `quoring watch` decodes such frames. */
 int quoring_health(quoring_t *node, quoring_diagnosis_t *diagnosis, uint8_t *data);
 
-/* Writes the sentence for a trouble, with the way out; it is empty for QUORING_CAUSE_NONE. It ends
- * with a zero, and is cut to `size` bytes; 256 are enough. Only this function links the texts. */
+/* Describes a fault and its fix; the text is empty for QUORING_CAUSE_NONE. It is NUL-terminated and
+ * truncated to `size` bytes; 256 are enough. The texts are linked only if you call this
+ * function. */
 int quoring_trouble_text(uint8_t cause, uint32_t nodes, char *text, size_t size);
 
 #ifdef __cplusplus

@@ -1,5 +1,5 @@
-/* The decisions of the controller's service. Only the sources in ports/controller include this
- * header: a product uses quoring_controller.h. */
+/* The logic of the controller's service. Only the sources in ports/controller include this header:
+ * a product uses quoring_controller.h. */
 #ifndef QUORING_SERVICE_H
 #define QUORING_SERVICE_H
 
@@ -11,12 +11,12 @@ extern "C" {
 
 enum { QUORING_SERVICE_BOARDS = 8 };
 
-/* It starts as zeros. */
+/* Zero-initialize it. */
 typedef struct {
     uint64_t memory[24];
 } quoring_service_t;
 
-/* The board in one cycle. */
+/* The board's status in one cycle. */
 typedef struct {
     uint64_t now_us;
     uint32_t health_id, cluster, election_timeout_us;
@@ -53,11 +53,11 @@ typedef struct {
 int quoring_service_step(quoring_service_t *service, quoring_t *node, const quoring_service_facts_t *facts,
                          quoring_service_orders_t *orders);
 
-/* Returns the board whose announcement this frame is, and writes what it announces. Returns
- * QUORING_SERVICE_BOARDS for a reason, and else a negative number. An interrupt may call it. */
+/* Returns the board that sent this announcement frame, and writes the announced value. Returns
+ * QUORING_SERVICE_BOARDS for a reason frame, and otherwise a negative number. Interrupt-safe. */
 int quoring_service_hear(uint32_t health_id, const quoring_can_frame_t *frame, uint32_t *announced);
 
-/* Writes the id of the machine, or 0 for a blank board. Its page follows those of the node. */
+/* Loads the machine id, or 0 for a blank board. Its flash page follows the node's pages. */
 int quoring_service_load_id(const quoring_config_t *config, uint32_t *id);
 
 /* Writes the first eight bytes of the page for this id. */

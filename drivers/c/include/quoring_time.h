@@ -1,5 +1,5 @@
-/* The time of the cluster, and a deadline in the replicated state. Never start a timer in `apply`:
- * it runs again for old commands after a start. The page time-and-timers.md of the manual has the promises. */
+/* Cluster time, and a deadline in the replicated state. Never start a timer in `apply`: it runs
+ * again for old commands after a restart. The guide's time-and-timers.md lists the guarantees. */
 #ifndef QUORING_TIME_H
 #define QUORING_TIME_H
 
@@ -14,20 +14,20 @@ extern "C" {
 
 typedef struct {
     quoring_option_t option;
-    /* Both get the context of `app`, and both are NULL if you need only quoring_entry().
-     * `deadline` returns the earliest deadline in the state, as a time of the cluster;
-     * QUORING_NEVER or 0 for none. */
+    /* Both get the context of `app`, and both are NULL if you need only quoring_entry(). `deadline`
+     * returns the earliest deadline in the state, in cluster time; QUORING_NEVER or 0 for none. */
     uint64_t (*deadline)(void *context);
     /* Changes the state as `apply` does, at the same entry on all nodes. It must remove the
-     * deadline, or set a later one. Without a majority it is not called, so it is no safety
+     * deadline, or set a later one. Without a majority it is not called, so it is not a safety
      * function: an output also needs quoring_local_deadline(). */
     void (*on_deadline)(void *context, uint64_t time_us);
-    /* You do not use quoring_local_deadline(). That saves a read in each heartbeat interval. */
+    /* Set it if you do not use quoring_local_deadline(). That saves one read per heartbeat
+     * interval. */
     bool without_local_deadline;
 } quoring_time_t;
 
-/* Gives each entry a `time_us`: see quoring_entry(). The time begins to run when all members are on
- * and have this addition. From then on, firmware without it stops with QUORING_E_FIRMWARE. */
+/* Gives each entry a `time_us`: see quoring_entry(). Cluster time starts when all members are
+ * running with this addition. From then on, firmware without it halts with QUORING_E_FIRMWARE. */
 int quoring_add_time(quoring_config_t *config, const quoring_time_t *time);
 
 /* Returns the deadline by this board's clock, as of the last poll. It is never late, and usually
@@ -35,8 +35,8 @@ int quoring_add_time(quoring_config_t *config, const quoring_time_t *time);
  * had caught up after its start. For the one-shot timer of an output, take the earlier of this and
  * quoring_drive_end(). Do not call it from an interrupt.
  *
- * Call it in each cycle, also on a standby. From the first call on, a board whose local deadline is
- * unknown lets the boards that know theirs drive first. */
+ * Call it in each cycle, also on a standby. From the first call on, a board that does not know its
+ * local deadline yields the output to boards that do. */
 uint64_t quoring_local_deadline(const quoring_t *node);
 
 #ifdef __cplusplus

@@ -1,5 +1,5 @@
-/* New firmware, board by board: versions of commands, and the comparison of the states.
- * The page firmware-updates.md of the manual has the steps. */
+/* Rolling firmware updates: command versions, and state comparison between nodes. The guide's
+ * firmware-updates.md describes the procedure. */
 #ifndef QUORING_UPDATES_H
 #define QUORING_UPDATES_H
 
@@ -16,24 +16,25 @@ extern "C" {
 
 typedef struct {
     quoring_option_t option;
-    uint8_t known; /* the highest version of commands that this firmware knows */
-    uint8_t hold;  /* the cluster goes no higher, which keeps the way back open; 0 for no hold. It
-                      also does what quoring_start_holding_generations() does */
+    uint8_t known; /* the highest command version that this firmware supports */
+    uint8_t hold;  /* caps the cluster's version, so that a rollback stays possible; 0 for no hold.
+                      It also acts like quoring_start_holding_generations() */
 } quoring_versions_t;
 
-/* Firmware without this addition knows version 0. The cluster uses a version from the entry on at
- * which all members know it. From then on, older firmware stops with QUORING_E_FIRMWARE. Let
- * `apply` and `on_deadline` change their rules, or a new field, only if quoring_entry() has the new
- * version. `on_deadline` sees 0 until the version rises with Quoring 0.1.5 or later on all members. */
+/* Firmware without this addition supports version 0. The cluster switches to a version at the first
+ * entry at which all members support it. From then on, older firmware halts with
+ * QUORING_E_FIRMWARE. `apply` and `on_deadline` may use new rules or change a new field only if
+ * quoring_entry() reports the new version. `on_deadline` sees 0 until the version rises while all
+ * members run Quoring 0.1.5 or later. */
 int quoring_add_versions(quoring_config_t *config, const quoring_versions_t *versions);
 
-/* Returns the version that all members know, or an error. Send commands in that form. */
+/* Returns the version that all members support, or an error. Send commands in that format. */
 int quoring_command_version(quoring_t *node);
 
 #define QUORING_FIRMWARE_TIME 1u /* for `features`: its library has versions and time stamps */
 
-/* Asks whether firmware that knows this version can run in the cluster; if not, the result is
- * QUORING_E_FIRMWARE. Ask before you install older firmware, and update no other node meanwhile.
+/* Checks whether firmware that supports this version can run in the cluster; if not, the result is
+ * QUORING_E_FIRMWARE. Check before you install older firmware, and update no other node meanwhile.
  * Like quoring_read(), it waits for a leader. */
 quoring_request_t quoring_check_firmware(quoring_t *node, uint8_t known, uint32_t features);
 
@@ -42,17 +43,17 @@ quoring_request_t quoring_check_firmware(quoring_t *node, uint8_t known, uint32_
 typedef struct {
     quoring_option_t option;
     uint32_t interval; /* entries, the same on all nodes; 0 for 256 */
-    bool halts;        /* a node that differs from the majority stops with QUORING_E_DIVERGED */
+    bool halts;        /* a node that differs from the majority halts with QUORING_E_DIVERGED */
 } quoring_digests_t;
 
-/* The nodes compare checksums of their states, without the zeros at the end. The leader reports a
+/* The nodes compare checksums of their states, excluding trailing zeros. The leader reports a
  * difference in quoring_waits_for(), and as QUORING_EVENT_STATE_DIFFERS.
  *
- * Nodes with `app.state` do so without this call. With `save`, they need it: one poll then reads
+ * Nodes with `app.state` do so by default. Nodes with `save` need this call: one poll then reads
  * the whole state.
  *
- * Beside nodes in C, the digest of a node in Rust must leave out those zeros, too. A leader that
- * does not compare states ignores the checksums of the others, and counts them as `damaged`. */
+ * In a cluster with C nodes, a Rust node's digest must also exclude trailing zeros. A leader that
+ * does not compare states ignores the other nodes' checksums, and counts them as `damaged`. */
 int quoring_add_digests(quoring_config_t *config, const quoring_digests_t *digests);
 
 #ifdef __cplusplus

@@ -1,4 +1,4 @@
-# Defines a target for each port and for the test rig, which includes `quoring::quoring`. Their
+# Defines a target for each port and for the C simulator, which includes `quoring::quoring`. Their
 # sources are compiled with the flags of the program that links them.
 
 # quoring_add_sources(NAME FOLDER PATTERN...)

@@ -1,7 +1,7 @@
-//! The limit on the time for which flash may be busy.
+//! The timeout for busy flash.
 //!
 //! Many drivers return 1 for an error, such as `HAL_ERROR`. That is also `QUORING_BUSY`, so a
-//! callback that passes it on would be asked again for ever.
+//! callback that passes it on would be retried forever.
 
 use core::task::Poll;
 

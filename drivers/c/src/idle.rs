@@ -1,6 +1,7 @@
-//! The calls of the hook `idle`, in which a program feeds its watchdog or lets lower tasks run.
+//! Calls to the `idle` hook, in which a program feeds its watchdog or lets lower-priority tasks
+//! run.
 //!
-//! All long work of the library uses the flash again and again, so each access is a chance for it.
+//! All long operations access the flash repeatedly, so each access is a chance to call the hook.
 
 use crate::ffi::{RawClock, RawHooks};
 
@@ -22,7 +23,7 @@ impl Idle {
         Self { hooks, began_at: clock.now() as u32, accesses: 0 }
     }
 
-    /// Ends the calls for good.
+    /// Disables the hook permanently.
     pub const fn end(&mut self) {
         self.hooks = RawHooks::NONE;
     }
@@ -42,7 +43,7 @@ impl Idle {
         }
         self.accesses = self.accesses.wrapping_add(1);
         let worked = (clock.now() as u32).wrapping_sub(self.began_at);
-        // A clock that counts interrupts stands still until the program has enabled them.
+        // A clock that counts interrupts is stopped until the program has enabled them.
         let has_clock_stood = worked == 0 && self.accesses == 0;
         if worked >= INTERVAL || has_clock_stood {
             self.call(clock);

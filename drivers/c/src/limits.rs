@@ -1,11 +1,11 @@
 //! The limits that are built into the library.
 
-/// The most nodes of a cluster.
+/// The maximum number of nodes.
 pub const MAX_NODES: usize = 8;
-/// The most commands on their way.
+/// The maximum number of commands in flight.
 pub const MAX_PARALLEL: usize = 8;
-/// The size in bytes of the largest word of a flash.
+/// The maximum flash word size in bytes.
 pub const MAX_WORD: usize = 32;
 
-/// The bytes of the largest message, unless the configuration states them.
+/// The default for the maximum message size in bytes.
 pub const DEFAULT_MESSAGE: u16 = 256;

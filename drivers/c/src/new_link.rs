@@ -1,4 +1,4 @@
-//! Building the link of a node or a witness: the caller's or an added one, and its seal.
+//! Building the link of a node or a witness: the caller's or an added one, and its authentication.
 
 #[cfg(feature = "key")]
 use quoring::transport::sealed::SipMac;

@@ -95,9 +95,9 @@ fn place_store(
 /// Returns the log on the caller's flash. It is not recovered yet.
 fn new_store(settings: &Settings, buffers: Slices<'static>) -> Result<Store, Code> {
     let raw = settings.raw.flash;
-    // Without snapshots, the log would fill up for good.
+    // Without snapshots, the log would fill up permanently.
     if raw.snapshot_pages == 0 {
-        // A port gives a flash of two pages no snapshots, and more pages are the only way out.
+        // A port gives a flash of two pages no snapshots, and more pages are the only fix.
         return Err(if raw.log_pages <= 2 { Code::E_LOG_SPACE } else { Code::E_SNAPSHOT_SPACE });
     }
     let owner = Owner { cluster: settings.config.cluster, node: settings.config.id };

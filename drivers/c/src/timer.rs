@@ -1,4 +1,4 @@
-//! The deadline of the caller's state, in a library that has the time.
+//! The deadline of the caller's state, in a library with cluster time.
 
 use core::cell::Cell;
 

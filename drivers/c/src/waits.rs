@@ -1,4 +1,4 @@
-//! What is wrong with a node, and the sentences that say it.
+//! A node's faults, and the texts that describe them.
 
 use core::ffi::CStr;
 use core::fmt::{self, Write as _};
@@ -15,19 +15,19 @@ use crate::node::Node;
 pub struct Sentence {
     bytes: Out<u8>,
     len: usize,
-    /// The most bytes before the final zero.
+    /// The maximum length before the terminating NUL.
     limit: usize,
 }
 
 impl Sentence {
-    /// Begins an empty sentence in a buffer of `size` bytes.
+    /// Starts an empty text in a buffer of `size` bytes.
     pub fn new(bytes: Out<u8>, size: usize) -> Result<Self, Code> {
         let mut sentence = Self { limit: size.checked_sub(1).ok_or(Code::E_ARGUMENT)?, bytes, len: 0 };
         sentence.append(b"")?;
         Ok(sentence)
     }
 
-    /// Tells the trouble of a node from which its other troubles may follow.
+    /// Describes the node's fault from which its other faults may follow.
     pub fn tell_node(&mut self, node: &Node, app: &Application) -> Result<(), Code> {
         match node.halted() {
             Some(halt) => self.tell_halt(halt.into()),
@@ -35,12 +35,12 @@ impl Sentence {
         }
     }
 
-    /// Tells a trouble, unless there is none.
+    /// Describes a fault, if there is one.
     pub fn tell_trouble(&mut self, trouble: Trouble) -> Result<(), Code> {
         if trouble.is_none() { Ok(()) } else { trouble.write(self).map_err(|_| Code::E_ARGUMENT) }
     }
 
-    /// Tells what a node has been waiting for and for how long, or that it no longer waits.
+    /// Describes what a node has been waiting for and for how long, or that it no longer waits.
     pub fn tell_report(&mut self, node: &Node, app: &Application, report: WaitReport) -> Result<(), Code> {
         let written = if report.wait.is_some() {
             self.tell_node(node, app)?;

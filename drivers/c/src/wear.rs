@@ -1,4 +1,4 @@
-//! How fast a node wears its flash out.
+//! Estimates flash lifetime from the erase rate.
 
 use crate::ffi::RawFlash;
 

@@ -1,5 +1,5 @@
-/* The check for two boards. In turn, one board checks, and the other sends the frames that it asks
- * for. Each request begins a round, whose frames have numbers and the sender's time. */
+/* The two-board check. In turn, one board checks, and the other sends the frames that it asks for.
+ * Each request starts a round, whose frames have numbers and the sender's time. */
 #include <string.h>
 
 #include "quoring_check_port.h"

@@ -1,5 +1,5 @@
-/* The checks of quoring_check_port.h. Each adds one demand to those that have passed, so that a
- * failure points to one cause. Each returns whether it has passed. */
+/* The checks of quoring_check_port.h. Each adds one requirement to those that have passed, so that
+ * a failure points to one cause. Each returns whether it has passed. */
 #include "quoring_check_port.h"
 
 #include <string.h>
@@ -73,7 +73,7 @@ static bool read_clock(check_t *check)
     return check->now >= before || fail(check, QUORING_E_CLOCK, "the clock went back: extend its counter to 64 bits");
 }
 
-/* Lets lower tasks run, and the time of a simulator pass. */
+/* Lets lower-priority tasks run, and simulated time advance. */
 static void idle(const check_t *check)
 {
     const quoring_additions_t *additions = &check->config->additions;

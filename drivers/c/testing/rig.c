@@ -1,4 +1,4 @@
-/* The life of a rig, and the loop that moves its time from one event to the next. */
+/* The lifecycle of the C simulator (`quoring_rig`), and its discrete-event loop. */
 #include "rig.h"
 
 #include <stdarg.h>
@@ -18,11 +18,11 @@ quoring_rig_t *quoring_rig_new(const quoring_rig_config_t *config)
 {
     quoring_rig_t *rig = memset(qrig_resize(NULL, sizeof *rig), 0, sizeof *rig);
     if (!config || !is_known_size(config->size) || !config->boot) {
-        qrig_fail(rig, "the configuration of the rig needs `size` and `boot`.");
+        qrig_fail(rig, "the simulator's configuration needs `size` and `boot`.");
         return rig;
     }
     if (config->nodes < 1 || config->nodes > MAX_BOARDS) {
-        qrig_fail(rig, "the rig needs 1 to 8 `nodes`.");
+        qrig_fail(rig, "the simulator needs 1 to 8 `nodes`.");
         return rig;
     }
     memcpy(&rig->config, config, config->size);
@@ -99,7 +99,7 @@ bool qrig_advance(quoring_rig_t *rig, uint64_t us)
 static board_t *one_of(quoring_rig_t *rig, uint8_t count, uint8_t id)
 {
     if (id < count) return &rig->boards[id];
-    qrig_fail(rig, "the test names board %u, which the rig does not have.", id);
+    qrig_fail(rig, "the test names board %u, which the simulator does not have.", id);
     return NULL;
 }
 
@@ -188,7 +188,7 @@ void quoring_rig_link(quoring_rig_t *rig, uint8_t link, uint8_t id, uint8_t faul
 {
     bool has_two_buses = rig->wires[0].can && rig->wires[1].can;
     if (link >= rig->links || fault > QUORING_LINK_SWAPPED || (fault == QUORING_LINK_SWAPPED && !has_two_buses)) {
-        qrig_fail(rig, "the test names a link or a fault that the rig does not have.");
+        qrig_fail(rig, "the test names a link or a fault that the simulator does not have.");
         return;
     }
     if (id != QUORING_NO_NODE && !station_with(rig, id)) return;

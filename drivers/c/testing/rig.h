@@ -1,5 +1,5 @@
-/* What the files of the rig share. Tests include quoring_test.h instead.
- * All times are those of the rig, unless their names say `clock`. */
+/* The internals of the C simulator (`quoring_rig`). Tests include quoring_test.h instead. All times
+ * are simulator time, unless their names say `clock`. */
 #ifndef QUORING_RIG_H
 #define QUORING_RIG_H
 
@@ -84,13 +84,13 @@ typedef struct {
     void (*waits_for)(char *text, size_t size);
 } controller_calls_t;
 
-/* Names the history of a machine, which begins anew with each rescue. */
+/* Names the history of a machine, which restarts with each rescue. */
 typedef struct {
     uint32_t cluster; /* 0 until an entry is committed */
     unsigned rescues;
 } lineage_t;
 
-/* What the rig knows of a log. It goes with the board when that is taken out. */
+/* What the simulator knows of a log. It goes with the board when that is taken out. */
 typedef struct {
     bool is_foreign; /* it is from another lineage, so it is not compared with the history */
     lineage_t lineage; /* of a foreign one */
@@ -98,7 +98,7 @@ typedef struct {
     quoring_status_t before_restart;
 } log_notes_t;
 
-/* A board, or a device that is no node. A device has no node, no flash and no output. */
+/* A board, or a device that is not a node. A device has no node, no flash and no output. */
 struct board {
     quoring_rig_t *rig;
     uint8_t id;
@@ -108,7 +108,7 @@ struct board {
     uint8_t firmware;
     uint32_t chip_id;
     quoring_config_t config;
-    quoring_app_t app; /* as `boot` has set it; that of `config` has the rig's callbacks */
+    quoring_app_t app; /* as `boot` has set it; that of `config` has the simulator's callbacks */
     void (*on_deadline)(void *context, uint64_t time_us); /* as `boot` has set it, too */
     void *memory; /* NULL until the firmware has called `boot` */
     size_t memory_size;
@@ -139,11 +139,11 @@ struct board {
 
     uint64_t base_time, base_clock; /* a moment since which its clock has had this drift */
     uint32_t drift_ppm;
-    uint32_t clock_reads; /* since the rig has entered it */
+    uint32_t clock_reads; /* since the simulator has entered it */
 
     bool is_unplugged;
     bool is_hung;
-    bool is_replaced; /* and has not got the log yet */
+    bool is_replaced; /* and has not recovered the log yet */
     bool cuts_next_erase;
     unsigned changes_to_cut; /* its power fails in that write or erase from now; 0 for none */
     uint8_t error_percent, receiver_error_percent;
@@ -151,7 +151,7 @@ struct board {
     uint64_t receiver_end, sensor_end;                    /* these two faults act until then */
     uint32_t traced_faults;
 
-    bool has_failed_start; /* its firmware stands, but it still acknowledges frames */
+    bool has_failed_start; /* its firmware has stopped, but it still acknowledges frames */
     bool must_restart;
     quoring_rig_repair_t *repair;
 
@@ -193,7 +193,7 @@ typedef struct {
     bool is_steady; /* it was the same the time before */
 } output_notes_t;
 
-/* What rig_strays.c knows of the present or last holder of the lease. */
+/* What rig_strays.c knows of the current or last lease holder. */
 typedef struct {
     const board_t *board;
     uint64_t applies;          /* counts the calls of `apply` and `on_deadline` on all holders */
@@ -256,11 +256,11 @@ static inline bool runs_node(const board_t *board) { return (board->node || boar
 /* rig.c */
 LIKE_PRINTF void qrig_fail(quoring_rig_t *rig, const char *format, ...);
 LIKE_PRINTF void qrig_trace(const quoring_rig_t *rig, const char *format, ...);
-/* Returns NULL, and fails the run, if the rig has no such board. */
+/* Returns NULL, and fails the run, if the simulator has no such board. */
 board_t *qrig_board_with(quoring_rig_t *rig, uint8_t id);
 uint32_t qrig_random(quoring_rig_t *rig, uint64_t limit);
 uint64_t qrig_timeout(const quoring_rig_t *rig);
-/* Lets time pass, and returns whether the rig has not failed. */
+/* Lets time pass, and returns whether the simulator has not failed. */
 bool qrig_advance(quoring_rig_t *rig, uint64_t us);
 
 /* rig_board.c */
@@ -271,11 +271,11 @@ quoring_status_t qrig_status(board_t *board);
 uint32_t qrig_token(const board_t *board);
 /* Starts the node in the memory of the board, and returns the result. */
 int qrig_start_node(board_t *board);
-/* Fails the run because a board has this `trouble`, unless the test has asked to go on. */
+/* Fails the run because a board has this fault, unless the test has asked to continue. */
 void qrig_report_stop(board_t *board, const char *trouble, const char *cause);
-/* Looks at a board after the library or the firmware has run, and returns whether it goes on. */
+/* Inspects a board after the library or the firmware has run, and returns whether it continues. */
 bool qrig_inspect(board_t *board);
-/* Takes until when a board drives, and when it wants its next turn. */
+/* Records until when a board drives, and when it wants its next turn. */
 void qrig_end_turn(board_t *board, uint64_t drive_end_clock, uint64_t next_clock);
 /* Lets a board take its next turn at once, as an interrupt does. A device keeps its cycle. */
 void qrig_wake(board_t *station);
@@ -286,7 +286,7 @@ void qrig_take_turn(board_t *board);
 void qrig_operate(board_t *board);
 
 /* rig_spares.c */
-/* Looks whether the log of a node that has just started was erased or rescued. */
+/* Checks whether the log of a node that has just started was erased or rescued. */
 void qrig_examine_log(board_t *board);
 
 /* rig_device.c */
@@ -396,7 +396,7 @@ uint32_t qrig_shared_faults(const quoring_rig_t *rig);
 void qrig_trace_faults(quoring_rig_t *rig);
 
 /* rig_oracle.c */
-/* Looks at the machine, and returns when the oracle must do so again. */
+/* Runs the availability checker, and returns when it must run next. */
 uint64_t qrig_run_oracle(oracle_t *oracle, bool may_faults_differ);
 
 /* rig_recovery.c */

@@ -63,13 +63,14 @@ void qrig_report_stop(board_t *board, const char *trouble, const char *cause)
     if (!board->rig->config.goes_on_after_halt) qrig_fail(board->rig, "board %u %s: %s.", board->id, trouble, cause);
 }
 
-/* The links of the rig find a board by its place, so it cannot play a board with another id. */
+/* The simulated links address a board by its position, so it cannot act as a board with another
+ * id. */
 static void check_place(const board_t *board)
 {
     const quoring_config_t *config = &board->config;
     if (config->id != board->id) {
-        qrig_fail(board->rig, "`boot` has changed `id` of board %u to %u. It must not change `id`, which the rig sets "
-                  "in the place of the jumpers.", board->id, config->id);
+        qrig_fail(board->rig, "`boot` has changed `id` of board %u to %u. It must not change `id`, which the "
+                  "simulator sets in the place of the jumpers.", board->id, config->id);
     } else if (config->nodes <= board->id && !board->rig->config.goes_on_after_halt) {
         qrig_fail(board->rig, "board %u does not start: `boot` has set `nodes` to %u, but the rig has %u `nodes`.",
                   board->id, config->nodes, board->rig->config.nodes);
@@ -220,7 +221,7 @@ static void set_timers(board_t *board)
     }
 }
 
-/* A board that is ahead of the rig extends its output when the rig has caught up with it. */
+/* A board that is ahead of simulator time extends its output once that time catches up. */
 static void drive_until(board_t *board, uint64_t end_clock)
 {
     board->next_lease_end = qrig_time_at(board, quoring_drive_end(board->node));

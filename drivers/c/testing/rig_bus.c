@@ -91,7 +91,7 @@ void qrig_note_lease(board_t *board)
     for (uint8_t link = 0; link < board->rig->links; link++) note_lease(board, &board->ports[link].mailboxes);
 }
 
-/* `withdrawal` is a time of the rig, or 0 for never. */
+/* `withdrawal` is in simulator time, or 0 for never. */
 static int send_own_frame(port_t *port, const quoring_can_frame_t *frame, uint8_t flags, uint64_t withdrawal)
 {
     if (frame->size > (flags & port->wire->can->flags & QUORING_CAN_FD ? 64 : 8)) return QUORING_E_TOO_LARGE;

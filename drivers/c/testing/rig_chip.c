@@ -1,4 +1,4 @@
-/* A flash chip that notices when it is misused. */
+/* A simulated flash chip that detects misuse. */
 #include "rig_parts.h"
 
 #include <string.h>

@@ -1,9 +1,10 @@
-/* The clock of a board. It begins at 0 with each start, and may run fast. */
+/* The clock of a board. It starts at 0 with each start, and may run fast. */
 #include "rig.h"
 
 enum { MILLION = 1000000, MAX_READS_PER_TURN = 1000000 };
 
-/* A blocking call returns at once, and its board is ahead of the rig until it would have ended. */
+/* A blocking call returns at once, and its board is ahead of simulator time until it would have
+ * ended. */
 uint64_t qrig_board_time(const board_t *board) { return later(board->rig->now, board->busy_end); }
 
 void qrig_block(board_t *board, uint64_t us)

@@ -1,4 +1,4 @@
-/* The devices on the bus that are no nodes. */
+/* The devices on the bus that are not nodes. */
 #include "rig.h"
 
 uint8_t quoring_rig_add_device(quoring_rig_t *rig, const quoring_rig_device_t *device)
@@ -9,8 +9,8 @@ uint8_t quoring_rig_add_device(quoring_rig_t *rig, const quoring_rig_device_t *d
 uint8_t quoring_rig_add_device_on(quoring_rig_t *rig, uint8_t bus, const quoring_rig_device_t *device)
 {
     if (bus >= MAX_LINKS || !rig->wires[bus].can || qrig_entered() || rig->stations == rig->config.nodes + MAX_DEVICES) {
-        qrig_fail(rig, "the rig takes up to 8 devices, before the first run, and only with a `bit_rate` in `can`, or for "
-                  "bus 1 in `second_can`.");
+        qrig_fail(rig, "the simulator takes up to 8 devices, before the first run, and only with a `bit_rate` in `can`, "
+                  "or for bus 1 in `second_can`.");
         return QUORING_NO_NODE;
     }
     board_t *station = &rig->boards[rig->stations++];

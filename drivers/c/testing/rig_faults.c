@@ -1,4 +1,4 @@
-/* The random faults. They stay clear of the known limits, so each failure is the firmware's. */
+/* Random fault injection. It avoids the known limits, so each failure is the firmware's. */
 #include "rig.h"
 
 #include <stdio.h>
@@ -78,7 +78,7 @@ static void fail_power(board_t *board)
 }
 
 /* Once all boards have had the new firmware, they may use its fields, and none may go back. So
- * board 0 keeps the old one while the others go forth and back, and its update is final. */
+ * board 0 keeps the old one while the others update and roll back, and its update is final. */
 static void change_firmware(quoring_rig_t *rig)
 {
     board_t *next = NULL;

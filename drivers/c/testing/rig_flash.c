@@ -64,7 +64,7 @@ static int erase_flash(void *context, uint32_t offset)
     if (board->erase_end && offset == board->erase_offset) return poll_erase(board);
     begin_access(board);
     if (is_cut_due(board) || board->cuts_next_erase) qrig_tear_page(&board->chip, offset);
-    /* The time is odd, because a node takes exactly 1 or 2 ms for a tick that has stood still. */
+    /* The time is odd, because a node treats exactly 1 or 2 ms as a stalled tick. */
     uint64_t us = test->erase_us | 1;
     if (test->erases_in_background && !board->chip.has_failed && !board->chip.misuse) {
         board->erase_end = qrig_board_time(board) + us;

@@ -14,7 +14,7 @@ void qrig_lay_wires(quoring_rig_t *rig)
     const quoring_rig_config_t *config = &rig->config;
     int second_links = (config->second_can.bit_rate != 0) + (config->second_rs485.baud != 0) + (config->second_gateway_us != 0);
     rig->links = second_links ? 2 : 1;
-    if (second_links > 1) qrig_fail(rig, "the rig takes only one second link.");
+    if (second_links > 1) qrig_fail(rig, "the simulator takes only one second link.");
     for (uint8_t link = 0; link < MAX_LINKS; link++) {
         const quoring_can_t *can = link == QUORING_FIRST_LINK ? &config->can : &config->second_can;
         rig->wires[link] = (wire_t){.rig = rig, .number = link, .can = can->bit_rate ? can : NULL, .fault_end = NEVER};

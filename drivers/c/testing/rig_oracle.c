@@ -1,4 +1,5 @@
-/* The oracle: it follows the output lease, and judges each gap by the rules in quoring_test.h. */
+/* The availability checker: it tracks the output lease, and checks each gap against the rules in
+ * quoring_test.h. */
 #include "rig_oracle.h"
 
 /* Rule D. A board that gets the output back has six tries, each with three gaps. */
@@ -21,7 +22,7 @@ struct oracle {
     uint64_t truth_expires; /* it is learned again then, even if nothing has happened */
     uint32_t campaigners;   /* one bit for each board that was no follower at the last look */
     uint32_t asked;         /* one bit for each board that was asked for a handover */
-    uint64_t last_blow;     /* a blow is the beginning of a fault of a single board */
+    uint64_t last_blow;     /* a blow is the onset of a fault on one board */
     unsigned allowed_gaps;
 
     const board_t *holder; /* the present or the last one; NULL before the first */
@@ -29,7 +30,7 @@ struct oracle {
 
     bool is_in_gap;
     uint64_t gap_begin;
-    uint64_t owed_since; /* the takeover of rule C counts from here */
+    uint64_t owed_since; /* the failover time of rule C counts from here */
     bool could_drive;    /* at the last look */
     bool is_gap_judged;  /* by rule B */
 

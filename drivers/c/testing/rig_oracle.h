@@ -1,5 +1,5 @@
-/* What the two files of the oracle share. rig_truth.c knows which boards could drive, and
- * rig_oracle.c holds the cluster to that. A time is NEVER while the thing is not so. */
+/* The availability checker's internals. rig_truth.c tracks which boards could drive, and
+ * rig_oracle.c checks the cluster against that. A time is NEVER while its condition is false. */
 #ifndef QUORING_RIG_ORACLE_H
 #define QUORING_RIG_ORACLE_H
 
@@ -8,12 +8,12 @@
 /* After so many election timeouts, an earlier fault explains no new gap. */
 enum { SETTLING_TIMEOUTS = 2 };
 
-/* What is true of a board, whatever its node believes. */
+/* The ground truth about a board, whatever its node believes. */
 typedef struct {
     uint64_t sound_since; /* it runs and is connected */
     uint64_t good_since;  /* it has also caught up */
     uint64_t fit_since;   /* it is a node whose sensors work, and it is not marginal */
-    uint32_t harm;        /* its own QUORING_FAULT_... bits that excuse something */
+    uint32_t harm;        /* its own QUORING_FAULT_... bits that can justify a gap */
     uint32_t new_harm;    /* those that have begun since the previous look */
     uint32_t expected;    /* the faults that keep coming back */
     unsigned starts;
@@ -31,7 +31,7 @@ typedef struct {
     bool has_lagged; /* a gateway that has fallen behind once is no substitute for the first link */
 } truth_t;
 
-/* Takes the boards that are healthy now for ones that always were. */
+/* Treats the boards that are healthy now as if they always were. */
 void qrig_begin_truth(truth_t *truth, quoring_rig_t *rig);
 void qrig_learn_truth(truth_t *truth);
 /* Returns whether a majority has been good for so long, and one of its boards healthy. That must be

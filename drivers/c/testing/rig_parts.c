@@ -1,11 +1,11 @@
-/* Random numbers and memory for all files of the rig. */
+/* Random numbers and memory for all files of the simulator. */
 #include "rig_parts.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-/* This is SplitMix64, so that neighbouring seeds give unrelated runs. */
+/* This is SplitMix64, so that neighboring seeds give unrelated runs. */
 uint32_t qrig_draw(uint64_t *state, uint64_t limit)
 {
     uint64_t mixed = *state += 0x9E3779B97F4A7C15u;
@@ -23,7 +23,7 @@ void qrig_exit(const char *sentence)
 void *qrig_resize(void *memory, size_t size)
 {
     memory = realloc(memory, size ? size : 1);
-    if (!memory) qrig_exit("The rig has no memory left: use more seeds and shorter runs.");
+    if (!memory) qrig_exit("The simulator is out of memory: use more seeds and shorter runs.");
     return memory;
 }
 

@@ -1,5 +1,5 @@
-/* The parts of a virtual board that know nothing of the rig: a flash chip, and a queue of frames.
- * Tests include quoring_test.h instead. */
+/* The parts of a virtual board that are independent of the simulator: a flash chip, and a queue of
+ * frames. Tests include quoring_test.h instead. */
 #ifndef QUORING_RIG_PARTS_H
 #define QUORING_RIG_PARTS_H
 
@@ -30,7 +30,7 @@ typedef struct {
     uint64_t random;
     unsigned writes_to_cut; /* its power fails in that write from now; 0 for none */
     bool has_failed;        /* it changes nothing more, and each access returns QUORING_E_FLASH */
-    const char *misuse;     /* the first access that a real chip would not bear, or NULL */
+    const char *misuse;     /* the first access that a real chip would not tolerate, or NULL */
 } qrig_chip_t;
 
 /* Returns the number of bytes that a node or a witness may use. */

@@ -67,7 +67,8 @@ static bool recover(quoring_rig_t *rig)
     return false;
 }
 
-/* Returns whether the output goes off for good. A pause of the lease is shorter than this wait. */
+/* Returns whether the output goes off permanently. A pause of the lease is shorter than this
+ * wait. */
 static bool await_output_off(quoring_rig_t *rig)
 {
     uint64_t begin = rig->now;
@@ -92,7 +93,7 @@ static void check_restart(quoring_rig_t *rig)
     uint32_t sum = state_sum(rig);
     EACH_BOARD(board, rig) qrig_power_on(board);
     if (!recover(rig) || !qrig_advance(rig, qrig_timeout(rig))) return;
-    /* A new command or a timer of the cluster would be a good reason to drive. */
+    /* A new command or a cluster timer would be a good reason to drive. */
     if (!was_off || rig->last_drive <= restart || state_sum(rig) != sum) return;
     qrig_fail(rig, "the output was off, and a restart has switched it on with the same state. Probably a timer is "
               "started in `apply`, or when the state changes: both happen again after each start. Use "

@@ -1,9 +1,10 @@
-/* Stray bytes: those of the named variables that only `apply` and `on_deadline` change, but that lie
- * outside of the state. A snapshot lacks them, so a restart can lose them.
+/* Stray bytes: those of the named variables that only `apply` and `on_deadline` change, but that
+ * lie outside the state. A snapshot lacks them, so a restart can lose them.
  *
- * That is fine for statistics, so the rig needs evidence that they are more. It watches the outputs
- * of the lease holder: if a steady output changes after commands that have changed stray bytes but
- * not the state, the output depends on those bytes. The rig only observes, and changes no run. */
+ * That is fine for statistics, so the simulator needs evidence that they are more. It watches the
+ * outputs of the lease holder: if a steady output changes after commands that have changed stray
+ * bytes but not the state, the output depends on those bytes. The simulator only observes, and
+ * changes no run. */
 #include "rig.h"
 
 /* One change of an output can be chance. */
@@ -61,7 +62,7 @@ void qrig_after_change(board_t *board)
 
 /* ---- The outputs ----------------------------------------------------------------------------- */
 
-/* Returns NULL if the holder has more outputs than the rig watches. */
+/* Returns NULL if the holder has more outputs than the simulator watches. */
 static output_notes_t *notes_of_output(holder_notes_t *holder, uint64_t key)
 {
     for (unsigned at = 0; at < holder->output_count; at++) {
@@ -98,7 +99,7 @@ void qrig_note_output(board_t *board, uint64_t key, const void *bytes, size_t si
 
 /* ---- The report ------------------------------------------------------------------------------ */
 
-/* A flag that the loop clears is no state, nor is anything else that it writes. */
+/* A flag that the loop clears is not state, nor is anything else that it writes. */
 static bool is_stray(const variable_t *variable, size_t at)
 {
     return variable->notes && variable->notes[at].is_changed_by_apply && !variable->notes[at].is_changed_elsewhere;
@@ -151,6 +152,6 @@ void qrig_check_strays(quoring_rig_t *rig)
     const char *strays = qrig_name_strays(rig);
     if (has_evidence(rig)) qrig_fail(rig, "commands change the output, but not the state.%s %s", strays, ADVICE);
     if (rig->failure[0] || !strays[0] || has_warned) return;
-    fprintf(stderr, "Warning of the rig:%s %s For statistics, ignore this.\n", strays, ADVICE);
+    fprintf(stderr, "Simulator warning:%s %s For statistics, ignore this.\n", strays, ADVICE);
     has_warned = true;
 }

@@ -1,13 +1,13 @@
-/* The truth that only the rig knows: which boards could drive, and since when. */
+/* The ground truth that only the simulator knows: which boards could drive, and since when. */
 #include "rig_oracle.h"
 
 /* A board has caught up if it lacks at most so many commands. */
 enum { COMMANDS_UNDER_WAY = 3 };
 
-/* Both must have passed before a board that is still behind has no excuse. */
+/* Both must have passed before a board that is still behind counts as caught up. */
 enum { CATCHING_UP_US = 15 * SECOND, CATCHING_UP_TIMEOUTS = 30 };
 
-/* Sparks are too short to excuse anything, and a lag takes nothing away from the first link. */
+/* EMI bursts are too short to justify a gap, and a lag takes nothing away from the first link. */
 enum { HARMLESS = QUORING_FAULT_DRIFT | QUORING_FAULT_FIRMWARE | QUORING_FAULT_SPARKS | QUORING_FAULT_LAG };
 
 /* These are harmless, too, while another link is whole. */
@@ -23,7 +23,7 @@ static uint64_t since_when(const truth_t *truth, uint64_t since, bool is_so)
     return is_so ? earlier(since, truth->rig->now) : NEVER;
 }
 
-/* ---- Which faults excuse something ----------------------------------------------------------- */
+/* ---- Which faults justify a gap -------------------------------------------------------------- */
 
 static bool is_whole(const truth_t *truth, const wire_t *wire)
 {

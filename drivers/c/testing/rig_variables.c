@@ -1,8 +1,8 @@
-/* The static variables of the firmware. All boards have them at one address, so the rig puts a
- * board's copies in place before that board runs. */
+/* The static variables of the firmware. All boards have them at one address, so the simulator puts
+ * a board's copies in place before that board runs. */
 #include "rig.h"
 
-/* For the functions that get no context of the rig. */
+/* For the functions that get no simulator as an argument. */
 static board_t *entered;
 
 board_t *qrig_entered(void) { return entered; }
@@ -15,7 +15,7 @@ void quoring_rig_variable(quoring_rig_t *rig, void *address, size_t size)
 void quoring_rig_named_variable(quoring_rig_t *rig, void *address, size_t size, const char *name)
 {
     if (entered) {
-        qrig_fail(rig, "name all variables before the first run, and free one rig before you make the next.");
+        qrig_fail(rig, "name all variables before the first run, and free one simulator before you make the next.");
         return;
     }
     variable_t *variable = qrig_resize(NULL, sizeof *variable);

@@ -120,7 +120,7 @@ fn start(id: NodeId, is_separate: bool) -> Result<Node<'static, Host>, Box<dyn E
             match block_on(committed.update(&mut nothing)) {
                 Ok(()) => {}
                 Err(UpdateError::Halted(halt)) => break eprintln!("{halt}"),
-                Err(error) => eprintln!("{error}"), // the node goes on
+                Err(error) => eprintln!("{error}"), // the node continues
             }
         }
     });

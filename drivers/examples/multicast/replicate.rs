@@ -55,7 +55,7 @@ impl Outbox {
     /// Adds the messages for one peer.
     async fn fill<P: Platform>(&self, mut replicator: Replicator<'_, P>) -> Halt {
         loop {
-            // The replicators go on together, so that they send the same entries.
+            // The replicators continue together, so that they send the same entries.
             poll_fn(|_| if self.is_sending.get() { Poll::Pending } else { Poll::Ready(()) }).await;
             let (peer, message) = match replicator.next().await {
                 Ok(next) => next,
@@ -103,7 +103,7 @@ impl Outbox {
                 }
             }
             self.is_sending.set(false);
-            yield_now().await; // the replicators go on
+            yield_now().await; // the replicators continue
         }
     }
 }

@@ -93,7 +93,7 @@ impl Board {
     }
 }
 
-/// Keeps a value for good. Firmware uses a `static` for that.
+/// Keeps a value forever. Firmware uses a `static` for that.
 fn keep<T>(value: T) -> &'static mut T {
     Box::leak(Box::new(value))
 }

@@ -9,10 +9,10 @@ use quoring::{Duration, Instant, UpdateError};
 /// The time of a cycle: 100 Hz.
 pub(crate) const CYCLE: Duration = Duration::from_millis(10);
 
-/// For how long a cycle with a good reading makes the board fit. One cycle may fail.
+/// How long a cycle with a good reading makes the board fit. One cycle may fail.
 const FIT_TIME: Duration = Duration::from_millis(25);
 
-/// The percent by which the valve opens for each bar that is missing: at once, and in each cycle.
+/// The proportional gain, and the integral gain per cycle, in percent of valve opening per bar.
 const PROPORTIONAL_GAIN: f32 = 30.0;
 const INTEGRAL_GAIN: f32 = 1.5;
 
@@ -30,7 +30,7 @@ pub(crate) struct Controller<S: 'static, L: 'static, C> {
     pub(crate) node: PlainNode<'static, S, L, C>,
     applied: ByteState<{ State::SIZE }>,
     next_cycle: Instant,
-    /// The token and the cycle of the last command.
+    /// The fencing token and the cycle of the last command.
     proposed: Option<(Term, u32)>,
 }
 
@@ -77,8 +77,8 @@ fn apply(state: &mut [u8; State::SIZE], command: &[u8]) -> Response {
 impl State {
     const SIZE: usize = 12;
 
-    /// Returns the state one cycle later. The integral leaves out the time without a driver, so the
-    /// valve does not jump after it.
+    /// Returns the state one cycle later. The integral leaves out the output gap, so the valve does
+    /// not jump after it.
     pub(crate) fn next(self, deviation: f32) -> Self {
         let integral = (self.integral - INTEGRAL_GAIN * deviation).clamp(0.0, 100.0);
         let valve = (integral - PROPORTIONAL_GAIN * deviation).clamp(0.0, 100.0);

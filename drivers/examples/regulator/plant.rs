@@ -2,7 +2,7 @@
 
 use quoring::{Duration, Instant};
 
-/// The wanted pressure in bar.
+/// The pressure set point in bar.
 const SETPOINT: f32 = 4.0;
 
 /// The pressure at which the tank settles, for each percent of the valve.

@@ -58,7 +58,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<Infallible, Box<dyn Error>> {
         match block_on(committed.update(&mut counters)) {
             Ok(()) => {}
             Err(UpdateError::Halted(halt)) => return Err(halt.into()),
-            Err(error) => eprintln!("{error}"), // the node goes on
+            Err(error) => eprintln!("{error}"), // the node continues
         }
     }
 }

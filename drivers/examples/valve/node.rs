@@ -48,7 +48,7 @@ pub(crate) fn run(id: u8, ports: [u16; 3]) -> Result<Infallible, Box<dyn Error>>
         match block_on(committed.update(&mut valve)) {
             Ok(()) => {}
             Err(UpdateError::Halted(halt)) => return Err(halt.into()),
-            Err(error) => eprintln!("{error}"), // the node goes on
+            Err(error) => eprintln!("{error}"), // the node continues
         }
         output.send(timer.update(&committed, valve.open_until))?;
     }

@@ -9,7 +9,7 @@ enum { PATIENCE_US = 500000 }; /* a leader accepts a press within this time, or 
 battery_t battery;
 const quoring_can_t battery_bus = {.first_id = 0x680, .bit_rate = 250000};
 
-/* Runs on all nodes, and again after each start. So it only changes the state. */
+/* Runs on all nodes, and again after each restart. So it only changes the state. */
 static size_t apply(void *context, const void *command, size_t size, uint8_t *response)
 {
     state_t *state = context;
@@ -67,7 +67,7 @@ void battery_step(bool is_pressed, uint64_t now_us)
     }
     battery.was_pressed = is_pressed;
 
-    /* All boards hear the packs, and the holder of the lease records one change at a time. */
+    /* All boards receive the pack reports, and the lease holder records one change at a time. */
     if (battery.recording > 0 && quoring_result(node, battery.recording, NULL, NULL) == QUORING_BUSY) return;
     battery.recording = 0;
     if (!quoring_may_drive(node, now_us)) return;

@@ -1,4 +1,4 @@
-/* Pins and clocks, as far as they are the same on all boards. */
+/* The pin and clock setup that all boards share. */
 #ifndef PINS_H
 #define PINS_H
 
@@ -6,7 +6,7 @@
 
 #define REGISTER(address) (*(volatile uint32_t *)(address))
 
-/* All are on port A. The buttons and the two jumpers of the id connect their pins to ground. */
+/* All are on port A. The buttons and the two id jumpers connect their pins to ground. */
 enum { BUTTON = 0, OUTPUT = 1, ID_1 = 4, ERASE_BUTTON = 6, CAN_RX = 11, CAN_TX = 12 };
 #ifdef QUORING_STM32G4
 enum { ID_2 = 7 }; /* the LED of the NUCLEO-G474RE is on PA5 */
@@ -18,7 +18,7 @@ enum { INPUTS = 1 << BUTTON | 1 << ID_1 | 1 << ID_2 | 1 << ERASE_BUTTON };
 /* A board with a second bus has it on port B. */
 enum { SECOND_CAN_RX = 12, SECOND_CAN_TX = 13 };
 
-/* The pins of the F1 have other registers, so it sets them up itself. */
+/* The F1 has different GPIO registers, so its board file sets up the pins. */
 #ifdef QUORING_STM32F1
 enum { IDR = 0x08 };
 #else
@@ -48,7 +48,7 @@ static inline void start_pll(uint32_t rcc_cr, uint32_t configuration)
     while (!(REGISTER(rcc_cr) & 1 << 25)) {}
 }
 
-/* For the G0 and G4. It leaves the prefetch off, as an erratum of the G0B1 demands. */
+/* For the G0 and G4. It leaves the prefetch off, as a G0B1 erratum requires. */
 static inline void set_wait_states(uint32_t count)
 {
     const uint32_t flash_acr = 0x40022000, latency = 7;
@@ -91,11 +91,11 @@ static inline void set_pins_of_second_bus(uint32_t port, uint32_t can_function)
 
 static inline bool is_grounded(uint32_t port, uint32_t pin) { return !(REGISTER(port + IDR) >> pin & 1); }
 
-/* Call it after the start of the crystal, during which the pull-ups have charged the pins. */
+/* Call it after the crystal has started, which gives the pull-ups time to charge the pins. */
 static inline uint8_t read_id(uint32_t port) { return is_grounded(port, ID_1) + 2 * is_grounded(port, ID_2); }
 
-/* It counts 4,096 ticks of the internal oscillator divided by 8. That has 32 kHz, but 40 kHz on
- * the F1. */
+/* It counts 4,096 ticks of the internal oscillator divided by 8. The oscillator runs at 32 kHz, or
+ * 40 kHz on the F1. */
 static inline void start_watchdog(uint32_t iwdg)
 {
     REGISTER(iwdg) = 0xCCCC;

@@ -1,4 +1,4 @@
-/* The vector table, the code that runs before main(), and the end. */
+/* The vector table, the code that runs before main(), and the error stop. */
 #include <string.h>
 
 #include "board.h"
@@ -58,8 +58,8 @@ enum { TIM2_INTERRUPT = 15 };
 enum { TIM2_INTERRUPT = 28 };
 #endif
 
-/* On each of the chips, the interrupts of CAN are among the numbers 19 to 21. Only CAN2 of the F1
- * and F4 has others. */
+/* On all these chips, the CAN interrupts are among IRQs 19 to 21, except for CAN2 on the F1 and
+ * F4. */
 #if defined(QUORING_STM32_SECOND_CAN) && (defined(QUORING_STM32F1) || defined(QUORING_STM32F4))
 #define CAN2_INTERRUPT 63
 enum { LAST_INTERRUPT = CAN2_INTERRUPT + 1 };

@@ -1,4 +1,4 @@
-/* The board of the witness, with an STM32F407VG. */
+/* The witness board, with an STM32F407VG. */
 #include "pins.h"
 
 enum { RCC = 0x40023800, CFGR = RCC + 0x08, AHB1ENR = RCC + 0x30, AHB2ENR = RCC + 0x34, APB1ENR = RCC + 0x40 };
@@ -17,7 +17,7 @@ uint8_t board_start(void)
 uint64_t board_random(void)
 {
     uint64_t number = 0;
-    enable(RCC, 1 << 24); /* the PLL, whose first settings give the generator 48 MHz */
+    enable(RCC, 1 << 24); /* the PLL, whose reset settings give the RNG 48 MHz */
     enable(AHB2ENR, 1 << 6);
     enable(RNG_CR, 1 << 2);
     for (int word = 0; word < 2; word++) {

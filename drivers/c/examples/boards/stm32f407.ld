@@ -1,4 +1,4 @@
-/* The witness has two of the small sectors, which are erased soonest. */
+/* The witness uses two of the small sectors, which erase fastest. */
 MEMORY {
     VECTORS (r) : ORIGIN = 0x08000000, LENGTH = 16K
     LOG (r)     : ORIGIN = 0x08004000, LENGTH = 32K

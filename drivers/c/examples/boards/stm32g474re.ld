@@ -1,4 +1,4 @@
-/* An STM32G474RE has two banks of 256 KiB. The program has the first, so it runs on during an
+/* An STM32G474RE has two banks of 256 KiB. The program has the first, so it keeps running during an
  * erase. The last twelve pages of the second are for the node. */
 MEMORY {
     FLASH (rx) : ORIGIN = 0x08000000, LENGTH = 256K

@@ -5,7 +5,7 @@ enum { RCC = 0x58024400, CFGR = RCC + 0x10, AHB4ENR = RCC + 0xE0, APB1LENR = RCC
 enum { GPIOA = 0x58020000, GPIOB = 0x58020400, IWDG = 0x58004800 };
 enum { PWR = 0x58024800, CSR1 = PWR + 0x04, CR3 = PWR + 0x0C, CSR1_ACTVOSRDY = 1 << 13, CR3_LDOEN = 1 << 1 };
 
-/* The chip leaves its limited first mode when it learns that its own regulator is the supply. */
+/* The chip leaves its limited startup mode once its internal regulator is set as the supply. */
 void board_start_supply(void)
 {
     REGISTER(CR3) |= CR3_LDOEN;

@@ -1,4 +1,4 @@
-/* The log has the second bank, so the program runs on during an erase. */
+/* The log has the second bank, so the program keeps running during an erase. */
 MEMORY {
     FLASH (rx) : ORIGIN = 0x08000000, LENGTH = 1024K
     LOG (r)    : ORIGIN = 0x08100000, LENGTH = 1024K

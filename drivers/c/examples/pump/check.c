@@ -1,5 +1,6 @@
-/* A firmware for the first two boards, with the ids 0 and 1. It checks them, prints the result, and
- * stops with it in `board_error` and `check_text`. It needs blank flash, and switches PA1 on. */
+/* Self-test firmware for the first two boards, with ids 0 and 1. It checks them, prints the result,
+ * and stops with it in `board_error` and `check_text`. It needs blank flash, and switches PA1
+ * on. */
 #include <string.h>
 
 #include "boards/board.h"

@@ -29,7 +29,7 @@ static void step_drive(void *context, uint64_t now_us)
     send_byte(DRIVE_STATUS_ID, machine.pump_faults);
 }
 
-/* Like a bought drive, it obeys whatever comes. */
+/* Like an off-the-shelf drive, it obeys every frame. */
 static void hear_in_drive(void *context, const quoring_can_frame_t *frame, uint8_t flags, uint64_t now_us)
 {
     (void)context, (void)flags;
@@ -41,8 +41,8 @@ static void hear_in_drive(void *context, const quoring_can_frame_t *frame, uint8
     machine.drive_timeout_us = now_us + DRIVE_TIMEOUT_US;
 }
 
-/* A press can be lost, so the panel repeats STOP while the pump is on. It withdraws a frame that
- * waits behind a loose plug, because nobody expects a pump to start later. */
+/* A press can be lost, so the panel repeats STOP while the pump is on. It withdraws a frame that is
+ * delayed by a loose plug, because nobody expects a pump to start later. */
 static void step_panel(void *context, uint64_t now_us)
 {
     (void)context;

@@ -1,17 +1,18 @@
-/* The whole machine on the rig: three boards, the sensor, the drive and the panel. */
+/* The whole machine in the C simulator (`quoring_rig`): three boards, the sensor, the drive and the
+ * panel. */
 #ifndef MACHINE_H
 #define MACHINE_H
 
 #include "pump.h"
 #include "quoring_test.h"
 
-/* The ids on the rig. The boards have those from 0. */
+/* The device ids in the simulator. The boards' ids start at 0. */
 enum { SENSOR = NODES, DRIVE, PANEL };
 
 /* The drive stops when it has had no frame for this long. */
 enum { DRIVE_TIMEOUT_US = 3 * SECOND };
 
-/* What lies outside of the boards' RAM. Tests read and change it between two runs. */
+/* The state outside the boards' RAM. Tests read and change it between two runs. */
 typedef struct {
     uint8_t level;
     uint8_t pump_faults;

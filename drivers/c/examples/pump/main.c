@@ -1,5 +1,5 @@
-/* The firmware of a controller, on the port for STM32. */
-#include "pump.h" /* first, because it leaves out the code for keys */
+/* The firmware of a controller, on the STM32 port. */
+#include "pump.h" /* first, because it drops the authentication code */
 
 #include "boards/board.h"
 
@@ -45,7 +45,7 @@ static void open_port(void)
 }
 
 #ifdef PUMP_FAST_FAILOVER
-enum { BUS_LOAD_PERCENT = 10 }; /* the most that the devices and the pump's own frames may take */
+enum { BUS_LOAD_PERCENT = 10 }; /* maximum load from devices and the pump's own frames */
 
 uint32_t longest_gap_us; /* the worst-case failover time, for a debugger */
 

@@ -10,7 +10,7 @@ const quoring_can_t pump_bus = {.first_id = FIRST_ID, .bit_rate = BIT_RATE};
 
 /* ---- The state ------------------------------------------------------------------------------- */
 
-/* The second byte of a command says whether to fill the tank, or is the key of a press. */
+/* The second byte of a command is the fill flag, or the key that was pressed. */
 static size_t apply(void *context, const void *command, size_t size, uint8_t *response)
 {
     (void)response;
@@ -54,8 +54,8 @@ static uint8_t choose_pumps(uint8_t level, uint8_t faults)
     return chosen & ~faults;
 }
 
-/* Between the two levels, the direction depends on the past, which the next holder may have missed.
- * So it is part of the state. */
+/* Between the two levels, the direction depends on history that the next active node may have
+ * missed. So it is part of the state. */
 static void follow_level(uint8_t level)
 {
     uint8_t is_filling = level <= LOW_LEVEL || (pump.state.is_filling && level < HIGH_LEVEL);
@@ -65,7 +65,8 @@ static void follow_level(uint8_t level)
 
 /* ---- The panel ------------------------------------------------------------------------------- */
 
-/* The leader sends it, not the holder, so that the panel works when no board is fit to drive. */
+/* The leader sends it, not the lease holder, so that the panel works when no board is fit to
+ * drive. */
 static void send_status(uint64_t now_us)
 {
     quoring_status_t status;

@@ -12,7 +12,7 @@ enum { MS = 1000, SECOND = 1000 * MS };
 enum { DRIFT_PPM = 200 }; /* for crystals */
 enum { LOW_LEVEL = 30, HIGH_LEVEL = 80 };
 
-/* The same on all boards. The level is no part of it: it would wear out the flash. */
+/* The same on all boards. The level is not part of it: it would wear out the flash. */
 typedef struct {
     uint32_t presses;
     uint8_t is_on;

@@ -102,7 +102,7 @@ static void test_the_pumps(void)
     expect(!machine.running && machine.starts == starts, "a board with a loose plug does not start the stopped pump");
 }
 
-/* Restarts the followers, and then the holder. */
+/* Restarts the followers, and then the active node. */
 static void restart_all_in_turn(void)
 {
     uint8_t holder = quoring_rig_driver(rig);
@@ -261,7 +261,7 @@ static void test_two_links(void)
 }
 #endif
 
-/* The operator presses SWAP four times a second. Returns the most presses that a board has shown. */
+/* The operator presses SWAP four times a second. Returns the highest press count on any board. */
 static uint32_t operate(uint64_t us, uint32_t faults)
 {
     uint32_t most = 0;

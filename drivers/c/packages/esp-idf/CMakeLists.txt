@@ -1,4 +1,4 @@
-# Quoring as a component of ESP-IDF.
+# Quoring as an ESP-IDF component.
 
 # A library must have no instruction that the chip lacks, and the chip's float ABI. The ESP32-C2 and
 # C3 have no atomic instructions. The ESP32-P4 passes floats in registers, so it takes the C file,
@@ -51,7 +51,7 @@ endif()
 idf_component_register(SRCS ${sources} INCLUDE_DIRS ${folders} PRIV_REQUIRES ${requirements})
 
 if(CONFIG_QUORING_PORT)
-  # The header of the older driver for TWAI warns that it is deprecated. Only it runs on all versions.
+  # The legacy TWAI driver warns that it is deprecated, but only it works on all versions.
   set_source_files_properties(${twai} PROPERTIES COMPILE_OPTIONS -Wno-cpp)
   # esp_stop.c switches the output off before these functions, and before the program's own
   # wrappers of them, which get another name for that.

@@ -1,4 +1,4 @@
-# The manifest for the component manager of ESP-IDF.
+# The manifest for the ESP-IDF component manager.
 version: "@VERSION@"
 description: Raft consensus without an allocator
 license: MIT OR Apache-2.0

@@ -1,4 +1,4 @@
-# Quoring as a module of Zephyr.
+# Quoring as a Zephyr module.
 name: quoring
 build:
   cmake: zephyr

@@ -1,4 +1,4 @@
-/* What the sources of several ports share. Programs do not include it. */
+/* Internals shared by several ports. Programs do not include it. */
 #ifndef QUORING_PORT_H
 #define QUORING_PORT_H
 
@@ -10,27 +10,27 @@
 /* No port keeps an output on for longer without another call. */
 #define QUORING_LONGEST_DRIVE_US 60000000u
 
-/* Another definition may replace such a function. One that nobody defines has the address NULL. */
+/* A weak function may be overridden. If it is not defined, its address is NULL. */
 #define QUORING_WEAK __attribute__((weak))
 
-/* A port defines this if its CAN needs the polls of a node: to reach the listener, or to start
- * again. The service of the controller calls it while no node runs. */
+/* A port defines this if its CAN driver needs polling to call the listener or to restart. The
+ * controller's service calls it while no node runs. */
 void quoring_port_tend_bus(void);
 
-/* A port defines this if it ends a pin or a frame much earlier than it is asked to. The controller
- * then lets the lease outlast the timeouts of its inputs by as much more. */
+/* A port defines this if it ends a pin or a frame much earlier than requested. The controller then
+ * lets the lease outlast its input timeouts by this additional margin. */
 uint32_t quoring_port_margin_us(void);
 
-/* Returns the time from `now_us` to `end_us`, but at least 0 and at most `longest_us`. */
+/* Returns the time from `now_us` to `end_us`, clamped to between 0 and `longest_us`. */
 static inline uint32_t quoring_time_left(uint64_t now_us, uint64_t end_us, uint32_t longest_us)
 {
     if (end_us <= now_us) return 0;
     return end_us - now_us < longest_us ? (uint32_t)(end_us - now_us) : longest_us;
 }
 
-/* Divides pages between the log and the two snapshots. These keep the size that the program has
- * set, or get one page each. A witness needs only two pages, and a port cannot tell it from a node.
- * So it is the start of a node that refuses fewer than five. */
+/* Divides pages between the log and the two snapshots. The snapshots keep the size that the program
+ * has set, or get one page each. A witness needs only two pages, and a port cannot tell it from a
+ * node. So the check for five pages is left to the node's start. */
 static inline int quoring_divide_pages(quoring_flash_t *flash, uint32_t pages)
 {
     if (pages < 2 || pages > UINT16_MAX) return QUORING_E_LOG_SPACE;
@@ -49,7 +49,7 @@ static inline bool quoring_is_own_frame(const quoring_can_t *can, uint32_t id, u
 }
 
 /* Returns when to withdraw a frame that must not arrive after `end_us`. A controller finishes a
- * frame that it has begun, and the port may act up to `latency_us` late. */
+ * frame that it has started, and the port may act up to `latency_us` late. */
 static inline uint64_t quoring_withdrawal_time(const quoring_can_t *can, uint64_t end_us, uint32_t latency_us)
 {
     uint32_t longest_frame_bits = can->flags & QUORING_CAN_FD ? 750 : 160;

@@ -2,7 +2,7 @@
 #include "quoring_kernel.h"
 #include "quoring_port.h"
 
-/* A command whose task waits. It lies on the stack of that task. */
+/* A command that a task is waiting for. It lives on that task's stack. */
 typedef struct {
     quoring_request_t request;
     int result;
@@ -15,7 +15,7 @@ static uint64_t (*clock_function)(void *context);
 static void *clock_context;
 static quoring_t *volatile running_node;
 static call_t *calls[QUORING_TASK_CALLERS];
-static unsigned depth; /* how often the holder has taken the mutex */
+static unsigned depth; /* the recursion depth of the mutex */
 
 static uint64_t now_us(void) { return clock_function(clock_context); }
 
@@ -89,7 +89,7 @@ void quoring_task_unlock(void)
 {
     bool is_last = depth == 1;
     unlock();
-    if (is_last) quoring_task_wake(); /* the holder may have made a request */
+    if (is_last) quoring_task_wake(); /* the mutex owner may have made a request */
 }
 
 static int submit_locked(call_t *call, const void *command, size_t size, uint64_t end_us)

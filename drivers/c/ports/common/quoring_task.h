@@ -1,11 +1,12 @@
-/* One task runs the node, and other tasks use it while that one sleeps. It is the same for
- * FreeRTOS, ESP-IDF and Zephyr:
+/* One task runs the node, and other tasks access the node while that task sleeps. The API is the
+ * same for FreeRTOS, ESP-IDF and Zephyr:
  *
  *     quoring_task_open(&config);
  *     quoring_start(&node, memory, sizeof memory, &config);
  *     for (;;) quoring_task_sleep_until(node, quoring_poll(node));
  *
- * With quoring_controller.h, the last two lines are these. `feed_watchdog` then needs no sleep.
+ * With quoring_controller.h, replace the last two lines with these. `feed_watchdog` then needs no
+ * sleep.
  *
  *     quoring_controller_open(&board, &config, control);
  *     for (;;) {
@@ -26,28 +27,29 @@ extern "C" {
 
 /* ---- In the node's task, which may call all functions of the node ---------------------------- */
 
-/* Makes the caller the node's task, and lets lower tasks run during a start. If this task itself
- * feeds a watchdog, add your own `idle` afterwards, which feeds it and sleeps for a tick.
+/* Makes the caller the node's task, and lets lower-priority tasks run during a start. If this task
+ * itself feeds a watchdog, add your own `idle` afterwards, which feeds it and sleeps for a tick.
  * Set the clock in `config` first. Call it again before each later start. */
 int quoring_task_open(quoring_config_t *config);
 
-/* Sleeps until this time or a wake, for a second at most. A witness passes NULL as `node`. */
+/* Sleeps until this time or a wake-up, for a second at most. A witness passes NULL as `node`. */
 void quoring_task_sleep_until(quoring_t *node, uint64_t time_us);
 
 /* ---- In other tasks -------------------------------------------------------------------------- */
 
-/* Does quoring_submit_within(), and waits for the result: for `within_us` and a tick, or until a
- * blocking erase is over. It then returns QUORING_E_EXPIRED if the command never takes effect, and
- * otherwise QUORING_E_UNKNOWN. `response` and `response_size` are those of quoring_result().
+/* Calls quoring_submit_within(), and waits for the result: for `within_us` plus a tick, or until a
+ * blocking erase ends. On timeout, it returns QUORING_E_EXPIRED if the command will never take
+ * effect, and otherwise QUORING_E_UNKNOWN. `response` and `response_size` are those of
+ * quoring_result().
  *
  * Returns QUORING_E_TRY_AGAIN until the node runs, and QUORING_E_CONTEXT in the node's task and
- * between the next two functions. */
+ * between quoring_task_lock() and quoring_task_unlock(). */
 int quoring_task_submit(const void *command, size_t size, uint32_t within_us, void *response,
                         size_t *response_size);
 
 /* Waits until the node's task sleeps, and returns the node. Until quoring_task_unlock(), you may
- * read the state and call the node's functions. The node stands still meanwhile, so be brief.
- * Returns NULL, and needs no unlock, if no node runs. */
+ * read the state and call the node's functions. The node is stalled meanwhile, so be brief. Returns
+ * NULL, and needs no unlock, if no node runs. */
 quoring_t *quoring_task_lock(void);
 void quoring_task_unlock(void);
 
@@ -55,7 +57,7 @@ void quoring_task_unlock(void);
 
 void quoring_task_wake(void);
 
-/* With FreeRTOS, the interrupt's priority must allow calls of the kernel. */
+/* With FreeRTOS, the interrupt's priority must allow kernel calls. */
 void quoring_task_wake_from_interrupt(void);
 
 #ifdef __cplusplus

@@ -1,4 +1,4 @@
-/* The start of the node, and the order of a cycle. */
+/* Node startup, and the sequence of a cycle. */
 #include "controller_parts.h"
 
 /* Only some ports define it: see common/quoring_port.h. */
@@ -15,7 +15,7 @@ static void feed_watchdog(void)
     if (qctl.board->feed_watchdog) qctl.board->feed_watchdog();
 }
 
-/* The earlier hook lets the lower tasks of an RTOS run, one of which may do the erasing. */
+/* The earlier hook lets lower-priority RTOS tasks run, one of which may do the erasing. */
 void qctl_idle(void *context)
 {
     feed_watchdog();
@@ -33,7 +33,7 @@ quoring_warning_t quoring_controller_warning(void) { return qctl.warning; }
 static int check_settings(void)
 {
     const quoring_hooks_t hooks = {.option.size = sizeof hooks, .idle = qctl_idle, .context = qctl.config->additions.idle_context};
-    /* A configuration that has outlasted a reset has this hook already. */
+    /* A configuration that has survived a reset has this hook already. */
     if (qctl.config->additions.idle != qctl_idle) qctl.earlier_idle = qctl.config->additions.idle;
     int result = quoring_add_hooks(qctl.config, &hooks);
     if (result == QUORING_OK) result = qctl_check_frames();

@@ -49,7 +49,7 @@ void qctl_collect_results(void)
 
 qctl_queue_t qctl_queue;
 
-/* The queue takes one writer, so one interrupt. */
+/* The queue supports one writer, so only one interrupt. */
 static int open_queue(void)
 {
     for (const quoring_command_input_t *input = qctl_queue.inputs; input; input = input->own.next) {

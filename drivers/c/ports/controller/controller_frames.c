@@ -1,7 +1,7 @@
 /* Inputs and outputs. */
 #include "controller_parts.h"
 
-/* An output that has found no space is offered again after this time. */
+/* The retry delay for an output that found the CAN controller full. */
 enum { RETRY_US = QCTL_MS };
 
 void quoring_add_input(quoring_input_t *input)
@@ -44,8 +44,8 @@ int qctl_check_frames(void)
 }
 
 /* ---- Inputs -------------------------------------------------------------------------------------
- * The interrupt raises `writes` before and after it copies a frame. So the loop has read a whole
- * frame if it finds the same even number before and after its own copy. */
+ * This is a seqlock: the interrupt increments `writes` before and after it copies a frame. So the
+ * loop has read a whole frame if it finds the same even number before and after its own copy. */
 
 static void hear(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags)
 {

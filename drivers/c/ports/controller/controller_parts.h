@@ -1,4 +1,4 @@
-/* What the sources of the controller share. Programs do not include it. */
+/* The controller's internals. Programs do not include it. */
 #ifndef QUORING_CONTROLLER_PARTS_H
 #define QUORING_CONTROLLER_PARTS_H
 
@@ -45,7 +45,7 @@ typedef struct {
 
     quoring_input_t *volatile inputs;
     quoring_output_t *outputs;
-    quoring_command_t *commands; /* those that are on their way or have just ended */
+    quoring_command_t *commands; /* those that are in flight or have just ended */
 
     quoring_t *node; /* NULL until it has started, and after it was stopped for a repair */
     int error;       /* why the node has not started, or has halted */
@@ -61,7 +61,8 @@ typedef struct {
     volatile uint8_t command[1 + QUORING_DATA_BYTES];
 } qctl_queued_t;
 
-/* The frames of the command inputs. The interrupt raises `heard`, and the loop the other counts. */
+/* The frames of the command inputs. The interrupt increments `heard`, and the loop the other
+ * counts. */
 typedef struct {
     quoring_command_input_t *volatile inputs;
     const quoring_command_input_t *volatile overflowed; /* or NULL */
@@ -91,7 +92,7 @@ typedef struct {
     quoring_service_t rules;
 } qctl_service_t;
 
-/* These are all variables of the controller. The rig gives each board its own copies. */
+/* These are all variables of the controller. The C simulator gives each board its own copies. */
 extern qctl_t qctl;
 extern qctl_queue_t qctl_queue;
 extern qctl_service_t qctl_service;
@@ -106,7 +107,7 @@ void qctl_idle(void *context);
 
 /* controller_frames.c */
 int qctl_check_frames(void);
-/* Takes the new frames, and tells the library of all inputs and outputs. */
+/* Collects the new frames, and reports to the library all inputs and outputs. */
 void qctl_take_inputs(void);
 void qctl_clear_counts(void);
 /* Returns whether one of the first `size` bytes is not 0. */

@@ -1,9 +1,9 @@
-/* The sentences for the reasons and the warnings. They need no printf, which a small chip may lack. */
+/* The texts of the reasons and warnings. They need no printf, which a small chip may lack. */
 #include "controller_parts.h"
 
 typedef struct {
     char *at;
-    size_t left; /* with the zero at the end */
+    size_t left; /* including the NUL */
 } qctl_sentence_t;
 
 static void append(qctl_sentence_t *sentence, const char *words)
@@ -54,7 +54,7 @@ void qctl_write_warning(char *text, size_t size)
     }
 }
 
-/* The sentences of the library for these errors are about the settings of the node. */
+/* The library's texts for these errors describe the node's settings. */
 static const char *wrong_setting(int error)
 {
     switch (error) {

@@ -1,9 +1,9 @@
-/* A controller is the part of the firmware that all products share. It starts and polls the node,
- * keeps the frames of your sensors, repeats those for your actuators, and serves the technician.
- * You write `apply`, and a function `control` that the controller calls in each cycle.
+/* The controller is the part of the firmware that all products share. It starts and polls the node,
+ * stores the latest sensor frames, sends actuator frames periodically, and handles commissioning
+ * and repair. You write `apply`, and a `control` function that it calls in each cycle.
  *
- * In CMake, link quoring::controller. The README of each other package says how to add it. A
- * program has one controller. Only the two listeners may be called from an interrupt.
+ * In CMake, link quoring::controller. For other build systems, the package's README describes how
+ * to add it. A program has one controller. Only the two listeners may be called from an interrupt.
  *
  * Each input, output and command must be a static variable. Set the first fields of its structure,
  * and leave the others at zero.
@@ -18,34 +18,34 @@
 extern "C" {
 #endif
 
-/* The bytes of data in an input or an output. For CAN FD, define up to 64 for all sources. */
+/* The payload size of an input or output. For CAN FD, define up to 64 in all source files. */
 #ifndef QUORING_DATA_BYTES
 #define QUORING_DATA_BYTES 8
 #endif
 
-/* The longest time between two cycles. Most come earlier, because a frame has arrived. */
+/* The longest time between two cycles. Most cycles start earlier, because a frame has arrived. */
 #define QUORING_CYCLE_US 20000
 
 /* ---- Inputs and outputs ----------------------------------------------------------------------
- * Add them before quoring_controller_open(). A board is fit to drive while it hears all inputs that
- * have a timeout, and can send on the buses of all outputs.
+ * Add them before quoring_controller_open(). A board is fit (healthy enough to drive) while it
+ * receives all inputs that have a timeout, and can send on the buses of all outputs.
  *
- * Give a timeout at least three periods of its frame. A board can lose frames while it erases its
- * flash, so each poll of the node that takes 20 ms or more extends the timeout, in all by up to an
- * election timeout. */
+ * Set each timeout to at least three frame periods. A board can lose frames while it erases its
+ * flash, so each poll of the node that takes 20 ms or more extends the timeout, by up to an
+ * election timeout in total. */
 
 /* The last frame with one identifier. It changes only between two calls of `control`. */
 typedef struct quoring_input {
     uint32_t id;
-    uint8_t size;        /* a shorter frame is ignored, and so is the rest of a longer one */
-    uint8_t flags;       /* as in quoring_can_t; 0 for a classic frame with 11 bits */
-    uint8_t bus;         /* 0, or 1 for the second one */
-    uint32_t timeout_us; /* the board is unfit while the frame is older; 0 if it is optional */
+    uint8_t size;        /* shorter frames are ignored, and longer ones truncated */
+    uint8_t flags;       /* as in quoring_can_t; 0 for a classic 11-bit frame */
+    uint8_t bus;         /* 0, or 1 for the second bus */
+    uint32_t timeout_us; /* the board is not fit while the frame is older; 0 if optional */
 
     uint8_t data[QUORING_DATA_BYTES]; /* zeros until the first frame */
-    uint32_t count;                   /* of the frames since the last call of `control` */
+    uint32_t count;                   /* frames received since the last call of `control` */
     uint64_t age_us;                  /* up to one cycle too high; UINT64_MAX until the first frame */
-    bool is_missing;                  /* its timeout has passed, or it has one and no frame has come */
+    bool is_missing;                  /* it has a timeout, and its frame is late or never came */
 
     struct {
         struct quoring_input *next;
@@ -58,7 +58,7 @@ typedef struct quoring_input {
     } own;
 } quoring_input_t;
 
-/* A frame that only the holder of the lease sends, and that never arrives after its lease. */
+/* A frame that only the lease holder sends, and that never arrives after the lease ends. */
 typedef struct quoring_output {
     uint32_t id;
     uint8_t size, flags, bus;
@@ -72,24 +72,24 @@ typedef struct quoring_output {
     } own;
 } quoring_output_t;
 
-/* Give such an input a timeout only if no output may run without it. */
+/* Give an input a timeout only if no output may run without it. */
 void quoring_add_input(quoring_input_t *input);
 
-/* Adds an input without which the board stays fit, such as the status of a drive. While it is
- * missing, the output moves to a board that hears all monitored inputs, if there is one. Check
- * `is_missing` before you use its data. */
+/* Adds an input whose loss leaves the board fit, such as a drive's status. While it is missing, the
+ * output moves to a board that receives all monitored inputs, if there is one. Check `is_missing`
+ * before you use its data. */
 void quoring_add_monitored_input(quoring_input_t *input);
 
 void quoring_add_output(quoring_output_t *output);
 
 /* ---- Commands from a tool --------------------------------------------------------------------
- * The leader turns each frame of a command input into a command, also while no board is fit. Each
- * frame takes effect at most once, and all of them in the order of the bus. The next leader takes
- * over the frames of a failover. A frame is lost if the leader misses it or fails just then, so let
- * the tool check the effect. Each command wears the flash: a periodic frame is a plain input. */
+ * The leader turns each frame of a command input into a command, even while no board is fit. Frames
+ * take effect at most once, and in bus order. The next leader handles the frames that arrive during
+ * a failover. A frame is lost if the leader misses it or fails just then, so the tool must check
+ * the effect. Each command wears the flash, so use a plain input for a periodic frame. */
 
-/* The size of the queue. While three quarters of it wait for a leader, a new frame replaces the
- * oldest. To change it, define a power of two for all sources. */
+/* The queue length. While it is three quarters full of frames waiting for a leader, a new frame
+ * replaces the oldest. To change it, define a power of two in all source files. */
 #ifndef QUORING_QUEUED_FRAMES
 #define QUORING_QUEUED_FRAMES 16
 #endif
@@ -97,7 +97,7 @@ void quoring_add_output(quoring_output_t *output);
 typedef struct quoring_command_input {
     uint32_t id;
     uint8_t size, flags, bus; /* as for an input. All command inputs must be on the same bus */
-    uint8_t tag;              /* `apply` gets this byte unless it is 0, and then `size` bytes of data */
+    uint8_t tag;              /* unless 0, `apply` gets this byte before the `size` data bytes */
     uint32_t within_us;       /* a leader accepts it within this time, or never; 0 for three election timeouts, but at least 600 ms */
 
     struct {
@@ -109,34 +109,35 @@ typedef struct quoring_command_input {
 void quoring_add_command_input(quoring_command_input_t *input);
 
 /* ---- The service -----------------------------------------------------------------------------
- * It sends the health frame, and gives the board two buttons. A button acts when it is released
- * after 3 to 15 seconds, and only on a board that has had no leader for 10 seconds:
+ * It sends the health frame, and handles two buttons for commissioning and repair. A button acts
+ * when it is released after 3 to 15 seconds, and only on a board that has had no leader for 10
+ * seconds:
  *
- *  - BEGIN on board 0 begins a new cluster, if no board has a log.
- *  - BEGIN on the last board with a log rescues the cluster, if blank spares are in all other
- *    places. That loses the commands which this board had not stored. The small library has no
- *    rescue: the board then only restarts, with its log as it was.
+ *  - BEGIN on board 0 commissions a new cluster, if no board has a log.
+ *  - BEGIN on the last board with a log rescues the cluster, if all other boards are blank spares.
+ *    That loses the commands which this board had not stored. The small library has no rescue: the
+ *    board then only restarts, with its log unchanged.
  *  - ERASE makes a board blank, if it hears no other board or its node does not run. It also acts
  *    on a leader that is the only voter. After QUORING_E_FIRMWARE, the log is intact, so it acts
  *    only on a board that is alone, or in another machine.
  *
- * If `cluster` is 0, each new machine gets its own id, and a blank spare takes it from the other
- * boards. The id has the last page of the flash, so give the node one more page. */
+ * If `cluster` is 0, each new machine gets its own id, and a blank spare learns it from the other
+ * boards. The id occupies the last flash page, so give the node one more page. */
 
-/* `health_id` is a multiple of 16. The service takes the 16 identifiers from there on, and the 16
- * below. `flags` is 0 or QUORING_CAN_EXTENDED. All nodes must be voters, and beside a witness,
- * `cluster` must be set and there is no rescue. Call it before quoring_controller_open(). */
+/* `health_id` is a multiple of 16. The service uses the 16 identifiers from there up, and the 16
+ * below. `flags` is 0 or QUORING_CAN_EXTENDED. All nodes must be voters. With a witness, `cluster`
+ * must be set and there is no rescue. Call it before quoring_controller_open(). */
 void quoring_add_service(uint32_t health_id, uint8_t flags);
 
 enum { QUORING_BEGIN = 1, QUORING_ERASE = 2 };
 
 /* Acts in the next cycle as if this button had been held, for a service tool in place of the
- * buttons. Call it only because a person has just asked for it. */
+ * buttons. Call it only on a person's direct request. */
 void quoring_controller_press(uint8_t button);
 
 /* ---- In `control` ------------------------------------------------------------------------------
- * It runs on all boards whose node runs, but not while a snapshot replaces the state. On a board
- * that does not drive, the state may be old. `now_us` is the time of the board's clock. */
+ * `control` runs on every board whose node is running, except while a snapshot is being restored.
+ * On a standby board, the state may be stale. `now_us` is the board's local time. */
 
 typedef void quoring_control_t(uint64_t now_us);
 
@@ -147,16 +148,16 @@ bool quoring_controller_drives(void);
  * lease. The pin goes off after each call of `control` that does not call this. */
 void quoring_controller_drive_pin(uint64_t until_us);
 
-/* Says that a check of your own has failed. The board is unfit until a call of `control` passes
- * without this. */
+/* Reports that one of your health checks has failed. The board is not fit until `control` returns
+ * without calling this. */
 void quoring_controller_unfit(void);
 
-/* The place of one command at a time. */
+/* A slot for one command at a time. */
 typedef struct quoring_command {
     uint32_t within_us; /* a leader accepts it within this time, or never; 0 for the election timeout, but at least 200 ms */
 
-    bool has_ended; /* in one call of `control`. The next fields then tell how */
-    int result;     /* QUORING_OK, or why it has no effect. After QUORING_E_UNKNOWN, that is open */
+    bool has_ended; /* for one call of `control`; the next fields then hold the outcome */
+    int result;     /* QUORING_OK, or why it had no effect; QUORING_E_UNKNOWN if unsure */
     uint8_t response[QUORING_RESPONSE_LIMIT];
     size_t response_size;
 
@@ -166,17 +167,17 @@ typedef struct quoring_command {
     } own;
 } quoring_command_t;
 
-/* Submits these bytes, unless the last command of this place is still on its way. Returns whether
- * it has. So call it in each cycle for as long as the state is not what you want. A command that
- * has failed is not repeated. `requests` of the configuration, by default 4, can be on their way.
- * Do not submit a frame that all boards hear: their copies arrive in any order. Use a command input. */
+/* Submits these bytes, unless the slot's previous command is still in flight. Returns whether it
+ * submitted them. So call it in each cycle until the state is what you want. A failed command is
+ * not retried. Up to `requests` commands, by default 4, can be in flight. Do not submit a frame
+ * that all boards receive: their copies arrive in any order. Use a command input. */
 bool quoring_controller_submit(quoring_command_t *command, const void *bytes, size_t size);
 
-/* Does the same for quoring_read(): if it ends with QUORING_OK, the state is up to date. */
+/* The same for quoring_read(): if it ends with QUORING_OK, the state is up to date. */
 bool quoring_controller_read(quoring_command_t *command);
 
-/* Sends a frame that needs no lease, such as the status for a panel. It is withdrawn if it cannot
- * arrive by `end_us`. Returns QUORING_BUSY if the CAN controller has no space. */
+/* Sends a frame that needs no lease, such as the status for a panel. It is withdrawn (aborted) if
+ * it cannot arrive by `end_us`. Returns QUORING_BUSY if the CAN controller has no space. */
 int quoring_controller_send(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
 
 /* Returns the node, for the functions of the other headers; NULL unless it has started. `apply` may
@@ -185,7 +186,7 @@ quoring_t *quoring_controller_node(void);
 
 /* ---- In `main` ------------------------------------------------------------------------------- */
 
-/* What the controller needs of a board. Leave out what your product does not have. */
+/* The board interface of the controller. Omit what your product does not have. */
 typedef struct {
     void *memory; /* for the node: see QUORING_MEMORY_OF */
     size_t memory_size;
@@ -193,13 +194,13 @@ typedef struct {
     /* For each CAN bus, a function such as quoring_stm32_can_send_until(). */
     int (*send_until[2])(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
 
-    /* For an output pin, a function such as quoring_stm32_drive_until(), and the time that the
-     * output takes to go off. */
+    /* For an output pin, a function such as quoring_stm32_drive_until(), and the output's turn-off
+     * time. */
     void (*drive_until)(uint64_t end_us);
     uint32_t release_us;
 
-    /* It is called in each cycle, and during long work on the flash before any hook `idle`.
-     * Start the watchdog before the first cycle, and feed it nowhere else. */
+    /* Called in each cycle, and before any `idle` hook during long flash operations. Start the
+     * watchdog before the first cycle, and feed it nowhere else. */
     void (*feed_watchdog)(void);
 
     /* For the service. It resets the board after a repair. */
@@ -208,61 +209,61 @@ typedef struct {
     void (*reset)(void);
 } quoring_board_t;
 
-/* The listeners for the port: of the first bus, and of the second one. While no node runs, nobody
- * polls a CAN driver of your own. It must then call these, and end a bus-off, by itself. */
+/* The port's receive listeners for the first and the second bus. While no node is running, nothing
+ * polls a custom CAN driver, so it must call these and recover from bus-off by itself. */
 void quoring_controller_hear(const quoring_can_frame_t *frame, uint8_t flags);
 void quoring_controller_hear_second(const quoring_can_frame_t *frame, uint8_t flags);
 
-/* Does quoring_controller_open() with another way to start the node. */
+/* Like quoring_controller_open(), with a custom start function. */
 int quoring_controller_open_with(int (*start)(quoring_t **, void *, size_t, const quoring_config_t *),
                                  const quoring_board_t *board, quoring_config_t *config, quoring_control_t *control);
 
-/* Prepares the controller, once after each reset. Open the port first. `board` and `config` must
- * last. If a setting of the controller is wrong, it returns an error, and no node starts. */
+/* Initializes the controller, once after each reset. Open the port first. `board` and `config` must
+ * stay valid. If a controller setting is invalid, it returns an error, and no node starts. */
 static inline int quoring_controller_open(const quoring_board_t *board, quoring_config_t *config, quoring_control_t *control)
 {
     return quoring_controller_open_with(quoring_start, board, config, control);
 }
 
 /* Runs one cycle, and returns the time of the next one. Call it earlier when a frame has arrived.
- * It starts the node as soon as the id of the cluster is known, which can take seconds, as can a
+ * It starts the node as soon as the cluster id is known. That start can take seconds, as can a
  * repair. Otherwise it blocks for as long as quoring_poll() and `control` do. */
 uint64_t quoring_controller_step(void);
 
-/* Why this board cannot drive. A number keeps its meaning. */
+/* Why this board cannot drive. The codes are stable. */
 enum {
     QUORING_REASON_NONE,
-    QUORING_REASON_INPUT,   /* it does not hear the input `id` on `bus` */
+    QUORING_REASON_INPUT,   /* it does not receive the input `id` on `bus` */
     QUORING_REASON_OUTPUT,  /* it cannot send the output `id` on `bus` */
     QUORING_REASON_CONTROL, /* `control` has called quoring_controller_unfit() */
-    QUORING_REASON_NO_ID,   /* it is blank, and waits for the id of its machine */
+    QUORING_REASON_NO_ID,   /* it is blank, and waits for its machine id */
     QUORING_REASON_ERROR    /* its node has not started or has halted, with `error` */
 };
 
 /* Returns the reason as of the last cycle: its `kind`, and the fields named above. For an input,
- * `cause` is the QUORING_WARNING_... that explains it, if any. The service also sends the reason. */
+ * `cause` is the QUORING_WARNING_... that explains it, if any. The service sends the reason too. */
 quoring_reason_t quoring_controller_reason(void);
 
-/* Mistakes and faults that do not stop the controller. A number keeps its meaning. */
+/* Mistakes and faults that do not stop the controller. The codes are stable. */
 enum {
     QUORING_WARNING_NONE,
-    QUORING_WARNING_CLUSTER_ID,      /* the product or the service uses `id`, which the cluster has */
-    QUORING_WARNING_SERVICE_ID,      /* the product uses `id`, which the service has */
+    QUORING_WARNING_CLUSTER_ID,      /* the product or service uses `id`, one of the cluster's */
+    QUORING_WARNING_SERVICE_ID,      /* the product uses `id`, one of the service's */
     QUORING_WARNING_SLOW_CONTROL,    /* `control` has taken `value` microseconds, more than a cycle */
     QUORING_WARNING_SHORT_FRAME,     /* the frames of the input `id` have only `value` bytes */
     QUORING_WARNING_SHORT_TIMEOUT,   /* they arrive every `value` microseconds, after their timeout */
-    QUORING_WARNING_DROPPED_COMMAND, /* a frame of the command input `id` has expired or found no space */
+    QUORING_WARNING_DROPPED_COMMAND, /* a frame of command input `id` expired or overflowed */
     QUORING_WARNING_SILENT_DEVICE,   /* the monitored input `id` is missing */
     QUORING_WARNING_NO_SIZE          /* the frame `id` has data, but its `size` is 0 */
 };
 
-/* Returns the first of these warnings that applies, with `kind`, `id`, `bus` and `value`. One about
- * a single event lasts for 10 seconds. */
+/* Returns the first of these warnings that applies, with `kind`, `id`, `bus` and `value`. A warning
+ * about a single event lasts for 10 seconds. */
 quoring_warning_t quoring_controller_warning(void);
 
-/* Writes a sentence about the reason, or else what quoring_waits_for() writes, with the way out, and
- * then one about the warning. It ends with a zero, and is cut to `size` bytes; 256 are enough for
- * each sentence. Only this links the texts. */
+/* Describes the reason and its fix, or else writes the text of quoring_waits_for(), and then
+ * describes the warning. The text is NUL-terminated and truncated to `size` bytes; 256 are enough
+ * for each sentence. The texts are linked only if you call this function. */
 void quoring_controller_waits_for(char *text, size_t size);
 
 #ifdef __cplusplus

@@ -1,4 +1,4 @@
-/* Tells the library what the board sees in each cycle, and carries out its orders. */
+/* Reports the board's status to the library in each cycle, and executes the resulting actions. */
 #include "controller_parts.h"
 
 /* Only some ports define it: see common/quoring_port.h. */

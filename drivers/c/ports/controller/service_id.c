@@ -1,4 +1,4 @@
-/* The page with the id of the machine, which follows those of the node. */
+/* The flash page with the machine id, which follows the node's pages. */
 #include "controller_parts.h"
 
 enum { LONGEST_WAIT_US = 30 * QCTL_SECOND };
@@ -41,7 +41,7 @@ int qctl_adopt_cluster(uint32_t cluster)
     return result != QUORING_OK || qctl.config->cluster ? result : qctl_store_cluster(cluster);
 }
 
-/* Takes the page of the id from the log, and reads it. */
+/* Reserves the id page from the log's pages, and reads it. */
 static int open_page(void)
 {
     quoring_flash_t *flash = &qctl.config->flash;

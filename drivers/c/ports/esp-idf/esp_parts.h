@@ -12,12 +12,12 @@ enum { LATENCY_US = 1000 };
 typedef struct {
     void (*end_output)(void *context);
     void (*cut_off_frames)(void *context);
-    volatile uint32_t under_way; /* panics, restarts and sleeps; the other core may run on */
+    volatile uint32_t under_way; /* panics, restarts and sleeps; the other core may keep running */
 } quoring_esp_stop_t;
 
 extern quoring_esp_stop_t quoring_esp_stop;
 
-/* Says so on the console if a panic would not reach the port. */
+/* Warns on the console if a panic would not reach the port. */
 void quoring_esp_check_wrappers(void);
 
 typedef struct {

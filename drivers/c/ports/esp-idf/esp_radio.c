@@ -1,4 +1,4 @@
-/* ESP-NOW. Its callback runs in the task of Wi-Fi, which must not wait. */
+/* ESP-NOW. Its callback runs in the Wi-Fi task, which must not block. */
 #include <string.h>
 
 #include "esp_now.h"

@@ -1,6 +1,6 @@
-/* Ends the output where its timer would not. A panic and esp_restart() reset the processor, but not
- * the pins, and a light sleep holds them. The linker's option `--wrap=f` leads each call of `f` to
- * `__wrap_f`, and gives the original the name `__real_f`.
+/* Switches the output off in the cases where its timer cannot. A panic and esp_restart() reset the
+ * processor, but not the pins, and a light sleep holds them. The linker's option `--wrap=f` leads
+ * each call of `f` to `__wrap_f`, and gives the original the name `__real_f`.
  *
  * A crash recorder has a `__wrap_f` too. The component renames it to `quoring_own_f` with a macro,
  * and it runs after the one here. If the macro has not reached it, it replaces the one here. */
@@ -47,7 +47,7 @@ static void IRAM_ATTR begin_stop(void)
     if (quoring_esp_stop.cut_off_frames) quoring_esp_stop.cut_off_frames(NULL);
 }
 
-/* The program goes on after a sleep, and after a fault that its own wrapper has mended. */
+/* The program continues after a sleep, and after a fault that its own wrapper has handled. */
 static void IRAM_ATTR end_stop(void)
 {
     __atomic_sub_fetch(&quoring_esp_stop.under_way, 1, __ATOMIC_SEQ_CST);
@@ -55,7 +55,7 @@ static void IRAM_ATTR end_stop(void)
 
 void IRAM_ATTR quoring_esp_handle_crash(void) { begin_stop(); }
 
-/* Watchdogs and errors of the cache enter here. */
+/* Watchdogs and cache errors enter here. */
 static void IRAM_ATTR on_panic(void *frame)
 {
     begin_stop();

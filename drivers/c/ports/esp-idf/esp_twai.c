@@ -57,7 +57,7 @@ static int send_frame(void *context, const quoring_can_frame_t *frame)
     return result;
 }
 
-/* The filter cannot tell the two lengths of identifiers apart. */
+/* The filter cannot tell 11-bit from 29-bit identifiers. */
 static int receive_frame(void *context, quoring_can_frame_t *frame)
 {
     (void)context;

@@ -1,11 +1,11 @@
-/* The port of quoring_fram.h. Its functions return NULL, or a sentence about what has failed. */
+/* Implements quoring_fram.h. Its functions return NULL, or an error message. */
 #include "quoring_fram.h"
 
 enum { WRITE = 0x02, READ = 0x03, DISABLE_WRITE = 0x04, READ_STATUS = 0x05, ENABLE_WRITE = 0x06 };
 enum { WRITE_ENABLED = 0x02, PROTECTED_BLOCKS = 0x0C }; /* bits of the status */
 enum { MIN_PAGE = 256, REACH_OF_TWO_BYTES = 1 << 16, REACH_OF_THREE_BYTES = 1 << 24 };
 
-/* SPI has no acknowledgement. So the first page keeps a value that an open line never shows. */
+/* SPI has no acknowledgment. So the first page keeps a value that an open line never shows. */
 enum { PROBE = 0xA5, PROBE_ADDRESS = 1 };
 
 static const char BUS_FAILS[] = "`transfer` has failed: check the driver of the SPI bus";
@@ -68,7 +68,7 @@ static const char *check_size(const quoring_fram_t *fram)
 
 /* ---- The callbacks --------------------------------------------------------------------------- */
 
-/* After its end, a chip would continue at its beginning. */
+/* A chip would wrap around at its end. */
 static bool fits(const quoring_fram_t *fram, uint32_t offset, size_t size)
 {
     uint32_t space = fram->size - fram->first_address;

@@ -1,5 +1,5 @@
-/* A header is a little-endian word: the low byte of the token, and a stamp of 24 bits above it.
- * Differences of stamps are taken in the upper 24 bits, where they wrap by themselves. */
+/* A header is a little-endian word: the low byte of the fencing token, and a stamp of 24 bits above
+ * it. Differences of stamps are taken in the upper 24 bits, where they wrap by themselves. */
 #include "quoring_guard.h"
 
 enum { LONGEST_SILENCE_MS = 10000 };
@@ -36,14 +36,14 @@ void quoring_guard_time(const quoring_guard_t *guard, uint32_t now_ms, uint8_t t
 }
 
 /* A guard that is not live has forgotten the token, so it obeys a rescued or new cluster. That is
- * safe, because the frames of earlier holders are too old by then. */
+ * safe, because the frames of earlier lease holders are too old by then. */
 bool quoring_guard_is_live(quoring_guard_t *guard, uint32_t now_ms)
 {
     if (guard->is_live && now_ms - guard->accepted_ms > guard->hold_ms) guard->is_live = false;
     return guard->is_live;
 }
 
-/* Returns whether a header is of a later holder than the last one, or a later frame of the same. */
+/* Returns whether a header is from a later lease holder, or a later frame from the same one. */
 static bool is_newer(uint32_t header, uint32_t last)
 {
     uint32_t ahead = header - last;

@@ -1,14 +1,14 @@
-/* A guard for an actuator of your own on the bus. It lets the actuator obey only the present holder
- * of the output lease, refuse old frames, and go safe by itself. It is one C99 file that needs no
- * library and stores nothing. The manual is the chapter "Other devices on the bus".
+/* A guard for your own actuator on the bus. With it, the actuator obeys only the current lease
+ * holder, rejects stale frames, and enters its safe state by itself. It is one C99 file that needs
+ * no library and no storage. See "Actuators and panels" in the guide.
  *
  *   actuator --- status: its time, 3 bytes ------------------> all boards
- *   actuator <-- header: token and stamp, 4 bytes; a value --- the holder
+ *   actuator <-- header: token and stamp, 4 bytes; a value --- the lease holder
  *
- * The stamp is the actuator's own time at which the frame was made, so it tells the frame's age.
- * All times are milliseconds of the caller's own clock, and may wrap. Use each structure from one
- * context only, not from both an interrupt and the loop. The guard does not authenticate frames,
- * and is no protocol for functional safety.
+ * The token is the fencing token. The stamp is the actuator's time when the frame was built, so it
+ * gives the frame's age. All times are milliseconds of the caller's own clock, and may wrap. Use
+ * each structure from one context only, not from both an interrupt and the loop. The guard does not
+ * authenticate frames, and is not a functional safety protocol.
  */
 #ifndef QUORING_GUARD_H
 #define QUORING_GUARD_H
@@ -35,18 +35,18 @@ typedef struct {
 } quoring_guard_t;
 
 /* Starts a guard, which is not live at first.
- *  - It refuses frames that are older than `max_age_ms`, or than `hold_ms` if that is less.
- *  - It stays live for `hold_ms` after a frame. To ride through a takeover, choose more than
+ *  - It rejects frames that are older than `max_age_ms`, or than `hold_ms` if that is less.
+ *  - It stays live for `hold_ms` after a frame. To ride through a failover, choose more than
  *    `quoring bound --lease` prints.
- *  - `random` must differ at each start. A count of the starts times 2^20 will do. */
+ *  - `random` must differ at each start. A boot counter times 2^20 will do. */
 void quoring_guard_start(quoring_guard_t *guard, uint16_t max_age_ms, uint16_t hold_ms, uint32_t random);
 
 /* Writes the time for the actuator's status. Send that about twice within `max_age_ms`. */
 void quoring_guard_time(const quoring_guard_t *guard, uint32_t now_ms, uint8_t time[QUORING_GUARD_TIME_BYTES]);
 
-/* Returns whether to obey the value behind this header. Call it as late as you can, because the age
- * is counted up to `now_ms`. Of two frames with the same stamp, it takes only the first. So use one
- * guard for each kind of frame, all started with the same `random`. */
+/* Returns whether to obey the value after this header. Call it as late as you can, because the age
+ * is counted up to `now_ms`. Of two frames with the same stamp, it accepts only the first. So use
+ * one guard for each kind of frame, all started with the same `random`. */
 bool quoring_guard_accept(quoring_guard_t *guard, const uint8_t header[QUORING_GUARD_HEADER_BYTES], uint32_t now_ms);
 
 /* Returns false if the actuator must go to its safe state. Call it in each cycle. */
@@ -54,14 +54,14 @@ bool quoring_guard_is_live(quoring_guard_t *guard, uint32_t now_ms);
 
 /* ---- On each board --------------------------------------------------------------------------- */
 
-/* What a board knows of one actuator. Set it to zeros first. Its fields are private. */
+/* A board's view of one actuator. Zero-initialize it. Its fields are private. */
 typedef struct {
     uint32_t time;
     uint32_t heard_ms;
     bool is_heard;
 } quoring_device_t;
 
-/* Takes the time from a status of the actuator. `now_ms` must not be earlier than its arrival. */
+/* Records the time from an actuator status frame. `now_ms` must not be earlier than its arrival. */
 void quoring_device_hear(quoring_device_t *device, const uint8_t time[QUORING_GUARD_TIME_BYTES], uint32_t now_ms);
 
 /* Writes the header for a value. Read the clock once, and pass quoring_drive_token() for that time.

@@ -1,5 +1,5 @@
-/* Frames that must not arrive late. Linux takes no frame back, not even when its sender dies, except
- * by taking the interface down. So a helper process sends these frames and watches them. */
+/* Frames that must not arrive late. Linux cannot abort a queued frame, even when its sender dies,
+ * except by taking the interface down. So a helper process sends these frames and watches them. */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
 #endif
@@ -153,8 +153,8 @@ static void help(helper_t *helper)
     }
 }
 
-/* It must hold none of the program's files, such as the lock of the log, and outlast the signals
- * that end the program. */
+/* It must hold none of the program's files, such as the lock of the log, and must survive the
+ * signals that end the program. */
 static void detach(const helper_t *helper)
 {
     sigset_t all;

@@ -1,4 +1,4 @@
-/* The port of quoring_linux.h. */
+/* Implements quoring_linux.h. */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
 #endif
@@ -85,7 +85,8 @@ static int write_file(void *context, uint32_t offset, const void *bytes, size_t 
     return pwrite(file->fd, bytes, size, offset) == (ssize_t)size ? QUORING_OK : QUORING_E_FLASH;
 }
 
-/* Linux reports lost writes once, and the next sync succeeds without them. So a failure stays. */
+/* Linux reports lost writes once, and the next sync succeeds without them. So a failure is
+ * latched. */
 static int sync_file(void *context)
 {
     quoring_linux_file_t *file = context;

@@ -10,7 +10,7 @@
 enum { MESSAGE_BYTES = 256, RECEIVED_BYTES = 1024 };
 
 typedef struct {
-    uart_inst_t *uart; /* NULL if it is no link */
+    uart_inst_t *uart; /* NULL if unused */
     uint8_t peer;
     uint8_t outgoing[QUORING_SERIAL_BYTES(MESSAGE_BYTES)];
     volatile size_t outgoing_size;

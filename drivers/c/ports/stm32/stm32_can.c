@@ -1,4 +1,4 @@
-/* The queues of received frames and the bit timing. The header for each kind of controller provides
+/* The receive queues and the bit timing. The header for each kind of controller provides
  * stop_controller(), start_controller(), acknowledge_interrupt(), take_frame(), give_frame(),
  * has_ignored_frame(), bus_state(), encode(), full_mailboxes(), identifier_in() and
  * empty_mailboxes(). */
@@ -65,7 +65,7 @@ static volatile bool has_handler; /* quoring_stm32_can_interrupt() has run since
 
 static driver_t *driver_of(controller_t controller) { return IS_SECOND(controller) ? drivers + 1 : drivers; }
 
-/* Never raise it as a test: a handler that checks the controller's flags would not call the port. */
+/* Never raise it as a test: a handler that checks the controller's flags would skip the port. */
 static void enable_interrupt(uint32_t number) { put(NVIC_ISER + number / 32 * 4, 1u << number % 32); }
 
 /* Finds the timing with the most quanta that gives exactly this rate. */
@@ -200,8 +200,8 @@ static int receive_frame(controller_t controller, quoring_can_frame_t *frame)
     return QUORING_OK;
 }
 
-/* One call of the port proves the handler, which may defer that call to a task. It can run between
- * the two tests, so `has_handler` comes last. */
+/* One call into the port proves that the handler exists; it may defer that call to a task. It can
+ * run between the two tests, so `has_handler` comes last. */
 static int state_of(controller_t controller)
 {
     int state = bus_state(controller);
@@ -211,7 +211,7 @@ static int state_of(controller_t controller)
 static int start(controller_t controller, quoring_can_t *can, uint32_t clock_hz, quoring_stm32_listener_t *listener)
 {
     driver_t *driver = driver_of(controller);
-    /* An interrupt could start the controller again before it is stopped for good. */
+    /* An interrupt could start the controller again before it is stopped permanently. */
     uint32_t mask = mask_interrupts();
     bool is_stopped = stop_controller(controller);
     driver->bus = *can;

@@ -1,4 +1,4 @@
-/* Addresses by family, and access to the processor. The names are those of ST's manuals. */
+/* Register addresses by family, and processor access. The names follow ST's reference manuals. */
 #ifndef QUORING_STM32_CHIP_H
 #define QUORING_STM32_CHIP_H
 
@@ -31,7 +31,7 @@ enum { DBGMCU_IDC = 0x5C001000, H74X_H75X = 0x450, H72X_H73X = 0x483 };
 enum { FLASH_KIB = 0x1FFF75E0 };
 #endif
 
-/* For functions of which the compiler would make copies that take more flash than the calls. */
+/* For functions that would take more flash inlined than called. */
 #define NOT_INLINED __attribute__((noinline))
 
 #ifdef QUORING_STM32_MODEL

@@ -3,7 +3,7 @@
 
 #if defined(QUORING_STM32F1) || defined(QUORING_STM32F4)
 
-/* Their unit has only the polynomial of Ethernet. */
+/* Their unit supports only the Ethernet polynomial. */
 int quoring_stm32_crc(quoring_config_t *config)
 {
     (void)config;
@@ -26,7 +26,7 @@ enum { CASTAGNOLI = 0x1EDC6F41, LONGEST_PIECE = 128 };
 
 typedef uint32_t __attribute__((may_alias)) word_t;
 
-/* The unit begins at 0, because INIT would need the bits of the earlier state reversed, which takes
+/* The unit starts at 0, because INIT would need the bits of the earlier state reversed, which takes
  * long on a Cortex-M0. That state is added to the first four bytes instead. These two functions
  * return what is left of it. */
 static inline uint32_t feed_byte(uint32_t state, uint8_t byte)

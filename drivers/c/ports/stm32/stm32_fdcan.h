@@ -1,5 +1,5 @@
-/* The part of stm32_can.c for FDCAN. The G0 and G4 have a fixed layout of its memory. The H7 gets
- * the same one with a longer receive FIFO, in QUORING_STM32_CAN_WORDS of the memory that its
+/* The part of stm32_can.c for FDCAN. The G0 and G4 have a fixed message RAM layout. The H7 gets the
+ * same one with a longer receive FIFO, in QUORING_STM32_CAN_WORDS of the memory that its
  * controllers share. On all chips, the memory of FDCAN2 follows that of FDCAN1. */
 
 enum { ELEMENT = 72, STANDARD_FILTER = 0, EXTENDED_FILTER = 0x70, RX_FIFO = 0xB0 };
@@ -28,7 +28,7 @@ enum { PSR_EP = 1 << 5, PSR_BO = 1 << 7, IR_RF0N = 1, RXF0S_FILL = 0x7F, TXFQS_F
 enum { GFC_REJECT_REMOTE = 0x03, GFC_REJECT_OTHERS = 0x28 };
 enum { ELEMENT_XTD = 1 << 30, ELEMENT_BRS = 1 << 20, ELEMENT_FDF = 1 << 21 };
 
-/* The bytes of a frame for each length code. */
+/* The payload size for each DLC. */
 static const uint8_t sizes[16] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 12, 16, 20, 24, 32, 48, 64};
 
 static uint32_t registers_of(controller_t controller) { return IS_SECOND(controller) ? SECOND_CAN : CAN; }
@@ -202,7 +202,7 @@ static uint32_t full_mailboxes(controller_t controller) { return get(registers_o
 
 static uint32_t identifier_in(controller_t controller, uint32_t number) { return get(memory_of(controller) + TX_FIFO + number * ELEMENT); }
 
-/* The frames of a FIFO cannot be cancelled, but a stop drops them. */
+/* The frames of a FIFO cannot be canceled, but a stop drops them. */
 static void empty_mailboxes(controller_t controller)
 {
     uint32_t can = registers_of(controller);

@@ -148,8 +148,9 @@ static int write_flash(void *context, uint32_t offset, const void *bytes, size_t
     return QUORING_OK;
 }
 
-/* The node goes on meanwhile, unless its code is in the same bank. While the erase runs, this reads
- * only SR: a write to CR would stall the chip, and so can a read of FLASH_KIB, a word in flash. */
+/* The node keeps running meanwhile, unless its code is in the same bank. While the erase runs, this
+ * reads only SR: a write to CR would stall the chip, and so can a read of FLASH_KIB, a word in
+ * flash. */
 static int erase_flash(void *context, uint32_t offset)
 {
     (void)context;

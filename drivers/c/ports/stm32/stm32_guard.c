@@ -1,5 +1,5 @@
-/* Reads flash in which power may have failed. Error correction rejects such a torn word with a
- * fault, and without a guard the board would never start again. */
+/* Reads flash that may contain a torn word from a power loss. ECC raises a fault for such a word,
+ * and without a guard the board would never start again. */
 #include <string.h>
 
 #include "stm32_chip.h"
@@ -11,7 +11,7 @@ static void copy(uint32_t address, uint8_t *bytes, size_t size)
         uint32_t word = get(address + at);
         memcpy(bytes + at, &word, 4);
     }
-    barrier(); /* a fault comes before the caller goes on */
+    barrier(); /* a fault comes before the caller continues */
 }
 
 #if defined(QUORING_STM32F1) || defined(QUORING_STM32F4) /* They have no error correction. */

@@ -1,4 +1,4 @@
-/* The sentence for each refusal and warning. Only a program that asks for one pays for them. */
+/* The text of each setup error and warning. They are linked only if the program asks for one. */
 #include "stm32_chip.h"
 
 const char *quoring_stm32_refusal(void)

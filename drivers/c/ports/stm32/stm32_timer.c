@@ -1,5 +1,5 @@
-/* TIM2 is the clock. Its channel 1 ends a sleep, channel 2 is the output, and channel 3 is the alarm
- * for frames that wait. */
+/* TIM2 is the clock. Its channel 1 ends a sleep, channel 2 is the output, and channel 3 is the
+ * alarm for pending frames. */
 #include "stm32_chip.h"
 
 enum { TIM2 = 0x40000000, TIM3 = 0x40000400 };
@@ -10,7 +10,7 @@ enum { EGR_UG = 1, CCER_CC2E = 1 << 4 };
 enum { LOW_AT_MATCH = 2 << 12, LOW = 4 << 12, HIGH = 5 << 12 }; /* modes of channel 2 in CCMR1 */
 enum { MEGAHERTZ = 1000000, UID_BYTES = 12 };
 
-/* Returns whether a timer gives other code its tick, as it does as the time base of the HAL. */
+/* Returns whether a timer gives other code its tick, as the HAL time base does. */
 static bool gives_tick(uint32_t timer, uint32_t interrupt)
 {
     return (get(timer + DIER) & DIER_UIE) && (get(NVIC_ISER) >> interrupt & 1);

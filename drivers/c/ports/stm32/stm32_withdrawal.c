@@ -7,15 +7,17 @@ enum { LATENCY_US = 300 };
 /* On a bus that works, the frames have left within this time. */
 enum { PATIENCE_US = 4000 };
 
-/* A program that runs on during an erase stalls when it reads from that bank. This is the longest
- * erase of a small page. Those of the F4 and H7 take seconds, which no margin could cover. */
+/* A program that keeps running during an erase stalls when it reads from that bank. This is the
+ * longest erase of a small page. Those of the F4 and H7 take seconds, which no margin could
+ * cover. */
 enum { STALL_US = 40000 };
 
 static bool is_erasing; /* in a bank that may contain code */
 static int (*erase_flash)(void *context, uint32_t offset);
 static volatile bool has_handler;
 
-/* The last frame with a time in one controller, and the earliest time of those before it. */
+/* The last frame with a deadline in one controller, and the earliest deadline of those before
+ * it. */
 typedef struct {
     bool is_set;
     uint8_t flags;
@@ -33,7 +35,7 @@ static bool is_waiting(controller_t controller)
     return last->is_set && quoring_stm32_can_holds(last->id, last->flags, controller);
 }
 
-/* Sets the alarm for the waiting frames, and returns true, or withdraws them if their time has
+/* Sets the alarm for the waiting frames, and returns true, or withdraws them if their deadline has
  * come. */
 static bool set_alarm_for(controller_t controller)
 {
@@ -46,7 +48,7 @@ static bool set_alarm_for(controller_t controller)
     return false;
 }
 
-/* There is one alarm, which the controller with the earlier time gets. */
+/* There is one alarm, which the controller with the earlier deadline gets. */
 static void watch(void)
 {
     quoring_stm32_clear_alarm();
@@ -105,15 +107,16 @@ int quoring_stm32_second_can_send_until(const quoring_can_frame_t *frame, uint8_
 }
 #endif
 
-/* Waits until the frames with a time have left, but withdraws them at `end_us`. */
+/* Waits until the frames with a deadline have left, but withdraws them at `end_us`. */
 static void drain(controller_t controller, uint64_t end_us)
 {
     while (is_waiting(controller) && quoring_stm32_now_us() < end_us) {}
     if (is_waiting(controller)) quoring_stm32_withdraw_from(controller);
 }
 
-/* The alarm's interrupt cannot run while an erase stalls the chip. So no frame with a time may wait
- * when one begins. An erase in a separate bank stalls nothing, and needs no such care. */
+/* The alarm's interrupt cannot run while an erase stalls the chip. So no frame with a deadline may
+ * be pending when an erase starts. An erase in a separate bank stalls nothing, and needs no such
+ * care. */
 static int erase_without_frames(void *context, uint32_t offset)
 {
     if (quoring_stm32_has_separate_bank) return erase_flash(context, offset);

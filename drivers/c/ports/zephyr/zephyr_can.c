@@ -90,7 +90,7 @@ static int receive_frame(void *context, quoring_can_frame_t *frame)
     return QUORING_OK;
 }
 
-/* A start fails with -EIO while the bus is shorted. The node must go on when that is over. */
+/* A start fails with -EIO while the bus is shorted. The node must continue when that is over. */
 static int try_start(void)
 {
     int error = can_start(controller);

@@ -37,7 +37,7 @@ static uint64_t now_us(void *context)
     return quoring_zephyr_now_us();
 }
 
-/* The counter stands still in these states, and its interrupt would not end the output. */
+/* The counter stops in these states, and its interrupt would not end the output. */
 static void forbid_deep_sleep(void)
 {
 #ifdef CONFIG_PM
@@ -95,7 +95,7 @@ int quoring_zephyr_output(void)
     return QUORING_OK;
 }
 
-/* Says once why the output stays off, although its end has just been moved to a later time. */
+/* Logs once why the output stays off, although its end has just been moved to a later time. */
 static void report_short_lease(uint64_t end_us, bool is_on)
 {
     static uint64_t last_end_us;

@@ -1,5 +1,5 @@
-/* The partition. A lower thread erases, so that the node answers the others meanwhile. The system's
- * work queue would not do: it is cooperative, and many drivers spin until an erase is done. */
+/* The partition. A lower-priority thread erases, so that the node stays responsive. The system work
+ * queue is unsuitable: it is cooperative, and many drivers spin until an erase is done. */
 #include <string.h>
 #include <zephyr/drivers/flash.h>
 #include <zephyr/kernel.h>
@@ -69,7 +69,7 @@ static void on_nmi(void)
 }
 #endif
 
-/* The numbers of errno would be taken for other errors. */
+/* errno values would be mistaken for Quoring errors. */
 static int translate(int error) { return error == 0 ? QUORING_OK : QUORING_E_FLASH; }
 
 #ifdef STALL_MATTERS
@@ -99,7 +99,7 @@ static void measure_gap(struct k_timer *timer)
 static K_TIMER_DEFINE(gap_timer, measure_gap, NULL);
 
 /* The longer margin holds only during erases. If it is longer than the lease, the output would
- * otherwise stay off for good. It has a reserve of a quarter, because erase times vary. */
+ * otherwise stay off permanently. It includes 25 % extra, because erase times vary. */
 static void prepare_for_stall(void)
 {
     extra_stall_us = longest_gap_us + longest_gap_us / 4 - STATED_STALL_US;

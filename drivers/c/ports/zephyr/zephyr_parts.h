@@ -32,7 +32,7 @@ bool quoring_zephyr_has_waiting_frames(void);
 /* A reboot or a power-off has begun, so the output stays off. */
 extern volatile bool quoring_zephyr_is_stopping;
 
-/* Says so on the console if a fatal error would not reach the port. */
+/* Warns on the console if a fatal error would not reach the port. */
 void quoring_zephyr_check_wrapper(void);
 
 /* Returns the settings of the bus. Their `bit_rate` is 0 before quoring_zephyr_can(). */

@@ -1,7 +1,7 @@
-/* Ends the output where its interrupt would not. After a fatal error, Zephyr halts with interrupts
- * off, and some chips keep their pins through a reboot or a power-off. The linker's option
- * `--wrap=f` leads each call of `f` to `__wrap_f`, and gives the original the name `__real_f`. So
- * the program can still have its own k_sys_fatal_error_handler().
+/* Switches the output off in the cases where its interrupt cannot. After a fatal error, Zephyr
+ * halts with interrupts off, and some chips keep their pins through a reboot or a power-off. The
+ * linker's option `--wrap=f` leads each call of `f` to `__wrap_f`, and gives the original the name
+ * `__real_f`. So the program can still have its own k_sys_fatal_error_handler().
  *
  * A crash recorder has a `__wrap_f` too. The module renames it to `quoring_own_f` with a macro, and
  * it runs after the one here. If the macro has not reached it, it replaces the one here. */
@@ -35,7 +35,7 @@ static void end_output(void)
 #endif
 }
 
-/* The program's own wrapper may sleep, and the node's thread then runs on. */
+/* The program's own wrapper may sleep, and the node's thread then keeps running. */
 static void end_output_for_good(void)
 {
     unsigned int key = irq_lock();

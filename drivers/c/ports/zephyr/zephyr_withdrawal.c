@@ -108,7 +108,7 @@ int quoring_zephyr_can_send_until(const quoring_can_frame_t *frame, uint8_t flag
     if (bus->bit_rate == 0) return QUORING_E_BUS;
     if (frame->size > (flags & bus->flags & QUORING_CAN_FD ? 64 : 8)) return QUORING_E_TOO_LARGE;
     k_mutex_lock(&mutex, K_FOREVER);
-    k_sched_lock(); /* no other thread may run between the look at the clock and the sending */
+    k_sched_lock(); /* no other thread may run between reading the clock and sending */
     int result = send_locked(frame, flags, quoring_withdrawal_time(bus, end_us, LATENCY_US));
     k_sched_unlock();
     k_mutex_unlock(&mutex);

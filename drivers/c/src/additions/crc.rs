@@ -1,4 +1,4 @@
-//! The caller's function for checksums.
+//! The caller's CRC function.
 
 use quoring::{Config, checked_crc32c};
 

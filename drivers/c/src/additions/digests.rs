@@ -1,4 +1,4 @@
-//! The comparison of states of `quoring_updates.h`.
+//! State comparison, from `quoring_updates.h`.
 
 #[cfg(feature = "digests")]
 use quoring::OnDifference;

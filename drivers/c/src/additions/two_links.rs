@@ -58,7 +58,7 @@ fn add(
             (code, link) => OneLink { code, link },
         };
         if first.code.is_some_and(|code| code.uses_key) {
-            // Then both links are CAN, and the seal moves above them.
+            // Then both links are CAN, and authentication moves above them.
             require(both.uses_key, Code::E_KEY)?;
             first.code = code;
         }

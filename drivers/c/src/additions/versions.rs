@@ -1,4 +1,4 @@
-//! The versions of `quoring_updates.h`.
+//! Command versions, from `quoring_updates.h`.
 
 use quoring::plain::Request;
 

@@ -1,4 +1,4 @@
-//! The calls of the caller's functions.
+//! Calls to the caller's callbacks.
 
 use core::{ptr, slice};
 

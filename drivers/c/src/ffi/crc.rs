@@ -1,4 +1,4 @@
-//! The calls of the caller's function for checksums.
+//! Calls to the caller's CRC function.
 //!
 //! A [`Crc32c`] has the calling convention of Rust and no context, so it can find a function of C
 //! only in a variable. That is the only one of the library, and only `quoring_add_crc` links it.

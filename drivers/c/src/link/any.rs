@@ -16,7 +16,7 @@ pub trait AnyLink: Link + Any {}
 
 impl<L: Link + Any> AnyLink for L {}
 
-/// A link without a key, below a seal or as one of two.
+/// A link without a key, below the authentication layer or as one of two.
 pub struct LinkBelow(pub &'static mut dyn AnyLink);
 
 pub type TwoLinks = Redundant<LinkBelow, LinkBelow, RawClock, { MAX_NODES - 1 }>;

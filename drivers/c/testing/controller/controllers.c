@@ -1,11 +1,11 @@
-/* The boards that run the controller. No other file of the rig names it, so a test of firmware with
- * a loop of its own needs nothing of this folder. */
+/* The boards that run the controller. No other file of the C simulator (`quoring_rig`) refers to
+ * it, so a test of firmware with a loop of its own needs nothing of this folder. */
 #include "../rig.h"
 #include "controller_parts.h"
 
 enum { HOLD_US = 4 * SECOND, RELEASE_US = SECOND / 2 };
 
-/* What main.c has on a chip. The rig gives each board its own copy. */
+/* What main.c has on a chip. The simulator gives each board its own copy. */
 static struct {
     quoring_board_t board;
     uint64_t pin_end_us;
@@ -63,7 +63,7 @@ static void check_names(quoring_rig_t *rig)
     }
 }
 
-/* A product can work with such a mistake, so the run goes on. A process prints each kind once. */
+/* A product can work with such a mistake, so the run continues. A process prints each kind once. */
 static void print_mistake(const board_t *board)
 {
     static uint32_t printed;
@@ -105,7 +105,7 @@ static void open_controller(board_t *board)
         .reset = reset,
     };
     check_names(board->rig);
-    if (qctl.board) qrig_fail(board->rig, "`boot` must not call quoring_controller_open(), because the rig does.");
+    if (qctl.board) qrig_fail(board->rig, "`boot` must not call quoring_controller_open(), because the simulator does.");
     quoring_controller_open_with(start, &firmware.board, &board->config, control);
 }
 

@@ -1,4 +1,4 @@
-//! Tells the linker which scripts it needs, and creates the key and the id of the cluster.
+//! Tells the linker which scripts it needs, and creates the cluster key and id.
 
 fn main() {
     println!("cargo:rustc-link-arg-bins=-Tlinkall.x");

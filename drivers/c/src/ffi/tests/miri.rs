@@ -1,4 +1,4 @@
-//! Uses all `unsafe` code with one node, so that Miri can judge it.
+//! Uses all `unsafe` code with one node, so that Miri can check it.
 
 use std::mem::MaybeUninit;
 

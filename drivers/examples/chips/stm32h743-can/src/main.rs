@@ -1,6 +1,6 @@
 //! Three Nucleo-H743ZI boards on CAN FD. A button on any board switches the lamps of all boards.
 //!
-//! PD0 and PD1 lead to a CAN FD transceiver. Connect PE2 to ground on board 1, PE4 on board 2.
+//! PD0 and PD1 connect to a CAN FD transceiver. Connect PE2 to ground on board 1, PE4 on board 2.
 #![no_std]
 #![no_main]
 
@@ -24,7 +24,7 @@ use static_cell::StaticCell;
 use {defmt_rtt as _, panic_probe as _};
 
 const NODES: usize = 3;
-const FRAME: usize = 256; // bytes of the largest message between nodes
+const FRAME: usize = 256; // maximum message size in bytes
 const KEY: [u8; 16] = *include_bytes!("../cluster.key"); // `build.rs` has created it
 const CLUSTER: ClusterId = ClusterId::derive(include_bytes!("../cluster.id"));
 const BUS: CanConfig = CanConfig::standard(0x680, 500_000).with_fd();
@@ -53,7 +53,7 @@ fn clocks() -> embassy_stm32::Config {
     config.rcc.mux.fdcansel = Fdcansel::PLL1_Q;
     config
 }
-quoring::store::guard_stm32_flash!(bus_fault); // for words in which power failed
+quoring::store::guard_stm32_flash!(bus_fault); // for flash words torn by a power loss
 embassy_stm32::bind_interrupts!(struct Irqs {
     EXTI15_10 => exti::InterruptHandler<EXTI15_10>;
     FDCAN1_IT0 => IT0InterruptHandler<FDCAN1>;
@@ -101,7 +101,7 @@ async fn main(_spawner: Spawner) {
             match committed.update(&mut lamp).await {
                 Ok(()) => led.set_level((lamp.bytes == [1]).into()),
                 Err(UpdateError::Halted(halt)) => break defmt::error!("{}", halt),
-                Err(error) => defmt::warn!("{}", error), // the node goes on
+                Err(error) => defmt::warn!("{}", error), // the node continues
             }
         }
     };
