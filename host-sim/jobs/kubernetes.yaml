@@ -1,4 +1,4 @@
-# Simulates a million seeds as an indexed job of Kubernetes: `kubectl apply -f kubernetes.yaml`. The
+# Simulates a million seeds as a Kubernetes indexed job: `kubectl apply -f kubernetes.yaml`. The
 # image must contain the command `quoring`. When all pods have ended, add up their results:
 #
 #   kubectl logs --selector job-name=quoring-sweep --tail=-1 | quoring merge -

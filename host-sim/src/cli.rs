@@ -1,16 +1,16 @@
 //! The command line. Exit codes: 0 for success; 1 for a violation, a command that was not
-//! committed, a log that a node would refuse, or a finding on a bus; 2 for wrong usage or input.
+//! committed, a log that a node would refuse, or a finding on a bus; 2 for a usage or input error.
 
 mod bound;
 mod demonstration;
 mod inspect;
 mod merge;
+mod narrative;
 mod recover;
 mod replay;
 mod replicate;
 mod report;
 mod serve;
-mod story;
 mod sweep;
 mod watch;
 pub mod wear;
@@ -41,8 +41,8 @@ use crate::dump::ADDRESS_LIMIT;
 use crate::key_value::start::Refusal;
 use crate::{FaultSet, FrontEnds, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload, run_with};
 
-/// Runs clusters of real Quoring nodes on simulated hardware, with random faults, and checks that
-/// nothing goes wrong. Without a command, it shows a demonstration.
+/// Deterministic simulator and tools for Quoring. Runs real nodes on simulated hardware, injects
+/// random faults, and checks safety and liveness. Without a command, runs a demonstration.
 #[derive(Debug, Parser)]
 #[command(name = "quoring", version, args_conflicts_with_subcommands = true)]
 struct Cli {
@@ -64,12 +64,12 @@ enum CliCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Simulate many seeds. Print each one that fails, with the command that repeats it.
+    /// Simulate many seeds. Print each failing seed, with the command that reproduces it.
     ///
     /// For thorough tests use `cargo run --profile sim -- sweep ...`: that build also checks the
-    /// assertions in the code of the nodes, which release builds leave out.
+    /// nodes' debug assertions, which release builds omit.
     Sweep(Sweep),
-    /// Repeat a run exactly, and show it as a text or as a picture.
+    /// Reproduce a run exactly, and show it as a trace or a timeline.
     Replay(Replay),
     /// Add up the results of `quoring sweep --json` from several files or machines.
     Merge(Merge),
@@ -77,32 +77,31 @@ enum CliCommand {
     Serve(Serve),
     /// Send commands to the key-value store of `quoring serve`.
     Client(ClientCommand),
-    /// Give a command to a node of `quoring serve` that runs on this machine.
+    /// Send an operator command to a local `quoring serve` node.
     Control(ControlCommand),
-    /// Show the contents of a log on flash or in a file, and what a node would do with it. The log
-    /// is not changed.
+    /// Show the log in a flash dump or log file, and whether a node would start from it. Read-only.
     Inspect(Inspect),
-    /// Read what `candump` has logged on a CAN bus. Tell what the cluster did, and what is wrong.
+    /// Analyze a `candump` log of a CAN bus. Report the cluster's events and faults.
     ///
     /// On a live bus: candump -L can0 | quoring watch --bit-rate 500k --timeout 100ms
     /// Ctrl-C then prints the findings. The exit code is 1 if there are any.
     #[command(verbatim_doc_comment)]
     Watch(Watch),
-    /// Let the last node of a cluster go on, after a majority of its voters was lost for good.
+    /// Rescue a cluster from a surviving node, after the permanent loss of a majority of voters.
     ///
-    /// Commands that were committed without this node are lost. First try to bring back the flash
-    /// or disk of another voter: the cluster then continues without a loss.
+    /// Commands that were committed without this node are lost. First try to restore the flash or
+    /// disk of another voter: the cluster then continues without data loss.
     Recover(Recover),
-    /// Calculate how long the flash lasts under a log.
+    /// Calculate the flash lifetime under a log's write load.
     Wear(Wear),
-    /// Calculate the shortest election timeout, and the longest time without a leader or a driver.
+    /// Calculate the shortest election timeout, and the worst-case failover time and output gap.
     Bound(Bound),
 }
 
 /// The options of `run` and `replay`.
 #[derive(Clone, Debug, Args)]
 struct RunOptions {
-    /// The seed of all random numbers.
+    /// The random seed.
     #[arg(long, value_name = "S", default_value_t = 1)]
     seed: u64,
     /// Replicate the lines of this file instead of random commands.
@@ -110,12 +109,12 @@ struct RunOptions {
     lines: Option<PathBuf>,
     #[command(flatten)]
     cluster: ClusterOptions,
-    /// Write the operations of all clients to this file, for a checker of linearizability.
+    /// Write the operations of all clients to this file, for a linearizability checker.
     ///
     /// Each line is a JSON object with these fields:
     ///
     ///   client  the number of the client; its operations do not overlap
-    ///   type    invoke: the operation begins; ok: it took effect; fail: it had no effect;
+    ///   type    invoke: the operation starts; ok: it took effect; fail: it had no effect;
     ///           info: its outcome is unknown, and the client does nothing more
     ///   op      put, get, cas (compare and set), read or line; a get goes through the log,
     ///           a read does not
@@ -139,28 +138,28 @@ struct ClusterOptions {
     /// The number of commands that the clients send.
     #[arg(long, value_name = "E", default_value_t = 2000, value_parser = clap::value_parser!(u32).range(0..=1_000_000))]
     entries: u32,
-    /// The faults to draw from: none, net, crash, leader or all.
+    /// The set of faults to inject: none, net, crash, leader or all.
     #[arg(long, value_name = "SET", default_value = "all")]
     faults: FaultSet,
     /// The sizes of a node's ring buffer and messages: small, medium or wide. A small ring is often
-    /// full; wide messages take long lines.
+    /// full; wide messages fit long lines.
     #[arg(long, value_name = "SIZE", default_value = "medium")]
     ring: RingSize,
-    /// The seeds in which one node of a cluster of 3 or 5 is a witness, a voter without a log:
-    /// some, all or none.
+    /// In which seeds one node of a cluster of 3 or 5 is a witness, a voter without a log: some,
+    /// all or none.
     #[arg(long, value_name = "SEEDS", default_value = "some")]
     witness: WitnessRuns,
-    /// How the nodes run: asynchronous (as tasks), plain (in a main loop), mixed (each start of a
-    /// node draws one of the two), or seed (the seed chooses one of these three).
+    /// How the nodes run: asynchronous (as tasks), plain (polled in a main loop), mixed (chosen at
+    /// random at each node start), or seed (the seed chooses one of these three).
     #[arg(long = "front-end", value_name = "KIND", default_value = "seed")]
     front_ends: FrontEnds,
 }
 
-/// Runs the command of this process.
+/// Runs the command line with the arguments of this process.
 pub fn main() -> ExitCode {
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
-        // Help and version, which are printed on request, are no errors.
+        // Help and version, which are printed on request, are not errors.
         Err(error) if !error.use_stderr() => {
             print(&error);
             return ExitCode::SUCCESS;
@@ -196,7 +195,7 @@ pub fn main() -> ExitCode {
     }
 }
 
-/// Runs a simulation and prints the report. Returns whether everything is right.
+/// Runs a simulation and prints the report. Returns whether the run passed.
 fn run_once(arguments: &RunOptions, json: bool) -> Result<bool> {
     let (options, history) = (&arguments.read()?, arguments.open_history()?);
     let front_ends = arguments.cluster.front_ends;

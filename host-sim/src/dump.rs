@@ -1,9 +1,9 @@
-//! Dumps of memory, in the formats that flash tools and debuggers write.
+//! Memory dumps, in the formats that flash tools and debuggers write.
 //!
 //! | module | contents |
 //! |---|---|
 //! | `elf`, `records`, `uf2` | the formats that give addresses to their bytes |
-//! | `kind` | the encodings of text, and names for files that are no dumps |
+//! | `kind` | text encodings, and detection of files that are not dumps |
 
 mod elf;
 mod kind;
@@ -47,7 +47,7 @@ pub(crate) enum DumpFormat {
     Raw,
     IntelHex,
     Srec,
-    /// UF2, with the id of the family of chips if it has one.
+    /// UF2, with the chip family id if it has one.
     Uf2(Option<u32>),
     Elf,
 }
@@ -194,8 +194,8 @@ impl DumpFormat {
 /// The number of bytes that are read from a device or a pipe, which may never end.
 const STREAM_LIMIT: u64 = 64 << 20;
 
-/// Reads a file of at most `limit` bytes, or a device or a pipe. `advice` tells the user what to do
-/// if it is too large.
+/// Reads a file of at most `limit` bytes, or a device or a pipe. `advice` is the hint to print if
+/// it is too large.
 pub(crate) fn read_file(path: &Path, limit: u64, advice: &str) -> Result<Vec<u8>> {
     let read = || {
         ensure!(!path.is_dir(), "it is a folder: name a file");

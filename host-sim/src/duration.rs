@@ -1,4 +1,4 @@
-//! Durations as people write them, for all commands.
+//! Parsing of durations such as `300ms`, for all commands.
 
 use quoring::Duration;
 

@@ -1,10 +1,10 @@
-//! The log in an image of a flash chip or in a file, and what a node would do with it.
+//! The log in a flash image or log file, and what a node would do with it.
 //!
 //! | module | contents |
 //! |---|---|
 //! | `headers` | the headers of pages and snapshots in a dump, and where their log can begin |
 //! | `placement` | the choice of a log, the addresses of its pages, and those that the file lacks |
-//! | `no_log` | what a dump without a log is |
+//! | `no_log` | classification of dumps without a log |
 //! | `contents` | the pages, as the store of a node reads them |
 //! | `output` | text and JSON |
 
@@ -33,17 +33,17 @@ use crate::dump::{Dump, DumpFormat, FILE_LIMIT, SIZE_ADVICE, describe_packed, re
 /// necessary.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct LogImage {
-    /// A dump of a flash chip (raw, Intel HEX, S-records, UF2 or ELF; up to 256 MiB), the file of a
-    /// log, or the folder that holds this file.
+    /// A dump of a flash chip (raw, Intel HEX, S-records, UF2 or ELF; up to 256 MiB), a log file,
+    /// or its folder.
     ///
-    /// The format is recognized by the contents. The lines of Intel HEX and S-records may be in any
-    /// order, in UTF-8 or UTF-16. Of UF2, the flash blocks of the family that has the log are read.
-    /// Of ELF, the loaded segments are read at their physical addresses, and so are allocated
-    /// sections outside them. A device or a pipe may give 64 MiB, and a log file may have 4 GiB.
+    /// The format is autodetected. Intel HEX and S-record lines may be in any order, in UTF-8 or
+    /// UTF-16. From UF2, the flash blocks of the family with the log are read. From ELF, the loaded
+    /// segments are read at their physical addresses, and so are allocated sections outside them.
+    /// The size limit is 64 MiB for a device or pipe, and 4 GiB for a log file.
     #[arg(value_name = "IMAGE")]
     pub(crate) path: PathBuf,
     /// The offset of the first page in the image, such as 16k or 0x4000; or its address, if the
-    /// file has addresses. Without it, the log is searched.
+    /// file has addresses. By default, the log is located automatically.
     #[arg(long, value_name = "BYTES", value_parser = crate::cli::address)]
     offset: Option<i64>,
     /// The size of a page, such as 4096 or 4KiB.
@@ -53,20 +53,20 @@ pub(crate) struct LogImage {
     /// includes the pages of the snapshots.
     #[arg(long, value_name = "OFFSETS", value_delimiter = ',', value_parser = crate::cli::address, requires = "page")]
     sectors: Vec<i64>,
-    /// Take the bytes of the log that the file lacks to be erased. Some tools leave these out.
+    /// Treat log bytes that are missing from the file as erased. Some tools omit erased bytes.
     ///
     /// Without this option, `inspect` does so only if the log has several gaps and the file has no
     /// erased page, and `recover` never does.
     #[arg(long)]
     pub(crate) gaps_erased: bool,
-    /// The size of a word, the unit of writing.
+    /// The word size (the programming unit).
     #[arg(long, value_name = "BYTES", value_parser = crate::cli::wear::word)]
     word: Option<u32>,
     /// The value of erased bytes: ff or 00; none for memory that needs no erasing. Without it, the
     /// value is detected.
     #[arg(long, value_name = "VALUE", value_parser = erased)]
     erased: Option<Erased>,
-    /// The number of pages of the log.
+    /// The number of log pages.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(3..))]
     log_pages: Option<u16>,
     /// The number of pages of each of the two snapshots.

@@ -9,10 +9,10 @@
 //! | `operator.rs`, `control.rs` | the commands for a running node, and their socket |
 //! | `reserve.rs` | whether the cluster can spare a node |
 //! | `stop.rs`, `signals.rs` | how a node hands over and ends |
-//! | `names.rs` | how it follows the host names of its peers |
-//! | `status.rs`, `refusals.rs`, `messages.rs` | what an operator reads |
+//! | `names.rs` | periodic lookup of peer host names |
+//! | `status.rs`, `refusals.rs`, `messages.rs` | status and diagnostic output |
 //!
-//! The other files read what people bring: commands, addresses, keys, folders and machines.
+//! The other files parse the user's input: commands, addresses, keys, folders and machine ids.
 
 #[macro_use]
 mod messages;

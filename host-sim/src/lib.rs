@@ -1,5 +1,5 @@
 //! A deterministic simulator for Quoring. It runs the driver tasks that firmware runs, on simulated
-//! devices, in virtual time, and injects the faults that a seed chooses. Checkers compare the nodes
+//! devices, in virtual time, and injects the faults that a seed chooses. Checkers verify invariants
 //! after every step. The same options give the same run.
 //!
 //! ```
@@ -16,13 +16,13 @@
 //! | module | contents |
 //! |---|---|
 //! | `sim` | the simulator: nodes, clients, faults and checkers |
-//! | `dump`, `image` | dumps of the memory of a board, and the log in them |
+//! | `dump`, `image` | memory dumps of a board, and the log in them |
 //! | `log_memory` | flash logs whose sizes are chosen at run time |
-//! | `recording` | recordings that boards have made |
-//! | `pictures` | pages and traces that show a run or a log |
-//! | `watch` | the story and the findings in a log of a CAN bus |
+//! | `recording` | replay of board recordings |
+//! | `pictures` | timelines, flash maps and Perfetto traces |
+//! | `watch` | analysis of CAN bus logs |
 //! | `key_value` | the store behind `quoring serve` |
-//! | `duration` | durations as people write them |
+//! | `duration` | parsing of durations |
 //! | `cli` | the command `quoring` |
 
 #[macro_use]

@@ -1,4 +1,4 @@
-//! Pictures of runs and of logs: web pages without external resources, and traces for Perfetto.
+//! Timelines of runs and flash maps of logs, as self-contained web pages, and Perfetto traces.
 
 mod events;
 mod perfetto;
@@ -33,14 +33,14 @@ pub(crate) struct RunPicture {
     /// The result in one sentence.
     pub(crate) result: String,
     pub(crate) is_clean: bool,
-    /// Whether it shows a log of a bus, and no simulated run.
+    /// Whether it shows a bus log instead of a simulated run.
     pub(crate) is_of_bus: bool,
     pub(crate) nodes: usize,
     pub(crate) events: Vec<RunEvent>,
 }
 
 impl RunPicture {
-    /// Returns the picture of a simulated run with these events. `command` repeats it.
+    /// Returns the picture of a simulated run with these events. `command` reproduces it.
     pub(crate) fn of(command: String, outcome: &Outcome, mut events: Vec<RunEvent>) -> Self {
         // From the end, so that a message that its receiver did not take is known when it is sent.
         let mut lost = HashSet::new();

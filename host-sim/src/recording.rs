@@ -1,5 +1,5 @@
-//! Recordings that boards have made: repeats them, and puts those of several boards together.
-//! `parts` finds a recording in a file, and `repeat` gives its inputs to a core.
+//! Replays board recordings, and merges those of several boards. `parts` finds a recording in a
+//! file, and `repeat` feeds its inputs to a core.
 
 mod parts;
 mod repeat;
@@ -16,24 +16,24 @@ use crate::dump::{FILE_LIMIT, SIZE_ADVICE, read_file};
 use crate::sim::decode_message;
 use crate::{Happening, RunEvent, SentFrame};
 
-/// What boards have recorded, repeated on this computer.
+/// The result of replaying board recordings on this computer.
 #[derive(Clone, Debug)]
 pub struct Repetition {
-    /// The number of nodes, with those that have no recording.
+    /// The number of nodes, including those that have no recording.
     pub nodes: usize,
-    /// The number of repeated inputs.
+    /// The number of replayed inputs.
     pub inputs: u64,
-    /// For each board at most one difference between its recording and the repetition.
+    /// For each board at most one difference between its recording and the replay.
     pub differences: Vec<String>,
     /// The events of all boards. The first one is at time 0.
     pub events: Vec<RunEvent>,
 }
 
-/// Repeats the recordings in these files, one for each board. `quoring replay --recording` draws
+/// Replays the recordings in these files, one for each board. `quoring replay --recording` draws
 /// them.
 ///
 /// # Errors
-/// A file cannot be read, has more than 256 MiB, or contains no usable recording.
+/// A file cannot be read, exceeds 256 MiB, or contains no usable recording.
 pub fn repeat(files: &[PathBuf]) -> Result<Repetition> {
     let mut boards = Vec::new();
     for file in files {
@@ -56,8 +56,8 @@ struct Passage {
     received: Option<(usize, u64)>,
 }
 
-/// Returns the events of all boards in the order of time, from time 0 on. Their clocks
-/// began at different times. The messages that both ends have recorded tell the difference.
+/// Returns the events of all boards in time order, from time 0. Their clocks started at different
+/// times, so the offsets are derived from messages that both ends recorded.
 fn join_boards(boards: &[Board]) -> Vec<RunEvent> {
     // Messages can be equal, such as heartbeats. Once the clocks are known, a message that arrives
     // is the newest one of them, and those before it were lost.

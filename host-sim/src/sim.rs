@@ -5,14 +5,14 @@
 //! |---|---|
 //! | `options` | what a run simulates |
 //! | `run` | one run on a thread of its own, and its outcome |
-//! | `check` | many runs with the application of a user |
-//! | `simulation` | the main loop, and the injection of faults |
+//! | `check` | many runs with a user's application |
+//! | `simulation` | the main loop, and fault injection |
 //! | `node` | a node: driver tasks on simulated devices, and the replicated application |
 //! | `client` | the clients and their commands |
 //! | `world` | virtual time, links and the trace |
 //! | `faults` | the random faults, and counts of those that took effect |
 //! | `checker` | the checked properties |
-//! | `prng` | the streams of random numbers that follow from a seed |
+//! | `prng` | the random streams derived from a seed |
 
 mod check;
 mod checker;

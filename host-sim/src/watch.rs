@@ -1,11 +1,11 @@
-//! The story and the findings in a log of a CAN bus. Memory does not grow with the log.
+//! Analysis of a CAN bus log: a narrative of events, and findings. Memory use is constant.
 //!
 //! ```text
-//! bytes --> log --> interfaces --> search --> link --> observer --> journal --> story, machine,
+//! bytes --> log --> interfaces --> search --> link --> observer --> journal --> events, machine,
 //!                                  '- for each one -'  '- for each cluster -'   summary, picture
 //! ```
 //!
-//! A link and an observer each show their frames to the rules that concern them.
+//! Links and observers pass their frames to the relevant rules.
 
 pub(crate) mod dbc;
 mod finding;
@@ -36,7 +36,7 @@ use self::observer::Observer;
 pub(crate) use self::options::{BusOptions, WatchOptions};
 use crate::pictures::RunPicture;
 
-/// A log must last so many election timeouts to show that a node is missing.
+/// A log must last this many election timeouts to show that a node is missing.
 const SHORTEST_LOG: u64 = rules::NORMAL + 1;
 
 /// The reader of one log.
@@ -51,20 +51,20 @@ impl Watcher {
         Self { options, reader: LogReader::default(), interfaces: Interfaces::new(options) }
     }
 
-    /// Reads the next bytes of the log, and writes the lines of the story that follow from them.
+    /// Reads the next bytes of the log, and writes the resulting narrative lines.
     pub(crate) fn read(&mut self, bytes: &[u8], out: &mut impl Write) -> Result<()> {
         let mut frames = Vec::new();
         self.reader.read(bytes, &mut frames).and_then(|()| self.follow(&frames, out))
     }
 
-    /// Writes the rest of the story, and the summary. Returns whether there is no finding. Fails if
-    /// there is none, but the log could not have shown one.
+    /// Writes the rest of the narrative, and the summary. Returns whether there is no finding.
+    /// Fails if there is none, but the log could not have shown one.
     pub(crate) fn finish(&mut self, has_run_dry: bool, out: &mut impl Write) -> Result<bool> {
         let mut frames = Vec::new();
         self.reader.finish(&mut frames);
         self.follow(&frames, out)?;
         self.interfaces.finish()?;
-        self.tell(out)?;
+        self.narrate(out)?;
         if !self.has_cluster() {
             self.reader.check()?;
         }
@@ -97,14 +97,14 @@ impl Watcher {
     }
 
     fn follow(&mut self, frames: &[LoggedFrame], out: &mut impl Write) -> Result<()> {
-        frames.iter().try_for_each(|frame| self.interfaces.follow(frame).and_then(|()| self.tell(out)))
+        frames.iter().try_for_each(|frame| self.interfaces.follow(frame).and_then(|()| self.narrate(out)))
     }
 
-    /// Writes the new lines of the story. Each names its interfaces, unless it is about all.
-    fn tell(&mut self, out: &mut impl Write) -> Result<()> {
+    /// Writes the new narrative lines. Each names its interfaces, unless it concerns all.
+    fn narrate(&mut self, out: &mut impl Write) -> Result<()> {
         let digits = if self.options.shows_frames { 6 } else { 2 };
         for observer in &mut self.interfaces.observers {
-            for (time, link, text) in observer.journal.story.drain(..) {
+            for (time, link, text) in observer.journal.narrative.drain(..) {
                 let names = Vec::from_iter(observer.links.iter().map(|link| link.name));
                 let name = match link {
                     Some(link) => format!("{link}  "),

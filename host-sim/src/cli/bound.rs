@@ -1,5 +1,5 @@
-//! `quoring bound`: calculates the shortest election timeout, and how long a cluster has no leader
-//! and no driver after a failure.
+//! `quoring bound`: calculates the shortest election timeout, and the worst-case failover time and
+//! output gap.
 
 use std::cmp::Reverse;
 
@@ -15,13 +15,13 @@ use crate::duration::parse_duration;
 /// The arguments of `quoring bound`. Times are written as 300us, 20ms or 1.5s.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct Bound {
-    /// The election timeout. The default is the shortest one that holds.
+    /// The election timeout. The default is the shortest one that is sufficient.
     #[arg(long, value_name = "TIME", value_parser = time)]
     timeout: Option<Duration>,
     /// The heartbeat interval. The default is a tenth of the election timeout.
     #[arg(long, value_name = "TIME", value_parser = time)]
     heartbeat: Option<Duration>,
-    /// The longest time for a frame and its response, with the time that they wait behind others.
+    /// The worst-case time for a frame and its response, including queuing delay.
     #[arg(long, value_name = "TIME", value_parser = time)]
     round_trip: Duration,
     /// Three nodes share one line on which frames can collide, as with RS-485. Heartbeats must then
@@ -34,28 +34,28 @@ pub(crate) struct Bound {
     /// The same as --half-duplex, for the second link.
     #[arg(long, requires = "second_round_trip")]
     second_half_duplex: bool,
-    /// The longest time that the store takes for a small record. Without --erase, include an erase
-    /// if it can occur at that moment.
+    /// The worst-case time to store a small record. Without --erase, include an erase if one can
+    /// delay the write.
     #[arg(long, value_name = "TIME", value_parser = time)]
     write: Duration,
-    /// The longest time to erase a page, or all pages that a snapshot fills if those are several.
+    /// The worst-case time to erase a page, or all pages of a snapshot if it fills several.
     #[arg(long, value_name = "TIME", value_parser = time)]
     erase: Option<Duration>,
     /// The erase runs in the background, so it delays records, but not heartbeats.
     #[arg(long, requires = "erase")]
     background: bool,
-    /// The cluster uses the output lease. Prints the longest time without a driver, too.
+    /// The cluster uses the output lease. Also prints the worst-case output gap.
     #[arg(long)]
     lease: bool,
-    /// How much the rates of two clocks may differ, in parts per million.
+    /// The maximum drift between two clocks, in parts per million.
     #[arg(long, value_name = "PPM", default_value_t = 1000, requires = "lease")]
     #[arg(value_parser = clap::value_parser!(u32).range(..100_000))]
     drift: u32,
     /// The cluster has a witness.
     #[arg(long)]
     witness: bool,
-    /// The longest time without a leader, or with --lease without a driver, that you can accept.
-    /// Prints which election timeout it needs.
+    /// The longest acceptable time without a leader, or with --lease the longest acceptable output
+    /// gap. Prints the election timeout that achieves it.
     #[arg(long, value_name = "TIME", value_parser = time)]
     within: Option<Duration>,
     /// Print the result as a JSON object.
@@ -72,7 +72,7 @@ struct StatedLink {
 }
 
 impl Bound {
-    /// Prints the bounds. Returns whether the timeout holds, and they are as short as wanted.
+    /// Prints the bounds. Returns whether the timeout is sufficient and the bounds meet `--within`.
     pub(super) fn execute(self) -> Result<bool> {
         let least = self.shortest_interval();
         let is_too_often = self.heartbeat.is_some_and(|interval| interval < least);
@@ -100,7 +100,7 @@ impl Bound {
             return Ok(is_accepted);
         }
         if self.second_round_trip.is_some() {
-            self.tell_deciding_links(&config);
+            self.print_deciding_links(&config);
         }
         let least = readable(shortest);
         if asks_for_timeout || self.timeout.is_none() || !holds {
@@ -125,7 +125,7 @@ impl Bound {
         Ok(is_accepted)
     }
 
-    fn tell_deciding_links(&self, config: &Config) {
+    fn print_deciding_links(&self, config: &Config) {
         let StatedLink { name: slower, round_trip, .. } = self.slower_link();
         print(format_args!("The {slower} link decides, with its round trip of {}.", readable(round_trip)));
         let sets_interval = |link: &StatedLink| link.shortest_interval() == config.heartbeat_interval;
@@ -144,7 +144,7 @@ impl Bound {
         Ok(())
     }
 
-    /// Returns the shortest election timeout that holds, in whole milliseconds.
+    /// Returns the shortest election timeout that is sufficient, in whole milliseconds.
     fn shortest_timeout(&self) -> Duration {
         let mut config = self.config(Duration::ZERO);
         let Some(interval) = self.heartbeat else {
@@ -154,7 +154,7 @@ impl Bound {
         Duration::from_millis(self.node_timing().needed_timeout(&config).max(interval.times(3)).0.div_ceil(1000))
     }
 
-    /// Returns the longest election timeout whose gap is `within` this time, if that one holds.
+    /// Returns the longest election timeout whose gap is `within` this time, if it is sufficient.
     fn longest_timeout(&self, config: &Config, within: Duration) -> Option<Duration> {
         let solve = |keeps_share: bool| {
             // The gap is a linear function of the factor.
@@ -194,7 +194,7 @@ impl Bound {
         self.links().map(StatedLink::shortest_interval).max().unwrap_or_default()
     }
 
-    /// Returns the longest time without a leader, or with a lease without a driver.
+    /// Returns the worst-case time without a leader, or with a lease the worst-case output gap.
     fn gap(&self, config: &Config) -> Duration {
         let bound = if self.lease { NodeTiming::longest_gap } else { NodeTiming::failover_bound };
         bound(&self.node_timing(), config)

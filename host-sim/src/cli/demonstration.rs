@@ -1,4 +1,4 @@
-//! `quoring` without a command: tells how three boards survive four faults, and then simulates many
+//! `quoring` without a command: shows how three boards survive four faults, and then simulates many
 //! clusters with random faults.
 
 use std::fs;
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::report::{counts_text, run_json, sweep_text};
 use super::sweep::{cores, sweep};
-use super::{ClusterOptions, print, story};
+use super::{ClusterOptions, narrative, print};
 use crate::pictures::RunPicture;
 use crate::sim::ELECTION_TIMEOUT;
 use crate::sim::Scene;
@@ -50,10 +50,10 @@ Build your own:            drivers/guide/rust-tutorial.md or drivers/guide/c-tut
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Options of the demonstration")]
 pub(super) struct Demonstration {
-    /// The web page that shows the run.
+    /// The HTML file for the timeline of the run.
     #[arg(long, value_name = "FILE", default_value = "quoring-timeline.html")]
     timeline: PathBuf,
-    /// Also print how often clients did something, and how often each fault took effect.
+    /// Also print the counts of client actions and of faults that took effect.
     #[arg(long)]
     counters: bool,
     /// Print the results as a JSON object: `run` as `quoring run`, and `sweep` as `quoring sweep`.
@@ -62,40 +62,42 @@ pub(super) struct Demonstration {
 }
 
 impl Demonstration {
-    /// Returns whether everything is right.
+    /// Returns whether all runs passed.
     pub(super) fn execute(self) -> Result<bool> {
         let (outcome, picture) = play_script()?;
         let mut run = run_json(&outcome, FrontEnds::Seed);
         run["replay_command"] = picture.command.as_str().into();
         let commands = outcome.options.workload.entries();
-        self.tell(&format!("{BOARDS} simulated boards receive {commands} commands. Only one may drive the output."));
+        self.print_text(&format!(
+            "{BOARDS} simulated boards receive {commands} commands. Only one may drive the output."
+        ));
         let timeout = ELECTION_TIMEOUT.0 / 1_000;
-        self.tell(&format!("They elect a leader for that, and replace it after {timeout} ms of silence."));
-        self.tell(&format!("\n{}\n{}", story::tell(BOARDS, &picture.events), verdict(&outcome)));
-        self.tell_counters(&run);
+        self.print_text(&format!("They elect a leader to drive it, and fail over after {timeout} ms of silence."));
+        self.print_text(&format!("\n{}\n{}", narrative::narrate(BOARDS, &picture.events), verdict(&outcome)));
+        self.print_counters(&run);
 
         let (sum, failed) = sweep(RANDOM_SEEDS, RANDOM_CLUSTER, cores())?;
         if failed.is_empty() {
-            self.tell(&summary(&sum));
-            self.tell_counters(&sum);
+            self.print_text(&summary(&sum));
+            self.print_counters(&sum);
         } else {
-            self.tell(&sweep_text(&sum, &failed, RANDOM_CLUSTER.front_ends));
+            self.print_text(&sweep_text(&sum, &failed, RANDOM_CLUSTER.front_ends));
         }
         self.write_timeline(&picture)?;
-        self.tell(NEXT_STEPS);
+        self.print_text(NEXT_STEPS);
         if self.json {
             print(format_args!("{:#}", json!({ "run": run, "sweep": sum })));
         }
         Ok(failure(&outcome).is_none() && failed.is_empty())
     }
 
-    fn tell(&self, text: &str) {
+    fn print_text(&self, text: &str) {
         if !self.json {
             print(text);
         }
     }
 
-    fn tell_counters(&self, result: &Value) {
+    fn print_counters(&self, result: &Value) {
         if self.counters {
             print(counts_text(result));
         }
@@ -105,7 +107,7 @@ impl Demonstration {
     fn write_timeline(&self, picture: &RunPicture) -> Result<()> {
         let file = path::absolute(&self.timeline)?;
         match fs::write(&file, picture.html()) {
-            Ok(()) => self.tell(&format!("\nSee the run in a browser:  {}", file.display())),
+            Ok(()) => self.print_text(&format!("\nSee the run in a browser:  {}", file.display())),
             Err(error) => eprintln!("cannot write {}: {error}; name another file with --timeline", file.display()),
         }
         Ok(())
@@ -113,7 +115,7 @@ impl Demonstration {
 }
 
 fn play_script() -> Result<(Outcome, RunPicture)> {
-    // This set of faults has none besides those of its epochs, which the script replaces.
+    // This fault set injects faults only through epochs, which the script replaces.
     let options = Options { faults: FaultSet::Leader, ..Options::new(SEED, BOARDS, Workload::lines(TEXT)) };
     let (sender, receiver) = mpsc::channel();
     let outputs = Outputs { events: Some(sender), ..Outputs::default() };
@@ -122,7 +124,7 @@ fn play_script() -> Result<(Outcome, RunPicture)> {
     Ok((outcome, picture))
 }
 
-/// Returns what went wrong. Two drivers at a time and an allocation are violations, too.
+/// Returns what went wrong. Split brain and allocations are violations, too.
 fn failure(outcome: &Outcome) -> Option<String> {
     if !outcome.is_clean() {
         return Some(outcome.first_violation());
@@ -137,13 +139,13 @@ fn verdict(outcome: &Outcome) -> String {
         Some(failure) => format!("FAILED: {failure}"),
         None => format!(
             "Nothing was lost: each board has all {commands} commands, once and in the same order.\n\
-             At no time did two boards drive the output.\n\
-             Each board had {ram} bytes of fixed memory, and allocated {allocated_bytes} bytes."
+             No split brain: two boards never drove the output at once.\n\
+             Each board used {ram} bytes of static memory, and allocated {allocated_bytes} bytes."
         ),
     }
 }
 
-/// Sums up the runs with random faults, of which none has failed.
+/// Summarizes the runs with random faults, which have all passed.
 fn summary(sum: &Value) -> String {
     let [runs, commands, faults] = ["runs", "committed", "faults"].map(|key| &sum[key]);
     let [cuts, replaced] = ["crashes", "replaced_boards"].map(|key| &faults[key]);

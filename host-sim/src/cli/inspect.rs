@@ -1,5 +1,5 @@
-//! `quoring inspect`: shows the log in an image of a flash chip or in a file, and what a node would
-//! do with it. The image is never written.
+//! `quoring inspect`: shows the log in a flash image or log file, and what a node would do with it.
+//! The image is never written.
 
 use std::path::PathBuf;
 
@@ -24,7 +24,7 @@ pub(crate) struct Inspect {
     /// `witness.voted_generation`.
     #[arg(long)]
     json: bool,
-    /// Write a web page that shows what each part of the flash holds.
+    /// Write a flash map as an HTML page.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
 }

@@ -17,7 +17,7 @@ const INPUT_LIMIT: u64 = 64 << 20;
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Merge {
-    /// The JSON results, up to 64 MiB in all. A file can contain several, and other lines between
+    /// The JSON results, up to 64 MiB in total. A file can contain several, and other lines between
     /// them; - stands for standard input.
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
@@ -72,8 +72,8 @@ impl<'f> MergedSweeps<'f> {
         Ok(())
     }
 
-    /// Prints the seeds that no result has, or several have. Both can be meant: a result does not
-    /// say which options its sweep had.
+    /// Warns of seeds that are in no result, or in several. Either may be intended, because a
+    /// result does not record the options of its sweep.
     fn warn_of_gaps_and_overlaps(&mut self) {
         self.ranges.sort_unstable();
         let Some((&(_, mut end, mut end_file), ranges)) = self.ranges.split_first() else { return };
@@ -123,8 +123,8 @@ pub(super) fn add(name: &str, total: &mut Value, result: Value) -> Result<()> {
 const COUNTS: &str = "first_seed last_seed runs committed elections witness_commits virtual_ms allocations clients \
                       faults liveness known_limits";
 
-/// Finds the results in the content of a file. A part of one is an error, because the sum would
-/// lack its seeds.
+/// Finds the results in the content of a file. A truncated result is an error, because the sum
+/// would lack its seeds.
 fn find_results(file: &Path, content: &[u8]) -> Result<Vec<Value>> {
     let text = decode(content)?;
     const INCOMPLETE: &str = "wait until its job has ended, copy the file again, or repeat the job";
@@ -192,7 +192,7 @@ fn check_count(name: &str, value: &Value) -> Result<()> {
 fn decode(content: &[u8]) -> Result<String> {
     let mut text = String::new();
     for line in TextLines::new(content, content.len()) {
-        // A line that is not text stays visible: it does no harm beside a result, but inside one.
+        // A non-text line stays visible: harmless between results, but an error inside one.
         text.push_str(&line?.text.map_or_else(|_| "?".into(), |line| line.replace(MARK, "")));
         text.push('\n');
     }

@@ -1,4 +1,4 @@
-//! `quoring recover`: lets the last node of a cluster go on after a majority was lost.
+//! `quoring recover`: rescues a cluster from a surviving node after the loss of a majority.
 
 use std::borrow::Cow;
 use std::fs::{self, File};
@@ -33,18 +33,18 @@ pub(crate) struct Recover {
     /// must start with a blank medium.
     #[arg(long, value_name = "IDS", required = true, value_delimiter = ',')]
     voters: Vec<u8>,
-    /// The tag of the log, as this command shows it without --force. Any other log stays as it is,
-    /// so it does no harm to repeat the command. Always give it together with --force.
+    /// The log's tag, as printed by this command without --force. A log with another tag is left
+    /// unchanged, so the command is safe to repeat. Always pass it together with --force.
     #[arg(long, value_name = "TAG", value_parser = parse_tag)]
     tag: Option<LogTag>,
-    /// The new file for the changed flash image. The log in a folder is changed there.
+    /// The new file for the changed flash image. A log in a folder is changed in place.
     ///
     /// For a raw dump, it is a copy with the changed log. For a dump with addresses, it holds only
     /// the log: as Intel HEX, S-records or UF2 if its name ends in .hex, .srec or .uf2, and as raw
     /// bytes otherwise.
     #[arg(long, value_name = "FILE")]
     output: Option<PathBuf>,
-    /// Write. Without this option, the command only shows what it would do.
+    /// Write the change. Without this option, the command is a dry run.
     #[arg(long)]
     force: bool,
 }
@@ -88,7 +88,7 @@ impl Recover {
         // A log that cannot be continued, for instance because it is full, must stay as it is.
         let pages = placed.bytes(location.geometry.erased);
         let mut changed = Image { bytes: Cow::Owned(pages.clone()), geometry: location.geometry, file: None };
-        // On flash, a node takes any other salt for the number of another board.
+        // On flash, a node treats any other salt as the id of another board.
         let salt = if placed.placement.is_file { random() } else { before.newest_salt() };
         append(&mut changed, location, salt, change)?;
         let after = Contents::read(&changed.bytes, *location)?;
@@ -197,8 +197,8 @@ fn random() -> u32 {
     RandomState::new().hash_one(()) as u32
 }
 
-/// Checks that the pages of a log, which are `before`, may become `after`: the change concerns only
-/// pages that are known to belong to the log.
+/// Checks that the pages of a log, which are `before`, may become `after`: the change must affect
+/// only pages that are known to belong to the log.
 fn check_change(log: &PlacedLog, contents: &Contents, before: &[u8], after: &[u8]) -> Result<()> {
     let (placement, format) = (&log.placement, log.dump.format);
     let uncertain = contents.location.filter(|_| placement.certainty != Certainty::AllPages);
@@ -233,8 +233,8 @@ fn check_change(log: &PlacedLog, contents: &Contents, before: &[u8], after: &[u8
 
 /// Returns the file `path` for a log whose pages are now `changed`, and what to do with it.
 ///
-/// A raw dump is copied as a whole. Of other dumps the file has only the log, with its erased
-/// bytes, and its name decides about its format.
+/// A raw dump is copied as a whole. For other dumps, the file contains only the log, including
+/// erased bytes, and its name selects the format.
 fn changed_file(log: &PlacedLog, changed: &[u8], path: &Path) -> Result<(Vec<u8>, String)> {
     let page = changed.len() / log.placement.pages.len();
     let pages: Vec<(i64, &[u8])> = log.placement.pages.iter().copied().zip(changed.chunks(page)).collect();

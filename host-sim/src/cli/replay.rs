@@ -1,4 +1,4 @@
-//! `quoring replay`: repeats a run, and shows it as a text or as a picture.
+//! `quoring replay`: reproduces a run, and shows it as a trace or a timeline.
 
 use std::io::{self, BufWriter};
 use std::path::PathBuf;
@@ -13,13 +13,13 @@ use crate::{Outputs, Repetition, repeat, run_with};
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Replay {
-    /// Repeat what boards have recorded instead of a simulation. Each file is from one board: a
-    /// dump of its RAM with a `RamRecorder`, or the output of a `DefmtRecorder`. A dump can be
-    /// raw, Intel HEX, S-records, UF2 or ELF. A file has at most 256 MiB.
+    /// Replay board recordings instead of a simulation. Each file is from one board: a dump of its
+    /// RAM with a `RamRecorder`, or the output of a `DefmtRecorder`. A dump can be raw, Intel HEX,
+    /// S-records, UF2 or ELF. The size limit is 256 MiB per file.
     ///
-    /// Further limits keep a damaged recording from taking all memory. A device or a pipe may give
-    /// 64 MiB. The ring of the node may have 64 MiB and 4,194,304 entries, and a message 1 MiB. The
-    /// rings and messages of all starts in one file may have 4 GiB together.
+    /// Further limits keep a damaged recording from exhausting memory: 64 MiB from a device or
+    /// pipe, 64 MiB and 4,194,304 entries for the node's ring, 1 MiB per message, and 4 GiB in
+    /// total for the rings and messages of all starts in one file.
     #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["trace", "images", "history"])]
     recording: Vec<PathBuf>,
     #[command(flatten)]
@@ -27,19 +27,19 @@ pub(crate) struct Replay {
     /// Print one line for each event.
     #[arg(long)]
     trace: bool,
-    /// Write a web page that shows the run: roles, terms, log positions, messages and faults.
+    /// Write an HTML timeline of the run: roles, terms, log positions, messages and faults.
     #[arg(long, value_name = "FILE")]
     timeline: Option<PathBuf>,
     /// Write the run as JSON for <https://ui.perfetto.dev>.
     #[arg(long, value_name = "FILE")]
     perfetto: Option<PathBuf>,
-    /// Write the contents of each node's flash at the end, for `quoring inspect`.
+    /// Write each node's final flash image, for `quoring inspect`.
     #[arg(long, value_name = "DIR")]
     images: Option<PathBuf>,
 }
 
 impl Replay {
-    /// Returns whether everything is right.
+    /// Returns whether the run passed.
     pub(super) fn execute(self) -> Result<bool> {
         if !self.recording.is_empty() {
             return self.repeat_boards();
@@ -61,7 +61,7 @@ impl Replay {
         Ok(outcome.is_clean())
     }
 
-    /// Repeats what boards have recorded. Returns whether everything was the same.
+    /// Replays board recordings. Returns whether the replay matched them.
     fn repeat_boards(&self) -> Result<bool> {
         let Repetition { nodes, inputs, differences, events } = repeat(&self.recording)?;
         let is_clean = differences.is_empty();

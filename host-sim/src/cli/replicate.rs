@@ -11,7 +11,7 @@ use crate::dump::read_file;
 use crate::sim::line_limit;
 use crate::{FaultSet, FrontEnds, Options, RingSize, Workload};
 
-/// The most bytes and lines of a file. Each simulated node holds a copy in memory.
+/// The maximum file size and line count. Each simulated node holds a copy in memory.
 const TEXT_LIMIT: u64 = 64 << 20;
 const LINE_COUNT_LIMIT: usize = 1_000_000;
 
@@ -22,10 +22,10 @@ pub(crate) struct Replicate {
     /// The number of nodes, 1 to 32.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=32))]
     nodes: u8,
-    /// The seed of all random numbers.
+    /// The random seed.
     #[arg(long, value_name = "S", default_value_t = 1)]
     seed: u64,
-    /// The faults to draw from: none, net, crash, leader or all.
+    /// The set of faults to inject: none, net, crash, leader or all.
     #[arg(long, value_name = "SET", default_value = "none")]
     faults: FaultSet,
     /// The folder for the files node-0.log, node-1.log and so on.

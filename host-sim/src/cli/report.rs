@@ -54,7 +54,7 @@ fn witness_text(result: &Value) -> String {
     format!("witness   {} entries committed with its vote\n", result["witness_commits"])
 }
 
-/// Says how often clients did something, and how often each fault took effect.
+/// Formats the counts of client actions and of faults that took effect.
 pub(super) fn counts_text(result: &Value) -> String {
     let list = |group: &str, names: &[&str]| {
         let items: Vec<_> = names.iter().map(|name| format!("{name} {}", result[group][name])).collect();
@@ -64,8 +64,8 @@ pub(super) fn counts_text(result: &Value) -> String {
     list("clients", &Action::ALL.map(Action::name)) + &list("faults", &Vec::from_iter(faults))
 }
 
-/// Says how busy the cluster was during the faults, and for how long liveness was checked. `unit`
-/// is what the counts of the known limits count.
+/// Formats the load during the faults, and the liveness coverage. `unit` is the unit of the
+/// known-limit counts.
 fn liveness_text(result: &Value, unit: &str) -> String {
     let liveness = &result["liveness"];
     let share = |part: &str, whole: &Value| {

@@ -31,12 +31,12 @@ pub(super) struct Serve {
     /// The id of this node: the position of its address in the list, from 0.
     #[arg(value_name = "ID", value_parser = parse_id, required_unless_present_any = ["dev", "new_key"], conflicts_with = "dev")]
     id: Option<NodeId>,
-    /// Run all nodes, and show them in a table. Commands of clients, `kill ID` and `start ID` are
-    /// read from standard input.
+    /// Run all nodes, and show them in a table. Client commands, `kill ID` and `start ID` are read
+    /// from standard input.
     #[arg(long)]
     dev: bool,
-    /// Begin to replace the key of the cluster, such as quoring-data/cluster.key: create FILE.new,
-    /// and print the next steps.
+    /// Start a key rotation for the cluster key in FILE, such as quoring-data/cluster.key: create
+    /// FILE.new, and print the next steps.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["id", "dev"])]
     new_key: Option<PathBuf>,
     #[command(flatten)]
@@ -50,16 +50,16 @@ pub(super) struct Serve {
     /// The election timeout, the same on all nodes: 300ms, 1.5s, or a number of milliseconds.
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = parse_timeout)]
     timeout: Duration,
-    /// Keep the way back to Quoring 0.1.0 and 0.1.1 open. Meanwhile, never start a node from a
+    /// Keep a rollback to Quoring 0.1.0 and 0.1.1 possible. Meanwhile, never start a node from a
     /// folder that was replaced.
     #[arg(long)]
     hold_generations: bool,
-    /// A file that differs on each machine, so that a copy of the log does not start elsewhere. If
-    /// left out: the board's serial number or /etc/machine-id. /dev/null switches this off.
+    /// A file that differs on each machine, so that a copy of the log does not start elsewhere.
+    /// Default: the board's serial number or /etc/machine-id. /dev/null disables the check.
     #[arg(long, value_name = "FILE")]
     machine_id: Option<PathBuf>,
-    /// End with the exit code 78 instead of 2 if only an operator can make the start succeed, so
-    /// that a service manager need not repeat it.
+    /// Exit with code 78 instead of 2 if a startup failure needs an operator, so that a service
+    /// manager need not retry.
     #[arg(long = "sysexits")]
     _sysexits: bool,
 }
@@ -78,14 +78,14 @@ pub(super) struct ControlCommand {
     /// With `ready`: wait only until this node has caught up.
     #[arg(long)]
     local: bool,
-    /// With `stop`: fail instead if the cluster would stop without this node.
+    /// With `stop`: fail instead if the cluster would stall without this node.
     #[arg(long)]
     if_spare: bool,
     /// One of these:
     ///
     ///   status           print the state of the node
     ///   ready            wait until it has caught up, and the cluster can spare a node
-    ///   stop             hand the leadership over and end, as after SIGTERM
+    ///   stop             hand over leadership and exit, as after SIGTERM
     ///   keys             read the key files again
     ///   peer ID ADDRESS  use another address for a peer, until the next start
     #[arg(value_name = "COMMAND", required = true, verbatim_doc_comment)]
@@ -100,7 +100,7 @@ pub(super) struct ClientCommand {
     #[arg(long, value_name = "ID", default_value = "0", value_parser = parse_id)]
     at: NodeId,
     /// put KEY VALUE, get KEY, delete KEY, cas KEY OLD NEW, add KEY NUMBER, members IDS, or status.
-    /// Without a command, each line of standard input is one.
+    /// Without a command, each line of standard input is a command.
     #[arg(value_name = "COMMAND", allow_negative_numbers = true)]
     command: Vec<String>,
 }
@@ -151,7 +151,7 @@ impl ControlCommand {
 }
 
 impl Peers {
-    /// Returns the addresses. If there is an `id`, it must have one.
+    /// Returns the addresses. If there is an `id`, it must have an address.
     fn addresses(&self, id: Option<NodeId>) -> Result<Vec<Address>> {
         let addresses = parse_addresses(&self.peers).map_err(Refusal)?;
         let (id, count) = (id.map_or(0, NodeId::get), addresses.len());

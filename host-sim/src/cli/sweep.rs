@@ -20,13 +20,13 @@ pub(super) struct Sweep {
     /// The first and the last seed, such as 1..1000.
     #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
     seeds: Seeds,
-    /// Simulate only part K of N of the seeds; K counts from 0. For jobs on several machines, whose
-    /// JSON results `quoring merge` adds up.
+    /// Simulate only shard K of N of the seeds; K counts from 0. For jobs on several machines,
+    /// whose JSON results `quoring merge` adds up.
     #[arg(long, value_name = "K/N", value_parser = parse_shard)]
     shard: Option<(u64, u64)>,
     #[command(flatten)]
     cluster: ClusterOptions,
-    /// The number of runs at a time. The default is the number of cores.
+    /// The number of parallel runs. The default is the number of cores.
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
     /// Print the result as a JSON object.

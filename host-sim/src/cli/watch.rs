@@ -1,4 +1,4 @@
-//! `quoring watch`: reads a log of `candump`, and tells what the cluster on that bus did.
+//! `quoring watch`: reads a `candump` log, and reports what the cluster on that bus did.
 
 mod input;
 
@@ -14,7 +14,7 @@ use self::input::{Arrival, LogInput};
 use super::{bound, print, save};
 use crate::watch::{BusOptions, Identifier, InterfaceName, WatchOptions, Watcher, dbc};
 
-/// The largest identifier of 11 bits, and that of 29 bits.
+/// The largest 11-bit and 29-bit identifiers.
 const LAST_STANDARD: u32 = 0x7FF;
 const LAST_EXTENDED: u32 = 0x1FFF_FFFF;
 
@@ -25,20 +25,20 @@ pub(crate) struct Watch {
     #[arg(value_name = "FILE")]
     log: Option<PathBuf>,
     /// The interfaces of the first and the second link of one cluster, such as can0,can1. By
-    /// default the frames must show that. --first-id and the bit rates may then have a value for
-    /// each, such as 500k,125k.
+    /// default they are detected from the frames. --first-id and the bit rates may then have a
+    /// value for each, such as 500k,125k.
     #[arg(long, value_name = "NAME,NAME", value_parser = links)]
     links: Option<[InterfaceName; 2]>,
-    /// The first of the cluster's 32 identifiers, such as 0x680. By default it is searched.
+    /// The first of the cluster's 32 identifiers, such as 0x680. By default it is autodetected.
     #[arg(long, value_name = "ID", value_parser = first_identifier, value_delimiter = ',')]
     first_id: Vec<Identifier>,
     /// The identifier of the health frames of node 0. Each other node adds its id.
     #[arg(long, value_name = "ID", value_parser = identifier)]
     health_id: Option<Identifier>,
-    /// The bit rate of the bus, such as 500k. The load is then a share of it.
+    /// The bit rate of the bus, such as 500k. The bus load is then shown as a percentage.
     #[arg(long, value_name = "RATE", value_parser = bit_rate, value_delimiter = ',')]
     bit_rate: Vec<u64>,
-    /// The bit rate for the data of CAN FD, such as 2M.
+    /// The CAN FD data bit rate, such as 2M.
     #[arg(long, value_name = "RATE", value_parser = bit_rate, value_delimiter = ',', requires = "bit_rate")]
     data_bit_rate: Vec<u64>,
     /// The election timeout of the nodes, such as 100ms. The default is 1s, unless the log shows
@@ -48,23 +48,23 @@ pub(crate) struct Watch {
     /// Print one line for each frame, too.
     #[arg(long)]
     frames: bool,
-    /// Write a web page that shows which board drives, which are fit or silent, and each restart.
+    /// Write an HTML timeline of the active node, each board's health and silence, and restarts.
     #[arg(long, value_name = "FILE")]
     timeline: Option<PathBuf>,
-    /// Print a DBC file for the identifiers of the cluster, and read no log. An identifier has 29
-    /// bits if it is above 0x7FF, or is written with eight digits.
+    /// Print a DBC file for the cluster's identifiers, without reading a log. An identifier is
+    /// extended (29-bit) if it is above 0x7FF, or is written with eight digits.
     #[arg(long, requires = "first_id", conflicts_with_all = ["log", "links", "frames", "timeline"])]
     dbc: bool,
     /// Describe a cluster on CAN FD in the DBC file.
     #[arg(long, requires = "dbc")]
     fd: bool,
-    /// Write the DBC file there, instead of printing it.
+    /// Write the DBC file to this path instead of printing it.
     #[arg(long, value_name = "FILE", requires = "dbc")]
     output: Option<PathBuf>,
 }
 
 impl Watch {
-    /// Prints the story and the summary. Returns whether there is no finding.
+    /// Prints the narrative and the summary. Returns whether there is no finding.
     pub(super) fn execute(self) -> Result<bool> {
         self.check()?;
         if let Some(&first) = self.first_id.first().filter(|_| self.dbc) {
@@ -98,14 +98,14 @@ impl Watch {
 
     fn watch(&self) -> Result<bool> {
         let mut input = LogInput::open(self.log.as_deref())?;
-        let (mut watcher, mut story) = (Watcher::new(self.options()), Vec::new());
+        let (mut watcher, mut narrative) = (Watcher::new(self.options()), Vec::new());
         let mut out = BufWriter::new(io::stdout().lock());
         let mut has_run_dry = false;
         loop {
             match input.next()? {
                 Arrival::Bytes(bytes) => {
                     has_run_dry = false;
-                    watcher.read(&bytes, &mut story).map_err(|error| watcher.with_remarks(error))?;
+                    watcher.read(&bytes, &mut narrative).map_err(|error| watcher.with_remarks(error))?;
                 }
                 Arrival::Nothing => {
                     has_run_dry = true;
@@ -116,8 +116,8 @@ impl Watch {
             if !watcher.has_cluster() {
                 input.hint_of_search();
             }
-            if !story.is_empty() {
-                input.without_progress(|| out.write_all(&std::mem::take(&mut story)).and_then(|()| out.flush()))?;
+            if !narrative.is_empty() {
+                input.without_progress(|| out.write_all(&std::mem::take(&mut narrative)).and_then(|()| out.flush()))?;
             }
         }
         drop(input);

@@ -1,4 +1,4 @@
-//! `quoring wear`: calculates how long flash lasts under a log.
+//! `quoring wear`: calculates the flash lifetime under a log's write load.
 
 mod trial;
 
@@ -28,13 +28,13 @@ const LONGEST_STAMP: f64 = 0.26;
 /// The arguments of `quoring wear`.
 #[derive(Clone, Debug, Args)]
 pub struct Wear {
-    /// The size of a page, the unit of erasing, such as 2048 or 2k.
+    /// The page size (the erase unit), such as 2048 or 2k.
     #[arg(long, value_name = "BYTES", value_parser = page_size)]
     page: u32,
-    /// The number of pages of the log, without those of snapshots.
+    /// The number of log pages, excluding snapshot pages.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(3..))]
     pages: u16,
-    /// The number of erases that a page survives, from the data sheet.
+    /// The endurance of a page in erase cycles, from the datasheet.
     #[arg(long, value_name = "ERASES", value_parser = clap::value_parser!(u32).range(1..))]
     endurance: u32,
     /// The size of a command.
@@ -43,7 +43,7 @@ pub struct Wear {
     /// The average number of commands per second.
     #[arg(long, value_name = "PER_SECOND", value_parser = rate)]
     rate: f64,
-    /// The size of a word, the unit of writing.
+    /// The word size (the programming unit).
     #[arg(long, value_name = "BYTES", default_value_t = 8, value_parser = word)]
     word: u32,
     /// The average number of starts per day, for instance of a board with a weak battery.
@@ -52,14 +52,14 @@ pub struct Wear {
     /// The number of commands that are written together.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=4096))]
     batch: u32,
-    /// The commands belong to no session or stream, so they are stored without the id of a request:
-    /// they come from `propose` of a `Node`, or from `quoring_propose_in_term`.
+    /// The commands belong to no session or stream, so they are stored without a request id: they
+    /// come from `propose` of a `Node`, or from `quoring_propose_in_term`.
     #[arg(long)]
     no_session: bool,
-    /// The cluster has time stamps, so a command after a pause needs an entry with the time.
+    /// The cluster has timestamps, so a command after a pause needs a time entry.
     #[arg(long)]
     time: bool,
-    /// The size of the largest message between nodes. Without it, 256 or what a command needs.
+    /// The maximum message size. The default is 256, or what a command needs.
     #[arg(long, value_name = "BYTES", value_parser = frame_size)]
     frame: Option<u32>,
     /// The size of a snapshot.
@@ -80,7 +80,7 @@ struct Load {
     payload: u16,
     /// The number of commands that are written together.
     batch: u32,
-    /// Whether an entry with the time precedes them.
+    /// Whether a time entry precedes them.
     has_time_entry: bool,
     /// The size in bytes of the largest message.
     frame: u32,
@@ -105,7 +105,7 @@ impl Load {
     }
 
     /// Returns the cycle of a log that copies no entries. Its entries are commands, each with its
-    /// share of the entry with the time.
+    /// share of the time entry.
     fn cycle(&self, plan: &WearEstimate) -> Option<Cycle> {
         Cycle::new(plan, self.batch_bytes().div_ceil(self.batch), self.batch)
     }
@@ -183,7 +183,7 @@ impl Cycle {
 }
 
 impl Wear {
-    /// Prints the forecast. It always succeeds if the arguments are possible.
+    /// Prints the forecast. It always succeeds if the arguments are valid.
     pub(super) fn execute(self) -> Result<bool> {
         let Self { page, pages, word, entry, batch, rate, starts, .. } = self;
         let plan = WearEstimate { word, page, log_pages: pages };

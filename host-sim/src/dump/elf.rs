@@ -23,7 +23,7 @@ fn read_as<H: FileHeader<Endian = Endianness>>(header: &H, file: &[u8]) -> Resul
     let damaged = "the ELF file is cut off or damaged, so its addresses are unknown; copy or make it again";
     let endian = header.endian().ok().context(damaged)?;
     let segments = header.program_headers(endian, file).ok().context(damaged)?;
-    // The table of sections is at the end, so it is the first part that a cut removes.
+    // The section table is at the end, so truncation removes it first.
     let sections = header.section_headers(endian, file).unwrap_or_default();
     let table_size = u64::from(header.e_shnum(endian)) * u64::from(header.e_shentsize(endian));
     let ranges = segments.iter().map(|segment| segment.file_range(endian));
@@ -52,7 +52,7 @@ fn read_as<H: FileHeader<Endian = Endianness>>(header: &H, file: &[u8]) -> Resul
     for (address, (offset, size)) in loaded.clone().chain(others) {
         let rest = usize::try_from(offset).ok().and_then(|offset| file.get(offset..)).unwrap_or_default();
         dump.add(address.into(), &rest[..size.min(rest.len() as u64) as usize])?;
-        // A damaged table could name the same bytes again and again.
+        // A damaged table could name the same bytes repeatedly.
         ensure!(dump.bytes.len() <= 2 * file.len(), damaged);
     }
     Ok(Some(dump))

@@ -1,5 +1,5 @@
-//! Names for the files that people bring in place of a dump, and text as editors and shells
-//! save it.
+//! Detection of files that users pass instead of a dump, and decoding of text from editors and
+//! shells.
 
 use std::borrow::Cow;
 
@@ -22,14 +22,14 @@ const OTHERS: [(&[u8], &str); 3] =
 
 const FORMATS: &str = "save the memory as raw bytes, Intel HEX, S-records, UF2 or ELF";
 
-/// Says what a file is and what to do with it, if it is compressed or an archive.
+/// Returns the file type and a hint, if it is compressed or an archive.
 pub(crate) fn describe_packed(file: &[u8]) -> Option<String> {
     let is_there = |at: usize, magic: &[u8]| file.get(at..).is_some_and(|rest| rest.starts_with(magic));
     let (.., name) = PACKED.iter().find(|(at, magic, _)| is_there(*at, magic))?;
     Some(format!("the file is {name}; unpack it first"))
 }
 
-/// Says what a file is and what to do with it, if it is known to be no dump.
+/// Returns the file type and a hint, if it is known not to be a dump.
 pub(crate) fn describe_file(file: &[u8]) -> Option<String> {
     if let Some((_, name)) = OTHERS.iter().find(|(magic, _)| file.starts_with(magic)) {
         return Some(format!("the file is {name}; {FORMATS}"));

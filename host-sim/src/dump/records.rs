@@ -92,8 +92,8 @@ pub(crate) fn read_intel_hex(text: &str) -> Result<Dump> {
         match (kind, data) {
             (DATA, _) => {
                 let offset = u16::from_be_bytes([high, low]);
-                let room = if wraps { REACH - usize::from(offset) } else { REACH };
-                let (first, wrapped) = data.split_at(data.len().min(room));
+                let space = if wraps { REACH - usize::from(offset) } else { REACH };
+                let (first, wrapped) = data.split_at(data.len().min(space));
                 dump.add(base + u64::from(offset), first)?;
                 dump.add(base, wrapped)?;
             }

@@ -45,7 +45,7 @@ pub(crate) fn is_uf2(file: &[u8]) -> bool {
     has_both_ends || file.chunks(BLOCK).any(|block| block.starts_with(START)) && !foreign.any(has_page_header)
 }
 
-/// Reads a file, or several that were joined. Of several families, it takes those with a log, or
+/// Reads a file, or several that were joined. Of several families, it selects those with a log, or
 /// else the largest one.
 pub(crate) fn read_uf2(file: &[u8]) -> Result<Dump> {
     let (blocks, rest) = file.as_chunks::<BLOCK>();
@@ -63,7 +63,7 @@ pub(crate) fn read_uf2(file: &[u8]) -> Result<Dump> {
     Ok(dump)
 }
 
-/// Sorts the blocks by their families. Like a boot loader, it skips what is no block at all.
+/// Sorts the blocks by their families. Like a boot loader, it skips anything that is not a block.
 fn read_families(blocks: &[[u8; BLOCK]]) -> Result<Vec<Family>> {
     let mut families = BTreeMap::new();
     for (position, block) in blocks.iter().enumerate() {

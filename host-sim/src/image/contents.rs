@@ -47,7 +47,7 @@ pub(super) struct FoundSnapshot {
 pub(crate) enum StartOutcome {
     /// It continues from this state.
     Continues(Box<Recovered>),
-    /// It begins an empty log, for this reason.
+    /// It starts an empty log, for this reason.
     BeginsEmpty(String),
     /// It refuses to start, for this reason.
     Refuses(String),
@@ -135,10 +135,10 @@ impl Contents {
             Ok(Err(error)) => StartOutcome::Refuses(error.to_string()),
             Err(Error::TooLarge(size)) => bail!("a record of {size} bytes is too large for pages of this size"),
             Err(Error::Version(version)) => other_version("a page", version.into()),
-            // The store would advise to begin anew, but only this copy of the log may be damaged.
+            // The store would advise starting over, but only this copy of the log may be damaged.
             Err(Error::Corrupt { page, offset, damage }) => StartOutcome::Refuses(format!(
                 "page {page} is damaged at byte {offset}: {damage}; read or copy the log again, \
-                 and if the damage is still there, see \"A node has stopped\" in the guide to operations"
+                 and if the damage is still there, see \"Restart a halted node\" in the guide's Operations page"
             )),
             Err(error) => StartOutcome::Refuses(error.to_string()),
         };
@@ -162,7 +162,7 @@ impl Contents {
         Some(newest.div_ceil(location.layout.log_pages.into()))
     }
 
-    /// Returns the salt of the newest page. On flash, it names the board.
+    /// Returns the salt of the newest page. On flash, it identifies the board.
     pub(crate) fn newest_salt(&self) -> u32 {
         let headers = self.pages.iter().filter_map(|page| page.header);
         headers.max_by_key(|header| (header.last_rank, header.sequence)).map_or(0, |header| header.salt)

@@ -1,7 +1,7 @@
 //! The search for the headers of pages and snapshots in a dump, and for the beginning of their log.
 //!
-//! Page headers do not contain the number of their page, and the first pages may be erased, so
-//! other things must tell it.
+//! Page headers do not contain the number of their page, and the first pages may be erased, so the
+//! start of the log must be inferred.
 
 use std::collections::HashSet;
 
@@ -25,7 +25,7 @@ pub(crate) struct Headers {
     pub(super) other_version: Option<(i64, u8)>,
 }
 
-/// Pages in use that lie as those of one log do. There is at least one.
+/// Pages in use whose layout matches that of one log. There is at least one.
 pub(crate) struct PageGroup {
     /// The addresses and the headers of the pages, in the order of the addresses.
     pub(super) pages: Vec<(i64, PageHeader)>,

@@ -1,4 +1,4 @@
-//! What a dump is, if it contains no page of a log.
+//! Classification of dumps that contain no log page.
 
 use std::fmt;
 use std::ops::Range;
@@ -72,8 +72,8 @@ fn describe_data(dump: &Dump) -> String {
     format!("no page of a log was found{place}; check that the dump includes the partition of the log")
 }
 
-/// Finds the vote of a witness. Its checksum depends on the id of the cluster, which is not
-/// stored, so only its form tells it: it is alone, or twice with blank bytes between.
+/// Finds the vote of a witness. Its checksum depends on the id of the cluster, which is not stored,
+/// so only its layout identifies it: it is alone, or twice with blank bytes between.
 fn witness_vote(bytes: &[u8]) -> Option<FoundVote> {
     type Block = [u8; WitnessVote::SIZE];
     let decode = |block: &Block| {

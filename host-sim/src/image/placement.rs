@@ -160,7 +160,7 @@ impl LogSearch<'_> {
         self.check_size(&header).map(|()| header)
     }
 
-    /// Checks the sizes in a header before they decide about memory and time.
+    /// Checks the sizes in a header before they determine memory use and run time.
     fn check_size(&self, header: &PageHeader) -> Result<(), StartOutcome> {
         let (pages, size) = (header.layout.log_pages, u64::from(page_count(header.layout)) * u64::from(header.page));
         if (3..=PAGES).contains(&pages.into()) && size <= FILE_LIMIT.max(self.dump.bytes().len() as u64) {
@@ -237,7 +237,7 @@ impl Gaps {
         }
     }
 
-    /// Says which bytes the file lacks, why, and what to do.
+    /// Explains which bytes the file lacks, why, and what to do.
     pub(crate) fn explain(&self, dump: &Dump) -> String {
         let what = self.describe(dump);
         let advice = match (&dump.defect, dump.format) {

@@ -1,4 +1,4 @@
-//! The addresses of nodes, as people write them.
+//! Parsing and validation of node addresses.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
@@ -14,7 +14,7 @@ pub(crate) enum Address {
 }
 
 impl Address {
-    /// Returns the IP addresses that it stands for now, those of IPv4 first. It may take seconds.
+    /// Returns the IP addresses that it resolves to now, IPv4 first. It may take seconds.
     pub(crate) fn resolve(&self) -> Result<Vec<SocketAddr>, String> {
         match self {
             Self::Fixed(address) => Ok(vec![*address]),
@@ -47,7 +47,7 @@ pub(crate) fn parse_addresses(list: &str) -> Result<Vec<Address>, String> {
     let parts = list.trim_end_matches(|c: char| c.is_whitespace() || c == ',' || c == ';').split([',', ';']);
     let mut words = Vec::new();
     for part in parts {
-        // To skip it would give all later nodes another id.
+        // Skipping it would shift the ids of all later nodes.
         if part.trim().is_empty() {
             return Err(format!("--peers has no address for node {}: use for instance 127.0.0.1:7100", words.len()));
         }

@@ -1,4 +1,4 @@
-//! The task of the application: it applies commands to the map, and saves and restores that.
+//! The application task: it applies commands to the map, and saves and restores the map.
 
 use std::convert::Infallible;
 use std::error::Error;

@@ -1,4 +1,4 @@
-//! A client: repeats each command until it has a response, on one node after the other.
+//! A client that retries each command on one node after another, until it gets a response.
 
 use std::error::Error;
 use std::io::{self, Write};

@@ -1,4 +1,4 @@
-//! The socket `control` in the folder of the log, through which its owner commands the node. A
+//! The `control` socket in the log folder, through which the folder's owner controls the node. A
 //! connection carries one line, and gets `ok TEXT` or `refused REASON`.
 
 use std::error::Error;
@@ -83,8 +83,8 @@ fn bind(path: &Path) -> io::Result<UnixListener> {
     Ok(OwnedFd::from(socket).into())
 }
 
-/// Calls `open` with a path of the socket. That may have only about 100 bytes, so it leads through
-/// `/proc` if possible.
+/// Calls `open` with a path of the socket. Socket paths are limited to about 100 bytes, so it goes
+/// through `/proc` if possible.
 fn with_path<T>(folder: &Path, open: impl FnOnce(&Path) -> io::Result<T>) -> io::Result<T> {
     let opened = File::open(folder)?;
     let short = PathBuf::from(format!("/proc/self/fd/{}", opened.as_raw_fd()));

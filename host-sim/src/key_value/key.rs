@@ -1,10 +1,10 @@
-//! The secret key of the cluster, in a file that all machines of the cluster have.
+//! The cluster's secret key, in a file that is copied to all its machines.
 //!
-//! The file has 32 bytes: 16 of the secret, then 16 from which the id of the cluster is derived.
-//! They can also be written as hex or base64.
+//! The file contains 32 bytes: 16 of the secret, then 16 from which the id of the cluster is
+//! derived. They can also be written as hex or base64.
 //!
-//! While the key in `FILE` is replaced, nodes also accept the one in `FILE.new` or `FILE.old`. The
-//! files alone say which step a node is in, so it can restart at any time.
+//! During a rotation of the key in `FILE`, nodes also accept the one in `FILE.new` or `FILE.old`.
+//! The files alone determine which step a node is in, so it can restart at any time.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
@@ -22,10 +22,10 @@ type KeyBytes = [[u8; 16]; 2];
 
 /// What the nodes of a cluster have in common, and no other cluster has.
 pub(crate) struct ClusterKey {
-    /// The id of the cluster. It stays the same when the key is replaced.
+    /// The id of the cluster. It stays the same across key rotations.
     pub(crate) cluster: ClusterId,
     pub(crate) secret: [u8; 16],
-    /// The file and the secret of the new or the old key, while the key is replaced.
+    /// The file and the secret of the new or the old key, during a key rotation.
     pub(crate) other: Option<(PathBuf, [u8; 16])>,
     /// Why a file with a new or an old key cannot be used.
     pub(crate) unused: Vec<String>,
@@ -83,7 +83,7 @@ impl ClusterKey {
     }
 }
 
-/// Returns whether there is a file or a link with this name, or whether that cannot be told.
+/// Returns whether there is a file or a link with this name, or whether that cannot be determined.
 fn is_there(path: &Path) -> bool {
     !fs::symlink_metadata(path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
 }

@@ -37,7 +37,7 @@ impl UdpLink {
 impl Transport for UdpLink {
     type Error = Error;
 
-    // The node leaves so many bytes of a message unused.
+    // The node leaves this many bytes of a message unused.
     const TRAILER: usize = FRAME - SENT_LIMIT;
 
     async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), Error> {

@@ -1,5 +1,5 @@
-//! The connections of clients. Their number is limited, and a new client is always served: the one
-//! that has been silent for the longest time makes way.
+//! Client connections. Their number is limited, but a new client is always accepted: the connection
+//! that has been idle longest is closed.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! What tells this machine from others, so that a copy of the log does not start there.
+//! The machine id, which keeps a copy of the log from starting on another machine.
 
 use std::fs::{self, File};
 use std::io::Read;

@@ -22,7 +22,7 @@ static QUEUE: OnceLock<SyncSender<String>> = OnceLock::new();
 static UNWRITTEN: AtomicUsize = AtomicUsize::new(0);
 static DROPPED: AtomicUsize = AtomicUsize::new(0);
 
-/// Lets a thread write all later messages.
+/// Starts a thread that writes all later messages.
 pub(super) fn detach() {
     let (queue, messages) = mpsc::sync_channel(QUEUE_LENGTH);
     QUEUE.get_or_init(|| queue);

@@ -1,5 +1,5 @@
-//! The addresses of the peers. A host name may be unknown while its machine is off, and stand for
-//! another address afterwards. So a node looks names up for as long as it runs.
+//! Peer addresses. A host name may not resolve while its machine is off, and resolve to another
+//! address afterwards. So a node keeps looking names up for as long as it runs.
 
 use std::net::SocketAddr;
 use std::sync::Mutex;
@@ -55,7 +55,7 @@ impl PeerNames {
         Self { udp, own }
     }
 
-    /// Lets the messages for a peer go to this address. It does not wait for the name service.
+    /// Routes the messages for a peer to this address. It does not wait for the name service.
     pub(super) fn set(&'static self, peer: NodeId, address: Address) {
         with_peer(peer, |known| {
             known.version += 1;
@@ -99,7 +99,7 @@ impl PeerNames {
         }
     }
 
-    /// Takes a new result of the name service.
+    /// Handles a new result of the name service.
     fn take(&self, peer: NodeId, known: &mut PeerAddress, name: &Address, chosen: &Result<SocketAddr, String>) {
         match chosen {
             Ok(address) => {

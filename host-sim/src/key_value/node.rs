@@ -35,7 +35,7 @@ impl Platform for Host {
 }
 
 /// The largest number of clients that wait on one node, and of sessions in the cluster. A new
-/// session replaces the one that was used the longest time ago.
+/// session replaces the least recently used one.
 pub(crate) const CLIENTS: usize = 64;
 const SESSIONS: usize = 64;
 
@@ -49,7 +49,7 @@ const BATCH: usize = 16 * 1024;
 /// A log buffer of 64 KiB for up to 512 entries.
 type Memory = Resources<'static, Host, 8192, 512, PEERS, FRAME, CLIENTS, SESSIONS, BATCH, BATCH>;
 
-/// Runs a node, and returns why it cannot go on. If an operator stops it, the process ends.
+/// Runs a node, and returns why it cannot continue. If an operator stops it, the process ends.
 pub(crate) fn run(options: NodeOptions) -> Box<dyn Error> {
     let Err(error) = try_run(options);
     error
@@ -63,7 +63,7 @@ fn try_run(options: NodeOptions) -> Result<Infallible, Box<dyn Error>> {
     let event_loop = EventLoop::new().map_err(|error| format!("node {id} cannot start: {error}"))?;
     let own = own_address(&options)?;
     let udp = open_udp(&event_loop, &options, own)?;
-    // The port is only tried. While the node reads its log, clients must go on to another one.
+    // The port is only tried. While the node reads its log, clients must move to another node.
     drop(open_tcp(&event_loop, &options, own)?);
     let ClusterKey { cluster, secret, other, .. } = open_key(&options)?;
     let (store, size) = open_log(&options, cluster)?;
@@ -97,7 +97,7 @@ fn try_run(options: NodeOptions) -> Result<Infallible, Box<dyn Error>> {
         say!("the log may lack entries; the node recovers from all other nodes before it votes");
     }
 
-    // The threads that begin here are idle most of the time.
+    // The threads that start here are idle most of the time.
     stop::register(node, timeout);
     let names = &*Box::leak(Box::new(PeerNames::new(&node.transport().link().udp, own)));
     options.peers().for_each(|(peer, address)| names.set(peer, address.clone()));

@@ -1,4 +1,4 @@
-//! The commands that an operator gives to a running node.
+//! Operator commands for a running node.
 
 use std::thread;
 use std::time::{Duration, Instant};

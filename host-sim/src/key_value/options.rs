@@ -22,7 +22,7 @@ pub(crate) struct NodeOptions {
 }
 
 impl NodeOptions {
-    /// Returns where the key is if the user does not say it: beside the folder for the log.
+    /// Returns the default key path: next to the log folder.
     pub(crate) fn usual_key(folder: &Path) -> PathBuf {
         folder.with_file_name("cluster.key")
     }
@@ -55,7 +55,7 @@ pub(crate) fn parse_timeout(word: &str) -> Result<Duration, String> {
     if is_possible { Ok(timeout) } else { Err(wrong(format!("use from 1 to {} ms, such as 1s", u32::MAX))) }
 }
 
-/// Joins the arguments that are no options to a command; `None` if there are none.
+/// Joins the positional arguments into a command; `None` if there are none.
 pub(crate) fn parse_command(words: &[String]) -> Result<Option<String>, String> {
     match words.first() {
         Some(word) if word.contains(':') && !word.contains(char::is_whitespace) => {

@@ -1,5 +1,5 @@
-//! Refused messages that point to a wrong configuration or an attacker. Advice is given only while
-//! their number grows: afterwards, it would make an operator repair a healthy cluster.
+//! Rejected messages that indicate a misconfiguration or an attacker. Advice is printed only while
+//! their count grows, because stale advice would make an operator repair a healthy cluster.
 
 use std::sync::Mutex;
 use std::thread;
@@ -61,7 +61,7 @@ pub(crate) fn describe(node: Node<'static, Host>) -> String {
     update(node).into_iter().zip(REASONS).filter_map(describe).collect()
 }
 
-/// Adds to an advice what the node knows about the sender.
+/// Adds to the advice what the node knows about the sender.
 fn explain(node: Node<'static, Host>, advice: &str) -> String {
     match node.transport().link().misdirected().filter(|_| advice == SWAPPED) {
         Some((from, to)) => format!("node {from} takes this one for node {to}: {advice}"),

@@ -1,8 +1,8 @@
 //! Whether the cluster can spare a node.
 //!
-//! A follower hears only its leader, and a leader misses a node only after a timeout. So the node
-//! asks each voter for a value, as a client does. One that replies runs, has a leader and has
-//! caught up, whatever its version.
+//! A follower hears only its leader, and a leader detects a missing node only after a timeout. So
+//! the node asks each voter for a value, as a client does. A voter that replies is running, has a
+//! leader and has caught up, whatever its version.
 
 use std::sync::mpsc;
 use std::thread;
@@ -57,8 +57,8 @@ impl Survey {
         self.working.contains(self.own)
     }
 
-    /// Returns whether the cluster would go on without any one node. With fewer than three voters
-    /// it never does, so it is enough that none is missing.
+    /// Returns whether the cluster would continue without any one node. With fewer than three
+    /// voters it never does, so it is enough that none is missing.
     pub(super) fn has_reserve(&self) -> bool {
         self.missing().is_empty() || self.members.electorate().iter().all(|voter| self.can_spare(voter))
     }
@@ -73,7 +73,7 @@ impl Survey {
         self.has_caught_up() && !self.members.is_quorum(self.reached)
     }
 
-    /// Returns why the cluster may not be able to spare a node, and the way out.
+    /// Returns why the cluster may not be able to spare a node, and the remedy.
     pub(super) fn explain(&self) -> String {
         let missing = self.missing().without(self.own);
         let names = Vec::from_iter(missing.iter().map(|id| format!("node {id}"))).join(" and ");

@@ -37,11 +37,11 @@ const TIMEOUT: Duration = Duration::from_millis(2000);
 /// Whether the node has caught up with a leader since its start.
 static HAS_STARTED: AtomicBool = AtomicBool::new(false);
 
-/// How long a client waits for that, and how often it is looked at. Other nodes may be at work.
+/// How long a client waits for that, and the polling interval. Other nodes may already be serving.
 const START_TIMEOUT: Duration = Duration::from_millis(100);
 const START_PAUSE: Duration = Duration::from_millis(10);
 
-/// The places for commands that wait on this node, and a queue for up to 256 more. If these were
+/// The slots for commands that wait on this node, and a queue for up to 256 more. If these were
 /// told to retry at once, their clients would keep a busy node from its work.
 static PLACES: FairSemaphore<CriticalSectionRawMutex, 256> = FairSemaphore::new(CLIENTS);
 
@@ -171,8 +171,8 @@ impl Service {
     async fn execute(&self, session: SessionId, number: u32, command: &str) -> Result<Response, ProposeError> {
         let snapshot = self.node.status().snapshot;
         match self.node.resume_session(session, number).propose(command.as_bytes()).await {
-            // Clients rely on it that an attempt which finds its session expired had no effect.
-            // But a snapshot from the leader may cover both the command and the expiry.
+            // Clients assume that an attempt had no effect if it finds its session expired. But a
+            // snapshot from the leader may cover both the command and the expiry.
             Err(ProposeError::Lost(Lost::SessionExpired)) if self.node.status().snapshot != snapshot => {
                 Err(ProposeError::Lost(Lost::Superseded))
             }

@@ -6,12 +6,12 @@ use nix::sys::signal::{SigSet, Signal};
 
 use super::stop::stop;
 
-/// A closed terminal and scripts that rotate logs send these. They ask for nothing that a node has.
+/// A closed terminal and log rotation scripts send these. A node has nothing to reopen.
 const HARMLESS: [Signal; 3] = [Signal::SIGHUP, Signal::SIGUSR1, Signal::SIGUSR2];
 
 const ENDING: [Signal; 3] = [Signal::SIGTERM, Signal::SIGINT, Signal::SIGQUIT];
 
-/// Lets the ending signals stop the node. Call it before any other thread starts, because threads
+/// Makes termination signals stop the node. Call it before any other thread starts, because threads
 /// inherit which signals are blocked.
 pub(super) fn watch() -> nix::Result<()> {
     // These two would suspend a job in the background that uses its terminal.
@@ -37,8 +37,8 @@ pub(super) fn watch() -> nix::Result<()> {
     Ok(())
 }
 
-/// Lets a process that has started nodes outlast the signals that they outlast, so that it leaves
-/// none behind. Call it before any other thread starts.
+/// Makes a parent process ignore the same signals as its nodes, so that it leaves no orphans. Call
+/// it before any other thread starts.
 pub(crate) fn ignore_harmless() -> nix::Result<()> {
     SigSet::from_iter(HARMLESS).thread_block()
 }

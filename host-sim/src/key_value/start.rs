@@ -1,5 +1,4 @@
-//! What a node opens at its start: its sockets, its key and its log. Each error names what it
-//! concerns, and the way out.
+//! Node startup: opens the sockets, the key and the log. Each error names its subject and a remedy.
 
 use std::fmt;
 use std::io::{self, ErrorKind};
@@ -28,8 +27,8 @@ const PAGE: u32 = 1 << 20;
 const SIZE_0_1_0: FileSize = FileSize { page: 8 << 10, log_pages: 8, snapshot_pages: 130 };
 const SIZE_0_1_1: FileSize = FileSize { page: 128 << 10, log_pages: 8, snapshot_pages: 9 };
 
-/// The reason why a start fails each time, until an operator acts. Other failures may pass by
-/// themselves, such as a name without an address or a disk that is not mounted yet.
+/// The reason for a startup failure that persists until an operator acts. Other failures may be
+/// transient, such as a name without an address or a disk that is not mounted yet.
 #[derive(Debug)]
 pub(crate) struct Refusal(pub(crate) String);
 
@@ -54,7 +53,7 @@ pub(crate) fn check_size(addresses: &[Address]) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns the address at which this node listens. If its name has several, it takes one with the
+/// Returns the address at which this node listens. If its name has several, it picks one with the
 /// IP version of the other nodes, and if possible one that other machines reach.
 pub(crate) fn own_address(options: &NodeOptions) -> Result<SocketAddr, String> {
     let NodeOptions { id, addresses, .. } = options;
@@ -96,7 +95,7 @@ fn explain_bind(options: &NodeOptions, own: SocketAddr, protocol: &str, error: &
     format!("node {} cannot listen at {own} ({protocol}): {error}; {way_out}", options.id)
 }
 
-/// Reads the key. Only a node that begins a new log creates a missing one.
+/// Reads the key. Only a node that starts a new log creates a missing one.
 pub(crate) fn open_key(options: &NodeOptions) -> Result<ClusterKey, StartFailure> {
     let NodeOptions { key, folder, existing, .. } = options;
     if matches!(key.try_exists(), Ok(false)) {
@@ -115,7 +114,7 @@ pub(crate) fn open_key(options: &NodeOptions) -> Result<ClusterKey, StartFailure
 /// Opens the log, or creates it. Returns it with its size.
 pub(crate) fn open_log(options: &NodeOptions, cluster: ClusterId) -> Result<(FileLog<FRAME>, FileSize), StartFailure> {
     let open = if options.existing { FileLog::open_existing } else { FileLog::open };
-    // This option keeps the way back to an older version open.
+    // This option keeps a rollback to an older version possible.
     let new_size = if options.hold_generations { SIZE_0_1_1 } else { SIZE };
     with_any_size(new_size, |size| open(&options.folder, cluster, options.id, size)).map_err(|error| match error {
         Error::Io(_) => format!("{error}; --dir must be a folder that this user can write to, with free space").into(),

@@ -1,4 +1,4 @@
-//! What a node tells its operator: its status, its events, and what it waits for.
+//! What a node reports to its operator: its status, its events, and what it waits for.
 
 use std::sync::Mutex;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! How a node ends: it hands over, and answers the commands that it has taken.
+//! Graceful shutdown: the node hands over, and answers the commands that it has accepted.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};

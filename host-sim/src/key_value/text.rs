@@ -1,4 +1,4 @@
-//! Lines of text as editors and shells save them.
+//! Line reader for the encodings and line endings that editors and shells produce.
 
 use std::io::{self, BufRead, Bytes};
 
@@ -44,7 +44,7 @@ impl<R: BufRead> TextLines<R> {
         Self { bytes, ahead: Vec::new(), encoding: Encoding::Utf8, limit, number: 0, after_return: false }
     }
 
-    /// Reads the next line. It waits for nothing behind a line with text, which a person may type.
+    /// Reads the next line. It never reads past a nonempty line, because input may be interactive.
     fn read_line(&mut self) -> io::Result<Option<TextLine>> {
         let line_feed: &[u8] = match self.encoding {
             Encoding::Utf8 => b"\n",

@@ -1,4 +1,4 @@
-//! A client that waits: its pauses between attempts, and what it tells the user.
+//! A client's backoff between attempts, and its progress messages.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -14,7 +14,7 @@ const LONGEST_PAUSE: Duration = Duration::from_millis(500);
 /// How long a request waits before the first message, and the shortest time between two.
 const QUIET: Duration = Duration::from_secs(3);
 
-/// The time after which a reason is told again.
+/// The time after which a reason is printed again.
 const REPEAT: Duration = Duration::from_secs(30);
 
 /// The wait for the response to one command.
@@ -50,8 +50,8 @@ impl Waiting {
         self.unreachable.insert(node, format!("node {node} at {address} ({cause})"));
     }
 
-    /// Sleeps before the next attempt. The pauses grow, and they are random so that clients that
-    /// began together do not come back together.
+    /// Sleeps before the next attempt. The backoff grows, with jitter so that clients do not retry
+    /// in lockstep.
     pub(crate) fn pause(&mut self) {
         let share = getrandom::u32().map_or(1.0, |random| f64::from(random) / f64::from(u32::MAX));
         thread::sleep(self.pause.mul_f64(0.5 + share / 2.0));

@@ -1,5 +1,5 @@
 
-// ---- The lanes of a log of a bus: the condition of each board first, and its role below that
+// ---- The lanes of a bus log: the condition of each board first, and its role below that
 
 const isFit = text => text === "fit", isHeard = text => text === "heard", isSilent = text => text.startsWith("silent");
 const CONDITION_HEIGHT = 40;

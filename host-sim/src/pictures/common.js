@@ -1,14 +1,14 @@
 "use strict";
-// What both pages share: their data, colours and canvases.
+// What both pages share: their data, colors and canvases.
 
 const $ = id => document.getElementById(id);
 const data = JSON.parse($("data").textContent);
 const dark = matchMedia("(prefers-color-scheme: dark)");
 const colors = {};
 
-/// Reads the colours of the page, which depend on the theme.
+/// Reads the colors of the page, which depend on the theme.
 function readColors() {
-  // The browser resolves light-dark() only in properties with colours.
+  // The browser resolves light-dark() only in properties with colors.
   const probe = document.body.appendChild(document.createElement("i"));
   for (const name of ["page", "card", "line", "text", "quiet", "fault", "good", "match"]) {
     probe.style.color = `var(--${name})`;
@@ -17,7 +17,7 @@ function readColors() {
   probe.remove();
 }
 
-/// Neighbouring terms have distant hues. None is red, the colour of faults.
+/// Neighboring terms have distant hues. None is red, the color of faults.
 function termColor(term, alpha = 1) {
   const hue = [255, 150, 305, 80, 200, 340, 120][term % 7];
   return `oklch(${dark.matches ? 0.66 : 0.58} 0.14 ${hue} / ${alpha})`;

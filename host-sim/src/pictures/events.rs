@@ -1,4 +1,4 @@
-//! The events of a run, from which its pictures are drawn.
+//! The events of a run, from which its timeline is drawn.
 
 use quoring_core::{Role, Status};
 
@@ -23,14 +23,14 @@ pub enum Happening {
     },
     /// A node sends a message.
     Frame(SentFrame),
-    /// A message arrives, and its receiver has no power or no space for it.
+    /// A message arrives, and its receiver has no power or no buffer space for it.
     NotReceived {
         /// The sender.
         from: usize,
         /// The receiver.
         to: usize,
     },
-    /// Other links lose all messages: bit `to` of item `from` stands for one direction of a link.
+    /// The blocked links change: bit `to` of item `from` stands for one direction of a link.
     Partition(Vec<u32>),
     /// Anything else.
     Note {
@@ -61,7 +61,7 @@ pub struct NodeState {
 }
 
 named_enum! {
-    /// The role of a node in a picture.
+    /// The role of a node in a timeline.
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
     pub enum NodeRole {
         /// It has no power.

@@ -8,7 +8,7 @@ const USES = {
   header: "headers and padding", torn: "torn by a power loss", damaged: "damaged", old: "to be erased", free: "free",
 };
 
-/// Returns the parts of a page in use: records, headers, and what a loss of power has torn.
+/// Returns the parts of a page in use: records, headers, and what a power loss has torn.
 function partsOf(page) {
   if (page.sequence === null) {
     return page.state === "free" ? [] : [{ from: 0, to: medium.page, use: "old", text: page.state }];
@@ -50,7 +50,7 @@ for (let slot = 0; slot < (medium?.snapshot_pages ? 2 : 0); slot++) {
   }
 }
 
-// ---- Cells. Each has the colour of its most important part.
+// ---- Cells. Each has the color of its most important part.
 
 const pageBytes = medium?.page ?? 0;
 const cellBytes = unit * 2 ** Math.max(0, Math.ceil(Math.log2(Math.max(pageBytes / 256, pageBytes * tiles.length / 60000) / unit)));
@@ -69,7 +69,7 @@ for (const tile of tiles) {
 shares.free = pageBytes * tiles.length - Object.values(shares).reduce((sum, bytes) => sum + bytes, 0);
 
 function colorOf({ use, term, from }) {
-  // Neighbouring records differ a little.
+  // Neighboring records differ a little.
   const alpha = from / 16 % 2 ? 1 : 0.85;
   return {
     live: termColor(term ?? 0, alpha), covered: termColor(term ?? 0, alpha * 0.4), dead: withAlpha(colors.quiet, alpha * 0.5),

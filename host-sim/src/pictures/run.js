@@ -13,7 +13,7 @@ const seconds = (time, digits = 3) => (time / 1e6).toFixed(digits) + " s";
 /// Returns a duration in the unit that suits it.
 const duration = span => span < 1e3 ? `${span} us` : span < 1e6 ? `${+(span / 1e3).toPrecision(3)} ms` : `${+(span / 1e6).toPrecision(3)} s`;
 
-/// Returns the words for the term of a leader. A log of a bus may not show it.
+/// Returns the words for the term of a leader. A bus log may not show it.
 const termWords = term => term ? ` term ${term}` : "";
 
 /// Returns the lane of a node. It has no power until its first event.
@@ -103,7 +103,7 @@ function coverage(spans) {
 // The times without a leader.
 const vacancies = coverage(reigns).gaps;
 
-// The times in which nobody drives, and those in which two do.
+// The output gaps, and the times of split brain.
 const { gaps, overlaps } = coverage(drives);
 if (data.isOfBus && !drives.length) gaps.push({ from: 0, to: end });
 const hasOutput = data.isOfBus || drives.length > 0;
@@ -113,7 +113,7 @@ const joins = events.filter(({ name }) => name === "join");
 const pauses = data.isOfBus ? [] : waits.filter(({ from, to }) => to - from > Math.max(2e5, end / 50));
 const longest = spans => spans.reduce((most, { from, to }) => Math.max(most, to - from), 0);
 
-// The losses of power. If several nodes lose it at once, this is one event.
+// The power losses. If several nodes lose it at once, this is one event.
 const outages = [];
 for (const { name, spans } of lanes) {
   for (const { from, to } of spans.filter(({ role, from }) => role === "off" && from > 0)) {
@@ -123,7 +123,7 @@ for (const { name, spans } of lanes) {
   }
 }
 
-/// The story of a bus, as `quoring watch` has told it.
+/// The narrative of a bus, as `quoring watch` has printed it.
 const storyOfBus = () => events.filter(({ name }) => name === "story" || name === "finding")
   .map(({ time, isFault, text }) => ({ time, text, bad: isFault, main: !/ leads|responds to|two links/.test(text) || isFault }));
 

@@ -171,7 +171,7 @@ function drawFrames(c) {
     const color = frame.isLost ? colors.fault : frame.purpose === "replication" ? colors.quiet : colors.text;
     const from = [x(frame.time), ribbonMiddle(frame.node)], to = [x(frame.arrival), ribbonMiddle(frame.to)];
     if (frame.isLost && frame.arrival === frame.time) {
-      // The link lost it: it ends half-way.
+      // The link lost it: it ends halfway.
       to[0] += 6;
       to[1] = (from[1] + to[1]) / 2;
     }

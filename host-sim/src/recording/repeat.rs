@@ -1,4 +1,4 @@
-//! Gives the recorded inputs to a core, and compares its states with the recorded ones.
+//! Feeds the recorded inputs to a core, and compares its states with the recorded ones.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -19,7 +19,7 @@ use super::Parts;
 use crate::sim::catch_panic;
 use crate::{Happening, NodeRole, NodeState};
 
-/// Size in bytes of the largest ring of a node whose recording is repeated.
+/// Size in bytes of the largest ring of a node whose recording is replayed.
 const RING_LIMIT: u32 = 64 << 20;
 /// The largest number of entries that this ring can find.
 const SLOT_LIMIT: u32 = 1 << 22;
@@ -45,7 +45,7 @@ pub(crate) struct Board {
     pub(super) sent: Messages,
     pub(super) received: Messages,
     pub(super) inputs: u64,
-    /// The first difference between the recording and its repetition.
+    /// The first difference between the recording and its replay.
     pub(super) difference: Option<String>,
 }
 
@@ -60,7 +60,7 @@ fn admit(command: &[u8]) -> Result<(), Rejection> {
     rejection.map_or(Ok(()), Err)
 }
 
-/// Repeats the recording of one board. It can contain several starts of the node.
+/// Replays the recording of one board. It can contain several starts of the node.
 pub(crate) fn repeat_board(Parts { parts, lost }: &Parts) -> Result<Board> {
     let is_start = |part: &Vec<u8>| part.first() == Some(&START);
     let has_start = parts.first().is_some_and(is_start);
@@ -91,7 +91,7 @@ pub(crate) fn repeat_board(Parts { parts, lost }: &Parts) -> Result<Board> {
     board.context("it is empty")
 }
 
-/// Checks a start before its sizes decide about memory. Returns the bytes that it needs.
+/// Checks a start before its sizes determine memory use. Returns the bytes that it needs.
 fn check_start(start: &Start) -> Result<u64> {
     let ((ring, slots), message_size, id) = (start.ring, start.frame_limit, start.config(admit).id.get());
     let sizes = format!("its ring has {ring} bytes and {slots} entries, and its frames {message_size} bytes");
@@ -188,7 +188,7 @@ impl<'i> RecordedItem<'i> {
     }
 }
 
-/// A core that repeats its inputs, and what moves on beside it.
+/// A core that replays its inputs, and the state that advances with it.
 struct RepeatedCore<'a, 'r> {
     raft: &'r mut Raft<'a>,
     flusher: Flusher<'a>,
@@ -200,8 +200,8 @@ struct RepeatedCore<'a, 'r> {
 }
 
 impl Board {
-    /// Repeats a run from the start of the node to its end. `number` is that of the start among all
-    /// parts, and follows the part that is repeated.
+    /// Replays a run from the start of the node to its end. `number` is that of the start among all
+    /// parts, and follows the part that is replayed.
     fn repeat_run<'p>(&mut self, start: &Start, parts: &'p [Vec<u8>], number: &mut usize) -> Result<()> {
         let config = start.config(admit);
         let decode = |part: &'p Vec<u8>| RecordedItem::take(part).filter(|(.., rest)| rest.is_empty());

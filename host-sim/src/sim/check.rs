@@ -1,4 +1,4 @@
-//! The test of a user's application.
+//! Simulation testing of a user's application.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
@@ -22,8 +22,8 @@ const SHARED_STATE: &str = "\nnew applications differ, so the nodes probably sha
 
 /// Tests an application on simulated clusters, one for each seed. Nodes lose power, links and data
 /// at the worst moments, are replaced, and restore snapshots, while a client sends commands.
-/// `command` returns a command for a random number. The clusters have time stamps, and use version
-/// 0 of the commands.
+/// `command` returns a command for a random number. The clusters have timestamps, and use version 0
+/// of the commands.
 ///
 /// Each node gets a clone of `application`. If it contains a `HashMap` or an `Arc`, use
 /// [`check_with`].
@@ -58,10 +58,10 @@ const SHARED_STATE: &str = "\nnew applications differ, so the nodes probably sha
 /// # Panics
 /// - A command or a deadline has different effects on two nodes, or another effect after a restart.
 /// - A restored state is not the one that was saved, or has another deadline.
-/// - A deadline stays after it was handled.
+/// - A deadline is still pending after it was handled.
 /// - The application panics, or a command is too long.
 ///
-/// The message names the seed, and a web page that shows the run. The same seed gives the same run.
+/// The message contains the seed, which reproduces the run, and the path of a timeline.
 pub fn check<A>(application: A, command: impl Fn(u64) -> Vec<u8>, seeds: impl IntoIterator<Item = u64>)
 where
     A: Application + Clone + Send + Sync + 'static,
@@ -90,7 +90,7 @@ pub fn check_typed<S: TypedState + Clone + fmt::Debug + Send + Sync + 'static, c
 }
 
 /// Restores a snapshot after each command. A run compares only saved bytes, so it would miss a
-/// field that nothing but an output reads.
+/// field that only an output reads.
 fn check_snapshots<A: Application + Clone + fmt::Debug>(initial: &A, commands: &[Vec<u8>]) {
     let mut application = initial.clone();
     for (index, command) in (1..).zip(commands) {
@@ -116,7 +116,7 @@ fn draw_run(seed: u64, command: impl Fn(u64) -> Vec<u8>) -> (Vec<Vec<u8>>, usize
     (commands, [3, 5][prng.below(2) as usize])
 }
 
-/// Tests an application like [`check`], on clusters that begin with the version of commands before
+/// Tests an application like [`check`], on clusters that start with the command version before
 /// `version`. In some runs all nodes get new firmware, and later commands have `version`.
 ///
 /// # Panics
@@ -133,7 +133,8 @@ pub fn check_update<A: Application + Clone + Send + Sync + 'static>(
 /// Tests an application like [`check_update`], and calls `create` for each start of a node.
 ///
 /// Clones of a `HashMap` share its random order, but new ones do not, as on real nodes. So this
-/// finds effects that depend on that order. Such a run differs each time, also with the same seed.
+/// finds effects that depend on that order. Such a run is not reproducible, even with the same
+/// seed.
 ///
 /// # Panics
 /// See [`check`].
@@ -173,7 +174,7 @@ fn saved(application: &impl Application) -> Option<Vec<u8>> {
     Some(bytes)
 }
 
-/// Repeats a run, and returns the path of a web page that shows it.
+/// Reproduces a run, and returns the path of its timeline.
 fn draw(options: &Options, version: u8, seed: u64) -> io::Result<PathBuf> {
     let (sender, events) = mpsc::channel();
     let outcome = run(options, Outputs { events: Some(sender), ..Outputs::default() })?;

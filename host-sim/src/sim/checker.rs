@@ -1,6 +1,6 @@
-//! The checkers. They watch all nodes from outside, after every step, and know nothing of how a
-//! node works inside. [`Checkers`] receives all events; each submodule checks one property and says
-//! which section of the Raft paper it comes from.
+//! The invariant checkers. They observe all nodes from outside after every step, as black boxes.
+//! [`Checkers`] receives all events. Each submodule checks one property, and cites its section of
+//! the Raft paper.
 
 mod boards;
 mod catch_up;
@@ -75,12 +75,12 @@ named_enum! {
         AcknowledgedIsDurable = "acknowledged is durable",
         /// A node claims in a message only what is durable on its own medium.
         SentIsDurable = "sent is durable",
-        /// Term, commit index and the other watermarks of a node never go back, and stay in order.
+        /// Term, commit index and the other watermarks of a node never decrease, and stay in order.
         Watermarks = "watermarks",
         /// A snapshot covers only committed entries, and only covered entries are purged.
         Snapshots = "snapshots",
-        /// No leader is elected while an earlier one holds a lease, no two outputs are on, and the
-        /// token rises.
+        /// No leader is elected while an earlier one holds a lease, no two outputs are on (split
+        /// brain), and the fencing token increases.
         Leases = "leases",
         /// The clients' commands and reads are linearizable.
         Linearizability = "linearizability",
@@ -91,16 +91,16 @@ named_enum! {
         Streams = "streams",
         /// A started node never allocates.
         ConstantMemory = "constant memory",
-        /// At its start, a node finds everything that was durable, and nothing else.
+        /// At startup, a node finds everything that was durable, and nothing else.
         Recovery = "recovery",
         /// A node follows the contract of its store, and the store the rules of its chip. A node
         /// accepts no command above its limit, and stops only for a reason.
         Contracts = "contracts",
-        /// A node with sealed links receives only what another node has sent to this start of it,
-        /// and nothing twice. Nobody else ends a session.
+        /// On authenticated links, a node receives only what another node has sent since the
+        /// receiver's last start, and nothing twice. No attacker can end an association.
         Seals = "seals",
         /// A healthy majority keeps its output and answers its clients, whatever the minority does.
-        /// After the last fault, everything gets done in time.
+        /// After the last fault, all work completes in time.
         Liveness = "liveness",
         /// No code panics.
         NoPanic = "no panic",
@@ -176,7 +176,7 @@ pub(crate) struct WatchedNode {
     /// can commit an entry and send the index, and only the status after it shows the commit.
     sent_commit: u64,
     completeness: CompletenessChecker,
-    /// Whether the node must not start from its medium. Its earlier acknowledgements still count:
+    /// Whether the node must not start from its medium. Its earlier acknowledgments still count:
     /// without its vote, no other leader can replace what they helped to commit.
     pub(crate) is_damaged: bool,
     /// The newest leader with its term, and the last entry that it knows to be acknowledged.
@@ -208,7 +208,7 @@ impl Checkers {
         Self { has_generations, ..self }
     }
 
-    // The life of a node.
+    // The node lifecycle.
 
     pub(crate) fn on_start(&mut self, node: usize, status: &Status) {
         self.nodes[node].status = Some(*status);
@@ -364,7 +364,7 @@ impl Checkers {
         Ok(())
     }
 
-    /// The node has replayed its log. It must not have written meanwhile: a loss of power during
+    /// The node has replayed its log. It must not have written meanwhile: a power loss during
     /// replay could do damage then.
     pub(crate) fn on_replay(&mut self, node: usize, found: &ReplayResult, has_written: bool) {
         let result = match (found, self.nodes[node].is_damaged) {

@@ -1,9 +1,9 @@
 //! The clients of the cluster.
 //!
-//! A client submits its commands as proposals, in a session or in a stream, and repeats each until
-//! it is applied. Between commands it reads. `workload` says what the commands are, and `history`
-//! records what each client did and saw. The `operator` changes the members of the cluster.
-//! `submission` says what a client does at a plain node.
+//! A client submits its commands as proposals, in a session or in a stream, and retries each until
+//! it is applied. Between commands it reads. `workload` defines the commands, and `history` records
+//! what each client did and saw. The `operator` changes the members of the cluster. `submission`
+//! defines a client's behavior at a polled node.
 
 mod history;
 mod operator;
@@ -33,12 +33,12 @@ use crate::sim::prng::Prng;
 use crate::sim::world::{Micros, SimEvent, Source, World};
 use crate::{Checker, Options};
 
-/// A client that is not patient repeats a request at another node after this time.
+/// A client with timeouts retries a request at another node after this time.
 pub(crate) const REQUEST_TIMEOUT: Micros = 1_500_000;
 /// After a command was applied out of order this often, its client repeats it only when the earlier
 /// ones are complete. Otherwise, useless repetitions could take all of a nearly full log.
 const MAX_OUT_OF_ORDER: u32 = 16;
-/// Size in bytes of everything but the command in a message with one command, at most.
+/// The maximum overhead in bytes of a message with one command.
 const COMMAND_OVERHEAD: usize = 128;
 
 pub(crate) struct Clients {
@@ -106,7 +106,7 @@ enum ClientKind {
     Session,
     /// In a stream through any node.
     Stream,
-    /// As submissions to any plain node.
+    /// As submissions to any polled node.
     Submitter,
 }
 

@@ -1,14 +1,14 @@
-//! The random faults of a run.
+//! The random fault schedule of a run.
 //!
 //! ```text
-//!   seed ---> FaultPlan: the kinds of faults in this run, and how hard they are
+//!   seed ---> FaultPlan: the kinds of faults in this run, and how severe they are
 //!               |
-//!               v  again and again, until the faults end and the cluster must make progress
+//!               v  repeatedly, until the faults end and the cluster must make progress
 //!             Epoch: the profile of the links, the partition, and faults of single nodes
 //! ```
 //! Each run leaves out some kinds ("swarm testing"): a fault that is always there can hide others.
 //!
-//! `README.md` says how to add a fault.
+//! `README.md` describes how to add a fault.
 
 mod boards;
 mod counts;
@@ -31,7 +31,7 @@ use self::minority::MinorityFaults;
 pub(crate) use self::minority::{MinorityFault, StormSchedule};
 pub(crate) use self::script::Scene;
 pub(crate) use self::second_leader::LeaseAttacks;
-pub(crate) use self::standby::{Defect, StandbyPlan, Trouble};
+pub(crate) use self::standby::{Defect, Disturbance, StandbyPlan};
 use crate::sim::prng::Prng;
 use crate::sim::world::{LinkProfile, Micros};
 use crate::{FaultSet, Options, WitnessRuns, Workload};
@@ -41,7 +41,7 @@ pub(crate) const SECOND: Micros = 1_000_000;
 /// For how long a ready task may be delayed.
 pub(crate) const LONGEST_TASK_DELAY: Micros = 5 * MILLISECOND;
 
-/// The kinds of faults in one run, and how frequent and hard they are. Rates are per million.
+/// The kinds of faults in one run, and how frequent and severe they are. Rates are per million.
 pub(crate) struct FaultPlan {
     seed: u64,
     set: FaultSet,
@@ -95,7 +95,7 @@ pub(crate) struct FaultRates {
     pub(crate) reopen: u32,
     /// It reads after a command. Above a million there are more reads than commands.
     pub(crate) read: u32,
-    /// It gives a command a deadline, takes it back, or binds it to a term.
+    /// It gives a command a deadline, withdraws it, or binds it to a term.
     pub(crate) proviso: u32,
     /// The firmware sends a command at its start.
     pub(crate) greeting: u32,
@@ -137,13 +137,13 @@ impl FaultPlan {
         let crash = matches!(set, FaultSet::Crash | FaultSet::All);
         let mut weights = [crash, crash, crash, all, all, all, all, all, all, all, all, all]
             .map(|allowed| if allowed && prng.below(4) > 0 { prng.octaves(4, 64) as u32 } else { 0 });
-        // Losses of power at all nodes are less frequent than at one.
+        // Power losses at all nodes are less frequent than at one.
         weights[2] = weights[2].div_ceil(4);
         let lease_drift = (prng.below(2) == 0).then(|| prng.octaves(100, MAX_DRIFT.into()) as u32);
         if lease_drift.is_some() {
             // A lease relies on the leader's clock. A clock that stops runs slower than
             // `lease_drift` allows, so the leader would use a lease that has expired. Pauses are no
-            // problem, because the clock goes on. Nor are losses of power: a restarted node does
+            // problem, because the clock continues. Neither are power losses: a restarted node does
             // not vote before the leases that it granted have expired.
             weights[STOP_CLOCK] = 0;
         }
@@ -216,7 +216,7 @@ impl FaultPlan {
         if self.set == FaultSet::All { self.lease_drift.unwrap_or(MAX_DRIFT) } else { 0 }
     }
 
-    /// Whether the boards renew fitness deadlines.
+    /// Whether the boards renew their health deadlines (`fit_until`).
     pub(crate) fn has_control_loops(&self) -> bool {
         self.unfit_nodes.has_some() || self.standby.is_some_and(|standby| standby.has_control_loops)
     }
@@ -361,7 +361,7 @@ impl FaultPlan {
     }
 }
 
-/// Draws the duration of a loss of power. Most are short. In a long one, the others commit much and
+/// Draws the duration of a power loss. Most are short. In a long one, the others commit much and
 /// purge entries that the node has missed.
 const fn outage(prng: &mut Prng) -> Micros {
     const LONG: Micros = 400 * MILLISECOND;
@@ -395,7 +395,7 @@ mod tests {
             let injections = epochs(seed, set, 5).flat_map(|epoch| epoch.injections);
             injections.map(|(.., injection)| std::mem::discriminant(&injection)).collect()
         };
-        // Four more are those of boards, three those of dead ends, and one makes a node unfit.
+        // Four more are board faults, three are dead ends, and one fails health checks.
         let sets = [FaultSet::None, FaultSet::Net, FaultSet::Crash, FaultSet::All];
         let count = |set| (0..20).flat_map(|seed| kinds(seed, set)).collect::<HashSet<_>>().len();
         assert_eq!(sets.map(count), [0, 0, 3, KINDS + 8]);

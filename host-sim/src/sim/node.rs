@@ -1,4 +1,4 @@
-//! A simulated node from start to loss of power: the driver tasks of the crate `quoring`, the
+//! A simulated node from start to power loss: the driver tasks of the crate `quoring`, the
 //! application, and the tasks that serve clients.
 //!
 //! | module | what it simulates |
@@ -9,7 +9,7 @@
 //! | `application`, `snapshots` | the application |
 //! | `subject` | a user's application, which runs beside it |
 //! | `inbox`, `requests`, `sessions`, `streams` | the service for clients |
-//! | `plain` | a node with a main loop in place of the tasks, with the same devices |
+//! | `plain` | a polled node: a main loop in place of the tasks, with the same devices |
 //! | `witness` | a node that is a witness, with the same devices |
 
 mod application;
@@ -217,7 +217,7 @@ async fn run_steps<'a>(spec: &NodeSpec, mut steps: Committed<'a, Sim<'a>>, saves
         if is_timer {
             spec.fire_timer(steps.deadline_context());
             if !world.is_clean() {
-                // The run ends here. The same timer might fire for ever.
+                // The run ends here. The same timer might fire forever.
                 return std::future::pending().await;
             }
         }
@@ -250,9 +250,9 @@ async fn apply(spec: &NodeSpec, entry: Entry<'_, '_, Sim<'_>>, previous: &mut [u
     }
 }
 
-// What the nodes of both front ends do alike.
+// Code that both front ends share.
 impl NodeSpec {
-    /// Checks the result of a start. Returns the node if it shall run.
+    /// Checks the result of a start. Returns the node if it should run.
     fn check_start<N>(&self, started: Result<N, StartError<impl Debug>>) -> Option<N> {
         let (world, id) = (&self.world, self.node);
         match started {
@@ -344,7 +344,7 @@ impl World {
     }
 
     /// Whether the application responds to this entry. The client must get an outcome in any case.
-    /// All nodes do alike, because the response to a session command is replicated state.
+    /// All nodes decide the same, because the response to a session command is replicated state.
     fn has_response(&self, index: u64) -> bool {
         digest(index, b"answers") % 1_000_000 >= u64::from(self.rates.slow_apply / 4)
     }

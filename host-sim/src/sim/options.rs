@@ -7,17 +7,17 @@ use std::str::FromStr;
 use crate::{Subject, Workload};
 
 named_enum! {
-    /// A set of faults that a run may draw from.
+    /// A set of faults that a run may inject.
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
     pub enum FaultSet {
         /// No faults.
         None = "none",
-        /// Faults of links: they lose, duplicate, delay, reorder, damage, refuse or block messages.
+        /// Link faults: links lose, duplicate, delay, reorder, damage, refuse or block messages.
         Net = "net",
-        /// Losses of power, of one node or of all, at any step and in any write.
+        /// Power losses, of one node or of all, at any step and in any write.
         Crash = "crash",
-        /// Only the leader loses power, again and again. Another one must take over in the time
-        /// that the configuration promises.
+        /// Only the leader loses power, repeatedly. Another one must take over in the time that the
+        /// configuration promises.
         Leader = "leader",
         /// All faults: those of `Net` and `Crash`; chips that hang, are slow, fail or lose bits;
         /// clocks that stop or drift; late, paused and replaced nodes; misbehaving clients; and
@@ -57,19 +57,19 @@ named_enum! {
 }
 
 named_enum! {
-    /// The front ends that the nodes of a run have. A witness is always asynchronous, and so are
-    /// nodes that replicate [lines](Workload::Lines).
+    /// The front ends of the nodes in a run: async or polled. A witness is always asynchronous, and
+    /// so are nodes that replicate [lines](Workload::Lines).
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
     #[non_exhaustive]
     pub enum FrontEnds {
-        /// Half of the seeds are asynchronous, a quarter plain and a quarter mixed. Runs with a
-        /// planted fault are asynchronous.
+        /// Half of the seeds are asynchronous, a quarter polled and a quarter mixed. Runs with an
+        /// injected bug are asynchronous.
         Seed = "seed",
         /// All nodes are a [`quoring::Node`].
         Asynchronous = "asynchronous",
         /// All nodes are a [`quoring::plain::PlainNode`].
         Plain = "plain",
-        /// Each start of a node draws one of the two.
+        /// Each node start picks one of the two at random.
         Mixed = "mixed",
     }
     const ALL: [Self; 4];
@@ -102,15 +102,15 @@ parse_by_name!(WitnessRuns, "choose some, all or none");
 /// The options of a run. Runs with the same options are identical, and so are their traces.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The seed of all random numbers.
+    /// The random seed.
     pub seed: u64,
     /// The number of nodes, 1 to 32.
     pub nodes: usize,
     /// The commands to replicate.
     pub workload: Workload,
-    /// The file that the lines of the workload come from, for the command that repeats the run.
+    /// The file that the lines of the workload come from, for the command that reproduces the run.
     pub file: Option<PathBuf>,
-    /// The faults to draw from.
+    /// The set of faults to inject.
     pub faults: FaultSet,
     /// The sizes of each node's ring buffer and messages.
     pub ring: RingSize,
@@ -118,14 +118,14 @@ pub struct Options {
     pub witness: WitnessRuns,
     /// The user's application that the run tests. The lines of the workload are its commands.
     pub subject: Option<Subject>,
-    /// A bug in the code under test, which the checkers must find.
+    /// A bug injected into the code under test, which the checkers must find.
     pub planted: Option<PlantedFault>,
     /// A node, and the receiver of its recording.
     #[cfg(feature = "recording")]
     pub recorder: Option<(usize, &'static dyn quoring::recording::Recorder)>,
 }
 
-/// A bug that the tests of the checkers put into the code under test.
+/// A bug that is injected into the code under test, to test the checkers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PlantedFault {
     /// A bug in the Raft core.
@@ -175,7 +175,7 @@ impl Options {
         }
     }
 
-    /// Returns these options, without the seed, as arguments of the command line.
+    /// Returns these options, without the seed, as command-line arguments.
     pub(crate) fn arguments(&self) -> String {
         let work = match &self.file {
             Some(file) => format!("--lines {}", quoted(file)),

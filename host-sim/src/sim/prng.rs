@@ -40,7 +40,7 @@ impl Prng {
         self.below(1_000_000) < per_million as u64
     }
 
-    /// Returns a random place in `weights`. Places with higher weights are more frequent. If all
+    /// Returns a random index in `weights`. Indices with higher weights are more frequent. If all
     /// weights are 0, there is none.
     pub(crate) fn weighted(&mut self, weights: &[u32]) -> Option<usize> {
         let mut drawn = self.below(weights.iter().map(|&weight| u64::from(weight)).sum());

@@ -24,7 +24,7 @@ const STACK: usize = 64 << 20;
 pub struct Outputs<'v> {
     /// Receives the trace.
     pub trace: Option<Box<dyn Write + Send>>,
-    /// Receives the events of the run, for pictures.
+    /// Receives the events of the run, for timelines.
     pub events: Option<Sender<RunEvent>>,
     /// The folder for the contents of each node's flash chip at the end: `node-0.bin` and so on.
     pub images: Option<PathBuf>,
@@ -45,7 +45,7 @@ pub fn run(options: &Options, outputs: Outputs<'_>) -> io::Result<Outcome> {
 /// Simulates one seed as [`run`] does, with these front ends.
 ///
 /// # Errors
-/// Those of [`run`].
+/// See [`run`].
 pub fn run_with(options: &Options, front_ends: FrontEnds, outputs: Outputs<'_>) -> io::Result<Outcome> {
     run_script(options, front_ends, None, outputs)
 }
@@ -145,7 +145,7 @@ pub struct Outcome {
     pub purged_pages: u64,
     /// The number of erases on all chips.
     pub erases: u64,
-    /// The number of erases of the page with the most.
+    /// The highest erase count of any page.
     pub most_erases: u32,
     /// The virtual duration in microseconds.
     pub virtual_micros: u64,

@@ -33,7 +33,9 @@ use self::old_boards::OldBoard;
 use self::probe::PROBE;
 use self::resets::ResetLoop;
 use crate::sim::client::{Client, Clients, HistoryWriter, OPERATOR, Operator};
-use crate::sim::faults::{FaultPlan, Injection, MembershipPlan, StandbyPlan, StormSchedule, Trouble, choose_witness};
+use crate::sim::faults::{
+    Disturbance, FaultPlan, Injection, MembershipPlan, StandbyPlan, StormSchedule, choose_witness,
+};
 use crate::sim::node::{Chip, NodeFuture, ReadySet, Response};
 use crate::sim::prng::Prng;
 use crate::sim::world::{Micros, SimEvent, SlowLink, Source, Trace, World};
@@ -46,7 +48,7 @@ const HEALING_SPAN_PER_ENTRY: Micros = 40_000;
 const MAX_STEPS_AT_ONCE: u64 = 200_000;
 /// After the faults, a node is off for at most this long.
 const LAST_OUTAGE: Micros = 200_000;
-/// The pause before a fault is tried again that needs the right moment.
+/// The pause before retrying a fault that needs the right moment.
 const RETRY: Micros = 50_000;
 
 /// A simulated cluster with its clients and faults.
@@ -127,7 +129,7 @@ impl Simulation {
         let other_faults = if is_calm { FaultSet::None } else { faults };
         let plan = FaultPlan::new(seed, other_faults, nodes).with_standby(standby);
         let membership = match standby {
-            Some(StandbyPlan { trouble: Trouble::Changes, .. }) => MembershipPlan::routine(seed, nodes),
+            Some(StandbyPlan { disturbance: Disturbance::Changes, .. }) => MembershipPlan::routine(seed, nodes),
             _ => MembershipPlan::new(seed, other_faults, nodes, choose_witness(&options)),
         };
         let world = Rc::new(World::new(&options, front_ends, &plan, membership.first_voters, trace));
@@ -515,7 +517,7 @@ impl Simulation {
     }
 }
 
-/// Counts a step before a loss of power. Returns its duration when it is due.
+/// Counts a step before a power loss. Returns its duration when it is due.
 fn count_down(planned: &mut Option<(u32, Micros)>) -> Option<Micros> {
     let (steps, outage) = planned.take()?;
     *planned = steps.checked_sub(1).map(|steps| (steps, outage));

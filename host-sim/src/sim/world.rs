@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `timeline` | virtual time and scheduled events |
 //! | `network`, `polled_link`, `hardware` | links and flash chips |
-//! | `attacker` | sealed links, and an attacker on them |
+//! | `attacker` | authenticated links, and an attacker on them |
 //! | `trace` | what is shown of a run |
 
 mod attacker;
@@ -42,7 +42,7 @@ pub(crate) const CLUSTER: ClusterId = ClusterId(0x5155_4F52);
 pub(crate) struct World {
     pub(crate) timeline: RefCell<Timeline>,
     pub(crate) network: RefCell<Network>,
-    /// The attacker, if the links are sealed.
+    /// The attacker, if the links are authenticated.
     pub(crate) attacker: Option<RefCell<Attacker>>,
     pub(crate) hardware: Hardware,
     pub(crate) variant: Variant,
@@ -51,7 +51,7 @@ pub(crate) struct World {
     pub(crate) bootstrap: Option<Bootstrap>,
     pub(crate) size: NodeSize,
     pub(crate) rates: FaultRates,
-    /// Whether the boards renew fitness deadlines.
+    /// Whether the boards renew health deadlines.
     pub(crate) has_control_loops: bool,
     /// The node that all nodes prefer as their leader.
     pub(crate) preferred: Option<NodeId>,
@@ -99,7 +99,7 @@ pub(crate) struct SharedSlot {
     pub(crate) output_end: Cell<Instant>,
     /// The deadline that its control loop has set, until the node is told.
     pub(crate) fit_until: Cell<Option<Instant>>,
-    /// The token and the end of its output lease that the checker knows.
+    /// The fencing token and the end of its output lease that the checker knows.
     shown_output: Cell<Option<(Term, Instant)>>,
     /// The end of its output lease that the trace shows.
     pub(crate) traced_output: Cell<Instant>,
@@ -267,7 +267,7 @@ impl World {
         self.show_output(node, lease.token(Instant(end.0.saturating_sub(1))).map(|token| (token, end)));
     }
 
-    /// Shows the token and the end of a node's output lease to the checker, if they have changed.
+    /// Shows a node's fencing token and output lease end to the checker, if they have changed.
     pub(crate) fn show_output(&self, node: usize, lease: Option<(Term, Instant)>) {
         let (slot, now) = (&self.slots[node], self.now());
         if slot.shown_output.replace(lease) == lease {

@@ -8,7 +8,7 @@ use quoring::transport::can::CanListener;
 
 use super::log::Identifier;
 
-/// The bit with which the format marks an identifier of 29 bits.
+/// The bit with which the format marks a 29-bit identifier.
 const EXTENDED: u32 = 1 << 31;
 
 /// The frames of each priority.

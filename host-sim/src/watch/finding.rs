@@ -1,4 +1,4 @@
-//! What can be wrong on a bus: each finding with its sentence and its remedy.
+//! The faults that a bus log can show: each finding with its description and remedy.
 
 mod explanation;
 
@@ -163,7 +163,7 @@ symptoms! {
     Waits(trouble: ReportedTrouble) => trouble.texts().0, trouble.texts().1;
 }
 
-/// A trouble from a health frame.
+/// A fault from a health frame.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct ReportedTrouble {
     pub(super) cause: Cause,
@@ -197,8 +197,8 @@ impl Symptom {
 }
 
 impl Finding {
-    /// Returns whether the story has told it already, as a plain fact.
-    pub(super) const fn is_in_story(self) -> bool {
+    /// Returns whether the narrative already contains it as an event.
+    pub(super) const fn is_in_narrative(self) -> bool {
         use Symptom::*;
         let is_waiting = matches!(self.symptom, NewMachine | NoNode(Reason::NoId));
         is_waiting || self.link.is_none() && matches!(self.symptom, Silent | ClusterSilent | BusSilent | Restarts | Gap)

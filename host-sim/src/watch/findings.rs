@@ -1,5 +1,5 @@
-//! The findings of a log. One fault shows in many ways, so a finding counts only if no other one of
-//! the same time explains it.
+//! The findings of a log. One fault has many symptoms, so a finding counts only if no concurrent
+//! finding explains it.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -10,7 +10,7 @@ use crate::sim::Micros;
 /// The most findings that are kept. Any real bus has fewer.
 const LIMIT: usize = 256;
 
-/// For how many timeouts a finding waits for an explanation before the story tells it.
+/// For how many timeouts a finding waits for an explanation before it is printed.
 const ANNOUNCED_AFTER: u64 = 2;
 
 /// By how many timeouts a consequence may seem to begin before its cause, or end after it.
@@ -19,7 +19,7 @@ const SLACK: u64 = 6;
 /// After how many timeouts without a new sign an episode is over.
 const EPISODE_GAP: u64 = 2 * SLACK;
 
-/// A fault that has come so often keeps coming back.
+/// A fault with this many episodes counts as recurring.
 const CHRONIC: u64 = 3;
 
 #[derive(Default)]
@@ -30,7 +30,7 @@ pub(super) struct Findings {
     pub(super) confirmed: BTreeMap<Finding, Occurrences>,
 }
 
-/// A time in which a finding was made again and again.
+/// A time in which a finding was made repeatedly.
 struct Episode {
     signs: Occurrences,
     noticed_at: Micros,
@@ -70,7 +70,7 @@ impl Findings {
         }
     }
 
-    /// Takes back a finding on any link, if it has begun since a time.
+    /// Withdraws a finding on any link, if it has begun since a time.
     pub(super) fn withdraw(&mut self, finding: Finding, since: Micros) {
         let is_kept = |other: &Finding, signs: &Occurrences| {
             Finding { link: None, ..*other } != finding || signs.time.start < since
@@ -79,7 +79,7 @@ impl Findings {
         self.confirmed.retain(|other, signs| is_kept(other, signs));
     }
 
-    /// Ends the episodes that are over. Returns the findings that the story should tell now.
+    /// Ends the episodes that are over. Returns the findings to print now.
     pub(super) fn review(&mut self, now: Micros, timeout: Micros) -> Vec<Finding> {
         for finding in self.open(|episode| now > episode.signs.time.end + EPISODE_GAP * timeout) {
             self.close(finding, timeout);
@@ -87,7 +87,7 @@ impl Findings {
         let is_due =
             |it: &Episode| it.stage == EpisodeStage::Noticed && now >= it.noticed_at + ANNOUNCED_AFTER * timeout;
         let mut news = self.open(is_due);
-        news.retain(|finding| !finding.is_in_story() && !self.is_explained(*finding, timeout));
+        news.retain(|finding| !finding.is_in_narrative() && !self.is_explained(*finding, timeout));
         for finding in &news {
             self.episodes.entry(*finding).and_modify(|episode| episode.stage = EpisodeStage::Announced);
         }
@@ -144,7 +144,7 @@ impl Findings {
     }
 }
 
-/// Returns whether a vague finding is likely just another sign of a fault that keeps coming back.
+/// Returns whether a vague finding is likely just another symptom of a recurring fault.
 fn outweighs((cause, signs): (Finding, &Occurrences), (finding, own): (Finding, &Occurrences)) -> bool {
     if cause.is_rival_of(finding) {
         return (signs.weight, finding) > (own.weight, cause);

@@ -1,4 +1,4 @@
-//! What all rules share: the time, the election timeout, the story and the findings.
+//! What all rules share: the time, the election timeout, the narrative and the findings.
 
 use quoring::{ClusterId, Config, NodeId, NodeSet};
 
@@ -16,20 +16,20 @@ pub(super) struct Journal {
     pub(super) timeout: Micros,
     pub(super) timeout_source: TimeoutSource,
     pub(super) heartbeat: Heartbeat,
-    /// When the last time ended in which no device was heard for three heartbeats.
+    /// The end of the last period in which no device was heard for three heartbeats.
     pub(super) bus_works_since: Micros,
     /// The first and the second link, if the log has each message on two. One may be behind.
     pub(super) two_links: Option<[InterfaceName; 2]>,
     pub(super) findings: Findings,
     pub(super) sketch: Option<Sketch>,
-    /// The link about which a rule speaks at present, if it is about one of two.
+    /// The link that the current rule is checking, if it checks one of two.
     link: Option<InterfaceName>,
     /// The lines that have not been printed yet.
-    pub(super) story: Vec<StoryLine>,
+    pub(super) narrative: Vec<NarrativeLine>,
 }
 
 /// A time, the link if the line is about one of two, and a text.
-type StoryLine = (Micros, Option<InterfaceName>, String);
+type NarrativeLine = (Micros, Option<InterfaceName>, String);
 
 /// How often an idle leader sends.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -78,7 +78,7 @@ impl Journal {
             findings: Findings::default(),
             sketch: options.draws.then(Sketch::default),
             link: None,
-            story: Vec::new(),
+            narrative: Vec::new(),
         }
     }
 
@@ -94,12 +94,12 @@ impl Journal {
         self.heartbeat.interval.max(self.timeout / self.heartbeat.in_timeout())
     }
 
-    /// Returns whether so many election timeouts have passed since a time.
+    /// Returns whether this many election timeouts have passed since a time.
     pub(super) const fn has_passed(&self, timeouts: u64, since: Micros) -> bool {
         self.now >= since + timeouts * self.timeout
     }
 
-    /// Lets rules speak about one link of two, or with `None` about the whole cluster.
+    /// Scopes the rules to one link of two, or with `None` to the whole cluster.
     pub(super) fn on<T>(&mut self, link: Option<InterfaceName>, rules: impl FnOnce(&mut Self) -> T) -> T {
         let before = std::mem::replace(&mut self.link, link);
         let result = rules(self);
@@ -107,23 +107,23 @@ impl Journal {
         result
     }
 
-    /// Adds a line about this moment to the story.
-    pub(super) fn tell(&mut self, text: String) {
-        self.tell_of(self.now, text);
+    /// Adds a line about this moment to the narrative.
+    pub(super) fn event(&mut self, text: String) {
+        self.event_at(self.now, text);
     }
 
-    /// Adds a line about an earlier moment, whose meaning is clear only now. The story is that of
-    /// the whole cluster, so it leaves out what a rule says about one link.
-    pub(super) fn tell_of(&mut self, time: Micros, text: String) {
+    /// Adds a line about an earlier moment, whose meaning is clear only now. The narrative covers
+    /// the whole cluster, so lines about one link are dropped.
+    pub(super) fn event_at(&mut self, time: Micros, text: String) {
         if self.link.is_none() {
             self.mark(time, None, "story", &text);
-            self.story.push((time, None, text));
+            self.narrative.push((time, None, text));
         }
     }
 
     /// Adds a line about this moment that may be about one link, and that the page leaves out.
-    pub(super) fn tell_on(&mut self, link: Option<InterfaceName>, text: String) {
-        self.story.push((self.now, link, text));
+    pub(super) fn event_on(&mut self, link: Option<InterfaceName>, text: String) {
+        self.narrative.push((self.now, link, text));
     }
 
     /// Adds a note to the page, if the user wants one.
@@ -131,15 +131,15 @@ impl Journal {
         self.sketch.iter_mut().for_each(|sketch| sketch.note(time, node, name, text));
     }
 
-    /// Notes something that is wrong, and has been since a time.
+    /// Records a finding that has applied since a given time.
     pub(super) fn find(&mut self, finding: Finding, since: Micros) {
         self.findings.add(Finding { link: self.link, ..finding }, since..self.now, self.timeout);
     }
 
-    /// Tells the findings that nothing has explained for a while.
+    /// Reports the findings that nothing has explained for a while.
     pub(super) fn announce(&mut self) {
         for finding in self.findings.review(self.now, self.timeout) {
-            self.tell_on(None, format!("FINDING: {}", finding.sentences().0));
+            self.event_on(None, format!("FINDING: {}", finding.sentences().0));
         }
     }
 }

@@ -50,7 +50,7 @@ impl LinkObserver {
         self.own.as_ref().map(|_| self.name)
     }
 
-    /// Takes the frame of a node, before the rules for the whole cluster do.
+    /// Handles a node's frame, before the rules for the whole cluster do.
     pub(super) fn hear(
         &mut self,
         frame: &LoggedFrame,

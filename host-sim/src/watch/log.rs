@@ -1,4 +1,4 @@
-//! A log as people save it: from its bytes to frames with times that never go back.
+//! The log reader: converts bytes to frames with monotonic times.
 
 mod frame;
 mod line;
@@ -14,7 +14,7 @@ use self::line::{LogLine, words};
 use self::stamps::{StampMeaning, Stamps};
 use self::text::LineSplitter;
 
-/// After so many lines without a frame, the input is no log.
+/// After this many lines without a frame, the input is not a log.
 const LINES_WITHOUT_FRAME: u64 = 200;
 
 /// The most interfaces that are kept apart. The lines of further ones are skipped.
@@ -55,7 +55,7 @@ impl LogReader {
         self.skip(splitter.rest());
     }
 
-    /// Fails with the likely reason if most lines were no frames.
+    /// Fails with the likely reason if most lines were not frames.
     pub(crate) fn check(&self) -> Result<()> {
         match (&self.first_skipped, &self.other_format) {
             _ if !self.interfaces.is_empty() && 2 * self.skipped <= self.count => Ok(()),

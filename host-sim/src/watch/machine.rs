@@ -1,5 +1,5 @@
-//! What a technician wants to know first: whether a board drives, for how long none did, and
-//! whether the machine survives another failure.
+//! The machine summary: which board is active, the output gaps, and whether the machine survives
+//! another failure.
 
 use quoring::{Cause, NodeId, NodeSet, Role};
 
@@ -47,7 +47,7 @@ pub(super) fn boards(observer: &Observer) -> impl Iterator<Item = BoardState> {
 /// Returns the sentences about the machine.
 pub(super) fn describe(observer: &Observer) -> Vec<String> {
     let has_health = observer.health.has_frames();
-    let mut sentences = vec![driver(observer, has_health)];
+    let mut sentences = vec![output_state(observer, has_health)];
     sentences.extend(gaps(observer));
     if observer.health.has_lapses && observer.output.since.is_some() {
         sentences.push(
@@ -56,8 +56,8 @@ pub(super) fn describe(observer: &Observer) -> Vec<String> {
                 .into(),
         );
     }
-    sentences.extend(observer.output.driver.map(|driver| survival(observer, driver)));
-    if observer.health.has_link_trouble && observer.journal.two_links.is_none() {
+    sentences.extend(observer.output.active.map(|active| survival(observer, active)));
+    if observer.health.has_link_fault && observer.journal.two_links.is_none() {
         sentences.push("The nodes have another link, so a board may have driven where this bus shows a gap.".into());
     }
     if !has_health && observer.journal.heartbeat.has_rounds {
@@ -70,9 +70,9 @@ pub(super) fn describe(observer: &Observer) -> Vec<String> {
     sentences
 }
 
-fn driver(observer: &Observer, has_health: bool) -> String {
+fn output_state(observer: &Observer, has_health: bool) -> String {
     let has_lease = observer.journal.heartbeat.has_rounds;
-    match (observer.output.driver, observer.output.since) {
+    match (observer.output.active, observer.output.since) {
         (Some(node), _) if !has_lease => format!("Node {node} leads. The log shows no lease for an output."),
         (Some(node), _) if has_health => format!("Node {node} drives the output."),
         (Some(node), _) => format!("Node {node} has the lease for the output."),
@@ -101,8 +101,8 @@ fn gaps(observer: &Observer) -> Option<String> {
     })
 }
 
-/// Says whether a majority and a fit board would remain after the failure of any board.
-fn survival(observer: &Observer, driver: NodeId) -> String {
+/// Reports whether a majority and a fit board would remain after the failure of any board.
+fn survival(observer: &Observer, active: NodeId) -> String {
     let followers = observer.leadership.followers(&observer.journal);
     let with = |condition: Condition| {
         NodeSet::from_iter(boards(observer).filter(|it| it.condition == condition).map(|it| it.id))
@@ -111,9 +111,9 @@ fn survival(observer: &Observer, driver: NodeId) -> String {
     let is_heard = |node: &NodeId| !observer.journal.has_passed(NORMAL, attendance.nodes[*node].silent_since());
     let members = attendance.missed(&observer.journal).union(attendance.known.iter().filter(is_heard).collect());
     let followers = followers.difference(with(Condition::Silent));
-    let (missing, fit) = (members.without(driver).difference(followers), followers.intersection(with(Condition::Fit)));
+    let (missing, fit) = (members.without(active).difference(followers), followers.intersection(with(Condition::Fit)));
     let standbys = followers.intersection(observer.leadership.with_log).difference(with(Condition::Unfit));
-    let health = observer.health.fitness.nodes[driver].health.map(|(health, _)| health);
+    let health = observer.health.fitness.nodes[active].health.map(|(health, _)| health);
     let wait = health.filter(|it| it.lasts && (Cause::LOST_LOGS..Cause::CATCHING_UP).contains(&it.present.cause));
     let obstacle = match wait {
         _ if !followers.is_quorum_of(members) && missing.is_empty() => "it has only two nodes".into(),

@@ -1,4 +1,4 @@
-//! Follows one cluster on its links, and shows each frame to the rules that it concerns.
+//! Follows one cluster on its links, and passes each frame to the relevant rules.
 //!
 //! The rules for the whole cluster hear the frames of both links, as its nodes do.
 
@@ -24,7 +24,7 @@ pub(super) struct Observer {
     pub(super) links: Vec<LinkObserver>,
     next_check: Micros,
     pub(super) journal: Journal,
-    /// Whether a board has announced itself, so that the identifiers of reasons are no others'.
+    /// Whether a board has announced itself, so that the reason identifiers are the cluster's.
     has_service: bool,
 
     pub(super) recording: Recording,
@@ -68,24 +68,24 @@ impl Observer {
         self.links.sort_by_key(|link| (self.options.place_of(link.name), link.name.len(), link.name));
         let [first, second] = [0, 1].map(|place| self.links[place].name);
         self.journal.two_links = Some([first, second]);
-        self.journal.tell(format!("The cluster has two links, {first} and {second}."));
+        self.journal.event(format!("The cluster has two links, {first} and {second}."));
     }
 
     pub(super) fn link(&self, name: InterfaceName) -> Option<&LinkObserver> {
         self.links.iter().find(|link| link.name == name)
     }
 
-    /// Takes the identifiers that the cluster has on one of its links.
+    /// Records the identifiers that the cluster has on one of its links.
     pub(super) fn begin(&mut self, name: InterfaceName, block: Identifier) {
         if self.link(name).is_none() {
             self.add_link(name);
         }
         let (place, last) = (self.place_of(name), block.plus(CanListener::IDENTIFIERS - 1));
         self.links[place].block = Some(block);
-        self.journal.tell_on(self.links[place].label(), format!("The cluster has the identifiers {block} to {last}."));
+        self.journal.event_on(self.links[place].label(), format!("The cluster has the identifiers {block} to {last}."));
     }
 
-    /// Fails if the log cannot be judged.
+    /// Fails if the log cannot be analyzed.
     pub(super) fn follow(&mut self, frame: &LoggedFrame) -> Result<()> {
         let place = self.place_of(frame.interface);
         self.journal.now = frame.time;
@@ -211,7 +211,7 @@ impl Observer {
     fn show(&mut self, place: usize, frame: &LoggedFrame, meaning: impl FnOnce() -> String) {
         if self.options.shows_frames {
             let data = String::from_iter(frame.data().iter().map(|byte| format!("{byte:02X}")));
-            self.journal.tell_on(self.links[place].label(), format!("{} {data:16}  {}", frame.id, meaning()));
+            self.journal.event_on(self.links[place].label(), format!("{} {data:16}  {}", frame.id, meaning()));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What the user has said about the buses, and wants to see.
+//! The user's bus settings and output options.
 
 use super::log::InterfaceName;
 use super::pairing::Fingerprint;
@@ -37,8 +37,8 @@ impl WatchOptions {
         Some(self.links?[1 - self.place_of(name)?])
     }
 
-    /// Returns whether two interfaces are the links of one cluster: by the user's word if there is
-    /// one, and otherwise by their frames.
+    /// Returns whether two interfaces are the links of one cluster: as the user has specified, and
+    /// otherwise by their frames.
     pub(super) fn pairs(&self, one: (InterfaceName, &Fingerprint), other: (InterfaceName, &Fingerprint)) -> bool {
         match self.links {
             Some(_) => self.partner_of(one.0) == Some(other.0),

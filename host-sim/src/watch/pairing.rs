@@ -1,4 +1,4 @@
-//! Tells whether two interfaces are the two links of one cluster.
+//! Detects whether two interfaces are the two links of one cluster.
 //!
 //! Identifiers, leaders and timing prove nothing: two machines of one series share them. But the
 //! check of a message depends on the history of its cluster, and is the same on both links.
@@ -11,7 +11,7 @@ use quoring::{NodeId, NodeSet};
 /// The most checks that are kept. A slow link is behind a fast one by fewer messages.
 const CHECKS: usize = 1024;
 
-/// So many equal checks are no accident.
+/// This many equal checks are not a coincidence.
 const EQUAL_CHECKS: usize = 3;
 
 /// What one interface has shown of a cluster.

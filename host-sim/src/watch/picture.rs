@@ -1,4 +1,4 @@
-//! The events of a bus for the page of a run. The entries are counted from the start of the log.
+//! The events of a bus for its timeline. The entries are counted from the start of the log.
 
 use quoring::NodeId;
 use quoring::transport::can::{Gist, Heard};
@@ -12,8 +12,8 @@ use crate::pictures::RunPicture;
 use crate::sim::Micros;
 use crate::{Happening, NodeRole, NodeState, Purpose, RunEvent, SentFrame};
 
-/// A page has at most so many messages and changes of the commit index, and so many other events. A
-/// browser draws them without delay.
+/// A page has at most this many messages and changes of the commit index, and this many other
+/// events. A browser draws them without delay.
 const EVENTS: usize = 50_000;
 
 #[derive(Default)]

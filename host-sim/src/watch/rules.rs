@@ -1,4 +1,4 @@
-//! The rules that turn frames into a story and findings. Each has its own small state.
+//! The rules that turn frames into a narrative and findings. Each has its own small state.
 //!
 //! They rely on identifiers and heads, because a healthy cluster may never send a whole message.
 //! They blame a node only for what it sends or for its silence, because the adapter loses frames
@@ -42,14 +42,14 @@ pub(super) use self::strangers::Strangers;
 use super::journal::Journal;
 use crate::sim::Micros;
 
-/// For how many timeouts any trouble is normal, as in the diagnosis of a node.
+/// For how many timeouts any fault is normal, as in the diagnosis of a node.
 pub(super) const NORMAL: u64 = CanListener::NORMAL as u64;
 
 /// A value for each node that a cluster on CAN can have.
 #[derive(Clone, Copy, Default)]
 pub(super) struct PerNode<T>(pub(super) [T; CanListener::NODES]);
 
-/// Signs of one kind that follow each other closely.
+/// Observations of one kind that follow each other closely.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Series {
     count: u32,
@@ -83,7 +83,7 @@ impl<T> IndexMut<NodeId> for PerNode<T> {
 }
 
 impl Series {
-    /// Adds a sign, and returns their number. It begins anew after a gap of so many timeouts.
+    /// Adds a sign, and returns their number. The count restarts after a gap of this many timeouts.
     const fn add(&mut self, gap: u64, journal: &Journal) -> u32 {
         if self.count == 0 || journal.has_passed(gap, self.last) {
             (self.count, self.first) = (0, journal.now);

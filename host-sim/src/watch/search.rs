@@ -1,5 +1,5 @@
 //! Finds the identifiers of a cluster. Any device may send a frame that looks like a node's, so the
-//! search goes on until two nodes have exchanged messages.
+//! search continues until two nodes have exchanged messages.
 
 mod candidate;
 
@@ -16,14 +16,14 @@ use super::service::{ServiceFrame, decode_service_frame, lacks_node};
 use super::words::{listed, nodes};
 use crate::sim::Micros;
 
-/// The most frames that are kept for the story. A full bus of 1 Mbit/s has them in eight seconds.
+/// The most frames kept for the narrative: eight seconds of a full 1 Mbit/s bus.
 const KEPT_FRAMES: usize = 1 << 16;
 
 /// The most blocks that are followed at once. Identifiers of 11 bits have 64.
 const CANDIDATES: usize = 256;
 
-/// How often the blocks without any sign of a node make room for others.
-const WEEDING_INTERVAL: Micros = 1_000_000;
+/// How often the blocks without any sign of a node are evicted.
+const EVICTION_INTERVAL: Micros = 1_000_000;
 
 pub(super) struct BlockSearch {
     pub(super) name: InterfaceName,
@@ -33,7 +33,7 @@ pub(super) struct BlockSearch {
     pub(super) frames: VecDeque<LoggedFrame>,
     all: Stretch,
     candidates: BTreeMap<Identifier, Candidate>,
-    weeded_at: Micros,
+    evicted_at: Micros,
     /// The nodes that have sent health frames.
     reporters: NodeSet,
     /// Whether a board has said why it runs no node.
@@ -49,7 +49,7 @@ impl BlockSearch {
             frames: VecDeque::new(),
             all: Stretch::default(),
             candidates: BTreeMap::new(),
-            weeded_at: 0,
+            evicted_at: 0,
             reporters: NodeSet::EMPTY,
             has_idle_board: false,
         }
@@ -82,14 +82,14 @@ impl BlockSearch {
         Ok(clusters.first().copied().or_else(lone))
     }
 
-    /// Returns the cluster. Mere signs will do if the user or a health frame confirms them.
+    /// Returns the cluster. Weak evidence is enough if the user or a health frame confirms it.
     pub(super) fn result(&self) -> Result<Option<&Candidate>> {
         let is_confirmed =
             |it: &Candidate| self.wanted.is_some() || !it.speakers().intersection(self.reporters).is_empty();
         Ok(self.best()?.filter(|candidate| candidate.is_cluster() || is_confirmed(candidate)))
     }
 
-    /// Says that there is no cluster, and what is there instead.
+    /// Reports that there is no cluster, and what is there instead.
     pub(super) fn failure(&self) -> String {
         let Stretch { frames, errors, .. } = self.all;
         let place = self.wanted.map(|first| format!(" from {first:#X} on")).unwrap_or_default();
@@ -115,8 +115,8 @@ impl BlockSearch {
         if !frame.is_from_bus() || self.wanted.is_some_and(|first| first != block.number) {
             return None;
         }
-        if self.candidates.len() == CANDIDATES && frame.time > self.weeded_at + WEEDING_INTERVAL {
-            self.weeded_at = frame.time;
+        if self.candidates.len() == CANDIDATES && frame.time > self.evicted_at + EVICTION_INTERVAL {
+            self.evicted_at = frame.time;
             self.candidates.retain(|_, candidate| candidate.has_sign());
         }
         if self.candidates.len() == CANDIDATES {

@@ -1,5 +1,5 @@
-//! The frames in which boards tell about themselves: health frames, and the announcements and
-//! reasons of a controller. The engine decodes them.
+//! The frames in which boards report their state: health frames, and a controller's announcements
+//! and reasons. The engine decodes them.
 
 use quoring::parts::controller::ErrorCode;
 pub(super) use quoring::parts::controller::{ServiceFrame, ServiceReason as Reason, WarningKind};

@@ -10,10 +10,10 @@ use super::observer::Observer;
 use super::rules::{LongestPause, Meter};
 use super::words::{listed, moment, span, wrapped};
 
-/// So many commands a second wear a small flash log out within a year.
+/// This many commands a second wear a small flash log out within a year.
 const WEARING_RATE: f64 = 0.1;
 
-/// Fewer commands tell no rate.
+/// Fewer commands give no meaningful rate.
 const COMMANDS_OF_RATE: u64 = 20;
 
 /// Returns the summary for one cluster, up to its findings.

@@ -1,4 +1,4 @@
-//! Times, lists and frames in words.
+//! Text formatting of times, lists and frames.
 
 use std::fmt::{Display, Write};
 

@@ -7,27 +7,27 @@ use crate::common::{Expected, path, quoring, read};
 #[test]
 fn the_story_fits_one_screen_and_each_fault_has_its_sequel() {
     let text = quoring("").text(0);
-    let story = [
+    let narrative = [
         "is elected as the leader",
         "loses power",
-        "leads and drives",
+        "is now active",
         "has power again",
         "is unplugged",
         "switches its output off",
-        "leads and drives",
+        "is now active",
         "is plugged in again",
         "All boards lose power",
         "All boards have power again",
-        "leads and drives",
+        "is now active",
         "blank flash",
-        "has got all commands",
+        "has recovered all commands",
         "Nothing was lost",
         "allocated 0 bytes",
         "no check failed",
         "quoring-timeline.html",
     ];
     let mut rest = text.as_str();
-    for words in story {
+    for words in narrative {
         rest = rest.split_once(words).unwrap_or_else(|| panic!("\"{words}\" is missing or too early:\n{text}")).1;
     }
     assert!(text.lines().count() <= 30, "{text}");

@@ -1,4 +1,4 @@
-//! The simulator as a library: clean runs, planted faults, and applications of users.
+//! The simulator as a library: clean runs, injected bugs, and user applications.
 
 mod check;
 mod front_ends;

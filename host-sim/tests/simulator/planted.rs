@@ -1,15 +1,15 @@
-//! Tests that the checkers find faults that were put into the code on purpose.
+//! Tests that the checkers find injected bugs.
 
 use quoring_core::Planted as Core;
 use quoring_kit::any_seed;
 use quoring_sim::PlantedFault::Core as InCore;
 use quoring_sim::{Checker, FrontEnds, Options, Outputs, PlantedFault, RingSize, WitnessRuns, Workload, run, run_with};
 
-/// How many seeds are tried at most. The rarest fault shows in about one of a thousand, and any
-/// change of the drivers changes in which.
+/// The maximum number of seeds to try. The rarest bug shows in about one of a thousand, and any
+/// driver change alters which.
 const SEEDS: u64 = 20_000;
 
-/// Faults, each with the checkers of which one must find it.
+/// Injected bugs, each with the checkers of which one must find it.
 const FAULTS: &[(PlantedFault, &[Checker])] = &[
     (InCore(Core::VoteTwice), &[Checker::ElectionSafety]),
     (InCore(Core::RespondBeforeDurable), &[Checker::SentIsDurable]),
@@ -51,7 +51,7 @@ const FAULTS: &[(PlantedFault, &[Checker])] = &[
     (InCore(Core::ForgetRecovery), &[Checker::Recovery]),
     (InCore(Core::ConfirmWhileRecovering), &[Checker::SentIsDurable]),
     (InCore(Core::RecoverWithDuplicateId), &[Checker::Recovery]),
-    // Faults of generations.
+    // Generation bugs.
     (InCore(Core::CountOldVote), &[Checker::ElectionSafety]),
     (InCore(Core::CountWithoutSeat), &[Checker::SentIsDurable]),
     (InCore(Core::KeepSeat), &[Checker::ElectionSafety, Checker::Commit]),
@@ -59,18 +59,18 @@ const FAULTS: &[(PlantedFault, &[Checker])] = &[
     // Dead ends.
     (InCore(Core::FillLogWithNoOps), &[Checker::Liveness]),
     (InCore(Core::AbandonSnapshot), &[Checker::Liveness]),
-    // Faults of membership.
+    // Membership bugs.
     (InCore(Core::SkipJoint), &[Checker::LeaderCompleteness, Checker::Commit, Checker::Liveness]),
     (InCore(Core::CommitByNewVoters), &[Checker::Commit]),
     (InCore(Core::ElectByNewVoters), &[Checker::ElectionSafety]),
     (InCore(Core::ChangeTwice), &[Checker::Commit, Checker::LeaderCompleteness, Checker::Liveness]),
     (InCore(Core::KeepTruncatedMembers), &[Checker::Membership]),
-    // Faults of clusters with a witness.
+    // Witness bugs.
     (InCore(Core::CountWitnessWithoutVote), &[Checker::Commit]),
     (InCore(Core::CountWitnessAlone), &[Checker::Commit]),
     (InCore(Core::WitnessVotesForEqualTerm), &[Checker::LeaderCompleteness]),
     (InCore(Core::BlankWitnessVotes), &[Checker::Liveness]),
-    // Faults of sealed links.
+    // Authentication bugs.
     (InCore(Core::NoWindow), &[Checker::Seals]),
     (InCore(Core::KeepsNumber), &[Checker::Seals]),
     (InCore(Core::NoEcho), &[Checker::Seals, Checker::Liveness]),
@@ -79,13 +79,13 @@ const FAULTS: &[(PlantedFault, &[Checker])] = &[
     (InCore(Core::IncarnationNotDurable), &[Checker::Seals]),
     (InCore(Core::HelloAlwaysAnswered), &[Checker::Seals]),
     (InCore(Core::OpensUnsealed), &[Checker::Seals]),
-    // Faults in what clients are told, and a log that has become too small for their commands.
+    // Bugs in what clients are told, and a log that has become too small for their commands.
     (InCore(Core::InheritSession), &[Checker::Sessions]),
     (InCore(Core::RefusalUsesNumber), &[Checker::Sessions]),
     (InCore(Core::RejectStored), &[Checker::Sessions]),
     (InCore(Core::AdmitOwnEntries), &[Checker::Contracts]),
     (InCore(Core::StayBusy), &[Checker::Liveness]),
-    // Faults that leave the output off, or with a marginal board.
+    // Bugs that leave the output off, or with a marginal board.
     (InCore(Core::StayAfterLapse), &[Checker::Liveness]),
     (InCore(Core::ForgetLapses), &[Checker::Liveness]),
     (InCore(Core::PauseForCleanNode), &[Checker::Liveness]),
@@ -95,13 +95,13 @@ const FAULTS: &[(PlantedFault, &[Checker])] = &[
     (InCore(Core::StepDownInErase), &[Checker::Liveness]),
 ];
 
-/// Faults that show only if a node loses the only copy of some entries, or if the witness is
+/// Bugs that show only if a node loses the only copy of some entries, or if the witness is
 /// replaced between two late messages. The simulator avoids the first. The explorer and the model
 /// find all of them.
 const OF_LOST_COPIES: [Core; 4] =
     [Core::AdoptUnconfirmed, Core::RecoverWithoutWitness, Core::RecoverWithoutVotedNode, Core::KeepLostWitness];
 
-/// Faults that are too rare for a few hundred seeds. Models and scenarios with denser schedules
+/// Bugs that are too rare for a few hundred seeds. Models and scenarios with denser schedules
 /// must find them: `output_lease.rs` and `lost_log.rs` in `tests/suite/raft` have one for each
 /// fault of leases and recovery.
 const TOO_RARE: [Core; 11] = [

@@ -20,7 +20,7 @@ const UPDATE: Duration = Duration::from_millis(250);
 
 const HELP: &str = "kill ID, start ID, quit; put KEY VALUE, get KEY, delete KEY, add KEY NUMBER, status";
 
-/// The process of a node. It ends with this value, at once, as after a loss of power.
+/// The process of a node. Dropping this value kills it, like a power loss.
 struct NodeProcess(Child);
 
 /// Runs all nodes until standard input ends or the user quits.

@@ -13,7 +13,7 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 /// The most bytes that are read at once.
 const PIECE: usize = 64 * 1024;
 
-/// After this time without input, or without a cluster, the user is told so.
+/// After this time without input, or without a cluster, a hint is printed.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 pub(super) struct LogInput {
@@ -66,7 +66,7 @@ impl LogInput {
         Ok(if piece.is_empty() { Arrival::End } else { Arrival::Bytes(piece) })
     }
 
-    /// Says once that the search for a cluster takes unusually long.
+    /// Reports once that the search for a cluster takes unusually long.
     pub(super) fn hint_of_search(&mut self) {
         if self.hint_at.take_if(|time| Instant::now() >= *time).is_some() {
             self.without_progress(|| eprintln!("Frames arrive, but none of a cluster so far. Ctrl-C tells more."));

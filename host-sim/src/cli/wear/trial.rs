@@ -1,7 +1,7 @@
 //! Writes commands to a real log on simulated flash, and counts what that costs.
 //!
 //! A log of few pages is often short of a free one, and then copies entries to a new page. How
-//! often depends on the moments of the snapshots, and no formula tells it.
+//! often depends on the timing of snapshots, which no formula captures.
 
 use anyhow::{Result, anyhow};
 use embassy_futures::block_on;

@@ -1,5 +1,5 @@
-//! The boards that have had one node id. Each generation is another voter, and only the board of
-//! the newest one has a log that counts.
+//! The boards that have had one node id. Each generation is a distinct voter, and only the newest
+//! one's log counts. A *seat* is a board's right to count as the voter with its id.
 
 use quoring_core::{Members, NodeId, Term};
 use quoring_ring::Records;
@@ -56,7 +56,7 @@ impl Checkers {
     }
 
     /// Whether the cluster is safe if this board returns: it has lost its seat, or no other board
-    /// has had it. A cluster without a first entry or without generations promises nothing.
+    /// has had it. A cluster without a first entry or without generations gives no guarantee.
     pub(crate) fn may_return(&self, node: usize, board: &RemovedBoard) -> bool {
         let is_last_holder = self.has_generations && self.commit.last() > 0 && board.seats == self.seats(node);
         self.is_outdated(node, board.generation) || is_last_holder
@@ -81,7 +81,7 @@ impl Checkers {
         self.nodes[node].returned_at = Some(self.seats(node));
     }
 
-    /// The blank board of the node gets these records in the factory. It has no seat by that: the
+    /// The blank board of the node gets these records in the factory. That gives it no seat: the
     /// log of its predecessor counts until it has recovered.
     pub(crate) fn on_spare_prepared(&mut self, node: usize, records: &[u8]) {
         let log = &mut self.logs.each[node];

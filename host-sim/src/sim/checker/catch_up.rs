@@ -1,5 +1,5 @@
-//! Progress of a slow follower: a leader does not give up one snapshot after the other while the
-//! follower takes them. Under load, the follower would never catch up.
+//! Progress of a slow follower: a leader must not abandon one snapshot transfer after another while
+//! they advance. Under load, the follower would never catch up.
 
 use std::collections::HashMap;
 
@@ -9,7 +9,7 @@ use quoring_core::{LogIndex, NodeId, Term};
 use super::CheckResult;
 use crate::sim::node::ELECTION_TIMEOUT;
 
-/// A leader may have begun to save the next snapshot before a transfer, but not again and again.
+/// A leader may have begun to save the next snapshot before a transfer, but not repeatedly.
 const MAX_ABANDONED: u32 = 2;
 
 /// The newest transfer to each node in each term.
@@ -21,9 +21,9 @@ struct Transfer {
     last: LogIndex,
     offset: u64,
     pipeline: u32,
-    /// When the leader last went on to a later chunk; `None` before that, and after the last one.
+    /// When the leader last advanced to a later chunk; `None` before that, and after the last one.
     advanced_at: Option<u64>,
-    /// The number of transfers in a row before this one that the leader gave up as they advanced.
+    /// The number of consecutive earlier transfers that the leader abandoned while they advanced.
     abandoned: u32,
 }
 

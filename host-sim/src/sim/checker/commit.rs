@@ -98,7 +98,7 @@ impl CommitChecker {
         require!(status.role != Role::Leader || is_safe, "the leader of term {term} {what}")
     }
 
-    /// Takes the entries of this log up to `committed` as committed in `term`.
+    /// Marks the entries of this log up to `committed` as committed in `term`.
     pub(super) fn add_entries(&mut self, log: &DurableLog, committed: u64, term: u32) {
         for (index, entry) in (self.last() + 1..=committed).map_while(|index| Some((index, log.get(index)?))) {
             if matches!(entry.kind, Kind::Command | Kind::Session | Kind::Stream) {

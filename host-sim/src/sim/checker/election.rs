@@ -1,6 +1,6 @@
 //! Election safety (Raft section 5.2): a term has at most one leader, a quorum has voted for it,
-//! and a voter votes at most once in a term. This holds over restarts, and even if the node loses
-//! its medium. Only a new generation is another voter.
+//! and a voter votes at most once in a term. This holds across restarts, and even if the node loses
+//! its medium. Only a new generation is a distinct voter.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -27,7 +27,7 @@ pub(crate) struct ElectionChecker {
     /// The last of them that the present board of each node has stored: term and candidate. It
     /// stays in the board's records when that gets its seat.
     stored_seatless: HashMap<usize, (u32, usize)>,
-    /// The witness, whose response a half of the voters does not need.
+    /// The witness, whose response is not needed if half of the voters agree.
     pub(super) excused: NodeSet,
     /// The nodes whose last recovery request asked for a seat. The votes of others count fully.
     asking: NodeSet,

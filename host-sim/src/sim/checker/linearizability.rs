@@ -1,6 +1,6 @@
-//! Linearizability (Herlihy and Wing). The log gives the order: a command takes effect at its
-//! index, and a read after the last entry of the state that it saw. The checker needs no search. It
-//! checks that this order agrees with real time, and every response with a simple model.
+//! The linearizability checker (Herlihy and Wing). The log gives the order: a command takes effect
+//! at its index, and a read after the last entry of the state that it saw. The checker needs no
+//! search. It checks that this order agrees with real time, and every response with a simple model.
 
 use std::collections::{BTreeMap, HashMap};
 

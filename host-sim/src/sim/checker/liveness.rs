@@ -33,15 +33,15 @@ impl Wait {
         Some(Self { since: wait.filter(goes_on).map_or(now, |wait| wait.since), guarantee })
     }
 
-    /// Returns the wait for the output, which is off from `dark_from` on. `active` is the guarantee
+    /// Returns the wait for the output, which is off from `off_from` on. `active` is the guarantee
     /// for the last active node if it is in the core, and `failover` the one for any node.
     pub(crate) fn for_output(
         wait: Option<Self>,
         (active, failover): (Option<Guarantee>, Option<Guarantee>),
-        dark_from: Micros,
+        off_from: Micros,
         now: Micros,
     ) -> Option<Self> {
-        if now < dark_from {
+        if now < off_from {
             return Self::update(None, active.or(failover), now);
         }
         // Within a gap, the bound only grows. A node that joins the core then is not active.
@@ -50,7 +50,7 @@ impl Wait {
             has_whole_core && failover.is_none_or(|failover| wait.guarantee.bound < failover.bound)
         });
         let active = same_node.map(|(wait, it)| Guarantee { bound: it.bound.max(wait.guarantee.bound), ..it });
-        Self::update(wait, active.or(failover), now).map(|wait| Self { since: wait.since.max(dark_from), ..wait })
+        Self::update(wait, active.or(failover), now).map(|wait| Self { since: wait.since.max(off_from), ..wait })
     }
 
     pub(crate) const fn is_overdue(&self, now: Micros) -> bool {

@@ -209,7 +209,7 @@ pub(crate) struct DurableLogs {
     /// For each node, the logs that it lost while it was recovering. It may have reported entries
     /// of them, which half of the voters can commit.
     lost_copies: Vec<Vec<DurableLog>>,
-    /// The witness, whose response a half of the voters does not need.
+    /// The witness, whose response is not needed if half of the voters agree.
     pub(super) excused: NodeSet,
     /// The witness, and the node whose log it acknowledges.
     pub(super) witness: Option<(NodeId, NodeId)>,

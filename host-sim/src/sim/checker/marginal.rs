@@ -19,7 +19,7 @@ pub(crate) struct MarginalBoards {
     failures: u32,
     /// How often a healthy board has taken over after a failure, and when it last did.
     failovers: (u32, Micros),
-    /// How many failures another board has missed, and so does not hold against the preferred one.
+    /// How many failures another board has missed, and so does not count against the preferred one.
     unseen_failures: u32,
 }
 

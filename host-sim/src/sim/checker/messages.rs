@@ -1,6 +1,6 @@
 //! The contents of messages: a node may claim only what is durable on its own medium at that
-//! moment. Otherwise a loss of power would take back what others have relied on. Nor may it send a
-//! wrong commit index.
+//! moment. Otherwise a power loss would undo what others have relied on. Nor may it send a wrong
+//! commit index.
 
 // E2, E3, L4
 
@@ -40,7 +40,7 @@ impl Pipelines {
         };
     }
 
-    /// Returns whether this is an acknowledgement that says that its sender has no seat.
+    /// Returns whether this is an acknowledgment from a sender without a seat.
     pub(super) fn is_seatless(&self, decoded: &Frame<'_>) -> bool {
         const NO_SEAT: u32 = 0xFF << 24;
         matches!(decoded.message, Message::AppendResponse(it) if self.0.contains(&(decoded.term, it.pipeline ^ NO_SEAT)))
@@ -48,7 +48,7 @@ impl Pipelines {
 }
 
 /// Returns whether the message may be from before its sender had more than this term and last
-/// index. A finished message can wait for its link while the node goes on.
+/// index. A finished message can wait for its link while the node continues.
 pub(super) const fn may_precede(decoded: &Frame<'_>, (term, last): (u32, u64)) -> bool {
     let claims_more = matches!(decoded.message, Message::AppendResponse(response) if response.matched.0 > last);
     decoded.term.0 <= term && !claims_more

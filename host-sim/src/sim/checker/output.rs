@@ -11,7 +11,7 @@ pub(crate) struct OutputChecker {
     /// The node that has driven last.
     holder: Option<Holder>,
     /// When its output goes off, or has gone off.
-    pub(crate) dark_from: Micros,
+    pub(crate) off_from: Micros,
     pub(crate) marginal: Option<MarginalBoards>,
 }
 
@@ -19,12 +19,12 @@ pub(crate) struct OutputChecker {
 struct Holder {
     node: usize,
     token: Term,
-    /// When it began to drive with this token.
+    /// When it began to drive with this fencing token.
     since: Micros,
 }
 
 impl OutputChecker {
-    /// Returns for how long the node has been the holder, if it drives now.
+    /// Returns how long the node has been active, if it drives now.
     pub(crate) fn has_driven(&self, node: usize, now: Micros) -> Option<Micros> {
         self.holder.filter(|holder| holder.node == node && self.is_driven(now)).map(|holder| now - holder.since)
     }
@@ -35,12 +35,12 @@ impl OutputChecker {
     }
 
     pub(crate) const fn is_driven(&self, now: Micros) -> bool {
-        now < self.dark_from
+        now < self.off_from
     }
 
     /// The node drives the output from now until `end`.
     pub(crate) fn check_token(&mut self, node: usize, token: Term, now: Micros, end: Micros) -> CheckResult {
-        self.dark_from = end;
+        self.off_from = end;
         let Some(before) = self.holder.filter(|holder| (holder.node, holder.token) != (node, token)) else {
             self.holder.get_or_insert(Holder { node, token, since: now });
             return Ok(());
@@ -53,11 +53,11 @@ impl OutputChecker {
     /// The node does not drive the output.
     pub(crate) fn on_output_off(&mut self, node: usize, now: Micros) {
         if self.has_driven(node, now).is_some() {
-            self.dark_from = now;
+            self.off_from = now;
         }
     }
 
-    /// Checks that the node may take the output from the holder. Call it before `check_token`.
+    /// Checks that the node may replace the active node. Call it before `check_token`.
     pub(crate) fn check_successor(&mut self, node: usize, now: Micros) -> CheckResult {
         let (Some(holder), Some(marginal)) = (self.holder, &mut self.marginal) else { return Ok(()) };
         marginal.check_successor(holder.node, node, now)
@@ -83,8 +83,8 @@ mod tests {
         let mut output = OutputChecker::default();
         output.check_token(0, Term(1), 110, 200).unwrap();
         output.on_output_off(1, 140);
-        assert_eq!(output.dark_from, 200);
+        assert_eq!(output.off_from, 200);
         output.on_output_off(0, 150);
-        assert_eq!(output.dark_from, 150);
+        assert_eq!(output.off_from, 150);
     }
 }

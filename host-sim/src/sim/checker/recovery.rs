@@ -1,4 +1,4 @@
-//! Recovery: after a loss of power, a store finds everything that it had acknowledged, in order. It
+//! Recovery: after a power loss, a store finds everything that it had acknowledged, in order. It
 //! may also find some records of the batch that was being written, and the snapshot that was being
 //! finished, and nothing else.
 

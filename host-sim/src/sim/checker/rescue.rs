@@ -1,6 +1,6 @@
 //! A rescue adds one entry with the new voters to the survivor's log, and changes nothing else. Its
-//! term is above all in which the old cluster has had a leader, so that the token of the lease
-//! rises.
+//! term is above all in which the old cluster has had a leader, so that the fencing token
+//! increases.
 
 use quoring_core::{Members, NodeSet};
 
@@ -31,8 +31,8 @@ impl Checkers {
         self.logs.append_entry(survivor, self.rescue_index, entry)?;
         self.logs.append_vote(survivor, term, VOTER, found.incarnation);
 
-        // Each later leader has the survivor's whole log. The old logs count for nothing now, and
-        // neither do generations that only they have named.
+        // Each later leader has the survivor's whole log. The old logs no longer count, and neither
+        // do generations that only they have named.
         self.commit.add_entries(&self.logs[survivor], self.rescue_index, term);
         self.logs.forget_lost_logs();
         let generations = self.logs[survivor].generations(&self.commit);

@@ -1,5 +1,5 @@
 //! Sessions (Raft section 8): a command of a session takes effect once, and every response to it is
-//! the same. A simple model of the session table applies the committed entries. It tells which
+//! the same. A simple model of the session table applies the committed entries. It determines which
 //! commands the application may get, and when a session expires.
 
 // C11
@@ -53,7 +53,7 @@ impl SessionChecker {
     /// Updates the table. Returns whether the application gets the request.
     fn apply(&mut self, index: u64, RequestId { client, sequence, session }: RequestId) -> bool {
         if sequence == 0 && session > 0 {
-            // This request opens a session, and says how many sessions the cluster keeps.
+            // This request opens a session, and specifies how many sessions the cluster keeps.
             self.open.entry(client).or_insert(OpenSession { opened: index as u32, used: 0, last: 0 }).used = index;
             while self.open.len() > session as usize {
                 let oldest = self.open.values().map(|open| open.used).min();

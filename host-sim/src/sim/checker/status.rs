@@ -1,8 +1,8 @@
 //! The status of a node.
 //!
 //! Its watermarks are the term, the last, durable, committed and applied index, the snapshot, and
-//! the positions of its ring. They never go back while the node runs, and keep their order. After a
-//! restart they continue from what is durable.
+//! the positions of its ring. They never decrease while the node runs, and keep their order. After
+//! a restart they continue from what is durable.
 
 // P4, P5
 

@@ -9,7 +9,7 @@ use super::CheckResult;
 use crate::sim::node::Proviso;
 use crate::sim::world::Micros;
 
-/// A plain node, and the number of its start.
+/// A polled node, and the number of its start.
 type Sender = (usize, u64);
 
 #[derive(Default)]
@@ -22,7 +22,7 @@ pub(crate) struct SubmissionChecker {
     last_applied: HashMap<Sender, u64>,
     /// When the log of the leader of each term first ended with each index.
     appended_at: BTreeMap<(Term, LogIndex), Micros>,
-    /// The latest time at which a clock stands still.
+    /// The latest time at which a clock is stopped.
     pub(crate) clocks_run_from: Micros,
 }
 
@@ -55,8 +55,8 @@ impl SubmissionChecker {
         submission.term = if let Some(Proviso::InTerm(term)) = proviso { Some(term) } else { None };
     }
 
-    /// A plain node has taken the submission. If the node keeps the order, it must not take effect
-    /// after a later one.
+    /// A polled node has accepted the submission. If the node keeps the order, it must not take
+    /// effect after a later one.
     pub(crate) fn on_queued(&mut self, ticket: u32, sender: Sender, keeps_order: bool) {
         self.queued += 1;
         let submission = &mut self.each[ticket as usize];
@@ -83,7 +83,7 @@ impl SubmissionChecker {
         require!(!submission.is_refused, "{what}, although it was refused")?;
         let term = submission.term.unwrap_or(entry.term);
         require!(term == entry.term, "{what} of term {}, although it was bound to term {term}", entry.term)?;
-        // Known limit: "A clock that stands still" extends a deadline.
+        // Known limit: "A stopped clock" extends a deadline.
         let period = submission.period.filter(|&(called, _)| called >= self.clocks_run_from);
         let appended = self.appended_at.range((term, entry.index)..=(term, LogIndex(u64::MAX))).next();
         if let Some(((_, deadline), (_, &time))) = period.zip(appended) {

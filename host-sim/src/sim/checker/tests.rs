@@ -1,4 +1,4 @@
-//! Tests of the checkers of Raft: each passes what is right, and finds what is wrong.
+//! Tests of the Raft checkers: each accepts correct behavior, and detects violations.
 
 use quoring_core::wire::{AppendResponse, Envelope, VoteRequest, VoteResponse, WitnessRequest};
 use quoring_core::{Fingerprint, Generations, LogIndex, NodeSet, Role, Term, WitnessRecord, WitnessVote};

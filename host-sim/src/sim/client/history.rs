@@ -1,5 +1,4 @@
-//! The history of all client operations, as JSON lines for an independent checker of
-//! linearizability.
+//! The history of all client operations, as JSON lines for an independent linearizability checker.
 //!
 //! ```text
 //!   {"client":3,"key":1,"op":"put","time":1200,"type":"invoke","value":2}
@@ -77,7 +76,7 @@ impl HistoryWriter {
         process
     }
 
-    /// Writes a line. Errors are ignored: the simulation goes on if the reader has closed its end.
+    /// Writes a line. Errors are ignored, because the reader may have closed its end.
     fn write(&mut self, now: Micros, kind: &str, line: &mut Value) {
         (line["type"], line["time"]) = (kind.into(), now.into());
         self.sink.iter_mut().for_each(|sink| drop(writeln!(sink, "{line}")));

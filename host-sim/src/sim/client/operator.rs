@@ -1,8 +1,8 @@
 //! The operator, who changes the members of the cluster.
 //!
-//! The operator asks the leader for certain members, again after each change of leadership, until
-//! they are in force, and sometimes gives up half-way to ask for others. After the faults have
-//! ended, there is a last change, which must be complete before the run ends.
+//! The operator requests a membership from the leader, again after each leader change, until it is
+//! in force. Sometimes it gives up halfway and requests another. After the faults, a last change
+//! must complete before the run ends.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -93,7 +93,7 @@ impl Operator {
         if self.open_transfers.is_empty() { self.transferred_at } else { now }
     }
 
-    /// The faults have ended: begins the last change. `all` says whether all nodes must vote after
+    /// The faults have ended: begins the last change. `all` is whether all nodes must vote after
     /// it. They also do if the nodes `lost` would be a majority.
     pub(crate) fn finish(&mut self, world: &World, all: bool, lost: NodeSet) {
         if !self.is_done {

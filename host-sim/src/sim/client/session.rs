@@ -70,8 +70,8 @@ impl Client {
         let invalid_command = self.draw_invalid_command();
         self.session.is_invalid = invalid_command.is_some();
         let command = invalid_command.unwrap_or_else(|| Rc::clone(&self.window[position].command));
-        // A plain node cannot resume the session. The client repeats the command there with another
-        // ticket, so the application must recognize it.
+        // A polled node cannot resume the session. The client repeats the command there with
+        // another ticket, so the application must recognize it.
         let route = if self.world.variant.has_plain_nodes() { Route::Ticket } else { Route::Session };
         Command::with_route(&command, route(self.world.new_ticket())).into()
     }
@@ -125,7 +125,7 @@ impl Client {
     }
 
     /// Handles the refusal of the current command, which must then never take effect. The client
-    /// may go on at node `other`.
+    /// may continue at node `other`.
     ///
     /// Only a refusal that the client still waits for promises that. A call that it has given up
     /// may run late on an old `Session`, which knows nothing of the resumed one.
@@ -139,7 +139,7 @@ impl Client {
         }
     }
 
-    /// Handles the response to the command at this position. The client may go on at node `other`.
+    /// Handles the response to the command at this position. The client may move to node `other`.
     fn receive_reply(&mut self, position: usize, reply: Option<Reply>, other: usize) -> Verdict {
         let (sequence, elections) = (self.window[position].sequence, self.window[position].elections);
         let (world, id, session) = (&self.world, self.id, &mut self.session);

@@ -1,6 +1,6 @@
-//! Clients of plain nodes, which have neither proposals, streams nor sessions to resume.
+//! Clients of polled nodes, which have neither proposals, streams nor sessions to resume.
 //!
-//! A client that meets a plain node submits its commands there, and returns to its usual way when
+//! A client that meets a polled node submits its commands there, and returns to its usual mode when
 //! it meets an asynchronous one. The application recognizes the commands that it has applied.
 
 use super::{Client, ClientKind, ClientSession, Verdict};
@@ -8,7 +8,7 @@ use crate::sim::node::{RequestBody, Response, SubmitMode};
 use crate::sim::world::Micros;
 
 impl Client {
-    /// Goes on in the way that this node serves, and sends all open commands again.
+    /// Switches to the mode that this node supports, and resends all open commands.
     pub(super) fn change_front_end(&mut self, node: usize) -> Verdict {
         self.close_stream();
         self.repeat_sent(Micros::MAX);
@@ -18,8 +18,8 @@ impl Client {
         Verdict::Again(0)
     }
 
-    /// Whether the command at this position may be sent. A plain node takes a round trip for each
-    /// command, so many that are out of order would use up its time.
+    /// Whether the command at this position may be sent. A polled node takes a round trip for each
+    /// command, so a flood of out-of-order commands would use up its time.
     pub(super) fn may_submit(&self, position: usize) -> bool {
         position == 0 || position == 1 && self.window[position].attempts == 0
     }

@@ -1,6 +1,6 @@
-//! Faults of boards: blank replacements, old boards that return, media that are rolled back to an
-//! earlier state, wrong configurations, duplicate ids, worn pages and rescues. And updates of
-//! their firmware, which knows new commands.
+//! Board faults: blank replacements, old boards that return, media that are rolled back to an
+//! earlier state, wrong configurations, duplicate ids, worn pages and rescues. Also firmware
+//! updates, which add new commands.
 
 use super::{Injection, MILLISECOND, SECOND};
 use crate::FaultSet;

@@ -32,13 +32,13 @@ named_enum! {
         Crashes = "crashes",
         /// All nodes lost power at once.
         PowerLosses = "power_losses",
-        /// A loss of power interrupted a write.
+        /// A power loss interrupted a write.
         TornWrites = "torn_writes",
-        /// A loss of power prevented a whole write.
+        /// A power loss prevented a whole write.
         LostWrites = "lost_writes",
         /// An operation had to wait for a store that hung.
         StoreStalls = "store_stalls",
-        /// An operation met a store that was at least ten times slower than normal.
+        /// An operation ran on a store that was at least ten times slower than normal.
         StoreSlowdowns = "store_slowdowns",
         /// The store failed, and the node stopped until it was started again.
         StoreFailures = "store_failures",
@@ -82,14 +82,14 @@ named_enum! {
         FirmwareUpdates = "firmware_updates",
         /// A node that became a member again stopped, because its firmware was too old.
         OldFirmware = "old_firmware",
-        /// A client cancelled a request that waited for its response.
+        /// A client canceled a request that waited for its response.
         Cancelled = "cancelled",
     }
     pub const ALL: [Self; 39];
 }
 
 named_enum! {
-    /// A further kind of fault. [`Fault`] is exhaustive, so new kinds are added here.
+    /// An additional kind of fault. [`Fault`] is exhaustive, so new kinds are added here.
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
     #[repr(usize)]
     #[non_exhaustive]
@@ -100,15 +100,15 @@ named_enum! {
         OldWitnesses = "old_witnesses",
         /// A command made a node reset.
         FaultingCommands = "faulting_commands",
-        /// A node in a reset loop started, to be reset soon.
+        /// A node in a reset loop started, and will soon be reset.
         LoopResets = "loop_resets",
         /// A message waited for a slow link, or was lost in its queue.
         SlowFrames = "slow_frames",
-        /// The control loop of a node said for a while that it was not fit.
+        /// A node's control loop temporarily reported it as unhealthy (not fit).
         UnfitNodes = "unfit_nodes",
         /// A command expired before a leader had accepted it.
         ExpiredCommands = "expired_commands",
-        /// A client took a command back.
+        /// A client withdrew a command.
         WithdrawnCommands = "withdrawn_commands",
         /// A leader refused a command that was bound to an earlier term.
         EndedTerms = "ended_terms",
@@ -116,7 +116,7 @@ named_enum! {
         PreparedSpares = "prepared_spares",
         /// A page of a log wore out.
         WornPages = "worn_pages",
-        /// A node started with a longer election timeout than the usual one.
+        /// A node started with a longer election timeout than the default.
         LongerTimeouts = "longer_timeouts",
         /// A node of a minority stayed off for seconds, between two fault storms.
         DeadNodes = "dead_nodes",
@@ -155,7 +155,7 @@ named_enum! {
         ItemsForwarded = "items_forwarded",
         /// A client opened a session.
         SessionsOpened = "sessions_opened",
-        /// A client was told that its session has expired.
+        /// A client was told that its session had expired.
         SessionsExpired = "sessions_expired",
         /// A session command was repeated under another leader, and answered.
         SessionRetries = "session_retries",
@@ -165,13 +165,13 @@ named_enum! {
         ReadsAtLeader = "reads_at_leader",
         /// A client read on another node.
         ReadsAtFollower = "reads_at_follower",
-        /// A client read on a leader with a lease, without a round to a quorum.
+        /// A client read on a leader with a lease, without a quorum round trip.
         LeaseReads = "lease_reads",
         /// Another leader committed an entry after the last one had failed, in the promised time.
         Failovers = "failovers",
         /// A leader transferred its leadership.
         Transfers = "transfers",
-        /// The members of the cluster were changed as the operator wanted.
+        /// A membership change that the operator requested was completed.
         MemberChanges = "member_changes",
         /// A node rejected a forbidden command.
         Rejected = "rejected",
@@ -198,8 +198,8 @@ named_enum! {
         /// The healthy majority needs the witness, which has voted for a faulty node. Only that
         /// node is known to have all committed entries.
         WitnessVote = "witness_vote",
-        /// A node that loses many messages has voted for the leader, whose lease then ends before
-        /// the witness has voted, too. The leader first checks its own receiver with the witness.
+        /// A lossy node has voted for the leader, whose lease then ends before the witness has also
+        /// voted. The leader first checks its own receiver against the witness.
         LateWitness = "late_witness",
         /// A faulty node has granted its pre-vote, but its vote is late or lost. The candidate asks
         /// the witness only after half an election timeout, or the election is repeated.
@@ -212,17 +212,17 @@ named_enum! {
         /// The leader loses many messages, but not enough for a timeout. It cannot tell that from
         /// noise on all links, where another leader would do no better.
         LossyLeader = "lossy_leader",
-        /// A node that loses many messages has won a pre-vote or an election, or was handed the
-        /// output. Its voters cannot foresee that.
+        /// A lossy node has won a pre-vote or an election, or was handed the output. Its voters
+        /// cannot foresee that.
         LossySuccessor = "lossy_successor",
-        /// An unfit leader has failed early in several terms in a row, and the fit nodes have lost
-        /// the output lately, too. It pauses as if all had the same fault.
+        /// A leader that is not fit has failed early in several consecutive terms, and the fit
+        /// nodes have recently lost the output, too. It pauses, assuming a common-cause fault.
         RepeatedLapses = "repeated_lapses",
         /// A faulty node has won an election, or was handed the output, and has lost power before
         /// it could drive. That is a second failure, which no node can foresee.
         CrashedSuccessor = "crashed_successor",
         /// A large cluster has only a bare majority, so a candidate needs all its pre-votes. The
-        /// nodes keep reserving them for different ones.
+        /// nodes keep reserving them for different candidates.
         BareMajority = "bare_majority",
     }
     const ALL: [Self; 10];
@@ -281,7 +281,7 @@ impl Counts {
         self.faults[fault as usize]
     }
 
-    /// Returns how often a further kind of fault took effect.
+    /// Returns how often an additional kind of fault took effect.
     pub const fn further(&self, fault: FurtherFault) -> u64 {
         self.further[fault as usize]
     }
@@ -301,7 +301,7 @@ impl Counts {
         self.liveness
     }
 
-    /// Returns the number of all faults. Of the messages that a partition stopped, one counts.
+    /// Returns the number of all faults. A partition counts once, however many messages it stopped.
     pub fn total(&self) -> u64 {
         self.faults.iter().chain(&self.further).sum::<u64>() - self.fault(Fault::PartitionDrops)
     }

@@ -1,5 +1,5 @@
-//! Faults that last for seconds, and may lead a cluster into a state without a way out: boards that
-//! reset again and again, a command that makes each of them reset, and a slow link.
+//! Faults that last for seconds, and may leave a cluster permanently stuck: reset loops, a command
+//! that resets every board, and a slow link.
 
 use super::{Injection, MILLISECOND, SECOND};
 use crate::FaultSet;

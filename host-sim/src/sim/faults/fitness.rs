@@ -1,14 +1,14 @@
-//! Control loops whose checks fail for a while, on some nodes or on all.
+//! Control loops whose health checks fail for a while, on some nodes or on all.
 
 use super::{Injection, MILLISECOND, SECOND};
 use crate::FaultSet;
 use crate::sim::prng::Prng;
 use crate::sim::world::Micros;
 
-/// The unfit nodes of one run.
+/// The health check failures of one run.
 pub(super) struct UnfitNodes {
     nodes: usize,
-    /// The epochs, per million, in which each node becomes unfit.
+    /// The epochs, per million, in which each node's health checks fail.
     rate: u32,
     prng: Prng,
 }

@@ -39,7 +39,7 @@ pub(crate) enum Injection {
     ShortLink { span: Micros },
     /// The node is off the link for a while.
     Unplug { span: Micros },
-    /// The control loop says for a while that the node is not fit.
+    /// The control loop temporarily reports the node as not fit.
     MakeUnfit { span: Micros },
     /// The leader is told to transfer leadership. If there is none, another node refuses.
     TransferLeadership { to: Option<usize> },
@@ -77,7 +77,7 @@ impl Injection {
             || matches!(self, Self::RollBackMedium { .. } | Self::AddDuplicateId { .. })
     }
 
-    /// Whether the fault makes no sense for a witness, which has no clock and no log.
+    /// Whether the fault does not apply to a witness, which has no clock and no log.
     pub(crate) const fn spares_witness(self) -> bool {
         matches!(self, Self::StopClock { .. } | Self::ChangeClockRate { .. } | Self::TransferLeadership { .. })
             || matches!(self, Self::BackUpMedium { .. } | Self::RollBackMedium { .. })

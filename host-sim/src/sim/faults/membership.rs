@@ -1,4 +1,4 @@
-//! Changes of the members of the cluster, which an operator asks for.
+//! Membership changes, which an operator requests.
 
 use quoring::{Members, NodeSet};
 

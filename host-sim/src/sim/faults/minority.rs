@@ -60,7 +60,7 @@ impl StormSchedule {
     }
 }
 
-/// What is wrong with the nodes of a minority.
+/// The fault that the nodes of a minority have.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum MinorityFault {
     /// They receive nothing.
@@ -71,13 +71,13 @@ pub(crate) enum MinorityFault {
     Cut,
     /// They lose a part of the messages that they send, receive, or both.
     Lossy,
-    /// Their links come and go.
+    /// Their links go up and down.
     Flapping,
     /// They have no power.
     Dead,
-    /// They reset again and again.
+    /// They reset repeatedly.
     Resetting,
-    /// Their tasks do not run, once or again and again.
+    /// Their tasks do not run, once or repeatedly.
     Paused,
     /// Their stores are slow.
     Slow,

@@ -6,7 +6,7 @@ use crate::sim::world::Micros;
 const SCENE_LENGTH: Micros = 1_500 * MILLISECOND;
 const OUTAGE: Micros = 700 * MILLISECOND;
 
-/// What goes wrong at the beginning of an epoch.
+/// The fault at the start of an epoch.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Scene {
     Calm,

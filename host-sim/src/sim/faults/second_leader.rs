@@ -1,5 +1,5 @@
 //! Attempts to elect a second leader while the first one still relies on its lease. Each attempt
-//! takes three epochs:
+//! lasts three epochs:
 //!
 //! 1. Clients do not write, so that all logs become equal.
 //! 2. A minority, the rivals, does not receive the leader's messages, and asks for votes

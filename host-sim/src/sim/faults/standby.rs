@@ -1,8 +1,8 @@
-//! Hot standby: marginal boards, trouble of the whole link, and routine work that must not switch
+//! Hot standby: marginal boards, outages of the whole link, and routine work that must not switch
 //! the output off.
 //!
-//! Half of the runs with a marginal board are *calm*, and so are all with other trouble: they have
-//! no fault storms, so that the trouble meets a cluster that is otherwise healthy.
+//! Half of the runs with a marginal board are *calm*, and so are all with another disturbance: they
+//! have no fault storms, so that the disturbance hits an otherwise healthy cluster.
 
 use quoring::NodeSet;
 
@@ -18,21 +18,21 @@ type Schedule = (Micros, Vec<(Micros, usize, Injection)>);
 /// The part of a run's faults that is about the output.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StandbyPlan {
-    pub(crate) trouble: Trouble,
+    pub(crate) disturbance: Disturbance,
     pub(crate) is_calm: bool,
-    /// Whether the boards renew their fitness deadlines.
+    /// Whether the boards renew their health deadlines.
     pub(crate) has_control_loops: bool,
     /// The node that all nodes prefer as their leader.
     pub(crate) preferred: Option<usize>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Trouble {
+pub(crate) enum Disturbance {
     /// An operator changes the members, and keeps the leader among the voters.
     Changes,
     /// Stores erase in the background, for longer than the election timeout.
     Erases,
-    /// All boards lose the link at once, again and again. In between, the holder loses power.
+    /// All boards lose the link at once, repeatedly. In between, the active node loses power.
     Outages,
     /// These boards have a defect. At least one voter with a log is healthy.
     Marginal(NodeSet, Defect),
@@ -43,7 +43,7 @@ pub(crate) enum Trouble {
 pub(crate) enum Defect {
     /// Its sensor fails for a moment in each period.
     Flickers { period: Micros },
-    /// When it has driven for some time, it is unfit for a while.
+    /// When it has driven for some time, its health checks fail for a while.
     Overheats { after: Micros, span: Micros },
     /// When it has driven for some time, it resets.
     BrownsOut { after: Micros },
@@ -61,11 +61,11 @@ impl StandbyPlan {
         }
         let is_calm = prng.below(2) == 0;
         let witness = choose_witness(options);
-        let mut plan = Self { trouble: Trouble::Changes, is_calm, has_control_loops: true, preferred: None };
+        let mut plan = Self { disturbance: Disturbance::Changes, is_calm, has_control_loops: true, preferred: None };
         if is_calm && prng.below(5) < 2 {
             // Routine changes keep no witness. An erase that delays a renewal is a known limit.
-            let troubles = [Trouble::Outages, Trouble::Changes, Trouble::Erases];
-            plan.trouble = troubles[prng.below(if witness.is_some() { 1 } else { 3 }) as usize];
+            let disturbances = [Disturbance::Outages, Disturbance::Changes, Disturbance::Erases];
+            plan.disturbance = disturbances[prng.below(if witness.is_some() { 1 } else { 3 }) as usize];
             plan.has_control_loops = prng.below(2) == 0;
             return Some(plan);
         }
@@ -79,24 +79,24 @@ impl StandbyPlan {
         let place = prng.below(with_log.len() as u64) as usize;
         let first = with_log[place];
         let boards = with_log.iter().cycle().skip(place).take(count).map(|&node| id_of(node)).collect();
-        plan.trouble = Trouble::Marginal(boards, defect);
+        plan.disturbance = Disturbance::Marginal(boards, defect);
         plan.has_control_loops = defect.needs_control_loop() || prng.below(2) == 0;
         plan.preferred = Some(first).filter(|_| count == 1 && prng.below(2) == 0);
         Some(plan)
     }
 
-    /// Draws the length and the injections of an epoch, if the trouble has epochs of its own.
+    /// Draws the length and the injections of an epoch, if the disturbance has epochs of its own.
     pub(super) fn draw_epoch(&self, prng: &mut Prng, nodes: usize) -> Option<Schedule> {
-        match self.trouble {
-            Trouble::Erases => Some(draw_erases(prng, nodes)),
-            Trouble::Outages => Some(draw_outage(prng)),
-            Trouble::Changes | Trouble::Marginal(..) => None,
+        match self.disturbance {
+            Disturbance::Erases => Some(draw_erases(prng, nodes)),
+            Disturbance::Outages => Some(draw_outage(prng)),
+            Disturbance::Changes | Disturbance::Marginal(..) => None,
         }
     }
 
     /// Returns the defect of a node, if it is marginal.
     pub(crate) fn defect(&self, node: usize) -> Option<Defect> {
-        let Trouble::Marginal(boards, defect) = self.trouble else { return None };
+        let Disturbance::Marginal(boards, defect) = self.disturbance else { return None };
         boards.contains(id_of(node)).then_some(defect)
     }
 }

@@ -56,7 +56,7 @@ pub(crate) struct Command<'b> {
     pub(crate) op: Op<'b>,
 }
 
-/// The way by which a command reached the log.
+/// The path by which a command reached the log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Route {
     /// Proposed at the leader, without space for a ticket.
@@ -66,8 +66,8 @@ pub(crate) enum Route {
     /// Sent as an item of a stream. Streams are numbered over the whole simulation, items within
     /// their stream. A command that is sent again in another stream is another item.
     Stream { stream: u32, item: u32 },
-    /// Sent in any other way, with a ticket. A ticket names what the node takes for one command,
-    /// so a client that repeats a command takes a new one, unless it resumes a session.
+    /// Sent in any other way, with a ticket. A ticket identifies what the node treats as one
+    /// command, so a client that repeats a command takes a new one, unless it resumes a session.
     Ticket(u32),
 }
 
@@ -138,7 +138,7 @@ pub(crate) struct Application {
     pub(crate) has_alarms: bool,
 }
 
-/// The check of a lax node. It rejects what is no command, such as an empty entry.
+/// The check of a lax node. It rejects anything that is not a command, such as an empty entry.
 pub(crate) fn admit_any_command(command: &[u8]) -> Result<(), Rejection> {
     Command::decode(command).map(drop).ok_or(Rejection(0))
 }
@@ -188,7 +188,7 @@ impl Application {
     }
 
     /// Makes the time and the command version of an applied entry part of the state, so that the
-    /// checkers compare them. With time stamps, sets an alarm if there is none.
+    /// checkers compare them. With timestamps, sets an alarm if there is none.
     pub(crate) fn note(&mut self, time: Timestamp, command_version: u8) {
         let machine = &mut self.machine;
         machine.digest = mix(machine.digest, time.0 ^ u64::from(command_version) << 56);

@@ -45,7 +45,7 @@ impl Bus {
         memory.open(self, owner, world.hardware.layout, world.size.message).expect("the hardware has space for a log")
     }
 
-    /// Begins to wait for the chip. After a cancelled write, the log must be replayed first.
+    /// Begins to wait for the chip. After a canceled write, the log must be replayed first.
     fn begin(&self) {
         if !self.world.chips[self.node].borrow_mut().begin() {
             let what = "used the store after a cancelled write without recovering it first";
@@ -145,7 +145,7 @@ impl Bus {
         }
     }
 
-    /// Fails if the simulator says so. Any part of the queued operations may be done then.
+    /// Fails if a failure was injected. Any part of the queued operations may be done then.
     fn fail_write_if_due(&self) -> Result<(), ChipError> {
         self.fail_if_due().inspect_err(|_| _ = uncounted(|| self.world.chips[self.node].borrow_mut().lose_power()))
     }

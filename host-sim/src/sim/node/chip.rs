@@ -4,11 +4,11 @@
 //!   write, write, sync or erase        finish()
 //!        |   latencies, stall             |
 //!   -----+--------------------------------+---->   done
-//!        '-- loss of power, failure: some words are programmed, the next one is torn
+//!        '-- power loss, failure: some words are programmed, the next one is torn
 //! ```
 //!
-//! The store's reads and writes are synchronous, and simulated time stands still during a poll. So
-//! the chip queues the writes. It takes the time for them, and for the reads, when the store next
+//! The store's reads and writes are synchronous, and simulated time does not advance during a poll.
+//! So the chip queues the writes. Their time, and that of the reads, passes when the store next
 //! waits for it.
 
 use std::ops::Range;
@@ -45,7 +45,7 @@ pub(crate) struct Chip {
     /// The pages that wear out at their next erase, and those that have done so, one bit each.
     wearing_pages: u32,
     worn_pages: u32,
-    /// The number of changes that the node did not make: losses of power and bit flips.
+    /// The number of changes that the node did not make: power losses and bit flips.
     outside_changes: u64,
     pub(crate) operations: Vec<ChipOperation>,
     /// The number of reads that have not taken time yet.
@@ -70,7 +70,7 @@ pub(crate) enum ChipOperation {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ChipError {
-    /// The simulator let it fail.
+    /// The simulator injected a failure.
     Failed,
     /// It breaks a rule of flash, or reads a torn word.
     Flash(mock::Error),
@@ -174,7 +174,7 @@ impl Chip {
         self.is_stuck = true;
     }
 
-    /// Delays later operations until this time. One that waits for an earlier stall takes its time.
+    /// Delays later operations until this time. One that waits for an earlier stall is unaffected.
     pub(crate) fn stall(&mut self, until: Micros) {
         if !self.is_idle() {
             self.slow_until = self.slow_until.max(self.stalled_until);
@@ -186,14 +186,14 @@ impl Chip {
         self.stalled_until > now
     }
 
-    /// Ends its faults for later operations. One that waits already takes its time.
+    /// Ends its faults for later operations. One that is already waiting is unaffected.
     pub(crate) fn repair(&mut self, now: Micros) {
         self.stall(self.stalled_until.min(now));
         (self.slowness, self.fails_next) = (1, false);
     }
 
-    /// Whether it has been slow since this time, is about to fail, or hangs until a loss of power.
-    /// An earlier failure does not count, because a node that has retried the operation is healthy.
+    /// Whether it has been slow since this time, is about to fail, or hangs until a power loss. An
+    /// earlier failure does not count, because a node that has retried the operation is healthy.
     pub(crate) const fn is_faulty(&self, since: Micros) -> bool {
         self.slowness > 1 || self.slow_until > since || self.is_stuck || self.fails_next
     }
@@ -278,7 +278,7 @@ impl Chip {
         Ok(())
     }
 
-    /// Begins to wait for the queued operations. Returns false if an earlier wait was cancelled and
+    /// Begins to wait for the queued operations. Returns false if an earlier wait was canceled and
     /// the log was not replayed since.
     pub(super) fn begin(&mut self) -> bool {
         !std::mem::replace(&mut self.is_writing, !self.operations.is_empty())
@@ -292,7 +292,7 @@ impl Chip {
     fn perform(&mut self, operation: &ChipOperation) -> Result<(), mock::Error> {
         match operation {
             ChipOperation::Write { offset, bytes } => {
-                // Zeros at the beginning of a page take the place of an erase. They are no batch.
+                // Zeros at the start of a page replace an erase. They are not a batch.
                 let is_wipe = offset % self.flash.geometry().page == 0 && bytes.iter().all(|byte| *byte == 0);
                 if self.is_appending && !is_wipe {
                     self.note_write(*offset, bytes.len() as u32);
@@ -347,7 +347,7 @@ impl Chip {
         let untouched = kept == 0 && self.prng.below(2) == 0;
         if !untouched {
             self.flash.cut_after(kept, tear);
-            // The errors after the loss of power are expected.
+            // The errors after the power loss are expected.
             let _ = operations.iter().try_for_each(|operation| self.perform(operation));
         }
         let writes = operations.iter().any(|operation| matches!(operation, ChipOperation::Write { .. }));
@@ -439,7 +439,7 @@ mod tests {
             let before = (chip.version(), chip.flash.image().to_vec());
             assert!((64..128).contains(&chip.flip_bits(true)) && chip.has_bit_rot() && !chip.looks_torn(128));
             assert!(before.0 != chip.version() && before.1 != chip.flash.image());
-            // A loss of power may leave nothing of the next batch.
+            // A power loss may leave nothing of the next batch.
             chip.is_appending = true;
             write(&mut chip, 160, &[1; 16]);
             begin_write(&mut chip, 176, &[1; 16]);

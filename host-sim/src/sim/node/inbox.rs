@@ -51,7 +51,7 @@ pub(crate) struct Request {
 pub(crate) enum Proviso {
     /// It expires after this time.
     Within(Micros),
-    /// The client takes it back after this time, unless it has left the node.
+    /// The client withdraws it after this time, unless it has left the node.
     WithdrawAfter(Micros),
     /// Only the leader of this term may accept it.
     InTerm(Term),
@@ -106,7 +106,7 @@ pub(crate) enum SubmitMode {
         stream: u32,
         item: u32,
     },
-    /// To a plain node.
+    /// To a polled node.
     Submission,
     /// By the firmware at its start, or by the probe. An asynchronous node opens a session for it.
     AtStart,
@@ -143,7 +143,7 @@ pub(crate) enum RequestOutcome {
     SessionExpired,
     /// The node is down, or lost power before it responded.
     Disconnected,
-    /// The node has refused the command for good.
+    /// The node has refused the command permanently.
     Refused,
     /// Only a node with the other front end serves such requests.
     OtherFrontEnd,
@@ -151,7 +151,7 @@ pub(crate) enum RequestOutcome {
 
 #[derive(Default)]
 pub(crate) struct Inbox {
-    /// Whether the node takes requests. Otherwise they get `Disconnected` at once.
+    /// Whether the node accepts requests. Otherwise they get `Disconnected` at once.
     pub(crate) is_open: bool,
     queues: [Queue; 2],
     /// Requests that the node has taken from a queue and not answered.

@@ -1,4 +1,4 @@
-//! A simulated node with the plain front end: one main loop around `quoring::plain::PlainNode`.
+//! A simulated polled node: one main loop around `quoring::plain::PlainNode`.
 //!
 //! The loop polls only at the time that the node has asked for, when a message arrives, and after a
 //! request or a control cycle. Neither the chip nor a busy link wakes it.

@@ -45,8 +45,8 @@ pub(crate) async fn dispatch_requests<'a>(spec: &NodeSpec, node: SimNode<'a>, wo
     loop {
         let worker = workers.dispatcher.wait_for(|| workers.each.iter().find(|worker| !worker.is_busy.get())).await;
         let request = world.next_request(id, QueueKind::Others).await;
-        // A request that can be cancelled waits for space in the node; any other is refused at
-        // once, and so is one that is bound to a term.
+        // A request that can be canceled waits for space in the node; any other is refused at once,
+        // and so is one that is bound to a term.
         let is_at_once = request.cancel_after.is_none() || request.proviso.is_some();
         let pending = match &request.body {
             RequestBody::Apply(SubmitMode::Proposal, command) if is_at_once => {
@@ -175,7 +175,7 @@ impl World {
         None
     }
 
-    /// Counts a request that was cancelled early. The normal timeout is not an injected fault.
+    /// Counts a request that was canceled early. The normal timeout is not an injected fault.
     pub(super) fn count_cancellation(&self, request: &Request) {
         if request.cancel_after.is_some_and(|span| span < REQUEST_TIMEOUT) {
             self.count_fault(Fault::Cancelled);

@@ -74,7 +74,7 @@ async fn open<'a>(spec: &NodeSpec, node: SimNode<'a>) -> Result<SimSession<'a>, 
     Ok(session)
 }
 
-/// Makes the call. The command keeps its form, because a repeat must have the same bytes.
+/// Makes the call. The command keeps its form, because a retry must have the same bytes.
 async fn send(spec: &NodeSpec, session: &mut SimSession<'_>, of: &Request) -> RequestOutcome {
     let (world, id, number) = (&spec.world, spec.node, session.next_sequence());
     let RequestBody::Apply(_, command) = &of.body else { return RequestOutcome::Unknown };

@@ -1,5 +1,5 @@
 //! The application's part in snapshots. It writes and reads its state in pieces of random length,
-//! and sometimes gives up before the end. On some nodes it goes on applying commands meanwhile.
+//! and sometimes gives up before the end. On some nodes it keeps applying commands meanwhile.
 
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use embassy_sync::channel::Channel;
@@ -17,7 +17,7 @@ type SimSave<'s, 'a> = Save<'s, 'a, Sim<'a>>;
 /// Passes detached snapshots, each with a copy of the state, to the future that writes them.
 pub(super) type Detached<'a> = Channel<NoopRawMutex, (SimSave<'a, 'a>, Vec<u8>, Prng), 1>;
 
-/// Saves the application's state. On half of the nodes, the application goes on meanwhile.
+/// Saves the application's state. On half of the nodes, the application continues meanwhile.
 pub(super) async fn save<'a>(spec: &NodeSpec, save: SimSave<'_, 'a>, detached: &Detached<'a>, prng: &mut Prng) {
     const TWICE: &str = "requested a snapshot while another one was being saved";
     let (world, node) = (&spec.world, spec.node);

@@ -25,7 +25,7 @@ const GRANTS_LEASES: u8 = 0x20;
 
 type Error = paged::Error<ChipError>;
 
-/// What a node is writing. After a loss of power, any part of it may be durable.
+/// What a node is writing. After a power loss, any part of it may be durable.
 #[derive(Debug, Default)]
 pub(crate) struct PendingWrite {
     pub(crate) batch: Vec<u8>,
@@ -223,7 +223,7 @@ impl LogStore for SimStore<'_> {
     }
 }
 
-// What the checkers are told.
+// Notifications to the checkers.
 impl World {
     /// Returns what a node would replay if it started now. The result is cached until the chip
     /// changes.
@@ -243,7 +243,7 @@ impl World {
         replayed
     }
 
-    /// Finds out how much of a node's last write survived a loss of power. Returns false if bit rot
+    /// Finds out how much of a node's last write survived a power loss. Returns false if bit rot
     /// keeps the node from starting.
     pub(crate) fn settle_power_loss(self: &Rc<Self>, node: usize) -> bool {
         let pending = self.slots[node].pending_write.take();

@@ -15,7 +15,7 @@ use crate::sim::world::World;
 trait Replica {
     fn apply(&mut self, command: &[u8], context: CommandContext) -> Response;
     fn deadline(&self) -> Option<Timestamp>;
-    /// Handles the deadlines up to the time of `context`. Returns the reason if one of them stays.
+    /// Handles the deadlines up to the time of `context`. Returns an error if one remains pending.
     fn pass_time(&mut self, context: CommandContext) -> Result<(), String>;
     fn save(&self) -> Vec<u8>;
     /// Replaces the state by a saved one. Returns the reason if it cannot.
@@ -91,7 +91,7 @@ fn largest_state(replica: &mut dyn Replica, commands: &[Vec<u8>], version: u8, p
     let sizes = (1..).zip(commands).map(|(index, command)| {
         let context = CommandContext::new(LogIndex(index)).with_time(Timestamp(index * pause.0));
         let context = context.with_command_version(version);
-        // The run reports a deadline that stays.
+        // The run reports a deadline that remains pending.
         let _ = replica.pass_time(context);
         replica.apply(command, context);
         replica.save().len()

@@ -25,7 +25,7 @@ pub(crate) enum Scheduler {
     SeparateTasks,
 }
 
-/// The way in which the nodes of a run are run.
+/// How the nodes of a run are executed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Variant {
     /// The front end of all nodes; `None` if each start draws one.
@@ -42,7 +42,7 @@ impl Variant {
         let front_end = match (front_ends, prng.below(4)) {
             // A line may be too long for a session, and a text for snapshots in small pieces.
             _ if matches!(options.workload, Workload::Lines(_)) => Some(FrontEnd::Asynchronous),
-            // Many planted faults are in streams, proposals or the asynchronous application.
+            // Many injected bugs are in streams, proposals or the asynchronous application.
             (FrontEnds::Seed, _) if options.planted.is_some() => Some(FrontEnd::Asynchronous),
             (FrontEnds::Plain, _) | (FrontEnds::Seed, 0) => Some(FrontEnd::Plain),
             (FrontEnds::Mixed, _) | (FrontEnds::Seed, 1) => None,
@@ -63,7 +63,7 @@ impl Variant {
 
 impl Options {
     /// Returns whether the nodes hold the generations, as during an update. Blank boards then
-    /// recover by asking all others, and only these rules can have the planted faults of recovery.
+    /// recover by asking all others, and only these rules can have the injected bugs of recovery.
     pub(crate) fn holds_generations(&self) -> bool {
         match self.core_plant() {
             Some(fault) => Planted::OF_RECOVERY.contains(&fault) || fault == Planted::BlankWitnessVotes,

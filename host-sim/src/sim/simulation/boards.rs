@@ -1,11 +1,11 @@
-//! Faults of boards: blank replacements, media that are rolled back to an earlier state, and wrong
+//! Board faults: blank replacements, media that are rolled back to an earlier state, and wrong
 //! configurations.
 //!
 //! The cluster guarantees safety and progress as long as no majority is without its log at a time.
 //! A node cannot recognize by itself that its medium was rolled back. It is safe only if a leader
 //! notices first. So the simulator rolls a medium back only when the leader knows that the node has
 //! acknowledged more, and still has the missing entries. It injects nothing else, and lets no
-//! client use the node, until the node knows. Known limit: "A node starts from a copy of a log".
+//! client use the node, until the node knows. Known limit: "A log is copied or restored".
 
 use std::rc::Rc;
 
@@ -82,7 +82,7 @@ impl Simulation {
     pub(super) fn wear_out(&self, node: usize, spared: u16) {
         // Only flash that is in use wears out.
         let is_in_use = self.world.checkers.borrow().logs[node].end() > 1;
-        // Known limit: "Too many logs are lost". The node could come to rely on a witness before
+        // Known limit: "A majority loses its logs". The node could come to rely on a witness before
         // it halts.
         let can_wear = self.world.hardware.geometry.erased.is_some() && self.world.witness.is_none();
         if can_wear && is_in_use && self.may_lose_log(node) {
@@ -153,8 +153,8 @@ impl Simulation {
         let (Status { id, term, members, .. }, followers) = self.leader_of(node)?;
         let leader = usize::from(id.get());
         let is_safe = leader != node && followers.contains(id) && members.is_quorum(followers.without(id_of(node)));
-        // The leader sends nothing to others than members. And a node that was the only voter at
-        // the time of the backup would not wait for a leader.
+        // The leader sends nothing to non-members. And a node that was the only voter at the time
+        // of the backup would not wait for a leader.
         let is_member = members.all().contains(id_of(node));
         let was_alone = log.configuration_at(u64::MAX).is_some_and(|(_, members)| members.electorate().len() < 2);
         let (checkers, end) = (world.checkers.borrow(), log.end());

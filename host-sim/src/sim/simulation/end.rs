@@ -52,7 +52,7 @@ impl Simulation {
         }
     }
 
-    /// Reports that the cluster does not get on.
+    /// Reports that the cluster makes no progress.
     pub(super) fn stuck(&self, why: &str) {
         let describe = |Status { role, term, last, durable, committed, applied, .. }| {
             format!("{role:?} of term {term} {last}/{durable}/{committed}/{applied}")

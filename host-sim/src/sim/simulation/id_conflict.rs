@@ -5,7 +5,7 @@
 //! heartbeat intervals, because then the second one looks like a replacement. So the simulator
 //! injects nothing else in the meantime, and removes a second board that recovers after such a
 //! silence. Known limits: "Two boards have one id", and for a first board that is heard again after
-//! such a recovery, "A replaced board comes back with its log". `old_boards.rs` tests that return.
+//! such a recovery, "A replaced board still votes". `old_boards.rs` tests that return.
 
 use std::rc::Rc;
 
@@ -59,8 +59,8 @@ impl Simulation {
     /// Starts a second board with the id of `node`, when that node follows a leader or is one.
     pub(super) fn add_second_board(&mut self, node: usize, tries: u32) {
         // If the other boards are blank, too, they may have heard nothing of the first one. No rule
-        // can then keep them from beginning a new cluster. Known limit: "Blank boards begin a
-        // second cluster".
+        // can then keep them from starting a new cluster. Known limit: "Blank boards start a second
+        // cluster".
         let has_log = |other: usize| other != node && self.world.checkers.borrow().logs[other].end() > 0;
         let is_known = self.options.nodes == 1 || (0..self.options.nodes).any(has_log);
         // A first board that must recover again is no better than the second, and either may stop.
@@ -121,7 +121,7 @@ impl Simulation {
         let runs = |other: NodeId| self.status(other.get().into()).is_some_and(|status| status.role != Role::Halted);
         let has_observer = members.contains(id_of(node)) && members.without(id_of(node)).iter().any(runs);
         let is_noticeable = has_observer && self.can_notice_second_board(node);
-        // On sealed links, a new leader may hear only the second board from the beginning.
+        // On authenticated links, a new leader may hear only the second board from the beginning.
         let is_unheard = world.attacker.is_some() && self.newest_leader().is_some_and(|leader| leader.term > heard_in);
         let (slot, may_be_gone) = (world.nodes(), is_unheard || longest_silence.max(now - last_message) > MAX_SILENCE);
         let (is_voter, is_late) = (world.checkers.borrow().logs[slot].is_voter, now > since + STOP_TIMEOUT);
@@ -129,7 +129,7 @@ impl Simulation {
         let has_responses = world.slots[slot].status.get().is_some_and(|status| status.unanswered.is_empty());
         // The second board would rightly take the place of a first one that has stopped.
         let has_stopped = self.slots[node].running.is_none();
-        // Repairs and the end of the faults wait for the second board, so it must not stay for ever
+        // Repairs and the end of the faults wait for the second board, so it must not stay forever
         // in a cluster that cannot notice it.
         let has_halted = |other: usize| self.status(other).is_some_and(|status| status.role == Role::Halted);
         let is_in_the_way = (0..world.nodes()).any(has_halted) || now > began + 2 * STOP_TIMEOUT;
@@ -161,7 +161,7 @@ impl Simulation {
     }
 
     /// Removes the second board. If the first one started again at once, with the number of the
-    /// second one, it would be taken for it: the others forget the conflict after 8 intervals.
+    /// second one, it would be mistaken for it: the others forget the conflict after 8 intervals.
     pub(super) fn remove_second_board(&mut self) {
         self.cut_power(self.world.nodes());
         if self.world.conflict.take().is_some() {

@@ -11,7 +11,7 @@ use crate::sim::world::Micros;
 
 /// A delay that is shorter than this explains no failure.
 const NOTICEABLE: Micros = 2 * HEARTBEAT.0;
-/// A leader that becomes unfit within this time has an early lapse.
+/// A leader that fails its health checks within this time has an early lapse.
 const EARLY: Micros = 2 * ELECTION_TIMEOUT.0;
 /// How long a node has a penalty after a lapse.
 const PENALTY: Micros = 60 * ELECTION_TIMEOUT.0;
@@ -27,22 +27,22 @@ pub(super) struct Evidence {
     slow_leader_at: Micros,
     /// The last period in which the core had one candidate, and a faulty voter was running.
     lone_candidate: (Micros, Micros),
-    /// The office of the newest leader.
-    office: Office,
-    /// The last office with lossy links, and when it last had them.
-    lossy_leader: (Office, Micros),
+    /// The tenure of the newest leader.
+    tenure: Tenure,
+    /// The last tenure with lossy links, and when it last had them.
+    lossy_leader: (Tenure, Micros),
     /// When a node with lossy links, other than the last leader, was last a candidate.
     lossy_candidate_at: Micros,
-    /// The last office that has ended with a loss of power.
-    crashed: Office,
+    /// The last tenure that has ended with a power loss.
+    crashed: Tenure,
     /// For each node, its early lapses in a row, and when it last led.
     history: [(u32, Option<Micros>); NodeId::COUNT],
-    /// When an unfit leader last had a reason to pause its handover.
+    /// When a leader that is not fit last had a reason to pause its handover.
     paused_at: Micros,
 }
 
 #[derive(Clone, Copy, Default)]
-struct Office {
+struct Tenure {
     node: usize,
     term: Term,
     since: Micros,
@@ -84,7 +84,7 @@ impl Simulation {
     fn splits_pre_votes_of_bare_majority(&self, Wait { since, guarantee }: Wait) -> bool {
         let (voters, evidence) = (self.members().voters, &self.liveness.evidence);
         let is_bare = guarantee.core.intersection(voters).len() == voters.len() / 2 + 1;
-        voters.len() >= MANY_VOTERS && is_bare && evidence.office.since <= since && evidence.lone_candidate.1 <= since
+        voters.len() >= MANY_VOTERS && is_bare && evidence.tenure.since <= since && evidence.lone_candidate.1 <= since
     }
 
     /// Whether the active node needs the witness early in its term, because a voter loses messages.
@@ -92,7 +92,7 @@ impl Simulation {
         let (senders, receivers, _) = self.world.network.borrow().profile.lossy;
         let has_lossy_voter = !senders.union(receivers).intersection(self.members().voters).is_empty();
         // The first lease of a term may begin after one election timeout, and lasts for up to one.
-        let is_new_term = since <= self.liveness.evidence.office.since + 2 * ELECTION_TIMEOUT.0;
+        let is_new_term = since <= self.liveness.evidence.tenure.since + 2 * ELECTION_TIMEOUT.0;
         guarantee.bound == 0 && self.needs_witness(guarantee.core) && has_lossy_voter && is_new_term
     }
 
@@ -120,18 +120,18 @@ impl Simulation {
             let is_candidate = self.status(node).is_some_and(|status| status.role == Role::Candidate);
             is_candidate && self.world.network.borrow().is_faulty(node, before)
         };
-        if (0..self.options.nodes).filter(|&node| node != self.liveness.evidence.office.node).any(is_lossy_candidate) {
+        if (0..self.options.nodes).filter(|&node| node != self.liveness.evidence.tenure.node).any(is_lossy_candidate) {
             self.liveness.evidence.lossy_candidate_at = now;
         }
-        let last_leader = self.status(self.liveness.evidence.office.node).map(|status| status.role);
-        let Evidence { office, crashed, .. } = &mut self.liveness.evidence;
-        if last_leader.is_none() && !office.has_stepped_down {
-            *crashed = *office;
+        let last_leader = self.status(self.liveness.evidence.tenure.node).map(|status| status.role);
+        let Evidence { tenure, crashed, .. } = &mut self.liveness.evidence;
+        if last_leader.is_none() && !tenure.has_stepped_down {
+            *crashed = *tenure;
         }
-        office.has_stepped_down |= !matches!(last_leader, Some(Role::Leader | Role::Candidate));
+        tenure.has_stepped_down |= !matches!(last_leader, Some(Role::Leader | Role::Candidate));
         if let Some(Status { id, term, .. }) = self.newest_leader() {
             let node = usize::from(id.get());
-            self.note_office(node, term);
+            self.note_tenure(node, term);
             let may_erase = self.stalled_since(node).is_some_and(|since| now <= since + Config::LONGEST_ERASE.0);
             if may_erase || self.world.chips[node].borrow().slow_until > before {
                 self.liveness.evidence.slow_leader_at = now;
@@ -142,14 +142,14 @@ impl Simulation {
 
     /// Notes whether the core is bound to a leader whose messages arrive only in part, or late.
     fn note_lossy_leader(&mut self, before: Micros) {
-        let (office, core, network) = (self.liveness.evidence.office, self.liveness.core, self.world.network.borrow());
-        let follows = |id: NodeId| self.status(id.get().into()).is_some_and(|it| it.leader == Some(id_of(office.node)));
+        let (tenure, core, network) = (self.liveness.evidence.tenure, self.liveness.core, self.world.network.borrow());
+        let follows = |id: NodeId| self.status(id.get().into()).is_some_and(|it| it.leader == Some(id_of(tenure.node)));
         // An attacker passes on some of the messages that a partition stops.
-        let is_relayed = self.world.attacker.is_some() && network.is_partitioned(office.node);
-        let reached = core.difference(network.unreached(office.node));
-        let is_lossy = is_relayed || !reached.is_empty() && reached != core || network.is_faulty(office.node, before);
-        if is_lossy && (!office.has_stepped_down || core.iter().any(follows)) {
-            self.liveness.evidence.lossy_leader = (office, self.world.now());
+        let is_relayed = self.world.attacker.is_some() && network.is_partitioned(tenure.node);
+        let reached = core.difference(network.unreached(tenure.node));
+        let is_lossy = is_relayed || !reached.is_empty() && reached != core || network.is_faulty(tenure.node, before);
+        if is_lossy && (!tenure.has_stepped_down || core.iter().any(follows)) {
+            self.liveness.evidence.lossy_leader = (tenure, self.world.now());
         }
     }
 
@@ -165,18 +165,18 @@ impl Simulation {
     }
 
     /// Notes how the newest leader has got its term, and whether it lapses early.
-    fn note_office(&mut self, node: usize, term: Term) {
+    fn note_tenure(&mut self, node: usize, term: Term) {
         let (now, is_fit, successors) = (self.world.now(), self.is_fit(node), self.fit_voters());
         let successors = successors.intersection(self.liveness.core);
-        let Evidence { office, history, paused_at, .. } = &mut self.liveness.evidence;
-        if office.term != term {
-            let is_self_elected = office.node == node && !office.has_stepped_down;
-            *office = Office { node, term, since: now, is_self_elected, ..Office::default() };
+        let Evidence { tenure, history, paused_at, .. } = &mut self.liveness.evidence;
+        if tenure.term != term {
+            let is_self_elected = tenure.node == node && !tenure.has_stepped_down;
+            *tenure = Tenure { node, term, since: now, is_self_elected, ..Tenure::default() };
         }
         let (lapses, led_at) = &mut history[node];
         *led_at = Some(now);
-        if !is_fit && !std::mem::replace(&mut office.has_lapsed, true) {
-            *lapses = if now <= office.since + EARLY { *lapses + 1 } else { 0 };
+        if !is_fit && !std::mem::replace(&mut tenure.has_lapsed, true) {
+            *lapses = if now <= tenure.since + EARLY { *lapses + 1 } else { 0 };
         }
         let has_led_lately = |id: NodeId| history[usize::from(id.get())].1.is_some_and(|at| now <= at + PENALTY);
         if !is_fit && history[node].0 > 1 && successors.iter().all(has_led_lately) {

@@ -187,7 +187,7 @@ impl Simulation {
     fn core(&self, erases: Erases) -> NodeSet {
         let (members, active) = (self.members(), self.world.checkers.borrow().output.last_holder());
         if self.world.checkers.borrow().commit.last() == 0 {
-            // The first start is no failover: it needs all nodes, and rounds of its own.
+            // The first start is not a failover: it needs all nodes, and rounds of its own.
             return NodeSet::EMPTY;
         }
         let is_quorum = |nodes: NodeSet| {
@@ -221,8 +221,8 @@ impl Simulation {
         let (now, core, fit) = (self.world.now(), self.liveness.core, self.fit_voters());
         let can_fail_over = !core.intersection(fit).is_empty();
         let failover = can_fail_over.then_some(Guarantee { core, bound: self.liveness.bounds.failover });
-        let (active, dark_from) = (self.guarantee_of_active_node(fit), self.world.checkers.borrow().output.dark_from);
-        self.liveness.output = Wait::for_output(self.liveness.output, (active, failover), dark_from, now);
+        let (active, off_from) = (self.guarantee_of_active_node(fit), self.world.checkers.borrow().output.off_from);
+        self.liveness.output = Wait::for_output(self.liveness.output, (active, failover), off_from, now);
         if let Some(wait) = self.liveness.output.take_if(|wait| wait.is_overdue(now)) {
             self.world.counts.borrow_mut().liveness.output_checked_micros -= now - wait.since;
             self.fail_rule(wait, "no node has driven the output");
@@ -239,7 +239,8 @@ impl Simulation {
             |id: NodeId| !health.has_settled(self.liveness.nodes[usize::from(id.get())].ran_at, self.world.now());
         let prefers_other = self.world.preferred.is_some_and(|other| other != id && has_run(other));
         if is_asked || is_removed || !fit.contains(id) || prefers_other {
-            // A successor outside the core can fail, and each unfit one passes the output on.
+            // A successor outside the core can fail, and each one that is not fit passes the output
+            // on.
             let has_only_healthy_successors = members.electorate().difference(*core).is_empty();
             let unfit = self.with_log(members.voters).difference(fit);
             let bound = u64::from(unfit.len().max(1)) * bounds.handover;

@@ -1,8 +1,8 @@
 //! The members of the cluster, and what they mean for faults.
 //!
 //! One of them may be a witness. It has the faults of links, power, tasks and flash that all nodes
-//! have. Faults of clocks, logs and configurations make no sense for it. Its medium is never rolled
-//! back: it would vote again, and nobody could notice.
+//! have. Clock, log and configuration faults do not apply to it. Its medium is never rolled back:
+//! it would vote again, and nobody could notice.
 
 use quoring::{Config, Members, NodeSet, Status};
 
@@ -27,7 +27,7 @@ impl Simulation {
         let (checkers, nodes) = (self.world.checkers.borrow(), 0..self.options.nodes);
         let are_others_empty = nodes.clone().all(|other| other == node || checkers.logs[other].end() == 0);
         if are_others_empty && checkers.logs[node].end() > 1 {
-            // A blank node that has heard of this log begins no new cluster until it restarts.
+            // A blank node that has heard of this log starts no new cluster until it restarts.
             return false;
         }
         let has_other_spare = nodes.clone().any(|other| other != node && self.has_prepared_spare(other));
@@ -56,9 +56,10 @@ impl Simulation {
         is_lost(members.voters) || is_lost(members.outgoing)
     }
 
-    /// Whether voters stop that lose most of their logs just before they come into force. Only a
-    /// cluster without generations and without a witness gets over that, and only if the logs do
-    /// not wear out a little later. Known limit: "Most of the new voters lose their logs".
+    /// Whether the cluster stalls if most new voters lose their logs just before the change takes
+    /// effect. Only a cluster without generations and without a witness survives that, and only if
+    /// the logs do not wear out soon after. Known limit: "Most new voters lose their logs during
+    /// `set_members`".
     fn must_spare_new_voters(&self) -> bool {
         self.world.witness.is_some() || !self.options.holds_generations() || self.plan.boards.has_wear()
     }

@@ -44,7 +44,7 @@ impl Simulation {
         let most = if self.prng.below(2) == 0 { 1 } else { nodes as u32 };
         let is_marginal =
             |node: usize| self.plan.standby.and_then(|it| it.defect(node)).is_some_and(|it| !it.needs_control_loop());
-        // Nodes that are no members catch up when they are added.
+        // Non-members catch up when they are added.
         let lagging = members.all().difference(self.liveness.core);
         let sound: NodeSet = (0..nodes).filter(|&node| !is_marginal(node)).map(id_of).collect();
         let is_quorum = |nodes| self.operator.targets().chain([members]).all(|members| members.is_quorum(nodes));

@@ -1,8 +1,8 @@
 //! Boards and witnesses that were replaced, and are put back with their old flash. The board that
 //! makes way for one may return later, too.
 //!
-//! An old board must count for nothing if a later one has had its seat. Only generations can ensure
-//! that. So a board stays away if its successor has recovered without a new generation.
+//! An old board must not count if a later one has had its seat. Only generations can ensure that.
+//! So a board stays away if its successor has recovered without a new generation.
 
 use super::Simulation;
 use crate::FurtherFault;

@@ -1,4 +1,4 @@
-//! Starts and ends of nodes: loss of power, store failures and bit rot.
+//! Node starts and stops: power loss, store failures and bit rot.
 
 use std::rc::Rc;
 
@@ -36,7 +36,7 @@ impl Simulation {
         world.slots[node].application.replace(Application::new(world.hardware.journal));
         world.reset_subject(node);
         world.slots[node].halt.set(None);
-        // A board with a control loop is unfit until its first cycle.
+        // A board with a control loop is not fit until its first cycle.
         world.slots[node].fit_until.set(world.has_control_loops.then_some(Instant(0)));
         let mut config = self.options.config(world.node_id(node), &world.hardware, &self.plan, &mut self.prng);
         let choice = config.seed;
@@ -71,7 +71,7 @@ impl Simulation {
 
     /// Cuts the power of a node. A log in RAM is lost.
     pub(super) fn crash(&mut self, node: usize, outage: Micros) {
-        // A loss of power that was scheduled during the faults may come after their end.
+        // A power loss that was scheduled during the faults may come after their end.
         let outage = if self.world.have_faults_ended.get() { outage.min(LAST_OUTAGE) } else { outage };
         if self.slots[node].running.is_some() && self.plan.boards.in_ram && self.may_lose_log(node) {
             self.world.count_fault(Fault::RamLogsLost);
@@ -132,7 +132,7 @@ impl Simulation {
         }
         let offset = world.chips[node].borrow_mut().flip_bits(tail);
         if world.witness == Some(node) {
-            // It has a second copy of its vote, unless a loss of power has damaged that one before.
+            // It has a second copy of its vote, unless a power loss has damaged that one before.
             let stored = world.stored_votes(node);
             world.trace(node, "bit rot", format_args!("at {offset:#x}: {stored:?}"));
             let newest = stored.into_iter().flatten().map(|record| record.vote).max_by_key(|vote| vote.term);
@@ -189,7 +189,7 @@ impl Simulation {
             // Known limit: "A page wears out".
             return self.restart_blank(node, outage);
         } else if (is_of_store || is_worn_out) && std::mem::take(&mut self.world.chips[node].borrow_mut().has_failed) {
-            // The log takes a page that fails twice for a worn one, until the next start.
+            // The log treats a page that fails twice as worn, until the next start.
             (at, outage) = (self.prng.octaves(1_000, 500_000), self.prng.octaves(1_000, 500_000));
         } else if self.slots[node].is_repair_planned {
             // Each of its tasks reports the halt.
@@ -201,7 +201,7 @@ impl Simulation {
             // it does not know which was first.
             self.remove_second_board();
         } else if self.has_missed_update(node, halt) {
-            // The node was no member when the others got new firmware. Now it gets it too.
+            // The node was not a member when the others got new firmware. Now it gets it too.
             self.world.count_fault(Fault::OldFirmware);
             self.plan.firmware.updates[node] = Some(0);
         } else {

@@ -1,9 +1,9 @@
-//! Rescues: all logs but one are lost, and the cluster goes on from that one, as "A majority has
-//! lost its logs" in the guide describes. The operator then adds the blank boards.
+//! Rescues: all logs but one are lost, and the cluster continues from that log, as "Rescue a
+//! cluster" in the guide's Operations page describes. The operator then adds the blank boards.
 //!
 //! The survivor has all committed entries, so the clients keep all their guarantees. Known limit:
-//! "Too many logs are lost". All other boards are erased. Known limit: "A rescue makes a second
-//! cluster".
+//! "A majority loses its logs". All other boards are erased. Known limit: "A rescue creates a
+//! second cluster".
 
 use quoring::{NodeSet, Repair};
 
@@ -27,7 +27,7 @@ impl Simulation {
         self.world.trace(survivor, "rescue", format_args!("with the voters {voters}: {repair:?}"));
         match repair {
             Ok(Repair::Done) => self.begin_rescued_cluster(survivor, voters),
-            // The log must be reset first, so the old cluster goes on.
+            // The log must be reset first, so the old cluster continues.
             Ok(Repair::Impossible) if self.world.checkers.borrow().logs[survivor].needs_reset() => {}
             other => self.world.report_failure(survivor, format_args!("its log was not continued: {other:?}")),
         }
@@ -50,7 +50,7 @@ impl Simulation {
                 self.insert_medium(node, None);
             }
         }
-        // A rescue takes a person longer than any message is on its way.
+        // A manual rescue takes longer than any message is in flight.
         self.world.drop_messages(|_| true);
         let found = self.world.replayed_state(survivor);
         self.world.check(Checker::Recovery, survivor, |all| all.on_rescue(survivor, voters, (*found).as_ref()?));

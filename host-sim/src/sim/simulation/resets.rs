@@ -1,5 +1,5 @@
-//! Boards that reset again and again: by themselves, or because a command faults in their
-//! application. When the cause is gone, the cluster must go on, although its logs may be full.
+//! Boards in a reset loop: by themselves, or because a command faults in their application. When
+//! the cause is gone, the cluster must continue, although its logs may be full.
 
 use super::Simulation;
 use crate::FurtherFault;
@@ -15,7 +15,7 @@ pub(super) struct ResetLoop {
 }
 
 impl Simulation {
-    /// Lets this node reset again and again, or all nodes.
+    /// Lets this node reset repeatedly, or all nodes.
     pub(super) fn begin_reset_loop(&mut self, node: Option<usize>, uptime: Micros, span: Micros) {
         let until = self.world.now() + span;
         for node in node.map_or(0..self.options.nodes, |node| node..node + 1) {

@@ -29,7 +29,7 @@ impl Simulation {
         }
     }
 
-    /// Whether the node has a prepared spare that takes itself for a first board.
+    /// Whether the node has a prepared spare that believes that it is one of the first boards.
     pub(super) fn has_prepared_spare(&self, node: usize) -> bool {
         let logs = &self.world.checkers.borrow().logs;
         logs[node].is_voter && logs[node].end() == 1 && logs.lost_log(node).is_some()

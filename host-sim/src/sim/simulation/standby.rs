@@ -6,12 +6,12 @@ use quoring::Instant;
 
 use super::Simulation;
 use crate::sim::checker::MarginalBoards;
-use crate::sim::faults::{Defect, MILLISECOND, StandbyPlan, Trouble};
+use crate::sim::faults::{Defect, Disturbance, MILLISECOND, StandbyPlan};
 use crate::sim::node::id_of;
 use crate::sim::world::{Micros, SimEvent};
 use crate::{Checker, FurtherFault};
 
-/// The cycle of a control loop and its fitness deadline.
+/// The cycle of a control loop and its health deadline.
 const CYCLE: Micros = 10 * MILLISECOND;
 const DEADLINE: Micros = 30 * MILLISECOND;
 /// For how long the sensor of a flickering board fails.
@@ -20,13 +20,15 @@ const FLICKER: Micros = DEADLINE + CYCLE;
 impl Simulation {
     /// Begins to count the failures of marginal boards, in a run without other faults.
     pub(super) fn watch_marginal_boards(&self) {
-        if let Some(StandbyPlan { trouble: Trouble::Marginal(boards, defect), is_calm: true, .. }) = self.plan.standby {
+        if let Some(StandbyPlan { disturbance: Disturbance::Marginal(boards, defect), is_calm: true, .. }) =
+            self.plan.standby
+        {
             let failures = defect.allowed_failures().saturating_mul(boards.len());
             self.world.checkers.borrow_mut().output.marginal = Some(MarginalBoards::new(boards, failures));
         }
     }
 
-    /// Runs one cycle of each board: its defect may strike, and it says until when it is fit.
+    /// Runs one cycle of each board: its defect may strike, and it reports until when it is fit.
     pub(super) fn run_control_cycle(&mut self) {
         let (world, now) = (Rc::clone(&self.world), self.world.now());
         for node in self.boards() {

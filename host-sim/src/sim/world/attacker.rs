@@ -1,5 +1,5 @@
-//! An attacker on sealed links. It records everything, and sends any of it again, cut, joined or
-//! with other addresses. A tenth of the runs have one.
+//! An attacker on authenticated links. It records everything, and replays any of it: unchanged,
+//! truncated, spliced or readdressed. A tenth of the runs have one.
 //!
 //! In these runs, each message that a node receives must have been sent to this start of the node
 //! by another node, and must not have been received before.
@@ -32,7 +32,7 @@ const MEMORY: usize = 4096;
 
 /// A session that works is not replaced. It certainly works for this time after a message.
 const FRESH: Micros = 15_000;
-/// How late most hellos arrive at most.
+/// The maximum delay of most hellos.
 const LATE: Micros = 2_000_000;
 
 /// The attacker, and what the nodes have sent and received.
@@ -118,7 +118,7 @@ impl Attacker {
         Some((receiver, forged))
     }
 
-    /// Checks a message that the seal of a node has let through.
+    /// Checks a message that has passed a node's authentication.
     fn check(&mut self, now: Micros, node: usize) -> Result<(), String> {
         let Endpoint { started_at, last: (message, from), is_hello, peers, .. } = &mut self.nodes[node];
         if *is_hello {
@@ -160,7 +160,7 @@ pub(crate) fn unsealed(message: &[u8]) -> Option<&[u8]> {
 
 pub(super) type SealedLink<T> = Box<Sealed<NoopRawMutex, T, SimClock, { NodeId::COUNT - 1 }>>;
 
-/// The transport of a node: sealed if there is an attacker.
+/// The transport of a node: authenticated if there is an attacker.
 pub(crate) struct SimLink {
     open: SimTransport,
     sealed: Option<SealedLink<SimTransport>>,
@@ -214,7 +214,7 @@ impl Transport for SimLink {
 }
 
 impl World {
-    /// Seals the link of a node that starts, if there is an attacker.
+    /// Authenticates the link of a node that starts, if there is an attacker.
     pub(super) fn seal_link<T>(self: &Rc<Self>, node: usize, config: &Config, link: T) -> Option<SealedLink<T>> {
         let Attacker { nodes, prng, hides_restarts, .. } = &mut *self.attacker.as_ref()?.borrow_mut();
         nodes[node] = Endpoint { started_at: self.now(), renewed_at: self.now(), ..Endpoint::default() };
@@ -251,7 +251,7 @@ impl World {
             ((digest(self.node_id(node) as u64, message), from), message.len() == HELLO);
     }
 
-    /// Lets the attacker hear a message, and sends what he makes of it.
+    /// Lets the attacker hear a message, and sends any message that it derives.
     pub(crate) fn attack(&self, to: usize, message: &[u8]) {
         let Some(attacker) = &self.attacker else { return };
         let forged = attacker.borrow_mut().listen(self.now(), to, message);

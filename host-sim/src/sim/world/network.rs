@@ -22,7 +22,7 @@ const BACKLOG: usize = 64;
 const SLOW_QUEUE: Micros = 150_000;
 /// In a disturbed bootstrap, this many messages per million take seconds, until this time.
 const BOOTSTRAP_DELAYS: (u32, Micros) = (400_000, 1_500_000);
-/// The place of version and kind in a message, and their value in a digest, which is no `Message`.
+/// The offset of version and kind in a message, and their value in a digest (not a `Message`).
 const KIND_OFFSET: usize = 4;
 const STATE_DIGEST: u8 = 0x58;
 
@@ -401,7 +401,8 @@ impl World {
             }
         }
         if let Some(conflict) = self.conflict.get().filter(|conflict| conflict.node == id) {
-            // On sealed links a peer hears only one of the two boards, and the leader decides.
+            // On authenticated links a peer hears only one of the two boards, and the leader
+            // decides.
             let leads = |slot: usize| self.slots[slot].status.get().is_some_and(|status| status.role == Role::Leader);
             let ends_silence = self.attacker.is_none() || leads(from) || leads(to);
             self.conflict.set(Some(conflict.on_send(self.now(), from, bytes, decoded.term, ends_silence)));

@@ -1,4 +1,4 @@
-//! The link of a plain node. It has the faults of the transport, and is busy where that waits.
+//! The link of a polled node. It has the faults of the transport, and is busy where that waits.
 
 use std::rc::Rc;
 use std::task::{Poll, Waker};
@@ -10,7 +10,7 @@ use super::attacker::{SealedLink, unsealed};
 use super::{Micros, World, uncounted};
 use crate::Fault;
 
-/// The link of a node: sealed if there is an attacker.
+/// The link of a node: authenticated if there is an attacker.
 pub(crate) struct PolledLink {
     open: OpenLink,
     sealed: Option<SealedLink<OpenLink>>,

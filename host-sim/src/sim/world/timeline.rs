@@ -88,7 +88,7 @@ impl World {
     }
 }
 
-/// A scheduled wake-up, which ends with this value.
+/// A scheduled wake-up, which is canceled when this value is dropped.
 struct Sleep<'w> {
     world: &'w World,
     key: (Micros, u64),

@@ -92,7 +92,7 @@ impl World {
         });
     }
 
-    /// Adds an event to the text. The simulation goes on if the reader has closed its end.
+    /// Adds an event to the text. The simulation continues if the reader has closed its end.
     pub(crate) fn trace_line(&self, source: Source, name: &str, detail: &dyn Display) {
         let Some(sink) = &self.trace.text else { return };
         let (seconds, micros) = (self.now() / 1_000_000, self.now() % 1_000_000);

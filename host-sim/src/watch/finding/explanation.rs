@@ -1,4 +1,4 @@
-//! Which finding explains which other one.
+//! Causal relations between findings, used to suppress consequential ones.
 
 use quoring::Cause;
 
@@ -23,7 +23,7 @@ impl Finding {
         }
     }
 
-    /// Returns whether both are readings of the same signs. The more frequent one is right.
+    /// Returns whether both interpret the same evidence. The more frequent one is right.
     pub(crate) fn is_rival_of(self, other: Self) -> bool {
         use Symptom::*;
         match (self.symptom.min(other.symptom), self.symptom.max(other.symptom)) {
@@ -86,8 +86,8 @@ impl Finding {
 }
 
 impl Symptom {
-    /// Returns whether it says little by itself, so that a fault which keeps coming back is the
-    /// likelier cause, also between its episodes.
+    /// Returns whether it is unspecific, so that a recurring fault is the likelier cause, even
+    /// between its episodes.
     pub(crate) const fn is_vague(self) -> bool {
         use Symptom::*;
         let is_about_bus =

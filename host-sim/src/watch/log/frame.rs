@@ -1,4 +1,4 @@
-//! A frame in a log, and the bits that it has taken on the bus.
+//! A logged frame, and its length in bits on the bus.
 
 use std::fmt;
 
@@ -73,8 +73,8 @@ impl LoggedFrame {
         }
     }
 
-    /// Returns about its bits with the nominal bit rate, and those with the rate for data. They
-    /// include the pause after the frame, and typical stuff bits.
+    /// Estimates its bits at the nominal bit rate, and those at the data bit rate. They include the
+    /// pause after the frame, and typical stuff bits.
     pub(crate) fn bits(&self) -> (u64, u64) {
         let stuffed = |bits: u64| bits + bits / 16;
         let identifier = if self.id.is_extended { 31 } else { 11 };

@@ -14,8 +14,8 @@ use crate::sim::Micros;
 /// The bit with which Linux marks the identifier of an error frame.
 const ERROR_FLAG: u32 = 1 << 29;
 
-/// The classes of error frames that tell of the bus: a violation of the protocol, a fault of the
-/// transceiver, a missing acknowledgement, and any error on the bus.
+/// The classes of error frames that concern the bus: protocol violation, transceiver fault, missing
+/// acknowledgment, and bus error.
 const BUS_CLASSES: u32 = 0x08 | 0x10 | 0x20 | 0x80;
 
 /// The class for problems of the adapter's controller, and the bit in byte 1 for lost frames.
@@ -82,7 +82,7 @@ fn spaced_frame<'l>(id: Identifier, words: impl Iterator<Item = &'l [u8]>) -> Op
     frame(id, kind, len, words)
 }
 
-/// Parses so many bytes, each of which has one or two digits.
+/// Parses this many bytes, each of which has one or two digits.
 pub(super) fn frame<'l>(
     id: Identifier,
     kind: PayloadKind,
@@ -128,7 +128,7 @@ fn seconds_of_date(text: &[u8]) -> Option<u64> {
 }
 
 pub(super) fn number(digits: &[u8], radix: u32) -> Option<u64> {
-    /// As microseconds, so many digits of seconds still leave room for sums.
+    /// In microseconds, this many digits of seconds can still be added without overflow.
     const MOST_DIGITS: usize = 11;
     let add =
         |number: u64, digit: &u8| Some(number * u64::from(radix) + u64::from(char::from(*digit).to_digit(radix)?));

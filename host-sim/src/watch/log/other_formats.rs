@@ -1,4 +1,4 @@
-//! The logs of other tools, and the way from each to a log of `candump`.
+//! The log formats of other tools, and how to convert each to a `candump` log.
 
 /// How a typical line begins, and the suffix by which `can_logconvert` knows the format.
 const CONVERTIBLE: [(&[u8], &str); 8] = [

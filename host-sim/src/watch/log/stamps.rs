@@ -1,4 +1,4 @@
-//! The time stamps of a log, which count from 1970, from its start, or from the frame before.
+//! The timestamps of a log, which count from 1970, from its start, or from the frame before.
 //!
 //! A stamp that jumps counts only if the next ones follow it. Otherwise it is from a second clock,
 //! as the frames of the host may be, and would look like a pause.
@@ -10,11 +10,11 @@ use anyhow::{Result, ensure};
 use super::frame::{InterfaceName, LoggedFrame};
 use crate::sim::Micros;
 
-/// `candump -td` and `-tz` write the same digits. So many frames tell them apart.
+/// `candump -td` and `-tz` write the same digits. This many frames tell them apart.
 const SAMPLE: usize = 24;
 
 /// For how many frames, or for how long, a jump waits for a stamp that contradicts it. As many
-/// frames tell the unit of a CSV, and as many equal stamps show a clock that is too coarse.
+/// frames determine the unit of a CSV, and as many equal stamps show a clock that is too coarse.
 const WINDOW: usize = 256;
 const PATIENCE: Micros = 1_000_000;
 
@@ -56,7 +56,7 @@ pub(super) enum StampMeaning {
 }
 
 impl Stamps {
-    /// Takes a frame whose time is its stamp, and appends those whose time is known.
+    /// Adds a frame whose time is its stamp, and appends those whose time is known.
     pub(super) fn add(&mut self, frame: LoggedFrame, frames: &mut Vec<LoggedFrame>) {
         self.hold(frame);
         if self.meaning.is_some() || self.held.len() == if self.are_of_csv { WINDOW } else { SAMPLE } {

@@ -2,10 +2,10 @@
 
 use anyhow::Result;
 
-/// Longer lines are no frames, so only their beginning is kept.
+/// Longer lines are not frames, so only their beginning is kept.
 const LONGEST_LINE: usize = 1024;
 
-/// The marks of the byte order in UTF-8 and UTF-16. The latter is what PowerShell writes.
+/// The byte order marks of UTF-8 and UTF-16. The latter is what PowerShell writes.
 const MARKS: [&[u8]; 3] = [b"\xEF\xBB\xBF", b"\xFF\xFE", b"\xFE\xFF"];
 
 const ESCAPE: u8 = 0x1B;
@@ -15,8 +15,8 @@ pub(super) struct LineSplitter {
     line: Vec<u8>,
     /// Whether the last byte was a carriage return, after which a line feed ends no further line.
     is_after_return: bool,
-    /// Whether a colour of `candump -c` has begun.
-    is_in_colour: bool,
+    /// Whether a color of `candump -c` has begun.
+    is_in_color: bool,
 }
 
 impl LineSplitter {
@@ -29,10 +29,10 @@ impl LineSplitter {
                 b'\n' | b'\r' => {
                     take(self.rest())?;
                     self.line.clear();
-                    self.is_in_colour = false;
+                    self.is_in_color = false;
                 }
-                ESCAPE => self.is_in_colour = true,
-                _ if self.is_in_colour => self.is_in_colour = byte != b'm',
+                ESCAPE => self.is_in_color = true,
+                _ if self.is_in_color => self.is_in_color = byte != b'm',
                 _ if self.line.len() < LONGEST_LINE => self.line.push(byte),
                 _ => {}
             }

@@ -1,5 +1,5 @@
-//! Nodes that send, but neither lead nor respond to the leader. What they exchange with the
-//! others tells why.
+//! Nodes that send, but neither lead nor respond to the leader. What they exchange with the others
+//! shows why.
 
 use quoring::transport::can::{Gist, Heard};
 use quoring::{NodeId, NodeSet};
@@ -9,7 +9,7 @@ use crate::sim::Micros;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
 
-/// So many signs of one kind are needed for a verdict. The log may lack the frames between fewer.
+/// This many signs of one kind are needed for a verdict. The log may lack the frames between fewer.
 const SIGNS: u64 = 3;
 
 #[derive(Default)]
@@ -57,15 +57,15 @@ impl Absences {
     }
 
     pub(crate) fn check_timeouts(&mut self, leadership: &Leadership, settings: &NodeSettings, journal: &mut Journal) {
-        self.judge(journal, |node, absence, journal| absence.verdict(node, leadership, settings, journal));
+        self.conclude(journal, |node, absence, journal| absence.verdict(node, leadership, settings, journal));
     }
 
-    /// On one link of two, a node may well lack the leader. Only its deafness is its own fault.
+    /// On one link of two, a node may lack the leader. Only a receive failure is blamed on it.
     pub(crate) fn find_deaf_nodes(&mut self, journal: &mut Journal) {
-        self.judge(journal, |_, absence, _| absence.deafness());
+        self.conclude(journal, |_, absence, _| absence.deafness());
     }
 
-    fn judge(&mut self, journal: &mut Journal, verdict: impl Fn(NodeId, &Absence, &Journal) -> Option<Symptom>) {
+    fn conclude(&mut self, journal: &mut Journal, verdict: impl Fn(NodeId, &Absence, &Journal) -> Option<Symptom>) {
         for node in all_nodes() {
             let Some(absence) = self.nodes[node].filter(|it| journal.has_passed(NORMAL, it.since)) else { continue };
             // A node that has stopped in the middle of an exchange is only silent.
@@ -131,7 +131,7 @@ impl Absence {
         (self.answered >= SIGNS && self.messages == 0).then_some(Symptom::Deaf)
     }
 
-    /// Returns why a node stays apart from a cluster that works.
+    /// Returns why a node does not join a cluster that works.
     const fn isolation(&self) -> Option<Symptom> {
         match *self {
             Self { from_leader: 0, questions: SIGNS.., .. } | Self { from_leader: 0, requests: SIGNS.., .. } => {

@@ -1,5 +1,5 @@
-//! Which nodes are heard. Silence counts only while others wait in vain: a witness, or a follower
-//! without a leader, has nothing to say.
+//! Which nodes are heard. Silence counts only while requests go unanswered, because a witness, or a
+//! follower without a leader, has nothing to send.
 
 use quoring::transport::can::{Gist, Heard};
 use quoring::{NodeId, NodeSet};
@@ -12,14 +12,14 @@ use crate::watch::journal::Journal;
 use crate::watch::log::Identifier;
 use crate::watch::words::span;
 
-/// So many frames for a node must be without effect. The log may lack the responses to fewer.
+/// This many frames for a node must go unanswered. The log may lack the responses to fewer.
 const REQUESTS_IN_VAIN: u32 = 3;
 
-/// A pause is a fault if it is longer than so many half heartbeat intervals. That is about half a
+/// A pause is a fault if it is longer than this many half heartbeat intervals. That is about half a
 /// timeout with a lease, and more than the erases that `quoring bound` allows.
 const HALF_INTERVALS_OF_FAULT: u64 = 11;
 
-/// So many hellos in another block show a node, and not another device.
+/// This many hellos in another block show a node, and not another device.
 const HELLOS_ELSEWHERE: u32 = 3;
 
 #[derive(Default)]
@@ -91,7 +91,7 @@ impl Attendance {
         self.known.union(all_nodes().filter(|node| self.nodes[*node].is_silent).collect())
     }
 
-    /// Returns the nodes that are being asked for in vain.
+    /// Returns the nodes that do not answer requests.
     pub(crate) fn missed(&self, journal: &Journal) -> NodeSet {
         let is_missed = |node: &Presence| node.is_silent && !journal.has_passed(NORMAL, node.requests.last);
         all_nodes().filter(|node| is_missed(&self.nodes[*node])).collect()
@@ -115,7 +115,7 @@ impl Attendance {
         }
     }
 
-    /// Judges the pauses that last until the end of the log.
+    /// Checks the pauses that last until the end of the log.
     pub(crate) fn finish(&mut self, leader: Option<Leader>, journal: &mut Journal) {
         for node in self.known.iter() {
             let presence = &mut self.nodes[node];
@@ -142,7 +142,7 @@ impl Presence {
             return journal.find(Symptom::NeverHeard.of(node), self.requests.first);
         };
         if is_new {
-            journal.tell_of(last, format!("Node {node} falls silent."));
+            journal.event_at(last, format!("Node {node} falls silent."));
         }
         self.longest_pause.add(last, journal.now);
         journal.find(Symptom::Silent.of(node), last);
@@ -152,7 +152,7 @@ impl Presence {
         let pause = self.measure_pause(heard.sender, leader, journal);
         match pause {
             Some(Pause { start, .. }) if self.is_silent && !matches!(heard.gist, Gist::Join { .. }) => {
-                journal.tell(format!("Node {} is heard again, after {}.", heard.sender, span(journal.now - start)));
+                journal.event(format!("Node {} is heard again, after {}.", heard.sender, span(journal.now - start)));
             }
             None if self.is_silent => {
                 journal.findings.withdraw(Symptom::NeverHeard.of(heard.sender), 0);

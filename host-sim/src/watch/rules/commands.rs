@@ -13,7 +13,7 @@ pub(crate) struct Commands {
 }
 
 impl Commands {
-    /// Takes a frame of the leader. Returns whether it tells of a commit, or none ever does.
+    /// Handles a leader frame. Returns whether it reports a commit, or none ever does.
     pub(crate) fn hear(&mut self, heard: &Heard) -> bool {
         let Gist::Request { commit: Some(commit), .. } = heard.gist else { return self.last.is_none() };
         let total = self.count().unwrap_or(0);

@@ -12,8 +12,8 @@ use crate::sim::Micros;
 use crate::watch::finding::{Finding, Symptom};
 use crate::watch::journal::Journal;
 
-/// So many errors are more than an accident, if each follows the last within [`RECENT`] timeouts.
-/// As many make a controller error passive.
+/// This many errors are not a coincidence, if each follows the last within [`RECENT`] timeouts. As
+/// many make a controller error passive.
 const ERRORS: u32 = 16;
 const RECENT: u64 = 10;
 
@@ -28,8 +28,8 @@ const CHANCE: f64 = 3.0;
 const CONTRAST: f64 = 2.5;
 const CLOSE: f64 = 1.7;
 
-/// Sparks hit the node that sends most, but less than this share of its frames.
-const SHARE_OF_SPARKS: f64 = 0.08;
+/// Interference hits the node that sends most, but less than this share of its frames.
+const INTERFERENCE_SHARE: f64 = 0.08;
 
 /// A bad receiver becomes error passive, so it cannot destroy more than this share of the frames.
 const SHARE_OF_RECEIVER: f64 = 0.4;
@@ -67,7 +67,7 @@ impl BusErrors {
         }
     }
 
-    /// Takes the frame of a node, or of another device.
+    /// Handles the frame of a node, or of another device.
     pub(crate) fn hear(&mut self, heard: Option<&Heard>, journal: &Journal) {
         let errors = std::mem::take(&mut self.in_a_row);
         let Some(heard) = heard else { return };
@@ -99,7 +99,7 @@ impl BusErrors {
         if let Some(node) = all_nodes().find(has_vanished).filter(|_| is_lasting) {
             return journal.find(Symptom::BadSender.of(node), first);
         }
-        // Only another culprit replaces a culprit.
+        // Only a new suspect replaces the current one.
         let verdict = self.culprit(journal).or(self.verdict);
         let withdrawn = std::mem::replace(&mut self.verdict, verdict).filter(|earlier| Some(*earlier) != verdict);
         withdrawn.into_iter().for_each(|finding| journal.findings.withdraw(finding, start));
@@ -119,7 +119,7 @@ impl BusErrors {
         let [(least_hit, least), .., (_, next), (most_hit, most)] = nodes[..] else { return None };
         let has_samples =
             nodes.iter().all(|(_, it)| it.frames >= SAMPLE) && most.after_two_errors >= f64::from(ERRORS / 2);
-        if !has_samples || most.share() < SHARE_OF_SPARKS {
+        if !has_samples || most.share() < INTERFERENCE_SHARE {
             return None;
         }
         // Any errors hit the first frame after a pause most. That is the leader's, or follows it.

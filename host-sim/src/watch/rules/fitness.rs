@@ -1,6 +1,6 @@
-//! Which boards are fit. Only their own frames tell that, about once a second. A sensor or an
-//! actuator that all share may show on only one board at a time, so a board is blamed only if
-//! another one drives meanwhile.
+//! Which boards are healthy (fit). Only their own frames report that, about once a second. A fault
+//! of a shared sensor or actuator may show on only one board at a time, so a board is blamed only
+//! if another one drives meanwhile.
 
 use quoring::{Health, NodeId, NodeSet, Role};
 
@@ -13,7 +13,7 @@ use crate::watch::service::{Reason, clause, lacks_node, reason_texts};
 /// For how many timeouts after its start a board may still wait for its inputs.
 const WARM_UP: u64 = 2 * NORMAL;
 
-/// So many frames show the fault of a board, if each follows the last within [`MEMORY`] timeouts.
+/// This many frames show the fault of a board, if each follows the last within [`MEMORY`] timeouts.
 const SIGNS: u32 = 2;
 const MEMORY: u64 = 120;
 
@@ -36,13 +36,13 @@ pub(crate) struct BoardFitness {
     /// The reason that it has given last.
     reason: Option<Sighting<Reason>>,
     unfit_since: Option<Micros>,
-    /// Its last time of unfitness.
+    /// The last period in which it was not fit.
     last_unfit: Option<Sighting<Option<Reason>>>,
     /// Since when it leads without the output.
     waits_since: Option<Micros>,
     /// Whether its last frame has said that it cannot drive.
     pub(super) denies_output: bool,
-    /// The times in which it was unfit while another board drove.
+    /// The times in which it was not fit while another board drove.
     signs: Series,
 }
 
@@ -55,7 +55,7 @@ struct Sighting<T> {
 }
 
 impl Fitness {
-    /// Takes the frame of a node, and its joins.
+    /// Handles the frame of a node, and its joins.
     pub(crate) fn hear_health(&mut self, health: &Health, joins: Series, journal: &mut Journal) {
         let board = &mut self.nodes[health.id];
         let before = board.health.replace((*health, journal.now));
@@ -66,12 +66,12 @@ impl Fitness {
         board.denies_output = is_unfit || board.waits_since.is_some_and(|time| journal.now > time + journal.interval());
         board.reason = board.reason.filter(|it| !health.is_fit && it.reason != Reason::NoId);
         if !is_unfit && board.unfit_since.take().is_some() {
-            journal.tell(format!("Node {} is fit again.", health.id));
+            journal.event(format!("Node {} is fit again.", health.id));
         }
         if is_unfit {
             self.hear_unfit(health.id, joins, journal);
         }
-        // A lapse of the holder would have changed its frame.
+        // A lapse of the lease holder would have changed its frame.
         let output = |health: &Health| (health.holds_lease, health.last, health.count);
         if let Some((_, time)) = before.filter(|(before, _)| health.holds_lease && output(before) == output(health)) {
             self.blame_unfit_boards(time, journal);
@@ -84,12 +84,12 @@ impl Fitness {
         let since = board.reason.filter(|_| is_same).map_or(journal.now, |it| it.since);
         board.reason = Some(Sighting { reason, since, last: journal.now });
         if reason == Reason::NoId && !is_same {
-            journal.tell(format!("Node {node} {}.", reason_texts(reason).0));
+            journal.event(format!("Node {node} {}.", reason_texts(reason).0));
         }
         board.denies_output = true;
     }
 
-    /// Takes a new reason as a sign, without waiting for a health frame. But a board that starts
+    /// Counts a new reason as evidence, without waiting for a health frame. But a board that starts
     /// gives one, too, shortly before it joins the bus. `known` are the nodes that have run.
     pub(crate) fn check_timeouts(&mut self, known: NodeSet, returns: &Returns, journal: &mut Journal) {
         for node in all_nodes() {
@@ -106,7 +106,7 @@ impl Fitness {
         }
     }
 
-    /// Takes back the waits for the machine id that have ended. They have only explained others.
+    /// Withdraws the waits for the machine id that have ended. They have only explained others.
     pub(crate) fn finish(&self, known: NodeSet, journal: &mut Journal) {
         for node in known.iter().filter(|node| self.nodes[*node].reason.is_none_or(|it| it.reason != Reason::NoId)) {
             journal.findings.withdraw(Symptom::NoNode(Reason::NoId).of(node), 0);
@@ -124,7 +124,7 @@ impl Fitness {
         }
         let reason = self.nodes[node].reason(journal);
         if self.nodes[node].unfit_since.is_none() {
-            journal.tell(format!("Node {node} is not fit{}.", clause(reason, "it")));
+            journal.event(format!("Node {node} is not fit{}.", clause(reason, "it")));
         }
         let since = *self.nodes[node].unfit_since.get_or_insert(journal.now);
         self.nodes[node].last_unfit = Some(Sighting { reason, since, last: journal.now });
@@ -140,7 +140,7 @@ impl Fitness {
         journal.find(Symptom::SomeUnfit(reason).of_bus(), since);
     }
 
-    /// Blames the boards that have been unfit since a time, in which another one has driven.
+    /// Blames the boards that have not been fit since a time, in which another one has driven.
     fn blame_unfit_boards(&mut self, start: Micros, journal: &mut Journal) {
         for node in all_nodes() {
             let board = &mut self.nodes[node];

@@ -1,5 +1,5 @@
-//! The troubles that the nodes name in their health frames. Most of them follow from a fault of
-//! another node or of the bus, so each is given to the one that can have caused it.
+//! The faults that nodes report in their health frames. Most result from a fault of another node or
+//! of the bus, so each is attributed to its possible cause.
 
 use quoring::{Cause, Health, NodeId, NodeSet, Role, Trouble};
 
@@ -8,35 +8,35 @@ use crate::sim::Micros;
 use crate::watch::finding::{Finding, ReportedTrouble, Symptom};
 use crate::watch::journal::Journal;
 
-/// So many counts that go back cannot be restarts whose hellos the log lacks.
+/// This many counts that go back cannot be restarts whose hellos the log lacks.
 const SETBACKS: u32 = 3;
 
-/// So many frames must tell of a bus-off before a node is blamed.
+/// This many frames must report a bus-off before a node is blamed.
 const BUS_OFFS: u32 = 2;
 
-/// Nodes that go bus-off within so many timeouts have one cause.
+/// Nodes that go bus-off within this many timeouts have one cause.
 const TOGETHER: u64 = 30;
 
 #[derive(Default)]
 pub(crate) struct HealthReports {
     pub(crate) fitness: Fitness,
-    /// Whether a node has lost the output, or has been unfit while it led.
+    /// Whether a node has lost the output, or was not fit while it led.
     pub(crate) has_lapses: bool,
-    /// Whether a node has told of a trouble that only a node with two links has.
-    pub(crate) has_link_trouble: bool,
+    /// Whether a node has reported a fault that only a node with two links has.
+    pub(crate) has_link_fault: bool,
     setbacks: PerNode<Series>,
     bus_offs: PerNode<Series>,
 }
 
 impl HealthReports {
-    /// Takes the frame of a node, and its joins.
+    /// Handles the frame of a node, and its joins.
     pub(crate) fn hear(&mut self, health: &Health, joins: Series, journal: &mut Journal) {
         let Health { id, present, last, count, .. } = *health;
         let before = self.fitness.nodes[id].health;
         self.fitness.hear_health(health, joins, journal);
         self.has_lapses |= health.role == Role::Leader && self.fitness.nodes[id].denies_output;
-        let Some((before, since)) = before else { return tell_memory(health, journal) };
-        // The count of a trouble goes back only at a restart, or if two boards take turns.
+        let Some((before, since)) = before else { return narrate_old_fault(health, journal) };
+        // A fault count decreases only at a restart, or if two boards take turns.
         let is_setback = before.last.cause == last.cause && before.count > count && joins.last < since;
         if is_setback && self.setbacks[id].add(2 * NORMAL, journal) >= SETBACKS {
             journal.find(Symptom::Twins.of(id), self.setbacks[id].first);
@@ -51,7 +51,7 @@ impl HealthReports {
         let is_news = (before.last.cause, before.count) != (last.cause, count);
         if is_news && last.cause == Cause::LOST_LEASE {
             self.has_lapses = true;
-            journal.tell(format!("Node {id} says that it has lost the output."));
+            journal.event(format!("Node {id} says that it has lost the output."));
             journal.find(Symptom::Gap.of_bus(), since);
         } else if is_news && last.cause < Cause::NO_LEADER && last.cause != present.cause {
             self.report(health, last, since, journal);
@@ -95,10 +95,10 @@ impl HealthReports {
         count >= BUS_OFFS && all_nodes().filter(is_recent).count() == 1 && !has_losses
     }
 
-    /// Both ends report the trouble of a link. If only one of several followers has it, it is
-    /// at that one.
+    /// Both ends report a link fault. If only one of several followers reports it, the fault is at
+    /// that follower.
     fn report_link(&mut self, cause: Cause, since: Micros, journal: &mut Journal) {
-        self.has_link_trouble = true;
+        self.has_link_fault = true;
         let reports = Vec::from_iter(self.fitness.nodes.0.iter().filter_map(|board| board.health(journal)));
         let ends = |health: &Health| {
             if health.role == Role::Leader { health.present.nodes } else { NodeSet::EMPTY.with(health.id) }
@@ -114,12 +114,12 @@ impl HealthReports {
     }
 }
 
-/// Tells the fault that a node remembers from before the log. It may be months old, so it is no
-/// finding. What a node has waited for after its start is no fault.
-fn tell_memory(&Health { id, present, last, count, .. }: &Health, journal: &mut Journal) {
+/// Reports the fault that a node remembers from before the log. It may be months old, so it is not
+/// a finding. A wait after startup is not a fault.
+fn narrate_old_fault(&Health { id, present, last, count, .. }: &Health, journal: &mut Journal) {
     let is_fault = matches!(last.cause, Cause::MISSING_MEMBERS | Cause::LOST_LEASE)
         || !last.is_none() && last.cause < Cause::NO_LEADER && last.cause != Cause::UNFIT;
     if is_fault && last.cause != present.cause {
-        journal.tell(format!("Before the log, node {id} had cause {} (count {count}): it {last}.", last.cause.0));
+        journal.event(format!("Before the log, node {id} had cause {} (count {count}): it {last}.", last.cause.0));
     }
 }

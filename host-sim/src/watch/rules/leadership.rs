@@ -163,7 +163,7 @@ impl Leadership {
             leader.term = heard.details.map(|details| details.term).or(leader.term);
         }
         if journal.has_passed(1, leader.since) && !leader.followers.contains(heard.sender) {
-            journal.tell(format!("Node {} responds to the leader.", heard.sender));
+            journal.event(format!("Node {} responds to the leader.", heard.sender));
         }
         leader.followers.insert(heard.sender);
         Some(*leader)
@@ -188,14 +188,14 @@ impl Leadership {
         // With tags, the log does not show a handover. But an election follows only on a pause.
         let is_successor = self.leader.is_some() && (is_announced || now < last_contact + journal.timeout / 2);
         match self.leader().filter(|last| *last != id) {
-            Some(last) if is_successor => journal.tell(format!("Node {last} hands over to node {id}.")),
+            Some(last) if is_successor => journal.event(format!("Node {last} hands over to node {id}.")),
             Some(last) if attendance.nodes[last].silent_since() < last_contact + journal.timeout / 8 => {
                 attendance.nodes[last].miss(last, journal);
             }
             _ => {}
         }
         let term = self.terms[id].map(|term| format!(" term {}", term.0)).unwrap_or_default();
-        journal.tell(format!("Node {id} leads{term}."));
+        journal.event(format!("Node {id} leads{term}."));
         let has_follower = matches!(response.gist, Gist::Response { .. });
         let witness_vote = self.witness.map(|witness| self.elections[witness]).filter(|time| *time > last_contact);
         // A leader that a witness has elected waits for the lease of the one before it.

@@ -1,4 +1,4 @@
-//! The load of the bus, devices that fill it, and the pauses of the whole cluster.
+//! Bus load, devices that flood the bus, and pauses of the whole cluster.
 
 use super::NORMAL;
 use crate::sim::Micros;
@@ -14,7 +14,7 @@ const FULL: f64 = 0.9;
 /// The bits a second that fill the slowest usual bus, of 50 kbit/s.
 const SLOWEST_FULL_BUS: f64 = 45_000.0;
 
-/// Without a bit rate, a bus counts as full if it has so many times its usual traffic.
+/// Without a bit rate, a bus counts as full if it has this many times its usual traffic.
 const SURGE: f64 = 1.5;
 
 pub(crate) struct BusLoad {
@@ -30,7 +30,7 @@ pub(crate) struct BusLoad {
     /// The bits a second of other devices, in the last timeout before the cluster has paused.
     usual: Option<f64>,
     last_frame: Micros,
-    is_silence_told: bool,
+    is_silence_narrated: bool,
 }
 
 /// Counts bits, in all and in the busiest timeout.
@@ -50,7 +50,7 @@ pub(crate) struct Stretch {
     pub(crate) errors: u64,
     bits: f64,
     /// The identifier that has the majority if any has, and its lead, as Boyer and Moore count it.
-    favourite: (Identifier, u64),
+    favorite: (Identifier, u64),
 }
 
 impl BusLoad {
@@ -65,18 +65,18 @@ impl BusLoad {
             pause: Stretch::from(start),
             usual: None,
             last_frame: start,
-            is_silence_told: false,
+            is_silence_narrated: false,
         }
     }
 
     /// Adds a frame of the cluster. Returns whether it ends a pause for which no node is to blame.
     pub(crate) fn add_own(&mut self, frame: &LoggedFrame, journal: &mut Journal) -> bool {
         let bits = self.add(frame, journal);
-        let was_blocked = self.judge_pause(journal);
+        let was_blocked = self.check_pause(journal);
         self.own.add(bits);
         let was_silent = journal.has_passed(2, self.pause.start);
-        if std::mem::take(&mut self.is_silence_told) {
-            journal.tell(format!("The cluster is heard again, after {}.", span(journal.now - self.pause.start)));
+        if std::mem::take(&mut self.is_silence_narrated) {
+            journal.event(format!("The cluster is heard again, after {}.", span(journal.now - self.pause.start)));
         }
         self.pause = Stretch::from(journal.now);
         was_blocked || was_silent
@@ -92,7 +92,7 @@ impl BusLoad {
 
     pub(crate) fn check_timeouts(&mut self, journal: &mut Journal) {
         self.find_silence(journal);
-        self.judge_pause(journal);
+        self.check_pause(journal);
     }
 
     pub(crate) const fn last_own_frame(&self) -> Micros {
@@ -118,7 +118,7 @@ impl BusLoad {
     fn find_silence(&mut self, journal: &mut Journal) {
         if journal.has_passed(NORMAL, self.last_frame) {
             journal.find(Symptom::BusSilent.of_bus(), self.last_frame);
-            self.tell_silence(journal);
+            self.narrate_silence(journal);
         }
     }
 
@@ -136,8 +136,8 @@ impl BusLoad {
         self.window = Stretch::from(journal.now);
     }
 
-    /// Judges the time since the cluster's last frame. Returns whether others have filled the bus.
-    fn judge_pause(&mut self, journal: &mut Journal) -> bool {
+    /// Checks the time since the cluster's last frame. Returns whether others have filled the bus.
+    fn check_pause(&mut self, journal: &mut Journal) -> bool {
         if journal.now - self.pause.start < journal.timeout / 2 {
             return false;
         }
@@ -150,7 +150,7 @@ impl BusLoad {
         }
         // After the loss of a leader, the others wait for up to two timeouts.
         if journal.has_passed(NORMAL, self.pause.start) {
-            self.tell_silence(journal);
+            self.narrate_silence(journal);
             if self.pause.frames >= NORMAL {
                 journal.find(Symptom::ClusterSilent.of_bus(), self.pause.start);
             }
@@ -162,9 +162,9 @@ impl BusLoad {
         self.bit_rate.is_some_and(|bit_rate| rate >= FULL * bit_rate as f64)
     }
 
-    fn tell_silence(&mut self, journal: &mut Journal) {
-        if self.own.bits > 0.0 && !std::mem::replace(&mut self.is_silence_told, true) {
-            journal.tell_of(self.pause.start, "The whole cluster is silent.".into());
+    fn narrate_silence(&mut self, journal: &mut Journal) {
+        if self.own.bits > 0.0 && !std::mem::replace(&mut self.is_silence_narrated, true) {
+            journal.event_at(self.pause.start, "The whole cluster is silent.".into());
         }
     }
 }
@@ -190,7 +190,7 @@ impl Stretch {
             return self.errors += u64::from(frame.payload == Payload::BusError);
         }
         self.frames += 1;
-        self.favourite = match self.favourite {
+        self.favorite = match self.favorite {
             (_, 0) => (frame.id, 1),
             (id, lead) if id == frame.id => (id, lead + 1),
             (id, lead) => (id, lead - 1),
@@ -199,7 +199,7 @@ impl Stretch {
 
     /// Returns the identifier of most frames, if it has clearly more than all others together.
     pub(crate) fn dominant(&self) -> Option<Identifier> {
-        let (id, lead) = self.favourite;
+        let (id, lead) = self.favorite;
         (lead > self.frames / 8).then_some(id)
     }
 

@@ -10,7 +10,7 @@ use crate::sim::Micros;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
 
-/// So many timeouts with a loss are more than an accident, if each follows the last within
+/// This many timeouts with a loss are not a coincidence, if each follows the last within
 /// [`MEMORY`].
 const LOSSES: u32 = 4;
 
@@ -27,7 +27,7 @@ pub(crate) struct Losses {
 }
 
 impl Losses {
-    /// Takes a frame before the attendance does.
+    /// Handles a frame. Call it before `Attendance` sees the frame.
     pub(crate) fn hear(
         &mut self,
         heard: &Heard,

@@ -1,4 +1,4 @@
-//! Who drives the output, and its gaps.
+//! The active node, and the output gaps.
 //!
 //! A leader drives while a majority responds to it, unless its health frames deny that. A gap
 //! counts from its last request, because a board that is cut off reaches no device either. In a
@@ -31,7 +31,7 @@ pub(crate) struct Output {
     pub(crate) renewals: LongestPause,
     late_renewals: Series,
 
-    pub(crate) driver: Option<NodeId>,
+    pub(crate) active: Option<NodeId>,
     /// Since when that node drives, or nobody; `None` before the first one does.
     pub(crate) since: Option<Micros>,
     pub(crate) gaps: u64,
@@ -44,12 +44,12 @@ struct Lease {
     holder: Leader,
     renewed_at: Micros,
     end: Micros,
-    /// Until when the holder has likely reached the bus.
+    /// Until when the lease holder has likely reached the bus.
     last_sign: Micros,
 }
 
 impl Output {
-    /// Takes a frame of the leader, and whether it has told of a commit.
+    /// Handles a leader frame, which may have reported a commit.
     pub(crate) fn hear_leader(&mut self, heard: &Heard, has_committed: bool, fitness: &Fitness, journal: &mut Journal) {
         self.rounds.hear_leader(heard, journal);
         if let Some(lease) = self.lease.as_mut().filter(|lease| journal.now < lease.end) {
@@ -66,7 +66,7 @@ impl Output {
         }
     }
 
-    /// Takes a response to the leader.
+    /// Handles a response to the leader.
     pub(crate) fn hear_response(
         &mut self,
         heard: &Heard,
@@ -111,7 +111,7 @@ impl Output {
         self.update(fitness, journal);
     }
 
-    /// Lets the time pass, or takes the news of a health frame.
+    /// Advances the time, or applies a new health frame.
     pub(crate) fn update(&mut self, fitness: &Fitness, journal: &mut Journal) {
         let Some(Lease { holder, end, .. }) = self.lease else { return };
         let start = holder.drives_from.unwrap_or(0);
@@ -119,23 +119,23 @@ impl Output {
         let is_ready = !self.awaits_commit || journal.now > holder.since + journal.timeout / 3;
         if !is_ready || !(start..end).contains(&journal.now) || fitness.nodes[holder.id].denies_output {
             self.end_drive(journal);
-        } else if self.driver.is_none() {
+        } else if self.active.is_none() {
             let has_just_waited = !journal.has_passed(1, start) && self.since < Some(start);
             self.begin_drive(holder, if has_just_waited { start } else { journal.now }, journal);
         }
-        if let Some(since) = self.since.filter(|since| self.driver.is_none() && journal.has_passed(1, *since)) {
+        if let Some(since) = self.since.filter(|since| self.active.is_none() && journal.has_passed(1, *since)) {
             journal.find(Symptom::Gap.of_bus(), since);
         }
     }
 
     pub(crate) fn finish(&mut self, attendance: &Attendance, journal: &mut Journal) {
-        if self.driver.is_some_and(|node| attendance.nodes[node].is_silent) {
+        if self.active.is_some_and(|node| attendance.nodes[node].is_silent) {
             self.end_drive(journal);
         }
-        if let Some(lease) = self.lease.filter(|_| self.driver.is_none()) {
+        if let Some(lease) = self.lease.filter(|_| self.active.is_none()) {
             self.renewals.add(lease.renewed_at, journal.now);
         }
-        match (self.driver, self.since) {
+        match (self.active, self.since) {
             (Some(node), Some(since)) => {
                 journal.mark(since, Some(node), "output lease", &(journal.now - since).to_string())
             }
@@ -144,12 +144,12 @@ impl Output {
         }
         let since = self.since.unwrap_or(journal.start);
         let patience = if self.since.is_some() { journal.timeout / 2 } else { NORMAL * journal.timeout };
-        if self.driver.is_none() && journal.now >= since + patience {
+        if self.active.is_none() && journal.now >= since + patience {
             journal.find(Symptom::Stands.of_bus(), since);
         }
     }
 
-    /// Takes a response without a round. Returns whether the cluster has a lease, which needs them.
+    /// Handles a response without a round. Returns whether the cluster's lease needs rounds.
     fn needs_rounds(&mut self, leader: Leader, journal: &mut Journal) -> bool {
         let leader_goes_on = self.lease.is_some_and(|lease| journal.now < lease.last_sign + journal.interval());
         if leader_goes_on {
@@ -168,21 +168,21 @@ impl Output {
     }
 
     fn begin_drive(&mut self, holder: Leader, time: Micros, journal: &mut Journal) {
-        self.driver = Some(holder.id);
+        self.active = Some(holder.id);
         let Some(since) = self.since.replace(time) else { return };
         self.count_gap(since, time);
         if journal.heartbeat.has_rounds {
-            journal.tell_of(time, format!("Node {} drives, after a gap of {}.", holder.id, span(time - since)));
+            journal.event_at(time, format!("Node {} drives, after a gap of {}.", holder.id, span(time - since)));
         }
         let is_handover = holder.is_successor && time < since + journal.timeout / 2;
-        // A holder that has paused for longer than its fitness lasts hands over, too.
+        // A lease holder that has paused past its health deadline hands over, too.
         if !is_handover || self.late_renewals.is_within(journal.timeout, journal) {
             journal.find(Symptom::Gap.of_bus(), since);
         }
     }
 
     fn end_drive(&mut self, journal: &mut Journal) {
-        let (Some(node), Some(since), Some(lease)) = (self.driver.take(), self.since, self.lease) else { return };
+        let (Some(node), Some(since), Some(lease)) = (self.active.take(), self.since, self.lease) else { return };
         let end = lease.last_sign.clamp(since, journal.now);
         self.since = Some(end);
         journal.mark(since, Some(node), "output lease", &(end - since).to_string());

@@ -12,10 +12,10 @@ use crate::watch::log::{LoggedFrame, Payload};
 /// A leader repeats no request within this time, but sends it on both links.
 const COPY_DELAY: Micros = 8_000;
 
-/// So many more copies than half of the other requests show a second bus.
+/// This many more copies than half of the other requests show a second bus.
 const COPIES: u32 = 16;
 
-/// An adapter that reports a loss after every so many frames makes nodes look silent.
+/// An adapter that reports a loss after every this many frames makes nodes look silent.
 const FRAMES_PER_OVERFLOW: u32 = 10;
 
 #[derive(Default)]
@@ -36,7 +36,7 @@ pub(crate) struct Copies {
 }
 
 impl Recording {
-    /// Takes any frame, before the other rules do.
+    /// Handles any frame, before the other rules do.
     pub(crate) fn hear(&mut self, frame: &LoggedFrame, journal: &mut Journal) {
         if journal.now > self.last_frame + 3 * journal.interval() {
             self.hole_start = self.last_frame;

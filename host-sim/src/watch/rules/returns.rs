@@ -1,4 +1,4 @@
-//! Nodes that come back after a pause. What a node does first tells what has happened to it.
+//! Nodes that return after a pause. A node's first frames show the cause.
 //!
 //! | first frames | cause |
 //! |---|---|
@@ -18,7 +18,7 @@ use crate::sim::Micros;
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
 
-/// So many joins are no maintenance, if each follows the last within [`MEMORY`].
+/// This many joins are not maintenance, if each follows the last within [`MEMORY`].
 const JOINS: u32 = 3;
 
 /// An instance number comes back by chance, or after a change while older messages still wait.
@@ -55,7 +55,7 @@ struct Return {
 }
 
 impl Returns {
-    /// Takes a frame, and the pause that it ends.
+    /// Handles a frame, and the pause that it ends.
     pub(crate) fn hear(&mut self, heard: &Heard, pause: Option<Pause>, journal: &mut Journal) {
         for node in heard.receivers.iter().filter(|_| !matches!(heard.gist, Gist::Hello { .. })) {
             self.nodes[node].pending.iter_mut().for_each(|pending| pending.was_asked = true);
@@ -105,7 +105,7 @@ impl Incarnations {
         if is_join {
             self.total_joins += 1;
             self.joins.add(MEMORY, journal);
-            journal.tell(format!("Node {} joins the bus.", heard.sender));
+            journal.event(format!("Node {} joins the bus.", heard.sender));
             journal.mark(journal.now, Some(heard.sender), "join", "joins the bus");
         }
         is_join
@@ -152,7 +152,7 @@ impl Incarnations {
 }
 
 impl Return {
-    /// Takes the next frame of the node. Returns the cause, if that is clear now.
+    /// Handles the next frame of the node. Returns the cause, if that is clear now.
     fn cause(&mut self, heard: &Heard, has_same_instance: Option<bool>, journal: &Journal) -> Option<Symptom> {
         let is_response = matches!(heard.gist, Gist::Response { .. });
         let is_unprompted = !self.was_asked && journal.now < self.time + journal.timeout / 2;

@@ -9,7 +9,7 @@ use super::{NORMAL, Series};
 use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
 
-/// So many rounds, each within a timeout of the last, are more likely a lease than reads.
+/// This many rounds, each within a timeout of the last, are more likely a lease than reads.
 const ROUNDS_OF_LEASE: u32 = 12;
 
 #[derive(Default)]
@@ -31,7 +31,7 @@ impl Rounds {
         }
     }
 
-    /// Call it while the leader goes on sending. Rounds that have ended were those of reads.
+    /// Call it while the leader keeps sending. Rounds that have ended were those of reads.
     pub(super) fn check_for_end(&mut self, journal: &mut Journal) {
         let have_ended = self.series.count > 0 && !self.series.is_within(journal.timeout / 2, journal);
         if have_ended && !self.is_lease_certain {

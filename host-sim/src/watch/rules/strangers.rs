@@ -8,19 +8,19 @@ use crate::watch::finding::Symptom;
 use crate::watch::journal::Journal;
 use crate::watch::log::{LoggedFrame, Payload};
 
-/// One frame may be damaged in the log. So many show a device.
+/// One frame may be damaged in the log. This many show a device.
 const FOREIGN_FRAMES: u32 = 2;
 
 /// For how many timeouts a foreign frame is remembered. The device may send rarely.
 const MEMORY: u64 = 600;
 
-/// So many equal frames in one timeout are no restarts, each of which takes three heartbeats.
+/// This many equal frames in one timeout are not restarts, each of which takes three heartbeats.
 const REPEATS: u32 = 50;
 
-/// So many single frames may be on their way when their receiver says that it cannot read them.
+/// This many single frames may be on their way when their receiver says that it cannot read them.
 const IN_FLIGHT: u8 = 16;
 
-/// So many requests and responses are more than those with which a log begins.
+/// This many requests and responses are more than those with which a log begins.
 const BASELESS: u32 = 8;
 
 #[derive(Default)]
@@ -95,7 +95,7 @@ impl Strangers {
 }
 
 impl Utterances {
-    /// Returns whether requests or responses go on, although they do not concern the leader.
+    /// Returns whether requests or responses continue, although they do not concern the leader.
     fn is_baseless(&mut self, heard: &Heard, known: NodeSet, leader: Option<NodeId>, journal: &Journal) -> bool {
         let is_known = known.contains(heard.sender);
         let has_base = match heard.gist {
@@ -109,7 +109,7 @@ impl Utterances {
         !has_base && self.baseless.add(memory, journal) >= BASELESS && journal.has_passed(NORMAL, self.baseless.first)
     }
 
-    /// Returns whether a node sends one frame again and again, and no other one.
+    /// Returns whether a node sends one frame repeatedly, and no other one.
     fn is_repeating(&mut self, frame: &LoggedFrame, heard: &Heard, journal: &Journal) -> bool {
         if self.last.replace(frame.payload) != Some(frame.payload) {
             (self.equal, self.repeats) = (Series::default(), false);

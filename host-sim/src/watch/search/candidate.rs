@@ -10,10 +10,10 @@ use crate::watch::log::{Identifier, LoggedFrame};
 use crate::watch::pairing::Fingerprint;
 use crate::watch::rules::PerNode;
 
-/// So many exchanges prove a cluster, and so many intervals tell its heartbeat.
+/// This many exchanges prove a cluster, and this many intervals determine its heartbeat.
 const PROOF: usize = 8;
 
-/// So many hellos and responses, less the frames that no node sends, may be those of a node.
+/// This many hellos and responses, less the frames that no node sends, may be those of a node.
 const SIGNS: u32 = 3;
 
 /// For how long a second cluster may show itself after the first one, and how long it may take to
@@ -21,7 +21,7 @@ const SIGNS: u32 = 3;
 const PATIENCE: Micros = 1_000_000;
 const LONGEST_SEARCH: Micros = 5 * PATIENCE;
 
-/// A longer time between two requests is no heartbeat interval.
+/// A longer time between two requests is not a heartbeat interval.
 const LONGEST_INTERVAL: Micros = 60_000_000;
 
 /// The bits of a round and of an index that both a request and its response have.

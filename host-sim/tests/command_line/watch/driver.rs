@@ -1,4 +1,4 @@
-//! What `watch` says of the machine: who drives, who is fit, and what another failure would do.
+//! What `watch` reports about the machine: the active node, fit boards, and fault tolerance.
 
 use quoring::Instant;
 use quoring::transport::can::CanFrame;

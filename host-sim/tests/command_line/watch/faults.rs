@@ -1,4 +1,4 @@
-//! Faults are planted on random nodes, and the log of the bus alone must name cause and node.
+//! Faults are injected at random nodes, and the log of the bus alone must name cause and node.
 
 use clap::ValueEnum;
 use quoring::transport::can::{CanFrame, Id};
@@ -39,7 +39,7 @@ enum Fault {
     UnlistedId,
 }
 
-/// A machine on a bad day.
+/// A machine under fault injection.
 struct Workshop {
     machine: Machine,
     random: Random,
@@ -72,7 +72,7 @@ impl Workshop {
         Self { machine, random: Random::new(seed), used }
     }
 
-    /// Plants each fault that this product can have, in random order, and repairs it.
+    /// Injects each fault that this product can have, in random order, and repairs it.
     fn cases(&mut self) -> Vec<Case> {
         let product = self.machine.product;
         let mut faults =

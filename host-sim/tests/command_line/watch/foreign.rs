@@ -1,4 +1,4 @@
-//! Other devices are no cluster, whatever they send, and hide none.
+//! Other devices are never mistaken for a cluster, and never hide one, whatever they send.
 
 use std::fmt::Write;
 
@@ -11,7 +11,7 @@ use crate::common::{Expected, contains};
 
 const LOGS: u64 = 10_000;
 
-/// So many logs are read at once, each as an interface of its own.
+/// This many logs are read at once, each as an interface of its own.
 const INTERFACES: u64 = 16;
 
 /// In microseconds. The logs of the model of a bus begin at that time.
@@ -64,7 +64,7 @@ impl Signal {
     }
 }
 
-/// Returns the frames of one kind of network. Neighbouring identifiers make it like a cluster.
+/// Returns the frames of one kind of network. Neighboring identifiers make it like a cluster.
 fn network(random: &mut Random) -> Vec<Cyclic> {
     let (kind, base) = (random.below(4), random.below(64) as u32 * 32);
     let frame = |random: &mut Random| {

@@ -1,4 +1,4 @@
-//! A cluster without a fault gives no finding, and the story of a power cut is true.
+//! A cluster without a fault gives no finding, and the narrative of a power cut is true.
 
 use embassy_futures::join::join_array;
 use quoring::Duration;
@@ -103,7 +103,7 @@ fn a_node_that_catches_up_with_a_snapshot_is_only_found_silent() {
     }
 }
 
-/// Cuts the power of the holder of the lease. Returns the time until another node holds it.
+/// Cuts the power of the lease holder. Returns the time until another node holds it.
 fn gap_after_power_cut(machine: &Machine) -> Duration {
     let holds = |place: &usize| machine.nodes[*place].runs() && machine.nodes[*place].output_lease().holds(now());
     let holder = (0..NODES).find(holds).expect("a node drives");

@@ -1,4 +1,4 @@
-//! Logs as people save them work, or get a message that names the cause.
+//! Logs in the formats that users save are read, or rejected with a message that names the cause.
 
 #[cfg(unix)]
 use std::io::{BufRead, BufReader, Read, Write};

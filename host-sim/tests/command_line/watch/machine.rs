@@ -195,7 +195,7 @@ impl Machine {
         self.bus.wires().controllers[place] = None;
     }
 
-    /// Lets so many election timeouts pass.
+    /// Lets this many election timeouts pass.
     pub(super) fn run(&self, timeouts: u64) {
         sleep(Duration(timeouts * self.product.timeout.0));
     }

@@ -1,4 +1,4 @@
-//! A log that cannot show a fault is refused, and the adapter's troubles are not the machine's.
+//! A log that cannot show a fault is rejected, and adapter faults are not blamed on the machine.
 
 use super::inputs::power_cut;
 use super::machine::{CLASSIC, EXTENDED, Product, TAGS};

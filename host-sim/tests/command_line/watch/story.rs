@@ -1,4 +1,4 @@
-//! The story, the summary, the lines of frames, the page and the DBC file.
+//! The narrative, the summary, the lines of frames, the page and the DBC file.
 
 use quoring_kit::{Fault, assert_contains, ms, sleep};
 

@@ -92,11 +92,11 @@ impl TwoBuses {
         self.loose_ends[side][place].wires().controllers[place] = self.buses[side].wires().controllers[place].take();
     }
 
-    pub(super) fn mend(&self, side: usize, place: usize) {
+    pub(super) fn reconnect(&self, side: usize, place: usize) {
         self.buses[side].wires().controllers[place] = self.loose_ends[side][place].wires().controllers[place].take();
     }
 
-    /// Lets so many election timeouts pass.
+    /// Lets this many election timeouts pass.
     pub(super) fn run(&self, timeouts: u64) {
         sleep(Duration(timeouts * self.products[0].timeout.0));
     }

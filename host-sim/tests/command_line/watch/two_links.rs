@@ -45,7 +45,7 @@ fn running(products: [Product; 2], seed: u64) -> TwoBuses {
     machine
 }
 
-/// Plants a fault. Returns what its findings may say after the name of the link.
+/// Injects a fault. Returns what its findings may say after the name of the link.
 fn plant(machine: &TwoBuses, fault: Fault, side: usize, place: usize) -> Vec<String> {
     let (bus, product) = (machine.buses[side], machine.products[side]);
     let of_node =
@@ -198,7 +198,7 @@ fn a_healthy_pair_of_buses_gives_no_finding_even_in_a_log_that_begins_late_and_l
     }
 }
 
-/// Returns the log of an adapter that reports the second bus so many microseconds later.
+/// Returns the log of an adapter that reports the second bus this many microseconds later.
 fn with_second_bus_behind(log: &str, lag: u64) -> String {
     let lines_of = |name| log.split_inclusive('\n').filter(move |line| line.contains(name));
     let second = String::from_iter(lines_of(NAMES[1]));
@@ -255,7 +255,7 @@ fn faults_of_both_links_are_told_apart() {
     machine.run(5);
     machine.cut(0, 1);
     machine.run(10);
-    machine.mend(0, 1);
+    machine.reconnect(0, 1);
     machine.cut(1, 2);
     machine.run(10);
     let output = watch(machine.take_log(), &machine.options()).text(1);
@@ -316,7 +316,7 @@ fn a_bus_that_is_dead_from_the_start_is_named_if_the_user_names_it_and_is_follow
     let output = watch(&dead, "--health-id 0x6C0").text(1);
     assert!(findings(&output).iter().all(|finding| finding.starts_with("The second link fails")), "{output}");
 
-    (0..NODES).for_each(|place| machine.mend(1, place));
+    (0..NODES).for_each(|place| machine.reconnect(1, place));
     machine.run(20);
     machine.cut(0, 1);
     machine.run(10);

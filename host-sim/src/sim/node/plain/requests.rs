@@ -1,4 +1,4 @@
-//! The service of a plain node for clients: submissions, reads and the operator's requests.
+//! The service of a polled node for clients: submissions, reads and the operator's requests.
 
 use std::task::Poll;
 
@@ -25,7 +25,7 @@ struct OpenRequest {
     request: Request,
     handle: plain::Request,
     began_at: Micros,
-    /// When its client tries to take it back; `Micros::MAX` for never.
+    /// When its client tries to withdraw it; `Micros::MAX` for never.
     withdraw_at: Micros,
 }
 
@@ -50,7 +50,7 @@ impl<'s> Requests<'s> {
         }
     }
 
-    /// Takes back the commands whose clients want that now, if they have not left the node.
+    /// Withdraws the commands whose clients want that now, if they have not left the node.
     pub(super) fn withdraw(&mut self, node: &mut SimPlainNode<'_, '_>) {
         let (world, id) = (&self.spec.world, self.spec.node);
         self.open.retain_mut(|open| {
@@ -122,7 +122,7 @@ impl<'s> Requests<'s> {
         });
     }
 
-    /// Returns when the next client cancels its request, or takes it back.
+    /// Returns when the next client cancels its request, or withdraws it.
     pub(super) fn next_timeout(&self) -> Micros {
         self.open.iter().map(|open| open.timeout().min(open.withdraw_at)).min().unwrap_or(Micros::MAX)
     }

@@ -1,4 +1,4 @@
-//! The replicated application as the state machine of a plain node.
+//! The replicated application as the state machine of a polled node.
 
 use quoring::plain::{PlainEntry, SnapshotContext, StateMachine, StateRefused};
 use quoring::{DigestWriter, EntryId, RequestId, Response, Timestamp};

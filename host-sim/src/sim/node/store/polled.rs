@@ -1,5 +1,5 @@
-//! The store as a plain node uses it. Simulated time stands still while a call blocks, so reads and
-//! replay take none.
+//! The store as a polled node uses it. Simulated time does not advance while a call blocks, so
+//! reads and replay are instant.
 
 use std::task::{Poll, ready};
 

@@ -1,14 +1,14 @@
-//! The story of a run: its events as sentences that need no knowledge of Raft.
+//! The narrative of a run: its events as sentences that need no knowledge of Raft.
 
 use crate::sim::Micros;
 use crate::{Happening, NodeRole, RunEvent};
 
-/// What the reader has been told so far.
-struct Story {
+/// The lines so far, and the cluster state that they describe.
+struct Narrative {
     lines: Vec<(Micros, String)>,
     roles: Vec<NodeRole>,
-    driver: Option<usize>,
-    /// When the lease of the last driver ends, or has ended.
+    active: Option<usize>,
+    /// When the lease of the last active node ends, or has ended.
     output_end: Option<Micros>,
     unplugged: Option<usize>,
     replaced: Option<usize>,
@@ -16,25 +16,25 @@ struct Story {
     is_blackout: bool,
 }
 
-/// Returns a line for each fault, for its end, and for each change of the board that drives.
-pub(super) fn tell(nodes: usize, events: &[RunEvent]) -> String {
-    let mut story = Story {
+/// Returns a line for each fault, for its end, and for each change of active node.
+pub(super) fn narrate(nodes: usize, events: &[RunEvent]) -> String {
+    let mut narrative = Narrative {
         lines: Vec::new(),
         roles: vec![NodeRole::Starting; nodes],
-        driver: None,
+        active: None,
         output_end: None,
         unplugged: None,
         replaced: None,
         is_blackout: false,
     };
-    events.iter().for_each(|event| story.follow(event));
-    story.lines.iter().map(|(micros, text)| format!("{:6.2} s  {text}\n", *micros as f64 / 1e6)).collect()
+    events.iter().for_each(|event| narrative.follow(event));
+    narrative.lines.iter().map(|(micros, text)| format!("{:6.2} s  {text}\n", *micros as f64 / 1e6)).collect()
 }
 
-impl Story {
+impl Narrative {
     fn follow(&mut self, &RunEvent { micros: now, ref what }: &RunEvent) {
         if let Some(end) = self.output_end.filter(|&end| end < now)
-            && let Some(board) = self.driver.take()
+            && let Some(board) = self.active.take()
         {
             self.lines.push((end, format!("Board {board} gets no answers, and switches its output off.")));
         }
@@ -56,35 +56,35 @@ impl Story {
                 self.is_blackout = self.roles.contains(&NodeRole::Off);
                 (!self.is_blackout).then(|| "All boards have power again, and read their flash.".into())
             }
-            (NodeRole::Off, _) => Some(format!("Board {board} has power again, and fetches what it has missed.")),
+            (NodeRole::Off, _) => Some(format!("Board {board} has power again, and catches up.")),
             (NodeRole::Recovering, NodeRole::Follower) if self.replaced == Some(board) => {
                 self.replaced = None;
-                Some(format!("The new board {board} has got all commands from the others."))
+                Some(format!("The new board {board} has recovered all commands from the others."))
             }
             _ => None,
         }
     }
 
     fn cut_power(&mut self, now: Micros, board: usize) -> String {
-        if self.driver.take_if(|driver| *driver == board).is_some() {
+        if self.active.take_if(|active| *active == board).is_some() {
             self.output_end = Some(now);
         }
         if self.roles.iter().any(|&role| role != NodeRole::Off) {
             return format!("FAULT: Board {board} loses power.");
         }
         self.is_blackout = true;
-        self.take_back(now);
+        self.retract(now);
         "FAULT: All boards lose power at once.".into()
     }
 
     fn replace(&mut self, now: Micros, board: usize) -> String {
         self.replaced = Some(board);
-        self.take_back(now);
+        self.retract(now);
         format!("FAULT: Board {board} dies, and is replaced by one with blank flash.")
     }
 
-    /// Removes the lines of this instant, because the next one says more.
-    fn take_back(&mut self, now: Micros) {
+    /// Removes the lines of this instant, because the next line supersedes them.
+    fn retract(&mut self, now: Micros) {
         self.lines.retain(|(micros, _)| *micros != now);
     }
 
@@ -98,16 +98,16 @@ impl Story {
     }
 
     fn change_lease(&mut self, now: Micros, board: usize, left: Micros) -> Option<String> {
-        if left == 0 && self.driver != Some(board) {
+        if left == 0 && self.active != Some(board) {
             return None;
         }
         let last_end = self.output_end.replace(now + left);
-        if self.driver.replace(board) == Some(board) {
+        if self.active.replace(board) == Some(board) {
             return None;
         }
         Some(match last_end.map(|end| now.saturating_sub(end) / 1_000) {
             None => format!("Board {board} is elected as the leader, and drives the output."),
-            Some(millis) => format!("Board {board} leads and drives. The output was off for {millis} ms."),
+            Some(millis) => format!("Board {board} is now active, after an output gap of {millis} ms."),
         })
     }
 }
