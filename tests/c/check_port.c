@@ -1,4 +1,4 @@
-/* quoring_check_port() passes right ports, names each planted fault, and keeps a log. */
+/* quoring_check_port() accepts correct ports, names each injected bug, and keeps a log. */
 #include <string.h>
 
 #include "quoring_check_port.h"
@@ -118,7 +118,7 @@ static void each_fault_is_named(void)
     finds(RECEIVE_RETURNS_ERROR, "`receive`");
 }
 
-static void a_mended_port_passes(void)
+static void a_fixed_port_passes(void)
 {
     finds(ALIGNS_SOURCE, "unaligned");
     fault = NONE;
@@ -198,7 +198,7 @@ static void wrong_settings_are_refused(void)
 int main(void)
 {
     each_fault_is_named();
-    a_mended_port_passes();
+    a_fixed_port_passes();
     right_ports_pass_twice_and_then_take_a_log();
     a_log_is_destroyed_only_by_name();
     a_chip_that_only_looks_blank_is_not_erased();

@@ -19,7 +19,7 @@ static int blocking_erase(void *context, uint32_t offset)
 
 static bool drives(const board_t *board) { return quoring_may_drive(board->node, clock_of(board)); }
 
-static board_t *new_driver(void)
+static board_t *new_active_node(void)
 {
     board_t *leader;
     new_world(1, 3);
@@ -62,14 +62,14 @@ static void expect_doubt_at_each_erase(board_t *leader, bool doubts)
 static void a_board_whose_tick_stands_during_an_erase_does_not_drive_until_it_is_confirmed(void)
 {
     shown_us = MS;
-    expect_doubt_at_each_erase(new_driver(), true);
+    expect_doubt_at_each_erase(new_active_node(), true);
 }
 
 static void an_erase_may_take_no_time_unless_the_product_knows_better(void)
 {
     board_t *leader;
     shown_us = 0;
-    leader = new_driver();
+    leader = new_active_node();
     expect_doubt_at_each_erase(leader, false);
     EXPECT(quoring_set_shortest_erase(leader->node, 20 * MS), QUORING_OK);
     expect_doubt_at_each_erase(leader, true);
@@ -77,7 +77,7 @@ static void an_erase_may_take_no_time_unless_the_product_knows_better(void)
 
 static void a_board_that_is_not_polled_after_a_wrap_does_not_drive_and_says_why(void)
 {
-    board_t *leader = new_driver();
+    board_t *leader = new_active_node();
     run(65 * SECOND); /* 16 bits of milliseconds */
     leader->clock_offset = -(int64_t)world.now;
     CHECK(!drives(leader));
@@ -87,7 +87,7 @@ static void a_board_that_is_not_polled_after_a_wrap_does_not_drive_and_says_why(
 
 static void a_look_at_a_board_before_the_end_of_its_last_poll_does_not_stop_it(void)
 {
-    board_t *leader = new_driver();
+    board_t *leader = new_active_node();
     leader->clock_offset -= 4 * SECOND;
     EXPECT(status_of(leader).halt, QUORING_OK);
 }

@@ -320,7 +320,7 @@ static void hold_up(board_t *board)
 static void one_board_drives_while_another_is_held_up_in_a_call(void)
 {
     uint64_t seed;
-    unsigned takeovers = 0;
+    unsigned failovers = 0;
     for (seed = 0; seed < SHARE_OF(200); seed++) {
         board_t *leader, *next;
         uint32_t token;
@@ -338,9 +338,9 @@ static void one_board_drives_while_another_is_held_up_in_a_call(void)
         run(SECOND);
         next = await_leader();
         CHECK(quoring_drive_token(next->node, clock_of(next)) >= token + (next != leader));
-        takeovers += next != leader;
+        failovers += next != leader;
     }
-    CHECK(takeovers > SHARE_OF(50));
+    CHECK(failovers > SHARE_OF(50));
 }
 
 static size_t save(void *context, size_t offset, void *bytes, size_t size)

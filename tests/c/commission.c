@@ -1,4 +1,4 @@
-/* A person confirms the first start. */
+/* Commissioning: an operator confirms the first start. */
 #include "world.h"
 
 enum { NODES = 3 };

@@ -546,7 +546,7 @@ static void wrong_settings_are_named(void)
     EXPECT(open_board(), QUORING_E_ARGUMENT);
 }
 
-/* ---- Mistakes with which a product can work --------------------------------------------------- */
+/* ---- Mistakes with which a product can work -------------------------------------------------- */
 
 static void check_warning(int line, uint8_t kind, uint32_t id, const char *words)
 {

@@ -118,10 +118,10 @@ static void a_lost_input_costs_only_a_handover(bool is_monitored, uint64_t seed)
     product_t tested = FAN;
     tested.has_own_bus = true;
     tested.is_monitored = is_monitored;
-    uint8_t holder = start(tested, seed);
-    quoring_rig_link(rig, QUORING_SECOND_LINK, holder, QUORING_LINK_CUT);
+    uint8_t active = start(tested, seed);
+    quoring_rig_link(rig, QUORING_SECOND_LINK, active, QUORING_LINK_CUT);
     CHECK(off_within(3 * SECOND) <= (is_monitored ? 100 : 200) * MS);
-    CHECK(quoring_rig_driver(rig) != holder && quoring_rig_driver(rig) != QUORING_NO_NODE);
+    CHECK(quoring_rig_driver(rig) != active && quoring_rig_driver(rig) != QUORING_NO_NODE);
 }
 
 static void a_board_is_fit_as_soon_as_its_bus_works(uint64_t seed)

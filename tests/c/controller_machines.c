@@ -1,5 +1,5 @@
-/* Whole machines of controllers on the rig, and what the rig says about mistakes in them. The
- * product has one actuator on each of two buses, and each actuator sends its status. */
+/* Whole machines of controllers in the simulator, and how it reports their bugs. The product has
+ * one actuator on each of two buses, and each actuator sends its status. */
 #include <string.h>
 
 #include "quoring_controller.h"
@@ -190,9 +190,9 @@ static const char *text_on(uint8_t id)
 
 static bool is_whole(void)
 {
-    uint8_t driver = quoring_rig_driver(rig);
+    uint8_t active = quoring_rig_driver(rig);
     uint32_t all = (1u << (product.nodes ? product.nodes : 3)) - 1;
-    return driver != QUORING_NO_NODE && status_on(driver).voters == all && status_on(driver).tolerates_failure;
+    return active != QUORING_NO_NODE && status_on(active).voters == all && status_on(active).tolerates_failure;
 }
 
 static void commission(product_t new_product, uint64_t seed)
@@ -208,24 +208,24 @@ static void power(uint8_t id, bool is_on) { quoring_rig_power(rig, id, is_on, QU
 
 /* ---- Two buses ------------------------------------------------------------------------------- */
 
-static void the_holder_reaches_both_actuators(uint8_t bus)
+static void the_active_node_reaches_both_actuators(uint8_t bus)
 {
     commission((product_t){0}, 1);
-    uint8_t holder = quoring_rig_driver(rig);
-    quoring_rig_node(rig, holder);
+    uint8_t active = quoring_rig_driver(rig);
+    quoring_rig_node(rig, active);
     CHECK(ram.statuses[0].data[0] == 100 && ram.statuses[1].data[0] == 101);
-    quoring_rig_link(rig, bus, holder, QUORING_LINK_CUT);
+    quoring_rig_link(rig, bus, active, QUORING_LINK_CUT);
     RUN(8);
-    CHECK(quoring_rig_driver(rig) != holder && both_run() && actuators[bus].stops == 0);
-    SAYS(text_on(holder), bus ? "cannot send the output 0x202 on the second bus" : "cannot send the output 0x202 on the first bus");
+    CHECK(quoring_rig_driver(rig) != active && both_run() && actuators[bus].stops == 0);
+    SAYS(text_on(active), bus ? "cannot send the output 0x202 on the second bus" : "cannot send the output 0x202 on the first bus");
     const uint8_t reason[8] = {1, QUORING_REASON_OUTPUT, bus, 0, 0x02, 0x02};
-    CHECK(memcmp(actuators[!bus].reasons[holder], reason, sizeof reason) == 0);
-    quoring_rig_link(rig, bus, holder, QUORING_LINK_WORKS);
+    CHECK(memcmp(actuators[!bus].reasons[active], reason, sizeof reason) == 0);
+    quoring_rig_link(rig, bus, active, QUORING_LINK_WORKS);
 
     power(actuators[bus].id, false);
     RUN(8);
     CHECK(quoring_rig_driver(rig) == QUORING_NO_NODE && actuators[!bus].speed == 0);
-    SAYS(text_on(holder), bus ? "input 0x181 on the second bus" : "input 0x181 on the first bus");
+    SAYS(text_on(active), bus ? "input 0x181 on the second bus" : "input 0x181 on the first bus");
     SAYS(quoring_rig_finish(rig), NULL);
     CHECK(both_run());
 }
@@ -242,14 +242,14 @@ static void a_product_survives_the_field(product_t tested, uint64_t seed)
     CHECK(is_whole() && (product.has_pin || both_run()));
 }
 
-static void the_oracle_judges_controllers(void)
+static void the_availability_check_covers_controllers(void)
 {
     commission((product_t){.has_pin = true}, 1);
     quoring_rig_judge(rig, 4 * SECOND, QUORING_NO_NODE, NULL);
-    uint8_t holder = quoring_rig_driver(rig);
-    quoring_rig_sensor(rig, holder, false);
+    uint8_t active = quoring_rig_driver(rig);
+    quoring_rig_sensor(rig, active, false);
     RUN(8);
-    CHECK(quoring_rig_driver(rig) != holder);
+    CHECK(quoring_rig_driver(rig) != active);
     power(quoring_rig_driver(rig), false);
     RUN(8);
     quoring_rig_verdict_t verdict = quoring_rig_verdict(rig);
@@ -514,11 +514,11 @@ static void a_run_goes_on_beside_a_board_that_halts(bool goes_on)
 
 int main(void)
 {
-    for (uint8_t bus = 0; bus < BUSES; bus++) the_holder_reaches_both_actuators(bus);
+    for (uint8_t bus = 0; bus < BUSES; bus++) the_active_node_reaches_both_actuators(bus);
     a_product_survives_the_field((product_t){0}, 1);
     a_product_survives_the_field((product_t){.has_pin = true, .has_fram = true}, 2);
     a_product_survives_the_field((product_t){.has_witness = true, .cluster = 5}, 3);
-    the_oracle_judges_controllers();
+    the_availability_check_covers_controllers();
     the_last_board_rescues((product_t){.nodes = 5});
     the_last_board_rescues((product_t){.has_fram = true});
     the_last_board_rescues((product_t){.cluster = 5});

@@ -1,5 +1,6 @@
 /* Command inputs: a tool's frames become commands at most once, in the order of the bus. The tool
- * numbers its frames, which the controller does not know, and alternates between two identifiers. */
+ * numbers its frames, which the controller does not know, and alternates between two
+ * identifiers. */
 #include <string.h>
 
 #include "quoring_controller.h"
@@ -115,24 +116,24 @@ static void each_frame_of_a_burst_counts_once(void)
 static void the_next_leader_takes_the_frames_of_a_failover(uint64_t seed)
 {
     start(seed, 1, false);
-    uint8_t holder = quoring_rig_holder(rig);
-    power(holder, false);
+    uint8_t active = quoring_rig_holder(rig);
+    power(active, false);
     for (int frame = 0; frame < 10; frame++) {
         tool.wanted++;
         advance(100 * MS);
     }
     advance(SECOND);
-    CHECK(count_on((holder + 1) % NODES) == 10);
+    CHECK(count_on((active + 1) % NODES) == 10);
 }
 
 static void the_newest_frames_outlast_a_long_wait(void)
 {
     start(1, 1, false);
-    uint8_t holder = quoring_rig_holder(rig);
-    power(holder, false);
+    uint8_t active = quoring_rig_holder(rig);
+    power(active, false);
     tool.wanted = 3 * QUORING_QUEUED_FRAMES;
     advance(2 * SECOND);
-    CHECK(count_on((holder + 1) % NODES) == QUORING_QUEUED_FRAMES * 3 / 4 && ram.state.last == tool.sent);
+    CHECK(count_on((active + 1) % NODES) == QUORING_QUEUED_FRAMES * 3 / 4 && ram.state.last == tool.sent);
 }
 
 static void a_frame_without_a_leader_expires_and_is_reported(uint32_t frames)

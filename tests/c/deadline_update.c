@@ -1,5 +1,5 @@
-/* What `on_deadline` sees while boards change between 0.1.4 and today's library. The argument is the
- * folder of the libraries, as for the judge. */
+/* What `on_deadline` sees while boards change between 0.1.4 and today's library. The argument is
+ * the folder of the libraries, as for the availability test. */
 #include <string.h>
 
 #include "availability/libraries.h"

@@ -1,5 +1,5 @@
-/* The rig has the faults of the field: CAN controllers count errors as ISO 11898-1 says, sparks
- * damage frames, a gateway falls behind, and a callback takes time. */
+/* The simulator's field faults: CAN controllers count errors as ISO 11898-1 says, sparks damage
+ * frames, a gateway falls behind, and a callback takes time. */
 #include <string.h>
 
 #include "rig.h"
@@ -91,7 +91,7 @@ static void new_bus(unsigned frames)
     frames_to_send = frames;
 }
 
-static void a_sender_without_an_acknowledgement_becomes_passive_but_not_bus_off(void)
+static void a_sender_without_an_acknowledgment_becomes_passive_but_not_bus_off(void)
 {
     new_bus(1);
     quoring_rig_plug(rig, SENDER, false);
@@ -145,7 +145,7 @@ static void sparks_delay_a_frame_and_all_controllers_count_them(void)
 
 /* ---- A cluster ------------------------------------------------------------------------------- */
 
-/* Returns its holder. */
+/* Returns its active node. */
 static uint8_t new_cluster(uint64_t seed)
 {
     new_rig((quoring_rig_config_t){.seed = seed, .nodes = NODES, .step = step, .operate = operate, .second_gateway_us = 2 * MS});
@@ -156,10 +156,10 @@ static uint8_t new_cluster(uint64_t seed)
 
 static void a_gateway_carries_the_cluster_unless_it_lags(void)
 {
-    uint8_t holder = new_cluster(1);
+    uint8_t active = new_cluster(1);
     quoring_rig_link(rig, QUORING_FIRST_LINK, QUORING_NO_NODE, QUORING_LINK_CUT);
     run_for(3 * SECOND);
-    CHECK(quoring_rig_driver(rig) == holder);
+    CHECK(quoring_rig_driver(rig) == active);
     quoring_rig_lag(rig, 2 * SECOND);
     run_for(SECOND);
     CHECK(quoring_rig_driver(rig) == QUORING_NO_NODE);
@@ -199,7 +199,7 @@ static void a_fault_that_the_machine_cannot_have_is_named(void)
 
 int main(void)
 {
-    a_sender_without_an_acknowledgement_becomes_passive_but_not_bus_off();
+    a_sender_without_an_acknowledgment_becomes_passive_but_not_bus_off();
     a_bad_sender_goes_bus_off_and_makes_its_receivers_passive();
     a_bad_receiver_destroys_frames_until_it_is_passive();
     a_receiver_that_is_sometimes_right_takes_a_healthy_sender_off_the_bus();

@@ -1,4 +1,4 @@
-/* Boards that are replaced: their generations, and the hold that keeps the way back open. */
+/* Boards that are replaced: their generations, and holding the generations to allow a rollback. */
 #include <string.h>
 
 #include "world.h"

@@ -167,7 +167,7 @@ static void a_clock_that_stands_still_does_not_starve_the_watchdog(void)
     }
 }
 
-/* The guide says so below its table of chips. */
+/* The startup times in c-on-stm32.md depend on this. */
 static void a_start_reads_the_medium_about_once(void)
 {
     fill_logs(FRAM);
@@ -191,7 +191,7 @@ static int stay_busy(void *context, uint32_t offset)
     return QUORING_BUSY;
 }
 
-static void a_flash_that_hangs_does_not_feed_the_watchdog_for_ever(void)
+static void a_flash_that_hangs_does_not_feed_the_watchdog_forever(void)
 {
     fill_logs(BUSY_FLASH);
     firmware.sleep_us = 10 * MS;
@@ -267,7 +267,7 @@ int main(void)
     a_clock_that_stands_still_does_not_starve_the_watchdog();
     a_start_reads_the_medium_about_once();
     a_hook_that_sleeps_for_a_long_tick_adds_half_of_the_time_at_most();
-    a_flash_that_hangs_does_not_feed_the_watchdog_for_ever();
+    a_flash_that_hangs_does_not_feed_the_watchdog_forever();
     a_witness_is_idle_between_its_two_erases();
     return 0;
 }

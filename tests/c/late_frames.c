@@ -1,4 +1,4 @@
-/* A drive on the rig never acts on a frame of an ended lease, within the limits of withdrawal and of
+/* A simulated drive never acts on a frame of an ended lease, within the limits of withdrawal and of
  * the guard. `late_frames RUNS` makes that many runs with each; QUORING_LONG=1 makes 10,000. */
 #include <stdio.h>
 #include <stdlib.h>

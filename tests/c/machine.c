@@ -1,4 +1,5 @@
-/* The rig holds a whole machine: devices, the application's frames, hangs and bad transceivers. */
+/* The simulator runs a whole machine: devices, the application's frames, hangs and bad
+ * transceivers. */
 #include <string.h>
 
 #include "quoring_test.h"
@@ -88,63 +89,63 @@ static uint8_t new_machine(void)
 
 static void a_frame_waits_behind_a_loose_plug_and_its_origin_tells_how_late_it_is(void)
 {
-    uint8_t holder = new_machine();
-    uint32_t token = quoring_drive_token(quoring_rig_node(rig, holder), quoring_rig_time_us(rig));
+    uint8_t active = new_machine();
+    uint32_t token = quoring_drive_token(quoring_rig_node(rig, active), quoring_rig_time_us(rig));
     CHECK(quoring_rig_send(&RUN, 0) == QUORING_OK);
     run_for(SECOND);
-    CHECK(seen.frames == 1 && seen.origin.sender == holder && seen.origin.token == token && seen.origin.late_us == 0);
+    CHECK(seen.frames == 1 && seen.origin.sender == active && seen.origin.token == token && seen.origin.late_us == 0);
 
-    quoring_rig_plug(rig, holder, false);
+    quoring_rig_plug(rig, active, false);
     run_for(SECOND / 2);
-    uint64_t left_us = quoring_drive_end(quoring_rig_node(rig, holder)) - quoring_rig_now_us();
+    uint64_t left_us = quoring_drive_end(quoring_rig_node(rig, active)) - quoring_rig_now_us();
     CHECK(quoring_rig_send(&RUN, 0) == QUORING_OK); /* the cluster has left this mailbox free */
     CHECK(quoring_rig_send(&RUN, 0) == QUORING_BUSY);
     run_for(60 * SECOND);
-    quoring_rig_plug(rig, holder, true);
+    quoring_rig_plug(rig, active, true);
     run_for(SECOND);
     CHECK(seen.frames == 2 && seen.origin.waited_us / SECOND == 60 && seen.origin.waited_us - seen.origin.late_us == left_us);
 }
 
 static void the_output_and_the_frames_of_a_hung_board_end_in_time(void)
 {
-    uint8_t holder = new_machine();
-    quoring_rig_plug(rig, holder, false);
-    CHECK(quoring_rig_send_until(&RUN, 0, quoring_drive_end(quoring_rig_node(rig, holder))) == QUORING_OK);
+    uint8_t active = new_machine();
+    quoring_rig_plug(rig, active, false);
+    CHECK(quoring_rig_send_until(&RUN, 0, quoring_drive_end(quoring_rig_node(rig, active))) == QUORING_OK);
     CHECK(quoring_rig_send_until(&RUN, 0, 0) == QUORING_E_EXPIRED);
     CHECK(quoring_rig_send(&(quoring_can_frame_t){.size = 9}, 0) == QUORING_E_TOO_LARGE);
-    quoring_rig_hang(rig, holder, true);
-    unsigned steps = seen.steps[holder], heard = seen.heard[holder];
+    quoring_rig_hang(rig, active, true);
+    unsigned steps = seen.steps[active], heard = seen.heard[active];
     run_for(SECOND / 2);
-    CHECK(quoring_rig_driver(rig) == holder);
+    CHECK(quoring_rig_driver(rig) == active);
     run_for(SECOND / 2);
-    quoring_rig_plug(rig, holder, true);
+    quoring_rig_plug(rig, active, true);
     run_for(3 * SECOND);
-    CHECK(quoring_rig_driver(rig) != holder && seen.frames == 0 && seen.steps[holder] == steps && seen.heard[holder] == heard);
-    quoring_rig_hang(rig, holder, false);
+    CHECK(quoring_rig_driver(rig) != active && seen.frames == 0 && seen.steps[active] == steps && seen.heard[active] == heard);
+    quoring_rig_hang(rig, active, false);
     run_for(SECOND);
-    CHECK(seen.steps[holder] > steps && seen.heard[holder] > heard);
+    CHECK(seen.steps[active] > steps && seen.heard[active] > heard);
 }
 
 static void a_bad_transceiver_goes_bus_off(void)
 {
-    uint8_t holder = new_machine();
-    quoring_rig_transceiver(rig, holder, 60);
+    uint8_t active = new_machine();
+    quoring_rig_transceiver(rig, active, 60);
     run_for(10 * SECOND);
     quoring_counter_t counter = {0};
     for (uint32_t number = 0; strcmp(counter.name, "can_bus_offs") != 0; number++) {
-        CHECK(quoring_counter(quoring_rig_node(rig, holder), number, &counter) == QUORING_OK);
+        CHECK(quoring_counter(quoring_rig_node(rig, active), number, &counter) == QUORING_OK);
     }
     CHECK(counter.count > 0);
 }
 
 static void the_log_of_the_bus_has_each_frame_and_each_error(void)
 {
-    uint8_t holder = new_machine();
-    CHECK(quoring_rig_node(rig, holder));
+    uint8_t active = new_machine();
+    CHECK(quoring_rig_node(rig, active));
     FILE *log = tmpfile();
     quoring_rig_log_bus(rig, log);
     CHECK(quoring_rig_send(&RUN, 0) == QUORING_OK);
-    quoring_rig_transceiver(rig, holder, 30);
+    quoring_rig_transceiver(rig, active, 30);
     run_for(2 * SECOND);
     quoring_rig_log_bus(rig, NULL);
     run_for(SECOND);

@@ -1,5 +1,5 @@
-/* The oracle of the rig passes a cluster that keeps its rules, and names each rule that is broken.
- * The firmware breaks them with faults of which the rig knows nothing. */
+/* The simulator's availability checker accepts a cluster that keeps its rules, and names each
+ * broken rule. The firmware breaks them with faults that the simulator is not told about. */
 #include <string.h>
 
 #include "quoring_test.h"
@@ -7,7 +7,7 @@
 
 #define RULE(letter) (1u << ((letter) - 'A'))
 
-enum { NODES = 3, ALL = QUORING_NO_NODE, TIMEOUT_US = 500 * MS, TAKEOVER_US = 1200 * MS };
+enum { NODES = 3, ALL = QUORING_NO_NODE, TIMEOUT_US = 500 * MS, FAILOVER_US = 1200 * MS };
 
 static quoring_rig_t *rig;
 static uint8_t state;
@@ -63,7 +63,7 @@ static void operate(void *context, uint8_t id, quoring_t *node, uint32_t random)
 
 static void run_for(uint64_t us) { SAYS(quoring_rig_run(rig, us, 0), NULL); }
 
-static uint8_t holder(void)
+static uint8_t active_node(void)
 {
     for (uint8_t id = 0; id < NODES; id++) {
         quoring_t *node = quoring_rig_node(rig, id);
@@ -82,13 +82,13 @@ static void new_rig(uint64_t gateway_us)
     QUORING_RIG_VARIABLE(rig, state);
 }
 
-/* Returns the holder of a new cluster that the oracle watches. */
+/* Returns the active node of a new cluster, with the availability check enabled. */
 static uint8_t begin(uint64_t gateway_us, FILE *trace)
 {
     new_rig(gateway_us);
     run_for(5 * SECOND);
-    quoring_rig_judge(rig, TAKEOVER_US, QUORING_NO_NODE, trace);
-    return holder();
+    quoring_rig_judge(rig, FAILOVER_US, QUORING_NO_NODE, trace);
+    return active_node();
 }
 
 static uint32_t broken_rules(void) { return quoring_rig_verdict(rig).broken; }
@@ -101,16 +101,16 @@ static void be_unfit(uint32_t boards, uint64_t us)
     run_for(3 * SECOND);
 }
 
-/* ---- What the oracle excuses ----------------------------------------------------------------- */
+/* ---- Gaps that the checker allows ------------------------------------------------------------ */
 
-static void a_takeover_is_one_gap_and_is_traced(void)
+static void a_failover_is_one_gap_and_is_traced(void)
 {
     FILE *trace = tmpfile();
     quoring_rig_power(rig, begin(0, trace), false, QUORING_OLD_FIRMWARE);
     run_for(5 * SECOND);
     quoring_rig_verdict_t verdict = quoring_rig_verdict(rig);
     CHECK(!verdict.failure && !verdict.broken && verdict.gaps == 1);
-    CHECK(verdict.off_us > TIMEOUT_US / 2 && verdict.off_us < TAKEOVER_US && verdict.needless_off_us == verdict.off_us);
+    CHECK(verdict.off_us > TIMEOUT_US / 2 && verdict.off_us < FAILOVER_US && verdict.needless_off_us == verdict.off_us);
 
     char text[1024] = "";
     rewind(trace);
@@ -128,7 +128,7 @@ static void nobody_has_to_drive_without_a_sensor(void)
     CHECK(!verdict.broken && verdict.gaps == 0 && verdict.off_us > 4 * SECOND && verdict.needless_off_us == 0);
 }
 
-static void a_handover_is_excused_only_if_it_is_expected(void)
+static void a_handover_is_allowed_only_if_it_is_expected(void)
 {
     for (int is_expected = 0; is_expected < 2; is_expected++) {
         uint8_t first = begin(0, NULL);
@@ -139,7 +139,7 @@ static void a_handover_is_excused_only_if_it_is_expected(void)
     }
 }
 
-static void a_bad_link_is_an_excuse_only_without_a_second_one(void)
+static void a_bad_link_justifies_a_gap_only_without_a_second_one(void)
 {
     for (uint64_t gateway_us = 0; gateway_us <= MS; gateway_us += MS) {
         uint8_t first = begin(gateway_us, NULL);
@@ -161,7 +161,7 @@ static void two_clusters_break_rule_a(void)
     CHECK(broken_rules() & RULE('A'));
 }
 
-static void a_holder_that_stops_without_a_reason_breaks_rule_b_despite_sparks(void)
+static void an_active_node_that_stops_without_a_reason_breaks_rule_b_despite_sparks(void)
 {
     uint8_t first = begin(0, NULL);
     quoring_rig_sparks(rig, 20 * MS);
@@ -169,10 +169,10 @@ static void a_holder_that_stops_without_a_reason_breaks_rule_b_despite_sparks(vo
     SAYS(quoring_rig_finish(rig), "rule B is broken");
 }
 
-static void a_late_takeover_breaks_rule_c(void)
+static void a_late_failover_breaks_rule_c(void)
 {
     quoring_rig_power(rig, begin(0, NULL), false, QUORING_OLD_FIRMWARE);
-    be_unfit(~0u, TAKEOVER_US + 10 * MS);
+    be_unfit(~0u, FAILOVER_US + 10 * MS);
     CHECK(broken_rules() == RULE('C'));
 }
 
@@ -186,7 +186,7 @@ static void a_marginal_board_that_keeps_its_place_breaks_rule_d(void)
         run_for(3 * SECOND);
         quoring_rig_sensor(rig, marginal, true);
         run_for(SECOND);
-        CHECK(quoring_transfer(quoring_rig_node(rig, holder()), marginal) > 0);
+        CHECK(quoring_transfer(quoring_rig_node(rig, active_node()), marginal) > 0);
         run_for(3 * SECOND);
     }
     CHECK(broken_rules() & RULE('D'));
@@ -214,7 +214,7 @@ static void endless_handovers_break_rule_f(void)
 static void wrong_calls_are_named(void)
 {
     new_rig(0);
-    quoring_rig_judge(rig, TAKEOVER_US, QUORING_NO_NODE, NULL);
+    quoring_rig_judge(rig, FAILOVER_US, QUORING_NO_NODE, NULL);
     SAYS(quoring_rig_verdict(rig).failure, "needs boards that run");
     new_rig(0);
     quoring_rig_expect_handover(rig, 0);
@@ -223,13 +223,13 @@ static void wrong_calls_are_named(void)
 
 int main(void)
 {
-    a_takeover_is_one_gap_and_is_traced();
+    a_failover_is_one_gap_and_is_traced();
     nobody_has_to_drive_without_a_sensor();
-    a_handover_is_excused_only_if_it_is_expected();
-    a_bad_link_is_an_excuse_only_without_a_second_one();
+    a_handover_is_allowed_only_if_it_is_expected();
+    a_bad_link_justifies_a_gap_only_without_a_second_one();
     two_clusters_break_rule_a();
-    a_holder_that_stops_without_a_reason_breaks_rule_b_despite_sparks();
-    a_late_takeover_breaks_rule_c();
+    an_active_node_that_stops_without_a_reason_breaks_rule_b_despite_sparks();
+    a_late_failover_breaks_rule_c();
     a_marginal_board_that_keeps_its_place_breaks_rule_d();
     a_halt_breaks_rule_e();
     endless_handovers_break_rule_f();

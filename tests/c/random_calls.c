@@ -1,5 +1,5 @@
 /* Valid and invalid configurations, arguments, messages and results of callbacks, in memory of the
- * exact size. The sanitizers and the assertions of the library are the judges. */
+ * exact size. The sanitizers and the library's assertions detect the failures. */
 #include <string.h>
 
 #include "world.h"

@@ -1,5 +1,5 @@
-/* The rig passes right firmware, and names each planted fault. The firmware keeps a valve open for
- * a while after each command. QUORING_LONG=1 runs more seeds. */
+/* The simulator accepts correct firmware, and names each injected bug. The firmware keeps a valve
+ * open for a while after each command. QUORING_LONG=1 runs more seeds. */
 #include <string.h>
 
 #include "quoring_test.h"
@@ -296,7 +296,7 @@ static void a_seed_repeats_its_failure(void)
     FINDS(first, COUNTS_OUTSIDE);
 }
 
-static uint8_t driver_after_a_while(void)
+static uint8_t active_after_a_while(void)
 {
     SAYS(quoring_rig_run(rig, 10 * SECOND, 0), NULL);
     return quoring_rig_driver(rig);
@@ -305,7 +305,7 @@ static uint8_t driver_after_a_while(void)
 static void lost_logs_are_noticed(uint64_t operated_us)
 {
     new_rig((product_t){.fault = NONE}, 1);
-    CHECK(driver_after_a_while() != QUORING_NO_NODE);
+    CHECK(active_after_a_while() != QUORING_NO_NODE);
     for (uint8_t id = 0; id < 3; id++) quoring_rig_replace(rig, id);
     quoring_rig_run(rig, operated_us, 0);
     SAYS(quoring_rig_finish(rig), "a finished command is gone");
@@ -314,14 +314,14 @@ static void lost_logs_are_noticed(uint64_t operated_us)
 static void the_faults_of_a_scenario_last_until_the_finish(void)
 {
     new_rig((product_t){.fault = NONE}, 1);
-    uint8_t first = driver_after_a_while();
+    uint8_t first = active_after_a_while();
     quoring_rig_power(rig, first, false, QUORING_OLD_FIRMWARE);
-    uint8_t second = driver_after_a_while();
+    uint8_t second = active_after_a_while();
     CHECK(!quoring_rig_node(rig, first));
     quoring_t *node = quoring_rig_node(rig, second);
     CHECK(rams[0].node == node);
     quoring_rig_plug(rig, second, false);
-    CHECK(driver_after_a_while() == QUORING_NO_NODE);
+    CHECK(active_after_a_while() == QUORING_NO_NODE);
     SAYS(quoring_rig_finish(rig), NULL);
     SAYS(quoring_rig_finish(rig), NULL);
 }
@@ -340,7 +340,7 @@ static void wrong_calls_are_named(void)
 
 static void expect_exit(void) { _Exit(!strstr(quoring_rig_finish(rig), "waits in a loop")); }
 
-/* The rig ends the program here, so this test is the last one. */
+/* The simulator ends the program here, so this test is the last one. */
 static void a_loop_that_waits_is_ended(void)
 {
     new_rig((product_t){.fault = NONE}, 1);

@@ -1,4 +1,5 @@
-/* The settings of a second link, and the boards that the rig cannot make: twins, and a witness. */
+/* The settings of a second link, and the boards that the simulator cannot make: twins, and a
+ * witness. */
 #include "can_bus.h"
 #include "quoring_links.h"
 #include "quoring_witness.h"

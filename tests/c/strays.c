@@ -1,5 +1,5 @@
-/* The rig names the bytes that `apply` changes outside of the state. It fails a run if the product
- * depends on them, and passes statistics and flags. The product gives a drive its speed. */
+/* The simulator names the bytes that `apply` changes outside of the state. It fails a run if the
+ * product depends on them, and passes statistics and flags. The product gives a drive its speed. */
 #define _POSIX_C_SOURCE 200809L
 #include <unistd.h>
 

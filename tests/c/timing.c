@@ -1,4 +1,4 @@
-/* The rig's erase in the background, its times for writes and cycles, and its foreign frames. */
+/* The simulator's background erases, write and cycle times, and foreign frames. */
 #include "quoring_controller.h"
 #include "rig.h"
 

@@ -1,6 +1,6 @@
-/* Two links on the rig: the output has no gap when one fails, and the fault is named.
- * `two_links COUNT` runs so many random faults for each kind of links, and prints the figures of the
- * guide. */
+/* Redundant links in the simulator: the output has no gap when one fails, and the fault is named.
+ * `two_links COUNT` runs so many random faults for each kind of links, and prints the figures of
+ * the guide. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -162,7 +162,7 @@ static bool is_named(uint8_t link, uint8_t faulty)
 /* ---- One fault ------------------------------------------------------------------------------- */
 
 typedef struct {
-    uint64_t gap_us;   /* the longest time without a driver */
+    uint64_t gap_us;   /* the longest output gap */
     uint64_t named_us; /* from the beginning of the fault; UINT64_MAX for never */
     uint32_t elections;
     bool names_other_link;
@@ -188,7 +188,7 @@ static outcome_t suffer(uint8_t link, uint8_t id, uint8_t fault, uint32_t timeou
     return outcome;
 }
 
-/* Runs until no board has a trouble. A link needs some timeouts to recover, and to be seen so. */
+/* Runs until no board reports a fault. A link needs some timeouts to recover, and to be seen so. */
 static void await_health(void)
 {
     for (unsigned timeouts = 0; is_named(QUORING_FIRST_LINK, ALL) || is_named(QUORING_SECOND_LINK, ALL); timeouts++) {
@@ -290,7 +290,8 @@ static void a_stranger_silences_only_its_own_bus(void)
     await_health();
 }
 
-/* Each controller hears the other one. The rig would report it if a node took that for a twin. */
+/* Each controller hears the other one. The simulator would report it if a node took that for a
+ * twin. */
 static void both_controllers_on_one_bus_are_reported(setup_t chosen, uint8_t id, uint64_t seed)
 {
     build(chosen, seed);

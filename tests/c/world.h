@@ -1,5 +1,5 @@
 /* Boards in virtual time, for tests that use nothing but quoring.h. They have the flash chip and
- * the queues of the rig, and fail the test if the library misuses them. */
+ * the queues of the simulator, and fail the test if the library misuses them. */
 #ifndef WORLD_H
 #define WORLD_H
 
@@ -19,7 +19,8 @@
 enum { BOARDS = 4, FLASH_BYTES = 64 * 1024, MESSAGE_BYTES = 512, INBOX_MESSAGES = 32 };
 enum { MS = 1000, SECOND = 1000 * MS };
 
-/* The replicated state. A command is the id of its board, and the number of that board's command. */
+/* The replicated state. A command is the id of its board, and the number of that board's
+ * command. */
 typedef struct {
     uint32_t applied;       /* the number of commands */
     uint32_t hash;          /* of all commands in their order */

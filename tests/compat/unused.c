@@ -1,4 +1,5 @@
-/* The functions that only dead code of the C library names. An optimized build removes that code. */
+/* The functions that only dead code of the C library names. An optimized build removes that
+ * code. */
 #include <stdlib.h>
 
 void rust_eh_personality(void) { abort(); }

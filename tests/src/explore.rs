@@ -206,7 +206,7 @@ fn possible<T, const N: usize>(choices: [(bool, T); N]) -> impl Iterator<Item = 
 }
 
 impl Explorer {
-    /// Returns an explorer of a cluster whose nodes all have the planted fault.
+    /// Returns an explorer of a cluster whose nodes all have the injected bug.
     pub fn new(bounds: Bounds, planted: Option<Planted>) -> Self {
         let nodes = Settings::of(bounds.voters.into(), bounds.spares.into());
         let nodes = Settings { has_generations: bounds.has_generations, ..nodes };

@@ -13,7 +13,7 @@
 //!
 //! [`explore`] tries all schedules of a small cluster.
 
-// A normal build of the workspace must not plant faults in the core.
+// A normal build of the workspace must not inject bugs into the core.
 #![cfg(feature = "planted-faults")]
 #![allow(missing_docs, reason = "only tests use this crate, and a comment should say more than a name")]
 

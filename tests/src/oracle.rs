@@ -1,5 +1,5 @@
-//! The oracle: the safety properties of Raft and of Quoring, checked after every step of a test,
-//! whatever the network, the disks and the clocks did. A violation is a panic.
+//! The test oracle: the safety properties of Raft and of Quoring, checked after every step of a
+//! test, whatever the network, the disks and the clocks did. A violation is a panic.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -49,7 +49,7 @@ pub fn catch<T>(function: impl FnOnce() -> T) -> Result<T, String> {
     })
 }
 
-/// Checks that a schedule is safe, and that it fails with this message if the fault is planted.
+/// Checks that a schedule is safe, and that it fails with this message if the bug is injected.
 pub fn assert_finds(fault: Planted, message: &str, schedule: impl Fn(Option<Planted>)) {
     schedule(None);
     let error = catch(|| schedule(Some(fault))).expect_err("the fault is not found");

@@ -10,7 +10,7 @@ use crate::{Cluster, Id, Random, Settings, THREE};
 /// The minimum election timeout of [`HASTY`] in ticks.
 pub const TIMEOUT: u64 = 60;
 
-/// An election timeout of a few ticks, so that the most unfavourable moments are frequent.
+/// An election timeout of a few ticks, so that the most unfavorable moments are frequent.
 pub const HASTY: Settings =
     Settings { election_timeout: Duration(TIMEOUT), heartbeat_interval: Duration(10), lease_drift: Some(0), ..THREE };
 
@@ -25,7 +25,7 @@ pub struct TimedCluster {
     pub stalled: BTreeMap<Id, Instant>,
     /// The node that holds the output lease now.
     pub holder: Option<Id>,
-    /// The times without a holder between two different ones.
+    /// The output gaps between two different lease holders.
     pub gaps: Vec<Duration>,
     /// The node that held the lease last, and when that lease ended or will end.
     held: Option<(Id, Instant)>,

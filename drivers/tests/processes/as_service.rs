@@ -1,5 +1,5 @@
-//! The store among the habits of a server: signals, no terminal, names that come and go, readers
-//! and clients that vanish.
+//! The key-value store as a system service: signals, no terminal, host names that stop resolving,
+//! and readers and clients that disconnect.
 
 use std::io::Read;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};

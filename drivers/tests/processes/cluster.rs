@@ -59,7 +59,7 @@ impl Cluster {
         self.nodes[node].as_ref().expect("it runs")
     }
 
-    /// Kills a node. Unlike after a loss of power, the file cache survives.
+    /// Kills a node. Unlike after a power loss, the file cache survives.
     pub(crate) fn kill(&mut self, node: usize) {
         self.nodes[node] = None;
     }

@@ -1,4 +1,4 @@
-//! One thread serves a node and all its clients, so no client may keep it to itself.
+//! One thread serves a node and all its clients, so no client may monopolize it.
 
 use std::net::Shutdown;
 

@@ -4,7 +4,7 @@ use quoring_kit::{Ended, STEADY, assert_figures_published};
 
 use crate::client::example;
 
-/// The example itself fails if two boards drive, or if one drives an older value.
+/// The example itself fails on split brain, or if a board drives an older value.
 #[test]
 fn the_regulator_holds_its_plant_through_power_cuts_and_handovers() {
     let picture = concat!(env!("CARGO_TARGET_TMPDIR"), "/regulator.svg");

@@ -4,8 +4,8 @@
 //
 //   node emulate.js IMAGE [--output]
 //
-// With `--output`, the holder of the lease drives a pin. It crashes at the end, and its pin must
-// be off before that of the next holder goes on.
+// With `--output`, the active node drives a pin. It crashes at the end, and its pin must be off
+// before that of the next active node goes on.
 //
 // The emulator has no flash controller and no program in its ROM. This file replaces both: it
 // handles calls of the functions in the ROM itself.
@@ -191,18 +191,18 @@ function expectLamps(ids, lamp, what) {
   console.log(`${(now / SECOND).toFixed(2)} s: ${what}`);
 }
 
-/** Stops the processor of the holder, as a fault does. Its peripherals go on. */
-function crashHolder() {
-  const holder = boards.find((board) => board.drives);
-  if (!holder) throw new Error('no board drives');
-  holder.hasCrashed = true;
+/** Stops the processor of the active node, as a fault does. Its peripherals go on. */
+function crashActiveNode() {
+  const active = boards.find((board) => board.drives);
+  if (!active) throw new Error('no board drives');
+  active.hasCrashed = true;
   const limit = now + 10 * SECOND;
-  while (!boards.some((board) => board !== holder && board.drives)) {
+  while (!boards.some((board) => board !== active && board.drives)) {
     if (now > limit) throw new Error('no board has taken over');
     run(TURN);
   }
-  if (holder.drives) throw new Error('two boards drive');
-  console.log(`${(now / SECOND).toFixed(2)} s: the holder has crashed, and only its successor drives`);
+  if (active.drives) throw new Error('two boards drive');
+  console.log(`${(now / SECOND).toFixed(2)} s: the active node has crashed, and only its successor drives`);
 }
 
 connectAll();
@@ -223,4 +223,4 @@ for (const lost of [0, 1, 2]) {
   run(2 * SECOND);
   expectLamps([0, 1, 2], lamp, `board ${lost} is back`);
 }
-if (process.argv.includes('--output')) crashHolder();
+if (process.argv.includes('--output')) crashActiveNode();

@@ -1,5 +1,6 @@
 // The radio of an nRF52840 for IEEE 802.15.4, as far as the driver of Embassy uses it. Renode's own
-// model has neither the check of the channel nor the event PHYEND, so the driver would wait forever.
+// model has neither the check of the channel nor the event PHYEND, so the driver would wait
+// forever.
 //
 // The channel is always free, and a packet takes no time. It waits until its receiver listens.
 using System;

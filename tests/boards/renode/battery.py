@@ -35,31 +35,31 @@ class Battery:
     def report(self, pack: int, faults: int) -> None:
         self.boards[0].ask(f"devices Report {pack} {faults}")
 
-    def driver_after(self, seconds: float) -> Board | None:
+    def active_after(self, seconds: float) -> Board | None:
         self.monitor.run(seconds)
         assert not BOOLEANS[self.boards[0].ask("time HasOverlapped")], "two boards have driven at once"
         assert not any(board.last_error() for board in self.boards if board is not self.crashed), "a board has stopped"
-        drivers = [board for board in self.boards if board.drives()]
-        return drivers[0] if drivers else None
+        active = [board for board in self.boards if board.drives()]
+        return active[0] if active else None
 
     def close(self) -> Board:
         self.boards[1].press(0.1)
-        driver = self.driver_after(0.3)
-        assert driver, "the button has not closed the contactor"
-        return driver
+        active = self.active_after(0.3)
+        assert active, "the button has not closed the contactor"
+        return active
 
 
 def a_new_cluster_leaves_the_contactor_open(battery: Battery) -> None:
-    assert not battery.driver_after(0.5)
-    assert not battery.driver_after(8 * ELECTION_TIMEOUT)
+    assert not battery.active_after(0.5)
+    assert not battery.active_after(8 * ELECTION_TIMEOUT)
 
 
 def one_board_loses_power_and_another_closes_the_contactor(battery: Battery) -> None:
     first = battery.close()
     first.switch_off()
-    assert battery.driver_after(4 * ELECTION_TIMEOUT)
+    assert battery.active_after(4 * ELECTION_TIMEOUT)
     first.switch_on()
-    assert battery.driver_after(2 * ELECTION_TIMEOUT)
+    assert battery.active_after(2 * ELECTION_TIMEOUT)
 
 
 def the_contactor_opens_after_its_timeout(battery: Battery) -> None:
@@ -67,24 +67,24 @@ def the_contactor_opens_after_its_timeout(battery: Battery) -> None:
     leader = battery.close()
     deadline = leader.read("battery")
     battery.boards[1].set_button(is_pressed=True)
-    assert any(battery.driver_after(0.02) and leader.read("battery") != deadline for _ in range(15))
+    assert any(battery.active_after(0.02) and leader.read("battery") != deadline for _ in range(15))
     battery.boards[1].set_button(is_pressed=False)
-    assert battery.driver_after(HOLD - 0.5)
-    assert not battery.driver_after(0.5)
+    assert battery.active_after(HOLD - 0.5)
+    assert not battery.active_after(0.5)
 
 
 def a_fault_of_a_pack_opens_it_for_good(battery: Battery) -> None:
     battery.close()
     battery.report(pack=23, faults=1)
-    assert not battery.driver_after(0.05)
+    assert not battery.active_after(0.05)
     battery.report(pack=23, faults=0)
-    assert not battery.driver_after(0.5)
+    assert not battery.active_after(0.5)
 
 
 def the_output_of_a_program_that_crashes_is_off_before_the_next_board_drives(battery: Battery) -> None:
     battery.crashed = battery.close()
     battery.crashed.crash()
-    assert battery.driver_after(4 * ELECTION_TIMEOUT) not in (None, battery.crashed)
+    assert battery.active_after(4 * ELECTION_TIMEOUT) not in (None, battery.crashed)
     assert battery.crashed.last_error() != 0, "the handler of the fault has not run"
     battery.crashed.switch_off()
     battery.crashed.switch_on()
@@ -94,18 +94,18 @@ def the_output_of_a_program_that_crashes_is_off_before_the_next_board_drives(bat
 def the_timer_ends_the_output_of_a_program_that_hangs(battery: Battery) -> None:
     first = battery.close()
     first.hang()
-    assert battery.driver_after(4 * ELECTION_TIMEOUT) not in (None, first)
+    assert battery.active_after(4 * ELECTION_TIMEOUT) not in (None, first)
 
 
 def an_old_command_closes_nothing_after_a_power_cut_of_all_boards(battery: Battery) -> None:
-    assert battery.driver_after(0.1)
+    assert battery.active_after(0.1)
     for board in battery.boards:
         board.switch_off()
     # Two boards have a majority only if they have kept their logs.
     for board in battery.boards[:2]:
         board.switch_on()
     for _ in range(10):
-        assert not battery.driver_after(ELECTION_TIMEOUT / 2)
+        assert not battery.active_after(ELECTION_TIMEOUT / 2)
     battery.close()
 
 
@@ -115,9 +115,9 @@ def all_boards_start_with_full_logs(battery: Battery) -> None:
         board.switch_off()
         board.load_log(log)
         board.switch_on()
-    assert not battery.driver_after(SLOW_START)
+    assert not battery.active_after(SLOW_START)
     battery.close().switch_off()
-    assert battery.driver_after(4 * ELECTION_TIMEOUT)
+    assert battery.active_after(4 * ELECTION_TIMEOUT)
 
 
 def main() -> None:

@@ -28,7 +28,7 @@ from stm32 import (
 # A button must be held for 3 s. A blank board listens to an id for as long, and then starts.
 HOLD, JOINING = 3.1, 6
 
-# Enough for a failover or a start. An H743 derives an election timeout of 2.2 s from its erase time.
+# Enough for a failover or a start. An H743 derives a 2.2 s election timeout from its erase time.
 G0B1_FAILOVER, H743_FAILOVER = 3, 12
 
 # The longest lease of a G0B1, and the timeout of the watchdog in main.rs.

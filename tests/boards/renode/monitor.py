@@ -77,7 +77,8 @@ def start_renode() -> Iterator[Monitor]:
 
 def set_speed(megahertz: int) -> str:
     """Returns the command that gives a processor its real speed: about three instructions in four
-    cycles, because branches, loads and the flash take more than one. Renode's default is 100 million.
+    cycles, because branches, loads and the flash take more than one. Renode's default is
+    100 million.
     """
     return f"cpu PerformanceInMips {megahertz * 3 // 4}"
 

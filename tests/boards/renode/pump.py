@@ -31,7 +31,7 @@ from stm32 import (
 # As in frames.h and pump.h.
 START, STOP, SWAP = 1, 2, 3
 FRAME, STATE_BYTES = 128, 8
-TAKEOVER = 3
+FAILOVER = 3
 
 # A button must be held for 3 s. A blank board listens to an id for as long, and then starts.
 HOLD, JOINING = 3.1, 6
@@ -108,7 +108,7 @@ def a_new_machine_waits_for_a_person_and_then_pumps(pump: Pump) -> None:
     assert not pump.is_driven()
     pump.g0b1.press(HOLD)
     assert pump.stored_ids()[1:] == [BLANK, BLANK]
-    pump.monitor.run(JOINING + TAKEOVER)
+    pump.monitor.run(JOINING + FAILOVER)
     pump.press(START)
     assert pump.read("Running") == 1
     [machine] = set(pump.stored_ids())
@@ -123,11 +123,11 @@ def a_loose_plug_does_not_start_the_stopped_pump(pump: Pump) -> None:
             break
         leader.switch_off()
         leader.switch_on()
-        pump.monitor.run(TAKEOVER)
+        pump.monitor.run(FAILOVER)
     pump.g0b1.plug(FIRST_BUS, is_in=False)
     pump.monitor.run(0.2)
-    assert not pump.is_driven(), "the board with the plug was not the holder"
-    pump.monitor.run(TAKEOVER)
+    assert not pump.is_driven(), "the board with the plug was not the active node"
+    pump.monitor.run(FAILOVER)
     pump.press(STOP)
     pump.g0b1.plug(FIRST_BUS, is_in=True)
     pump.monitor.run(1)
@@ -138,13 +138,13 @@ def the_watchdog_restarts_a_board_that_has_crashed(pump: Pump) -> None:
     pump.f1.crash()
     pump.monitor.run(0.5)
     assert pump.f1.last_error() != 0
-    pump.monitor.run(TAKEOVER)
+    pump.monitor.run(FAILOVER)
     assert pump.f1.last_error() == 0 and pump.is_driven()
 
 
 def the_two_small_chips_go_on_by_themselves(pump: Pump) -> None:
     pump.h743.hang()
-    pump.monitor.run(TAKEOVER)
+    pump.monitor.run(FAILOVER)
     pump.press(SWAP)
     pump.press(START)
     assert pump.read("Running") == 2
@@ -164,9 +164,9 @@ def only_a_board_that_is_alone_is_erased_and_it_then_joins_as_a_spare(pump: Pump
     pump.monitor.run(ERASING)
     assert pump.stored_ids() == [machine, machine, 0]
     pump.h743.plug(FIRST_BUS, is_in=True)
-    pump.monitor.run(JOINING + TAKEOVER)
+    pump.monitor.run(JOINING + FAILOVER)
     pump.f1.switch_off()
-    pump.monitor.run(TAKEOVER)
+    pump.monitor.run(FAILOVER)
     pump.press(SWAP)
     assert pump.read("Running") == 1
 
@@ -185,7 +185,7 @@ def each_board_starts_with_a_full_log_in_spite_of_its_watchdog(pump: Pump) -> No
     pump.press(START)
     assert pump.read("Running") == 1
     pump.h743.switch_off()
-    pump.monitor.run(TAKEOVER)
+    pump.monitor.run(FAILOVER)
     pump.press(SWAP)
     assert pump.read("Running") == 2
 
@@ -200,29 +200,29 @@ def a_board_whose_crc_unit_computes_wrong_does_not_start(pump: Pump) -> None:
     assert [board.last_error() for board in boards] == [E_CRC, E_CRC]
 
 
-def cut_and_mend(pump: Pump, bus: int, boards: list[Board]) -> None:
+def cut_and_reconnect(pump: Pump, bus: int, boards: list[Board]) -> None:
     """Unplugs some boards from a bus for a while, during which the cluster must commit a press."""
-    holder = pump.read("Leader")
+    active = pump.read("Leader")
     running = pump.read("Running")
     pump.g0b1.ask("devices LongestGap 0")
     for board in boards:
         board.plug(bus, is_in=False)
-    pump.wait_for_report(holder, LINK_CAUSES[bus], nodes=0b111 - (1 << holder))
+    pump.wait_for_report(active, LINK_CAUSES[bus], nodes=0b111 - (1 << active))
     pump.press(SWAP)
     assert pump.read("Running") == 3 - running
     for board in boards:
         board.plug(bus, is_in=True)
-    pump.wait_for_report(holder, cause=0, nodes=0)
-    assert pump.read("Leader") == holder
+    pump.wait_for_report(active, cause=0, nodes=0)
+    assert pump.read("Leader") == active
     assert pump.read("LongestGap") < 2 * DRIVE_CYCLE_MS, pump.read("LongestGap")
 
 
-def the_output_has_no_gap_when_the_first_bus_is_cut_behind_the_holder_and_the_devices(pump: Pump) -> None:
-    cut_and_mend(pump, FIRST_BUS, [board for board in pump.boards if board.number != pump.read("Leader")])
+def the_output_has_no_gap_when_the_first_bus_is_cut_behind_the_active_node_and_the_devices(pump: Pump) -> None:
+    cut_and_reconnect(pump, FIRST_BUS, [board for board in pump.boards if board.number != pump.read("Leader")])
 
 
 def the_output_has_no_gap_when_the_second_bus_is_cut(pump: Pump) -> None:
-    cut_and_mend(pump, SECOND_BUS, pump.boards)
+    cut_and_reconnect(pump, SECOND_BUS, pump.boards)
 
 
 def main() -> None:
@@ -241,7 +241,7 @@ def main() -> None:
     ]
     with_two_buses = [
         a_new_machine_waits_for_a_person_and_then_pumps,
-        the_output_has_no_gap_when_the_first_bus_is_cut_behind_the_holder_and_the_devices,
+        the_output_has_no_gap_when_the_first_bus_is_cut_behind_the_active_node_and_the_devices,
         the_output_has_no_gap_when_the_second_bus_is_cut,
     ]
     if os.environ.get("QUORING_LONG") == "1":

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures a start with a full log in Renode, and compares its time with the guide's table of chips.
+"""Measures the startup time with a full log in Renode, and compares it with c-on-stm32.md.
 
 usage: starts.py
 """

@@ -189,7 +189,7 @@ class Board:
         if self.chip.has_plug:
             self.ask(f"{controller} Plug {is_in}")
             return
-        # Without any hub, Renode's FDCAN would keep its frames for ever.
+        # Without any hub, Renode's FDCAN would keep its frames forever.
         hubs = [BUSES[bus], f"nowhere{self.number}"]
         old, new = reversed(hubs) if is_in else hubs
         self.ask(f"connector Disconnect sysbus.{controller} {old}")

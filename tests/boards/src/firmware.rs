@@ -25,7 +25,7 @@ impl Firmware {
     pub const MPS2: Self = Self::cortex_m3("quoring-mps2");
 
     /// The same node over UDP, with a place for a fourth member, a recording in RAM, and an output
-    /// that only the holder of the output lease drives.
+    /// that only the lease holder drives.
     pub const MPS2_EXTRAS: Self = Self::MPS2.with("members,output,recording,udp");
 
     pub const MICROBIT: Self = Self::new("quoring-microbit", CORTEX_M0);
@@ -35,7 +35,7 @@ impl Firmware {
     /// A transport for CAN without a node.
     pub const CAN: Self = Self::cortex_m3("quoring-can");
 
-    /// The plain node on CAN for a chip with 128 KiB.
+    /// The polled node on CAN for a chip with 128 KiB.
     pub const SMALL: Self = Self { directory: "tests/firmware/small", ..Self::new("quoring-small", CORTEX_M0) };
 
     /// The same node with a link of its own in the place of CAN.

@@ -1,4 +1,4 @@
-//! Three boards with the image `small`: plain nodes on classic CAN, each in a Cortex-M0.
+//! Three boards with the image `small`: polled nodes on classic CAN, each in a Cortex-M0.
 //!
 //! QEMU's micro:bit has no CAN controller, so the frames travel over its UART, and this module is
 //! the bus. A frame reaches the other boards in the next step. The bus has no errors and no

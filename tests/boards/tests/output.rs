@@ -37,26 +37,26 @@ fn at_most_one_board_drives_the_output() -> Result<()> {
     let mut cluster = Cluster::start(Firmware::MPS2_EXTRAS, 3, 41)?;
     for _ in 0..crate::rounds(1, 2) {
         for fault in [Fault::Transfer, Fault::Unplugged, Fault::Hang, Fault::PowerCut] {
-            let holder = next_pulse(&mut cluster, None)?.node;
+            let active = next_pulse(&mut cluster, None)?.node;
             match fault {
                 Fault::Transfer => {
-                    while cluster.leader()? == holder {
-                        cluster.command(holder, "transfer")?;
+                    while cluster.leader()? == active {
+                        cluster.command(active, "transfer")?;
                     }
                 }
-                Fault::Unplugged => cluster.connect(holder, Cable::Unplugged)?,
-                Fault::Hang => cluster.command(holder, "hang 1500")?,
-                Fault::PowerCut => cluster.power_off(holder),
+                Fault::Unplugged => cluster.connect(active, Cable::Unplugged)?,
+                Fault::Hang => cluster.command(active, "hang 1500")?,
+                Fault::PowerCut => cluster.power_off(active),
             }
-            let next = next_pulse(&mut cluster, Some(holder))?;
+            let next = next_pulse(&mut cluster, Some(active))?;
             let pulses = cluster.outputs()?;
-            let last = pulses.iter().rfind(|pulse| pulse.node == holder && pulse.start < next.start);
-            let gap = next.start.saturating_sub(last.context("the holder did not drive the output")?.end);
+            let last = pulses.iter().rfind(|pulse| pulse.node == active && pulse.start < next.start);
+            let gap = next.start.saturating_sub(last.context("the active node did not drive the output")?.end);
             println!("{fault:?}: no output for {gap:?}");
             ensure!(gap < LIMIT, "{fault:?}: no output for {gap:?}");
             match fault {
-                Fault::Unplugged => cluster.connect(holder, Cable::Plugged)?,
-                Fault::PowerCut => cluster.power_on(holder)?,
+                Fault::Unplugged => cluster.connect(active, Cable::Plugged)?,
+                Fault::PowerCut => cluster.power_on(active)?,
                 Fault::Transfer | Fault::Hang => {}
             }
             cluster.run_until_all(0..3, "all boards answer", |_| true)?;
@@ -74,12 +74,12 @@ fn at_most_one_board_drives_the_output() -> Result<()> {
 #[ignore = "needs QEMU"]
 fn a_board_whose_clock_stood_still_is_found() -> Result<()> {
     let mut cluster = Cluster::start(Firmware::MPS2_EXTRAS, 3, 42)?;
-    let holder = next_pulse(&mut cluster, None)?.node;
-    cluster.connect(holder, Cable::Unplugged)?;
-    cluster.pause(holder)?;
-    next_pulse(&mut cluster, Some(holder))?;
+    let active = next_pulse(&mut cluster, None)?.node;
+    cluster.connect(active, Cable::Unplugged)?;
+    cluster.pause(active)?;
+    next_pulse(&mut cluster, Some(active))?;
     ensure!(overlap(&cluster.outputs()?).is_none(), "the outputs overlap before the board continues");
-    cluster.resume(holder)?;
+    cluster.resume(active)?;
     cluster.run_for(Duration::from_millis(200))?;
     ensure!(overlap(&cluster.outputs()?).is_some(), "two boards drive the output, and the test does not see it");
     Ok(())

@@ -1,4 +1,4 @@
-//! Plain nodes on classic CAN, each in a Cortex-M0 with 128 KiB of flash.
+//! Polled nodes on classic CAN, each in a Cortex-M0 with 128 KiB of flash.
 
 use anyhow::Result;
 use quoring_boards::setup::number;

@@ -5,7 +5,7 @@ use crate::*;
 /// How long a board is lost: longer than the longest election timeout.
 const OUTAGE: Duration = Duration::from_millis(1500);
 
-/// The limit for each write, from its first attempt to its acknowledgement.
+/// The limit for each write, from its first attempt to its acknowledgment.
 const LIMIT: Duration = Duration::from_secs(5);
 
 // Leader, follower and witness are lost in turn, in a long run each in three ways. Once, a new

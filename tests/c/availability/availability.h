@@ -1,4 +1,4 @@
-/* What the files of the judge share. Times are microseconds of the rig. */
+/* Shared declarations of the availability test. Times are simulated microseconds. */
 #ifndef AVAILABILITY_H
 #define AVAILABILITY_H
 
@@ -27,7 +27,7 @@ typedef struct {
     uint16_t log_pages;
     uint32_t snapshot_after;
     uint32_t timeout_us;
-    uint32_t takeover_us, takeover_with_witness_us;
+    uint32_t failover_us, failover_with_witness_us;
 } chip_t;
 
 typedef struct {
@@ -54,7 +54,7 @@ typedef struct {
     /* What happens in a run. */
     quoring_rig_t *rig;
     FILE *trace;         /* or NULL */
-    uint8_t last_driver; /* or QUORING_NO_NODE */
+    uint8_t last_active; /* or QUORING_NO_NODE */
     bool sees_failed_sensor[MAX_BOARDS];
     bool is_actuator_broken;
     bool lacks_input[MAX_BOARDS];
@@ -71,22 +71,23 @@ void draw_seed(uint64_t seed, void (*draw)(uint64_t seed));
 uint64_t draw_machine(uint64_t seed);
 void build_machine(uint64_t seed, FILE *trace);
 void print_machine(void);
-/* Converts a time for a timeout of 0.5 s, so that each chip meets the same troubles in timeouts. */
+/* Converts a time for a timeout of 0.5 s, so that each chip gets the same faults, measured in
+ * timeouts. */
 uint64_t scaled(uint64_t us);
 uint64_t cycle_us(void);
 bool one_in(uint64_t *stream, unsigned count);
 bool passes_checks(uint8_t id);
-/* Returns true once for each command that the holder should submit. */
+/* Returns true once for each command that the active node should submit. */
 bool is_command_due(void);
 void trace_events(uint8_t id, quoring_t *node);
 void hear_in_actuator(void *context, const quoring_can_frame_t *frame, uint8_t flags, uint64_t now_us);
 
 /* ---- The firmware: a program links own_loop.c or controller/product.c ------------------------ */
 
-/* Returns a rig with the variables and devices of the firmware. */
+/* Returns a simulator with the variables and devices of the firmware. */
 quoring_rig_t *new_rig(quoring_rig_config_t *config);
 void boot_firmware(uint8_t id, quoring_config_t *config);
-/* Runs the rig until calm_start_us(). Returns NULL, or the failure that has stopped it. */
+/* Runs the simulator until calm_start_us(). Returns NULL, or the failure that has stopped it. */
 const char *start_machine(void);
 void print_firmware(void);
 
@@ -109,7 +110,7 @@ extern downtime_t downtime;
 /* Draws the machine, its product and its faults. */
 void draw_product(uint64_t seed);
 
-/* ---- troubles.c ------------------------------------------------------------------------------ */
+/* ---- faults.c -------------------------------------------------------------------------------- */
 
 typedef enum {
     NONE, DIES, RESETS, BROWNS_OUT, STALLS, OWN_SENSOR, LOOSE_PLUG, BAD_SENDER, BAD_RECEIVER, SPARKS, SHORTED_BUS,
@@ -120,16 +121,16 @@ typedef enum {
 } kind_t;
 
 /* Draws the faults of a run from the first `kinds`, and adds to the machine what they need. */
-void draw_troubles(uint64_t *stream, kind_t kinds);
-/* Returns the only trouble of the run, or KINDS if it has several. */
-kind_t only_trouble(void);
-bool has_trouble(kind_t kind);
+void draw_faults(uint64_t *stream, kind_t kinds);
+/* Returns the only fault of the run, or KINDS if it has several. */
+kind_t only_fault(void);
+bool has_fault(kind_t kind);
 const char *name_of(kind_t kind);
-void print_troubles(void);
-/* Returns the time before which no trouble comes. */
+void print_faults(void);
+/* Returns the end of the fault-free startup phase. */
 uint64_t calm_start_us(void);
-/* Runs the rig through all troubles. Returns NULL, or the failure that has stopped it. */
-const char *suffer_troubles(void);
+/* Runs the simulator through all faults. Returns NULL, or the failure that has stopped it. */
+const char *run_faults(void);
 
 /* ---- run.c ----------------------------------------------------------------------------------- */
 
@@ -137,23 +138,23 @@ const char *suffer_troubles(void);
 
 enum { RULES = 8 };
 
-/* Nothing excuses these rules. A node of a release keeps them, too, but may cost more time without
- * a driver. */
+/* No expected failure may break these rules. Released versions keep them too, but may have longer
+ * output gaps. */
 enum { GUARANTEES = RULE('A') | RULE('E') | RULE('G') | RULE('H') };
 
 /* Builds the machine that was drawn, and runs it through its faults. */
 quoring_rig_verdict_t run(uint64_t seed, FILE *trace);
 void print_run(uint64_t seed, const quoring_rig_verdict_t *verdict);
 
-/* ---- excuses.c ------------------------------------------------------------------------------- */
+/* ---- expected_failures.c --------------------------------------------------------------------- */
 
 typedef struct {
     uint64_t seed;
     char rule;         /* the only one that the run may break */
     const char *limit; /* the known limit, in words */
-} excuse_t;
+} expected_failure_t;
 
-/* Returns NULL if the seed has no excuse. */
-const excuse_t *excuse_of(uint64_t seed);
+/* Returns NULL if the seed is expected to pass. */
+const expected_failure_t *expected_failure_of(uint64_t seed);
 
 #endif

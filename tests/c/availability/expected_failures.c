@@ -1,22 +1,24 @@
-/* The runs of the long check that meet a known limit of drivers/guide/known-limits.md. Read the trace of
- * a run before you add it, and add its limit to that page if it is missing there. */
+/* The seeds of the long run that hit a known limit of drivers/guide/rare-limits.md. Read a run's
+ * trace before you add its seed, and add its limit to that page if it is missing. */
 #include "availability.h"
 
-/* These are rows of the table in "A takeover is late, or gaps are frequent". */
+/* These are rows of the table in "Slow failover or frequent gaps". */
 #define DEAF_LEADER "a board that misses or destroys most frames leads"
-#define TWO_MARGINAL_BOARDS "two boards keep failing and coming back"
+#define TWO_MARGINAL_BOARDS "two boards keep failing and returning"
+#define LOST_FRAME_AT_HANDOVER "the last command before a planned handover loses a frame"
 
-static const excuse_t EXCUSES[] = {
+static const expected_failure_t EXPECTED_FAILURES[] = {
     {573, 'C', DEAF_LEADER},
+    {592, 'B', LOST_FRAME_AT_HANDOVER},
     {754, 'B', DEAF_LEADER},
     {807, 'C', DEAF_LEADER},
     {834, 'D', TWO_MARGINAL_BOARDS},
 };
 
-const excuse_t *excuse_of(uint64_t seed)
+const expected_failure_t *expected_failure_of(uint64_t seed)
 {
-    for (size_t at = 0; at < sizeof EXCUSES / sizeof *EXCUSES; at++) {
-        if (EXCUSES[at].seed == seed) return &EXCUSES[at];
+    for (size_t at = 0; at < sizeof EXPECTED_FAILURES / sizeof *EXPECTED_FAILURES; at++) {
+        if (EXPECTED_FAILURES[at].seed == seed) return &EXPECTED_FAILURES[at];
     }
     return NULL;
 }

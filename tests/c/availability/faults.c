@@ -1,11 +1,11 @@
-/* The troubles of the field: which ones a seed draws, and when they come and go. */
+/* Field faults: which ones a seed draws, and when they start and end. */
 #include "availability.h"
 #include "rig_parts.h"
 
 /* These times are scaled. */
-enum { CALM_START_US = 10 * SECOND, TROUBLES_US = 120 * SECOND, MARGINAL_TROUBLES_US = 600 * SECOND };
+enum { CALM_START_US = 10 * SECOND, FAULTS_US = 120 * SECOND, MARGINAL_FAULTS_US = 600 * SECOND };
 
-enum { MAX_TROUBLES = 3 };
+enum { MAX_FAULTS = 3 };
 
 typedef struct {
     unsigned least, most;
@@ -13,17 +13,17 @@ typedef struct {
 
 typedef enum { OF_ANY_BOARD, OF_A_MARGINAL_BOARD, OF_ALL_BOARDS } reach_t;
 
-/* A run draws from the two ranges how long a trouble lasts, and how long it rests. */
+/* A run draws each fault's duration, and the pause between its occurrences, from these ranges. */
 static const struct {
     const char *name;
     reach_t reach;
-    uint32_t fault;
+    uint32_t rig_fault; /* a QUORING_FAULT_... bit */
     range_ms_t lasts, rests;
 } KIND[KINDS] = {
     [NONE] = {.name = "none"},
     [DIES] = {"dies", OF_ANY_BOARD, QUORING_FAULT_POWER, {3000, 30000}, {10000, 40000}},
     [RESETS] = {"resets", OF_A_MARGINAL_BOARD, QUORING_FAULT_POWER, {50, 2000}, {300, 20000}},
-    /* Its rest passes only while it drives. */
+    /* Its pause elapses only while the board is active. */
     [BROWNS_OUT] = {"browns out", OF_A_MARGINAL_BOARD, QUORING_FAULT_POWER, {50, 1000}, {5, 5000}},
     [STALLS] = {"stalls", OF_A_MARGINAL_BOARD, QUORING_FAULT_HANG, {100, 2000}, {500, 20000}},
     [OWN_SENSOR] = {"own sensor", OF_A_MARGINAL_BOARD, QUORING_FAULT_SENSOR, {100, 3000}, {300, 20000}},
@@ -33,7 +33,7 @@ static const struct {
     [SPARKS] = {"sparks", OF_ALL_BOARDS, QUORING_FAULT_SPARKS, {2, 30}, {500, 5000}},
     [SHORTED_BUS] = {"shorted bus", OF_ALL_BOARDS, QUORING_FAULT_LINK, {200, 3000}, {2000, 20000}},
     [SHARED_SENSOR] = {"shared sensor", OF_ALL_BOARDS, QUORING_FAULT_SENSOR, {200, 3000}, {2000, 20000}},
-    /* For the oracle, no board is fit then. */
+    /* The checker then treats every board as unhealthy. */
     [BROKEN_ACTUATOR] = {"broken actuator", OF_ALL_BOARDS, QUORING_FAULT_SENSOR, {2000, 60000}, {2000, 20000}},
     [LAGGING_GATEWAY] = {"lagging gateway", OF_ALL_BOARDS, QUORING_FAULT_LAG, {5000, 120000}, {2000, 20000}},
     [UPDATES] = {"updates", OF_ANY_BOARD, QUORING_FAULT_POWER, {200, 2000}, {100, 5000}},
@@ -46,7 +46,8 @@ static const struct {
     [CUT_BUS] = {"cut bus", OF_A_MARGINAL_BOARD, QUORING_FAULT_LINK, {200, 10000}, {300, 20000}},
 };
 
-/* Each trouble has its own stream of random numbers, so that all libraries meet the same one. */
+/* Each fault has its own stream of random numbers, so that all library versions get the same
+ * schedule. */
 typedef struct {
     kind_t kind;
     uint64_t stream;
@@ -56,14 +57,14 @@ typedef struct {
     uint8_t victim; /* QUORING_NO_NODE until it first begins */
     uint8_t error_percent;
     quoring_request_t transfer; /* before an update; 0 for none */
-} trouble_t;
+} fault_t;
 
-/* The drawn ones, and then the last cut of the holder's power, which comes during or after them. */
-static trouble_t troubles[MAX_TROUBLES + 1];
-static trouble_t *last_cut;
-static uint64_t lag_us, troubles_end, run_end;
+/* The drawn faults, and then a final power cut of the active node, during or after them. */
+static fault_t faults[MAX_FAULTS + 1];
+static fault_t *last_cut;
+static uint64_t lag_us, faults_end, run_end;
 
-#define EACH_TROUBLE(trouble) for (trouble_t *trouble = troubles; trouble <= last_cut; trouble++)
+#define EACH_FAULT(fault) for (fault_t *fault = faults; fault <= last_cut; fault++)
 
 static uint64_t now(void) { return quoring_rig_time_us(machine.rig); }
 
@@ -79,80 +80,80 @@ static uint64_t draw_time(uint64_t *stream, range_ms_t range)
     return scaled(low * MS + qrig_draw(stream, (high - low) * MS));
 }
 
-static trouble_t draw_trouble(uint64_t *stream, kind_t kind)
+static fault_t draw_fault(uint64_t *stream, kind_t kind)
 {
-    trouble_t trouble = {.kind = kind, .next = NEVER, .victim = QUORING_NO_NODE};
-    if (kind == NONE) return trouble;
-    trouble.stream = qrig_draw(stream, UINT32_MAX);
-    trouble.lasts_us = draw_time(stream, KIND[kind].lasts);
-    trouble.rests_us = draw_time(stream, KIND[kind].rests);
-    trouble.next = calm_start_us() + scaled(qrig_draw(stream, 30 * SECOND));
-    trouble.error_percent = (uint8_t)(10 + qrig_draw(stream, 86));
-    return trouble;
+    fault_t fault = {.kind = kind, .next = NEVER, .victim = QUORING_NO_NODE};
+    if (kind == NONE) return fault;
+    fault.stream = qrig_draw(stream, UINT32_MAX);
+    fault.lasts_us = draw_time(stream, KIND[kind].lasts);
+    fault.rests_us = draw_time(stream, KIND[kind].rests);
+    fault.next = calm_start_us() + scaled(qrig_draw(stream, 30 * SECOND));
+    fault.error_percent = (uint8_t)(10 + qrig_draw(stream, 86));
+    return fault;
 }
 
 static void draw_last_cut(uint64_t *stream)
 {
-    *last_cut = draw_trouble(stream, DIES);
+    *last_cut = draw_fault(stream, DIES);
     last_cut->lasts_us = scaled(4 * SECOND);
     last_cut->rests_us = scaled(60 * SECOND);
     bool is_among_others = qrig_draw(stream, 2);
-    if (is_among_others) last_cut->next = troubles_end - scaled(10 * SECOND);
-    else last_cut->next = troubles_end + draw_time(stream, (range_ms_t){1000, 30000});
+    if (is_among_others) last_cut->next = faults_end - scaled(10 * SECOND);
+    else last_cut->next = faults_end + draw_time(stream, (range_ms_t){1000, 30000});
     run_end = last_cut->next + scaled(15 * SECOND);
 }
 
-void draw_troubles(uint64_t *stream, kind_t kinds)
+void draw_faults(uint64_t *stream, kind_t kinds)
 {
-    unsigned count = qrig_draw(stream, 5) < 3 ? 1 : qrig_draw(stream, 3) ? 2 : MAX_TROUBLES;
-    last_cut = troubles + count;
-    troubles_end = machine.commissioning_us + scaled(TROUBLES_US);
+    unsigned count = qrig_draw(stream, 5) < 3 ? 1 : qrig_draw(stream, 3) ? 2 : MAX_FAULTS;
+    last_cut = faults + count;
+    faults_end = machine.commissioning_us + scaled(FAULTS_US);
     lag_us = draw_time(stream, (range_ms_t){100, 6000});
-    for (trouble_t *trouble = troubles; trouble < last_cut; trouble++) {
+    for (fault_t *fault = faults; fault < last_cut; fault++) {
         kind_t kind = count == 1 ? qrig_draw(stream, kinds) : 1 + qrig_draw(stream, kinds - 1);
         if (kind == LAGGING_GATEWAY && machine.has_separate_bank) kind = DIES;
-        *trouble = draw_trouble(stream, kind);
-        if (KIND[kind].fault == QUORING_FAULT_SENSOR) machine.sets_fitness = true;
+        *fault = draw_fault(stream, kind);
+        if (KIND[kind].rig_fault == QUORING_FAULT_SENSOR) machine.sets_fitness = true;
         if (kind == CUT_BUS && machine.links == ONE_BUS) machine.links = TWO_BUSES;
         if (kind == LAGGING_GATEWAY) machine.links = BUS_AND_GATEWAY;
-        if (KIND[kind].reach == OF_A_MARGINAL_BOARD) troubles_end = machine.commissioning_us + scaled(MARGINAL_TROUBLES_US);
+        if (KIND[kind].reach == OF_A_MARGINAL_BOARD) faults_end = machine.commissioning_us + scaled(MARGINAL_FAULTS_US);
     }
     draw_last_cut(stream);
 }
 
-kind_t only_trouble(void) { return last_cut == troubles + 1 ? troubles[0].kind : KINDS; }
+kind_t only_fault(void) { return last_cut == faults + 1 ? faults[0].kind : KINDS; }
 
-bool has_trouble(kind_t kind)
+bool has_fault(kind_t kind)
 {
-    for (const trouble_t *trouble = troubles; trouble < last_cut; trouble++) {
-        if (trouble->kind == kind) return true;
+    for (const fault_t *fault = faults; fault < last_cut; fault++) {
+        if (fault->kind == kind) return true;
     }
     return false;
 }
 
 const char *name_of(kind_t kind) { return KIND[kind].name; }
 
-void print_troubles(void)
+void print_faults(void)
 {
-    for (const trouble_t *trouble = troubles; trouble < last_cut; trouble++) {
-        printf("%s%s", trouble == troubles ? "" : " + ", name_of(trouble->kind));
+    for (const fault_t *fault = faults; fault < last_cut; fault++) {
+        printf("%s%s", fault == faults ? "" : " + ", name_of(fault->kind));
     }
 }
 
 uint64_t calm_start_us(void) { return machine.commissioning_us + scaled(CALM_START_US); }
 
-/* ---- What the rig is told -------------------------------------------------------------------- */
+/* ---- Fault injection ------------------------------------------------------------------------- */
 
-/* Returns a trouble of this kind that acts on the board, or with QUORING_NO_NODE on all. */
-static const trouble_t *acting(kind_t kind, uint8_t id)
+/* Returns a fault of this kind that acts on the board, or with QUORING_NO_NODE on all. */
+static const fault_t *acting(kind_t kind, uint8_t id)
 {
-    EACH_TROUBLE(trouble) {
-        if (trouble->is_on && trouble->kind == kind && trouble->victim == id) return trouble;
+    EACH_FAULT(fault) {
+        if (fault->is_on && fault->kind == kind && fault->victim == id) return fault;
     }
     return NULL;
 }
 
-static uint8_t error_percent(const trouble_t *trouble) { return trouble ? trouble->error_percent : 0; }
+static uint8_t error_percent(const fault_t *fault) { return fault ? fault->error_percent : 0; }
 
 static void set_faults_of_board(uint8_t id)
 {
@@ -220,8 +221,9 @@ static bool may_lose_a_board(void)
     return false;
 }
 
-/* Takes the steps of "New firmware" in the guide. Returns whether the board may be switched off. */
-static bool prepare_update(trouble_t *update)
+/* Takes the steps of "Rolling update" in the guide. Returns whether the board may be switched
+ * off. */
+static bool prepare_update(fault_t *update)
 {
     quoring_t *node = quoring_rig_node(machine.rig, update->victim);
     bool has_asked = update->transfer > 0;
@@ -234,75 +236,75 @@ static bool prepare_update(trouble_t *update)
     return false;
 }
 
-/* ---- The course of a trouble ----------------------------------------------------------------- */
+/* ---- Start and end of a fault ---------------------------------------------------------------- */
 
-static void switch_over(trouble_t *trouble)
+static void switch_over(fault_t *fault)
 {
-    trouble->is_on = !trouble->is_on;
-    uint64_t mean_us = trouble->is_on ? trouble->lasts_us : trouble->rests_us;
-    trouble->next = now() + mean_us * (500 + qrig_draw(&trouble->stream, 1000)) / 1000;
+    fault->is_on = !fault->is_on;
+    uint64_t mean_us = fault->is_on ? fault->lasts_us : fault->rests_us;
+    fault->next = now() + mean_us * (500 + qrig_draw(&fault->stream, 1000)) / 1000;
     if (machine.trace) {
-        fprintf(machine.trace, "%8.3f  the trouble \"%s\" of board %u %s\n", (double)now() / SECOND, name_of(trouble->kind),
-                trouble->victim, trouble->is_on ? "begins" : "ends");
+        fprintf(machine.trace, "%8.3f  the trouble \"%s\" of board %u %s\n", (double)now() / SECOND, name_of(fault->kind),
+                fault->victim, fault->is_on ? "begins" : "ends");
     }
     set_faults();
 }
 
-/* Half of the troubles begin at the holder. */
-static void choose_victim(trouble_t *trouble)
+/* Half of the faults start on the active node. */
+static void choose_victim(fault_t *fault)
 {
-    bool hits_holder = trouble == last_cut || qrig_draw(&trouble->stream, 2);
-    unsigned steps = hits_holder ? 0 : 1 + qrig_draw(&trouble->stream, machine.boards - 1u);
-    trouble->victim = (uint8_t)((machine.last_driver + steps) % machine.boards);
-    if (KIND[trouble->kind].reach != OF_A_MARGINAL_BOARD) return;
-    quoring_rig_expect_faults(machine.rig, trouble->victim, KIND[trouble->kind].fault);
+    bool hits_active_node = fault == last_cut || qrig_draw(&fault->stream, 2);
+    unsigned steps = hits_active_node ? 0 : 1 + qrig_draw(&fault->stream, machine.boards - 1u);
+    fault->victim = (uint8_t)((machine.last_active + steps) % machine.boards);
+    if (KIND[fault->kind].reach != OF_A_MARGINAL_BOARD) return;
+    quoring_rig_expect_faults(machine.rig, fault->victim, KIND[fault->kind].rig_fault);
 }
 
-static bool victim_drives(const trouble_t *trouble) { return quoring_rig_driver(machine.rig) == trouble->victim; }
+static bool victim_drives(const fault_t *fault) { return quoring_rig_driver(machine.rig) == fault->victim; }
 
-static bool may_begin(trouble_t *trouble)
+static bool may_begin(fault_t *fault)
 {
-    if (trouble->kind == UPDATES) return prepare_update(trouble);
-    return trouble->kind != BROWNS_OUT || victim_drives(trouble);
+    if (fault->kind == UPDATES) return prepare_update(fault);
+    return fault->kind != BROWNS_OUT || victim_drives(fault);
 }
 
-static void begin(trouble_t *trouble)
+static void begin(fault_t *fault)
 {
-    bool needs_victim = trouble->victim == QUORING_NO_NODE || trouble->kind == DIES;
-    if (needs_victim && KIND[trouble->kind].reach != OF_ALL_BOARDS) choose_victim(trouble);
-    if (may_begin(trouble)) switch_over(trouble);
-    else trouble->next = now() + cycle_us();
+    bool needs_victim = fault->victim == QUORING_NO_NODE || fault->kind == DIES;
+    if (needs_victim && KIND[fault->kind].reach != OF_ALL_BOARDS) choose_victim(fault);
+    if (may_begin(fault)) switch_over(fault);
+    else fault->next = now() + cycle_us();
 }
 
-static void end(trouble_t *trouble)
+static void end(fault_t *fault)
 {
-    if (trouble->kind == UPDATES) machine.is_updated[trouble->victim] = true;
-    switch_over(trouble);
-    if (trouble->kind == UPDATES) trouble->victim = (uint8_t)((trouble->victim + 1) % machine.boards);
+    if (fault->kind == UPDATES) machine.is_updated[fault->victim] = true;
+    switch_over(fault);
+    if (fault->kind == UPDATES) fault->victim = (uint8_t)((fault->victim + 1) % machine.boards);
 }
 
 static uint64_t earlier(uint64_t one, uint64_t other) { return one < other ? one : other; }
 
-/* Does what is due, and returns when the trouble must be looked at again. */
-static uint64_t run_trouble(trouble_t *trouble)
+/* Does what is due, and returns when the fault must be looked at again. */
+static uint64_t step_fault(fault_t *fault)
 {
-    uint64_t final_end = trouble == last_cut ? NEVER : troubles_end;
+    uint64_t final_end = fault == last_cut ? NEVER : faults_end;
     if (now() >= final_end) {
-        if (trouble->is_on) end(trouble);
+        if (fault->is_on) end(fault);
         return NEVER;
     }
-    bool watches_victim = trouble->kind == BROWNS_OUT && trouble->victim != QUORING_NO_NODE;
-    if (watches_victim && !trouble->is_on && !victim_drives(trouble)) trouble->next = now() + trouble->rests_us;
-    if (now() >= trouble->next) (trouble->is_on ? end : begin)(trouble);
-    return earlier(trouble->next, trouble->kind == BROWNS_OUT ? earlier(final_end, now() + cycle_us()) : final_end);
+    bool watches_victim = fault->kind == BROWNS_OUT && fault->victim != QUORING_NO_NODE;
+    if (watches_victim && !fault->is_on && !victim_drives(fault)) fault->next = now() + fault->rests_us;
+    if (now() >= fault->next) (fault->is_on ? end : begin)(fault);
+    return earlier(fault->next, fault->kind == BROWNS_OUT ? earlier(final_end, now() + cycle_us()) : final_end);
 }
 
-const char *suffer_troubles(void)
+const char *run_faults(void)
 {
     const char *failure = NULL;
     while (!failure && now() < run_end) {
         uint64_t next = run_end;
-        EACH_TROUBLE(trouble) next = earlier(next, run_trouble(trouble));
+        EACH_FAULT(fault) next = earlier(next, step_fault(fault));
         failure = quoring_rig_run(machine.rig, next - now(), 0);
     }
     return failure;

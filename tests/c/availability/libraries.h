@@ -1,4 +1,4 @@
-/* Lets each board of a rig run another version of the library. */
+/* Lets each board of a simulator run another version of the library. */
 #ifndef LIBRARIES_H
 #define LIBRARIES_H
 

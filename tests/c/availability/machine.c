@@ -1,4 +1,4 @@
-/* The machine that the judge tries: its boards, what all firmware shares, and an actuator. */
+/* The machine under test: its boards, what all firmware shares, and an actuator. */
 #include "availability.h"
 #include "quoring_witness.h"
 #include "rig_parts.h"
@@ -8,8 +8,8 @@ enum { USUAL_TIMEOUT_US = 500 * MS, CYCLE_US = 20 * MS, SLOW_APPLY_US = 5 * MS, 
 
 enum { GATEWAY_US = 2 * MS };
 
-/* The timeouts and takeovers are those of `quoring bound --lease --round-trip 20ms --write 2ms`,
- * rounded up. The first chip has those of the guide for 250 kbit/s, which allow a tenth more. */
+/* The timeouts and failover times come from `quoring bound --lease --round-trip 20ms --write 2ms`,
+ * rounded up. The first chip's values are for 250 kbit/s, and allow a tenth more. */
 static const chip_t CHIPS[] = {
     {"STM32G0", 40 * MS, 2048, 8, 30, 4096, 500 * MS, 1200 * MS, 1700 * MS},
     {"FRAM", 0, 2048, 8, 30, 4096, 300 * MS, 600 * MS, 910 * MS},
@@ -74,10 +74,10 @@ static void derive_timeouts(void *context, uint8_t id, quoring_config_t *config)
 #else
     const quoring_flash_timing_t timing = {256 / separate_bank.word_size * WORD_WRITE_US, separate_bank.erase_us, true};
     uint8_t load = PRODUCT_LOAD + (machine.has_busy_bus ? FOREIGN_LOAD : 0);
-    int result = quoring_derive_timeouts(config, &timing, load, 0, &separate_bank.takeover_us);
+    int result = quoring_derive_timeouts(config, &timing, load, 0, &separate_bank.failover_us);
     if (result != QUORING_OK) qrig_exit(quoring_text(result));
     separate_bank.timeout_us = config->election_timeout_us;
-    separate_bank.takeover_with_witness_us = separate_bank.takeover_us;
+    separate_bank.failover_with_witness_us = separate_bank.failover_us;
 #endif
 }
 
@@ -91,7 +91,7 @@ static void started(void *context, uint8_t id, quoring_t *node)
 /* A board sees a broken actuator from the moment at which it drives until another board does. */
 bool passes_checks(uint8_t id)
 {
-    bool sees_broken_actuator = machine.is_actuator_broken && id == machine.last_driver;
+    bool sees_broken_actuator = machine.is_actuator_broken && id == machine.last_active;
     return !sees_broken_actuator && !machine.sees_failed_sensor[id];
 }
 
@@ -113,7 +113,7 @@ void trace_events(uint8_t id, quoring_t *node)
     }
 }
 
-/* The actuator obeys each frame, so none may come late, or after one of a later holder. */
+/* The actuator obeys each frame, so none may come late, or after a frame of a later active node. */
 void hear_in_actuator(void *context, const quoring_can_frame_t *frame, uint8_t flags, uint64_t now_us)
 {
     (void)context, (void)flags;
@@ -138,7 +138,7 @@ uint64_t draw_machine(uint64_t seed)
 {
     uint64_t stream = seed % SEPARATE_BANK_SEEDS * 0x2545F4914F6CDD1Du;
     quoring_rig_free(machine.rig);
-    machine = (machine_t){.last_driver = QUORING_NO_NODE};
+    machine = (machine_t){.last_active = QUORING_NO_NODE};
     machine.chip = one_in(&stream, 3) ? &CHIPS[1 + qrig_draw(&stream, CHIP_COUNT - 1)] : &CHIPS[0];
     machine.boards = one_in(&stream, 4) ? 5 : 3;
     machine.has_witness = machine.boards == 3 && one_in(&stream, 3);
@@ -157,8 +157,8 @@ uint64_t draw_machine(uint64_t seed)
     return stream;
 }
 
-/* The troubles are scaled by the timeout, and can add a bus, which may change the timeout. So a
- * first draw only starts the boards. */
+/* The faults are scaled by the timeout, and can add a bus, which may change the timeout. So a first
+ * draw only starts the boards. */
 void draw_seed(uint64_t seed, void (*draw)(uint64_t seed))
 {
     draw(seed);

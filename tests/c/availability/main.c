@@ -1,9 +1,9 @@
-/* The availability test of firmware with a loop of its own. run.c has the rules.
+/* The availability test of firmware with its own main loop. run.c has the rules.
  *
- * A run that breaks a rule makes the exit code 1, unless excuses.c names its known limit.
+ * A run that breaks a rule makes the exit code 1, unless expected_failures.c lists its seed.
  *
  * `tests/c/check` builds and runs it, and says how to choose seeds and libraries.
- * usage: judge FOLDER FIRST COUNT, or judge FOLDER SEED trace|bus
+ * usage: availability FOLDER FIRST COUNT, or availability FOLDER SEED trace|bus
  *
  * With `bus`, the trace also has a log of the buses with health frames, for `watch.py`. */
 #include <stdlib.h>
@@ -12,7 +12,7 @@
 #include "availability.h"
 #include "rig_parts.h"
 
-/* The table has a row for each kind of trouble, and then these. */
+/* The table has a row for each kind of fault, and then these. */
 enum { SEVERAL = KINDS, MIXED, ALL, ROWS };
 
 typedef struct {
@@ -27,22 +27,23 @@ static bool is_watched;
 static void draw_run(uint64_t seed)
 {
     uint64_t stream = draw_machine(seed);
-    draw_troubles(&stream, KINDS_OF_OWN_LOOP);
+    draw_faults(&stream, KINDS_OF_OWN_LOOP);
     machine.is_watched = is_watched;
     /* A node of 0.1.2 has no health frames, and no release derives its timeouts. */
     if (is_watched || machine.has_separate_bank) return;
     /* A restarted node of 0.1.3 halts at its own late messages, whatever its peers do. */
-    if (qrig_draw(&stream, 10) == 0 && !has_trouble(LAGGING_GATEWAY)) mix_libraries(&stream);
+    if (qrig_draw(&stream, 10) == 0 && !has_fault(LAGGING_GATEWAY)) mix_libraries(&stream);
 }
 
-/* Returns whether a run with this excuse, or with NULL, passes, and prints what the excuse does. */
-static bool passes(const quoring_rig_verdict_t *verdict, const excuse_t *excuse)
+/* Returns whether a run passes, given its expected failure or NULL. Prints a known limit that the
+ * run has hit, or that an expected failure did not occur. */
+static bool passes(const quoring_rig_verdict_t *verdict, const expected_failure_t *expected)
 {
-    if (!excuse) return !verdict->broken;
-    bool is_excused = verdict->broken == RULE(excuse->rule) && !(verdict->broken & GUARANTEES);
-    if (is_excused) printf("  This is a known limit: %s.\n", excuse->limit);
-    if (!verdict->broken) printf("  This run needs no excuse any more. Delete it from tests/c/availability/expected_failures.c.\n");
-    return is_excused;
+    if (!expected) return !verdict->broken;
+    bool is_as_expected = verdict->broken == RULE(expected->rule) && !(verdict->broken & GUARANTEES);
+    if (is_as_expected) printf("  This is a known limit: %s.\n", expected->limit);
+    if (!verdict->broken) printf("  This run no longer fails. Delete it from tests/c/availability/expected_failures.c.\n");
+    return is_as_expected;
 }
 
 /* ---- The table ------------------------------------------------------------------------------- */
@@ -70,7 +71,7 @@ static void print_row(const char *name, const row_t *row)
 static void print_table(const row_t rows[ROWS])
 {
     static const char *const names[] = {"two or three", "mixed versions", "all"};
-    printf("| trouble         | runs | failing | %% off | %% needless | broken rules |\n");
+    printf("| fault           | runs | failing | %% off | %% needless | broken rules |\n");
     printf("|-----------------|-----:|--------:|------:|-----------:|--------------|\n");
     for (int at = 0; at < ROWS; at++) {
         if (rows[at].runs) print_row(at < KINDS ? name_of((kind_t)at) : names[at - KINDS], &rows[at]);
@@ -80,7 +81,7 @@ static void print_table(const row_t rows[ROWS])
 int main(int count, char **words)
 {
     if (count != 4) {
-        fprintf(stderr, "usage: judge FOLDER FIRST COUNT, or judge FOLDER SEED trace|bus\n");
+        fprintf(stderr, "usage: availability FOLDER FIRST COUNT, or availability FOLDER SEED trace|bus\n");
         return 2;
     }
     load_libraries(words[1]);
@@ -90,17 +91,17 @@ int main(int count, char **words)
     bool is_like_0_1_2 = quoring_version() < 103 || getenv("LIKE_0_1_2");
     /* With another library or with health frames, a seed gives another run. */
     const char *library = getenv("LIBRARY");
-    bool has_excuses = !is_watched && !(library && library[0]);
+    bool has_expected_failures = !is_watched && !(library && library[0]);
     bool has_failed = false;
     row_t rows[ROWS] = {{0}};
     for (uint64_t seed = first; seed - first < seeds; seed++) {
         draw_seed(seed, draw_run);
         if (is_like_0_1_2 && needs_more_than_0_1_2()) continue;
         quoring_rig_verdict_t verdict = run(seed, trace);
-        const excuse_t *excuse = has_excuses ? excuse_of(seed) : NULL;
-        if (verdict.broken || excuse || trace) print_run(seed, &verdict);
-        has_failed |= !passes(&verdict, excuse);
-        add_run(&rows[machine.is_mixed ? MIXED : (int)only_trouble()], &verdict);
+        const expected_failure_t *expected = has_expected_failures ? expected_failure_of(seed) : NULL;
+        if (verdict.broken || expected || trace) print_run(seed, &verdict);
+        has_failed |= !passes(&verdict, expected);
+        add_run(&rows[machine.is_mixed ? MIXED : (int)only_fault()], &verdict);
         add_run(&rows[ALL], &verdict);
     }
     quoring_rig_free(machine.rig);

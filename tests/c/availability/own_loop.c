@@ -1,4 +1,4 @@
-/* Firmware with a loop of its own, on today's library or that of a release. */
+/* Firmware with its own main loop, on today's library or that of a release. */
 #include "availability.h"
 #include "rig_parts.h"
 
@@ -40,7 +40,7 @@ static uint64_t step(void *context, uint8_t id, quoring_t *node, uint64_t now_us
     (void)context;
     if (machine.trace) trace_events(id, node);
     if (quoring_may_drive(node, now_us)) {
-        machine.last_driver = id;
+        machine.last_active = id;
         drive(node);
     }
     if (machine.sets_fitness && now_us >= next_check_us && passes_checks(id)) {

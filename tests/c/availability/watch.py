@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
-"""Compares what `quoring watch` says of the judge's runs with what has happened in them.
+"""Compares the findings of `quoring watch` with the faults injected by the availability test.
 
 usage: watch.py FOLDER QUORING FIRST COUNT
 
 Each run is read in three views. The check fails if `watch` breaks one of these rules:
 
- blame   With health frames, no finding is about a board or a setting that has had no trouble.
- clean   The log up to the last power cut has a finding if a trouble has cost the output.
- gaps    It invents no gap, and tells that of a loss of power to within two heartbeat intervals.
+ blame   With health frames, no finding is about a board or a setting that has had no fault.
+ clean   The log up to the last power cut has a finding if a fault has cost the output.
+ gaps    It reports no false gap, and measures a power loss's gap within two heartbeat intervals.
 
-The table tells for how many runs the findings name the board and the cause of each trouble, and how
+The table tells for how many runs the findings name the board and the cause of each fault, and how
 many gaps are right to within one heartbeat interval.
 """
 
@@ -53,7 +53,7 @@ NEVER_TRUE = "Two nodes have|nother device|A device fills|devices fill|another c
 FINDING = re.compile(r"^\d+\. (.*)\n +From ([\d.]+) s.*?[^\d]\. ((?:.|\n )*?)\.", re.MULTILINE)
 
 # The last rows of the table.
-TOTALS = ["all", "all, but only the troubles that cost the output", "no wrong blame"]
+TOTALS = ["all", "all, but only the faults that cost the output", "no wrong blame"]
 GAPS = ["gaps after one loss of power", "gaps of unfit boards", "other gaps"]
 
 
@@ -81,7 +81,7 @@ class Span:
 
 
 @dataclass
-class Trouble:
+class Fault:
     kind: str
     board: int
     time: Span
@@ -94,7 +94,7 @@ class Run:
     timeout: float = 0
     calm_end: float = 0  # from when on the gaps are known
     frames: list[str] = field(default_factory=list)
-    troubles: list[Trouble] = field(default_factory=list)
+    faults: list[Fault] = field(default_factory=list)
     gaps: list[Span] = field(default_factory=list)
 
 
@@ -123,9 +123,9 @@ def time_of(frame: str) -> float:
 
 
 def read_run(folder: str, seed: int) -> Run:
-    """Runs a seed. The log of an odd one begins late, when the cluster sends no whole messages any more."""
+    """Runs a seed. An odd seed's log starts late, when whole messages are no longer sent."""
     run = Run(seed)
-    # The judge's own verdict on the run does not matter here.
+    # The availability test's own result does not matter here.
     trace = output_of([f"{folder}/availability", folder, str(seed), "bus"], "")
     for line in trace.splitlines():
         if line.startswith("("):
@@ -135,15 +135,15 @@ def read_run(folder: str, seed: int) -> Run:
             run.title = "; ".join(line.split("; ")[:2])
         elif event := re.match(r' *([\d.]+)  (?:the trouble "(.*)" of board (\d+) )?(.*)', line):
             note_event(run, float(event[1]), event[2], int(event[3] or 0), event[4])
-    assert run.title and run.frames, f"the judge has not run seed {seed}"
+    assert run.title and run.frames, f"the availability test has not run seed {seed}"
     return run
 
 
 def note_event(run: Run, time: float, kind: str | None, board: int, text: str) -> None:
     if kind and text == "begins":
-        run.troubles.append(Trouble(kind, board, Span(time)))
+        run.faults.append(Fault(kind, board, Span(time)))
     elif kind:
-        next(it for it in run.troubles if (it.kind, it.board) == (kind, board) and it.time.end > time).time.end = time
+        next(it for it in run.faults if (it.kind, it.board) == (kind, board) and it.time.end > time).time.end = time
     elif text.startswith("the timeout is"):
         run.calm_end = time
         run.timeout = int(text.split()[3]) / 1e6
@@ -169,17 +169,17 @@ def watch(quoring: str, run: Run, view: View, frames: list[str]) -> Report:
     return Report(text, findings, gaps)
 
 
-def troubles_near(run: Run, gap: Span, timeouts: int) -> list[Trouble]:
-    """Returns the troubles during a gap, or within so many timeouts before it."""
-    return [it for it in run.troubles if it.time.meets(gap.start - timeouts * run.timeout, gap.end)]
+def faults_near(run: Run, gap: Span, timeouts: int) -> list[Fault]:
+    """Returns the faults during a gap, or within so many timeouts before it."""
+    return [it for it in run.faults if it.time.meets(gap.start - timeouts * run.timeout, gap.end)]
 
 
 def kinds_during(run: Run, gap: Span) -> set[str]:
-    return {it.kind for it in troubles_near(run, gap, 3)}
+    return {it.kind for it in faults_near(run, gap, 3)}
 
 
 def check_blame(run: Run, report: Report) -> list[str]:
-    suspects = {trouble.board for trouble in run.troubles} | {ALL_BOARDS}
+    suspects = {fault.board for fault in run.faults} | {ALL_BOARDS}
     wrong = [it for it in report.findings if it.board not in suspects or re.search(NEVER_TRUE, it.words)]
     return [f"blame: {finding.words}" for finding in wrong]
 
@@ -193,7 +193,7 @@ def check_clean(run: Run, view: View, report: Report, end: float) -> list[str]:
 
 
 def kind_of_gap(run: Run, gap: Span) -> str:
-    during = troubles_near(run, gap, 4)
+    during = faults_near(run, gap, 4)
     if len(during) == 1 and during[0].kind in OF_POWER and abs(during[0].time.start - gap.start) < 0.002:
         return GAPS[0]
     return GAPS[1] if {it.kind for it in during} & OF_FITNESS else GAPS[2]
@@ -206,8 +206,8 @@ def check_gaps(run: Run, report: Report, counts: Counter[str]) -> list[str]:
         if told.start > run.calm_end and not is_true:
             broken.append(f"gaps: none was from {told.start:.3f} to {told.end:.3f}")
     for gap in (gap for gap in run.gaps if gap.end < time_of(run.frames[-1]) - run.timeout):
-        # For `watch`, the gap of a holder that is cut off begins when it reaches no device any more.
-        cuts = [it.time.start for it in run.troubles if it.kind in CUTTING and it.time.meets(gap.start, gap.start)]
+        # For `watch`, the gap of an isolated active node starts when it no longer reaches a device.
+        cuts = [it.time.start for it in run.faults if it.kind in CUTTING and it.time.meets(gap.start, gap.start)]
         starts = [gap.start, *(cut for cut in cuts if cut > gap.start - run.timeout)]
         near = [told for told in report.gaps if told.meets(gap.start - heartbeat, gap.end + heartbeat)]
         lengths = [told.end - told.start for told in near] or [0]
@@ -217,39 +217,39 @@ def check_gaps(run: Run, report: Report, counts: Counter[str]) -> list[str]:
         counts[f"{kind} right"] += error <= 1
         if kind == GAPS[0] and error > 2:
             broken.append(f"gaps: that from {gap.start} to {gap.end} is wrong by {error:.1f} intervals")
-    # Two known limits: a witness keeps a lease alive without messages, and a gateway is not in the log.
+    # Two known limits: a witness keeps a lease alive without messages, and the log lacks a gateway.
     return [] if "witness" in run.title or ", gateway" in run.title else broken
 
 
-def unnamed_troubles(run: Run, report: Report) -> set[tuple[str, int]]:
+def unnamed_faults(run: Run, report: Report) -> set[tuple[str, int]]:
     def is_named(kind: str, board: int) -> bool:
         return any(finding.board == board and WORDS[kind] in finding.words for finding in report.findings)
 
-    return {(it.kind, it.board) for it in run.troubles if not is_named(it.kind, it.board)}
+    return {(it.kind, it.board) for it in run.faults if not is_named(it.kind, it.board)}
 
 
-def costly_troubles(run: Run) -> set[tuple[str, int]]:
-    """Returns the troubles during which a gap has begun."""
-    return {(it.kind, it.board) for it in run.troubles if any(it.time.meets(gap.start, gap.start) for gap in run.gaps)}
+def costly_faults(run: Run) -> set[tuple[str, int]]:
+    """Returns the faults during which a gap has begun."""
+    return {(it.kind, it.board) for it in run.faults if any(it.time.meets(gap.start, gap.start) for gap in run.gaps)}
 
 
-def judge(folder: str, quoring: str, seed: int) -> tuple[list[str], list[Counter[str]]]:
+def check_seed(folder: str, quoring: str, seed: int) -> tuple[list[str], list[Counter[str]]]:
     """Returns the broken rules, and the counts for each view."""
     run = read_run(folder, seed)
-    last_cut = max(trouble.time.start for trouble in run.troubles if trouble.kind == "dies")
+    last_cut = max(fault.time.start for fault in run.faults if fault.kind == "dies")
     row = "two or three" if " + " in run.title else run.title.split("; ")[1]
     broken, tables = [], []
     for view in VIEWS:
         counts: Counter[str] = Counter()
         frames = list(filterfalse(re.compile(view.left_out).search, run.frames))
         report = watch(quoring, run, view, frames)
-        blames, unnamed = check_blame(run, report), unnamed_troubles(run, report)
+        blames, unnamed = check_blame(run, report), unnamed_faults(run, report)
         early = watch(quoring, run, view, frames[: bisect(frames, last_cut, key=time_of)])
-        faults = check_gaps(run, report, counts) + check_clean(run, view, early, last_cut)
-        # A known limit: without health and error frames, a short circuit can look like a loose plug.
-        faults += blames if view.options else []
-        broken += [f"{run.title}; with {view.name}; {fault}" for fault in faults]
-        results = {row: not unnamed, "all": not unnamed, TOTALS[1]: not unnamed & costly_troubles(run), TOTALS[2]: True}
+        violations = check_gaps(run, report, counts) + check_clean(run, view, early, last_cut)
+        # A known limit: without health and error frames, a short can look like a loose plug.
+        violations += blames if view.options else []
+        broken += [f"{run.title}; with {view.name}; {violation}" for violation in violations]
+        results = {row: not unnamed, "all": not unnamed, TOTALS[1]: not unnamed & costly_faults(run), TOTALS[2]: True}
         for name, is_named in results.items():
             counts[name] += 1
             counts[f"{name} right"] += is_named and not blames
@@ -261,7 +261,7 @@ def main(folder: str, quoring: str, first: int, count: int) -> bool:
     totals: list[Counter[str]] = [Counter() for _ in VIEWS]
     has_failed = False
     with ProcessPoolExecutor() as pool:
-        for broken, tables in pool.map(judge, [folder] * count, [quoring] * count, range(first, first + count)):
+        for broken, tables in pool.map(check_seed, [folder] * count, [quoring] * count, range(first, first + count)):
             has_failed |= bool(broken)
             sys.stdout.writelines(f"{line}\n" for line in broken)
             for total, table in zip(totals, tables, strict=True):

@@ -319,7 +319,7 @@ void bench_halt(void)
 }
 
 /* Each crash has a process of its own. A frame waits behind a loose plug when it comes. */
-static void the_output_of_a_holder_that_crashes_is_off_before_the_next_board_drives(void)
+static void the_output_of_a_crashed_active_node_is_off_before_the_next_board_drives(void)
 {
     for (int id = 1; id < NODES; id++) quoring_prefer_leader(boards[id].node, 0);
     while (!quoring_may_drive(boards->node, config.now_us(NULL))) sleep_ticks(1);
@@ -370,7 +370,7 @@ static void run_tests(void *context)
     if (port->has_can) a_frame_that_leaves_in_time_arrives_once();
     if (port->has_can) a_frame_is_withdrawn_while_the_node_hangs_whenever_an_erase_begins();
     if (port->has_can) a_frame_does_not_outlive_its_time_through_bus_off();
-    the_output_of_a_holder_that_crashes_is_off_before_the_next_board_drives();
+    the_output_of_a_crashed_active_node_is_off_before_the_next_board_drives();
     the_clock_runs_through_stalls_and_wraps();
     sleep_ticks(SECOND / TICK_US);
     assert(boards[1].sum == locked_sum());

@@ -1,6 +1,6 @@
 /* A mock of ESP-IDF, with the port on it: `esp-idf twai` or `esp-idf radio`. Errors are positive,
- * an erase stops all but interrupts in RAM, TWAI stays off until it is started again, and a panic or
- * a restart leaves the pins and the controller as they are. */
+ * an erase stops all but interrupts in RAM, TWAI stays off until it is started again, and a panic
+ * or a restart leaves the pins and the controller as they are. */
 #include <assert.h>
 #include <string.h>
 
@@ -168,7 +168,8 @@ static esp_err_t change_state(int from, int to)
 {
     if (state != from) return ESP_ERR_INVALID_STATE;
     state = to;
-    /* Frames count as waiting until the recovery begins, and a start also drops the received ones. */
+    /* Frames count as waiting until the recovery begins, and a start also drops the received
+     * ones. */
     if (to != TWAI_STATE_BUS_OFF) outgoing.count = 0;
     if (to == TWAI_STATE_RUNNING) messages.count = 0;
     return ESP_OK;

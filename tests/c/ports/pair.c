@@ -1,5 +1,5 @@
-/* The check for two boards passes good ones, and names each planted fault. The boards run in turns,
- * and each reading of a clock takes some time. */
+/* The check for two boards accepts correct ones, and names each injected bug. The boards run in
+ * turns, and each reading of a clock takes some time. */
 #undef _FORTIFY_SOURCE /* it refuses a jump to another stack */
 #include <assert.h>
 #include <setjmp.h>

@@ -231,7 +231,8 @@ def second_can(chip: Chip) -> Table:
 
 
 def board(chip: Chip) -> dict[str, Table]:
-    """Returns the table for the board of the examples, if that sets up more than clocks and pins."""
+    """Returns the table for the board of the examples, if that sets up more than clocks and
+    pins."""
     if chip.macro == "STM32H743xx":
         power = Peripheral(chip, "PWR")
         table = {name: power.address + offset for name, offset in power.offsets("CSR1 CR3").items()}

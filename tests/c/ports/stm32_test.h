@@ -145,7 +145,8 @@ void run_can_handler(void);
 typedef enum { ONLY_PORT, HAL_THEN_PORT, PORT_THEN_HAL, ONLY_HAL } handler_t;
 extern handler_t handler;
 
-/* What a handler of CAN checks before it calls the port. The HAL's function then clears the rest. */
+/* What a handler of CAN checks before it calls the port. The HAL's function then clears the
+ * rest. */
 typedef enum { NOTHING, ANY_FLAG, ENABLED_FLAG, RECEIVE_FLAG, RECEIVE_FIFO, RAISED_LINE, CONDITIONS } condition_t;
 extern condition_t can_condition;
 extern unsigned can_interrupts; /* how often the handler has run */

@@ -1,8 +1,8 @@
 /* A mock of Zephyr, with the port on it. The flash driver spins and needs alignment, the counter
- * has 24 bits, the CAN controller sends its newest frame first, only the first filter that fits gets
- * a frame, and a fatal error or a reboot leaves the pin as it is. The argument chooses the driver
- * for CAN: `bxcan`, which is the default, `m_can` or `mcp2515`. With `stalls`, it tests long erases
- * without a node. */
+ * has 24 bits, the CAN controller sends its newest frame first, only the first filter that fits
+ * gets a frame, and a fatal error or a reboot leaves the pin as it is. The argument chooses the
+ * driver for CAN: `bxcan`, which is the default, `m_can` or `mcp2515`. With `stalls`, it tests long
+ * erases without a node. */
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>

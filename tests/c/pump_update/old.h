@@ -1,10 +1,10 @@
-/* The pump of 0.1.3 as the old firmware of a rig. */
+/* The pump of 0.1.3 as the old firmware in the simulator. */
 #ifndef OLD_H
 #define OLD_H
 
 #include "quoring_test.h"
 
-/* old_pump.c: the callbacks of the rig, and the variables that they need. */
+/* old_pump.c: the callbacks of the simulator, and the variables that they need. */
 void name_old_variables(quoring_rig_t *rig);
 bool old_is_ready(void *context, uint8_t id, uint64_t now_us);
 void old_boot(quoring_config_t *config);

@@ -1,5 +1,5 @@
-/* The old firmware reads its flash before `boot`, and beyond the pages that it gives the node. A
- * rig offers neither, so this file takes the chip from within it. */
+/* The old firmware reads its flash before `boot`, and beyond the pages that it gives the node. The
+ * simulator's API offers neither, so this file accesses its flash chip directly. */
 #include "old.h"
 #include "rig.h"
 

@@ -35,7 +35,7 @@ void old_boot(quoring_config_t *of_node)
     pump_configure(of_node);
 }
 
-/* The rig also calls this for the new firmware, which leaves `cluster` here at 0. */
+/* The simulator also calls this for the new firmware, which leaves `cluster` here at 0. */
 void old_started(void *context, uint8_t id, quoring_t *node)
 {
     (void)context, (void)id;

@@ -1,6 +1,6 @@
-/* A pump of 0.1.3, with the library of that release, is updated board by board to the pump of
- * 0.1.4 on today's controller, whose machine this is.
- * The argument is the folder of the libraries, as for the judge. */
+/* A pump of 0.1.3, with the library of that release, is updated board by board to the pump of 0.1.4
+ * on today's controller, whose machine this is. The argument is the folder of the libraries, as for
+ * the availability test. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -32,7 +32,7 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
     else of_example.boot(context, id, firmware, config);
 }
 
-/* The linker puts this between machine_new() and the rig. */
+/* The linker puts this between machine_new() and the simulator. */
 quoring_rig_t *__real_quoring_rig_new_controllers(const quoring_rig_config_t *config, quoring_control_t *control);
 quoring_rig_t *__wrap_quoring_rig_new_controllers(const quoring_rig_config_t *config, quoring_control_t *control)
 {

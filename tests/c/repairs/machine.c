@@ -1,4 +1,4 @@
-/* The product: each board submits numbered commands, and the holder drives the outputs. */
+/* The product: each board submits numbered commands, and the active node drives the outputs. */
 #include "repairs.h"
 
 #include "quoring_time.h"
@@ -104,9 +104,9 @@ void pass_time(uint64_t us, uint32_t faults)
 
 bool is_whole(void)
 {
-    uint8_t driver = quoring_rig_driver(rig);
-    if (driver == QUORING_NO_NODE || qrig_unhealthy_board(rig)) return false;
-    const quoring_status_t *status = &rig->boards[driver].status;
+    uint8_t active = quoring_rig_driver(rig);
+    if (active == QUORING_NO_NODE || qrig_unhealthy_board(rig)) return false;
+    const quoring_status_t *status = &rig->boards[active].status;
     EACH_PLACE(id) {
         if (!has_all(&truth.places[id].flash.applied, &truth.acknowledged)) return false;
     }

@@ -40,19 +40,19 @@ static void show_boards(void)
 /* Returns whether all runs have passed. */
 static bool search(uint64_t first, uint64_t seeds, FILE *trace)
 {
-    unsigned long failed = 0, excused = 0;
+    unsigned long failed = 0, expected_failures = 0;
     for (uint64_t seed = first; seed < first + seeds; seed++) {
         run(seed, trace);
         if (trace) show_boards();
         if (!rig->failure[0]) continue;
-        bool is_excused = truth.limit && (strstr(rig->failure, "a second cluster") || strstr(rig->failure, "at once"));
-        if (trace || !is_excused) printf("%s\n", rig->failure);
+        bool is_expected = truth.limit && (strstr(rig->failure, "a second cluster") || strstr(rig->failure, "at once"));
+        if (trace || !is_expected) printf("%s\n", rig->failure);
         fflush(stdout);
-        excused += is_excused;
-        failed += !is_excused;
+        expected_failures += is_expected;
+        failed += !is_expected;
     }
     printf("%lu runs, %lu failed, %lu ended at the known limit that a majority of used boards goes on as a second cluster\n",
-           (unsigned long)seeds, failed, excused);
+           (unsigned long)seeds, failed, expected_failures);
     printf("%lu commands, %lu commissions, %lu erases (%lu cut), %lu rescues (%lu cut, %lu lost what the survivor lacked)\n",
            counts.commands, counts.commissions, counts.erases, counts.cut_erases, counts.rescues, counts.cut_rescues,
            counts.lossy_rescues);

@@ -101,7 +101,7 @@ static int stay_busy(void *context, uint32_t offset)
 {
     (void)context, (void)offset;
     quoring_rig_spend(MS);
-    quoring_rig_now_us(); /* the rig finds an endless wait by the reads of the clock */
+    quoring_rig_now_us(); /* the simulator detects an endless wait from clock reads */
     return QUORING_BUSY;
 }
 

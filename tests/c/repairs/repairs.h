@@ -1,7 +1,7 @@
-/* Random runs that judge the repairs of the controller. A careless technician works on a machine
- * whose power fails, and a careful one must then get it to work again.
+/* Random runs that check the controller's repair procedures. A careless technician works on a
+ * machine whose power fails, and a careful one must then get it to work again.
  *
- * The search includes rig.h, because only the rig knows the truth about each board. */
+ * The search includes rig.h, because only the simulator knows each board's actual state. */
 #ifndef REPAIRS_H
 #define REPAIRS_H
 
@@ -17,7 +17,7 @@ typedef struct {
     uint8_t bits[MOST_COMMANDS / 8];
 } commands_t;
 
-/* What is true of the flash of a board, wherever that board is. */
+/* The actual state of a board's flash, wherever that board is. */
 typedef struct {
     unsigned lineage; /* of its log; 0 for none. Each commission and each rescue begins one */
     uint32_t voters;
@@ -27,7 +27,7 @@ typedef struct {
     bool is_used;  /* it has been on the shelf with a log */
 } flash_t;
 
-/* What is true of a place in the machine. */
+/* The actual state of a slot in the machine. */
 typedef struct {
     flash_t flash;
     uint64_t sound_since; /* its board is on and connected, and has no error; or NEVER */
@@ -65,7 +65,7 @@ void pass_time(uint64_t us, uint32_t faults);
 /* Returns whether all boards vote, one drives, and all have the acknowledged commands. */
 bool is_whole(void);
 
-/* judge.c */
+/* checks.c */
 bool has_all(const commands_t *commands, const commands_t *wanted);
 void note_start(uint8_t id, quoring_t *node);
 void note_cycle(uint8_t id, const commands_t *state);

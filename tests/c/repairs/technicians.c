@@ -200,13 +200,13 @@ static void act(uint8_t id)
 void work_carelessly(uint64_t seed)
 {
     chance = ~seed;
-    bool is_first_start_troubled = is_one_in(5);
+    bool has_faults_in_first_start = is_one_in(5);
     EACH_PLACE(id) {
-        if (is_first_start_troubled) risk_power_cut(id);
+        if (has_faults_in_first_start) risk_power_cut(id);
     }
     wait_us(SECOND);
     hold(0, QUORING_BEGIN);
-    if (is_first_start_troubled) wait_us(below(10 * SECOND));
+    if (has_faults_in_first_start) wait_us(below(10 * SECOND));
     else await_whole();
     for (uint32_t actions = 1 + below(ACTIONS); actions > 0; actions--) {
         act(any_place());

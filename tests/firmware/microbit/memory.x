@@ -1,4 +1,5 @@
-/* nRF51822, variant AA. The last nine pages of flash hold the log with its snapshots (eight) and the identity of the node (one). */
+/* nRF51822, variant AA. The last nine pages of flash hold the log with its snapshots (eight) and
+ * the identity of the node (one). */
 MEMORY
 {
   FLASH : ORIGIN = 0x00000000, LENGTH = 247K

@@ -1,4 +1,5 @@
-/* The beginning of the RAM of QEMU's `virt`, divided like the memory of a small chip: 512 KiB of flash, 128 KiB of RAM. */
+/* The beginning of the RAM of QEMU's `virt`, divided like the memory of a small chip: 512 KiB of
+ * flash, 128 KiB of RAM. */
 MEMORY
 {
   FLASH : ORIGIN = 0x80000000, LENGTH = 512K

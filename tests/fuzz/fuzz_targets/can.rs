@@ -1,5 +1,5 @@
-//! Fuzz target for the transport for CAN. No message and no message may cause a panic, and a
-//! message whose messages all arrive, in a link that was never disturbed, arrives unchanged.
+//! Fuzz target for the transport for CAN. No frame and no message may cause a panic, and a message
+//! whose frames all arrive, in a link that was never disturbed, arrives unchanged.
 #![no_main]
 
 use std::cell::{Cell, RefCell};
@@ -16,7 +16,7 @@ use quoring::{Clock, ClusterId, Config, DEFAULT_CRC32C, Duration, Instant, NodeI
 /// What happens on the bus between two nodes.
 #[derive(Arbitrary, Debug)]
 enum Step<'i> {
-    /// Any message arrives at a node.
+    /// An arbitrary frame arrives at a node.
     Frame { to: bool, id: u8, data: &'i [u8] },
     /// A node sends a message of this kind: zeros but for some bytes, with a right checksum.
     Send { from: bool, kind: u8, words: u8, bytes: Vec<(u8, u8)> },
@@ -24,7 +24,7 @@ enum Step<'i> {
     Time(u8),
 }
 
-/// The time, and the messages on their way to each node.
+/// The time, and the frames on their way to each node.
 #[derive(Default)]
 struct Bus {
     now: Cell<Instant>,

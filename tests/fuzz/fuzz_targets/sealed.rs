@@ -1,5 +1,6 @@
-//! Fuzz target for sealed links: everything that arrives before a tag is checked. No datagram may
-//! cause a panic, and a node receives only what its peer has sent to this start of it, once.
+//! Fuzz target for authenticated links: everything that arrives before a tag is checked. No
+//! datagram may cause a panic, and a node receives only what its peer has sent to this start of it,
+//! once.
 #![no_main]
 
 use std::cell::Cell;

@@ -13,7 +13,7 @@ use crate::{Member, Round, Steps, copy_piece};
 
 /// An application that stores all commands and responds with their number.
 ///
-/// On a plain node it cannot pause, decline or detach, and it ignores empty commands.
+/// On a polled node it cannot pause, decline or detach, and it ignores empty commands.
 #[derive(Default)]
 pub struct TestApplication {
     /// The commands, each after a byte with its length. A snapshot has the same format.
@@ -29,7 +29,7 @@ pub struct TestApplication {
     pub declines: Cell<bool>,
     /// Whether it applies commands while it writes a snapshot.
     pub detaches: Cell<bool>,
-    /// Whether it refuses snapshots. Only the application of a plain node can.
+    /// Whether it refuses snapshots. Only the application of a polled node can.
     pub refuses: Cell<bool>,
     /// How many snapshots it has taken, and restored.
     pub saved: Cell<usize>,
@@ -181,7 +181,7 @@ impl TestApplication {
     }
 }
 
-/// A [`TestApplication`] on a plain node.
+/// A [`TestApplication`] on a polled node.
 struct PlainState {
     application: &'static TestApplication,
     /// The entry of the last command.

@@ -11,7 +11,7 @@ use quoring::transport::can::{BusState, CanFrame, CanPort};
 
 use crate::{Processor, now};
 
-/// The driver of a controller whose interrupts cause a poll of a plain node.
+/// The driver of a controller whose interrupts cause a poll of a polled node.
 pub struct InterruptingPort {
     pub port: Port,
     pub processor: &'static Processor,

@@ -16,7 +16,7 @@ pub(crate) type Task = Pin<Box<dyn Future<Output = ()>>>;
 /// A function that returns it.
 pub(crate) type Program<const T: usize> = &'static dyn Fn(Member<T>, Steps<T>) -> Task;
 
-/// A function that returns the body of a plain node's main loop.
+/// A function that returns the body of a polled node's main loop.
 pub(crate) type PlainProgram<const T: usize> = &'static dyn Fn(Member<T>) -> Round;
 
 /// A function that starts the tasks of a node.
@@ -124,7 +124,7 @@ impl<const T: usize> Setup<T> {
         }
     }
 
-    /// Makes the nodes plain ones.
+    /// Makes the nodes polled ones.
     pub fn plain(self) -> Self {
         Self { front_end: FrontEnd::Plain, ..self }
     }
@@ -170,7 +170,7 @@ impl<const T: usize> Setup<T> {
         Self { program: Some(Self::boxed(run)), ..self }
     }
 
-    /// Sets the application of plain nodes: a function that is called at each start.
+    /// Sets the application of polled nodes: a function that is called at each start.
     pub fn plain_program(self, start: impl Fn(Member<T>) -> Round + 'static) -> Self {
         Self { plain_program: Some(leak(start)), ..self }
     }

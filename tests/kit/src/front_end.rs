@@ -1,4 +1,4 @@
-//! The choice between the asynchronous node and the plain one, and what a test can ask of both.
+//! The choice between the asynchronous node and the polled one, and what a test can ask of both.
 
 use std::cell::Cell;
 
@@ -25,7 +25,7 @@ thread_local! {
     static CHOSEN: Cell<FrontEnd> = const { Cell::new(FrontEnd::Asynchronous) };
 }
 
-/// Runs a test with asynchronous nodes, and again with plain ones.
+/// Runs a test with asynchronous nodes, and again with polled ones.
 pub fn on_both_front_ends(test: impl Fn()) {
     for front_end in [FrontEnd::Asynchronous, FrontEnd::Plain] {
         println!("on the front end {front_end:?}");
@@ -48,8 +48,8 @@ pub(crate) enum Started<const T: usize> {
     Plain(&'static MainLoop),
 }
 
-/// Defines methods that both kinds of nodes have, with the same names and results. On a plain node,
-/// `look` does not cause a poll, and `node` does.
+/// Defines methods that both kinds of nodes have, with the same names and results. On a polled
+/// node, `look` does not cause a poll, and `node` does.
 macro_rules! forward {
     ($access:ident: $(fn $name:ident($($parameter:ident: $kind:ty),*) $(-> $result:ty)?;)*) => {$(
         pub fn $name(&self, $($parameter: $kind),*) $(-> $result)? {
@@ -87,7 +87,7 @@ impl<const T: usize> Slot<T> {
         fn suspect_leader();
     }
 
-    /// Brings a diagnosis up to date. The link of a plain node adds nothing to it here.
+    /// Brings a diagnosis up to date. The link of a polled node adds nothing to it here.
     pub fn health(&self, diagnosis: &mut Diagnosis) -> Health {
         match self.started() {
             Started::Asynchronous(node) => node.health(diagnosis),

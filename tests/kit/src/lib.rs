@@ -16,7 +16,7 @@
 //! restart them ([`Member`]), lose messages ([`Links`]), make stores slow or let them fail
 //! ([`Store`]), and pause applications ([`TestApplication`]).
 //!
-//! Within [`on_both_front_ends`], a test runs twice: with asynchronous nodes, and with plain nodes
+//! Within [`on_both_front_ends`], a test runs twice: with asynchronous nodes, and with polled nodes
 //! in a [`MainLoop`]. It then keeps to the methods of [`Slot`] and [`TestSession`], which ask the
 //! same of both.
 //!

@@ -24,10 +24,10 @@ use crate::{VirtualClock, clock, leak, node_id, shared};
 
 pub const CLUSTER: ClusterId = ClusterId(7);
 
-/// The bytes that a sealed transport appends to a message.
+/// The bytes that an authenticated transport appends to a message.
 pub const SEAL: usize = 12;
 
-/// The trailer of nodes that can have both plain and sealed transports.
+/// The trailer of nodes that can have both unauthenticated and authenticated transports.
 pub const MIXED: usize = 16;
 
 /// A memory network with mailboxes for `DEPTH` messages of `FRAME` bytes.

@@ -1,4 +1,4 @@
-//! A plain node in its main loop.
+//! A polled node in its main loop.
 //!
 //! The loop polls the node only when the node has asked for it, a message has arrived, or the test
 //! has made a request. So a node that asks too late lets time pass, as a lost wake-up does.
@@ -21,13 +21,13 @@ use quoring::{Clock, Config, DigestWriter, EntryId, Instant, Lost, ProposeError,
 use crate::member::PEERS;
 use crate::{BoardClock, NotStarted, Processor, Store, leak};
 
-/// The plain node of a [`Member`](crate::Member).
+/// The polled node of a [`Member`](crate::Member).
 pub type Plain = PlainNode<'static, Store, dyn plain::Link, OnBoard<BoardClock>>;
 
 /// The body of a main loop. It calls [`MainLoop::poll`], and returns the time of its next call.
 pub type Round = Box<dyn FnMut() -> Result<Instant, UpdateError>>;
 
-/// A function that starts a plain node in new memory of certain sizes.
+/// A function that starts a polled node in new memory of certain sizes.
 pub(crate) type PlainMemory =
     fn(&Config, Store, &'static mut dyn plain::Link, OnBoard<BoardClock>) -> Result<Plain, NotStarted>;
 
@@ -42,7 +42,7 @@ pub(crate) fn plain_sized<const REQUESTS: usize, const SESSIONS: usize>() -> Pla
 type RequestResult = Result<Response, RequestError>;
 type ResultSignal = Signal<NoopRawMutex, RequestResult>;
 
-/// A plain node, and the clients that wait for it.
+/// A polled node, and the clients that wait for it.
 pub struct MainLoop {
     node: RefCell<Plain>,
     processor: &'static Processor,
@@ -125,7 +125,7 @@ impl MainLoop {
     }
 
     /// Appends a command as soon as there is space, and waits until the application has responded.
-    /// A plain node has no such request, but with it the logs of both front ends are the same.
+    /// A polled node has no such request, but with it the logs of both front ends are the same.
     pub(crate) async fn propose(&self, command: &[u8]) -> Result<Response, ProposeError> {
         let try_propose = || Some(self.try_propose(command)).filter(|result| *result != Err(Refused::Busy));
         let entry = self.watch(try_propose).await?;

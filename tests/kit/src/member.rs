@@ -65,7 +65,7 @@ pub fn sized<
 }
 
 /// A node of a test cluster. An asynchronous one has all methods of the [`Node`] since its last
-/// start, and a plain one has a [`MainLoop`].
+/// start, and a polled one has a [`MainLoop`].
 pub type Member<const T: usize = 0> = &'static Slot<T>;
 
 /// The place of a node in a cluster, with everything that survives a restart.
@@ -192,7 +192,8 @@ impl<const T: usize> Slot<T> {
         self.reboot();
     }
 
-    /// Gives a plain node another application from its next start on: see [`Setup::plain_program`].
+    /// Gives a polled node another application from its next start on: see
+    /// [`Setup::plain_program`].
     pub fn set_plain_program(&self, start: impl Fn(Member<T>) -> Round + 'static) {
         self.plain_program.set(Some(leak(start)));
     }
@@ -203,7 +204,7 @@ impl<const T: usize> Slot<T> {
         self.reboot();
     }
 
-    /// Gives a plain node a link for its next start, which the [`Links`](crate::Links) do not
+    /// Gives a polled node a link for its next start, which the [`Links`](crate::Links) do not
     /// control. The link must interrupt the [`Processor`] when a message has arrived.
     pub fn plug_in(&self, link: &'static mut dyn plain::Link) {
         self.plain_link.set(Some(link));
@@ -292,7 +293,7 @@ impl<const T: usize> Slot<T> {
         assert_eq!(self.request_transfer(Some(successor.id)).wait(), Ok(successor.as_successor()));
     }
 
-    /// Returns the result of a transfer to this node. A plain node does not name its successor.
+    /// Returns the result of a transfer to this node. A polled node does not name its successor.
     pub fn as_successor(&self) -> Option<NodeId> {
         (self.setup.front_end == FrontEnd::Asynchronous).then_some(self.id)
     }
@@ -331,7 +332,7 @@ impl<const T: usize> Slot<T> {
         String::from_utf8_lossy(&self.applied().join(&b", "[..])).into()
     }
 
-    /// Returns the plain node since its last start.
+    /// Returns the polled node since its last start.
     pub fn main_loop(&self) -> &'static MainLoop {
         let Started::Plain(main_loop) = self.started() else { panic!("{self:?} is not plain") };
         main_loop

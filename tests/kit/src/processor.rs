@@ -12,7 +12,7 @@ use quoring::{Clock, Duration, Instant};
 use crate::time::Alarm;
 use crate::{clock, executor, now};
 
-/// The processor of a board with a plain node.
+/// The processor of a board with a polled node.
 #[derive(Default)]
 pub struct Processor {
     /// The time of each poll, without that of the drivers.

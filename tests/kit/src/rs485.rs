@@ -108,7 +108,7 @@ impl Rs485Bus {
         Serial::shared(receiver, Transmitter(async move |bytes: &[u8]| own.outgoing.write(bytes).await), access)
     }
 
-    /// Returns the same UART for a plain node, which is interrupted when bytes are reported.
+    /// Returns the same UART for a polled node, which is interrupted when bytes are reported.
     pub fn port(&'static self, id: usize, processor: &'static Processor) -> impl SerialPort {
         let uart = PolledUart { processor, received: shared(), frame: shared() };
         executor().spawn(async move {

@@ -11,15 +11,15 @@ use crate::{Drive, MainLoop, Member, Slot, TestPlatform};
 
 type CommandResult = Result<Response, ProposeError>;
 
-/// A session of a client. A plain node has one session, in which all its clients take turns.
+/// A session of a client. A polled node has one session, in which all its clients take turns.
 pub enum TestSession<const T: usize = 0> {
     Asynchronous(Session<'static, TestPlatform<T>>),
     Plain(Member<T>),
 }
 
 impl<const T: usize> Slot<T> {
-    /// Opens a session. A plain node does so with its first command, so it gets an empty one, which
-    /// the [`TestApplication`](crate::TestApplication) ignores.
+    /// Opens a session. A polled node does so with its first command, so it gets an empty one,
+    /// which the [`TestApplication`](crate::TestApplication) ignores.
     pub async fn request_session(&'static self) -> Result<TestSession<T>, ProposeError> {
         match self.started() {
             Started::Asynchronous(node) => node.session().await.map(TestSession::Asynchronous),

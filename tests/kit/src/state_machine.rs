@@ -1,4 +1,4 @@
-//! An [`Application`] as the state of a plain node, so that a test writes it once.
+//! An [`Application`] as the state of a polled node, so that a test writes it once.
 
 use embassy_futures::block_on;
 use quoring::plain::{PlainEntry, StateMachine, StateRefused};

@@ -49,7 +49,7 @@ pub fn record(kind: Kind, term: u32, index_low: u32, flags: u8, payload: &[u8]) 
     [&header.encode(), payload, &[0; 16]].concat()[..header.size()].into()
 }
 
-/// The behaviour of a [`Store`] when the node appends a batch.
+/// The behavior of a [`Store`] when the node appends a batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Fault {
     #[default]
@@ -57,7 +57,7 @@ pub enum Fault {
     /// Writes the batch after 1 to 5 ms, as flash does.
     Slow,
     Fails,
-    /// Waits until the test sets another behaviour.
+    /// Waits until the test sets another behavior.
     Hangs,
     /// Writes the first record of the batch, then waits until the future is dropped.
     Tears,
@@ -74,7 +74,7 @@ pub struct Store {
     clock: VirtualClock,
     random: Rc<RefCell<Random>>,
     device: Rc<Device>,
-    /// When the pending write of a plain node ends.
+    /// When the pending write of a polled node ends.
     write_end: Option<Instant>,
 }
 
@@ -102,7 +102,7 @@ pub struct Device {
     pub snapshot_calls_left: Cell<Option<usize>>,
     /// The most bytes that one read of a snapshot returns.
     pub read_limit: Cell<Option<usize>>,
-    /// Whether the log erases pages ahead of time. The start of a plain node sets it.
+    /// Whether the log erases pages ahead of time. The start of a polled node sets it.
     pub maintains: Cell<bool>,
     pub fails_maintenance: Cell<bool>,
     /// Whether each append is reported to have erased a page.
@@ -111,7 +111,7 @@ pub struct Device {
     timing: RefCell<Option<Timing>>,
     fault: Cell<Fault>,
     fault_changed: Signal<NoopRawMutex, ()>,
-    /// The interrupt of a plain node, for a change of the fault and the end of a write.
+    /// The interrupt of a polled node, for a change of the fault and the end of a write.
     pub(crate) interrupt: RefCell<Option<Waker>>,
     damaged: Cell<Option<(Snapshot, u64)>>,
 }
@@ -131,14 +131,14 @@ impl Store {
         Self { log: Rc::new(log.into()), clock, random, device: Rc::default(), write_end: None }
     }
 
-    /// Sets the behaviour of appends, including one that waits.
+    /// Sets the behavior of appends, including one that waits.
     pub fn set_fault(&self, fault: Fault) {
         self.fault.set(fault);
         self.fault_changed.signal(());
         self.interrupt.borrow().iter().for_each(Waker::wake_by_ref);
     }
 
-    /// Lets the work of a plain node on the medium take time. `spend` gets the counters before and
+    /// Lets the work of a polled node on the medium take time. `spend` gets the counters before and
     /// after it, and may block the processor. It returns the end of an erase in the background.
     pub fn set_timing(&self, spend: impl FnMut(Counters, Counters) -> Option<Instant> + 'static) {
         self.timing.replace(Some(Box::new(spend)));

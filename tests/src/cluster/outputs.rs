@@ -33,8 +33,8 @@ impl Cluster {
         let newest = self.oracle.leaders.keys().next_back();
         for old in self.running().filter(|node| Some(&node.raft().term()) < newest) {
             let is_over = old.raft().lease_end().is_none_or(|end| end <= old.clock(self.now));
-            let is_excused = self.nodes.values().any(|node| node.drift.abs() > bound);
-            assert!(is_over || is_excused, "node {} still holds a lease, but {newest:?} has a leader", old.id);
+            let exceeds_drift = self.nodes.values().any(|node| node.drift.abs() > bound);
+            assert!(is_over || exceeds_drift, "node {} still holds a lease, but {newest:?} has a leader", old.id);
         }
     }
 

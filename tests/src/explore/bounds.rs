@@ -22,7 +22,7 @@ pub struct Bounds {
     pub replaced: Option<Id>,
     /// The voters to which the first leader then changes, also before the exploration begins.
     pub later_voters: Option<NodeSet>,
-    /// The steps with which all schedules begin after that. They count towards the bounds below.
+    /// The steps with which all schedules begin after that. They count toward the bounds below.
     pub first_steps: &'static [Transition],
     /// A node to which a request from the founding of the cluster is still on its way. That is one
     /// of the two messages that can be delayed.

@@ -89,7 +89,7 @@ impl Model {
     }
 
     /// Prevents split votes: of several servers that ask for pre-votes, only one goes on. But one
-    /// that hears nobody asks for ever, so it does not always get its way.
+    /// that hears nobody asks forever, so it does not always get its way.
     fn gives_way(&mut self, now: Instant, from: NodeId, request: &VoteRequest) -> bool {
         if self.role == Role::PreCandidate {
             if self.compare_log(request).is_le() && from > self.id {
@@ -251,7 +251,7 @@ impl Model {
             Message::ReadIndexResponse(response) => knows_commit && response.index.0 <= self.committed,
             Message::TimeoutNow(request) => {
                 let is_successor = leads && self.successor.is_some_and(|(successor, _)| successor == to);
-                // An offer does not wait for the acknowledgement.
+                // An offer does not wait for the acknowledgment.
                 let has_log = is_successor && (self.has_leases || self.peer(to).matched == self.last());
                 has_log && request.last_entry().0 == self.last()
             }

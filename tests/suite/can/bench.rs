@@ -29,7 +29,7 @@ pub struct Setup {
     /// The number of heartbeat intervals in `timeout`.
     pub heartbeats: u64,
     pub snapshot_after: Option<u32>,
-    /// The bytes of each log. A peer gets a snapshot only if its entries had to make room.
+    /// The bytes of each log. A peer gets a snapshot only if its entries were purged to free space.
     pub log: usize,
     /// Whether node 2 is a witness.
     pub has_witness: bool,
@@ -166,7 +166,7 @@ impl Setup {
     }
 }
 
-/// Checks that a cluster needs no more frames than the guide promises.
+/// Checks that a cluster needs no more frames than the published figure.
 #[track_caller]
 pub fn assert_frames(frames: f64, promised: f64) {
     assert!(frames > 0.0, "no frames were counted");

@@ -27,8 +27,8 @@ fn replace_follower(setup: Setup, leader: usize, spare: usize) -> Duration {
     })
 }
 
-/// With the timeouts of the guide for FRAM, the default share is more than the bus has left. The
-/// ids decide whose frames lose arbitration.
+/// With short timeouts, as on FRAM, the default share is more than the bus has left. The ids decide
+/// whose frames lose arbitration.
 #[test]
 fn the_lease_lasts_while_a_spare_catches_up_on_a_half_full_bus() {
     for (bit_rate, timeout) in [(125_000, 500), (250_000, 300)] {

@@ -89,7 +89,7 @@ fn a_node_goes_on_after_bus_off() {
 }
 
 #[test]
-fn a_holder_with_a_bad_transceiver_keeps_the_output_and_raises_an_alarm() {
+fn an_active_node_with_a_bad_transceiver_keeps_the_output_and_raises_an_alarm() {
     for setup in [CLASSIC.with_lease(), CLASSIC.with_lease().sealed()] {
         let bench = setup.start();
         let [bad, ..] = bench.roles();

@@ -1,5 +1,5 @@
-//! A model of the FDCAN driver of `embassy-stm32` 0.6, as far as the port uses it. Its defaults
-//! and its behaviour are those in the driver's source.
+//! A model of the FDCAN driver of `embassy-stm32` 0.6, as far as the port uses it. Its defaults and
+//! its behavior are those in the driver's source.
 
 // The port imports these four modules of the real driver. This file stands for all of them.
 pub use crate::can::{self as config, self as enums, self as filter, self as frame};

@@ -45,7 +45,7 @@ impl Setup {
         can.inspect(|can| self.fault.into_iter().for_each(|fault| can.plant(fault))).unwrap()
     }
 
-    /// Returns the transport for CAN, with short tags if the nodes are sealed.
+    /// Returns the transport for CAN, with short tags if the link is authenticated.
     pub fn link(self, node: usize, port: impl CanPort + 'static) -> Link {
         if !self.is_sealed {
             return Link::new(self.can(node, port), Can::status);
@@ -54,7 +54,7 @@ impl Setup {
         Link::new(sealed.unwrap(), |sealed| sealed.can().status())
     }
 
-    /// Puts `Sealed` on top of a link, if the nodes are sealed.
+    /// Puts `Sealed` on top of a link, if the nodes use authentication.
     pub fn seal(self, node: usize, link: Link) -> Link {
         let sealed = || Sealed::<NoopRawMutex, _, _, 6>::new(link.transport, clock(), &self.config(node), SipMac, KEY);
         if self.is_sealed { Link { transport: Boxed::new(sealed().unwrap()), ..link } } else { link }

@@ -1,6 +1,6 @@
 //! The transport for CAN on a model of the bus, in virtual time.
 //!
-//! `cargo test --test can -- --nocapture` prints the tables of the guide.
+//! `cargo test --test can -- --nocapture` prints the published tables.
 
 #![allow(missing_docs, unreachable_pub)]
 

@@ -1,4 +1,4 @@
-//! Devices that are no nodes, and send with the identifiers of the cluster.
+//! Foreign devices that send with the cluster's identifiers.
 
 use quoring::transport::can::CanFrame;
 use quoring_kit::can_bus::standard;

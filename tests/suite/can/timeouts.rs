@@ -11,7 +11,7 @@ use crate::neighbours::flood;
 use crate::{Duration, Instant};
 
 /// Returns whether a node drives the output after up to so many election timeouts.
-fn finds_driver(bench: &Bench, timeouts: u32) -> bool {
+fn finds_active_node(bench: &Bench, timeouts: u32) -> bool {
     (0..timeouts).any(|_| {
         sleep(bench.setup.config(0).election_timeout);
         bench.iter().any(|node| node.output_lease().holds(now()))
@@ -33,10 +33,10 @@ fn elections_end_on_a_busy_bus() {
     for setup in setups.into_iter().flat_map(|setup| (1..=8).map(move |seed| Setup { seed, ..setup })) {
         let bench = setup.start();
         bench.bus.wires().is_foreign_first = true;
-        assert!(finds_driver(&bench, 60), "a new cluster: {setup:?}");
+        assert!(finds_active_node(&bench, 60), "a new cluster: {setup:?}");
         sleep(ms(500));
         bench.leader().transfer(None).within(setup.config(0).election_timeout);
-        assert!(finds_driver(&bench, 20), "after a handover: {setup:?}");
+        assert!(finds_active_node(&bench, 20), "after a handover: {setup:?}");
     }
 }
 

@@ -9,7 +9,7 @@ use quoring_flash_log::paged::find_page_header;
 use super::*;
 
 #[test]
-fn after_a_failed_or_cancelled_write_the_log_must_be_replayed() {
+fn after_a_failed_or_canceled_write_the_log_must_be_replayed() {
     let batch = [entry(1, 2, &[1; 40]), entry(1, 3, &[2; 40])].concat();
     for polls in 1..40 {
         let mut log = open(Slow { flash: MockFlash::new(NOR), written: VecDeque::new() });

@@ -75,8 +75,8 @@ fn the_free_capacity_can_be_used_with_any_batches() {
             while left >= 16 {
                 let mut batch = Vec::new();
                 for _ in 0..1 + random(4) {
-                    let room = left - batch.len() as u64;
-                    let size = 16 * (1 + random(4)).min(room / 16);
+                    let remaining = left - batch.len() as u64;
+                    let size = 16 * (1 + random(4)).min(remaining / 16);
                     match size {
                         0 => break,
                         16 if random(2) == 0 => batch.extend(vote(model.term.max(1), 0x80)),

@@ -1,4 +1,5 @@
-//! The memory network and sealed links in a main loop. Their peer is an asynchronous transport.
+//! The memory network and authenticated links in a main loop. Their peer is an asynchronous
+//! transport.
 
 use quoring::mutex::NoopRawMutex;
 use quoring::transport::sealed::{Sealed, SipMac};

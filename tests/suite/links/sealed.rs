@@ -1,5 +1,5 @@
-//! Clusters on sealed links, with an attacker who can record and send everything. And a running
-//! cluster that changes from plain to sealed links and back.
+//! Clusters on authenticated links, with an attacker who can record and send everything. And a
+//! running cluster that changes from unauthenticated to authenticated links and back.
 
 use quoring::transport::sealed::{Ascon, Cipher, Mixed};
 use quoring::{ClusterId, DEFAULT_CRC32C, Term};
@@ -201,8 +201,8 @@ fn sealed_messages_have_the_documented_bytes() {
     check(Ascon, "Ascon");
 }
 
-/// Starts plain nodes with small logs. Later a node starts with the transport of the step that is
-/// returned: 1 and 2 are mixed, and 3 is sealed.
+/// Starts unauthenticated nodes with small logs. Later a node starts with the transport of the step
+/// that is returned: 1 and 2 are mixed, and 3 is authenticated.
 fn in_steps(cipher: impl Cipher + Copy + 'static) -> (Nodes<MIXED>, &'static Cell<u8>) {
     let (step, starts) = (shared::<Cell<u8>>(), Cell::new(0));
     let setup = Setup::wrapped::<256, 16>(move |plain, id| {

@@ -1,4 +1,4 @@
-//! The sessions of sealed transports without nodes. The tests carry each message.
+//! The sessions of authenticated transports without nodes. The tests carry each message.
 
 use std::rc::Rc;
 

@@ -89,7 +89,8 @@ fn a_reading_that_another_thread_has_overtaken_stops_no_node() {
     assert_eq!(cluster[0].halted(), None);
 }
 
-/// Starts a cluster with leases whose boards declare this of their flash, and returns the holder.
+/// Starts a cluster with leases whose boards declare this of their flash, and returns the lease
+/// holder.
 fn lease_holder(shortest_erase: Option<Duration>) -> Member {
     let cluster = Setup::tuned(|config| config.lease_drift = Some(0)).start();
     if let Some(time) = shortest_erase {

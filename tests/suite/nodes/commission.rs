@@ -1,4 +1,5 @@
-//! A person confirms the first start. Each accident begins a second cluster without that.
+//! Commissioning: an operator confirms the first start. Without that, each of these faults starts a
+//! second cluster.
 
 use crate::*;
 

@@ -2,7 +2,7 @@
 
 use crate::*;
 
-/// Long enough for every trouble that ends by itself.
+/// Long enough for every fault that ends by itself.
 const LONG: Duration = ms(12_000);
 
 /// The diagnoses of three nodes, as their programs keep them.
@@ -33,7 +33,7 @@ fn trouble(cause: Cause, nodes: &[Member]) -> Trouble {
 }
 
 #[test]
-fn a_healthy_cluster_has_no_trouble_and_remembers_none_of_its_start() {
+fn a_healthy_cluster_has_no_fault_and_remembers_none_of_its_start() {
     on_both_front_ends(|| {
         let (cluster, mut diagnoses) = (Setup::tuned(with_lease).start(), Diagnoses::default());
         diagnoses.watch(&cluster);
@@ -49,7 +49,7 @@ fn a_healthy_cluster_has_no_trouble_and_remembers_none_of_its_start() {
 }
 
 #[test]
-fn a_trouble_counts_once_it_has_lasted_and_is_remembered_when_it_is_over() {
+fn a_fault_counts_once_it_has_lasted_and_is_remembered_when_it_is_over() {
     on_both_front_ends(|| {
         let ((cluster, [leader, loose, _]), mut diagnoses) = (elect(), Diagnoses::default());
         let missing = trouble(Cause::MISSING_MEMBERS, &[loose]);
@@ -82,19 +82,19 @@ fn elections_are_counted_also_if_nobody_has_looked_meanwhile() {
     });
 }
 
-/// The holder is cut off for so short a time that it sees the next leader soon after its loss.
+/// The active node is cut off for so short a time that it sees the next leader soon after its loss.
 #[test]
 fn a_lost_lease_is_not_forgotten_for_the_election_that_follows_from_it() {
     on_both_front_ends(|| {
-        let ((cluster, [holder, ..]), mut diagnoses) = (Setup::tuned(with_lease).elect(), Diagnoses::default());
-        let term = holder.status().term;
+        let ((cluster, [active, ..]), mut diagnoses) = (Setup::tuned(with_lease).elect(), Diagnoses::default());
+        let term = active.status().term;
         diagnoses.watch(&cluster);
-        holder.isolate();
+        active.isolate();
         sleep(ms(2500));
-        assert_eq!(diagnoses.of(holder).last.cause, Cause::LOST_LEASE);
+        assert_eq!(diagnoses.of(active).last.cause, Cause::LOST_LEASE);
         cluster.links.heal();
-        let health = diagnoses.watch(&cluster).of(holder);
-        assert!(holder.status().term > term);
+        let health = diagnoses.watch(&cluster).of(active);
+        assert!(active.status().term > term);
         assert_eq!((health.last.cause, health.count), (Cause::LOST_LEASE, 1));
     });
 }

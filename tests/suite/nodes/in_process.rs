@@ -199,10 +199,10 @@ fn a_node_applies_a_committed_entry_only_when_it_is_durable_there() {
     }
 }
 
-/// Scenarios 38, the append is cancelled, and 40: all nodes are dropped during an append, 20 times.
+/// Scenarios 38, the append is canceled, and 40: all nodes are dropped during an append, 20 times.
 /// In every second round the batch is torn.
 #[test]
-fn acknowledged_commands_survive_cancelled_appends_on_all_nodes() {
+fn acknowledged_commands_survive_canceled_appends_on_all_nodes() {
     let cluster = Setup::new().clients::<64>().start();
     for (round, fault) in (0..20).zip([Fault::Hangs, Fault::Tears].into_iter().cycle()) {
         let leader = cluster.leader();

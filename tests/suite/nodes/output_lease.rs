@@ -92,7 +92,7 @@ fn a_transfer_at_once_drops_the_lease() {
 }
 
 #[test]
-fn an_unfit_holder_hands_over_to_the_node_that_is_fit() {
+fn an_unhealthy_active_node_hands_over_to_the_healthy_one() {
     on_both_front_ends(|| {
         let [first, second, third] = driven();
         first.set_fit_until(Instant(0));
@@ -104,7 +104,7 @@ fn an_unfit_holder_hands_over_to_the_node_that_is_fit() {
 }
 
 #[test]
-fn a_holder_that_halts_lets_go_of_the_output_at_once() {
+fn an_active_node_that_halts_releases_the_output_at_once() {
     on_both_front_ends(|| {
         let [first, second, third] = driven();
         halt(first, first);
@@ -114,7 +114,7 @@ fn a_holder_that_halts_lets_go_of_the_output_at_once() {
 }
 
 #[test]
-fn a_holder_whose_application_hangs_says_so_and_is_replaced() {
+fn an_active_node_whose_application_hangs_says_so_and_is_replaced() {
     let [second, first, third] = driven();
     first.reboot_with(async |_, mut steps| {
         let _command = steps.next().await;

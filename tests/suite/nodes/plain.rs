@@ -1,5 +1,5 @@
-//! What only plain nodes have: numbered requests that wait in one queue, and a state that is copied
-//! piece by piece.
+//! What only polled nodes have: numbered requests that wait in one queue, and a state that is
+//! copied piece by piece.
 
 mod expiry;
 mod requests;

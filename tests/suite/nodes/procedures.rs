@@ -38,9 +38,9 @@ fn the_token_rises_after_a_rescue_from_a_node_that_has_missed_many_terms() {
         cluster.commit(0..5);
         let tag = survivor.log_tag();
         survivor.kill();
-        for [holder, successor] in [[first, second], [second, first]].repeat(3) {
-            token(holder);
-            assert_eq!(holder.request_transfer(Some(successor.id)).wait(), Ok(successor.as_successor()));
+        for [active, successor] in [[first, second], [second, first]].repeat(3) {
+            token(active);
+            assert_eq!(active.request_transfer(Some(successor.id)).wait(), Ok(successor.as_successor()));
         }
         let before = token(first);
         cluster.kill();

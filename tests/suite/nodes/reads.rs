@@ -155,7 +155,7 @@ fn with_waiting_reads(test: impl Fn(&Nodes, Member, Member)) {
 }
 
 #[test]
-fn a_cancelled_read_does_not_block_other_reads() {
+fn a_canceled_read_does_not_block_other_reads() {
     with_waiting_reads(|cluster, _, node| {
         let readers = [(); 10].map(|()| node.read().start());
         idle();

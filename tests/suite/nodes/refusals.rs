@@ -17,7 +17,8 @@ fn update(node: Member, firmware: fn(&mut Config)) {
     sleep(ms(3000));
 }
 
-/// Returns a session of a node, without the empty command with which the kit opens a plain one.
+/// Returns a session of a node, without the empty command with which the kit opens a polled node's
+/// session.
 fn session_of(node: Member) -> TestSession {
     match front_end() {
         FrontEnd::Asynchronous => node.begin_session(),

@@ -1,5 +1,5 @@
-//! Sessions across repetitions, changes of leader, losses of power and snapshots: each command
-//! takes effect once and has one response. The nodes have space for 4 sessions.
+//! Sessions across repetitions, changes of leader, power losses and snapshots: each command takes
+//! effect once and has one response. The nodes have space for 4 sessions.
 
 use quoring_ring::Kind;
 
@@ -146,7 +146,7 @@ fn a_node_with_space_for_too_few_sessions_halts_and_says_how_many_it_needs() {
     });
 }
 
-/// After the restart, reading the sessions is cancelled again and again. The entries before the
+/// After the restart, reading the sessions is canceled again and again. The entries before the
 /// snapshot must not be applied then.
 #[test]
 fn a_snapshot_contains_the_sessions_but_the_application_sees_only_its_own_state() {

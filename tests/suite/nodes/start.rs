@@ -29,7 +29,7 @@ type Memory<'m, S> = Resources<'m, Board<S>, 256, 64, 2, 256, 16>;
 
 /// Otherwise a second attempt would find the file locked and the port in use.
 #[test]
-fn a_failed_or_cancelled_start_drops_the_devices() {
+fn a_failed_or_canceled_start_drops_the_devices() {
     let (node, clock) = (Setup::new().start()[0], BoardClock(Rc::new(|now| now)));
     node.clock.replace(OnBoard::new(clock.clone(), &[], 0));
     assert!(node.try_install(|config| config.snapshot_after = 0).is_err());

@@ -156,7 +156,7 @@ fn a_node_with_a_full_log_can_continue() {
 ///
 /// Bug: each response made it change to the other cluster, and ask again at once.
 #[test]
-fn a_blank_node_between_two_clusters_does_not_change_for_ever() {
+fn a_blank_node_between_two_clusters_does_not_change_forever() {
     on_both_front_ends(|| {
         let cluster = Setup::small().start();
         let [earlier, current] = [0..5, 5..15].map(|values| {

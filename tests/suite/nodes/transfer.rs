@@ -29,7 +29,7 @@ fn leadership_moves_from_a_leader_to_the_chosen_node_if_that_is_alive() {
     });
 }
 
-/// A plain node makes such transfers one after the other.
+/// A polled node makes such transfers one after the other.
 #[test]
 fn a_second_transfer_replaces_the_first_one() {
     let (cluster, [leader, first, second]) = elect();

@@ -205,7 +205,7 @@ fn time_stamps_are_switched_on_and_back() {
     });
 }
 
-/// Its own log may be out of date. A plain node waits for a leader instead.
+/// Its own log may be out of date. A polled node waits for a leader instead.
 #[test]
 fn a_node_without_a_leader_does_not_say_which_firmware_can_run() {
     let (_, [_, node, _]) = elect();

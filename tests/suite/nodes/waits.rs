@@ -158,7 +158,7 @@ fn a_spare_lets_its_clients_try_again_until_it_is_added() {
         let refused = spare.request_read().wait().unwrap_err();
         match front_end() {
             FrontEnd::Asynchronous => assert!(matches!(refused, Refused::NoLeader | Refused::Recovering)),
-            // The read of a plain node would wait for a leader, perhaps for ever.
+            // The read of a polled node would wait for a leader, perhaps forever.
             FrontEnd::Plain => assert_eq!(refused, Refused::NotMember),
         }
         assert_eq!(spare.offer(b"one").wait(), Err(Refused::NoLeader.into()));

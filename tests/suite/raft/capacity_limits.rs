@@ -125,7 +125,7 @@ fn the_leader_pauses_while_an_entry_of_its_store_does_not_fit_the_follower() {
     assert!(cluster[1].status().last.0 == 1 && sent <= 20, "{sent} messages in 10 heartbeat intervals");
 }
 
-/// A larger batch would wait for ever, even with a snapshot after each entry.
+/// A larger batch would wait forever, even with a snapshot after each entry.
 #[test]
 fn a_batch_must_fit_half_of_the_store_of_the_slots_and_of_the_ring() {
     let mut cluster = alone((1024, 256));

@@ -1,4 +1,5 @@
-//! A person confirms the first start. `tests/suite/nodes/commission.rs` tests whole nodes.
+//! Commissioning: an operator confirms the first start. `tests/suite/nodes/commission.rs` tests
+//! whole nodes.
 
 use quoring_core::{CommissionError, Generations, Wait};
 use quoring_tests::{Cluster, Id, Settings, THREE, node};

@@ -55,7 +55,7 @@ fn a_leader_that_steps_down_waits_for_a_whole_election_timeout() {
 
 /// The leader hears nobody, but its messages arrive.
 ///
-/// Bug: after it had stepped down, it asked for pre-votes for ever. The others gave way to it each
+/// Bug: after it had stepped down, it asked for pre-votes forever. The others gave way to it each
 /// time, because it has the lowest id.
 #[test]
 fn a_node_whose_receiver_has_failed_does_not_prevent_elections() {

@@ -3,7 +3,7 @@
 use quoring_core::{Duration, Instant, TransferError, Wait};
 use quoring_tests::{Cluster, Id, Settings, THREE, ms, node, set};
 
-use crate::handover::{LEASED, driven, drops, time_without_driver};
+use crate::handover::{LEASED, driven, drops, output_gap};
 
 pub(crate) const UNFIT: Instant = Instant(0);
 pub(crate) const FIT: Instant = Instant(u64::MAX);
@@ -12,7 +12,7 @@ pub(crate) fn set_fit_until(cluster: &mut Cluster, nodes: &[Id], deadline: Insta
     nodes.iter().for_each(|&id| cluster.call(id, |raft, now| raft.set_fit_until(now, deadline)));
 }
 
-pub(crate) fn driver(cluster: &Cluster) -> Option<Id> {
+pub(crate) fn active_node(cluster: &Cluster) -> Option<Id> {
     cluster.running().find(|node| node.lease_end() > cluster.now).map(|node| node.id)
 }
 
@@ -29,8 +29,8 @@ fn the_output_passes_on_within_a_heartbeat_after_the_last_deadline() {
         assert_eq!(cluster[0].lease_end(), deadline);
         cluster.run(10);
     }
-    assert!(time_without_driver(&mut cluster, 2000) <= LEASED.heartbeat_interval);
-    assert_eq!(driver(&cluster), Some(1));
+    assert!(output_gap(&mut cluster, 2000) <= LEASED.heartbeat_interval);
+    assert_eq!(active_node(&cluster), Some(1));
     assert_eq!(drops(&mut cluster), 1);
 }
 
@@ -67,7 +67,7 @@ fn an_unfit_node_that_an_older_leader_chooses_passes_the_leadership_on() {
     cluster.play("transfer 0 to 1; settle");
     assert!(cluster[1].status().term.0 > 1, "it has accepted");
     cluster.run(3000);
-    assert!(matches!(driver(&cluster), Some(0 | 2)));
+    assert!(matches!(active_node(&cluster), Some(0 | 2)));
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn an_unfit_node_lets_a_fit_one_win() {
         let mut cluster = driven(LEASED);
         set_fit_until(&mut cluster, &[unfit], UNFIT);
         cluster.play("crash 0; run 1500");
-        assert_eq!(driver(&cluster), Some(fit));
+        assert_eq!(active_node(&cluster), Some(fit));
         assert_eq!(cluster[fit].status().term.0, 2);
     }
 }
@@ -86,7 +86,7 @@ fn an_unfit_node_with_the_newest_log_passes_it_on() {
     let mut cluster = driven(LEASED);
     set_fit_until(&mut cluster, &[1], UNFIT);
     cluster.play("cut 2; work; crash 0; heal; run 8000");
-    assert_eq!(driver(&cluster), Some(2));
+    assert_eq!(active_node(&cluster), Some(2));
 }
 
 #[test]
@@ -97,11 +97,11 @@ fn unfit_nodes_commit_and_keep_their_leader_until_one_is_fit() {
     let term = cluster[1].status().term;
     cluster.play("run 30000; work");
     assert_eq!(cluster[1].status().term, term);
-    assert_eq!(driver(&cluster), None);
+    assert_eq!(active_node(&cluster), None);
     let follower = 3 - cluster.leader().expect("a leader");
     set_fit_until(&mut cluster, &[follower], FIT);
     cluster.run(300);
-    assert_eq!(driver(&cluster), Some(follower));
+    assert_eq!(active_node(&cluster), Some(follower));
 }
 
 #[test]
@@ -112,7 +112,7 @@ fn a_leader_ends_its_reliance_on_the_witness_also_if_its_partner_is_unfit() {
     set_fit_until(&mut cluster, &[1], UNFIT);
     let term = cluster[0].status().term;
     let drops_before = drops(&mut cluster);
-    assert_eq!(time_without_driver(&mut cluster, 10_000), ms(0));
+    assert_eq!(output_gap(&mut cluster, 10_000), ms(0));
     assert_eq!(drops(&mut cluster), drops_before);
     assert_eq!(Some(cluster[0].status().term), term.next());
     cluster.play("crash 0; run 10000");
@@ -141,9 +141,9 @@ fn a_hanging_application_is_named_and_then_replaced_by_default() {
     assert_eq!(waits_for(&mut cluster, 0), None);
     cluster.run(300);
     assert_eq!(waits_for(&mut cluster, 0), Some(Wait::Application));
-    assert_eq!(driver(&cluster), Some(0));
+    assert_eq!(active_node(&cluster), Some(0));
     cluster.run(9000);
-    assert!(matches!(driver(&cluster), Some(1 | 2)));
+    assert!(matches!(active_node(&cluster), Some(1 | 2)));
     cluster.play("release application 0");
     assert_eq!(waits_for(&mut cluster, 0), None);
 }
@@ -154,10 +154,10 @@ fn with_a_timeout_a_hanging_application_is_replaced_without_a_hole() {
         let mut cluster = driven(LEASED);
         (0..3).for_each(|id| cluster.call(id, |raft, _| raft.set_application_timeout(timeout)));
         cluster.play("hold application 0 1; propose 0 x");
-        assert_eq!(time_without_driver(&mut cluster, 2000), ms(0));
-        assert_eq!(driver(&cluster), Some(next));
+        assert_eq!(output_gap(&mut cluster, 2000), ms(0));
+        assert_eq!(active_node(&cluster), Some(next));
         cluster.run(20_000);
-        assert_eq!(driver(&cluster), Some(next));
+        assert_eq!(active_node(&cluster), Some(next));
     }
 }
 
@@ -166,7 +166,7 @@ fn with_a_timeout_a_hanging_application_is_replaced_without_a_hole() {
 fn a_long_stall_of_all_applications_changes_nothing_by_default() {
     let mut cluster = driven(LEASED);
     cluster.play("hold application 0 1 2; propose 0 x");
-    assert_eq!(time_without_driver(&mut cluster, 9000), ms(0));
+    assert_eq!(output_gap(&mut cluster, 9000), ms(0));
     cluster.play("release application 0 1 2; run 5000");
     assert_eq!(cluster[0].status().term.0, 1);
 }
@@ -183,14 +183,14 @@ fn an_application_that_always_has_work_or_waits_for_its_store_does_not_hang() {
     cluster.play("hold application 0");
     (0..10).for_each(|_| cluster.play("apply 0; propose 0 x; run 300"));
     cluster.play("release application 0; run 200; hold disk 0; propose 0 x; run 1900");
-    assert_eq!((driver(&cluster), cluster[0].status().term.0), (Some(0), 1));
+    assert_eq!((active_node(&cluster), cluster[0].status().term.0), (Some(0), 1));
 }
 
 #[test]
 fn a_leader_whose_application_hangs_stops_driving_even_without_a_successor() {
     let mut cluster = with_application_timeouts();
     cluster.play("hold application 0 1 2; propose 0 x; run 2000");
-    assert_eq!((cluster.leader(), driver(&cluster)), (Some(0), None));
+    assert_eq!((cluster.leader(), active_node(&cluster)), (Some(0), None));
 }
 
 #[test]
@@ -204,8 +204,8 @@ fn a_leader_whose_application_hangs_does_not_step_down_for_unfit_nodes() {
 fn a_planned_handover_does_not_end_the_watch_over_the_application() {
     let mut cluster = with_application_timeouts();
     cluster.play("transfer 0 to 1; run 1500; transfer 1 to 0; run 1500; hold application 0; propose 0 x");
-    assert_eq!(time_without_driver(&mut cluster, 2000), ms(0));
-    assert_eq!(driver(&cluster), Some(1));
+    assert_eq!(output_gap(&mut cluster, 2000), ms(0));
+    assert_eq!(active_node(&cluster), Some(1));
 }
 
 #[test]
@@ -214,7 +214,7 @@ fn a_leader_that_is_fit_again_drives_at_once() {
     set_fit_until(&mut cluster, &[0, 1, 2], UNFIT);
     cluster.run(2000);
     set_fit_until(&mut cluster, &[0], FIT);
-    assert_eq!(driver(&cluster), Some(0));
+    assert_eq!(active_node(&cluster), Some(0));
 }
 
 #[test]
@@ -290,10 +290,10 @@ fn a_node_whose_application_is_behind_or_busy_is_no_successor() {
         assert_eq!(cluster.call(0, |raft, now| raft.transfer(now, Some(node(1)))), Err(TransferError::NoSuccessor));
         set_fit_until(&mut cluster, &[0], UNFIT);
         cluster.run(1000);
-        assert_eq!(driver(&cluster), Some(2));
+        assert_eq!(active_node(&cluster), Some(2));
         cluster.play("release application 1; run 100; transfer 2 to 1");
-        assert_eq!(time_without_driver(&mut cluster, 2000), ms(0));
-        assert_eq!(driver(&cluster), Some(1));
+        assert_eq!(output_gap(&mut cluster, 2000), ms(0));
+        assert_eq!(active_node(&cluster), Some(1));
     }
 }
 
@@ -301,13 +301,13 @@ fn a_node_whose_application_is_behind_or_busy_is_no_successor() {
 fn a_node_whose_application_is_behind_lets_another_one_win() {
     let mut cluster = with_backlog();
     cluster.play("run 1000; crash 0; run 1300");
-    assert_eq!((driver(&cluster), cluster[2].status().term.0), (Some(2), 2));
+    assert_eq!((active_node(&cluster), cluster[2].status().term.0), (Some(2), 2));
 }
 
 #[test]
 fn a_new_leader_whose_application_is_busy_passes_the_output_on() {
     let mut cluster = driven(LEASED);
     cluster.play("hold application 1; transfer 0 to 1");
-    assert!(time_without_driver(&mut cluster, 3000) <= LEASED.heartbeat_interval.times(2));
-    assert_eq!(driver(&cluster), Some(2), "{:#?}", cluster.lines);
+    assert!(output_gap(&mut cluster, 3000) <= LEASED.heartbeat_interval.times(2));
+    assert_eq!(active_node(&cluster), Some(2), "{:#?}", cluster.lines);
 }

@@ -61,7 +61,7 @@ fn an_old_board_gives_up_its_seat_before_it_stores_the_new_generation() {
     });
 }
 
-/// Versions 0.1.0 and 0.1.1 behave like the planted fault.
+/// Versions 0.1.0 and 0.1.1 behave like the injected bug.
 #[test]
 fn an_old_board_that_has_stored_the_new_generation_with_old_firmware_has_no_seat_after_its_update() {
     let mut cluster = Cluster::with_leader(THREE);

@@ -1,4 +1,4 @@
-//! A leader hands the output over without a hole.
+//! A leader hands the output over without a gap.
 
 use quoring_core::{Duration, Instant, Planted, Refused, TransferError};
 use quoring_tests::{Cluster, Settings, THREE, assert_finds, ms, node, set};
@@ -16,12 +16,12 @@ pub(crate) fn driven(settings: Settings) -> Cluster {
 }
 
 /// Runs for this many milliseconds, and returns for how long nobody has held the output lease.
-pub(crate) fn time_without_driver(cluster: &mut Cluster, millis: u64) -> Duration {
-    let holes = (0..millis).filter(|_| {
+pub(crate) fn output_gap(cluster: &mut Cluster, millis: u64) -> Duration {
+    let gaps = (0..millis).filter(|_| {
         cluster.run(1);
         cluster.running().all(|node| node.lease_end() <= cluster.now)
     });
-    ms(holes.count() as u64)
+    ms(gaps.count() as u64)
 }
 
 /// Returns how often node 0 has lost the output lease.
@@ -30,13 +30,13 @@ pub(crate) fn drops(cluster: &mut Cluster) -> u32 {
 }
 
 #[test]
-fn the_output_has_a_driver_throughout_planned_handovers() {
+fn planned_handovers_have_no_output_gap() {
     let with_witness = |nodes| Settings { witness: Some(nodes as u8 - 1), ..Settings::of(nodes, 0) };
     for settings in [THREE, Settings::of(2, 0), with_witness(3), with_witness(5)] {
         let mut cluster = driven(Settings { lease_drift: Some(100), ..settings });
         for (from, to) in [(0, 1), (1, 0), (0, 1)] {
             cluster.play(&format!("transfer {from} to {to}; transfer {from} to {to}"));
-            assert_eq!(time_without_driver(&mut cluster, 1000), ms(0));
+            assert_eq!(output_gap(&mut cluster, 1000), ms(0));
             assert_eq!(cluster.leader(), Some(to));
         }
         assert_eq!(drops(&mut cluster), 0);
@@ -57,7 +57,7 @@ fn with_a_short_timeout_commands_wait_for_the_handover_or_its_failure() {
     let propose = |cluster: &mut Cluster| cluster.call(0, |raft, now| raft.propose(now, b"x").map(drop));
     cluster.play("transfer 0 to 1; crash 1");
     assert!(matches!(propose(&mut cluster), Err(Refused::Busy)));
-    assert_eq!(time_without_driver(&mut cluster, 200), ms(0));
+    assert_eq!(output_gap(&mut cluster, 200), ms(0));
     assert_eq!(propose(&mut cluster), Ok(()));
 }
 
@@ -66,7 +66,7 @@ fn a_successor_that_fails_meanwhile_costs_no_hole() {
     for (request, leader) in [("transfer 0", 2), ("transfer 0 to 1", 0)] {
         let mut cluster = driven(LEASED);
         cluster.play(&format!("{request}; crash 1"));
-        assert_eq!(time_without_driver(&mut cluster, 3000), ms(0));
+        assert_eq!(output_gap(&mut cluster, 3000), ms(0));
         assert_eq!(cluster.leader(), Some(leader));
     }
 }
@@ -79,7 +79,7 @@ fn a_board_that_lags_or_has_fallen_silent_gets_the_output_only_later() {
         cluster.play(delay);
         assert_eq!(cluster.call(0, |raft, now| raft.transfer(now, Some(node(1)))), Err(TransferError::NoSuccessor));
         cluster.play("heal; release disk; run 1000; transfer 0 to 1");
-        assert_eq!(time_without_driver(&mut cluster, 2000), ms(0));
+        assert_eq!(output_gap(&mut cluster, 2000), ms(0));
         assert_eq!(cluster.leader(), Some(1));
     }
 }
@@ -106,7 +106,7 @@ fn nodes_without_the_capability_hand_over_at_once_and_wait() {
 fn a_leader_prefers_a_successor_with_the_capability() {
     let mut cluster = driven(Settings { without_capabilities: set(&[1]), ..LEASED });
     cluster.play("transfer 0");
-    assert_eq!(time_without_driver(&mut cluster, 2000), ms(0));
+    assert_eq!(output_gap(&mut cluster, 2000), ms(0));
 }
 
 #[test]
@@ -116,7 +116,7 @@ fn a_handover_at_once_overtakes_a_planned_one() {
     assert_eq!(cluster.leader(), Some(2));
 }
 
-/// The leader has given up its lease, because it doubts its clock or is unfit.
+/// The leader has given up its lease, because it doubts its clock or is unhealthy.
 #[test]
 fn the_release_waits_for_each_end_that_a_timer_may_have() {
     for doubts_clock in [true, false] {
@@ -180,7 +180,7 @@ fn the_output_stays_on_while_members_are_added_and_exchanged() {
             cluster.play(&format!("run {}", 20 * phase + 3));
             for _ in 0..3 {
                 cluster.play(&format!("ask-for {members}"));
-                assert_eq!(time_without_driver(&mut cluster, 1000), ms(0), "{members}");
+                assert_eq!(output_gap(&mut cluster, 1000), ms(0), "{members}");
             }
             assert!(!cluster[0].status().members.is_joint());
         }
@@ -195,7 +195,7 @@ fn a_leader_waits_two_seconds_for_an_erase_and_no_longer() {
     for nodes in ["0", "1 2"] {
         let mut cluster = driven(settings);
         cluster.play(&format!("hold disk {nodes}; propose 0 x"));
-        assert_eq!(time_without_driver(&mut cluster, 1950), ms(0), "{nodes}");
+        assert_eq!(output_gap(&mut cluster, 1950), ms(0), "{nodes}");
         cluster.run(100);
         assert!(!cluster[0].is_leader(), "{nodes}");
     }
@@ -232,7 +232,7 @@ fn a_planned_handover_begins_when_the_lease_ends_between_two_heartbeats() {
     let deadline = cluster.now + ms(1030);
     cluster.call(0, |raft, now| raft.set_fit_until(now, deadline));
     cluster.play("run 1010; transfer 0");
-    assert_eq!(time_without_driver(&mut cluster, 200), ms(0));
+    assert_eq!(output_gap(&mut cluster, 200), ms(0));
 }
 
 #[test]
@@ -263,7 +263,7 @@ fn a_leader_that_is_removed_releases_the_output() {
             if cluster[0].is_leader() {
                 cluster.play(&format!("ask-for {voters}"));
             }
-            assert_eq!(time_without_driver(&mut cluster, 1000), ms(0), "{voters}");
+            assert_eq!(output_gap(&mut cluster, 1000), ms(0), "{voters}");
         }
         let members = cluster[cluster.leader().expect("a leader")].status().members;
         assert!(!members.is_joint() && !members.voters.contains(node(0)), "{cluster}");
@@ -282,7 +282,7 @@ fn a_transfer_at_the_start_of_a_term_releases_the_output() {
         let earliest = cluster.now + if first.contains("at-once") { LEASED.election_timeout } else { ms(0) };
         cluster.play("transfer 1 to 2");
         let gap = (earliest - cluster.now).0 + LEASED.heartbeat_interval.times(2).0;
-        assert!(time_without_driver(&mut cluster, 3000).0 <= gap, "{first}");
+        assert!(output_gap(&mut cluster, 3000).0 <= gap, "{first}");
         assert_eq!(cluster.leader(), Some(2));
     }
 }
@@ -292,7 +292,7 @@ fn a_peer_that_misses_a_round_while_the_lease_runs_out_is_not_the_successor() {
     for lossy_from in [0, 200, 400] {
         let mut cluster = driven(LEASED);
         cluster.play(&format!("transfer 0; run {lossy_from}; run 100 losing 0>1"));
-        assert_eq!(time_without_driver(&mut cluster, 2000), ms(0));
+        assert_eq!(output_gap(&mut cluster, 2000), ms(0));
         assert_eq!(cluster.leader(), Some(2), "{lossy_from}");
     }
 }

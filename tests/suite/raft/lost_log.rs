@@ -222,7 +222,7 @@ fn boards_are_replaced_while_a_cluster_is_taken_back_and_updated() {
 
 /// Entry 3 is only on node 2: nodes 0 and 1 lose it. Node 1 has acknowledged it, and gets a new
 /// board. Node 2 responds to the new board before it has the entry, which is then committed with
-/// the old acknowledgement. Node 0 leads, and loses power before the entry is durable there.
+/// the old acknowledgment. Node 0 leads, and loses power before the entry is durable there.
 #[test]
 fn a_new_board_loses_no_entry_unless_it_has_the_released_firmware() {
     let play = |released| {

@@ -1,5 +1,5 @@
-//! Changes of members together with losses of power and replaced boards. The simulator found each
-//! of these cases.
+//! Changes of members together with power losses and replaced boards. The simulator found each of
+//! these cases.
 
 use quoring_tests::{Cluster, Settings, members, term_record};
 

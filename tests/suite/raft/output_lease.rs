@@ -23,8 +23,8 @@ enum Disturbance {
 const DISTURBANCES: [Disturbance; 4] =
     [Disturbance::CutOff, Disturbance::Stalled, Disturbance::Transfer, Disturbance::VoterRestarts];
 
-/// Disturbs the holder of the lease 50 times. Messages take up to half a heartbeat interval, and
-/// clocks drift as far as leases allow. Returns the times without a holder, and their causes.
+/// Disturbs the lease holder 50 times. Messages take up to half a heartbeat interval, and clocks
+/// drift as far as leases allow. Returns the output gaps, and their causes.
 fn disturb(seed: u64, planted: Option<Planted>) -> Vec<(Disturbance, Duration)> {
     let (mut random, drift) = (Random(seed), [0, 1_000, 50_000][seed as usize % 3]);
     let mut cluster = Cluster::new(Settings { lease_drift: Some(drift), seed, planted, ..HASTY });
@@ -68,7 +68,7 @@ fn two_nodes_never_hold_the_lease_at_once() {
     let seeds = 0..short_or_full(20, 2000);
     let all =
         Vec::from_iter(seeds.flat_map(|seed| catch(|| disturb(seed, None)).unwrap_or_else(|_| panic!("seed {seed}"))));
-    println!("time without a holder, in election timeouts: shortest, median and longest");
+    println!("output gap, in election timeouts: shortest, median and longest");
     for disturbance in DISTURBANCES {
         let mut gaps: Vec<_> = all.iter().filter(|(cause, _)| *cause == disturbance).map(|(_, gap)| gap.0).collect();
         gaps.sort_unstable();

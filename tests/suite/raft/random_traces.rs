@@ -10,7 +10,7 @@ use quoring_tests::trace::{Reference, TracePlayer, failure, generate};
 
 /// Settings with large ring buffers. Positions wrap at 32 bits. Messages are small or large, so
 /// snapshots have many chunks or one.
-fn roomy(seed: u64) -> Settings {
+fn large_rings(seed: u64) -> Settings {
     let (voters, message_size) = (if seed % 4 == 3 { 5 } else { 3 }, if seed % 3 == 1 { 128 } else { 512 });
     let lease_drift = [None, Some(0), Some(20_000)][seed as usize / 4 % 3];
     let (origin, shares_appends) = (Position::new(u32::MAX - 2000), seed % 7 < 3);
@@ -24,7 +24,7 @@ fn tight(seed: u64) -> Settings {
         ring,
         message_size: [512, 128, 128][seed as usize % 3],
         max_in_flight: [1, 16][seed as usize % 2],
-        ..roomy(seed)
+        ..large_rings(seed)
     }
 }
 
@@ -41,7 +41,7 @@ fn check(reference: Reference, settings: fn(u64) -> Settings) {
 
 #[test]
 fn the_core_agrees_with_the_reference_model() {
-    check(Reference::Model, roomy);
+    check(Reference::Model, large_rings);
 }
 
 #[test]
@@ -80,15 +80,15 @@ fn the_traces_reach_all_parts_of_the_core() {
     assert_more(100, "appends shared", |player| player.cluster.shared_appends);
 }
 
-/// Proves that the model and the oracle detect broken rules. The simulator detects the planted
-/// faults of the drivers.
+/// Proves that the model and the oracle detect broken rules. The simulator detects the injected
+/// bugs of the drivers.
 #[test]
-fn every_planted_fault_is_detected() {
+fn injected_bugs_are_all_detected() {
     let elsewhere = [Planted::ApplyAccepted, Planted::SkipRestore, Planted::ApplyTwice];
     // In these tests no node loses its disk, and the members do not change.
     for fault in Planted::OF_REPLICATION.into_iter().filter(|fault| !elsewhere.contains(fault)) {
         let detects = |reference| {
-            let broken = |seed| Settings { planted: Some(fault), ..roomy(seed) };
+            let broken = |seed| Settings { planted: Some(fault), ..large_rings(seed) };
             let shows = |seed| failure(broken(seed), reference, &generate(seed)).is_some();
             any_seed(&format!("traces, {reference:?} {fault:?}"), 999, shows)
         };

@@ -4,8 +4,8 @@ use quoring_core::{Planted, Role};
 use quoring_tests::timed::TimedCluster;
 use quoring_tests::{Cluster, Settings, assert_finds, ms};
 
-use crate::fitness::{FIT, UNFIT, driver, set_fit_until};
-use crate::handover::{LEASED, driven, drops, time_without_driver};
+use crate::fitness::{FIT, UNFIT, active_node, set_fit_until};
+use crate::handover::{LEASED, driven, drops, output_gap};
 use crate::output_lease::assert_next_lease_after;
 
 pub(crate) const PAIR: Settings = Settings { witness: Some(2), ..LEASED };
@@ -27,13 +27,13 @@ fn a_standby_that_keeps_resetting_costs_no_gap() {
         let mut cluster = driven(PAIR);
         for _ in 0..10 {
             cluster.play("crash 1");
-            assert_eq!(time_without_driver(&mut cluster, off), ms(0), "{off} {on}");
+            assert_eq!(output_gap(&mut cluster, off), ms(0), "{off} {on}");
             cluster.play("start 1");
-            assert_eq!(time_without_driver(&mut cluster, on), ms(0), "{off} {on}");
+            assert_eq!(output_gap(&mut cluster, on), ms(0), "{off} {on}");
         }
-        assert_eq!((driver(&cluster), drops(&mut cluster)), (Some(0), 0));
+        assert_eq!((active_node(&cluster), drops(&mut cluster)), (Some(0), 0));
         cluster.play("run 1500; crash 0; run 3000");
-        assert_eq!(driver(&cluster), Some(1), "the leader no longer needed the witness");
+        assert_eq!(active_node(&cluster), Some(1), "the leader no longer needed the witness");
     }
 }
 
@@ -55,7 +55,7 @@ fn a_standby_that_dies_in_the_renewal_costs_no_gap() {
     for last_steps in ["", "run 100 losing append;"] {
         let mut cluster = renewing();
         cluster.play(&format!("{last_steps} crash 1"));
-        assert_eq!(time_without_driver(&mut cluster, 3000), ms(0), "{last_steps}");
+        assert_eq!(output_gap(&mut cluster, 3000), ms(0), "{last_steps}");
     }
 }
 
@@ -72,7 +72,7 @@ fn a_leader_does_not_risk_an_election_while_the_standby_responds_only_now_and_th
 fn a_partner_that_keeps_restarting_does_not_keep_the_witness_from_being_asked() {
     let mut cluster = driven(PAIR);
     (0..10).for_each(|_| cluster.play("restart 0; run 300"));
-    assert_eq!(driver(&cluster), Some(1));
+    assert_eq!(active_node(&cluster), Some(1));
 }
 
 #[test]
@@ -81,15 +81,15 @@ fn one_message_that_a_deaf_leader_hears_by_chance_does_not_bind_the_witness_to_i
     let mut is_first = true;
     cluster.play("run 400 losing *>0");
     cluster.run_losing(4000, |message| message.to == 0 && !(message.from == 2 && std::mem::take(&mut is_first)));
-    assert_eq!(driver(&cluster), Some(1));
+    assert_eq!(active_node(&cluster), Some(1));
 }
 
 #[test]
-fn a_holder_that_renews_its_term_obeys_its_fitness() {
+fn an_active_node_that_renews_its_term_obeys_its_fitness() {
     let mut cluster = renewing();
-    for (deadline, holder) in [(UNFIT, None), (FIT, Some(0))] {
+    for (deadline, active) in [(UNFIT, None), (FIT, Some(0))] {
         set_fit_until(&mut cluster, &[0], deadline);
-        assert_eq!(driver(&cluster), holder);
+        assert_eq!(active_node(&cluster), active);
     }
 }
 
@@ -98,14 +98,14 @@ fn the_lease_of_the_old_term_serves_no_reads() {
     let mut cluster = renewing();
     cluster.play("run 100 losing confirm-leadership");
     assert!(cluster[0].is_leader() && cluster[0].status().committed == cluster[0].status().last);
-    assert_eq!((cluster.call(0, |raft, _| raft.lease_end()), driver(&cluster)), (None, Some(0)));
+    assert_eq!((cluster.call(0, |raft, _| raft.lease_end()), active_node(&cluster)), (None, Some(0)));
 }
 
 #[test]
 fn a_clock_that_has_stood_still_ends_the_lease_of_the_old_term() {
     let mut cluster = renewing();
     cluster.call(0, |raft, _| raft.handle_clock_stop());
-    assert_eq!(driver(&cluster), None);
+    assert_eq!(active_node(&cluster), None);
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn a_renewal_that_fails_ends_with_the_old_lease() {
     for failure in ["cut 0; run 1000", "halt 0"] {
         let mut cluster = renewing();
         cluster.play(failure);
-        assert_eq!(driver(&cluster), None, "{failure}");
+        assert_eq!(active_node(&cluster), None, "{failure}");
     }
 }
 
@@ -123,7 +123,7 @@ fn a_handover_after_a_renewal_waits_for_the_timer_of_the_old_term() {
     let mut cluster = renewing();
     let end = cluster[0].lease_end();
     cluster.play("run 100; transfer 0 to 1");
-    while driver(&cluster) != Some(1) {
+    while active_node(&cluster) != Some(1) {
         cluster.run(1);
     }
     assert!(cluster.now >= end);
@@ -140,7 +140,7 @@ fn commands_that_are_on_their_way_are_committed_before_the_renewal() {
 }
 
 /// Returns a pair whose leader has a timeout of 1 s and depends on the witness. The standby has
-/// just returned with a timeout of 100 ms. Each node has its own planted fault.
+/// just returned with a timeout of 100 ms. Each node has its own injected bug.
 fn with_quick_standby(planted: [Option<Planted>; 2], has_promised_before: bool) -> Cluster {
     let first_timeout = if has_promised_before { ms(1000) } else { ms(100) };
     let timeouts = Settings { election_timeout: first_timeout, heartbeat_interval: ms(10), ..PAIR };
@@ -151,7 +151,7 @@ fn with_quick_standby(planted: [Option<Planted>; 2], has_promised_before: bool) 
         cluster.restart_with_timeout(id, timeout);
         cluster.run(if id == 0 { 5000 } else { 0 });
     }
-    assert_eq!(driver(&cluster), Some(0));
+    assert_eq!(active_node(&cluster), Some(0));
     cluster
 }
 
@@ -168,7 +168,7 @@ fn cut_after_renewal(mut cluster: Cluster) {
             cluster.play("cut 0");
             return assert_next_lease_after(end, &mut cluster, &[1]);
         }
-        assert_eq!(driver(&cluster), Some(0));
+        assert_eq!(active_node(&cluster), Some(0));
     }
     assert!(cluster[0].status().committed.0 > 75, "the leader pauses commands only briefly:{cluster}");
     cluster.run(2000);

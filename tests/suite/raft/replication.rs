@@ -115,7 +115,7 @@ fn appends_with_entries_replace_heartbeats() {
 
 /// Scenario 11. No further entry follows.
 #[test]
-fn the_response_to_a_heartbeat_replaces_a_lost_acknowledgement() {
+fn the_response_to_a_heartbeat_replaces_a_lost_acknowledgment() {
     let mut cluster = played(3, 0, "propose 0 x; deliver append; drop append-ok");
     assert_eq!(cluster[0].status().committed.0, 1);
     cluster.run(500);

@@ -4,8 +4,8 @@ use quoring_core::wire::{Envelope, Message, VoteRequest};
 use quoring_core::{LogIndex, Planted, Role, Term};
 use quoring_tests::{Cluster, Settings, THREE, assert_finds, encode, envelope, ms};
 
-use crate::fitness::{FIT, UNFIT, driver, set_fit_until};
-use crate::handover::{LEASED, driven, time_without_driver};
+use crate::fitness::{FIT, UNFIT, active_node, set_fit_until};
+use crate::handover::{LEASED, driven, output_gap};
 use crate::output_lease::assert_next_lease_after;
 use crate::renewal::PAIR;
 
@@ -39,7 +39,7 @@ fn a_heartbeat_that_has_waited_in_a_broken_link_delays_no_election() {
     cluster.play("cut 0 1 2; run 3000; heal");
     late.iter().for_each(|(to, bytes)| cluster.receive(*to, bytes));
     assert!(cluster[1].status().leader.is_some() && cluster[2].status().leader.is_some());
-    assert!(time_without_driver(&mut cluster, 2000) <= LEASED.heartbeat_interval.times(2));
+    assert!(output_gap(&mut cluster, 2000) <= LEASED.heartbeat_interval.times(2));
 }
 
 /// The store of the leader hangs, so it steps down while its followers still extend its lease.
@@ -75,7 +75,7 @@ fn another_board_with_the_id_of_the_leader_cannot_resign_for_it() {
         cluster.run((end - cluster.now).0 / 1000);
         assert!(cluster.running().all(|node| node.id == 0 || !node.is_leader()), "{cluster}");
         cluster.run(5000);
-        assert_eq!(driver(&cluster).is_some_and(|active| active != 0), settings.witness.is_none());
+        assert_eq!(active_node(&cluster).is_some_and(|active| active != 0), settings.witness.is_none());
     }
 }
 
@@ -87,7 +87,7 @@ fn a_leader_that_has_lost_its_lease_and_cannot_hand_over_does_not_elect_itself()
     cluster.run_losing(2500, |message| {
         message.from == 0 && (message.is("confirm-leadership") || message.is("timeout-now"))
     });
-    assert!(driver(&cluster).is_some_and(|active| active != 0), "{cluster}");
+    assert!(active_node(&cluster).is_some_and(|active| active != 0), "{cluster}");
     assert_eq!(cluster[0].status().term.0, 2, "one election is enough");
 }
 
@@ -102,7 +102,7 @@ fn a_deaf_node_that_asks_for_pre_votes_delays_an_election_by_two_heartbeats() {
     }
 }
 
-/// Returns a pair whose leader has the vote of the witness, hears nobody, and is unfit.
+/// Returns a pair whose leader has the vote of the witness, hears nobody, and is unhealthy.
 fn deaf_beside_witness(while_standby_is_cut: &str, planted: Option<Planted>) -> Cluster {
     let mut cluster = driven(PAIR);
     cluster.witness.as_mut().expect("a witness").plant(planted);
@@ -118,9 +118,10 @@ fn the_witness_leaves_a_deaf_leader_for_a_node_with_its_whole_log() {
     run_until_step_down(&mut cluster, "");
     assert_eq!(cluster[0].status().role, Role::Follower);
     // Its lease still runs, so it resigns only with its first ordinary pre-vote, which is late
-    // because it is unfit. The standby gives way once, and as the leader waits for another timeout.
+    // because it is unhealthy. The standby gives way once, and as the leader waits for another
+    // timeout.
     cluster.run((1000 + 2 * JITTER + 100) + (200 + JITTER + 200) + 1000 + 100);
-    assert_eq!(driver(&cluster), Some(1));
+    assert_eq!(active_node(&cluster), Some(1));
 }
 
 #[test]
@@ -136,7 +137,7 @@ fn the_witness_stays_with_a_resigned_leader_that_has_committed_entries_alone() {
 fn a_deaf_leader_with_the_vote_of_the_witness_keeps_the_output_while_it_is_fit() {
     let mut cluster = driven(PAIR);
     cluster.play("cut 1>0; run 3000; cut *>0");
-    assert_eq!(time_without_driver(&mut cluster, 5000), ms(0));
+    assert_eq!(output_gap(&mut cluster, 5000), ms(0));
 }
 
 /// The leader goes deaf in a renewal, so it does not learn that the witness has voted for it again.
@@ -148,13 +149,13 @@ fn the_witness_leaves_a_deaf_candidate() {
         cluster.play("run 1 losing *>0 vote-granted");
     }
     cluster.play("cut *>0; run 6000");
-    assert_eq!(driver(&cluster), Some(1));
+    assert_eq!(active_node(&cluster), Some(1));
 }
 
 #[test]
 fn a_leader_that_is_removed_and_cannot_hand_over_does_not_elect_itself() {
     let mut cluster = driven(LEASED);
     cluster.play("ask-for 1 2; run 4000 losing timeout-now");
-    assert!(driver(&cluster).is_some_and(|active| active != 0), "{cluster}");
+    assert!(active_node(&cluster).is_some_and(|active| active != 0), "{cluster}");
     assert_eq!(cluster[1].status().term.0, 2, "one election is enough");
 }

@@ -87,7 +87,7 @@ fn a_new_voter_gets_the_joint_configuration_after_most_outgoing_ones() {
 }
 
 /// If it led without a vote, a voter that recovers would not ask it, and it would count the earlier
-/// acknowledgements of that voter.
+/// acknowledgments of that voter.
 #[test]
 fn a_leader_that_is_leaving_lets_a_new_voter_append_the_final_configuration() {
     let cluster = played(3, 0, "run 500; ask-for 1 2; run 3000");

@@ -1,4 +1,4 @@
-//! Sealed links between two nodes: what an attacker can send, and how sessions begin.
+//! Authenticated links between two nodes: what an attacker can send, and how sessions begin.
 
 use quoring::Transport;
 use quoring::transport::sealed::{Ascon, Cipher, SealCounts, SealError, SipMac};

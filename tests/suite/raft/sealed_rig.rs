@@ -1,6 +1,6 @@
-//! Two nodes with sealed links, a tape of everything that they have sent, and random schedules in
-//! which an attacker replays any of it at any time. The nodes restart, and keep only their
-//! incarnation.
+//! Two nodes with authenticated links, a tape of everything that they have sent, and random
+//! schedules in which an attacker replays any of it at any time. The nodes restart, and keep only
+//! their incarnation.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;

@@ -329,7 +329,7 @@ fn no_snapshot_is_requested_while_one_is_received() {
     // If the application had begun one before, the transfer starts again.
     cluster.play("save 3; run 1000");
     assert_eq!(cluster[3].status().snapshot.0, 5);
-    // A node with an almost full log does not wait for the next chunk for ever.
+    // A node with an almost full log does not wait for the next chunk forever.
     cluster.play(&format!("propose 1 x; settle; {fall_behind}; deliver install-snapshot"));
     set_space(cluster, 3, 100_000, 24_999);
     for (wait, is_wanted) in [(15_999, false), (16_000, true)] {

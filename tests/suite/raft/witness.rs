@@ -129,7 +129,7 @@ fn a_single_node_gets_another_one_and_a_witness_and_loses_them_again() {
 /// The vote of the witness acknowledges what the leader has stored, so it counts together with the
 /// leader only.
 ///
-/// Bug: the acknowledgement of the other node and the vote committed an entry that the leader had
+/// Bug: the acknowledgment of the other node and the vote committed an entry that the leader had
 /// not stored yet. After a power cut, the witness voted for the leader without the entry.
 #[test]
 fn the_witness_does_not_acknowledge_what_the_leader_has_not_stored() {

@@ -147,15 +147,15 @@ fn find(fault: Planted, bounds: Bounds, rule: &str) {
     assert!(found.lines().last().is_some_and(|violation| violation.contains(rule)), "{fault:?}: {rule}");
 }
 
-/// Proves that the explorer finds broken rules. It cannot find these planted faults:
-/// - faults of snapshots, reads, leases, clients and applications, which it does not explore;
+/// Proves that the explorer finds broken rules. It cannot find these injected bugs:
+/// - bugs in snapshots, reads, leases, clients and applications, which it does not explore;
 /// - [`NeverRetry`], which breaks no safety property;
 /// - [`RecoverWithDuplicateId`], which needs two running nodes with one id;
 /// - [`RecoverByOldResponses`], which needs a node that is replaced twice and a response
 ///   that is delayed in between: the shortest schedule has about 20 steps;
 /// - [`KeepTruncatedMembers`], which needs several changes; `rules.rs` has its schedule.
 #[test]
-fn planted_faults_of_elections_and_replication_are_found() {
+fn injected_bugs_of_elections_and_replication_are_found() {
     let first_election = Bounds { has_leader: false, last_term: 2, ..TWO_TERMS };
     // The disk finds this one before the proof does.
     find(VoteTwice, first_election, "a record changes the vote of a term");
@@ -170,7 +170,7 @@ fn planted_faults_of_elections_and_replication_are_found() {
 }
 
 #[test]
-fn planted_faults_of_recovery_and_membership_are_found() {
+fn injected_bugs_of_recovery_and_membership_are_found() {
     find(VoteWhileRecovering, REPLACED, "voteWhileRecovering: allAnswered");
     find(RecoverByMajority, REPLACED, "voteWhileRecovering: allAnswered");
     find(ForgetTerms, REPLACED, "voteWhileRecovering: newTerm");
@@ -187,7 +187,7 @@ fn planted_faults_of_recovery_and_membership_are_found() {
 
 /// [`RecoverWithoutVotedNode`] needs a change of members besides; `rules.rs` has its schedule.
 #[test]
-fn planted_faults_of_the_witness_are_found() {
+fn injected_bugs_of_the_witness_are_found() {
     let (command, replaced) = (Bounds { commands: 1, ..PAIR }, Bounds { commands: 1, replacements: 1, ..PAIR });
     find(CountWitnessWithoutVote, Bounds { has_leader: false, ..command }, "commit: acknowledgements");
     find(CountWitnessAlone, Bounds { crashes: 1, ..command }, "commit: acknowledgements");

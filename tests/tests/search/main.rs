@@ -1,6 +1,6 @@
 //! Long searches for a schedule that breaks a rule of the core. They are optimized, unlike the
 //! tests of `tests/suite`.
 
-mod accidents;
 mod exploration;
+mod fault_schedules;
 mod timeout_change;

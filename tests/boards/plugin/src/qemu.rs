@@ -98,7 +98,7 @@ extern "C" fn translated(_id: u64, block: *mut Block) {
 
 fn watch(counts: &'static Counts, insn: *mut Insn, hint: Option<u8>) {
     // SAFETY: the callbacks have the types of the interface, and their data is a number that is
-    // never used as a pointer. The counter lives for ever, and only the thread of the single core
+    // never used as a pointer. The counter lives forever, and only the thread of the single core
     // writes it.
     unsafe {
         if let Some(hint) = hint {

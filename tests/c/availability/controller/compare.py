@@ -8,7 +8,7 @@ change gives each seed another course. From 200 on, some runs meet a known limit
 break no guarantee, fail no more seeds than RELEASED, and have no more downtime.
 
 RELEASED cannot run the seeds from 1000000 on, which have a separate flash bank. They are compared
-with the same machines and troubles on the other chips, with TESTED. Their downtime is not ranked,
+with the same machines and faults on the other chips, with TESTED. Their downtime is not ranked,
 because it counts in timeouts, and a frame takes more of a short one.
 """
 
@@ -24,7 +24,7 @@ RELEASE = "0.1.4"
 
 
 class Run(NamedTuple):
-    trouble: str
+    fault: str
     failed: int
     broke_guarantee: int
     gaps: int
@@ -44,7 +44,7 @@ def runs_of(program: str, first: str, count: str) -> list[Run]:
     printed = subprocess.run([program, first, count], check=True, stdout=subprocess.PIPE, text=True).stdout
     # The sentence of a failure is on an indented line of its own.
     lines = [line.split("\t") for line in printed.replace("\n  ", " ").splitlines()]
-    return [Run._make([trouble, *map(int, figures), text]) for trouble, *figures, text in lines]
+    return [Run._make([fault, *map(int, figures), text]) for fault, *figures, text in lines]
 
 
 def totals(runs: list[Run]) -> Totals:
@@ -65,8 +65,8 @@ def print_table(baseline: str, released: list[Run], tested: list[Run]) -> None:
     headings = [f"{it:18}" for it in ("downtime, s", "avoidable, s", "gaps", "failed seeds")]
     print(f"| {baseline.split()[0]} -> tested | runs | {' | '.join(headings)} |")
     print(f"|{'-' * 17}|-----:|" + f"{'-' * 19}:|" * len(headings))
-    for trouble in sorted({run.trouble for run in tested}):
-        print_row(trouble, *([run for run in runs if run.trouble == trouble] for runs in (released, tested)))
+    for fault in sorted({run.fault for run in tested}):
+        print_row(fault, *([run for run in runs if run.fault == fault] for runs in (released, tested)))
     print_row("all", released, tested)
 
 

@@ -1,8 +1,8 @@
-/* A product on the controller, and its device. It uses only the API of 0.1.4, so that it also builds
- * with that release. The product always wants its output on. */
+/* A product on the controller, and its device. It uses only the API of 0.1.4, so that it also
+ * builds with that release. The product always wants its output on. */
 #include <string.h>
 
-#include "../judge.h"
+#include "../availability.h"
 #include "quoring_controller.h"
 #include "rig_parts.h"
 
@@ -53,7 +53,7 @@ static void control(uint64_t now_us)
 {
     if (machine.trace) trace_events(product.id, quoring_controller_node());
     if (quoring_controller_drives()) {
-        machine.last_driver = product.id;
+        machine.last_active = product.id;
         if (is_command_due()) quoring_controller_submit(&product.command, &now_us, sizeof now_us);
     }
     if (!passes_checks(product.id)) quoring_controller_unfit();
@@ -70,11 +70,12 @@ static uint64_t draw_status_interval(void)
     uint64_t jitter_us = qrig_draw(&device.stream, timeout_us / 5);
     if (jitters && machine.is_input_late) return timeout_us + jitter_us;
     if (jitters && machine.is_input_slow) return timeout_us - scaled(DEVICE_CYCLE_US) - jitter_us;
-    /* A board of the rig misses frames during a slow `apply`, so they must not keep step with the commands. */
+    /* A simulated board misses frames during a slow `apply`, so they must not keep step with the
+     * commands. */
     return (timeout_us - jitter_us) / FRAMES_PER_TIMEOUT;
 }
 
-/* A frame that was left out follows as soon as the trouble ends, as the oracle expects. */
+/* A frame that was left out follows as soon as the fault ends, as the checker expects. */
 static void send_status(uint64_t now_us)
 {
     bool is_time = now_us >= device.next_status_us;
@@ -86,7 +87,7 @@ static void send_status(uint64_t now_us)
     }
 }
 
-/* The oracle follows the lease, but the controller could end the output before it. */
+/* The checker follows the lease, but the controller could end the output before it. */
 static void sample_output(void)
 {
     bool is_off = quoring_rig_driver(machine.rig) == QUORING_NO_NODE;
@@ -111,9 +112,9 @@ void draw_product(uint64_t seed)
     machine.has_service = !one_in(&stream, 4);
     machine.commissioning_us = machine.has_service ? COMMISSIONING_US : 0;
     machine.input_timeout_us = (uint32_t)scaled(SHORTEST_INPUT_TIMEOUT_US) << qrig_draw(&stream, 3);
-    draw_troubles(&stream, KINDS);
+    draw_faults(&stream, KINDS);
     machine.sets_fitness = false; /* the controller does */
-    machine.has_own_inputs = has_trouble(OWN_INPUT);
+    machine.has_own_inputs = has_fault(OWN_INPUT);
     machine.device_bus = machine.links == TWO_BUSES && one_in(&stream, 2);
     memset(&device, 0, sizeof device);
     device.stream = stream;

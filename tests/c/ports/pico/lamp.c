@@ -1,5 +1,5 @@
-/* A button on any board switches the lamps of all three, and the holder of the lease drives the
- * port's output. */
+/* A button on any board switches the lamps of all three, and the lease holder drives the port's
+ * output. */
 #include "pico/stdlib.h"
 
 #include "../../few_pages.h"

@@ -18,7 +18,7 @@ use quoring::{
 };
 use static_cell::ConstStaticCell;
 
-/// Devices whose behaviour the compiler cannot predict.
+/// Devices whose behavior the compiler cannot predict.
 struct Unknown;
 
 impl Platform for Unknown {

@@ -26,7 +26,7 @@ quoring_mmio::registers! {
 
 /// Interrupts: a frame was received; there is space for a frame to send.
 const RECEIVED: u32 = 1 << 3;
-const ROOM: u32 = 1 << 9;
+const SPACE: u32 = 1 << 9;
 
 /// Bytes of the checksum after each received frame.
 const CHECK: usize = 4;
@@ -42,7 +42,7 @@ const _: () = assert!(LARGEST.is_multiple_of(4), "the FIFOs transfer whole words
 const _: () = assert!(LARGEST >= 14 + 576, "IPv4 needs packets of 576 bytes after a header of 14");
 
 /// Bytes that a frame needs in the transmit FIFO, including its two commands.
-const ROOM_FOR_ONE: u32 = LARGEST as u32 + 8;
+const SPACE_FOR_ONE: u32 = LARGEST as u32 + 8;
 
 static RECEIVER: AtomicWaker = AtomicWaker::new();
 static SENDER: AtomicWaker = AtomicWaker::new();
@@ -66,7 +66,7 @@ impl Lan9118 {
         mac_write(MAC_CONTROL, 1 << 20 | 1 << 3 | 1 << 2);
         // Interrupt at the first received frame, and when there is space for a whole frame, in
         // blocks of 64 bytes.
-        FIFO_INTERRUPTS.write(ROOM_FOR_ONE.div_ceil(64) << 24);
+        FIFO_INTERRUPTS.write(SPACE_FOR_ONE.div_ceil(64) << 24);
         INTERRUPT_STATUS.write(u32::MAX);
         INTERRUPT_ENABLE.write(RECEIVED);
         // Push-pull, active high, enabled.
@@ -92,7 +92,7 @@ pub(crate) extern "C" fn on_frame() {
     if status & RECEIVED != 0 {
         RECEIVER.wake();
     }
-    if status & ROOM != 0 {
+    if status & SPACE != 0 {
         INTERRUPT_ENABLE.write(RECEIVED);
         SENDER.wake();
     }
@@ -110,14 +110,14 @@ impl Driver for Lan9118 {
                 return None;
             }
         }
-        if !has_room(cx) {
+        if !has_space(cx) {
             return None;
         }
         Some((ReceivedFrame(self.received), TransmitSlot(self.sent)))
     }
 
     fn transmit(&mut self, cx: &mut Context<'_>) -> Option<TransmitSlot<'_>> {
-        has_room(cx).then_some(TransmitSlot(self.sent))
+        has_space(cx).then_some(TransmitSlot(self.sent))
     }
 
     /// Always returns `Up`. A frame that is sent without a cable is lost like any other.
@@ -182,12 +182,12 @@ fn has_frame() -> bool {
 }
 
 /// Returns whether there is space for a frame. If not, the task is woken when there is.
-fn has_room(cx: &Context<'_>) -> bool {
-    let room = || TRANSMIT_FREE.read() & 0xFFFF >= ROOM_FOR_ONE;
-    room() || {
+fn has_space(cx: &Context<'_>) -> bool {
+    let fits = || TRANSMIT_FREE.read() & 0xFFFF >= SPACE_FOR_ONE;
+    fits() || {
         SENDER.register(cx.waker());
-        critical_section::with(|_| INTERRUPT_ENABLE.write(RECEIVED | ROOM));
-        room()
+        critical_section::with(|_| INTERRUPT_ENABLE.write(RECEIVED | SPACE));
+        fits()
     }
 }
 

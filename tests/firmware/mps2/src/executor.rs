@@ -15,7 +15,7 @@ use crate::interrupt_executor;
 /// Whether a task was woken since the executor last polled.
 static WOKEN: AtomicBool = AtomicBool::new(false);
 
-/// Runs the tasks that `start` spawns, for ever. Call it once.
+/// Runs the tasks that `start` spawns, forever. Call it once.
 pub fn run(start: impl FnOnce(Spawner)) -> ! {
     static EXECUTOR: StaticCell<Executor> = StaticCell::new();
     let executor: &'static Executor = EXECUTOR.init(Executor::new(core::ptr::null_mut()));

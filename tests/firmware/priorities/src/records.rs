@@ -33,7 +33,7 @@ impl Random {
     }
 
     /// Returns the ticks until the next interrupt, at most `most`. Short times are more likely, so
-    /// that interrupts occur at neighbouring instructions. Long ones let the observed code make
+    /// that interrupts occur at neighboring instructions. Long ones let the observed code make
     /// progress.
     pub(crate) fn interval(&mut self, most: u32) -> u32 {
         let bound = most >> self.below(8);

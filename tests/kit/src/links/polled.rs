@@ -1,4 +1,4 @@
-//! The transport of a test as the link of a plain node.
+//! The transport of a test as the link of a polled node.
 
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};

@@ -1,4 +1,4 @@
-//! The store for a plain node, with the same faults.
+//! The store for a polled node, with the same faults.
 
 use std::task::Poll;
 

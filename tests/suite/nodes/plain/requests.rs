@@ -108,7 +108,7 @@ fn changes_are_made_one_after_the_other() {
 }
 
 #[test]
-fn a_change_that_waits_for_a_dead_node_can_be_cancelled() {
+fn a_change_that_waits_for_a_dead_node_can_be_canceled() {
     let (cluster, [leader, kept, dead]) = elect();
     let pair = Members::voters(set(&[leader, kept]));
     let removal = plain(leader).set_members(pair).unwrap();

@@ -63,7 +63,7 @@ impl<const CAREFUL: bool> TypedState for Tank<CAREFUL> {
     }
 }
 
-/// The old state fills its bytes from 128 litres on, so the new field lies behind them.
+/// The old state fills its bytes from 128 liters on, so the new field lies behind them.
 type OldBoard = Board<OldTank, 2>;
 
 const OLD: OldTank = OldTank { litres: 0 };
@@ -71,7 +71,7 @@ const OLD: OldTank = OldTank { litres: 0 };
 /// Longer than it takes to elect a leader and to ask all members.
 const SOON: Duration = ms(4000);
 
-/// Returns old boards with 200 litres and with snapshots, the leader first.
+/// Returns old boards with 200 liters and with snapshots, the leader first.
 fn old_boards() -> (Nodes, [OldBoard; 3]) {
     let (cluster, boards) = start(&OLD);
     (0..10).for_each(|_| _ = boards[0].propose(&OldCommand::Add(20)).unwrap());
@@ -147,7 +147,7 @@ fn an_old_board_halts_at_a_command_that_it_does_not_know_and_applies_it_when_it_
 #[test]
 fn an_old_board_refuses_a_snapshot_whose_new_field_is_in_use() {
     on_both_front_ends(|| {
-        // With no litres, the new field lies within the bytes of the old board, and else behind.
+        // With no liters, the new field lies within the bytes of the old board, and else behind.
         for litres in [0, 1] {
             let (_, [first, second, old]) = start::<_, 2>(&OLD);
             let [first, _] = [first, second].map(|board| update::<false>(board.node, 0));

@@ -117,7 +117,7 @@ fn random_schedules_with_replacements_and_changes_of_voters_follow_the_rules() {
 }
 
 #[test]
-fn planted_faults_of_generations_are_found() {
+fn injected_bugs_of_generations_are_found() {
     find(CountOldVote, OLD_BOARD, "elect: sameGeneration");
     find(KeepSeat, OLD_BOARD, "appendEntries: keepsGeneration");
     find(
@@ -132,7 +132,7 @@ fn planted_faults_of_generations_are_found() {
 
 /// Cores with generations have checks of their own, which must find the other faults, too.
 #[test]
-fn other_planted_faults_are_found_with_generations() {
+fn other_injected_bugs_are_found_with_generations() {
     let command = Bounds { commands: 1, ..THREE };
     find(VoteForOlderLog, command, "vote: upToDate");
     find(AcknowledgeUnflushed, Bounds { crashes: 1, ..command }, "acknowledge: isDurable");

@@ -1,6 +1,6 @@
-/* Follows the logs, and judges each repair. The linker puts the functions `__wrap_...` between the
- * C controller and the library, and rust_board.c reports for the Rust controller. A repair may lose
- * commands only if it passes here, as "Too many logs are lost" of the known limits says. */
+/* Tracks the logs, and checks each repair. The linker puts the functions `__wrap_...` between the C
+ * controller and the library, and rust_board.c reports for the Rust controller. A repair may lose
+ * commands only if it passes here, as "A majority loses its logs" in known-limits.md describes. */
 #include "repairs.h"
 
 /* A repair follows its button within the first time, and a commission within the second. */

@@ -1,5 +1,5 @@
-//! A search for two nodes that drive the output at once. Each case is one disturbance, which comes
-//! before the cluster has recovered from the last ones.
+//! A search for split brain: two nodes that drive the output at once. Each case is one disturbance,
+//! which comes before the cluster has recovered from the last ones.
 
 use quoring_core::{Duration, Instant, NodeSet, Planted};
 use quoring_kit::short_or_full;
@@ -81,21 +81,21 @@ fn search(seed: u64, planted: Option<Planted>) -> usize {
         timed.cluster.clear_history();
     }
     repair(&mut timed.cluster);
-    let has_driver = (0..40).any(|_| {
+    let has_active_node = (0..40).any(|_| {
         timed.run(TIMEOUT);
         timed.holder.is_some()
     });
-    assert!(has_driver, "nobody drives after the last repair:{}", timed.cluster);
+    assert!(has_active_node, "nobody drives after the last repair:{}", timed.cluster);
     timed.gaps.len()
 }
 
 #[test]
-fn handovers_and_unfit_nodes_never_lead_to_two_drivers() {
+fn handovers_and_unhealthy_nodes_never_cause_split_brain() {
     let cases = short_or_full(5_000, 1_000_000);
     let run = |seed| catch(|| search(seed, None)).unwrap_or_else(|_| panic!("seed {seed}"));
     let changes: usize = (0..cases / CASES_PER_SEED).map(run).sum();
     println!("the output has changed hands {changes} times in {cases} cases");
-    assert!(changes as u64 > cases / 20, "the disturbances leave too few drivers");
+    assert!(changes as u64 > cases / 20, "the active node changes too rarely");
 }
 
 #[test]

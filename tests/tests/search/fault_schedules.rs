@@ -1,4 +1,4 @@
-//! Random schedules in which accidents meet: power cuts, replaced nodes, old boards that come back,
+//! Random schedules of overlapping faults: power cuts, replaced nodes, old boards that come back,
 //! changes of the voters, lost and late messages, and slow disks. The oracle checks the safety
 //! properties, and at any instant at most one node may hold the output lease.
 
@@ -12,9 +12,9 @@ use quoring_tests::{Cluster, Id, Random, Settings, catch, ids, node};
 const USUAL: (u64, u64) = (0, 5);
 const LATE: (u64, u64) = (0, 2 * TIMEOUT);
 
-/// An accident, or a request of a user at that time.
+/// A fault, or a user's request at that time.
 #[derive(Clone, Copy, Debug)]
-enum Accident {
+enum Fault {
     PowerCut,
     Replacement,
     /// A board that was replaced takes the place of the present one.
@@ -32,7 +32,7 @@ enum Accident {
 }
 
 #[derive(Default)]
-struct Accidents {
+struct FaultSchedule {
     timed: TimedCluster,
     /// The boards that were taken out.
     shelf: Vec<(Id, Disk)>,
@@ -48,7 +48,7 @@ struct Accidents {
     replaced: NodeSet,
 }
 
-/// Lets accidents happen to five nodes, of which two or three vote at first. Repairs everything and
+/// Injects faults into five nodes, of which two or three vote at first. Repairs everything and
 /// waits until a node holds the lease, several times. Returns what went wrong, with the schedule.
 fn failure(seed: u64, has_generations: bool, planted: Option<Planted>) -> Option<String> {
     let mut random = Random(seed);
@@ -56,31 +56,31 @@ fn failure(seed: u64, has_generations: bool, planted: Option<Planted>) -> Option
     let spares = NodeSet::first(5).difference(voters);
     let settings = Settings { voters, spares, seed, has_generations, planted, ..HASTY };
     let timed = TimedCluster::new(Cluster::started(settings), random.word(), USUAL);
-    let mut accidents = Accidents { timed, ..Accidents::default() };
-    // Each schedule has only some of the accidents, which meet more often then.
+    let mut schedule = FaultSchedule { timed, ..FaultSchedule::default() };
+    // Each schedule has only some of the faults, so those overlap more often.
     let mut weight = |usual| if random.below(3) > 0 { usual } else { 0 };
     let weights = [
-        (Accident::PowerCut, weight(2)),
-        (Accident::Replacement, weight(2)),
-        (Accident::Return, weight(2 * u64::from(has_generations))),
-        (Accident::ChangeOfVoters, weight(2)),
-        (Accident::Isolation, weight(3)),
-        (Accident::LostConfirmations, weight(2)),
-        (Accident::LateMessages, weight(2)),
-        (Accident::SlowDisk, weight(3)),
-        (Accident::Transfer, weight(1)),
-        (Accident::Suspicion, weight(3)),
-        (Accident::Command, 4),
+        (Fault::PowerCut, weight(2)),
+        (Fault::Replacement, weight(2)),
+        (Fault::Return, weight(2 * u64::from(has_generations))),
+        (Fault::ChangeOfVoters, weight(2)),
+        (Fault::Isolation, weight(3)),
+        (Fault::LostConfirmations, weight(2)),
+        (Fault::LateMessages, weight(2)),
+        (Fault::SlowDisk, weight(3)),
+        (Fault::Transfer, weight(1)),
+        (Fault::Suspicion, weight(3)),
+        (Fault::Command, 4),
     ];
-    let error = catch(|| (0..5).for_each(|_| accidents.round(&weights))).err()?;
-    Some(format!("{error}\n{}", accidents.timed.cluster.lines.join("\n")))
+    let error = catch(|| (0..5).for_each(|_| schedule.round(&weights))).err()?;
+    Some(format!("{error}\n{}", schedule.timed.cluster.lines.join("\n")))
 }
 
-impl Accidents {
-    fn round(&mut self, weights: &[(Accident, u64)]) {
+impl FaultSchedule {
+    fn round(&mut self, weights: &[(Fault, u64)]) {
         for _ in 0..20 {
-            let accident = self.timed.random.weighted(weights).expect("a weight");
-            self.happen(accident);
+            let fault = self.timed.random.weighted(weights).expect("a weight");
+            self.inject(fault);
             let longest = self.timed.random.pick(&[1, 10, TIMEOUT, 2 * TIMEOUT]);
             let ticks = self.timed.random.below(longest);
             self.run(ticks);
@@ -90,10 +90,10 @@ impl Accidents {
         assert!((0..500).any(|_| self.run(TIMEOUT).is_some()), "no node gets the lease:{}", self.timed.cluster);
     }
 
-    fn happen(&mut self, accident: Accident) {
+    fn inject(&mut self, fault: Fault) {
         let TimedCluster { cluster, random, delay, .. } = &mut self.timed;
         let (id, leader) = (random.below(5) as Id, cluster.leader());
-        cluster.lines.push(format!("{}: {accident:?} {id}", cluster.now.0));
+        cluster.lines.push(format!("{}: {fault:?} {id}", cluster.now.0));
         let is_learner = !cluster.oracle.members().voters.contains(node(id));
         let is_joining = self.joining.contains(node(id)) && is_learner && cluster[id].disk.hard_state().is_voter;
         let has_blank_joining = ids(self.joining).any(|id| !cluster[id].disk.hard_state().is_voter);
@@ -102,15 +102,15 @@ impl Accidents {
         let are_most_replaced = self.replaced.with(node(id)).is_quorum_of(new_voters);
         // It is a known limit that the cluster stops if most of the new voters lose their logs.
         let is_known_limit = are_most_replaced && self.has_lost_joining && (is_joining || stays_beside_blank);
-        match accident {
-            Accident::Replacement | Accident::Return if is_known_limit => {}
-            Accident::PowerCut => cluster.play(&format!("crash {id} keeping {}; start {id}", random.below(3))),
-            Accident::Replacement if may_replace(cluster, id) => {
+        match fault {
+            Fault::Replacement | Fault::Return if is_known_limit => {}
+            Fault::PowerCut => cluster.play(&format!("crash {id} keeping {}; start {id}", random.below(3))),
+            Fault::Replacement if may_replace(cluster, id) => {
                 self.has_lost_joining |= is_joining;
                 self.replaced.insert(node(id));
                 self.shelf.push((id, cluster.replace(id, Disk::default())))
             }
-            Accident::Return if may_replace(cluster, id) => {
+            Fault::Return if may_replace(cluster, id) => {
                 if let Some((_, disk)) =
                     self.shelf.iter_mut().rev().find(|(own, disk)| *own == id && disk.hard_state().is_voter)
                 {
@@ -119,8 +119,8 @@ impl Accidents {
                     *disk = cluster.replace(id, std::mem::take(disk));
                 }
             }
-            Accident::Replacement | Accident::Return => {}
-            Accident::ChangeOfVoters => {
+            Fault::Replacement | Fault::Return => {}
+            Fault::ChangeOfVoters => {
                 let target = Members::voters((0..5).map(node).filter(|_| random.below(5) < 3).collect());
                 if let Some(leader) = leader.filter(|_| target.voters.len() > 1) {
                     self.joining = target.voters.difference(cluster[leader].status().members.voters);
@@ -130,17 +130,17 @@ impl Accidents {
                     _ = cluster.call(leader, |raft, now| raft.set_members(now, &target));
                 }
             }
-            Accident::Isolation => {
+            Fault::Isolation => {
                 self.isolated ^= 1 << id;
                 cluster.set_cut(id, false);
                 ids(NodeSet::from_bits(self.isolated)).for_each(|id| cluster.set_cut(id, true));
             }
-            Accident::LostConfirmations => self.without_confirmations = NodeSet::from_bits(random.below(32) as u32),
-            Accident::LateMessages => *delay = if *delay == USUAL { LATE } else { USUAL },
-            Accident::SlowDisk => cluster[id].holds_disk ^= true,
-            Accident::Transfer => _ = leader.map(|leader| cluster.call(leader, |raft, now| raft.transfer(now, None))),
-            Accident::Suspicion => cluster.play("suspect"),
-            Accident::Command => _ = leader.map(|leader| cluster.propose(leader, b"x")),
+            Fault::LostConfirmations => self.without_confirmations = NodeSet::from_bits(random.below(32) as u32),
+            Fault::LateMessages => *delay = if *delay == USUAL { LATE } else { USUAL },
+            Fault::SlowDisk => cluster[id].holds_disk ^= true,
+            Fault::Transfer => _ = leader.map(|leader| cluster.call(leader, |raft, now| raft.transfer(now, None))),
+            Fault::Suspicion => cluster.play("suspect"),
+            Fault::Command => _ = leader.map(|leader| cluster.propose(leader, b"x")),
         }
     }
 
@@ -173,21 +173,21 @@ fn may_replace(cluster: &Cluster, id: Id) -> bool {
 }
 
 #[test]
-fn clusters_survive_accidents_that_meet() {
+fn clusters_survive_overlapping_faults() {
     for seed in 0..short_or_full(100, 10_000) {
         assert_eq!(failure(seed, true, None), None, "seed {seed}");
         assert_eq!(failure(seed, false, None), None, "seed {seed}, without generations");
     }
 }
 
-/// Proves that the schedules are dense enough for faults of recovery, members and leases. Faults
+/// Proves that the schedules are dense enough to find bugs in recovery, membership and leases. Bugs
 /// that need a rare order of messages are found by `exploration.rs`, `lost_log.rs` and
 /// `output_lease.rs`.
 #[test]
-fn planted_faults_are_found_among_accidents() {
+fn injected_bugs_are_found_by_fault_schedules() {
     use Planted::*;
-    for fault in [RecoverByMajority, RecoverBehind, VoteWhileRecovering, SkipJoint, KeepLease, ForgetLease] {
-        let shows = |seed| failure(seed, false, Some(fault)).is_some();
-        assert!(any_seed(&format!("accidents {fault:?}"), 2999, shows), "{fault:?} is not found");
+    for bug in [RecoverByMajority, RecoverBehind, VoteWhileRecovering, SkipJoint, KeepLease, ForgetLease] {
+        let shows = |seed| failure(seed, false, Some(bug)).is_some();
+        assert!(any_seed(&format!("schedules {bug:?}"), 2999, shows), "{bug:?} is not found");
     }
 }
