@@ -1,48 +1,50 @@
 #!/usr/bin/env python3
-"""Checks that the pages in target/oldest/doc have no dead links and show the pictures of the guide.
-
-`.ci/docs.py --write` updates the copy of the pictures that rustdoc uses.
-"""
-import base64
+"""Checks the links in the rendered documentation: the API reference, and the guide with its anchors."""
 import re
 import sys
 from collections.abc import Iterator
+from functools import cache
 from pathlib import Path
-from urllib.parse import unquote, urlsplit
+from urllib.parse import SplitResult, unquote, urlsplit
 
 ROOT = Path(__file__).resolve().parent.parent
-PICTURES = ROOT / "drivers/guide/rustdoc/pictures.txt"
-TYPES = {".png": "image/png", ".svg": "image/svg+xml"}
+REFERENCE = ROOT / "target/oldest/doc"
+BOOK = ROOT / "target/book"
 
 
-def pictures() -> str:
-    """Returns a Markdown definition for each picture, with the picture itself as the address."""
-    return "".join(
-        f"[{path.stem}]: data:{TYPES[path.suffix]};base64,{base64.b64encode(path.read_bytes()).decode()}\n"
-        for path in sorted(ROOT.glob("drivers/guide/images/*"))
-        if path.suffix in TYPES
-    )
-
-
-def dead_links(page: Path) -> Iterator[str]:
-    # The texts of blanket implementations are those of other crates.
+def local_links(page: Path) -> Iterator[SplitResult]:
+    # The texts of blanket implementations come from other crates.
     text = page.read_text().split('id="blanket-implementations"')[0]
-    for link in sorted(set(re.findall(r'<(?:a|img) [^>]*?(?:href|src)="([^"]+)"', text))):
-        parts = urlsplit(link)
-        is_local = parts.scheme not in ("data", "http", "https") and parts.path
-        if is_local and not (page.parent / unquote(parts.path)).exists():
-            yield f"{page.relative_to(ROOT)}: dead link {link}"
+    links: list[str] = re.findall(r'<(?:a|img) [^>]*?(?:href|src)="([^"]+)"', text)
+    yield from (link for link in map(urlsplit, sorted(set(links))) if not link.scheme)
 
 
-if sys.argv[1:] == ["--write"]:
-    PICTURES.write_text(pictures())
-    sys.exit()
-pages = sorted(ROOT.glob("target/oldest/doc/quoring*/**/*.html"))
-problems = [problem for page in pages for problem in dead_links(page)]
-if ROOT / "target/oldest/doc/quoring/guide/index.html" not in pages:
-    problems.append("the guide is missing: run `.ci/run docs`")
-if PICTURES.read_text() != pictures():
-    problems.append("the pictures have changed: run `.ci/docs.py --write`")
+@cache
+def anchors(page: Path) -> set[str]:
+    return set(re.findall(r' id="([^"]+)"', page.read_text()))
+
+
+def is_dead(page: Path, link: SplitResult) -> bool:
+    target = page.parent / unquote(link.path) if link.path else page
+    # rustdoc's own anchors include line ranges, which only its scripts resolve.
+    needs_anchor = bool(link.fragment) and page.is_relative_to(BOOK)
+    return not target.exists() or needs_anchor and unquote(link.fragment) not in anchors(target)
+
+
+pages = sorted([*REFERENCE.glob("quoring*/**/*.html"), *BOOK.glob("**/*.html")])
+required = [REFERENCE / "quoring/index.html", BOOK / "index.html"]
+problems = [f"{page.relative_to(ROOT)} is missing: run `.ci/run docs`" for page in required if page not in pages]
+problems += [
+    f"{page.relative_to(ROOT)}: dead link {link.geturl()}"
+    for page in pages
+    for link in local_links(page)
+    if is_dead(page, link)
+]
+problems += [
+    f"{page.relative_to(ROOT)} is not listed in SUMMARY.md"
+    for page in sorted(ROOT.glob("drivers/guide/[a-z]*.md"))
+    if not (BOOK / f"{page.stem}.html").exists()
+]
 if problems:
     sys.exit("\n".join(problems))
 print(f"{len(pages)} pages without a dead link")

@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 
 
 def prose(page: Path) -> str:
-    """Returns the text of a page without its blocks of code."""
+    """Returns the text of a page without its code blocks."""
     return re.sub(r"(?ms)^ *```.*?^ *```", "", page.read_text())
 
 
@@ -22,7 +22,7 @@ def anchors(page: Path) -> list[str]:
 
 def leads_somewhere(page: Path, link: str) -> bool:
     parts = urlsplit(link)
-    # Neither the web nor the paths of rustdoc, such as `crate::guide`, are checked here.
+    # Web links are not checked.
     if parts.scheme:
         return True
     target = page.parent / parts.path if parts.path else page

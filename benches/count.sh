@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Counts instructions with valgrind, and prints a table. `--write` puts it into benches/RESULTS.md.
+# Counts instructions with valgrind, and prints a table. `--write` puts it into benches/reports.
 # usage: benches/count.sh instructions [NAME=PROGRAM...] [--write]  beside other libraries
 #        benches/count.sh account [NODES BYTES | --write]           by part of Quoring
 #        benches/count.sh growth [--write]                          fails above a limit

@@ -8,7 +8,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 program=target/c/availability/failover
 rows=target/c/failover-rows
-page=benches/RESULTS.md
+page=benches/reports/failover.md
 
 # The sensor and the actuator take 2 % of a bus with 500 kbit/s.
 buses=(

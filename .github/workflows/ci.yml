@@ -23,7 +23,7 @@ jobs:
         with:
           # The check of compatibility builds nodes from the commits of the releases.
           fetch-depth: 0
-      # `.ci/setup` installs Lean, actionlint and Renode with it.
+      # `.ci/setup` installs Lean, actionlint, mdBook and Renode with it.
       - uses: mamba-org/setup-micromamba@v3
       - run: rustup default "$RUST"
       - run: .ci/run

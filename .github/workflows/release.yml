@@ -29,6 +29,7 @@ jobs:
           rustup component add rust-src
           rustup target add thumbv{6m,7m,8m.main}-none-eabi thumbv{7em,8m.main}-none-eabihf
           rustup target add riscv32im{c,ac}-unknown-none-elf wasm32v1-none x86_64-unknown-linux-musl
+          cargo install --locked mdbook@0.5.2
       - run: .ci/release packages files
       - uses: actions/upload-artifact@v7
         with:

@@ -1,4 +1,4 @@
-//! Runs whole nodes in one process, for `benches/count.sh`: with drivers and tasks, links in
+//! Runs whole nodes in one process, for `benches/count.sh`: with engine and tasks, links in
 //! memory, logs in RAM, clients on the leader, and an application.
 //!
 //! ```text
@@ -80,7 +80,7 @@ impl WholeNodes {
             let config = Config { snapshot_after: 512, ..Config::new(id, CLUSTER, voters) };
             let store = PagedLog::new(Box::leak(Box::default()), Owner { cluster: CLUSTER, node: id }, LAYOUT)?;
             let endpoint = network.endpoint(id).context("the network has no such node")?;
-            // The ring has the size of that in the cluster without drivers.
+            // The ring has the size of that in the cluster without the engine.
             let resources = Box::leak(Box::new(Resources::<Host, 32768, 1024, PEERS, FRAME, 64, SESSIONS>::new()));
             let started = block_on(quoring::new(config, store, endpoint, cluster.clock.clone(), resources));
             let (node, mut committed, runner) = started.map_err(|error| anyhow!("{error:?}"))?;

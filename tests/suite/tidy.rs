@@ -11,8 +11,8 @@ use std::path::Path;
 /// The widest comment, and the widest line of a text.
 const COLUMNS: usize = 100;
 
-/// The page with the measurements.
-const RESULTS: &str = "benches/RESULTS.md";
+/// The folder with the measurements.
+const REPORTS: &str = "benches/reports/";
 
 /// Reads a file, given its path from the root of the repository.
 fn read(name: &str) -> String {
@@ -62,11 +62,11 @@ fn number(word: &str) -> Option<f64> {
 /// Returns the figures that pages give in place: the page, the words around the figure, which `#`
 /// stands for, and the value that was measured.
 fn figures() -> Vec<(&'static str, &'static str, f64)> {
-    let results = read(RESULTS);
+    let results = String::from_iter(files(REPORTS).iter().map(|report| read(report)));
     let nth = |row: &str, at: usize| {
         let cells = results.lines().find_map(|line| line.strip_prefix(&format!("| {row} |")));
         let measured = cells.and_then(|cells| cells.split_whitespace().filter_map(number).nth(at));
-        measured.unwrap_or_else(|| panic!("{RESULTS} has no such figure in the row \"{row}\""))
+        measured.unwrap_or_else(|| panic!("{REPORTS} has no such figure in the row \"{row}\""))
     };
     let first = |row: &str| nth(row, 0);
     let kb = |row: &str| first(row) / 1000.0;
@@ -88,22 +88,26 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
     let chips = read("drivers/examples/chips/README.md");
     let doser = chips.lines().find(|line| line.starts_with("| [`stm32g0b1`]"));
     let doser = doser.and_then(|row| number(row.rsplit('|').nth(2)?.trim())).expect("its flash") / 1000.0;
-    vec![
-        ("README.md", "takes about # ms**", nth(idle, 3)),
-        ("README.md", "1,000: # ms)", nth(idle, 4)),
-        ("README.md", "bus needs # ms", nth("500 kbit/s, half full | C, separate bank", 3)),
+    let headlines = [
+        ("including the stack | # kB", small_ram),
+        ("core alone | # kB", kb("the core alone: all flash, on a Cortex-M0")),
+        ("flash: node on CAN | # kB", small),
+        ("tutorial's controller | # kB", doser),
+        ("pump controller | # kB", pump),
+        ("median | # ms", nth(idle, 3)),
+        ("1,000 | # ms", nth(idle, 4)),
+        ("leader | # |", leader),
+        ("follower | # |", follower),
+    ];
+    let summaries = ["README.md", "benches/RESULTS.md"];
+    let mut figures = Vec::from_iter(
+        summaries.into_iter().flat_map(|page| headlines.map(|(phrase, measured)| (page, phrase, measured))),
+    );
+    figures.extend([
+        ("README.md", "takes # ms at", nth("500 kbit/s, half full | C, separate bank", 3)),
+        ("README.md", "up to # times as many", first("Quoring's core ÷ the best other library")),
         ("drivers/guide/failover-time.md", "is about # ms**", nth(idle, 3)),
         ("drivers/guide/failover-time.md", "takes about # ms at", nth(idle, 6)),
-        ("README.md", "and network | # kB", kb("the core alone: all flash, on a Cortex-M0")),
-        ("README.md", "and medium | # kB", kb("with its own link: all flash, on a Cortex-M0")),
-        ("README.md", "its RAM | # kB", small),
-        ("README.md", "kB and # kB |", small_ram),
-        ("README.md", "with Embassy | # kB", doser),
-        ("README.md", "`pump` in C | # kB", pump),
-        ("README.md", "leader, follower | # and", leader),
-        ("README.md", "and # | | writes", follower),
-        ("README.md", "share one | # and", nth("64 clients: writes per second", 4)),
-        ("README.md", "and # | | bytes", nth("64 clients: writes per second", 5)),
         ("core/src/lib.rs", "about # kB of flash", kb("the core alone: all flash, on a Cortex-M3")),
         ("drivers/guide/crates-and-features.md", "about # kB of flash", kb("a small typed state: added flash")),
         ("drivers/guide/snapshots.md", "needs # kB of stack", kb("a typed state of 2 kB: deepest stack to restore")),
@@ -111,7 +115,7 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
         ("drivers/flash-log/STORE.md", "programs about # bytes", first("8 | 2,048 | 1")),
         ("drivers/guide/tuning.md", "adds about # kB of flash", controller - least("with")),
         ("drivers/guide/tuning.md", "its service # kB more", service - controller),
-        ("drivers/guide/tuning.md", "down to # kB of flash", least("without")),
+        ("drivers/guide/tuning.md", "shrinks to # kB of flash", least("without")),
         ("drivers/guide/tuning.md", "| a node | # |", least("with")),
         ("drivers/guide/tuning.md", "or # kB with a key", kb("with a key: deepest stack of `quoring_start`")),
         ("drivers/guide/tuning.md", "about # kB of RAM", kb("`quoring_memory`")),
@@ -122,22 +126,23 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
         ("drivers/guide/rust-in-a-main-loop.md", "about # kB of flash", small),
         ("drivers/guide/rust-in-a-main-loop.md", "and # kB of RAM", small_ram),
         ("drivers/guide/rust-in-a-main-loop.md", "has # kB left", kb("left of 128 KiB, beside a log of 12 KiB")),
-        ("drivers/guide/membership.md", "feature takes about # kB of flash", members - flash),
-        ("drivers/guide/membership.md", "program takes about # kB of flash", witness),
+        ("drivers/guide/membership.md", "adds about # kB of flash", members - flash),
+        ("drivers/guide/membership.md", "program needs about # kB of flash", witness),
         ("drivers/guide/membership.md", "CAN needs # kB of flash", first("a witness on CAN")),
         ("drivers/guide/membership.md", "and # kB of RAM", witness_ram),
         ("drivers/guide/timelines-and-flash-maps.md", "about # kB of flash", first("`recording`")),
         ("drivers/guide/timelines-and-flash-maps.md", "up to # bytes of the recorder", nth("`recording`", 1)),
         ("drivers/guide/security.md", "about # kB of flash", kb("with sealed links: all flash") - flash),
         ("drivers/guide/security.md", "and # kB of RAM", sealed_ram - ram),
-        ("drivers/guide/security.md", "needs # instructions", sealed_leader - leader),
+        ("drivers/guide/security.md", "leader # instructions", sealed_leader - leader),
         (
             "drivers/guide/time-and-timers.md",
             "about # kB of flash",
             kb("with versions and time stamps: all flash") - flash,
         ),
-        ("drivers/guide/tuning.md", "about # s from the kill", failover),
-    ]
+        ("drivers/guide/tuning.md", "about # s from killing", failover),
+    ]);
+    figures
 }
 
 /// Returns a text as one line, so that a phrase is found wherever the lines break.
@@ -152,7 +157,7 @@ fn numbers_in(text: &str, phrase: &str) -> Vec<f64> {
     starts.filter(|(start, _)| start.ends_with(before.trim_end())).filter_map(|(_, word)| number(word)).collect()
 }
 
-/// A reader gets each figure in place. Its home, with the method, is the page of results.
+/// Pages quote figures in place. Its home, with the method, is a benchmark report.
 #[test]
 fn a_figure_on_a_page_is_within_a_tenth_of_its_measurement() {
     let mut wrong = Vec::new();
@@ -170,8 +175,8 @@ fn a_figure_on_a_page_is_within_a_tenth_of_its_measurement() {
 #[test]
 fn each_size_and_count_of_instructions_on_a_page_is_compared_with_its_measurement() {
     let (figures, mut wrong) = (figures(), Vec::new());
-    let is_manual = |page: &str| page.ends_with(".md") && ![RESULTS, "CHANGELOG.md", "CONTRIBUTING.md"].contains(&page);
-    for (page, text) in texts().filter(|(page, _)| is_manual(page)) {
+    let is_exempt = |page: &str| page.starts_with(REPORTS) || ["CHANGELOG.md", "CONTRIBUTING.md"].contains(&page);
+    for (page, text) in texts().filter(|(page, _)| page.ends_with(".md") && !is_exempt(page)) {
         let text = one_line(&text);
         for unit in ["# kB of flash", "# kB of code", "# kB of RAM", "# instructions"] {
             let compared = figures.iter().filter(|(name, phrase, _)| *name == page && phrase.ends_with(unit)).count();

@@ -1,15 +1,16 @@
-//! The tables in `benches/RESULTS.md` that programs write. Each is between `<!-- name -->` and
-//! `<!-- /name -->`.
+//! The generated tables in `benches/reports`. Each is between `<!-- name -->` and `<!-- /name -->`.
 
 use std::fs;
+use std::path::PathBuf;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../RESULTS.md");
+const REPORTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../reports");
 
 /// Returns the rows of a table, without its head.
 pub fn read(name: &str) -> Result<Vec<Vec<String>>> {
-    rows(&fs::read_to_string(PAGE).context(PAGE)?, name)
+    let (_, page) = report_with(name)?;
+    rows(&page, name)
 }
 
 /// Returns the same from the text of a page, such as that of a release.
@@ -19,23 +20,35 @@ pub fn rows(page: &str, name: &str) -> Result<Vec<Vec<String>>> {
     Ok(table.lines().skip(2).map(cells).collect())
 }
 
+/// Returns the path and the text of the report that contains a table.
+fn report_with(name: &str) -> Result<(PathBuf, String)> {
+    for entry in fs::read_dir(REPORTS).context(REPORTS)? {
+        let path = entry?.path();
+        if let Some(page) = fs::read_to_string(&path).ok().filter(|page| split(page, name).is_ok()) {
+            return Ok((path, page));
+        }
+    }
+    bail!("no page in {REPORTS} has the table `{name}`")
+}
+
 /// Returns the text of a page before a table, the table, and the text after it.
 fn split(page: &str, name: &str) -> Result<[String; 3]> {
     let (begin, end) = (format!("<!-- {name} -->\n"), format!("<!-- /{name} -->"));
     let places = page.find(&begin).map(|at| at + begin.len()).zip(page.find(&end));
-    let (from, to) = places.with_context(|| format!("{PAGE} has no table `{name}`"))?;
+    let (from, to) = places.with_context(|| format!("the page has no table `{name}`"))?;
     Ok([&page[..from], &page[from..to], &page[to..]].map(String::from))
 }
 
 /// Prints a table, whose first row is the head. With `--write` on the command line, it also
-/// replaces that of the page.
+/// replaces the one in its report.
 pub fn publish(name: &str, rows: &[Vec<String>]) -> Result<()> {
     let mut lines: Vec<_> = rows.iter().map(|row| format!("| {} |\n", row.join(" | "))).collect();
     lines.insert(1, format!("|---|{}\n", "--:|".repeat(rows[0].len() - 1)));
     print!("{}", lines.concat());
     if std::env::args().any(|argument| argument == "--write") {
-        let [before, _, after] = split(&fs::read_to_string(PAGE).context(PAGE)?, name)?;
-        fs::write(PAGE, before + &lines.concat() + &after).context(PAGE)?;
+        let (path, page) = report_with(name)?;
+        let [before, _, after] = split(&page, name)?;
+        fs::write(&path, before + &lines.concat() + &after).with_context(|| path.display().to_string())?;
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Counts instructions and prints the tables of `benches/RESULTS.md`. It runs the programs
+//! Counts instructions and prints the tables of `benches/reports`. It runs the programs
 //! `instructions` and `whole-nodes` under callgrind; `benches/count.sh` builds and starts them.
 
 mod account;

@@ -11,7 +11,7 @@ use crate::link::Network;
 use crate::output::Output;
 use crate::{BOARDS, Setup};
 
-/// For how many election timeouts a driver is awaited.
+/// For how many election timeouts to wait for an active node.
 const PATIENCE: u64 = 200;
 
 /// The time of one poll of a node, without that of its medium.
@@ -44,7 +44,7 @@ impl Cluster {
             setup.chip.mount(board, setup.snapshot_pages(), Random::new(configs[board.number].seed));
             cluster.power_on(board)?;
         }
-        cluster.await_driver(|_| true)?;
+        cluster.await_active(|_| true)?;
         run_for(Duration(4 * timeout.0 + ms(200).0));
         Ok(cluster)
     }
@@ -75,11 +75,11 @@ impl Cluster {
     }
 
     /// Runs the boards until a wanted one drives the output, and returns its number.
-    pub(crate) fn await_driver(&self, is_wanted: impl Fn(&usize) -> bool) -> Result<usize> {
+    pub(crate) fn await_active(&self, is_wanted: impl Fn(&usize) -> bool) -> Result<usize> {
         let end = now() + Duration(PATIENCE * self.timeout.0);
         while now() < end {
-            if let Some(driver) = self.output.borrow().driver().filter(&is_wanted) {
-                return Ok(driver);
+            if let Some(active) = self.output.borrow().active().filter(&is_wanted) {
+                return Ok(active);
             }
             run_for(Duration(self.timeout.0 / 10));
         }

@@ -1,15 +1,14 @@
-//! Three plain nodes with the output lease in virtual time, and how long none drives the output.
+//! Measures the failover time of three polled nodes with the output lease, in virtual time.
 //!
-//! A [`Setup`] names the link, the chip of the log and the timeouts. `cluster.rs` starts such
-//! boards in the kit of the tests, `measure.rs` disturbs them, and `table.rs` has the rows of
-//! `benches/RESULTS.md`. `marginal.rs` has those for boards that are only half broken.
+//! A [`Setup`] names the link, the log's chip and the timeouts. `cluster.rs` starts such boards
+//! with the test kit, `measure.rs` injects faults, and `table.rs` builds the rows of
+//! `benches/reports/failover.md`.
 
 mod board;
 mod chip;
 mod cluster;
 mod ethernet;
 mod link;
-pub mod marginal;
 mod measure;
 mod output;
 mod setup;
@@ -17,7 +16,7 @@ pub mod table;
 
 pub use chip::Chip;
 pub use link::Link;
-pub use measure::{Calm, Incident, Times, calm, takeovers};
+pub use measure::{Calm, Incident, Times, calm, failover_times};
 pub use setup::Setup;
 
 const BOARDS: usize = 3;

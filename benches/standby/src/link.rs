@@ -115,13 +115,6 @@ impl Network {
         }
     }
 
-    /// Lets half of the frames that a board sends on CAN have an error.
-    pub(crate) fn damage_transceiver(self, board: usize) {
-        if let Self::Can(bus, _) = self {
-            bus.controller(board).bad_frames = 2;
-        }
-    }
-
     pub(crate) fn power_off(self, board: usize) {
         if let Self::Can(bus, _) = self {
             bus.wires().controllers[board] = None;

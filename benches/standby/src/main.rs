@@ -1,13 +1,11 @@
-//! Prints the table of links and media, one row with other settings, or the table of marginal
-//! boards.
+//! Prints the table of links and media, or one row with other settings.
 
 use std::ops::RangeInclusive;
 
 use anyhow::{Context, Result, bail};
-use quoring_standby::{Chip, Link, Setup, marginal, table};
+use quoring_standby::{Chip, Link, Setup, table};
 
 const USAGE: &str = "usage: standby [--write]
-       standby marginal [--write]
        standby LINK MEDIUM [NAME=NUMBER...]
 
 LINK    ethernet, can, can-fd or rs485
@@ -31,7 +29,6 @@ fn main() -> Result<()> {
                 rows.push(table::row(setup, table::RUNS, table::SECONDS).with_context(|| table::title(setup))?);
             }
         }
-        ["marginal"] | ["marginal", "--write"] => return publish_marginal(),
         ["--help"] => {
             println!("{USAGE}");
             return Ok(());
@@ -44,14 +41,6 @@ fn main() -> Result<()> {
         _ => bail!(USAGE),
     }
     quoring_results::publish(table::NAME, &rows)
-}
-
-fn publish_marginal() -> Result<()> {
-    let mut rows = vec![marginal::HEAD.map(String::from).to_vec()];
-    for scenario in marginal::SCENARIOS {
-        rows.push(scenario.row(marginal::RUNS)?);
-    }
-    quoring_results::publish(marginal::NAME, &rows)
 }
 
 fn row_with(mut setup: Setup, settings: &[&str]) -> Result<Vec<String>> {

@@ -1,4 +1,4 @@
-//! The two measurements: a run without any fault, and the change of the driver after an incident.
+//! The two measurements: a run without any fault, and the failover after an incident.
 
 use anyhow::{Context, Result};
 use quoring::{Duration, Instant};
@@ -34,7 +34,7 @@ pub struct Times {
 /// The outcome of a run without any fault.
 #[derive(Clone, Copy, Debug)]
 pub struct Calm {
-    /// How often the output lost its driver.
+    /// How often the output had a gap.
     pub drops: usize,
     /// The times from a command to its response.
     pub commands: Times,
@@ -48,33 +48,33 @@ pub struct Calm {
 /// The cluster does not work with these settings.
 pub fn calm(setup: Setup, time: Duration) -> Result<Calm> {
     let cluster = Cluster::start(setup, 1)?;
-    cluster.await_driver(|_| true)?;
+    cluster.await_active(|_| true)?;
     cluster.output.borrow_mut().gaps.clear();
     cluster.network.take_busy_time();
     cluster.latencies.take();
 
     run_for(time);
     let load = 100.0 * cluster.network.take_busy_time().0 as f64 / time.0 as f64;
-    cluster.await_driver(|_| true)?;
+    cluster.await_active(|_| true)?;
     let drops = cluster.output.borrow().gaps.len();
     Ok(Calm { drops, commands: Times::of(cluster.latencies.take())?, load })
 }
 
-/// Returns the times without a driver after an incident, each in a new cluster.
+/// Returns the output gaps after an incident, each in a new cluster.
 ///
 /// # Errors
 /// The cluster does not work with these settings.
-pub fn takeovers(setup: Setup, incident: Incident, runs: u64) -> Result<Times> {
-    let run = |seed| takeover(setup, incident, seed).with_context(|| format!("{incident:?} in run {seed}"));
+pub fn failover_times(setup: Setup, incident: Incident, runs: u64) -> Result<Times> {
+    let run = |seed| failover_time(setup, incident, seed).with_context(|| format!("{incident:?} in run {seed}"));
     Times::of((1..=runs).map(run).collect::<Result<_>>()?)
 }
 
-fn takeover(setup: Setup, incident: Incident, seed: u64) -> Result<Duration> {
+fn failover_time(setup: Setup, incident: Incident, seed: u64) -> Result<Duration> {
     let mut cluster = Cluster::start(setup, seed)?;
     // On flash, the incident comes at any time between two erases.
     let latest = if setup.chip.erase == Erase::Never { ms(300) } else { ms(6000) };
     run_for(Duration(cluster.random.below(latest.0 as usize) as u64));
-    let old = cluster.await_driver(|_| true)?;
+    let old = cluster.await_active(|_| true)?;
     let board = cluster.boards[old];
     cluster.output.borrow_mut().gaps.clear();
     let begin = now();
@@ -84,10 +84,10 @@ fn takeover(setup: Setup, incident: Incident, seed: u64) -> Result<Duration> {
         Incident::Unfit => board.set_fit_until(Instant(0)),
         Incident::Hang => board.kill(),
     }
-    cluster.await_driver(|new| *new != old)?;
+    cluster.await_active(|new| *new != old)?;
     let output = cluster.output.borrow();
     Ok(match incident {
-        Incident::Handover => output.time_without_driver(),
+        Incident::Handover => output.downtime(),
         // A board that hangs drives on for a while, but that does not count.
         Incident::PowerCut | Incident::Unfit | Incident::Hang => output.begin - begin,
     })

@@ -11,7 +11,7 @@ pub(crate) struct Output {
     pub(crate) begin: Instant,
     /// When its lease ends, or has ended.
     end: Instant,
-    /// The times without a driver between two leases.
+    /// The output gaps between two leases.
     pub(crate) gaps: Vec<Duration>,
 }
 
@@ -21,10 +21,10 @@ impl Output {
     /// # Panics
     /// Two boards drive at once.
     pub(crate) fn update(&mut self, board: usize, end: Instant) {
-        if self.driver() == Some(board) {
+        if self.active() == Some(board) {
             self.end = end.max(now());
         } else if now() < end {
-            assert_eq!(self.driver(), None, "board {board} drives the output, too");
+            assert_eq!(self.active(), None, "board {board} drives the output, too");
             self.gaps.push(now() - self.end);
             self.board = Some(board);
             self.begin = now();
@@ -32,17 +32,12 @@ impl Output {
         }
     }
 
-    /// Returns for how long the board has driven without a gap, if it drives.
-    pub(crate) fn has_driven(&self, board: usize) -> Option<Duration> {
-        (self.driver() == Some(board)).then(|| now() - self.begin)
-    }
-
     /// Returns the sum of the gaps, the present one included.
-    pub(crate) fn time_without_driver(&self) -> Duration {
+    pub(crate) fn downtime(&self) -> Duration {
         Duration(self.gaps.iter().map(|gap| gap.0).sum::<u64>() + (now() - self.end).0)
     }
 
-    pub(crate) fn driver(&self) -> Option<usize> {
+    pub(crate) fn active(&self) -> Option<usize> {
         self.board.filter(|_| now() < self.end)
     }
 }

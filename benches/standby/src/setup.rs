@@ -48,7 +48,7 @@ impl Setup {
         self.config(0).election_timeout
     }
 
-    /// Returns the longest time without a driver that `quoring bound` promises.
+    /// Returns the longest output gap that `quoring bound` promises.
     pub fn takeover_bound(&self) -> Duration {
         self.config(0).takeover_bound(self.link.round_trip(), self.chip.longest_write().max(self.stall()))
     }

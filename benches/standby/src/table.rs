@@ -3,9 +3,9 @@
 use anyhow::Result;
 use quoring::Duration;
 
-use crate::{Chip, Incident, Link, Setup, Times, calm, takeovers};
+use crate::{Chip, Incident, Link, Setup, Times, calm, failover_times};
 
-/// The name of the table in `benches/RESULTS.md`.
+/// The name of the table in `benches/reports/failover.md`.
 pub const NAME: &str = "standby";
 
 /// The titles of the columns.
@@ -50,11 +50,11 @@ pub fn row(setup: Setup, runs: u64, seconds: u64) -> Result<Vec<String>> {
     Ok(vec![
         title(setup),
         (setup.election_timeout().0 / 1000).to_string(),
-        both(takeovers(setup, Incident::PowerCut, runs)?),
+        both(failover_times(setup, Incident::PowerCut, runs)?),
         millis(setup.takeover_bound()),
-        both(takeovers(setup, Incident::Handover, runs)?),
-        both(takeovers(setup, Incident::Unfit, runs)?),
-        both(takeovers(setup, Incident::Hang, runs)?),
+        both(failover_times(setup, Incident::Handover, runs)?),
+        both(failover_times(setup, Incident::Unfit, runs)?),
+        both(failover_times(setup, Incident::Hang, runs)?),
         both(calm.commands),
         format!("{:.1}", calm.load),
         calm.drops.to_string(),

@@ -2,7 +2,7 @@
 
 use quoring::Duration;
 use quoring_kit::{STEADY, ms, short_or_full};
-use quoring_standby::{Chip, Incident, Link, Setup, calm, marginal, table, takeovers};
+use quoring_standby::{Chip, Incident, Link, Setup, calm, failover_times, table};
 
 /// Returns the setups with the timeout that `quoring bound` prints.
 fn shortest_timeouts() -> impl Iterator<Item = Setup> {
@@ -33,17 +33,6 @@ fn the_published_table_is_about_what_is_measured() {
 }
 
 #[test]
-fn a_board_drives_beside_marginal_ones_for_the_published_share_of_the_time() {
-    let published = quoring_results::read(marginal::NAME).unwrap();
-    assert_eq!(published.len(), marginal::SCENARIOS.len());
-    for (scenario, stated) in marginal::SCENARIOS.into_iter().zip(published) {
-        let found = scenario.row(short_or_full(1, marginal::RUNS)).unwrap();
-        let is_lower = |at: usize| quoring_results::number(&found[at]) < quoring_results::number(&stated[at]) - 0.1;
-        assert!(stated[0] == found[0] && !is_lower(1) && !is_lower(2), "{found:?} instead of {stated:?}");
-    }
-}
-
-#[test]
 fn the_output_never_drops_with_the_shortest_timeout() {
     const HOUR: Duration = ms(3_600_000);
     for setup in shortest_timeouts() {
@@ -69,7 +58,7 @@ fn the_output_never_drops_during_snapshots_of_several_pages() {
 #[test]
 fn another_board_drives_within_the_bound() {
     for setup in shortest_timeouts() {
-        let worst = takeovers(setup, Incident::PowerCut, short_or_full(5, table::RUNS)).unwrap().worst;
+        let worst = failover_times(setup, Incident::PowerCut, short_or_full(5, table::RUNS)).unwrap().worst;
         assert!(worst <= setup.takeover_bound(), "{worst:?} for {}", table::title(setup));
     }
 }
@@ -78,7 +67,7 @@ fn another_board_drives_within_the_bound() {
 #[test]
 fn the_bound_holds_in_many_runs_on_rs485() {
     let setup = Setup::new(Link::Rs485, Chip::FRAM);
-    let worst = takeovers(setup, Incident::PowerCut, short_or_full(50, 1000)).unwrap().worst;
+    let worst = failover_times(setup, Incident::PowerCut, short_or_full(50, 1000)).unwrap().worst;
     assert!(worst <= setup.takeover_bound(), "{worst:?}");
 }
 
@@ -86,7 +75,7 @@ fn the_bound_holds_in_many_runs_on_rs485() {
 #[test]
 fn short_timeouts_give_a_short_gap_on_can() {
     let setup = Setup { heartbeats: 5, ..Setup::new(Link::Can, Chip::FRAM).with_timeout(25) };
-    let worst = |incident| takeovers(setup, incident, table::RUNS).unwrap().worst;
+    let worst = |incident| failover_times(setup, incident, table::RUNS).unwrap().worst;
     assert!(worst(Incident::PowerCut) <= ms(50));
     assert!(worst(Incident::Handover) <= ms(22));
 }

@@ -5,7 +5,7 @@ use anyhow::Result;
 use crate::figures::{Mode, SizeTable, Unit};
 use crate::{Firmware, Image};
 
-const TABLE: SizeTable = SizeTable { page: "benches/RESULTS.md", unit: Unit::Bytes };
+const TABLE: SizeTable = SizeTable { page: "benches/reports/can-traffic.md", unit: Unit::Bytes };
 
 /// The rows, with the features of their images.
 const ROWS: [(&str, &str); 5] = [

@@ -18,7 +18,7 @@ fn the_transport_has_no_allocator_and_no_panic_for_any_input() -> Result<()> {
     Ok(())
 }
 
-/// Prints its table of `benches/RESULTS.md`, and fails if it is out of date.
+/// Prints its table in `benches/reports/can-traffic.md`, and fails if it is out of date.
 #[test]
 #[ignore = "needs six builds for a Cortex-M3"]
 fn the_sizes_are_those_of_the_guide() -> Result<()> {

@@ -16,7 +16,7 @@ folders = list(packages.glob("*/*"))
 assert len(folders) == 7, folders
 for package in folders:
     extras = ["bin/quoring", "bin/THIRD-PARTY", "quoring_controller.h", "quoring_stm32.h", "quoring_test.h"]
-    extras += ["battery.c", "c-on-stm32.md"]
+    extras += ["battery.c", "c-on-stm32.md", "c-on-stm32.html", "searchindex*.js"]
     for name in [*extras, "quoring.h", "quoring_serial.h", "quoring.c", "LICENSE-MIT", "LICENSE-APACHE", "THIRD-PARTY"]:
         assert list(package.rglob(name)), f"{package} has no {name}"
     assert (package / "README.md").read_text().count("\n## ") == 2, f"the README of {package} lacks a section"

@@ -11,7 +11,7 @@ pub fn publish(head: &str, factor: f64, rows: impl IntoIterator<Item = (&'static
     let line = "|--:".repeat(head.matches('|').count() - 2);
     let rows = rows.into_iter().map(|(name, cells)| format!("| {name} | {} |\n", cells.join(" | ")));
     let table = format!("{head}\n|---{line}|\n{}", String::from_iter(rows));
-    assert_figures_published(include_str!("../../../benches/RESULTS.md"), &table, factor);
+    assert_figures_published(include_str!("../../../benches/reports/can-traffic.md"), &table, factor);
 }
 
 pub const RATES: [(&str, Setup); 4] = [

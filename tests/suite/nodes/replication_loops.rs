@@ -69,7 +69,7 @@ fn entries_for_two_followers_are_sent_once() {
     let names = ["`Replicator::run`", "the loop of the example"];
     let names = ["", ", with losses"].into_iter().flat_map(|losses| names.map(|name| format!("{name}{losses}")));
     let rows = names.zip([plain, lossy].concat()).map(|(name, sent)| format!("| {name} | {} | {} |\n", sent.0, sent.1));
-    assert_figures_published(include_str!("../../../benches/RESULTS.md"), &String::from_iter(rows), STEADY);
+    assert_figures_published(include_str!("../../../benches/reports/multicast.md"), &String::from_iter(rows), STEADY);
 }
 
 /// Runs a replicator, but drops calls of `next` after different numbers of polls.

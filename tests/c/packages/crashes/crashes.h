@@ -6,7 +6,7 @@
 #include <stdbool.h>
 
 extern bool is_output_on;
-extern bool recorder_mends_faults;
+extern bool recorder_fixes_faults;
 extern bool has_recorder;
 
 /* The recorder calls this first. */

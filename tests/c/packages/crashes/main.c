@@ -11,7 +11,7 @@
 enum { HALTED = 7 };
 
 bool is_output_on;
-bool recorder_mends_faults;
+bool recorder_fixes_faults;
 bool has_recorder;
 static int records;
 
@@ -41,9 +41,9 @@ static void the_output_is_off_before_recorder_and_sdk_run(void (*crash)(void))
     assert(wait(&status) > 0 && WIFEXITED(status) && WEXITSTATUS(status) == HALTED);
 }
 
-static void the_output_works_again_after_a_fault_that_the_recorder_has_mended(void)
+static void the_output_works_again_after_a_fault_that_the_recorder_has_fixed(void)
 {
-    recorder_mends_faults = true;
+    recorder_fixes_faults = true;
     drive();
     crashes[0]();
     drive();
@@ -60,5 +60,5 @@ int main(int count, char **words)
         the_output_is_off_before_recorder_and_sdk_run(*crash);
     }
     if (strcmp(words[1], "renamed") != 0) return 0;
-    the_output_works_again_after_a_fault_that_the_recorder_has_mended();
+    the_output_works_again_after_a_fault_that_the_recorder_has_fixed();
 }

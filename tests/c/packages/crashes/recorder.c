@@ -20,7 +20,7 @@ void __wrap_xt_unhandled_exception(void *frame)
 {
     record();
     drive();
-    if (!recorder_mends_faults) __real_xt_unhandled_exception(frame);
+    if (!recorder_fixes_faults) __real_xt_unhandled_exception(frame);
 }
 
 void __wrap_panicHandler(void *frame)
@@ -53,7 +53,7 @@ void __real_sys_poweroff(void);
 void __wrap_z_fatal_error(unsigned int reason, const void *registers)
 {
     record();
-    if (!recorder_mends_faults) __real_z_fatal_error(reason, registers);
+    if (!recorder_fixes_faults) __real_z_fatal_error(reason, registers);
 }
 
 void __wrap_sys_reboot(int type)

@@ -76,7 +76,7 @@ impl Setup {
     /// Checks a number of frames against a row of the published table.
     #[track_caller]
     fn assert_promised(self, row: &str, frames: u64) {
-        let mut lines = include_str!("../../../../../benches/RESULTS.md").lines();
+        let mut lines = include_str!("../../../../../benches/reports/can-traffic.md").lines();
         let cells = lines.find_map(|line| line.strip_prefix(&format!("| {row} |"))).unwrap();
         let promised = cells.split('|').nth(if self.is_fd { 3 } else { 1 }).unwrap().trim().parse().unwrap();
         assert!((1..=promised).contains(&frames), "{row}: {frames} frames instead of {promised} with {self:?}");

@@ -28,7 +28,7 @@ const BELOW_LOG_OF_PUMP: u64 = 232 * KIB;
 
 const C_EXAMPLES: &str = "drivers/c/examples";
 
-const TABLE: SizeTable = SizeTable { page: "benches/RESULTS.md", unit: Unit::Bytes };
+const TABLE: SizeTable = SizeTable { page: "benches/reports/footprint.md", unit: Unit::Bytes };
 
 struct Program {
     name: &'static str,
@@ -141,10 +141,10 @@ impl Program {
     fn measure(&self, mode: Mode) -> Result<()> {
         let flash = (self.link)()?;
         let published = TABLE.publish(self.name, &[self.space, self.headroom, flash], mode);
-        self.check_room(flash).and(published)
+        self.check_headroom(flash).and(published)
     }
 
-    fn check_room(&self, flash: u64) -> Result<()> {
+    fn check_headroom(&self, flash: u64) -> Result<()> {
         let excess = (flash + self.headroom).saturating_sub(self.space);
         ensure!(excess == 0, "it must leave {} bytes free, and is {excess} bytes too large for that", self.headroom);
         Ok(())
@@ -208,8 +208,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_byte_of_the_room_is_an_error() {
+    fn one_byte_of_the_headroom_is_an_error() {
         let program = Program { space: 1000, headroom: 100, ..PROGRAMS[0] };
-        assert_eq!([1, 900, 901, 2000].map(|flash| program.check_room(flash).is_ok()), [true, true, false, false]);
+        assert_eq!([1, 900, 901, 2000].map(|flash| program.check_headroom(flash).is_ok()), [true, true, false, false]);
     }
 }

@@ -17,12 +17,15 @@ pub(crate) const RELEASE_0_1_4: &str = "599600a8419a75a7e350a09705bd8ebb83eafa27
 pub(crate) const LAST_VERSION: &str = "0.1.4";
 const LAST_RELEASE: &str = RELEASE_0_1_4;
 
+/// The page with its tables. After 0.1.4, that is `benches/reports/footprint.md`.
+const LAST_REPORT: &str = "benches/RESULTS.md";
+
 /// The tables that the last release lacks.
 const NEW_TABLES: [&str; 1] = ["budget typed"];
 
 /// Returns the rows of a table in the results of the last release; none if the table is newer.
 pub(crate) fn last_table(name: &str) -> Result<Vec<Vec<String>>> {
-    let page = fs::read_to_string(extract(LAST_RELEASE, "benches/RESULTS.md")?)?;
+    let page = fs::read_to_string(extract(LAST_RELEASE, LAST_REPORT)?)?;
     if NEW_TABLES.contains(&name) { Ok(Vec::new()) } else { quoring_results::rows(&page, name) }
 }
 

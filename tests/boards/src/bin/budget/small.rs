@@ -1,4 +1,4 @@
-//! The costs of a plain node on CAN in a chip with 128 KiB, and of two smaller choices.
+//! The costs of a polled node on CAN in a chip with 128 KiB, and of two smaller choices.
 
 use anyhow::Result;
 use quoring_boards::{Firmware, Image, Part, SmallBoard, SmallCluster};

@@ -1,4 +1,4 @@
-//! The table in `benches/RESULTS.md`, and its comparison with a measurement.
+//! A table in `benches/reports/footprint.md`, and its comparison with a measurement.
 
 use quoring_results::{TOLERANCE, figure, is_near, number, row};
 
@@ -69,14 +69,14 @@ pub(crate) fn check(rows: &[Row], table: &[Vec<String>], extent: Extent) -> Resu
     for Row { name, value, is_remainder } in rows {
         faults.push(match stated.remove(name) {
             Some(old) if !is_remainder && !is_near(*value, old) => {
-                format!("{name}: {value} is more than {TOLERANCE} % off the {old} in RESULTS.md")
+                format!("{name}: {value} is more than {TOLERANCE} % off the {old} in the report")
             }
             Some(_) => continue,
-            None => format!("{name}: not in RESULTS.md"),
+            None => format!("{name}: not in the report"),
         });
     }
-    faults.extend(stated.keys().filter(|_| extent == Extent::All).map(|name| format!("{name}: in RESULTS.md only")));
-    let advice = "Renew the figures with `budget --write`, and give the reason in the commit message.";
+    faults.extend(stated.keys().filter(|_| extent == Extent::All).map(|name| format!("{name}: in the report only")));
+    let advice = "Update the figures with `budget --write`, and give the reason in the commit message.";
     ensure!(faults.is_empty(), "{}\n{advice}", faults.join("\n"));
     Ok(())
 }
