@@ -200,7 +200,7 @@ impl Config {
         self.hold_generations();
     }
 
-    /// Prevents the cluster from using generations, so that firmware with Quoring 0.1.0 or 0.1.1
+    /// Blocks the cluster's first new generation, so that firmware with Quoring 0.1.0 or 0.1.1
     /// can be installed again. Call it on all boards, because any one may be replaced.
     ///
     /// **Meanwhile, a board that was replaced can lose commands if it comes back with its log.**

@@ -49,7 +49,7 @@
 //! # Choosing the next active node
 //! 1. A healthy (*fit*) active node stays active while its lease is extended, unless the program
 //!    requests a handover.
-//! 2. Only losing the output demotes a node. A leader gets a *penalty* when its lease or its
+//! 2. Only losing the output counts against a node. A leader gets a *penalty* when its lease or its
 //!    fitness deadline expires, which is called a *lapse*: `note_lapse`.
 //! 3. A leader that has just lost the output offers it to a *ready* node: one that has just
 //!    responded, is fit, and has applied its log: `offer_output`.

@@ -86,7 +86,7 @@ pub use self::timer::{Tim2, Tim2State};
 /// - **The panic handler must reset the chip**, which also empties the CAN controller. If it spins
 ///   with interrupts off, a waiting frame can leave late, until the watchdog fires. `panic-reset`
 ///   is suitable, and so is `panic-probe`, which ends in a hard fault.
-/// - Brown-out reset is enabled in the option bytes.
+/// - You must enable the brown-out reset in the option bytes.
 /// - No other interrupt or critical section delays the TIM2 interrupt for more than 1 ms, and the
 ///   chip does not enter Stop mode.
 ///

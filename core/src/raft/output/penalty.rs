@@ -5,7 +5,8 @@
 //! which it reports to its leader. Link errors are not lapses, because another board may cause all
 //! of them.
 //!
-//! A penalty never triggers a failover. It only changes the order of successors and candidates.
+//! A penalty never triggers a failover or a handover. It only changes the order of successors and
+//! candidates.
 
 use crate::base::capabilities::Capabilities;
 use crate::base::types::Instant;
