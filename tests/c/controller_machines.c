@@ -472,7 +472,7 @@ static void each_mistake_is_named(void)
 {
     SAYS(failure_of(WRONG_JUMPER), "`boot` has changed `id` of board 1 to 2");
     SAYS(failure_of(CLEARS_CONFIG), "`boot` has changed `id` of board 1 to 0");
-    SAYS(failure_of(FEWER_NODES), "`boot` has set `nodes` to 2, but the rig has 3");
+    SAYS(failure_of(FEWER_NODES), "`boot` has set `nodes` to 2, but the simulator has 3");
     SAYS(failure_of(NO_PERIOD), "board 0 does not start: an output needs `period_us`");
     SAYS(failure_of(UNNAMED_INPUT), "all boards share an input");
     SAYS(failure_of(UNNAMED_COMMAND), "all boards share a command");

@@ -188,7 +188,7 @@ enum { WATCHED_OUTPUTS = 8 };
 /* The pin, or the frames with one identifier that end with the lease. */
 typedef struct {
     uint64_t key;
-    uint64_t seen_at; /* in `applies` of the holder */
+    uint64_t seen_at; /* in the active node's `applies` */
     uint32_t token, sum;
     bool is_steady; /* it was the same the time before */
 } output_notes_t;

@@ -72,7 +72,7 @@ static void check_place(const board_t *board)
         qrig_fail(board->rig, "`boot` has changed `id` of board %u to %u. It must not change `id`, which the "
                   "simulator sets in the place of the jumpers.", board->id, config->id);
     } else if (config->nodes <= board->id && !board->rig->config.goes_on_after_halt) {
-        qrig_fail(board->rig, "board %u does not start: `boot` has set `nodes` to %u, but the rig has %u `nodes`.",
+        qrig_fail(board->rig, "board %u does not start: `boot` has set `nodes` to %u, but the simulator has %u `nodes`.",
                   board->id, config->nodes, board->rig->config.nodes);
     }
 }

@@ -15,7 +15,7 @@ enum { LONGEST_FIELD = 8, NAMES_BYTES = 160 };
 
 struct byte_notes {
     bool is_changed_by_apply, is_changed_elsewhere;
-    uint64_t changed_at;             /* in `applies` of the holder */
+    uint64_t changed_at;             /* in the active node's `applies` */
     int evidence[WATCHED_OUTPUTS];   /* its changes that an output has followed, less the others */
 };
 

@@ -54,7 +54,7 @@ pub async fn check_transport<T: Transport>(ends: [(NodeId, T); 2], limit: usize,
     // Rule 4: the other end does not receive.
     for number in 0..MESSAGES {
         let sent = within(a.send(*second, &content(0, number, limit)), TIMEOUT, clock).await;
-        assert!(sent.is_some(), "rule 4: `send` waits for ever for a peer that does not receive");
+        assert!(sent.is_some(), "rule 4: `send` waits forever for a peer that does not receive");
     }
 }
 

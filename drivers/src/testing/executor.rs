@@ -175,7 +175,7 @@ impl Executor {
                 }
             }
             polls += 1;
-            assert!(polls < POLLS_PER_MOMENT, "tasks wake each other for ever");
+            assert!(polls < POLLS_PER_MOMENT, "tasks wake each other forever");
             self.0.checks.borrow().iter().for_each(|check| check());
         }
     }

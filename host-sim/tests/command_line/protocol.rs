@@ -121,7 +121,8 @@ fn each_example_is_what_a_node_replies() {
 
     let version = cluster.ask(0, "version").replace("ok ", "");
     assert!(PAGE.contains(&format!("This page describes version {version},")));
-    let row = include_str!("../../../drivers/guide/formats.md").lines().find(|row| row.contains("(formats/protocol.md) |"));
+    let row =
+        include_str!("../../../drivers/guide/formats.md").lines().find(|row| row.contains("(formats/protocol.md) |"));
     assert!(row.unwrap().contains(&format!(" and {version} |")), "{row:?}");
 }
 

@@ -54,7 +54,7 @@ FINDING = re.compile(r"^\d+\. (.*)\n +From ([\d.]+) s.*?[^\d]\. ((?:.|\n )*?)\."
 
 # The last rows of the table.
 TOTALS = ["all", "all, but only the faults that cost the output", "no wrong blame"]
-GAPS = ["gaps after one loss of power", "gaps of unfit boards", "other gaps"]
+GAPS = ["gaps after one power loss", "gaps of unfit boards", "other gaps"]
 
 
 @dataclass(frozen=True)

@@ -123,7 +123,7 @@ impl TestApplication {
     pub(crate) fn round<const T: usize>(&'static self, node: Member<T>) -> Round {
         let mut state = PlainState { application: self, last: LogIndex::ZERO, is_half_replaced: false };
         Box::new(move || {
-            assert!(self.stop.get().is_none() && !self.declines.get(), "the application of a plain node cannot wait");
+            assert!(self.stop.get().is_none() && !self.declines.get(), "the application of a polled node cannot wait");
             let before = state.last;
             let polled = node.main_loop().poll(&mut state);
             let status = node.status();

@@ -164,7 +164,7 @@ impl<const T: usize> Slot<T> {
         let interrupt = self.processor.interrupt();
         let link = self.plain_link.take().unwrap_or_else(|| leak(Polled { transport, interrupt }));
         let clock = self.clock.borrow().clone();
-        let start = self.plain_memory.get().expect("memory that a plain node can have");
+        let start = self.plain_memory.get().expect("memory that a polled node can have");
         let main_loop = MainLoop::new(start(config, self.store.clone(), link, clock.clone())?, &self.processor);
         self.node.set(Some(Started::Plain(main_loop)));
         let round = match (self.plain_program.get(), self.program.get()) {

@@ -89,7 +89,7 @@ static void test_the_pumps(void)
     uint8_t first = quoring_rig_driver(rig);
     quoring_rig_hang(rig, first, true);
     run(5 * SECOND);
-    expect(machine.running && machine.starts == starts, "the pump runs on when the holder hangs");
+    expect(machine.running && machine.starts == starts, "the pump runs on when the active node hangs");
     power(first, true);
     run(5 * SECOND);
 

@@ -1,4 +1,4 @@
-//! A dosing pump. A tool starts a dose, and the pump runs for that time, also across a failover.
+//! A dosing pump. It runs for the time that a service tool requests, even across a failover.
 #![no_std]
 
 use quoring::controller::{CanConfig, CommandInput, Cycle, Input, Output, Settings};
