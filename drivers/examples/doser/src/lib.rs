@@ -23,7 +23,7 @@ impl TypedState for Doser {
     type Reply = ();
 
     fn apply_with_context(&mut self, command: Command, context: CommandContext) {
-        // `time()` fails for under a second after commissioning. A dose is then ignored.
+        // In the first second of a new cluster, `time()` can fail, and the dose is ignored.
         self.until = match (command, context.time()) {
             (Command::Dose { seconds: seconds @ 1.. }, Ok(now)) => Some(now + Duration::from_secs(seconds.into())),
             _ => None,

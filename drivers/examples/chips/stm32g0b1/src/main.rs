@@ -13,7 +13,7 @@ async fn main(_spawner: embassy_executor::Spawner) {
         can: FDCAN1 { rx: PA11, tx: PA12 },
         output: PA1,         // to the valve, with a pull-down resistor
         id_pins: [PA4, PA5], // ground PA4 on board 1, and PA5 on board 2
-        begin: PA0,          // both buttons connect to ground
+        begin: PA0,          // the technician's buttons BEGIN and ERASE, active low
         erase: PA6,
         log: 0x0803_A000..0x0804_0000, // as in memory.x
         watchdog: 1000 ms,
