@@ -63,7 +63,10 @@ impl NodeTiming {
         let for_link = config.needed_timeout(self.round_trip, stall);
         // One interval lies between two renewals, and the lease is one shorter than the timeout.
         let for_cycle = self.cycle.0.saturating_add(config.heartbeat_interval.times(2).0);
-        let needed = Duration(for_link.0.max(for_cycle).saturating_add(self.release.0));
+        // A CAN link prioritizes a renewal only after an eighth of the timeout. That delay grows
+        // with the timeout, so the release time counts a quarter more.
+        let for_release = self.release.0.saturating_add(self.release.0 / 4);
+        let needed = Duration(for_link.0.max(for_cycle).saturating_add(for_release));
         // A leader waits only so long for a store that erases.
         if write > Config::LONGEST_ERASE { needed.max(write) } else { needed }
     }

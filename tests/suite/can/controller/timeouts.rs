@@ -65,10 +65,22 @@ fn whatever_can_delay_the_lease_lengthens_the_timeout() {
     {
         assert!(timeout(slower, SEPARATE_BANK) > least, "{slower:?}");
     }
-    assert!(timeout(base.with_release(ms(100)), SEPARATE_BANK).0 >= least.0 + ms(99).0);
     assert!(timeout(shortest(3, FD_BUS), FlashTiming { write: ms(1), ..SEPARATE_BANK }) >= ms(50), "a slow `control`");
     assert_eq!(timeout(base.with_snapshot_pages(4), SEPARATE_BANK), least);
     assert_eq!(timeout(base.with_election_timeout(ms(777)), SEPARATE_BANK), ms(777));
+}
+
+#[test]
+fn a_release_time_does_not_shorten_the_time_that_an_overdue_renewal_has() {
+    let margin = |release| {
+        let timeout = timeout(shortest(3, FAST_BUS).with_release(release), SEPARATE_BANK).0;
+        // The lease is a heartbeat shorter than the timeout, and a renewal is overdue after another
+        // heartbeat and an eighth of the timeout.
+        timeout - release.0 - 2 * (timeout / 10) - timeout / 8
+    };
+    for release in [5, 20, 100, 1000].map(ms) {
+        assert!(margin(release) + ms(1).0 >= margin(Duration::ZERO), "{release:?}");
+    }
 }
 
 #[test]
