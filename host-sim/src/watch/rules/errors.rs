@@ -89,10 +89,13 @@ impl BusErrors {
             return;
         }
         // A node that gets no frame through any more has fallen silent when the errors began, while
-        // others are still heard.
+        // others are still heard. Both may have happened before the log begins.
         let silent_since = |node: &NodeId| attendance.nodes[*node].silent_since();
-        let has_vanished =
-            |it: &NodeId| attendance.nodes[*it].is_silent && silent_since(it).abs_diff(first) < journal.timeout;
+        let has_vanished = |node: &NodeId| {
+            let presence = &attendance.nodes[*node];
+            let times = [presence.silent_since(), presence.last_frame.unwrap_or(journal.start)];
+            presence.is_silent && times.iter().any(|time| time.abs_diff(first) < journal.timeout)
+        };
         let bus_works = attendance.known.iter().any(|node| !journal.has_passed(1, silent_since(&node)));
         let is_dense = f64::from(self.errors.count) > self.nodes.0.iter().map(|node| node.frames).sum();
         let is_lasting = bus_works && is_dense && journal.has_passed(NORMAL, first);

@@ -96,6 +96,10 @@ impl Leadership {
             }
             Gist::Response { matched, .. } => {
                 self.has_chunk[sender] &= matched.is_none();
+                // The sender follows, so its last request is outdated, or was a wrong guess.
+                if self.leader() != Some(sender) {
+                    self.requests[sender][receiver] = None;
+                }
                 return self.hear_response(heard, receiver, self.requests[receiver][sender]?, attendance, journal);
             }
             Gist::Witness { has_voted } if has_voted || self.leader() == Some(receiver) => {

@@ -363,6 +363,17 @@ fn faults_are_named_without_bit_rate_timeout_and_error_frames() {
 }
 
 #[test]
+fn a_broken_transmitter_is_named_if_the_log_begins_during_the_failover() {
+    let mut workshop = Workshop::new(CLASSIC, 11);
+    for _ in 0..6 {
+        let case = workshop.case(Fault::BrokenTransmitter);
+        for start in (1..8).map(|percent| case.log.len() * percent / 100) {
+            assert_eq!(case.complaint(&case.log[start..], &CLASSIC.options()), None);
+        }
+    }
+}
+
+#[test]
 fn faults_are_named_if_the_log_begins_anywhere() {
     assert_named(CLASSIC, 8, |case, random| {
         let start = if case.fault == Fault::Resets { 0 } else { random.below(case.log.len() / 3) };

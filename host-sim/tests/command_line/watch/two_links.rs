@@ -222,6 +222,24 @@ fn each_handover_is_told_once_although_one_bus_is_behind() {
 }
 
 #[test]
+fn the_successor_is_recognized_although_the_faster_bus_lacks_its_first_entry() {
+    let machine = running(WITH_TAGS, 55);
+    for _ in 0..6 {
+        machine.run(3);
+        let [leader, successor, third] = machine.nodes.roles();
+        leader.hand_over(successor);
+        machine.run(3);
+        // The entry takes about ten frames for each follower, and both copies lose one.
+        let (appends, mut frames) = (format!("{} 41{}#", NAMES[1], successor.number), 0..);
+        let is_kept = |line: &&str| !line.contains(&appends) || !matches!(frames.next(), Some(5 | 16));
+        let log = String::from_iter(machine.take_log().split_inclusive('\n').filter(is_kept));
+        let output = watch(log, &machine.options()).output;
+        contains(&output, &format!("hands over to node {}.", successor.number));
+        assert!(!output.contains(&format!("Node {} leads", third.number)), "{output}");
+    }
+}
+
+#[test]
 fn a_fault_of_a_whole_board_or_machine_names_no_link() {
     for products in [ALIKE, UNLIKE] {
         let cases = [(1, "Node 0 was silent, and has restarted."), (NODES, "The whole cluster was silent.")];
