@@ -8,7 +8,6 @@
 #define LOST_FRAME_AT_HANDOVER "the last command before a planned handover loses a frame"
 
 static const expected_failure_t EXPECTED_FAILURES[] = {
-    {573, 'C', DEAF_LEADER},
     {592, 'B', LOST_FRAME_AT_HANDOVER},
     {754, 'B', DEAF_LEADER},
     {807, 'C', DEAF_LEADER},
