@@ -158,7 +158,7 @@ fn numbers_in(text: &str, phrase: &str) -> Vec<f64> {
     starts.filter(|(start, _)| start.ends_with(before.trim_end())).filter_map(|(_, word)| number(word)).collect()
 }
 
-/// Pages quote figures in place. Its home, with the method, is a benchmark report.
+/// Pages quote figures in place. Each figure has its home, with its method, in a benchmark report.
 #[test]
 fn a_figure_on_a_page_is_within_a_tenth_of_its_measurement() {
     let mut wrong = Vec::new();

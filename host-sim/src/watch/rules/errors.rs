@@ -135,7 +135,8 @@ impl BusErrors {
         }
         // The frames of a bad receiver may follow one error by chance, but hardly two. With two
         // links, responses overtake repeats, so the counts after one error must differ, too.
-        let (fewest, has_one_link) = (nodes[1].1, journal.two_links.is_none());
+        let fewest = nodes[1].1;
+        let has_one_link = journal.two_links.is_none();
         let differs = fewest.share() > CONTRAST * least.share() && fewest.exceeds(CONTRAST, least);
         let are_alike = most.sure_share() < CLOSE * fewest.sure_share() && most.share() < SHARE_OF_RECEIVER;
         let is_spared = differs || has_one_link && fewest.exceeds(CLOSE * CONTRAST, least);

@@ -230,7 +230,8 @@ fn the_successor_is_recognized_although_the_faster_bus_lacks_its_first_entry() {
         leader.hand_over(successor);
         machine.run(3);
         // The entry takes about ten frames for each follower, and both copies lose one.
-        let (appends, mut frames) = (format!("{} 41{}#", NAMES[1], successor.number), 0..);
+        let appends = format!("{} 41{}#", NAMES[1], successor.number);
+        let mut frames = 0..;
         let is_kept = |line: &&str| !line.contains(&appends) || !matches!(frames.next(), Some(5 | 16));
         let log = String::from_iter(machine.take_log().split_inclusive('\n').filter(is_kept));
         let output = watch(log, &machine.options()).output;

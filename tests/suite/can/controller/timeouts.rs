@@ -65,6 +65,7 @@ fn whatever_can_delay_the_lease_lengthens_the_timeout() {
     {
         assert!(timeout(slower, SEPARATE_BANK) > least, "{slower:?}");
     }
+    assert!(timeout(base.with_release(ms(100)), SEPARATE_BANK).0 >= least.0 + ms(99).0);
     assert!(timeout(shortest(3, FD_BUS), FlashTiming { write: ms(1), ..SEPARATE_BANK }) >= ms(50), "a slow `control`");
     assert_eq!(timeout(base.with_snapshot_pages(4), SEPARATE_BANK), least);
     assert_eq!(timeout(base.with_election_timeout(ms(777)), SEPARATE_BANK), ms(777));
