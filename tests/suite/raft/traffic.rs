@@ -95,6 +95,19 @@ fn a_lease_costs_at_most_one_round_in_each_heartbeat_interval() {
     assert_eq!(cluster.count("leadership-confirmed 1>0"), cluster.count("confirm-leadership 0>1"));
 }
 
+/// On a slow link, such requests would delay the first commit, and with it the failover.
+#[test]
+fn a_new_leader_requests_no_lease_before_its_first_commit() {
+    let mut cluster = Cluster::started(Settings { lease_drift: Some(0), ..THREE });
+    while cluster.leader().is_none() {
+        cluster.run_losing(10, |message| message.is("append-ok"));
+    }
+    cluster.run_losing(300, |message| message.is("append-ok"));
+    assert_eq!(cluster.count("confirm-leadership"), 0);
+    cluster.run(1000);
+    assert!(cluster.running().any(|node| node.lease_end() > cluster.now), "{cluster}");
+}
+
 #[test]
 fn a_recovering_node_repeats_its_request_at_most_once_in_each_heartbeat_interval() {
     let mut cluster = settled(THREE);
