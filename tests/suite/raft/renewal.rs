@@ -59,6 +59,23 @@ fn a_standby_that_dies_in_the_renewal_costs_no_gap() {
     }
 }
 
+/// A forwarder reports its capabilities, but no promise. That must not pass for a short promise.
+#[test]
+fn the_witness_is_asked_in_time_if_the_store_of_a_forwarding_standby_hangs_after_a_renewal() {
+    let mut cluster = driven(PAIR);
+    // The first request after a start needs a write.
+    cluster.play("crash 1; run 3000; start 1; run 500; read 1");
+    while cluster[0].is_leader() {
+        cluster.play("run 1 losing 1>0 vote-granted");
+    }
+    let end = cluster[0].lease_end();
+    cluster.play("run 100 losing append; hold disk 1; run 100; open-forwarder 1");
+    while cluster[0].lease_end() == end {
+        cluster.run(1);
+    }
+    assert!(end - cluster.now >= ms(450), "{:?}", end - cluster.now);
+}
+
 #[test]
 fn a_leader_does_not_risk_an_election_while_the_standby_responds_only_now_and_then() {
     let mut cluster = driven(PAIR);
@@ -66,6 +83,17 @@ fn a_leader_does_not_risk_an_election_while_the_standby_responds_only_now_and_th
     let term = cluster[0].status().term;
     (0..20).for_each(|_| cluster.play("run 600; run 200 losing 1>0"));
     assert_eq!(cluster[0].status().term, term);
+}
+
+#[test]
+fn the_witness_gives_the_first_lease_if_the_standby_acknowledges_entries_but_confirms_no_round() {
+    let mut cluster = driven(PAIR);
+    cluster.play("transfer 0 to 1");
+    while !cluster[1].is_leader() {
+        cluster.play("run 1 losing 1>0 confirm-leadership");
+    }
+    cluster.play("run 1000 losing 1>0 confirm-leadership");
+    assert_eq!(active_node(&cluster), Some(1));
 }
 
 #[test]

@@ -148,7 +148,15 @@ impl Raft<'_> {
         // If this node's own store hangs, the vote would not help, but would block a failover.
         without_commit.times(2) >= self.config.election_timeout && self.state.durable > self.committed()
             || self.is_lease_late()
+            || self.is_round_late()
             || !self.has_quorum_without_witness(&|peer| peer.mode != ReplicationMode::Snapshot)
+    }
+
+    /// Returns whether a round has lacked its quorum for half an election timeout. A node with a
+    /// lossy link may acknowledge entries and still miss every round, so there is no first lease.
+    fn is_round_late(&self) -> bool {
+        let rounds = &self.state.read_rounds;
+        rounds.is_in_progress() && rounds.age(self.now).times(2) >= self.config.election_timeout
     }
 
     /// Returns whether enough nodes are back to elect this leader without the witness.

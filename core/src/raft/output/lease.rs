@@ -88,10 +88,11 @@ impl Raft<'_> {
     }
 
     /// Returns whether the lease is late: a third of the time from the due extension to its end has
-    /// passed. It is never late for lack of promises.
+    /// passed. It is never late for lack of promises, but those of a renewed term are yet to come.
     pub(crate) fn is_lease_late(&self) -> bool {
-        let end = self.state.output.lease.end;
-        let length = self.lease_length().filter(|_| end > Instant(0) && self.voters_without_promise().is_empty());
+        let Lease { end, is_carried_over, .. } = self.state.output.lease;
+        let has_promises = is_carried_over || self.voters_without_promise().is_empty();
+        let length = self.lease_length().filter(|_| end > Instant(0) && has_promises);
         let reserve = length.map(|length| Duration(length.0.saturating_sub(self.config.heartbeat_interval.0)));
         reserve.is_some_and(|reserve| (end - self.now).times(3) <= reserve.times(2))
     }
