@@ -164,7 +164,7 @@ pub(crate) struct Checkers {
     /// The index of the entry that the last rescue has added, or 0.
     pub(crate) rescue_index: u64,
     pipelines: messages::Pipelines,
-    catch_up: CatchUpChecker,
+    pub(crate) catch_up: CatchUpChecker,
     /// The nodes that accept forbidden commands, one bit each.
     lax_nodes: u32,
 }

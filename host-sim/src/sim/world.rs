@@ -106,6 +106,10 @@ pub(crate) struct SharedSlot {
     pub(crate) application: RefCell<Application>,
     /// The last entry covered by the snapshot that its application saved last.
     pub(crate) saving_up_to: Cell<Option<u64>>,
+    /// Whether the application has aborted that save.
+    pub(crate) has_aborted_save: Cell<bool>,
+    /// Whether its log was at least half full after the last write.
+    pub(crate) is_log_half_full: Cell<bool>,
     /// Whether a command has made its application fault, so that it must reset.
     pub(crate) has_faulted: Cell<bool>,
     /// The reason why it has stopped.

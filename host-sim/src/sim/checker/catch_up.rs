@@ -14,7 +14,7 @@ const MAX_ABANDONED: u32 = 2;
 
 /// The newest transfer to each node in each term.
 #[derive(Default)]
-pub(super) struct CatchUpChecker(HashMap<(NodeId, Term), Transfer>);
+pub(crate) struct CatchUpChecker(HashMap<(NodeId, Term), Transfer>);
 
 #[derive(Clone, Copy, Default)]
 struct Transfer {
@@ -30,7 +30,14 @@ struct Transfer {
 impl CatchUpChecker {
     /// A node starts, and has lost the part of a snapshot that it had.
     pub(super) fn on_start(&mut self, node: NodeId) {
-        self.0.retain(|(to, _), _| *to != node);
+        for (_, transfer) in self.0.iter_mut().filter(|((to, _), _)| *to == node) {
+            *transfer = Transfer { last: transfer.last, ..Transfer::default() };
+        }
+    }
+
+    /// Returns the last entry of the snapshot that this term's leader has last sent to a node.
+    pub(crate) fn snapshot_for(&self, node: NodeId, term: Term) -> Option<LogIndex> {
+        self.0.get(&(node, term)).map(|transfer| transfer.last)
     }
 
     pub(super) fn check_message(&mut self, decoded: &Frame<'_>, now: u64) -> CheckResult {

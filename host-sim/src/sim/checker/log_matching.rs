@@ -148,6 +148,11 @@ impl DurableLog {
         if self.term == self.term() { self.vote } else { 0 }
     }
 
+    /// Returns whether the vote in the highest term is for this node.
+    pub(crate) fn has_vote_for(&self, node: usize) -> bool {
+        self.vote() == vote_for(id_of(node))
+    }
+
     /// Appends a record. Entries that do not continue the log are ignored.
     pub(super) fn append(&mut self, record: DurableRecord<'_>) {
         match record {

@@ -34,7 +34,7 @@ impl WitnessChecker {
     }
 
     /// Returns the witness if it voted for this node in this term.
-    pub(super) fn voter_for(&self, node: usize, term: u32) -> Option<NodeId> {
+    pub(crate) fn voter_for(&self, node: usize, term: u32) -> Option<NodeId> {
         self.node.filter(|_| self.votes.contains(&(Term(term), id_of(node)))).map(id_of)
     }
 

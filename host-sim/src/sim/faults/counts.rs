@@ -204,7 +204,8 @@ named_enum! {
         /// A faulty node has granted its pre-vote, but its vote is late or lost. The candidate asks
         /// the witness only after half an election timeout, or the election is repeated.
         MissingVote = "missing_vote",
-        /// An application was saving a snapshot, or applying a backlog.
+        /// An application was saving a snapshot or applying a backlog, or had aborted a save that
+        /// its log needed.
         BusyApplication = "busy_application",
         /// The store of the leader is slow, or stalls. The leader stays while it makes progress,
         /// and for `Config::LONGEST_ERASE` a stall may be an erase.
@@ -224,8 +225,11 @@ named_enum! {
         /// A large cluster has only a bare majority, so a candidate needs all its pre-votes. The
         /// nodes keep reserving them for different candidates.
         BareMajority = "bare_majority",
+        /// The leader's log has filled up, because it keeps the entries for a slow follower that catches
+        /// up from a snapshot. Otherwise that follower would have to start over, again and again.
+        SlowFollower = "slow_follower",
     }
-    const ALL: [Self; 10];
+    const ALL: [Self; 11];
 }
 
 impl KnownLimit {

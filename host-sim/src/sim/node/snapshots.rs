@@ -55,6 +55,7 @@ async fn write(world: &World, node: usize, mut save: SimSave<'_, '_>, state: &[u
     }
     if end.is_some() {
         world.count_fault(Fault::SavesAborted);
+        world.slots[node].has_aborted_save.set(true);
         return world.trace(node, "save", format_args!("aborted after {written} bytes"));
     }
     match save.finish().await {
@@ -93,6 +94,7 @@ impl World {
     /// Encodes the state of a node's application, and shows it to the checkers.
     pub(super) fn encode_state(&self, node: usize, index: u64) -> Vec<u8> {
         self.slots[node].saving_up_to.set(Some(index));
+        self.slots[node].has_aborted_save.set(false);
         let application = self.slots[node].application.borrow();
         let (state, digest) = (application.save(), application.digest());
         if application.has_alarms || self.subjects.borrow().is_some() {

@@ -329,6 +329,7 @@ impl World {
     }
 
     fn record_purge(&self, node: usize, space: &Capacity) {
+        self.slots[node].is_log_half_full.set(space.free <= space.total / 2);
         if self.chips[node].borrow().has_failed {
             self.observe(node, |checkers| checkers.check_purge(node, space.start.0));
         } else if self.observe(node, |checkers| checkers.on_purge(node, space.start.0)) {

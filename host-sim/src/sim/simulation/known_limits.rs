@@ -15,6 +15,8 @@ const NOTICEABLE: Micros = 2 * HEARTBEAT.0;
 const EARLY: Micros = 2 * ELECTION_TIMEOUT.0;
 /// How long a node has a penalty after a lapse.
 const PENALTY: Micros = 60 * ELECTION_TIMEOUT.0;
+/// For so many election timeouts, a leader waits for a follower that makes no progress.
+const STALL_TIMEOUTS: Micros = 4;
 /// From this many voters on, a bare majority may not agree on one candidate in time.
 const MANY_VOTERS: u32 = 16;
 
@@ -25,8 +27,12 @@ pub(super) struct Evidence {
     busy: Vec<(Micros, Micros)>,
     /// When a leader last waited for a slow store, or for no longer than an erase may take.
     slow_leader_at: Micros,
+    /// When a leader with a half-full log last kept its snapshot for a follower.
+    slow_follower_at: Micros,
     /// The last period in which the core had one candidate, and a faulty voter was running.
     lone_candidate: (Micros, Micros),
+    /// When such a period has last lasted for a noticeable time.
+    missing_vote_at: Micros,
     /// The tenure of the newest leader.
     tenure: Tenure,
     /// The last tenure with lossy links, and when it last had them.
@@ -35,7 +41,7 @@ pub(super) struct Evidence {
     lossy_candidate_at: Micros,
     /// The last tenure that has ended with a power loss.
     crashed: Tenure,
-    /// For each node, its early lapses in a row, and when it last led.
+    /// For each node, its early lapses in a row, and when it last led or seemed to have led.
     history: [(u32, Option<Micros>); NodeId::COUNT],
     /// When a leader that is not fit last had a reason to pause its handover.
     paused_at: Micros,
@@ -46,6 +52,8 @@ struct Tenure {
     node: usize,
     term: Term,
     since: Micros,
+    /// The same, but a term renewal after a vote of the witness does not count as a new start.
+    leads_since: Micros,
     /// Whether its node has begun this term as the leader of the last one, without a pre-vote.
     is_self_elected: bool,
     has_stepped_down: bool,
@@ -57,7 +65,7 @@ impl Simulation {
     /// node in the core, whose bound is 0.
     pub(super) fn classify(&self, wait: Wait) -> Option<KnownLimit> {
         let Evidence {
-            busy, slow_leader_at, lossy_leader: (lossy, lossy_at), crashed, paused_at, lone_candidate, ..
+            busy, slow_leader_at, lossy_leader: (lossy, lossy_at), crashed, paused_at, missing_vote_at, ..
         } = &self.liveness.evidence;
         let noticeable = wait.since + NOTICEABLE;
         let in_wait = busy.iter().rev().take_while(|&&(_, end)| end > wait.since);
@@ -66,10 +74,12 @@ impl Simulation {
             KnownLimit::LateWitness => self.has_new_term_with_lossy_voter(wait),
             _ if wait.guarantee.bound == 0 => false,
             KnownLimit::WitnessVote => self.is_witness_bound_to_minority(wait),
-            KnownLimit::MissingVote => lone_candidate.1 >= noticeable.max(lone_candidate.0 + NOTICEABLE),
+            KnownLimit::MissingVote => *missing_vote_at >= noticeable,
             KnownLimit::BusyApplication => busy_time >= NOTICEABLE,
             KnownLimit::SlowLeader => *slow_leader_at >= noticeable,
-            KnownLimit::LossyLeader => lossy.since <= wait.since && *lossy_at >= wait.since + wait.guarantee.bound / 2,
+            KnownLimit::LossyLeader => {
+                lossy.leads_since <= wait.since && *lossy_at >= wait.since + wait.guarantee.bound / 2
+            }
             KnownLimit::LossySuccessor => {
                 lossy.since > wait.since && !lossy.is_self_elected
                     || self.liveness.evidence.lossy_candidate_at >= noticeable
@@ -77,6 +87,7 @@ impl Simulation {
             KnownLimit::RepeatedLapses => *paused_at >= noticeable,
             KnownLimit::CrashedSuccessor => crashed.since > wait.since && !crashed.is_self_elected,
             KnownLimit::BareMajority => self.splits_pre_votes_of_bare_majority(wait),
+            KnownLimit::SlowFollower => self.liveness.evidence.slow_follower_at >= noticeable,
         })
     }
 
@@ -115,6 +126,7 @@ impl Simulation {
             let since = busy.pop_if(|(_, end)| *end == before).map_or(before, |(since, _)| since);
             busy.push((since, now));
         }
+        self.note_restarts(before);
         self.note_lone_candidate(before);
         let is_lossy_candidate = |node: usize| {
             let is_candidate = self.status(node).is_some_and(|status| status.role == Role::Candidate);
@@ -129,15 +141,29 @@ impl Simulation {
             *crashed = *tenure;
         }
         tenure.has_stepped_down |= !matches!(last_leader, Some(Role::Leader | Role::Candidate));
-        if let Some(Status { id, term, .. }) = self.newest_leader() {
+        if let Some(leader @ Status { id, term, .. }) = self.newest_leader() {
             let node = usize::from(id.get());
             self.note_tenure(node, term);
             let may_erase = self.stalled_since(node).is_some_and(|since| now <= since + Config::LONGEST_ERASE.0);
             if may_erase || self.world.chips[node].borrow().slow_until > before {
                 self.liveness.evidence.slow_leader_at = now;
             }
+            if self.world.slots[node].is_log_half_full.get() && self.keeps_snapshot_for_follower(&leader) {
+                self.liveness.evidence.slow_follower_at = now;
+            }
         }
         self.note_lossy_leader(before);
+    }
+
+    /// Whether a node outside the core still catches up from the leader's newest snapshot. A leader
+    /// also waits for one that has lost power just now.
+    fn keeps_snapshot_for_follower(&self, leader: &Status) -> bool {
+        let (checkers, now) = (self.world.checkers.borrow(), self.world.now());
+        (0..self.options.nodes).filter(|&node| !self.liveness.core.contains(id_of(node))).any(|node| {
+            let has_snapshot = checkers.catch_up.snapshot_for(id_of(node), leader.term) == Some(leader.snapshot);
+            let is_behind = !checkers.has_committed(node, leader.committed.0);
+            has_snapshot && is_behind && now <= self.ran_at(node) + self.longest_timeout() * STALL_TIMEOUTS
+        })
     }
 
     /// Notes whether the core is bound to a leader whose messages arrive only in part, or late.
@@ -159,8 +185,25 @@ impl Simulation {
         let (core, role) = (self.liveness.core, |id: NodeId| self.status(id.get().into()).map(|status| status.role));
         let candidates = core.iter().filter(|&id| role(id) == Some(Role::Candidate)).count();
         if candidates == 1 && self.members().electorate().difference(core).iter().any(|id| role(id).is_some()) {
-            let (since, until) = self.liveness.evidence.lone_candidate;
-            self.liveness.evidence.lone_candidate = (if until == before { since } else { before }, self.world.now());
+            let Evidence { lone_candidate: (since, until), missing_vote_at, .. } = &mut self.liveness.evidence;
+            if *until != before {
+                *since = before;
+            }
+            *until = self.world.now();
+            if *until >= *since + NOTICEABLE {
+                *missing_vote_at = *until;
+            }
+        }
+    }
+
+    /// Notes the nodes that have restarted with a vote for themselves. For all they know they were
+    /// the leader, so they take a penalty.
+    fn note_restarts(&mut self, before: Micros) {
+        let logs = &self.world.checkers.borrow().logs;
+        for node in (0..self.options.nodes).filter(|&node| self.slots[node].started_at >= before) {
+            if logs[node].has_vote_for(node) {
+                self.liveness.evidence.history[node].1 = Some(self.slots[node].started_at);
+            }
         }
     }
 
@@ -171,7 +214,9 @@ impl Simulation {
         let Evidence { tenure, history, paused_at, .. } = &mut self.liveness.evidence;
         if tenure.term != term {
             let is_self_elected = tenure.node == node && !tenure.has_stepped_down;
-            *tenure = Tenure { node, term, since: now, is_self_elected, ..Tenure::default() };
+            let has_used_witness = self.world.checkers.borrow().witness.voter_for(node, tenure.term.0).is_some();
+            let leads_since = if is_self_elected && has_used_witness { tenure.leads_since } else { now };
+            *tenure = Tenure { node, term, since: now, leads_since, is_self_elected, ..Tenure::default() };
         }
         let (lapses, led_at) = &mut history[node];
         *led_at = Some(now);
@@ -184,12 +229,15 @@ impl Simulation {
         }
     }
 
-    /// Whether the application of a node has entries to apply, or writes a snapshot.
+    /// Whether the application of a node has entries to apply, writes a snapshot, or must repeat
+    /// one.
     fn is_application_busy(&self, id: NodeId) -> bool {
         let node = usize::from(id.get());
+        let slot = &self.world.slots[node];
+        let must_repeat = slot.has_aborted_save.get() && slot.is_log_half_full.get();
         self.status(node).is_some_and(|Status { applied, committed, durable, snapshot, .. }| {
-            let is_saving = self.world.slots[node].saving_up_to.get() > Some(snapshot.0);
-            applied < committed.min(durable) || is_saving && self.world.chips[node].borrow().is_writing
+            let is_saving = slot.saving_up_to.get() > Some(snapshot.0);
+            applied < committed.min(durable) || is_saving && (must_repeat || self.world.chips[node].borrow().is_writing)
         })
     }
 }

@@ -215,6 +215,16 @@ impl Simulation {
         self.liveness.nodes[node].stalled_since
     }
 
+    /// Returns when a node last had power.
+    pub(super) fn ran_at(&self, node: usize) -> Micros {
+        self.liveness.nodes[node].ran_at
+    }
+
+    /// Returns the longest election timeout that a node has had.
+    pub(super) const fn longest_timeout(&self) -> Micros {
+        self.liveness.bounds.timeout
+    }
+
     // The rule.
 
     fn check_output(&mut self) {
@@ -235,8 +245,7 @@ impl Simulation {
         let (id, members, Liveness { health, bounds, core, .. }) = (id_of(node), self.members(), &self.liveness);
         let is_asked = !health.has_settled(self.operator.transferring_at(self.world.now()), self.world.now());
         let is_removed = !self.status(node)?.members.voters.contains(id);
-        let has_run =
-            |id: NodeId| !health.has_settled(self.liveness.nodes[usize::from(id.get())].ran_at, self.world.now());
+        let has_run = |id: NodeId| !health.has_settled(self.ran_at(id.get().into()), self.world.now());
         let prefers_other = self.world.preferred.is_some_and(|other| other != id && has_run(other));
         if is_asked || is_removed || !fit.contains(id) || prefers_other {
             // A successor outside the core can fail, and each one that is not fit passes the output

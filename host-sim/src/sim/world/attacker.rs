@@ -87,11 +87,15 @@ impl Attacker {
         })
     }
 
-    /// Records a message on its way to `to`. Sometimes returns another one, with its receiver.
-    pub(crate) fn listen(&mut self, now: Micros, to: usize, message: &[u8]) -> Option<(usize, Vec<u8>)> {
+    /// Notes for the checker that a node has sent a message to `to`.
+    fn note_sent(&mut self, now: Micros, to: usize, message: &[u8]) {
         if message.len() != HELLO {
             self.sent.insert(digest(to as u64, message), (now, false));
         }
+    }
+
+    /// Records a message on its way to `to`. Sometimes returns another one, with its receiver.
+    fn listen(&mut self, to: usize, message: &[u8]) -> Option<(usize, Vec<u8>)> {
         let prng = &mut self.prng;
         if self.recorded.len() < MEMORY {
             self.recorded.push(message.to_vec());
@@ -252,9 +256,16 @@ impl World {
     }
 
     /// Lets the attacker hear a message, and sends any message that it derives.
-    pub(crate) fn attack(&self, to: usize, message: &[u8]) {
+    ///
+    /// It cannot record what a node sends while it is unplugged. That message can still arrive, if
+    /// it waits in the queue of a slow link until the node is plugged in again.
+    pub(crate) fn attack(&self, to: usize, message: &[u8], is_plugged_in: bool) {
         let Some(attacker) = &self.attacker else { return };
-        let forged = attacker.borrow_mut().listen(self.now(), to, message);
+        attacker.borrow_mut().note_sent(self.now(), to, message);
+        if !is_plugged_in {
+            return;
+        }
+        let forged = attacker.borrow_mut().listen(to, message);
         if let Some((to, message)) = forged {
             self.count_fault(Fault::Attacks);
             let delay = attacker.borrow_mut().prng.octaves(10, 400_000);

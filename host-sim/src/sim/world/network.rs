@@ -334,10 +334,8 @@ impl World {
     pub(super) fn transmit(&self, from: usize, to: usize, message: &[u8]) {
         let shown = if self.attacker.is_some() { unsealed(message) } else { Some(message) };
         let traced = shown.and_then(|shown| self.show_message(from, to, shown));
-        // Nobody can record what a node sends while it is off the link.
-        if self.now() >= self.network.borrow().unplugged_until[from] {
-            self.attack(to, message);
-        }
+        let is_plugged_in = self.now() >= self.network.borrow().unplugged_until[from];
+        self.attack(to, message, is_plugged_in);
         // Two boards with one id receive the same messages, as on a bus.
         let second = self.conflict.get().filter(|conflict| conflict.node == to).map(|_| self.nodes());
         for to in [Some(to), second].into_iter().flatten() {
