@@ -7,6 +7,9 @@ use super::*;
 const FAST_BUS: CanConfig = CanConfig::standard(0x680, 500_000);
 const FD_BUS: CanConfig = FAST_BUS.with_fd().with_data_bit_rate(2_000_000);
 
+/// Even with the small log of a [`Machine`], a catch-up rarely makes the leader drop a frame.
+const NOTES_PER_DROP: u16 = 1000;
+
 /// The bus of a [`Machine`] has few other frames.
 const fn shortest(boards: u8, bus: CanConfig) -> Settings<Pump> {
     derived(boards, bus).with_bus_load(0)
@@ -43,6 +46,25 @@ impl Loaded {
             self.machine.run_for(Duration(self.random.below(100_000) as u64));
         }
         assert_eq!(self.machine.pin_time().0 - before.0, (self.machine.now() - start).0, "{}", self.machine);
+    }
+
+    /// Does the same while a standby catches up. The leader then saves no snapshot, so its small
+    /// log can fill up, and then its queue of frames. It must report each frame that it drops.
+    #[track_caller]
+    fn drive_through_catch_up(&mut self, commands: usize, flash: FlashTiming) {
+        for _ in 0..commands {
+            let before = self.lost_notes();
+            self.drive_through(1);
+            let is_reported = warning(&self.machine, roles(&self.machine)[0]) == Some(Warning::DroppedCommand(NOTE));
+            // A board that stalls can miss frames.
+            assert!(self.lost_notes() == before || is_reported || !flash.erases_in_background, "a silent loss");
+        }
+    }
+
+    /// Returns how many notes before the last applied one are missing.
+    fn lost_notes(&self) -> u16 {
+        let state = self.machine.state();
+        state.last_note - state.notes
     }
 
     fn erases(&self, board: usize) -> u64 {
@@ -107,16 +129,18 @@ fn the_output_stays_on_through_erases_snapshots_and_the_catch_up_of_a_standby() 
         for _ in 0..short_or_full(1, 20) {
             loaded.machine.cut_power(standby);
             // The others purge their logs meanwhile, so it needs a snapshot.
+            let lost = loaded.lost_notes();
             loaded.drive_through(250);
+            assert!(loaded.lost_notes() == lost || !flash.erases_in_background, "a command is lost");
             loaded.machine.restore_power(standby);
-            loaded.drive_through(40);
+            loaded.drive_through_catch_up(40, flash);
             loaded.machine.replace(standby);
-            loaded.drive_through(120);
+            loaded.drive_through_catch_up(120, flash);
         }
         loaded.machine.run_until_ready();
         assert!(loaded.erases(active) > 8, "the log has gone round");
-        // A board that stalls can miss frames.
-        assert!(loaded.machine.state().notes == loaded.notes || !flash.erases_in_background, "a command is lost");
+        let dropped = loaded.notes - loaded.machine.state().notes;
+        assert!(dropped <= loaded.notes / NOTES_PER_DROP || !flash.erases_in_background, "{dropped} are lost");
     }
 }
 
