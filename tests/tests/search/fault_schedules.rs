@@ -6,7 +6,7 @@ use quoring_core::{Duration, Members, NodeSet, Planted};
 use quoring_kit::{any_seed, short_or_full};
 use quoring_tests::disk::Disk;
 use quoring_tests::timed::{HASTY, TIMEOUT, TimedCluster};
-use quoring_tests::{Cluster, Id, Random, Settings, catch, ids, node};
+use quoring_tests::{Cluster, Id, Random, Settings, catch, ids, node, used_board_record};
 
 /// The delays of messages, usually and while they are late.
 const USUAL: (u64, u64) = (0, 5);
@@ -55,7 +55,7 @@ fn failure(seed: u64, has_generations: bool, planted: Option<Planted>) -> Option
     let voters = NodeSet::first(random.pick(&[2, 3]));
     let spares = NodeSet::first(5).difference(voters);
     let settings = Settings { voters, spares, seed, has_generations, planted, ..HASTY };
-    let timed = TimedCluster::new(Cluster::started(settings), random.word(), USUAL);
+    let timed = TimedCluster::new(used_cluster(settings), random.word(), USUAL);
     let mut schedule = FaultSchedule { timed, ..FaultSchedule::default() };
     // Each schedule has only some of the faults, so those overlap more often.
     let mut weight = |usual| if random.below(3) > 0 { usual } else { 0 };
@@ -74,6 +74,18 @@ fn failure(seed: u64, has_generations: bool, planted: Option<Planted>) -> Option
     ];
     let error = catch(|| (0..5).for_each(|_| schedule.round(&weights))).err()?;
     Some(format!("{error}\n{}", schedule.timed.cluster.lines.join("\n")))
+}
+
+/// Returns a cluster whose voters have voted before. Until its first vote, a board takes itself for
+/// a spare when it hears a leader, so `may_replace` could not rely on it.
+fn used_cluster(settings: Settings) -> Cluster {
+    let mut cluster = Cluster::new(settings);
+    for id in ids(settings.voters) {
+        cluster[id].disk = Disk::from_the_factory(settings.voters);
+        cluster[id].disk.push(used_board_record());
+    }
+    cluster.play("start");
+    cluster
 }
 
 impl FaultSchedule {

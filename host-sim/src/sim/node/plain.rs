@@ -126,6 +126,8 @@ impl MainLoop<'_, '_> {
     async fn wait(&mut self, next: Option<Instant>) {
         let (world, id) = (&self.spec.world, self.spec.node);
         let next = next.map_or(Micros::MAX, |next| world.slots[id].clock.borrow().world_time(next.0));
+        // A request stays overdue if the application has faulted. The board resets after the yield.
+        let next = next.min(self.requests.next_timeout());
         if next <= world.now() {
             self.polls_at_once += 1;
             if self.polls_at_once == MAX_POLLS_AT_ONCE {
@@ -143,6 +145,6 @@ impl MainLoop<'_, '_> {
             world.slots[id].inbox.borrow_mut().wake_on_arrival(cx.waker());
             Poll::Pending
         });
-        select(arrival, world.sleep_until(next.min(self.requests.next_timeout()))).await;
+        select(arrival, world.sleep_until(next)).await;
     }
 }
