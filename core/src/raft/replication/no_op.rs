@@ -45,7 +45,7 @@ const SNAPSHOT_TICKS: u32 = 16;
 impl Raft<'_> {
     /// Returns whether the log ends with a no-op that the next leader may replace.
     pub(crate) fn ends_provisionally(&self) -> bool {
-        self.last() > self.committed() && self.state.terms.is_provisional(self.last()) == Some(true)
+        self.last() > self.committed() && self.state.terms.is_provisional(self.last()).unwrap_or(false)
     }
 
     /// Returns the last entry that this node keeps when it becomes the leader.
@@ -74,7 +74,7 @@ impl Raft<'_> {
     /// bytes. A follower with a full log reports the space of an ordinary no-op, and accepts any
     /// no-op.
     pub(super) fn allow_no_op(&self, first: LogIndex, sendable: usize) -> usize {
-        let is_no_op = sendable >= HEADER && self.state.terms.is_provisional(first) == Some(true);
+        let is_no_op = sendable >= HEADER && self.state.terms.is_provisional(first).unwrap_or(false);
         if is_no_op { sendable.max(2 * HEADER) } else { sendable }
     }
 
