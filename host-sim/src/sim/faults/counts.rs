@@ -225,8 +225,8 @@ named_enum! {
         /// A large cluster has only a bare majority, so a candidate needs all its pre-votes. The
         /// nodes keep reserving them for different candidates.
         BareMajority = "bare_majority",
-        /// The leader's log has filled up, because it keeps the entries for a slow follower that catches
-        /// up from a snapshot. Otherwise that follower would have to start over, again and again.
+        /// The leader's log has filled up, because it keeps the entries for a slow follower that
+        /// catches up from a snapshot. Otherwise that follower would keep starting over.
         SlowFollower = "slow_follower",
     }
     const ALL: [Self; 11];
