@@ -42,10 +42,10 @@ static void a_field_that_counts_from_each_update_is_reported(void)
 {
     counts_from = 0;
     start_old(NULL);
-    CHECK(strstr(install(&world.boards[1], sizeof(state_t), 0, 0), "another state on node 1"));
+    CHECK(strstr(install(&world.boards[1], sizeof(state_t), 0, 0), "a different state on node 1"));
     CHECK(has_event(await_leader(), QUORING_EVENT_STATE_DIFFERS));
     install(&world.boards[0], sizeof(state_t), 0, 0);
-    CHECK(strstr(install(&world.boards[2], sizeof(state_t), 0, 0), "another state"));
+    CHECK(strstr(install(&world.boards[2], sizeof(state_t), 0, 0), "a different state"));
 }
 
 static void a_field_that_counts_from_a_version_is_the_same_everywhere(void)

@@ -47,12 +47,12 @@ macro_rules! causes {
 }
 
 causes! {
-    NONE = 0: "has no trouble",
+    NONE = 0: "has no fault",
 
     // The node has stopped.
     DUPLICATE_ID = 1: "has stopped, because another node has its id: give each node its own",
-    FLASH_FAILED = 2: "has stopped, because its medium has failed: its status tells how",
-    STOPPED = 3: "has stopped: remove the cause, and start it again",
+    FLASH_FAILED = 2: "has stopped, because its storage has failed: see its status",
+    STOPPED = 3: "has stopped: fix the cause, and restart it",
 
     // The link.
     OWN_IDENTIFIERS = 10: "hears its own CAN identifiers: check `id` and `first_id`, and switch the echo off",
@@ -64,10 +64,10 @@ causes! {
     DRIVER_ERRORS = 14: "gets errors from the CAN driver: check that the controller is started",
     ALONE = 15: "is alone on the bus: check cable, termination and bit rate",
     CANNOT_SEND = 16:
-        "cannot send: check the cable and the load of the link, and that `send` reports busy (in C: 1) only if it has \
+        "cannot send: check the cable and the link load, and that `send` reports busy (in C: 1) only if it has \
          not taken the frame",
-    FIRST_LINK = 17: "has trouble with " nodes " on its first link: fix it before the other fails",
-    SECOND_LINK = 18: "has trouble with " nodes " on its second link: fix it before the other fails",
+    FIRST_LINK = 17: "has errors with " nodes " on its first link: fix it before the other fails",
+    SECOND_LINK = 18: "has errors with " nodes " on its second link: fix it before the other fails",
     LOST_MESSAGES = 19:
         "has lost parts of messages: check the receive queue, that all nodes have the same `frame`, and with bus errors \
          its transceiver",
@@ -82,8 +82,8 @@ causes! {
          spare, and keep the other logs",
     UNLISTED_NODE = 23:
         "hears " nodes ", which its configuration does not list: install firmware that lists all nodes of the cluster",
-    OLD_FIRMWARE = 24: "cannot take in " nodes ": install firmware with Quoring 0.1.2 or later there",
-    NO_PROMISE = 25: "gets no support for the lease from " nodes ": give all nodes the same drift and timeout",
+    OLD_FIRMWARE = 24: "cannot add " nodes ": install firmware with Quoring 0.1.2 or later there",
+    NO_PROMISE = 25: "gets no lease promise from " nodes ": give all nodes the same drift and timeout",
     NOT_MEMBER = 26: "is not a member (removed, or not added yet): change the members to add it, or switch it off",
 
     // The whole bus.
@@ -94,9 +94,9 @@ causes! {
     // The application and the flash.
     STUCK_TIMER = 30: "applies nothing: `on_deadline` must remove the deadline, or set a later one",
     OTHER_STATE = 31:
-        "finds another state on " nodes ": let only commands change it, and new fields only from a new version on",
+        "finds a different state on " nodes ": let only commands change it, and new fields only from a new version on",
     SLOW_APPLICATION = 32: "waits for its application to apply an entry: restart it if it hangs",
-    WORN_PAGES = 33: "has given up worn pages: replace the medium soon",
+    WORN_PAGES = 33: "has retired worn pages: replace the medium soon",
     LARGE_STATE = 34:
         "had no space for its last snapshot: make the state smaller before the log is full, or give snapshots more \
          pages",
@@ -114,8 +114,8 @@ causes! {
          nodes",
     NO_LEADER = 41: "waits for a leader and does not hear " nodes ": check power, link, address and key",
     LEADER_UNHEARD = 42:
-        "waits for a leader and hears all voters: check their status, and keep this log; if they have a leader, a \
-         filter of this node's link drops some identifiers, or this node was removed",
+        "waits for a leader and hears all voters: keep this log and check their status; if they have a leader, \
+         either this node's receive filter drops some identifiers, or it was removed",
     MISSING_MEMBERS = 43:
         "works without " nodes ": check power, link, address and key; replace a node only if it is dead",
     MISSING_NEW_VOTERS = 44:
@@ -127,7 +127,7 @@ causes! {
     EMPTY_LOG = 46:
         "has an empty log and waits for " nodes ", to recover or to begin a new cluster: check power, link, address \
          and key",
-    COMMISSION = 47: "finds all logs empty: commission " nodes " only if the cluster is to begin anew",
+    COMMISSION = 47: "finds all logs empty: commission " nodes " only to start a new cluster",
     NEW_CLUSTER = 48: "begins a new cluster",
     RECOVERING = 49: "is recovering and waits for the log from a leader: leave all nodes running",
     WITNESS = 50: "waits until the witness, " nodes ", can stand in for every node: stop no node until then",
@@ -136,9 +136,9 @@ causes! {
          same `frame`",
 
     // Consequences of most of the others.
-    LOST_LEASE = 60: "has lost the lease: check the load of the link, the control loop and the timeouts",
+    LOST_LEASE = 60: "has lost the lease: check the link load, the control loop and the timeouts",
     ELECTIONS = 61:
-        "has seen the leader change: if no handover or restart explains that, check the load of the link and the \
+        "has seen the leader change: if no handover or restart explains that, check the link load and the \
          timeouts",
 }
 
@@ -162,7 +162,7 @@ impl Trouble {
     /// Those of `out`.
     pub fn write(&self, out: &mut impl fmt::Write) -> fmt::Result {
         let Some((_, before, after)) = SENTENCES.iter().find(|sentence| sentence.0 == self.cause) else {
-            return out.write_str("has a trouble that only a later version of Quoring knows");
+            return out.write_str("has a fault that only a later version of Quoring knows");
         };
         out.write_str(before)?;
         if !after.is_empty() {

@@ -75,7 +75,7 @@ impl fmt::Display for Refused {
             Self::Halted => "the node has stopped",
             Self::NotMember => "this node is not a member of the cluster, because it was removed; ask a member",
             Self::Expired => "the command has expired without effect; decide again",
-            Self::Canceled => "the command was taken back",
+            Self::Canceled => "the command was canceled",
         })
     }
 }

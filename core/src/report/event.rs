@@ -217,7 +217,7 @@ impl fmt::Display for Event {
             }
             Self::Halted => f.write_str("halts"),
             Self::NoSpaceForSessions => {
-                f.write_str("can take no command of a session: use a larger `RING` and `FRAME`, or set `SESSIONS` to 0")
+                f.write_str("cannot fit a session command: use a larger `RING` and `FRAME`, or set `SESSIONS` to 0")
             }
             #[cfg(feature = "time")]
             Self::TimerWithoutTime => {

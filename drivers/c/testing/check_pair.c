@@ -291,7 +291,7 @@ static bool check_output(check_t *check)
     bool is_still_on = pair->is_output_on();
     if (pair->set_interrupts) pair->set_interrupts(true);
     pair->drive_until(0);
-    if (!was_on) return fail(check, QUORING_E_CALLBACK, "the output does not go on: assign its pin to the timer", 0);
+    if (!was_on) return fail(check, QUORING_E_CALLBACK, "the output does not turn on: assign its pin to the timer", 0);
     return !is_still_on || fail(check, QUORING_E_CALLBACK, "the output stays on after its time: let a timer end it "
                                 "without an interrupt", 0);
 }

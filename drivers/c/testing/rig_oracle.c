@@ -127,7 +127,7 @@ static void judge_last_holder(oracle_t *oracle, const board_t *successor)
     oracle->is_gap_judged = true;
     if (is_handover && successor == oracle->holder && oracle->truth.has_witness) oracle->allowed_gaps++;
     if (is_excused || !qrig_could_drive(&oracle->truth, oracle->holder, settling_us(oracle) + gap_us)) return;
-    break_rule(oracle, 'B', "a healthy holder has lost the output");
+    break_rule(oracle, 'B', "a healthy active node has lost the output");
 }
 
 static void begin_gap(oracle_t *oracle)

@@ -44,7 +44,7 @@ impl fmt::Display for LostTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "the clock stood still, and has counted only {} us: read a hardware counter that runs on",
+            "the clock stood still, and has counted only {} us: read a free-running hardware counter",
             self.shown.0
         )
     }

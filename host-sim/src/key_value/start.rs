@@ -163,7 +163,7 @@ fn explain_owner(options: &NodeOptions, cluster: ClusterId, owner: Owner) -> Str
     }
     format!(
         "{cause}. The log has been used in a cluster and may hold data, so keep it{hint}. Only if this node is to \
-         begin anew without that data, use an empty folder as --dir: the node then recovers from the other nodes"
+         start over without that data, use an empty folder as --dir: the node then recovers from the other nodes"
     )
 }
 

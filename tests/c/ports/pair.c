@@ -201,7 +201,7 @@ static void each_fault_is_named(void)
     for (int id = 0; id < 2; id++) expect(id, QUORING_E_TIMEOUTS, "clocks differ by 26");
     run((faults_t){.ends_output_in_interrupt = true}, (faults_t){.has_no_pin = true});
     expect(0, QUORING_E_CALLBACK, "stays on");
-    expect(1, QUORING_E_CALLBACK, "does not go on");
+    expect(1, QUORING_E_CALLBACK, "does not turn on");
     run((faults_t){.counts_ticks = true}, (faults_t){0});
     expect(0, QUORING_E_CLOCK_STOOD, "stands still");
     expect(1, QUORING_OK, "passed");

@@ -18,7 +18,7 @@ macro_rules! with_result_codes {
             E_CONTEXT = -2 => c"called from a callback, or during another call: call from one task at a time",
             E_REQUEST = -3 => c"there is no such request: each result can be fetched only once",
 
-            E_FULL = -10 => c"too many requests wait: fetch or forget their results, or raise `requests`",
+            E_FULL = -10 => c"too many requests: fetch or forget their results, or raise `requests`",
             E_TOO_LARGE = -11 => c"the command is larger than quoring_command_limit(): raise `frame` on all nodes",
             E_UNKNOWN = -12 => c"the request may or may not have taken effect: read the state to find out",
             E_NOT_LEADER = -13 => c"this node does not lead: ask the leader, which quoring_status() names",
@@ -27,7 +27,7 @@ macro_rules! with_result_codes {
             E_REFUSED = -16 => c"refused: name at least one voter, only ids below `nodes`, and use firmware that has the feature",
             E_HALTED = ErrorCode::HALTED.0 => c"the node has stopped: `halt` in its status says why",
             E_EXPIRED = -18 => c"the command has expired without effect: decide again",
-            E_NOT_WAITING = -19 => c"this node waits for no commission",
+            E_NOT_WAITING = -19 => c"this node needs no commissioning",
 
             E_VERSION = -20 => c"set `size` and `option.size` to the sizes of their structures, and use the header that came with the library",
             E_MEMORY = -21 => c"the memory must be as large as quoring_memory() says",
@@ -55,7 +55,7 @@ macro_rules! with_result_codes {
             E_ADDITION = -39 => c"a function quoring_add_... has failed: look at its result",
             E_CRC = -72 =>
                 c"`crc32c` differs from quoring_crc32c(): enable the unit's clock, set the polynomial 0x1EDC6F41, \
-                  reflect and invert, go on from `crc`, and take any address and size; the log is intact",
+                  reflect and invert, resume from `crc`, and take any address and size; the log is intact",
 
             E_FLASH = ErrorCode::FLASH.0 =>
                 c"the flash failed: start again, and keep the log; if it fails again, check its supply, its protection, \
@@ -70,7 +70,7 @@ macro_rules! with_result_codes {
                 c"the log was written with other `nodes`, voters or settings of the flash: use those, or call quoring_format()",
             E_CORRUPT = ErrorCode::CORRUPT.0 =>
                 c"the log is damaged: restart once, and check that its area has not moved; \
-                  if it stays so, call quoring_format() on this node only",
+                  if it persists, call quoring_format() on this node only",
             E_WORN_OUT = ErrorCode::WORN_OUT.0 => c"the flash is worn out: replace it or the board",
             E_PROTECTED = ErrorCode::PROTECTED.0 => c"a write or an erase had no effect: remove the write protection of the flash; the log is intact",
             E_ERASE_SIZE = ErrorCode::ERASE_SIZE.0 => c"`erase` clears more or less than `page_size`: correct it, and call quoring_format()",
@@ -79,10 +79,10 @@ macro_rules! with_result_codes {
                 c"the leader has another committed entry: one of the two runs from an old copy; call quoring_format() there",
             E_DUPLICATE_ID = ErrorCode::DUPLICATE_ID.0 => c"another node has the same `id`: give this one its own, and call quoring_format()",
             E_CLOCK = ErrorCode::CLOCK.0 => c"the clock went back: extend `now_us` to 64 bits, and start again; the log is intact",
-            E_CLOCK_STOOD = -53 => c"the clock stood still: let `now_us` read a hardware counter that runs on",
+            E_CLOCK_STOOD = -53 => c"the clock stood still: let `now_us` read a free-running hardware counter",
             E_DIVERGED = ErrorCode::DIVERGED.0 => c"the state differs from that of the majority: correct `apply`, and call quoring_format() here",
             E_RESTORE = ErrorCode::RESTORE.0 =>
-                c"the snapshot has data beyond `state_size`, or `restore` refused it: install the firmware that has saved it",
+                c"the snapshot has data beyond `state_size`, or `restore` refused it: install the firmware that saved it",
             E_NO_LOG = -52 => c"this node has no log to continue: choose another one, or start this one once first",
             E_OTHER_LOG = -60 => c"the log has another tag, and was not changed: the call is done, or is meant for another board",
         }

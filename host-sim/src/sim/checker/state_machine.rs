@@ -53,7 +53,7 @@ impl StateMachineChecker {
     /// Checks the state of an application that has applied entry `index`.
     pub(crate) fn check_state(&mut self, index: u64, state: u64) -> CheckResult {
         let first = *self.states.entry(index).or_insert(state);
-        require!(first == state, "has another state than other nodes after entry {index}")
+        require!(first == state, "differs from the other nodes after entry {index}")
     }
 
     pub(crate) fn check_save(&mut self, index: u64, state: u64, bytes: &[u8]) -> CheckResult {

@@ -41,7 +41,7 @@ impl<'a> KeptSessions<'a> {
         let mut session = kept.map_or_else(|| node.resume_session(id, number), |(_, session)| session);
         let next = session.next_sequence();
         if next != number {
-            let what = format_args!("session {id} goes on with command {next}; its results call for {number}");
+            let what = format_args!("session {id} continues with command {next}; its results call for {number}");
             spec.world.report(Checker::Sessions, spec.node, what);
         }
         let outcome = send(spec, &mut session, request).await;

@@ -158,7 +158,8 @@ impl Simulation {
     /// Whether a node outside the core still catches up from the leader's newest snapshot. A leader
     /// also waits for one that has lost power just now.
     fn keeps_snapshot_for_follower(&self, leader: &Status) -> bool {
-        let (checkers, now) = (self.world.checkers.borrow(), self.world.now());
+        let checkers = self.world.checkers.borrow();
+        let now = self.world.now();
         (0..self.options.nodes).filter(|&node| !self.liveness.core.contains(id_of(node))).any(|node| {
             let has_snapshot = checkers.catch_up.snapshot_for(id_of(node), leader.term) == Some(leader.snapshot);
             let is_behind = !checkers.has_committed(node, leader.committed.0);
