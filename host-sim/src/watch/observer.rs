@@ -155,7 +155,7 @@ impl Observer {
         match service {
             Some(ServiceFrame::Announcement(..)) => self.has_service = true,
             Some(ServiceFrame::Health(health)) => {
-                journal.heartbeat.has_rounds |= health.holds_lease;
+                journal.heartbeat.has_rounds |= health.uses_lease;
                 self.settings.hear_health(&health);
                 self.health.hear(&health, self.returns.nodes[health.id].joins, journal);
                 self.output.update(&self.health.fitness, journal);

@@ -374,6 +374,34 @@ fn a_broken_transmitter_is_named_if_the_log_begins_during_the_failover() {
 }
 
 #[test]
+fn no_board_drives_if_the_leader_lacks_the_drift_from_the_start_of_the_log() {
+    let machine = CLASSIC.start(12);
+    machine.nodes.commit(0..5);
+    let mut board = CLASSIC.board(0);
+    board.product.has_lease = false;
+    machine.switch_on(0, board);
+    machine.run(RECOVERY);
+    // No leader hands over to such a node, but it can win an election.
+    for _ in 0..20 {
+        let Some(leader) = (1..NODES).find(|&place| machine.nodes[place].leads()) else { break };
+        machine.switch_off(leader);
+        machine.run(4);
+        machine.restart(leader);
+        machine.run(4);
+    }
+    machine.run(RECOVERY);
+    machine.take_log();
+    machine.run(FAULTY);
+    assert!(machine.nodes[0].leads());
+    let output = watch(machine.take_log(), &CLASSIC.options()).output;
+    let expected = [
+        "Node 0 has no drift for the lease, but the others have one.",
+        "At the end of the log, no board drives the output or leads with a majority.",
+    ];
+    assert_eq!(findings(&output), expected, "{output}");
+}
+
+#[test]
 fn faults_are_named_if_the_log_begins_anywhere() {
     assert_named(CLASSIC, 8, |case, random| {
         let start = if case.fault == Fault::Resets { 0 } else { random.below(case.log.len() / 3) };
