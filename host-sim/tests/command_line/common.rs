@@ -1,7 +1,7 @@
 //! What several tests of the command line need: the process, its folder, and logs to show to it.
 
 use std::fs;
-use std::net::{TcpListener, UdpSocket};
+use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -125,7 +125,12 @@ pub(crate) fn addresses() -> Vec<String> {
         let tcp = TcpListener::bind("127.0.0.1:0").unwrap();
         sockets.extend(UdpSocket::bind(tcp.local_addr().unwrap()).ok().map(|udp| (tcp, udp)));
     }
-    sockets.iter().map(|(tcp, _)| tcp.local_addr().unwrap().to_string()).collect()
+    let addresses = Vec::from_iter(sockets.into_iter().map(|(tcp, _)| tcp.local_addr().unwrap().to_string()));
+    // A process that another test is starting keeps these sockets open for a moment.
+    while addresses.iter().any(|address| TcpStream::connect(address).is_ok()) {
+        std::thread::yield_now();
+    }
+    addresses
 }
 
 /// A log whose record limit is not in its type, so that it is compiled once.
