@@ -66,8 +66,8 @@ causes! {
     CANNOT_SEND = 16:
         "cannot send: check the cable and the link load, and that `send` reports busy (in C: 1) only if it has \
          not taken the frame",
-    FIRST_LINK = 17: "has errors with " nodes " on its first link: fix it before the other fails",
-    SECOND_LINK = 18: "has errors with " nodes " on its second link: fix it before the other fails",
+    FIRST_LINK = 17: "sees errors with " nodes " on its first link: fix it before the other fails",
+    SECOND_LINK = 18: "sees errors with " nodes " on its second link: fix it before the other fails",
     LOST_MESSAGES = 19:
         "has lost parts of messages: check the receive queue, that all nodes have the same `frame`, and with bus errors \
          its transceiver",
