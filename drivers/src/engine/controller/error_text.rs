@@ -27,7 +27,7 @@ macro_rules! with_result_codes {
             E_REFUSED = -16 => c"refused: name at least one voter, only ids below `nodes`, and use firmware that has the feature",
             E_HALTED = ErrorCode::HALTED.0 => c"the node has stopped: `halt` in its status says why",
             E_EXPIRED = -18 => c"the command has expired without effect: decide again",
-            E_NOT_WAITING = -19 => c"this node needs no commissioning",
+            E_NOT_WAITING = -19 => c"this node is not waiting to be commissioned",
 
             E_VERSION = -20 => c"set `size` and `option.size` to the sizes of their structures, and use the header that came with the library",
             E_MEMORY = -21 => c"the memory must be as large as quoring_memory() says",
