@@ -127,10 +127,8 @@ pub(crate) fn addresses() -> Vec<String> {
     }
     let addresses = Vec::from_iter(sockets.into_iter().map(|(tcp, _)| tcp.local_addr().unwrap().to_string()));
     // A process that another test is starting keeps these sockets open for a moment.
-    while addresses.iter().any(|address| TcpStream::connect(address).is_ok()) {
-        std::thread::yield_now();
-    }
-    addresses
+    let is_taken = addresses.iter().any(|address| TcpStream::connect(address).is_ok());
+    if is_taken { self::addresses() } else { addresses }
 }
 
 /// A log whose record limit is not in its type, so that it is compiled once.
