@@ -11,7 +11,7 @@ fn a_dose_survives_a_failover_and_the_count_survives_a_rescue() {
     machine.run_for(Duration::from_secs(1));
     assert!(machine.is_pin_on());
 
-    // Another board finishes the dose. The failover shortens it.
+    // Another board finishes the dose, which loses the failover time.
     let first = machine.active().unwrap();
     machine.cut_power(first);
     machine.run_until(|| machine.is_pin_on());
@@ -23,6 +23,6 @@ fn a_dose_survives_a_failover_and_the_count_survives_a_rescue() {
     let second = machine.active().unwrap();
     machine.replace(first);
     machine.replace(second);
-    machine.rescue(3 - first - second);
+    machine.rescue(3 - first - second); // the ids are 0, 1 and 2
     assert_eq!(machine.state().doses, 1);
 }
