@@ -104,8 +104,8 @@ fn figures() -> Vec<(&'static str, &'static str, f64)> {
         summaries.into_iter().flat_map(|page| headlines.map(|(phrase, measured)| (page, phrase, measured))),
     );
     figures.extend([
-        ("README.md", "takes # ms at", nth("500 kbit/s, half full | C, separate bank", 3)),
-        ("README.md", "and # ms on an idle", nth("500 kbit/s, idle | C, shared bank", 3)),
+        ("README.md", "rises to # ms at", nth("500 kbit/s, half full | C, separate bank", 3)),
+        ("README.md", "and to # ms on an idle", nth("500 kbit/s, idle | C, shared bank", 3)),
         ("README.md", "up to # times as many", first("Quoring's core ÷ the best other library")),
         ("drivers/guide/failover-time.md", "is about # ms**", nth(idle, 3)),
         ("drivers/guide/failover-time.md", "takes about # ms at", nth(idle, 6)),
