@@ -11,7 +11,7 @@ fn a_dose_survives_a_failover_and_the_count_survives_a_rescue() {
     machine.run_for(Duration::from_secs(1));
     assert!(machine.is_pin_on());
 
-    // Another board finishes the dose, which loses the failover time.
+    // Another board finishes the dose at its original end time, so the gap is not made up.
     let first = machine.active().unwrap();
     machine.cut_power(first);
     machine.run_until(|| machine.is_pin_on());
