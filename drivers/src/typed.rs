@@ -76,9 +76,20 @@
 //! - **`#[serde(other)]`:** old firmware applies a new variant as that one instead of halting.
 //!   `check_typed_update` finds it.
 //!
-//! Each command, reply and snapshot is decoded once before it is used. If that fails or yields
-//! another value, it is refused with an error. The usual causes are `#[serde(skip)]` on a variant
-//! that is not the last one, and `tag`, `untagged`, `flatten` or `skip_serializing_if`.
+//! Each command, reply and snapshot is decoded once before it is used, and refused with an error if
+//! it would be misread. The usual causes are `#[serde(skip)]` on a variant that is not the last
+//! one, and `tag`, `untagged`, `flatten` or `skip_serializing_if`.
+//!
+//! # Conversions
+//!
+//! `#[serde(from, into)]`, `with` and your own implementations may round, scale or clamp a value.
+//! All nodes apply the decoded command. In a state, store only values that survive the conversion,
+//! or a restored node differs from the others. `check_typed` finds that.
+//!
+//! **A command's conversions must not panic on any value.** Each node decodes and encodes made-up
+//! commands for its [fingerprint](crate::guide::typed_updates). Reject an invalid value with
+//! `#[serde(try_from)]` instead of asserting in `From`. A host test with `check_typed`,
+//! `testing::Cluster` or `testing::Machine` shows such a panic.
 //!
 //! # New firmware
 //!

@@ -161,7 +161,8 @@ impl fmt::Display for Halt {
             Self::UnknownCommand(index) => write!(
                 f,
                 "the application cannot decode the command in entry {index}, because the command type has changed: \
-                 the sender has another variant, field or capacity; install firmware that knows it"
+                 the sender has another variant, field or capacity; install firmware that knows it, or undo the \
+                 change and append a variant"
             ),
             #[cfg(feature = "typed")]
             Self::StateTypeChanged => f.write_str(

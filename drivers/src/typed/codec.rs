@@ -1,11 +1,12 @@
 //! Values as postcard bytes. Each encoding is decoded again before anything relies on it.
 
 use postcard::de_flavors::Flavor;
-use postcard::{Deserializer, Error, Result};
+use postcard::{Deserializer, Error};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::meaning;
+use super::shape::Shape;
+use super::{TypedState, meaning};
 
 /// The bytes that a decoder reads after the end of its input.
 #[derive(Clone, Copy)]
@@ -34,51 +35,88 @@ pub(super) enum Unencodable {
     TooLong,
     /// Its bytes cannot be decoded.
     Undecodable,
-    /// Its bytes decode as another value.
+    /// Its bytes would be misread.
     Altered,
 }
 
-/// Encodes a value that survives the round trip, and returns its length.
-pub(super) fn encode<T: Serialize + DeserializeOwned>(
+/// Encodes a command or a reply of `S`, and returns its length.
+pub(super) fn encode<S: TypedState, T: Serialize + DeserializeOwned>(
     value: &T,
     buffer: &mut [u8],
-) -> core::result::Result<usize, Unencodable> {
-    let bytes = postcard::to_slice(value, buffer).map_err(|error| {
-        if error == Error::SerializeBufferFull { Unencodable::TooLong } else { Unencodable::Undecodable }
-    })?;
-    let mut result = Err(Unencodable::Undecodable);
-    inspect::<T>(bytes, Padding::NONE, &mut |decoded, len| {
-        let is_same = len == bytes.len() && decoded.as_ref().ok().and_then(meaning::hash) == meaning::hash(value);
-        result = if is_same { Ok(len) } else { Err(Unencodable::Altered) };
-    });
-    result
+) -> Result<usize, Unencodable> {
+    if S::TYPE_CHECKS { encode_checked(value, buffer).map(|(len, _)| len) } else { encode_unchecked(value, buffer) }
 }
 
-/// Decodes a value. Either outcome has the number of bytes that were read.
-pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8], padding: Padding) -> core::result::Result<(T, usize), usize> {
-    let mut value = None;
-    let len = inspect(bytes, padding, &mut |decoded, _| value = take(decoded));
-    value.map(|value| (value, len)).ok_or(len)
+/// Encodes a value that can be decoded again, and returns its length.
+pub(super) fn encode_unchecked<T: Serialize + DeserializeOwned>(
+    value: &T,
+    buffer: &mut [u8],
+) -> Result<usize, Unencodable> {
+    let len = write(value, buffer)?;
+    read_back::<T>(buffer, len, &mut |_, _| {}).map(|()| len)
 }
 
-fn take<T>(decoded: &mut Result<T>) -> Option<T> {
-    core::mem::replace(decoded, Err(Error::WontImplement)).ok()
-}
-
-/// Decodes a value in place, because each move of a large state would take as much stack. If that
-/// succeeds, calls `look` with the result and its length. Returns the number of bytes read.
-#[inline(never)]
-pub(super) fn inspect<T: DeserializeOwned>(
-    bytes: &[u8],
-    padding: Padding,
-    look: &mut dyn FnMut(&mut Result<T>, usize),
-) -> usize {
-    let mut len = 0;
-    let mut decoded = T::deserialize(&mut Deserializer::from_flavor(Padded { bytes, padding, position: &mut len }));
-    if decoded.is_ok() {
-        look(&mut decoded, len);
+/// Encodes a value that is not misread, and returns its length and the shape of the decoded value.
+///
+/// The decoded value may differ, because a conversion can round, scale or clamp it, even to another
+/// variant. But serde counts a skipped variant only when it encodes, so a variant after a skipped
+/// one shifts again in every round trip.
+pub(super) fn encode_checked<T: Serialize + DeserializeOwned>(
+    value: &T,
+    buffer: &mut [u8],
+) -> Result<(usize, Shape), Unencodable> {
+    let len = write(value, buffer)?;
+    let shape = decoded_shape::<T>(buffer, len)?;
+    let sent = meaning::walk(value, &mut |_| {}).filter(|sent| !sent.omits_field).ok_or(Unencodable::Altered)?;
+    if sent.all_variants != shape.all_variants {
+        let mut rewritten = Err(Unencodable::Altered);
+        read_back::<T>(buffer, len, &mut |decoded, buffer| rewritten = write(decoded, buffer))?;
+        let second = rewritten.and_then(|len| decoded_shape::<T>(buffer, len));
+        if !second.is_ok_and(|second| second.all_variants == shape.all_variants) {
+            return Err(Unencodable::Altered);
+        }
+        write(value, buffer)?;
     }
-    len
+    Ok((len, shape))
+}
+
+fn write(value: &impl Serialize, buffer: &mut [u8]) -> Result<usize, Unencodable> {
+    match postcard::to_slice(value, buffer) {
+        Ok(bytes) => Ok(bytes.len()),
+        Err(Error::SerializeBufferFull) => Err(Unencodable::TooLong),
+        Err(_) => Err(Unencodable::Undecodable),
+    }
+}
+
+fn decoded_shape<T: Serialize + DeserializeOwned>(buffer: &mut [u8], len: usize) -> Result<Shape, Unencodable> {
+    let mut shape = Shape::default();
+    read_back::<T>(buffer, len, &mut |decoded, _| shape = Shape::of(decoded)).map(|()| shape)
+}
+
+/// Decodes exactly the first `len` bytes of `buffer`, and calls `look` with the value and `buffer`.
+#[inline(never)] // one copy of the value on the stack, however often it is called
+fn read_back<T: DeserializeOwned>(
+    buffer: &mut [u8],
+    len: usize,
+    look: &mut dyn FnMut(&T, &mut [u8]),
+) -> Result<(), Unencodable> {
+    let mut read = 0;
+    let decoded = decode(buffer.get(..len).unwrap_or_default(), Padding::NONE, &mut read);
+    let decoded = decoded.as_ref().map_err(|_| Unencodable::Undecodable)?;
+    if read != len {
+        return Err(Unencodable::Altered);
+    }
+    look(decoded, buffer);
+    Ok(())
+}
+
+/// Decodes a value, and sets `read` to the number of bytes read, also if it fails.
+///
+/// Borrow a state from the result, because each move takes the state's size in stack.
+#[inline(never)]
+pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8], padding: Padding, read: &mut usize) -> postcard::Result<T> {
+    *read = 0;
+    T::deserialize(&mut Deserializer::from_flavor(Padded { bytes, padding, position: read }))
 }
 
 struct Padded<'de> {
@@ -91,7 +129,7 @@ impl<'de> Flavor<'de> for Padded<'de> {
     type Remainder = ();
     type Source = &'de [u8];
 
-    fn pop(&mut self) -> Result<u8> {
+    fn pop(&mut self) -> postcard::Result<u8> {
         self.try_take_n(1)?.first().copied().ok_or(Error::DeserializeUnexpectedEnd)
     }
 
@@ -99,7 +137,7 @@ impl<'de> Flavor<'de> for Padded<'de> {
         Some(self.bytes.len().saturating_sub(*self.position))
     }
 
-    fn try_take_n(&mut self, count: usize) -> Result<&'de [u8]> {
+    fn try_take_n(&mut self, count: usize) -> postcard::Result<&'de [u8]> {
         let (start, end) = (*self.position, self.position.saturating_add(count));
         let is_padding = start >= self.bytes.len() && end - self.bytes.len() <= self.padding.limit;
         *self.position = end;
@@ -107,7 +145,7 @@ impl<'de> Flavor<'de> for Padded<'de> {
             .ok_or(Error::DeserializeUnexpectedEnd)
     }
 
-    fn finalize(self) -> Result<()> {
+    fn finalize(self) -> postcard::Result<()> {
         Ok(())
     }
 }

@@ -6,7 +6,7 @@ use serde::de::DeserializeOwned;
 
 use super::codec::{self, Padding, Unencodable};
 use super::{Error, TypedState, meaning};
-use crate::{CommandContext, RESPONSE_LIMIT, Rejection, Response};
+use crate::{Admit, CommandContext, RESPONSE_LIMIT, Rejection, Response};
 
 /// The code with which a node rejects bytes that are not a valid command.
 pub(super) const UNKNOWN: Rejection = Rejection(u8::MAX);
@@ -14,22 +14,50 @@ pub(super) const UNKNOWN: Rejection = Rejection(u8::MAX);
 /// The maximum number of bytes that appended fields may add to a command.
 const APPENDED_LIMIT: usize = 255;
 
-/// Decodes a command. Fields that were appended to it since it was sent are zero. It must take all
-/// bytes, because a rest would be a field that only newer firmware knows.
-pub(super) fn decode<C: Serialize + DeserializeOwned>(bytes: &[u8]) -> Option<C> {
-    let (command, len) = codec::decode(bytes, Padding::zeros(APPENDED_LIMIT)).ok()?;
-    let lacks_whole_fields = || !bytes.is_empty() && meaning::has_field_at(&command, bytes.len());
-    (len == bytes.len() || len > bytes.len() && lacks_whole_fields()).then_some(command)
+/// How a node treats a command that lacks fields. Its bytes cannot show whether this firmware has
+/// appended or inserted them.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum ShortCommands {
+    Refused,
+    /// A fingerprint has shown that fields were appended, so the missing ones are zero.
+    Padded,
 }
 
-/// Accepts the bytes that this firmware can apply.
-pub(super) fn admit<S: TypedState>(command: &[u8]) -> Result<(), Rejection> {
-    decode::<S::Command>(command).map(drop).ok_or(UNKNOWN)
+/// Decodes a value that takes all bytes. A rest would be a field that only newer firmware knows.
+fn decode_exactly<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    let mut read = 0;
+    codec::decode(bytes, Padding::NONE, &mut read).ok().filter(|_| read == bytes.len())
 }
 
-/// Encodes a command that this firmware decodes as the same value.
+/// Decodes a command. Fields that were appended to it since it was sent are zero.
+pub(super) fn decode<S: TypedState>(bytes: &[u8]) -> Option<S::Command> {
+    if !S::TYPE_CHECKS {
+        return decode_exactly(bytes);
+    }
+    let mut read = 0;
+    let command = codec::decode(bytes, Padding::zeros(APPENDED_LIMIT), &mut read).ok()?;
+    let missing = read.checked_sub(bytes.len())?;
+    (missing == 0 || lacks_whole_fields(&command, bytes.len(), missing)).then_some(command)
+}
+
+/// Returns whether the `missing` bytes after the `present` ones were decoded as whole fields.
+fn lacks_whole_fields(command: &impl Serialize, present: usize, missing: usize) -> bool {
+    // A conversion can change the length of a number on either side of the boundary.
+    let from_end = meaning::walk(command, &mut |_| {}).and_then(|meaning| meaning.len.checked_sub(missing));
+    present > 0 && from_end.into_iter().chain([present]).any(|start| meaning::has_field_at(command, start))
+}
+
+/// Returns the check that accepts the bytes that this firmware can apply.
+pub(super) fn admit<S: TypedState>(short: ShortCommands) -> Admit {
+    match short {
+        ShortCommands::Padded if S::TYPE_CHECKS => |bytes| decode::<S>(bytes).map(drop).ok_or(UNKNOWN),
+        _ => |bytes| decode_exactly::<S::Command>(bytes).map(drop).ok_or(UNKNOWN),
+    }
+}
+
+/// Encodes a command that this firmware can decode again.
 pub(super) fn encode_into<'b, S: TypedState>(command: &S::Command, buffer: &'b mut [u8]) -> Result<&'b [u8], Error> {
-    match codec::encode(command, buffer) {
+    match codec::encode::<S, _>(command, buffer) {
         Ok(len) => Ok(buffer.get(..len).unwrap_or_default()),
         Err(Unencodable::TooLong) => Err(Error::CommandTooLong { limit: buffer.len() }),
         Err(Unencodable::Undecodable) => Err(Error::UnknownCommand),
@@ -54,9 +82,9 @@ pub(super) fn check_version<S: TypedState>(command: &S::Command, in_use: u8) -> 
 /// Applies a command. A reply that is too long becomes an empty response.
 pub(super) fn apply<S: TypedState>(state: &mut S, command: &[u8], context: CommandContext) -> Response {
     // A node halts before it gets here with bytes that are not a valid command.
-    let Some(command) = decode(command) else { return Response::EMPTY };
+    let Some(command) = decode::<S>(command) else { return Response::EMPTY };
     let mut bytes = [0; RESPONSE_LIMIT];
-    match codec::encode(&state.apply_with_context(command, context), &mut bytes) {
+    match codec::encode::<S, _>(&state.apply_with_context(command, context), &mut bytes) {
         Ok(len) => Response::truncated(bytes.get(..len).unwrap_or_default()),
         Err(Unencodable::TooLong) => Response::EMPTY,
         // No variant has such an index, so the sender gets `UnknownReply` instead of a wrong reply.
@@ -66,7 +94,5 @@ pub(super) fn apply<S: TypedState>(state: &mut S, command: &[u8], context: Comma
 
 /// Decodes a reply. A type that can be too long has no value without bytes.
 pub(super) fn decode_reply<S: TypedState>(response: &Response) -> Result<S::Reply, Error> {
-    let reply =
-        codec::decode(response, Padding::NONE).ok().and_then(|(reply, len)| (len == response.len()).then_some(reply));
-    reply.ok_or(if response.is_empty() { Error::ReplyTooLong } else { Error::UnknownReply })
+    decode_exactly(response).ok_or(if response.is_empty() { Error::ReplyTooLong } else { Error::UnknownReply })
 }

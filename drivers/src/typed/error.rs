@@ -89,7 +89,7 @@ impl fmt::Display for Error {
             ),
             Self::CommandAltered => f.write_str(
                 "the command was not sent, because its bytes would be decoded as another command; move variants with \
-                 #[serde(skip)] to the end of their enum, and let Deserialize undo what Serialize does",
+                 #[serde(skip)] to the end of their enum, and let Deserialize read each field that Serialize writes",
             ),
             Self::ReplyTooLong => {
                 write!(f, "the command has taken effect, but its reply has more than {RESPONSE_LIMIT} bytes; read the state")

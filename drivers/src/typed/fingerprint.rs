@@ -6,6 +6,7 @@ use core::ops::Range;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::command::ShortCommands;
 use super::meaning::mix_bytes;
 use super::probe;
 use super::shape::{FIELD_HASHES, Shape};
@@ -15,8 +16,9 @@ use crate::engine::trailer::{self, CELL, Cell, CellPayload, MAX_CELLS};
 
 pub(crate) const TRAILER_LIMIT: usize = MAX_CELLS * CELL;
 
-/// The first byte of a cell with hashes of fields.
-const FIELDS: u8 = 1;
+/// The first byte of a cell with hashes of fields, by the treatment of short commands.
+const FIELDS_PADDED: u8 = 1;
+const FIELDS_REFUSED: u8 = 2;
 const FIELDS_PER_CELL: usize = 3;
 /// In the first byte of the header, which is the last cell: its tag, a flag, and the number of the
 /// cells before it.
@@ -33,13 +35,21 @@ pub(super) struct Tail {
     len: usize,
 }
 
-/// A fingerprint in a [`Tail`].
+/// The content of a fingerprint, apart from its probes.
+#[derive(Clone, Copy)]
 pub(super) struct Fingerprint {
     pub(super) state: Shape,
     /// Whether no command and no deadline has changed the state yet.
     pub(super) is_initial: bool,
-    /// The cells of the probes, counted from the end.
-    probes: Range<usize>,
+    /// Each fingerprint inherits this from the previous one, because short commands can follow it.
+    pub(super) short_commands: ShortCommands,
+}
+
+/// The end of a snapshot whose commands this firmware can read.
+pub(super) struct Trailer {
+    pub(super) len: usize,
+    pub(super) fingerprint: Option<Fingerprint>,
+    pub(super) status: StoredFingerprint,
 }
 
 fn field_cells(count: u8) -> usize {
@@ -74,7 +84,9 @@ impl Tail {
 
     /// Writes a fingerprint of at most `space` bytes. The last probes are left out if they do not
     /// fit, and everything if the state's shape does not.
-    pub(super) fn write<C: Serialize + DeserializeOwned>(&mut self, state: &Shape, is_initial: bool, space: usize) {
+    pub(super) fn write<C: Serialize + DeserializeOwned>(&mut self, fingerprint: &Fingerprint, space: usize) {
+        let Fingerprint { state, is_initial, short_commands } = fingerprint;
+        let fields = if *short_commands == ShortCommands::Padded { FIELDS_PADDED } else { FIELDS_REFUSED };
         let space = space.min(TRAILER_LIMIT);
         let (hashes, _) = state.fields.as_chunks::<FIELDS_PER_CELL>();
         if space < (field_cells(state.count) + 1) * CELL {
@@ -89,11 +101,11 @@ impl Tail {
         };
         for hashes in hashes.iter().take(field_cells(state.count)) {
             let [[a, b], [c, d], [e, f]] = hashes.map(u16::to_le_bytes);
-            add([FIELDS, a, b, c, d, e, f]);
+            add([fields, a, b, c, d, e, f]);
         }
         probe::record_all::<C>(probe_cells(state.count), &mut add);
         let ([a, b], [c, d]) = (state.whole.to_le_bytes(), state.first.to_le_bytes());
-        let tag = HEADER | if is_initial { IS_INITIAL } else { 0 } | cells;
+        let tag = HEADER | if *is_initial { IS_INITIAL } else { 0 } | cells;
         self.push_cell([tag, state.count, a, b, c, d, self.check_byte(0..cells.into())]);
     }
 
@@ -120,41 +132,56 @@ impl Tail {
         (hash >> 24) as u8
     }
 
-    /// Returns the length of the trailer, and the fingerprint in it.
-    pub(super) fn read(&self) -> (usize, Option<Fingerprint>) {
-        if let Some([tag, count, a, b, c, d, check]) = self.cell(0)
-            && let end = usize::from(tag & CELLS) + 1
-            && tag & !(IS_INITIAL | CELLS) == HEADER
-            && end > field_cells(count)
-            && self.check_byte(1..end) == check
-        {
-            let (whole, first) = (u16::from_le_bytes([a, b]), u16::from_le_bytes([c, d]));
-            let mut state = Shape { count, whole, first, fields: [0; FIELD_HASHES] };
-            let probes = 1..end - field_cells(count);
-            let (hashes, _) = state.fields.as_chunks_mut::<FIELDS_PER_CELL>();
-            for (hashes, [_, a, b, c, d, e, f]) in hashes.iter_mut().zip(self.cells(probes.end..end)) {
-                *hashes = [[a, b], [c, d], [e, f]].map(u16::from_le_bytes);
-            }
-            return (end * CELL, Some(Fingerprint { state, is_initial: tag & IS_INITIAL != 0, probes }));
-        }
-        // A transfer that another leader has continued can leave cells of two trailers, or zeros.
-        let cells = (0..MAX_CELLS).map_while(|number| self.cell(number)).zip(1..);
-        let cells = cells.filter(|(payload, _)| *payload != CellPayload::default()).last();
-        (cells.map_or(0, |(_, count)| count * CELL), None)
+    /// Reads the trailer, and checks that this firmware reads the commands after the snapshot as
+    /// their writer did.
+    pub(super) fn check<C: Serialize + DeserializeOwned>(&self) -> Result<Trailer, RestoreError> {
+        let Some((mut fingerprint, probes)) = self.read() else {
+            return Ok(Trailer { len: self.trailer_len(), fingerprint: None, status: StoredFingerprint::Missing });
+        };
+        let short = probe::compare::<C>(&mut self.cells(probes.clone())).ok_or(RestoreError::CommandTypeChanged)?;
+        fingerprint.short_commands = fingerprint.short_commands.max(short);
+        let (mut stored, mut is_current) = (self.cells(probes.clone()), true);
+        probe::record_all::<C>(probe_cells(fingerprint.state.count), &mut |own| {
+            is_current &= stored.next() == Some(own);
+        });
+        Ok(Trailer {
+            len: (probes.end + field_cells(fingerprint.state.count)) * CELL,
+            fingerprint: Some(fingerprint),
+            status: if is_current { StoredFingerprint::Current } else { StoredFingerprint::Outdated },
+        })
     }
 
-    /// Checks that this firmware reads the commands after the snapshot as their writer did.
-    pub(super) fn check_commands<C: Serialize + DeserializeOwned>(
-        &self,
-        fingerprint: &Fingerprint,
-    ) -> Result<StoredFingerprint, RestoreError> {
-        if !probe::agrees_with::<C>(&mut self.cells(fingerprint.probes.clone())) {
-            return Err(RestoreError::CommandTypeChanged);
+    /// Skips the trailer, for firmware without type checks. It needs no newer fingerprint either.
+    pub(super) fn skip(&self) -> Trailer {
+        Trailer { len: self.trailer_len(), fingerprint: None, status: StoredFingerprint::Current }
+    }
+
+    /// Returns the fingerprint and the numbers of its probes' cells, if the trailer is whole.
+    fn read(&self) -> Option<(Fingerprint, Range<usize>)> {
+        let [tag, count, a, b, c, d, check] = self.cell(0)?;
+        let end = usize::from(tag & CELLS) + 1;
+        if tag & !(IS_INITIAL | CELLS) != HEADER || end <= field_cells(count) || self.check_byte(1..end) != check {
+            return None;
         }
-        let (mut stored, mut is_current) = (self.cells(fingerprint.probes.clone()), true);
-        probe::record_all::<C>(probe_cells(fingerprint.state.count), &mut |own| {
-            is_current &= stored.next() == Some(own)
-        });
-        Ok(if is_current { StoredFingerprint::Current } else { StoredFingerprint::Outdated })
+        let (whole, first) = (u16::from_le_bytes([a, b]), u16::from_le_bytes([c, d]));
+        let mut state = Shape { count, whole, first, ..Shape::default() };
+        let probes = 1..end - field_cells(count);
+        let mut short_commands = ShortCommands::Refused;
+        let (hashes, _) = state.fields.as_chunks_mut::<FIELDS_PER_CELL>();
+        for (hashes, [fields, a, b, c, d, e, f]) in hashes.iter_mut().zip(self.cells(probes.end..end)) {
+            *hashes = [[a, b], [c, d], [e, f]].map(u16::from_le_bytes);
+            if fields == FIELDS_PADDED {
+                short_commands = ShortCommands::Padded;
+            }
+        }
+        Some((Fingerprint { state, is_initial: tag & IS_INITIAL != 0, short_commands }, probes))
+    }
+
+    /// Returns the length of the cells at the end. A transfer that another leader has continued can
+    /// leave cells of two trailers, or zeros.
+    fn trailer_len(&self) -> usize {
+        let cells = (0..MAX_CELLS).map_while(|number| self.cell(number)).zip(1..);
+        let cells = cells.filter(|(payload, _)| *payload != CellPayload::default()).last();
+        cells.map_or(0, |(_, count)| count * CELL)
     }
 }

@@ -21,23 +21,30 @@ pub(super) enum Part {
     Variant { start: usize, path: u32, index: u32 },
 }
 
-/// The hashes of a value.
-#[derive(Clone, Copy)]
+/// The summary of a value.
+#[derive(Clone, Copy, Default)]
 pub(super) struct Meaning {
     /// The hash of the whole value; 0 if it has no data.
     pub(super) whole: u32,
     /// The summand of `whole` that stands for the variants around the outermost fields.
-    pub(super) variants: u32,
+    pub(super) outer_variants: u32,
+    /// The hash of all variants in the value, in any order. No snapshot stores it.
+    pub(super) all_variants: u32,
+    /// The length of the encoding.
+    pub(super) len: usize,
+    /// Whether `skip_serializing_if` has omitted a field, which a decoder would still read.
+    pub(super) omits_field: bool,
 }
 
 /// Hashes a value and reports its parts. Returns `None` if it cannot be serialized.
 pub(super) fn walk(value: &impl Serialize, visit: &mut dyn FnMut(Part)) -> Option<Meaning> {
-    let mut walk = Walk { visit, position: 0, depth: 0, variants: 0 };
+    let mut walk = Walk { visit, depth: 0, found: Meaning::default() };
     let whole = value.serialize(&mut walk).ok()?;
-    Some(Meaning { whole, variants: walk.variants })
+    Some(Meaning { whole, ..walk.found })
 }
 
 /// Returns the hash of a value.
+#[cfg(feature = "versions")]
 pub(super) fn hash(value: &impl Serialize) -> Option<u32> {
     walk(value, &mut |_| {}).map(|meaning| meaning.whole)
 }
@@ -78,11 +85,10 @@ enum Encoding {
 
 struct Walk<'v> {
     visit: &'v mut dyn FnMut(Part),
-    /// The length of the encoding so far.
-    position: usize,
     /// The number of structs, tuples, lists, maps and options around the current value.
     depth: usize,
-    variants: u32,
+    /// The summary so far.
+    found: Meaning,
 }
 
 /// A value with members.
@@ -97,7 +103,7 @@ struct Compound<'w, 'v> {
 
 impl<'v> Walk<'v> {
     fn fixed(&mut self, encoding: Encoding, value: u64, size: usize) -> u32 {
-        self.position += size;
+        self.found.len += size;
         mix(mix(encoding as u32, value as u32), (value >> 32) as u32)
     }
 
@@ -118,16 +124,18 @@ impl<'v> Walk<'v> {
     }
 
     fn bytes(&mut self, encoding: Encoding, bytes: &[u8]) -> u32 {
-        self.position += bytes.len();
+        self.found.len += bytes.len();
         mix(self.varint(encoding, bytes.len() as u64), mix_bytes(0, bytes))
     }
 
     fn variant(&mut self, of: &str, index: u32, name: &str) -> u32 {
         let hash = mix_bytes(0, name.as_bytes());
-        (self.visit)(Part::Variant { start: self.position, path: mix_bytes(hash, of.as_bytes()), index });
+        let path = mix_bytes(hash, of.as_bytes());
+        (self.visit)(Part::Variant { start: self.found.len, path, index });
+        self.found.all_variants = self.found.all_variants.wrapping_add(path);
         self.varint(Encoding::Unsigned, index.into());
         if self.depth == 0 {
-            self.variants = self.variants.wrapping_add(hash);
+            self.found.outer_variants = self.found.outer_variants.wrapping_add(hash);
         }
         hash
     }
@@ -145,7 +153,7 @@ impl<'v> Walk<'v> {
 
 impl Compound<'_, '_> {
     fn field(&mut self, name: &str, value: &(impl Serialize + ?Sized)) -> Result<()> {
-        let start = self.walk.position;
+        let start = self.walk.found.len;
         value.serialize(&mut *self.walk).map(|value| self.add_field(start, name, value))
     }
 
@@ -238,7 +246,7 @@ impl<'w, 'v> Serializer for &'w mut Walk<'v> {
     fn collect_str<T: Display + ?Sized>(self, value: &T) -> Result<u32> {
         let mut text = Formatted { hash: 0, len: 0 };
         write!(text, "{value}").map_err(|_| Error::CollectStrError)?;
-        self.position += text.len;
+        self.found.len += text.len;
         Ok(mix(self.varint(Encoding::Text, text.len as u64), text.hash))
     }
 
@@ -373,10 +381,18 @@ compounds! {
         fn serialize_field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Result<()> {
             self.field(name, value)
         }
+        fn skip_field(&mut self, _: &'static str) -> Result<()> {
+            self.walk.found.omits_field = true;
+            Ok(())
+        }
     }
     SerializeStructVariant {
         fn serialize_field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Result<()> {
             self.field(name, value)
+        }
+        fn skip_field(&mut self, _: &'static str) -> Result<()> {
+            self.walk.found.omits_field = true;
+            Ok(())
         }
     }
 }

@@ -9,6 +9,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::codec::{self, Padding};
+use super::command::ShortCommands;
 use super::meaning::{self, Part};
 use super::shape::Shape;
 use crate::engine::trailer::CellPayload;
@@ -58,7 +59,8 @@ impl Prefix {
     /// Returns the command, or the position of the byte that it has rejected.
     fn decode<C: DeserializeOwned>(&self) -> Result<C, usize> {
         let bytes = self.bytes.get(..=self.last.into()).unwrap_or_default();
-        codec::decode(bytes, PADDING).map(|(command, _)| command).map_err(|len| len.saturating_sub(1))
+        let mut read = 0;
+        codec::decode(bytes, PADDING, &mut read).map_err(|_| read.saturating_sub(1))
     }
 
     /// Sets a byte, and returns whether a command gets past it.
@@ -76,8 +78,31 @@ pub(super) fn record_all<C: Serialize + DeserializeOwned>(capacity: usize, recor
         search.probe_command::<C>();
         search.left
     };
-    let is_full = search(false, &mut |_| {}) == 0;
-    search(is_full, record);
+    explain_panic::<C, _>(|| {
+        let is_full = search(false, &mut |_| {}) == 0;
+        search(is_full, record);
+    });
+}
+
+/// Runs probes. If the user's code panics on one, adds the cause and the fix to the message.
+#[cfg(feature = "std")]
+fn explain_panic<C, T>(probes: impl FnOnce() -> T) -> T {
+    std::panic::catch_unwind(std::panic::AssertUnwindSafe(probes)).unwrap_or_else(|panic| {
+        let text = panic.downcast_ref::<std::string::String>().map(|text| text.as_str());
+        let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message");
+        panic!(
+            "a conversion in the command type `{}` panicked ({text}). Each node decodes and encodes made-up \
+             commands for its fingerprint, so firmware would panic too. Return an error for an invalid value, \
+             with #[serde(try_from = \"...\")] instead of `from`, or set TypedState::TYPE_CHECKS to false",
+            core::any::type_name::<C>()
+        )
+    })
+}
+
+#[cfg(not(feature = "std"))]
+#[expect(clippy::extra_unused_type_parameters)]
+fn explain_panic<C, T>(probes: impl FnOnce() -> T) -> T {
+    probes()
 }
 
 struct Search<'r> {
@@ -182,26 +207,33 @@ impl Search<'_> {
     }
 }
 
-/// Returns whether this firmware reads the recorded probes as their firmware did. It may have more
-/// variants and fields at the end. It may lack last variants and one last field, as older firmware
-/// does: it then halts at a command that has them.
-pub(super) fn agrees_with<C: Serialize + DeserializeOwned>(records: &mut dyn Iterator<Item = CellPayload>) -> bool {
-    let mut prefix = Prefix::new();
-    for [position, value, count, a, b, c, d] in records {
-        prefix.set((position & !TAG, value));
-        let agrees = match prefix.decode::<C>() {
-            _ if count == STEP_ONLY => true,
-            // It lacks a variant that the probe has set, or the second one of an enum after that.
-            Err(rejected) => rejected <= prefix.last.into() || prefix.clone().accepts::<C>((rejected as u8, 0)),
-            Ok(command) => {
-                let common = Shape::count_fields(&command).min(count);
-                let hash = Shape::up_to(&command, common).folded().to_le_bytes();
-                [[a, b], [c, d]].get(usize::from(count - common)) == Some(&hash)
+/// Returns `None` unless this firmware reads the recorded probes as their firmware did. It may have
+/// more variants and fields at the end. It may lack last variants and one last field, as older
+/// firmware does: it then halts at a command that has them.
+pub(super) fn compare<C: Serialize + DeserializeOwned>(
+    records: &mut dyn Iterator<Item = CellPayload>,
+) -> Option<ShortCommands> {
+    explain_panic::<C, _>(|| {
+        let (mut prefix, mut short) = (Prefix::new(), ShortCommands::Refused);
+        for [position, value, count, a, b, c, d] in records {
+            prefix.set((position & !TAG, value));
+            let agrees = match prefix.decode::<C>() {
+                _ if count == STEP_ONLY => true,
+                // It lacks a variant that the probe has set, or the next enum's second variant.
+                Err(rejected) => rejected <= prefix.last.into() || prefix.clone().accepts::<C>((rejected as u8, 0)),
+                Ok(command) => {
+                    let own = Shape::count_fields(&command);
+                    if own > count {
+                        short = ShortCommands::Padded;
+                    }
+                    let hash = Shape::up_to(&command, own.min(count)).folded().to_le_bytes();
+                    [[a, b], [c, d]].get(usize::from(count.saturating_sub(own))) == Some(&hash)
+                }
+            };
+            if !agrees {
+                return None;
             }
-        };
-        if !agrees {
-            return false;
         }
-    }
-    true
+        Some(short)
+    })
 }

@@ -156,7 +156,7 @@ impl<S: TypedState, const BYTES: usize> StateMachine for Replica<S, BYTES> {
     }
 
     fn known_commands(&self) -> Option<Admit> {
-        Some(command::admit::<S>)
+        Some(command::admit::<S>(self.snapshot.short_commands))
     }
 
     fn begin_save(&mut self, snapshot: &SnapshotContext) {
@@ -221,11 +221,12 @@ impl<S: TypedState, const BYTES: usize> Application for Replica<S, BYTES> {
     }
 
     fn known_commands(&self) -> Option<Admit> {
-        Some(command::admit::<S>)
+        Some(command::admit::<S>(self.snapshot.short_commands))
     }
 
     async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
         let mut bytes = StateBytes::<BYTES>::new();
+        bytes.short_commands = self.snapshot.short_commands;
         bytes.encode(&self.state, snapshot.typed_context())?;
         bytes.write(snapshot).await
     }

@@ -18,6 +18,8 @@ pub(super) struct Shape {
     pub(super) whole: u16,
     /// The value of the first field, without its name.
     pub(super) first: u16,
+    /// See [`Meaning::all_variants`].
+    pub(super) all_variants: u32,
 }
 
 const fn shorten(hash: u32) -> u16 {
@@ -32,7 +34,8 @@ fn slot(field: u8, count: u8) -> usize {
 
 impl Shape {
     pub(super) fn of(value: &impl Serialize) -> Self {
-        Self::up_to(value, Self::count_fields(value))
+        let shape = Self::up_to(value, FIELD_HASHES as u8);
+        if usize::from(shape.count) <= FIELD_HASHES { shape } else { Self::up_to(value, shape.count) }
     }
 
     pub(super) fn count_fields(value: &impl Serialize) -> u8 {
@@ -65,12 +68,13 @@ impl Shape {
     }
 
     fn finish(&mut self, meaning: Meaning, limit: u8) {
-        let content = meaning.whole.wrapping_sub(meaning.variants);
+        let content = meaning.whole.wrapping_sub(meaning.outer_variants);
         if self.count == 0 && content != 0 {
             self.add(0, content, limit);
         }
         self.whole = shorten(meaning.whole);
-        self.fields[0] ^= shorten(meaning.variants);
+        self.all_variants = meaning.all_variants;
+        self.fields[0] ^= shorten(meaning.outer_variants);
     }
 
     /// Returns one hash of all hashed fields.

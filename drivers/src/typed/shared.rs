@@ -5,12 +5,14 @@ use core::fmt;
 
 use embassy_sync::blocking_mutex::Mutex;
 
-use super::snapshot::{StateBytes, read_pieces};
+use super::fingerprint::{Tail, Trailer};
+use super::snapshot::{PendingTrailer, StateBytes, read_pieces, read_trailer};
 use super::{Error, TypedState, command};
 #[cfg(feature = "digests")]
 use crate::DigestWriter;
 #[cfg(feature = "time")]
 use crate::Timestamp;
+use crate::engine::applier::{StoredFingerprint, TypedContext};
 use crate::mutex::RawMutex;
 use crate::plain::PIECE;
 use crate::{Admit, Application, CommandContext, Committed, Halt, Instant, LogIndex, Node, Platform, Response};
@@ -147,6 +149,35 @@ impl<M: RawMutex, S: TypedState, const BYTES: usize> SharedReplica<M, S, BYTES> 
         })
     }
 
+    /// Encodes the state and its trailer into the buffer.
+    fn encode_snapshot(&self, turn: u32, context: Option<TypedContext>) -> Result<(), SaveError> {
+        let encoded = self.with_snapshot(turn, |bytes| self.read_local(|state| bytes.encode_state(state, context)));
+        self.write_trailer(turn, &encoded.ok_or(SaveError::Superseded)??)
+    }
+
+    /// Probes the command type outside of the locks.
+    #[inline(never)] // keeps the copy of the trailer off the stack while the state is encoded
+    fn write_trailer(&self, turn: u32, trailer: &PendingTrailer) -> Result<(), SaveError> {
+        let mut tail = Tail::new();
+        trailer.write::<S>(&mut tail);
+        self.with_snapshot(turn, |bytes| bytes.tail.clone_from(&tail)).ok_or(SaveError::Superseded)
+    }
+
+    /// Replaces the state by the snapshot in the buffer.
+    fn decode_snapshot(&self, turn: u32, context: Option<TypedContext>) -> Result<StoredFingerprint, RestoreError> {
+        let trailer = self.read_trailer(turn)?;
+        let restored =
+            self.with_snapshot(turn, |bytes| self.change(|state| bytes.restore_state(state, context, &trailer)));
+        restored.ok_or(RestoreError::Incomplete)?.map(|()| trailer.status)
+    }
+
+    /// Probes the command type outside of the locks.
+    #[inline(never)] // keeps the copy of the trailer off the stack while the state is decoded
+    fn read_trailer(&self, turn: u32) -> Result<Trailer, RestoreError> {
+        let tail = self.with_snapshot(turn, |bytes| bytes.tail.clone());
+        read_trailer::<S>(tail.as_ref().ok_or(RestoreError::Incomplete)?)
+    }
+
     #[cfg_attr(not(feature = "versions"), expect(unused_variables))]
     fn encode<'b, P: Platform>(
         node: Node<'_, P>,
@@ -170,13 +201,12 @@ impl<M: RawMutex, S: TypedState, const BYTES: usize> Application for &SharedRepl
     }
 
     fn known_commands(&self) -> Option<Admit> {
-        Some(command::admit::<S>)
+        Some(command::admit::<S>(self.snapshot.lock(|buffer| buffer.borrow().bytes.short_commands)))
     }
 
     async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
-        let (turn, context) = (self.begin_snapshot(), snapshot.typed_context());
-        let encoded = self.with_snapshot(turn, |bytes| self.read_local(|state| bytes.encode(state, context)));
-        encoded.ok_or(SaveError::Superseded)??;
+        let turn = self.begin_snapshot();
+        self.encode_snapshot(turn, snapshot.typed_context())?;
         let (mut piece, mut offset) = ([0; PIECE], 0);
         loop {
             match self.with_snapshot(turn, |bytes| bytes.copy(offset, &mut piece)).ok_or(SaveError::Superseded)? {
@@ -193,9 +223,7 @@ impl<M: RawMutex, S: TypedState, const BYTES: usize> Application for &SharedRepl
         let turn = self.begin_snapshot();
         let append = |piece: &[u8]| self.with_snapshot(turn, |bytes| bytes.append(piece));
         read_pieces(snapshot, |piece| append(piece).ok_or(RestoreError::Incomplete)?).await?;
-        let context = snapshot.typed_context();
-        let stored = self.with_snapshot(turn, |bytes| self.change(|state| bytes.restore(state, context)));
-        let stored = stored.ok_or(RestoreError::Incomplete)??;
+        let stored = self.decode_snapshot(turn, snapshot.typed_context())?;
         snapshot.handle_fingerprint(stored);
         Ok(())
     }

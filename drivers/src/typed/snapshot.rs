@@ -2,11 +2,15 @@
 //!
 //! New firmware may append fields, and leaves them at zero until all nodes know them. In postcard,
 //! such a field is a few zero bytes. So a snapshot may lack zeros at its end, or have more.
+//!
+//! Saving and restoring each have a step for the state, and one for the trailer. The latter probes
+//! the command type, which is slow, so a shared replica runs it outside of its locks.
 
 use heapless::Vec;
 
 use super::TypedState;
-use super::fingerprint::{TRAILER_LIMIT, Tail};
+use super::command::ShortCommands;
+use super::fingerprint::{Fingerprint, TRAILER_LIMIT, Tail, Trailer};
 use super::stored::{self, Stored};
 use crate::engine::applier::{StoredFingerprint, TypedContext};
 use crate::plain::{PIECE, copy};
@@ -18,16 +22,37 @@ pub(super) struct StateBytes<const BYTES: usize> {
     /// Its first bytes.
     head: Vec<u8, BYTES>,
     /// When it is saved, its trailer. When it is restored, its last bytes, which may be one.
-    tail: Tail,
+    pub(super) tail: Tail,
     /// The number of bytes that were restored.
     len: usize,
     /// The position of the first of them after `head` that is not zero.
     overflow: Option<usize>,
+    /// What the restored fingerprints have shown. It outlasts the snapshot.
+    pub(super) short_commands: ShortCommands,
+}
+
+/// A trailer that is still to be written.
+pub(super) struct PendingTrailer {
+    fingerprint: Fingerprint,
+    space: usize,
+}
+
+impl PendingTrailer {
+    pub(super) fn write<S: TypedState>(&self, tail: &mut Tail) {
+        if S::TYPE_CHECKS {
+            tail.write::<S::Command>(&self.fingerprint, self.space);
+        }
+    }
+}
+
+/// Reads the trailer of a snapshot, and checks the command type against it.
+pub(super) fn read_trailer<S: TypedState>(tail: &Tail) -> Result<Trailer, RestoreError> {
+    if S::TYPE_CHECKS { tail.check::<S::Command>() } else { Ok(tail.skip()) }
 }
 
 impl<const BYTES: usize> StateBytes<BYTES> {
     pub(super) const fn new() -> Self {
-        Self { head: Vec::new(), tail: Tail::new(), len: 0, overflow: None }
+        Self { head: Vec::new(), tail: Tail::new(), len: 0, overflow: None, short_commands: ShortCommands::Refused }
     }
 
     pub(super) fn clear(&mut self) {
@@ -36,9 +61,17 @@ impl<const BYTES: usize> StateBytes<BYTES> {
         (self.len, self.overflow) = (0, None);
     }
 
-    /// Encodes a state that can be restored, because the log is purged after a snapshot. Only a
-    /// node has a `context`.
+    /// Encodes a state and its trailer. Only a node has a `context`.
     pub(super) fn encode<S: TypedState>(&mut self, state: &S, context: Option<TypedContext>) -> Result<(), SaveError> {
+        self.encode_state(state, context).map(|trailer| trailer.write::<S>(&mut self.tail))
+    }
+
+    /// Encodes a state that can be restored, because the log is purged after a snapshot.
+    pub(super) fn encode_state<S: TypedState>(
+        &mut self,
+        state: &S,
+        context: Option<TypedContext>,
+    ) -> Result<PendingTrailer, SaveError> {
         self.clear();
         _ = self.head.resize(BYTES, 0);
         let encoded = stored::encode(state, context, &mut self.head);
@@ -47,8 +80,8 @@ impl<const BYTES: usize> StateBytes<BYTES> {
         let space =
             context.map_or(if needs_fingerprint::<S>(context) { usize::MAX } else { 0 }, |context| context.space);
         let is_initial = context.is_some_and(|context| context.is_initial);
-        self.tail.write::<S::Command>(&shape, is_initial, space.saturating_sub(len));
-        Ok(())
+        let fingerprint = Fingerprint { state: shape, is_initial, short_commands: self.short_commands };
+        Ok(PendingTrailer { fingerprint, space: space.saturating_sub(len) })
     }
 
     /// Copies the encoded bytes from `offset` on into `piece`, and returns their number.
@@ -86,28 +119,36 @@ impl<const BYTES: usize> StateBytes<BYTES> {
         if self.overflow.is_some_and(|at| at + trailer < self.len) { Err(RestoreError::Refused) } else { Ok(()) }
     }
 
-    /// Replaces `state` by that of the snapshot, in one step.
+    /// Checks the trailer, and replaces `state` by that of the snapshot.
     pub(super) fn restore<S: TypedState>(
-        &self,
+        &mut self,
         state: &mut S,
         context: Option<TypedContext>,
     ) -> Result<StoredFingerprint, RestoreError> {
-        let (trailer, fingerprint) = self.tail.read();
-        let stored = fingerprint.as_ref().map(|fingerprint| self.tail.check_commands::<S::Command>(fingerprint));
-        let stored = stored.unwrap_or(Ok(StoredFingerprint::Missing))?;
+        let trailer = read_trailer::<S>(&self.tail)?;
+        self.restore_state(state, context, &trailer).map(|()| trailer.status)
+    }
+
+    /// Replaces `state` by that of the snapshot, in one step.
+    pub(super) fn restore_state<S: TypedState>(
+        &mut self,
+        state: &mut S,
+        context: Option<TypedContext>,
+        trailer: &Trailer,
+    ) -> Result<(), RestoreError> {
+        let fingerprint = trailer.fingerprint.as_ref();
         if fingerprint.is_none() && needs_fingerprint::<S>(context) {
             return Err(RestoreError::StateTypeChanged);
         }
-        let bytes = self.head.get(..self.len.saturating_sub(trailer)).unwrap_or(&self.head);
-        let shape = fingerprint.as_ref().map(|fingerprint| &fingerprint.state);
+        let bytes = self.head.get(..self.len.saturating_sub(trailer.len)).unwrap_or(&self.head);
+        let shape = fingerprint.map(|fingerprint| &fingerprint.state);
         let restored = self
-            .check_overflow(trailer)
+            .check_overflow(trailer.len)
             .and_then(|()| stored::restore(state, context, &Stored { bytes, shape, capacity: BYTES }));
+        let Some(fingerprint) = fingerprint else { return restored };
+        self.short_commands = self.short_commands.max(fingerprint.short_commands);
         // If the type of an initial state has changed, the node replays the whole log on its own.
-        if !fingerprint.is_some_and(|fingerprint| fingerprint.is_initial) {
-            restored?;
-        }
-        Ok(stored)
+        if fingerprint.is_initial { Ok(()) } else { restored }
     }
 }
 
@@ -116,7 +157,7 @@ impl<const BYTES: usize> StateBytes<BYTES> {
 #[cfg_attr(not(feature = "versions"), expect(unused_variables, clippy::extra_unused_type_parameters))]
 const fn needs_fingerprint<S: TypedState>(context: Option<TypedContext>) -> bool {
     #[cfg(feature = "versions")]
-    return S::MIGRATION.is_some() && context.is_none();
+    return S::TYPE_CHECKS && S::MIGRATION.is_some() && context.is_none();
     #[cfg(not(feature = "versions"))]
     false
 }

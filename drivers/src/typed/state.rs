@@ -22,6 +22,12 @@ pub trait TypedState: Serialize + DeserializeOwned {
     /// The reply to a command's sender, at most 32 bytes when encoded.
     type Reply: Serialize + DeserializeOwned;
 
+    /// Whether the node [detects changed types](crate::guide::typed_updates) and skipped variants.
+    ///
+    /// Set it to `false` only if the firmware does not fit its chip otherwise. The checks are then
+    /// not linked, and the node reads changed types as other values, without an error.
+    const TYPE_CHECKS: bool = true;
+
     /// The conversion from the type that the state had in the previous firmware; by default, none.
     #[cfg(feature = "versions")]
     const MIGRATION: Option<super::Migration<Self>> = None;

@@ -21,30 +21,44 @@ pub(super) struct Stored<'s> {
 }
 
 impl Stored<'_> {
-    /// Checks that `decoded`, which has taken `len` bytes, may replace `state`.
-    fn check<T: Serialize + DeserializeOwned>(&self, state: &T, decoded: &T, len: usize) -> Result<(), RestoreError> {
-        let missing = len.saturating_sub(self.bytes.len());
-        // Without a fingerprint, only a snapshot that ends within a field shows a changed type.
-        let keeps_meaning = match self.shape {
+    /// Replaces `state`, unless the snapshot would change its meaning.
+    fn replace_checked<T: Serialize + DeserializeOwned>(&self, state: &mut T) -> Result<(), RestoreError> {
+        self.replace(state, |decoded, missing| match self.shape {
             Some(shape) => shape.agrees_with(decoded),
+            // Without a fingerprint, only a snapshot that ends within a field shows a changed type.
             None => missing == 0 || meaning::has_field_at(decoded, self.bytes.len()),
-        };
-        if !keeps_meaning {
+        })
+    }
+
+    /// Replaces `state` if `is_same_type` accepts the decoded state and its number of missing bytes.
+    #[inline(never)] // keeps the decoded state out of the callers' frames
+    fn replace<T: Serialize + DeserializeOwned>(
+        &self,
+        state: &mut T,
+        is_same_type: impl FnOnce(&T, usize) -> bool,
+    ) -> Result<(), RestoreError> {
+        let mut read = 0;
+        let padding = Padding::zeros(self.capacity.saturating_sub(self.bytes.len()));
+        let mut decoded = codec::decode(self.bytes, padding, &mut read);
+        let decoded = decoded.as_mut().map_err(|_| RestoreError::StateTypeChanged)?;
+        let missing = read.saturating_sub(self.bytes.len());
+        if !is_same_type(decoded, missing) {
             return Err(RestoreError::StateTypeChanged);
         }
         // A field that this firmware lacks must be unused. One that the snapshot lacks must be zero
         // here too, or this node would differ from one that has applied the commands instead.
-        let has_unknown_data = self.bytes.iter().skip(len).any(|&byte| byte != 0);
+        let has_unknown_data = self.bytes.iter().skip(read).any(|&byte| byte != 0);
         if has_unknown_data || missing > 0 && state.trim_zeros(&mut |_| {}) < missing {
             return Err(RestoreError::Refused);
         }
+        core::mem::swap(state, decoded);
         Ok(())
     }
 }
 
 /// A type that snapshots can store.
 pub(super) trait Form {
-    /// Encodes the state, and returns its length and its shape.
+    /// Encodes the state, and returns its length and the shape that a restore will find.
     fn encode(&self, buffer: &mut [u8]) -> Result<(usize, Shape), SaveError>;
 
     /// Replaces the state, unless the snapshot would change its meaning.
@@ -56,27 +70,23 @@ pub(super) trait Form {
 
 impl<T: Serialize + DeserializeOwned> Form for T {
     fn encode(&self, buffer: &mut [u8]) -> Result<(usize, Shape), SaveError> {
-        match codec::encode(self, buffer) {
-            Ok(len) => Ok((len, Shape::of(self))),
-            Err(Unencodable::TooLong) => Err(SaveError::StateTooLong(buffer.len() as u64)),
-            Err(_) => Err(SaveError::Undecodable),
-        }
+        codec::encode_checked(self, buffer).map_err(|error| save_error(error, buffer))
     }
 
     fn restore(&mut self, stored: &Stored<'_>) -> Result<(), RestoreError> {
-        let mut result = Err(RestoreError::StateTypeChanged);
-        let padding = Padding::zeros(stored.capacity.saturating_sub(stored.bytes.len()));
-        codec::inspect(stored.bytes, padding, &mut |decoded, len| {
-            if let Ok(decoded) = decoded {
-                result = stored.check(self, decoded, len).map(|()| core::mem::swap(self, decoded));
-            }
-        });
-        result
+        stored.replace_checked(self)
     }
 
     fn trim_zeros(&self, write: &mut dyn FnMut(u8)) -> usize {
         // A state that cannot be encoded stops at the same byte on all nodes.
         postcard::serialize_with_flavor(self, TrimZeros { write, zeros: 0 }).unwrap_or(0)
+    }
+}
+
+const fn save_error(error: Unencodable, buffer: &[u8]) -> SaveError {
+    match error {
+        Unencodable::TooLong => SaveError::StateTooLong(buffer.len() as u64),
+        Unencodable::Undecodable | Unencodable::Altered => SaveError::Undecodable,
     }
 }
 
@@ -117,7 +127,11 @@ pub(super) fn encode<S: TypedState>(
     {
         return migration.encode(state, buffer);
     }
-    state.encode(buffer)
+    if S::TYPE_CHECKS {
+        return state.encode(buffer);
+    }
+    let len = codec::encode_unchecked(state, buffer).map_err(|error| save_error(error, buffer))?;
+    Ok((len, Shape::default()))
 }
 
 /// Restores a state from the form of the snapshot's version.
@@ -133,7 +147,7 @@ pub(super) fn restore<S: TypedState>(
     {
         return migration.restore(state, stored);
     }
-    Form::restore(state, stored)
+    if S::TYPE_CHECKS { stored.replace_checked(state) } else { stored.replace(state, |_, _| true) }
 }
 
 /// Adds a state of any length to `digest`, without the zeros at its end, which only new firmware

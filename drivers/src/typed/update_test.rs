@@ -231,9 +231,11 @@ fn sendable<Sender: TypedState, Other: TypedState, const BYTES: usize>(
 ) -> Option<Vec<u8>> {
     command::check_version::<Sender>(sent, version).ok()?;
     let bytes = command::encode::<Sender, BYTES>(sent).unwrap_or_else(|error| panic!("{error}"));
-    let read = command::decode::<Other::Command>(&bytes);
+    let read = command::decode::<Other>(&bytes);
+    // A conversion may have rounded the command.
+    let meant = command::decode::<Sender>(&bytes).map(|meant| Shape::of(&meant)).unwrap_or_default();
     assert!(
-        !matters || read.as_ref().is_some_and(|read| Shape::of(sent).agrees_with(read)),
+        !matters || read.as_ref().is_some_and(|read| meant.agrees_with(read)),
         "the {other} firmware {} the {sender} firmware's command with the bytes {bytes:?}: the command type has \
          changed; only append variants, and return the new version from `version_of` for each command that the old \
          firmware does not know",

@@ -103,9 +103,13 @@ fn check_snapshots<A: Application + Clone + fmt::Debug>(initial: &A, commands: &
         assert!(
             is_ordered,
             "equal states {saved} have different bytes, so healthy nodes would differ: replace each HashMap and \
-             HashSet by a BTreeMap and a BTreeSet"
+             HashSet by a BTreeMap and a BTreeSet, and store no value that its conversion rounds"
         );
-        assert!(saved == restored, "a snapshot of {saved} is restored as {restored}: let serde skip no field");
+        assert!(
+            saved == restored,
+            "a snapshot of {saved} is restored as {restored}: let serde skip no field, and store no value that its \
+             conversion rounds"
+        );
     }
 }
 

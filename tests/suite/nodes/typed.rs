@@ -2,9 +2,13 @@
 
 mod board;
 mod changes;
+mod conversions;
 mod format;
 mod migration;
+mod probes;
 mod round_trip;
+mod short_commands;
+mod unchecked;
 mod updates;
 
 use quoring::typed::{Error, Replica, TypedState};

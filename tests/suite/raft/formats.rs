@@ -64,7 +64,7 @@ fn the_guide_names_the_version_that_nodes_send() {
 fn the_examples_of_snapshots_with_generations_match_the_code() {
     let generations = Generations::from_bytes(&[0, 2, 1]).unwrap();
     let examples = examples("drivers/SNAPSHOT.md");
-    let [_, _, _, third, fourth, _] = &examples[..] else { panic!("an example has no test") };
+    let [_, _, _, third, fourth, _, _] = &examples[..] else { panic!("an example has no test") };
     // Capability 4, command version 3, and 1 s.
     let state = [4, 3, 0, 0, 0x40, 0x42, 0x0F, 0, 0, 0, 0, 0];
     for (example, log) in [(third, [0; _]), (fourth, state)] {

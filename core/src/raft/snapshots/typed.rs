@@ -20,6 +20,11 @@ impl Raft<'_> {
         self.state.joining.holds_generations()
     }
 
+    /// Returns the index of the last entry in the log.
+    pub fn last_index(&self) -> LogIndex {
+        self.last()
+    }
+
     /// Returns whether the application may save a snapshot now, although the log needs none.
     pub fn allows_snapshot(&self) -> bool {
         self.applied() > self.covered().index && self.can_save_snapshot() && !self.sends_snapshot()

@@ -2,6 +2,11 @@
 //!
 //! Only a fingerprint tells later firmware how to interpret the commands in the log. So a node
 //! saves a snapshot at its next entry if its newest one has no current fingerprint.
+//!
+//! A node's first fingerprint waits until the node has applied the log that it started with. If it
+//! halts at an old command instead, a fingerprint of its own types would prevent the rollback.
+
+use quoring_core::LogIndex;
 
 use super::Applier;
 use crate::engine::FrontEnd;
@@ -31,22 +36,27 @@ pub enum StoredFingerprint {
 }
 
 pub(super) struct Fingerprinting {
-    /// Whether the application is typed, and this node writes fingerprints.
-    is_on: bool,
+    /// The first entry whose snapshot gets a fingerprint.
+    start: LogIndex,
     /// Whether the newest snapshot needs a successor as soon as possible.
     needs_snapshot: bool,
     is_initial: bool,
 }
 
 impl Fingerprinting {
-    pub(super) const NEW: Self = Self { is_on: false, needs_snapshot: true, is_initial: true };
+    pub(super) const NEW: Self = Self { start: LogIndex(u64::MAX), needs_snapshot: true, is_initial: true };
 
-    pub(super) const fn wants_snapshot(&self) -> bool {
-        self.is_on && self.needs_snapshot
+    fn is_on(&self, applied: LogIndex) -> bool {
+        applied >= self.start
     }
 
-    pub(super) const fn switch_on(&mut self) {
-        self.is_on = true;
+    pub(super) fn wants_snapshot(&self, applied: LogIndex) -> bool {
+        self.needs_snapshot && self.is_on(applied)
+    }
+
+    /// Writes fingerprints from this entry on, at the latest.
+    pub(super) fn start_at(&mut self, index: LogIndex) {
+        self.start = self.start.min(index);
     }
 
     /// Notes that a command or a deadline changes the state.
@@ -56,8 +66,8 @@ impl Fingerprinting {
 
     /// Notes that a snapshot is being saved. If that fails, the next regular snapshot has to
     /// suffice.
-    pub(super) const fn handle_save(&mut self) {
-        self.needs_snapshot = false;
+    pub(super) fn handle_save(&mut self, applied: LogIndex) {
+        self.needs_snapshot &= !self.is_on(applied);
     }
 
     pub(super) const fn handle_restore(&mut self) {
@@ -78,7 +88,11 @@ impl<'a> Applier<'a> {
         TypedContext {
             #[cfg(feature = "versions")]
             command_version: self.command_version(),
-            space: if self.fingerprinting.is_on { limit.try_into().unwrap_or(usize::MAX) } else { 0 },
+            space: if self.fingerprinting.is_on(self.applied.index) {
+                limit.try_into().unwrap_or(usize::MAX)
+            } else {
+                0
+            },
             is_initial: self.fingerprinting.is_initial,
         }
     }
@@ -86,8 +100,9 @@ impl<'a> Applier<'a> {
     /// Handles the fingerprint that the application found in the snapshot being restored.
     pub(crate) fn handle_fingerprint(&mut self, front: &mut impl FrontEnd<'a>, stored: StoredFingerprint) {
         // Without `known_commands`, a leader would not hide the trailer from 0.1.4.
-        self.fingerprinting.is_on |=
-            stored != StoredFingerprint::Missing && front.with_core(|raft| raft.has_typed_state());
+        if stored != StoredFingerprint::Missing && front.with_core(|raft| raft.has_typed_state()) {
+            self.fingerprinting.start_at(LogIndex::ZERO);
+        }
         self.fingerprinting.needs_snapshot = stored != StoredFingerprint::Current;
     }
 }

@@ -34,7 +34,7 @@ impl<'a> Applier<'a> {
         front.with_core(|raft| {
             let is_wanted = || {
                 #[cfg(feature = "typed")]
-                if self.fingerprinting.wants_snapshot() && raft.allows_snapshot() {
+                if self.fingerprinting.wants_snapshot(self.applied.index) && raft.allows_snapshot() {
                     return true;
                 }
                 raft.wants_snapshot()

@@ -47,11 +47,16 @@ impl TypedState for Swapped {
     fn apply(&mut self, _: Command) {}
 }
 
-fn example() -> Vec<u8> {
+/// Returns the example of this version of the format.
+fn example_of(version: u8) -> Vec<u8> {
     let page = std::fs::read_to_string("../../drivers/SNAPSHOT.md").unwrap();
-    let (_, block) = page.split_once("```typed state with its fingerprint").unwrap();
+    let (_, block) = page.split_once(&format!("```typed-state-{version}")).unwrap();
     let digits: Vec<_> = block.chars().take_while(|&c| c != '`').filter_map(|c| c.to_digit(16)).collect();
     digits.chunks(2).map(|pair| (16 * pair[0] + pair[1]) as u8).collect()
+}
+
+fn example() -> Vec<u8> {
+    example_of(3)
 }
 
 fn restore<S: TypedState + Default + Clone>(mut bytes: &[u8]) -> Result<S, RestoreError> {
@@ -79,9 +84,39 @@ fn a_node_saves_the_example() {
 }
 
 #[test]
-fn the_example_opens_only_with_its_own_type() {
-    assert_eq!(restore(&example()), Ok(Range { low: 10, high: 300 }));
-    assert_eq!(restore::<Swapped>(&example()).err(), Some(RestoreError::StateTypeChanged));
+fn the_examples_open_only_with_their_own_type() {
+    for example in [2, 3].map(example_of) {
+        assert_eq!(restore(&example), Ok(Range { low: 10, high: 300 }));
+        assert_eq!(restore::<Swapped>(&example).err(), Some(RestoreError::StateTypeChanged));
+    }
+}
+
+/// Quoring 0.1.5 has saved such snapshots after an update that appended a field.
+#[test]
+fn short_commands_can_follow_only_a_snapshot_of_version_2() {
+    #[derive(Clone, Default, Serialize, Deserialize)]
+    struct Same(Range);
+
+    #[derive(Serialize, Deserialize)]
+    enum Longer {
+        Raise(u16),
+        Clear,
+        Shift { by: u8 },
+    }
+
+    impl TypedState for Same {
+        type Command = Longer;
+        type Reply = ();
+
+        fn apply(&mut self, _: Longer) {}
+    }
+
+    let admits_a_short_command = |version| {
+        let mut replica = Replica::<Same, 6>::new(Same::default());
+        block_on(Application::restore(&mut replica, &mut example_of(version).as_slice())).unwrap();
+        Application::known_commands(&replica).unwrap()(&[2]).is_ok()
+    };
+    assert_eq!([2, 3].map(admits_a_short_command), [true, false]);
 }
 
 /// A leader with Quoring 0.1.4 may have sent any of the cells, as zeros.

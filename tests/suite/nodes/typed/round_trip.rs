@@ -2,7 +2,8 @@
 
 use std::collections::{HashMap, HashSet};
 
-use quoring::typed::{Error, TypedState};
+use quoring::typed::{Error, Replica, TypedState};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::start;
@@ -44,6 +45,43 @@ fn a_value_after_a_skipped_variant_is_not_sent_returned_or_saved() {
         cluster.leader();
         assert_eq!(follower.read().0, Position::Closed);
     });
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+struct Discard<C>(std::marker::PhantomData<C>);
+
+impl<C: Serialize + DeserializeOwned> TypedState for Discard<C> {
+    type Command = C;
+    type Reply = ();
+
+    fn apply(&mut self, _: C) {}
+}
+
+fn encode<C: Serialize + DeserializeOwned>(command: &C) -> Result<(), Error> {
+    Replica::<Discard<C>, 32>::encode(command).map(drop)
+}
+
+#[test]
+fn a_skipped_variant_is_found_anywhere_in_a_command() {
+    use self::Position::{Closed, Hold, Open};
+    assert_eq!(encode(&vec![Hold, Hold]), Ok(()));
+    assert_eq!(encode(&vec![Hold, Closed, Closed]), Err(Error::CommandAltered));
+    assert_eq!(encode(&(1.5, Ok::<_, ()>([Hold, Closed]))), Err(Error::CommandAltered));
+    assert_eq!(encode(&HashMap::from([(1, Closed), (2, Hold)])), Err(Error::CommandAltered));
+    assert_eq!(encode(&Open), Err(Error::UnknownCommand));
+}
+
+#[test]
+fn an_omitted_field_is_found_even_if_the_other_bytes_decode() {
+    #[derive(Serialize, Deserialize)]
+    struct Run {
+        #[serde(skip_serializing_if = "Option::is_none")]
+        ramp: Option<()>,
+        pumps: Vec<u8>,
+    }
+
+    assert_eq!(encode(&Run { ramp: Some(()), pumps: vec![0] }), Ok(()));
+    assert_eq!(encode(&Run { ramp: None, pumps: vec![0] }), Err(Error::CommandAltered));
 }
 
 /// One field of each kind that postcard encodes.
