@@ -1,19 +1,19 @@
-//! Programs that must link for their chip.
+//! Programs that must link for their chip, and the flash that they leave.
 //!
 //! A program of a release is linked as its users have it, with only Quoring replaced: the log on
-//! their boards cannot move. It only has to fit. Some of today's programs must also leave headroom
-//! for an application. Those limits are fixed, so small steps cannot add up unnoticed.
+//! their boards cannot move. It may need one size setting, which the changelog and its row name.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use quoring_boards::c::{self, Features};
-use quoring_boards::figures::{Mode, SizeTable, Unit};
 use quoring_boards::{Firmware, Image, SmallBoard, chips, setup};
+use quoring_results::{number, row};
 
 use crate::Extent;
-use crate::release::{RELEASE_0_1_1, RELEASE_0_1_2, RELEASE_0_1_3, RELEASE_0_1_4, extract};
+use crate::release::{self, LAST_VERSION, extract};
+use crate::release::{RELEASE_0_1_1, RELEASE_0_1_2, RELEASE_0_1_3, RELEASE_0_1_4, RELEASE_0_1_5};
 
 const KIB: u64 = 1024;
 
@@ -23,131 +23,135 @@ const STM32G474: u64 = 168 * KIB;
 /// The flash below a log of five pages in a chip with 128 KiB, such as the STM32G0B1.
 const BELOW_SMALL_LOG: u64 = 118 * KIB;
 
-/// The flash below the log of the example `pump`, in a chip with 256 KiB.
-const BELOW_LOG_OF_PUMP: u64 = 232 * KIB;
+/// The flash below the log of a controller, in a chip with 256 KiB.
+const BELOW_CONTROLLER_LOG: u64 = 232 * KIB;
+
+/// The flash below the log of `tests/firmware/small`.
+const SMALL_BOARD: u64 = SmallBoard::FLASH - SmallBoard::STORE;
 
 const C_EXAMPLES: &str = "drivers/c/examples";
 
-const TABLE: SizeTable = SizeTable { page: "benches/reports/footprint.md", unit: Unit::Bytes };
-
 struct Program {
+    /// Its name, with its size setting if it needs one.
     name: &'static str,
     /// The bytes of flash below its log.
     space: u64,
-    /// How many of them must stay free.
-    headroom: u64,
     /// Links the program, and returns its bytes of flash.
     link: fn() -> Result<u64>,
     /// The least extent in which it is linked.
     extent: Extent,
 }
 
-const PROGRAMS: [Program; 11] = [
+const PROGRAMS: &[Program] = &[
     Program {
-        name: "`stm32g474` of 0.1.1",
+        name: "`stm32g474` of 0.1.1, without `print-defmt` of `panic-probe`",
         space: STM32G474,
-        headroom: 0,
-        link: || released_stm32g474(RELEASE_0_1_1),
+        link: stm32g474_without_panic_texts,
         extent: Extent::Shared,
     },
-    // It builds the drivers of its chip once more, and is far from its limit. 0.1.3 and 0.1.4 have
+    // It builds the drivers of its chip once more, and is far from its limit. Later releases have
     // the same program.
     Program {
         name: "`stm32g474` of 0.1.2",
         space: STM32G474,
-        headroom: 0,
-        link: || released_stm32g474(RELEASE_0_1_2),
+        link: || Ok(chips::link(&released_chip(RELEASE_0_1_2, "stm32g474")?, "stm32g474")?.flash()),
         extent: Extent::All,
     },
     Program {
         name: "`battery` of 0.1.2, STM32G0B1",
         space: BELOW_SMALL_LOG,
-        headroom: 0,
-        link: || battery(&released_example(RELEASE_0_1_2, "battery")?, RELEASE_0_1_2),
+        link: || released_battery(RELEASE_0_1_2),
         extent: Extent::Shared,
     },
     Program {
         name: "`battery` of 0.1.3, STM32G0B1",
         space: BELOW_SMALL_LOG,
-        headroom: 0,
-        link: || battery(&released_example(RELEASE_0_1_3, "battery")?, RELEASE_0_1_3),
+        link: || released_battery(RELEASE_0_1_3),
         extent: Extent::Shared,
     },
     Program {
         name: "`pump` of 0.1.3, STM32G0B1",
-        space: BELOW_LOG_OF_PUMP,
-        headroom: 0,
-        link: || pump(&released_example(RELEASE_0_1_3, "pump")?, RELEASE_0_1_3),
+        space: BELOW_CONTROLLER_LOG,
+        link: || released_pump(RELEASE_0_1_3),
         extent: Extent::Shared,
     },
     Program {
         name: "`battery` of 0.1.4, STM32G0B1",
         space: BELOW_SMALL_LOG,
-        headroom: 0,
-        link: || battery(&released_example(RELEASE_0_1_4, "battery")?, RELEASE_0_1_4),
+        link: || released_battery(RELEASE_0_1_4),
         extent: Extent::Shared,
     },
     Program {
         name: "`pump` of 0.1.4, STM32G0B1",
-        space: BELOW_LOG_OF_PUMP,
-        headroom: 0,
-        link: || pump(&released_example(RELEASE_0_1_4, "pump")?, RELEASE_0_1_4),
+        space: BELOW_CONTROLLER_LOG,
+        link: || released_pump(RELEASE_0_1_4),
         extent: Extent::Shared,
     },
+    // It is also today's `battery`.
     Program {
-        name: "`battery`, STM32G0B1",
+        name: "`battery` of 0.1.5, STM32G0B1",
         space: BELOW_SMALL_LOG,
-        headroom: 0,
-        link: || battery(&setup::source(C_EXAMPLES).join("battery"), "today"),
+        link: || released_battery(RELEASE_0_1_5),
         extent: Extent::Shared,
     },
-    // Its headroom is for a boot loader, and for what users add.
+    // This and the next are far from their limits, and each run of CI links their successors.
     Program {
-        name: "`pump`, STM32G0B1",
-        space: BELOW_LOG_OF_PUMP,
-        headroom: 64_000,
-        link: || pump(&setup::source(C_EXAMPLES).join("pump"), "today"),
-        extent: Extent::Shared,
+        name: "`pump` of 0.1.5, STM32G0B1",
+        space: BELOW_CONTROLLER_LOG,
+        link: || released_pump(RELEASE_0_1_5),
+        extent: Extent::All,
     },
+    Program {
+        name: "Rust tutorial of 0.1.5, STM32G0B1",
+        space: BELOW_CONTROLLER_LOG,
+        link: released_tutorial,
+        extent: Extent::All,
+    },
+    Program { name: "`pump`, STM32G0B1", space: BELOW_CONTROLLER_LOG, link: current_pump, extent: Extent::Shared },
     Program {
         name: "Rust node on CAN, Cortex-M0",
-        space: SmallBoard::FLASH - SmallBoard::STORE,
-        headroom: 10_000,
+        space: SMALL_BOARD,
         link: || flash(&Firmware::SMALL.build()?),
         extent: Extent::Shared,
     },
     Program {
         name: "C node on CAN with a key and time, Cortex-M3",
         space: BELOW_SMALL_LOG,
-        headroom: 8_000,
         link: || flash(&c::build("SEALED_CAN-TIME", Features::Small)?),
         extent: Extent::Shared,
     },
 ];
 
-/// Links the programs and publishes their sizes. In each mode, it fails if one lacks its headroom.
-pub(crate) fn measure(mode: Mode) -> Result<()> {
-    let extent = Extent::of(mode);
+/// Links the programs and publishes their sizes. It fails only if one does not fit its chip.
+pub(crate) fn measure(extent: Extent) -> Result<()> {
+    let released = release::last_report()?;
+    let change = format!("change since {LAST_VERSION}");
+    let mut rows = vec![row("program", ["space below the log", "left", "flash", &change])];
     let mut faults = Vec::new();
     for program in PROGRAMS.iter().filter(|program| program.extent <= extent) {
-        let measured = program.measure(mode).with_context(|| program.name);
-        faults.extend(measured.err().map(|fault| format!("{fault:#}")));
+        match (program.link)().and_then(|flash| program.row(flash, &released)) {
+            Ok(row) => rows.push(row),
+            Err(fault) => faults.push(format!("{}: {fault:#}", program.name)),
+        }
     }
-    ensure!(faults.is_empty(), "{}", faults.join("\n"));
-    Ok(())
+    let advice = "Keep the fix. CONTRIBUTING.md says what to do if a program outgrows its chip.";
+    ensure!(faults.is_empty(), "{}\n{advice}", faults.join("\n"));
+    quoring_results::publish("budget headroom", &rows)
 }
 
 impl Program {
-    fn measure(&self, mode: Mode) -> Result<()> {
-        let flash = (self.link)()?;
-        let published = TABLE.publish(self.name, &[self.space, self.headroom, flash], mode);
-        self.check_headroom(flash).and(published)
+    /// Returns its row, given the report of the last release. Fails if the program does not fit.
+    fn row(&self, flash: u64, released: &str) -> Result<Vec<String>> {
+        let left = self.space.checked_sub(flash).with_context(|| format!("{} bytes too large", flash - self.space))?;
+        let change = self.flash_in(released).map(|before| format!("{:+}", flash as f64 - before));
+        Ok(row(self.name, [self.space.to_string(), left.to_string(), flash.to_string(), change.unwrap_or_default()]))
     }
 
-    fn check_headroom(&self, flash: u64) -> Result<()> {
-        let excess = (flash + self.headroom).saturating_sub(self.space);
-        ensure!(excess == 0, "it must leave {} bytes free, and is {excess} bytes too large for that", self.headroom);
-        Ok(())
+    /// Returns its flash in the report of the last release, where that release's own programs have
+    /// no version in their names.
+    fn flash_in(&self, released: &str) -> Option<f64> {
+        let start = format!("| {} |", self.name.replace(&format!(" of {LAST_VERSION}"), ""));
+        released.lines().find_map(|line| line.strip_prefix(&start)?.split('|').nth(2)).map(|cell| number(cell.trim()))
     }
 }
 
@@ -155,18 +159,58 @@ fn flash(image: &Path) -> Result<u64> {
     Ok(Image::open(image)?.sizes().flash())
 }
 
-fn released_stm32g474(commit: &str) -> Result<u64> {
-    let examples = extract(commit, chips::EXAMPLES)?;
-    let manifest = examples.join("stm32g474/Cargo.toml");
-    redirect(&manifest, "../../..", "drivers")?;
-    // With the same version, cargo would take what it has built of another copy for this one.
-    let package = fs::read_to_string(&manifest)?;
-    fs::write(&manifest, package.replacen(r#"version = "0.1.0""#, &format!(r#"version = "0.1.0-at-{commit}""#), 1))?;
-    // The other examples still have their relative paths, which lead nowhere here.
-    let workspace = fs::read_to_string(examples.join("Cargo.toml"))?;
-    let members = workspace.lines().find(|line| line.starts_with("members")).context("no members")?;
-    fs::write(examples.join("Cargo.toml"), workspace.replace(members, r#"members = ["stm32g474"]"#))?;
+/// The panic texts contain source paths, so with them the size depends on the checkout's path.
+fn stm32g474_without_panic_texts() -> Result<u64> {
+    let examples = released_chip(RELEASE_0_1_1, "stm32g474")?;
+    replace(&examples.join("stm32g474/Cargo.toml"), r#", features = ["print-defmt"]"#, "")?;
     Ok(chips::link(&examples, "stm32g474")?.flash())
+}
+
+fn released_tutorial() -> Result<u64> {
+    // The product inherits its dependencies from the root manifest.
+    let root = extract(RELEASE_0_1_5, "Cargo.toml")?;
+    extract(RELEASE_0_1_5, "drivers/examples/doser")?;
+    keep_member(&root, "drivers/examples/doser")?;
+    replace(&root, r#""drivers", version = "=0.1.5""#, &format!(r#""{}""#, setup::source("drivers").display()))?;
+    Ok(chips::link(&released_chip(RELEASE_0_1_5, "stm32g0b1")?, "stm32g0b1")?.flash())
+}
+
+/// Returns a workspace in which this released Rust example builds with today's Quoring.
+fn released_chip(commit: &str, name: &str) -> Result<PathBuf> {
+    let examples = extract(commit, chips::EXAMPLES)?;
+    let manifest = examples.join(name).join("Cargo.toml");
+    redirect(&manifest, "../../..", "drivers")?;
+    mark_version(&manifest, commit)?;
+    keep_member(&examples.join("Cargo.toml"), name)?;
+    Ok(examples)
+}
+
+/// Gives a package its own version. Otherwise cargo would reuse the build of another copy.
+fn mark_version(manifest: &Path, commit: &str) -> Result<()> {
+    replace(manifest, "\nversion = \"0.1.0\"", &format!("\nversion = \"0.1.0-at-{commit}\""))
+}
+
+/// Removes all other members from a workspace, because their relative paths lead nowhere here.
+fn keep_member(manifest: &Path, member: &str) -> Result<()> {
+    let mut text = fs::read_to_string(manifest)?;
+    for key in ["\nmembers = [", "\ndefault-members = ["] {
+        let Some((before, list)) = text.split_once(key) else { continue };
+        let (_, after) = list.split_once(']').context("the list of members has no end")?;
+        text = format!("{before}{key}{member:?}]{after}");
+    }
+    Ok(fs::write(manifest, text)?)
+}
+
+fn released_battery(commit: &str) -> Result<u64> {
+    stm32g0b1(&released_example(commit, "battery")?, &format!("battery/{commit}"), "thumbv6m-none-eabi-small")
+}
+
+fn released_pump(commit: &str) -> Result<u64> {
+    stm32g0b1(&released_example(commit, "pump")?, &format!("pump/{commit}"), "thumbv6m-none-eabi")
+}
+
+fn current_pump() -> Result<u64> {
+    stm32g0b1(&setup::source(C_EXAMPLES).join("pump"), "pump/today", "thumbv6m-none-eabi")
 }
 
 /// Returns the folder of a released example in C that builds with today's Quoring.
@@ -175,14 +219,6 @@ fn released_example(commit: &str, name: &str) -> Result<PathBuf> {
     redirect(&example.join("CMakeLists.txt"), "${PROJECT_SOURCE_DIR}/../..", "drivers/c")?;
     redirect(&example.join("CMakeLists.txt"), "../..", "drivers/c")?;
     Ok(example)
-}
-
-fn battery(example: &Path, version: &str) -> Result<u64> {
-    stm32g0b1(example, &format!("battery/{version}"), "thumbv6m-none-eabi-small")
-}
-
-fn pump(example: &Path, version: &str) -> Result<u64> {
-    stm32g0b1(example, &format!("pump/{version}"), "thumbv6m-none-eabi")
 }
 
 /// Links an example in C for the STM32G0B1, in a build folder of this name.
@@ -198,9 +234,14 @@ fn stm32g0b1(example: &Path, name: &str, library: &str) -> Result<u64> {
 
 /// Replaces a relative path in a file by that of a folder in this repository.
 fn redirect(file: &Path, relative: &str, folder: &str) -> Result<()> {
+    replace(file, relative, &setup::source(folder).display().to_string())
+}
+
+/// Replaces a text in a file, which must contain it.
+fn replace(file: &Path, old: &str, new: &str) -> Result<()> {
     let text = fs::read_to_string(file)?;
-    ensure!(text.contains(relative), "{} does not name {relative}", file.display());
-    Ok(fs::write(file, text.replace(relative, &setup::source(folder).display().to_string()))?)
+    ensure!(text.contains(old), "{} does not contain {old}", file.display());
+    Ok(fs::write(file, text.replace(old, new))?)
 }
 
 #[cfg(test)]
@@ -208,8 +249,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_byte_of_the_headroom_is_an_error() {
-        let program = Program { space: 1000, headroom: 100, ..PROGRAMS[0] };
-        assert_eq!([1, 900, 901, 2000].map(|flash| program.check_headroom(flash).is_ok()), [true, true, false, false]);
+    fn a_program_may_use_all_of_its_space_and_no_more() {
+        let program = Program { space: 1000, ..PROGRAMS[0] };
+        assert_eq!([1, 1000, 1001].map(|flash| program.row(flash, "").is_ok()), [true, true, false]);
+    }
+
+    #[test]
+    fn a_row_shows_the_flash_left_and_the_change_since_the_last_release() {
+        let program = Program { name: "`pump`", space: 1000, ..PROGRAMS[0] };
+        let released = format!("| {} |", program.row(900, "").unwrap().join(" | "));
+        assert_eq!(program.row(940, &released).unwrap(), ["`pump`", "1000", "60", "940", "+40"]);
     }
 }

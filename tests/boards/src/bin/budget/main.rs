@@ -88,7 +88,7 @@ fn main() -> Result<()> {
 #[cfg(unix)]
 fn measure(part: &str, mode: Mode) -> Result<()> {
     match part {
-        "headroom" => headroom::measure(mode),
+        "headroom" => headroom::measure(Extent::of(mode)),
         "rust" => publish("budget", rust::rows, mode),
         "small" => publish("budget small", small::rows, mode),
         "typed" => publish("budget typed", typed::rows, mode),
@@ -120,7 +120,7 @@ impl Extent {
 fn publish(name: &str, rows: fn(Extent) -> Result<Vec<Row>>, mode: Mode) -> Result<()> {
     let extent = Extent::of(mode);
     let rows = rows(extent)?;
-    let released = table::counts(&release::last_table(name)?);
+    let released = table::counts(&quoring_results::rows(&release::last_report()?, name)?);
     quoring_results::publish(name, &table::cells(&rows, &released))?;
     if mode == Mode::Check {
         table::check(&rows, &quoring_results::read(name)?, extent)?;

@@ -12,21 +12,15 @@ pub(crate) const RELEASE_0_1_1: &str = "9045e4d4fdfdc5b4649ae8526bde4acb6a07bfe0
 pub(crate) const RELEASE_0_1_2: &str = "00cd33ff61aa593ac5b246fc12b77b7dfb217e4f";
 pub(crate) const RELEASE_0_1_3: &str = "65b29887866b32c3f8ca46cafe229905ac5b959e";
 pub(crate) const RELEASE_0_1_4: &str = "599600a8419a75a7e350a09705bd8ebb83eafa27";
+pub(crate) const RELEASE_0_1_5: &str = "72095647a98fdbe6e07874fd523c713e610d94e5";
 
-/// The version and the commit of the last release. Today's counts are compared with its own.
-pub(crate) const LAST_VERSION: &str = "0.1.4";
-const LAST_RELEASE: &str = RELEASE_0_1_4;
+/// The version and the commit of the last release. Today's figures are compared with its own.
+pub(crate) const LAST_VERSION: &str = "0.1.5";
+const LAST_RELEASE: &str = RELEASE_0_1_5;
 
-/// The page with its tables. After 0.1.4, that is `benches/reports/footprint.md`.
-const LAST_REPORT: &str = "benches/RESULTS.md";
-
-/// The tables that the last release lacks.
-const NEW_TABLES: [&str; 1] = ["budget typed"];
-
-/// Returns the rows of a table in the results of the last release; none if the table is newer.
-pub(crate) fn last_table(name: &str) -> Result<Vec<Vec<String>>> {
-    let page = fs::read_to_string(extract(LAST_RELEASE, LAST_REPORT)?)?;
-    if NEW_TABLES.contains(&name) { Ok(Vec::new()) } else { quoring_results::rows(&page, name) }
+/// Returns the footprint report of the last release.
+pub(crate) fn last_report() -> Result<String> {
+    Ok(fs::read_to_string(extract(LAST_RELEASE, "benches/reports/footprint.md")?)?)
 }
 
 /// Copies a file or a folder of a release, and returns the path of the copy.
