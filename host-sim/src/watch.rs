@@ -30,6 +30,7 @@ use std::io::Write;
 use anyhow::{Error, Result, anyhow, ensure};
 
 use self::interfaces::Interfaces;
+use self::journal::{LineKind, NarrativeLine};
 pub(crate) use self::log::{Identifier, InterfaceName};
 use self::log::{LogReader, LoggedFrame};
 use self::observer::Observer;
@@ -104,14 +105,18 @@ impl Watcher {
     fn narrate(&mut self, out: &mut impl Write) -> Result<()> {
         let digits = if self.options.shows_frames { 6 } else { 2 };
         for observer in &mut self.interfaces.observers {
-            for (time, link, text) in observer.journal.narrative.drain(..) {
+            for NarrativeLine { time, link, kind, text } in observer.journal.take_narrative() {
                 let names = Vec::from_iter(observer.links.iter().map(|link| link.name));
                 let name = match link {
                     Some(link) => format!("{link}  "),
-                    None if self.reader.interfaces.iter().all(|name| names.contains(name)) => String::new(),
+                    None if self.reader.interfaces().iter().all(|name| names.contains(name)) => String::new(),
                     None => names.join(",") + "  ",
                 };
-                let remarks = if text.starts_with("FINDING") { self.reader.remarks() } else { String::new() };
+                // A finding may follow from a flaw of the log, so the remarks precede it.
+                let (remarks, text) = match kind {
+                    LineKind::Event => (String::new(), text),
+                    LineKind::Finding => (self.reader.remarks(), format!("FINDING: {text}")),
+                };
                 writeln!(out, "{remarks}{:width$.digits$} s  {name}{text}", time as f64 / 1e6, width = digits + 6)?;
             }
         }

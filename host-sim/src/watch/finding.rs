@@ -6,7 +6,7 @@ use quoring::{Cause, NodeId, NodeSet, Trouble};
 
 use super::log::{Identifier, InterfaceName};
 use super::service::{Reason, WarningKind, clause, reason_texts};
-use super::words::capitalized;
+use super::words::cause_and_fix;
 
 const SENDER_REMEDY: &str =
     "Check its transceiver, its cable and its bit rate. With CAN FD, check the sample points, too.";
@@ -232,7 +232,7 @@ fn remedy_for_several(reason: Option<Reason>) -> String {
 impl ReportedTrouble {
     fn texts(self) -> (String, String) {
         let sentence = Trouble { cause: self.cause, nodes: NodeSet::from_bits(self.nodes) }.to_string();
-        let (seen, remedy) = sentence.split_once(": ").unwrap_or((&sentence, "see the table of causes in the guide"));
-        (format!("Node # {seen} (cause {}).", self.cause.0), capitalized(remedy) + ".")
+        let (seen, remedy) = cause_and_fix(&sentence, "see the table of causes in the guide");
+        (format!("Node # {seen} (cause {}).", self.cause.0), remedy)
     }
 }

@@ -65,7 +65,8 @@ impl Findings {
             self.close(finding, timeout);
         }
         if self.episodes.len() < LIMIT || self.episodes.contains_key(&finding) {
-            let (noticed_at, signs) = (time.end, Occurrences { time, count: 1, weight: 1 });
+            let noticed_at = time.end;
+            let signs = Occurrences { time, count: 1, weight: 1 };
             self.episodes.insert(finding, Episode { signs, noticed_at, stage: EpisodeStage::Noticed });
         }
     }
@@ -121,7 +122,8 @@ impl Findings {
     }
 
     fn is_explained(&self, finding: Finding, timeout: Micros) -> bool {
-        let (time, slack) = (&self.episodes[&finding].signs.time, SLACK * timeout);
+        let time = &self.episodes[&finding].signs.time;
+        let slack = SLACK * timeout;
         // A node does not fall silent for a cause that is over, or for a later fault of the bus.
         let is_absence = matches!(finding.symptom, Symptom::Silent | Symptom::Restarts);
         let is_in_time = |cause: &Finding, own: &Range<Micros>| {

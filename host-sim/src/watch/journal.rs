@@ -25,11 +25,22 @@ pub(super) struct Journal {
     /// The link that the current rule is checking, if it checks one of two.
     link: Option<InterfaceName>,
     /// The lines that have not been printed yet.
-    pub(super) narrative: Vec<NarrativeLine>,
+    narrative: Vec<NarrativeLine>,
 }
 
-/// A time, the link if the line is about one of two, and a text.
-type NarrativeLine = (Micros, Option<InterfaceName>, String);
+pub(super) struct NarrativeLine {
+    pub(super) time: Micros,
+    /// The link, if the line is about one of two.
+    pub(super) link: Option<InterfaceName>,
+    pub(super) kind: LineKind,
+    pub(super) text: String,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum LineKind {
+    Event,
+    Finding,
+}
 
 /// How often an idle leader sends.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,9 +60,12 @@ pub(super) enum TimeoutSource {
 }
 
 impl Heartbeat {
-    /// Returns how many a timeout has by default. Without a lease, every second one is left out.
+    /// How many heartbeats an election timeout has by default.
+    pub(super) const PER_TIMEOUT: u64 = 10;
+
+    /// Returns how many of them are sent. Without a lease, every second one is left out.
     const fn in_timeout(self) -> u64 {
-        if self.has_rounds { 10 } else { 5 }
+        if self.has_rounds { Self::PER_TIMEOUT } else { Self::PER_TIMEOUT / 2 }
     }
 }
 
@@ -85,7 +99,8 @@ impl Journal {
     /// Takes the timeout that a leader with a lease has named, unless the user has stated one.
     pub(super) fn learn_timeout(&mut self, timeout: Micros) {
         if self.timeout_source != TimeoutSource::User {
-            (self.timeout, self.timeout_source) = (timeout, TimeoutSource::Leader);
+            self.timeout = timeout;
+            self.timeout_source = TimeoutSource::Leader;
         }
     }
 
@@ -117,13 +132,13 @@ impl Journal {
     pub(super) fn event_at(&mut self, time: Micros, text: String) {
         if self.link.is_none() {
             self.mark(time, None, "story", &text);
-            self.narrative.push((time, None, text));
+            self.narrative.push(NarrativeLine { time, link: None, kind: LineKind::Event, text });
         }
     }
 
     /// Adds a line about this moment that may be about one link, and that the page leaves out.
     pub(super) fn event_on(&mut self, link: Option<InterfaceName>, text: String) {
-        self.narrative.push((self.now, link, text));
+        self.narrative.push(NarrativeLine { time: self.now, link, kind: LineKind::Event, text });
     }
 
     /// Adds a note to the page, if the user wants one.
@@ -139,7 +154,13 @@ impl Journal {
     /// Reports the findings that nothing has explained for a while.
     pub(super) fn announce(&mut self) {
         for finding in self.findings.review(self.now, self.timeout) {
-            self.event_on(None, format!("FINDING: {}", finding.sentences().0));
+            let (text, _) = finding.sentences();
+            self.narrative.push(NarrativeLine { time: self.now, link: None, kind: LineKind::Finding, text });
         }
+    }
+
+    /// Removes and returns the narrative lines that have not been printed yet.
+    pub(super) fn take_narrative(&mut self) -> Vec<NarrativeLine> {
+        std::mem::take(&mut self.narrative)
     }
 }

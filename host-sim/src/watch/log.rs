@@ -11,7 +11,7 @@ use anyhow::{Result, bail};
 
 pub(crate) use self::frame::{Identifier, InterfaceName, LoggedFrame, Payload};
 use self::line::{LogLine, words};
-use self::stamps::{StampMeaning, Stamps};
+use self::stamps::Stamps;
 use self::text::LineSplitter;
 
 /// After this many lines without a frame, the input is not a log.
@@ -24,8 +24,14 @@ const INTERFACES: usize = 16;
 #[derive(Default)]
 pub(crate) struct LogReader {
     splitter: LineSplitter,
+    lines: ParsedLines,
+}
+
+/// What the complete lines so far have contained.
+#[derive(Default)]
+struct ParsedLines {
     stamps: Stamps,
-    pub(super) interfaces: Vec<InterfaceName>,
+    interfaces: Vec<InterfaceName>,
     count: u64,
     skipped: u64,
     /// The number and the beginning of the first line that was skipped.
@@ -38,10 +44,9 @@ pub(crate) struct LogReader {
 impl LogReader {
     /// Reads the next bytes, and appends the frames that they complete.
     pub(crate) fn read(&mut self, bytes: &[u8], frames: &mut Vec<LoggedFrame>) -> Result<()> {
-        let mut splitter = std::mem::take(&mut self.splitter);
-        splitter.split(bytes, |line| self.parse(line, frames))?;
-        self.splitter = splitter;
-        if self.interfaces.is_empty() && (self.count >= LINES_WITHOUT_FRAME || self.lacks_stamps) {
+        let Self { splitter, lines } = self;
+        splitter.split(bytes, |line| lines.parse(line, frames))?;
+        if lines.interfaces.is_empty() && (lines.count >= LINES_WITHOUT_FRAME || lines.lacks_stamps) {
             self.check()?;
         }
         Ok(())
@@ -49,17 +54,22 @@ impl LogReader {
 
     /// Appends the last frames. A last line without an end may be cut anywhere, so it is skipped.
     pub(crate) fn finish(&mut self, frames: &mut Vec<LoggedFrame>) {
-        self.stamps.release(0, frames);
-        self.count += 1;
-        let splitter = std::mem::take(&mut self.splitter);
-        self.skip(splitter.rest());
+        self.lines.stamps.release(0, frames);
+        self.lines.count += 1;
+        self.lines.skip(self.splitter.rest());
+    }
+
+    /// Returns the interfaces of the frames so far.
+    pub(crate) fn interfaces(&self) -> &[InterfaceName] {
+        &self.lines.interfaces
     }
 
     /// Fails with the likely reason if most lines were not frames.
     pub(crate) fn check(&self) -> Result<()> {
-        match (&self.first_skipped, &self.other_format) {
-            _ if !self.interfaces.is_empty() && 2 * self.skipped <= self.count => Ok(()),
-            _ if self.lacks_stamps => bail!("the frames have no time stamps: log them with `candump -L can0`"),
+        let lines = &self.lines;
+        match (&lines.first_skipped, &lines.other_format) {
+            _ if !lines.interfaces.is_empty() && 2 * lines.skipped <= lines.count => Ok(()),
+            _ if lines.lacks_stamps => bail!("the frames have no time stamps: log them with `candump -L can0`"),
             (_, Some(advice)) => bail!("{advice}"),
             (Some((number, text)), _) => bail!(
                 "this is no log of candump. Line {number} is \"{text}\", and `candump -L can0` writes lines such as \
@@ -72,23 +82,19 @@ impl LogReader {
 
     /// Returns a line for each way in which the frames so far differ from the text.
     pub(crate) fn remarks(&self) -> String {
-        let Self { skipped, stamps: Stamps { jumps, meaning, .. }, .. } = self;
+        let ParsedLines { stamps, interfaces, skipped, first_skipped, .. } = &self.lines;
         let mut text = String::new();
-        if let Some((number, line)) = self.first_skipped.as_ref().filter(|_| !self.interfaces.is_empty()) {
+        if let Some((number, line)) = first_skipped.as_ref().filter(|_| !interfaces.is_empty()) {
             text += &format!("Lines skipped as unreadable: {skipped}. The first is line {number}: {line}\n");
         }
-        if *jumps > 0 {
-            text += &format!("Time stamps ignored as jumps of a clock that wraps, or of a second one: {jumps}.\n");
-        }
-        if *meaning == Some(StampMeaning::Milliseconds) {
-            text += "The time stamps are too close for microseconds, and count as milliseconds.\n";
-        }
-        text
+        text + &stamps.remarks()
     }
+}
 
+impl ParsedLines {
     fn parse(&mut self, line: &[u8], frames: &mut Vec<LoggedFrame>) -> Result<()> {
         self.count += 1;
-        let parsed = LogLine::parse(line).or_else(|| savvycan::parse(line).inspect(|_| self.stamps.are_of_csv = true));
+        let parsed = LogLine::parse(line).or_else(|| savvycan::parse(line).inspect(|_| self.stamps.expect_csv()));
         let Some(LogLine { stamp, interface, id, payload }) = parsed else {
             // `candump -e` explains an error frame in lines that begin with a tab.
             if !line.starts_with(b"\t") && !line.starts_with(savvycan::HEADER) {

@@ -26,10 +26,12 @@ pub(super) enum Condition {
 
 /// Returns each board as it is now.
 pub(super) fn boards(observer: &Observer) -> impl Iterator<Item = BoardState> {
-    let (attendance, journal) = (&observer.whole.attendance, &observer.journal);
+    let attendance = &observer.whole.attendance;
+    let journal = &observer.journal;
     let has_no_node = |id: &NodeId| observer.health.fitness.nodes[*id].reason(journal).is_some_and(lacks_node);
     attendance.members().union(all_nodes().filter(has_no_node).collect()).iter().map(move |id| {
-        let (presence, fitness) = (&attendance.nodes[id], &observer.health.fitness.nodes[id]);
+        let presence = &attendance.nodes[id];
+        let fitness = &observer.health.fitness.nodes[id];
         let reason = clause(fitness.reason(journal), "it");
         let is_silent = presence.is_silent || journal.has_passed(NORMAL, observer.whole.load.last_own_frame());
         let (condition, words) = match fitness.health(journal) {
@@ -83,7 +85,8 @@ fn output_state(observer: &Observer, has_health: bool) -> String {
 }
 
 fn gaps(observer: &Observer) -> Option<String> {
-    let (output, LongestPause { length, start }) = (&observer.output, observer.output.longest_gap);
+    let output = &observer.output;
+    let LongestPause { length, start } = output.longest_gap;
     let subject = match (observer.journal.heartbeat.has_rounds, observer.health.has_frames()) {
         (true, true) => "The output was off",
         (true, false) => "No board had the lease",
@@ -111,7 +114,8 @@ fn survival(observer: &Observer, active: NodeId) -> String {
     let is_heard = |node: &NodeId| !observer.journal.has_passed(NORMAL, attendance.nodes[*node].silent_since());
     let members = attendance.missed(&observer.journal).union(attendance.known.iter().filter(is_heard).collect());
     let followers = followers.difference(with(Condition::Silent));
-    let (missing, fit) = (members.without(active).difference(followers), followers.intersection(with(Condition::Fit)));
+    let missing = members.without(active).difference(followers);
+    let fit = followers.intersection(with(Condition::Fit));
     let standbys = followers.intersection(observer.leadership.with_log).difference(with(Condition::Unfit));
     let health = observer.health.fitness.nodes[active].health.map(|(health, _)| health);
     let wait = health.filter(|it| it.lasts && (Cause::LOST_LOGS..Cause::CATCHING_UP).contains(&it.present.cause));

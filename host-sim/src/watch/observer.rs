@@ -80,7 +80,8 @@ impl Observer {
         if self.link(name).is_none() {
             self.add_link(name);
         }
-        let (place, last) = (self.place_of(name), block.plus(CanListener::IDENTIFIERS - 1));
+        let place = self.place_of(name);
+        let last = block.plus(CanListener::IDENTIFIERS - 1);
         self.links[place].block = Some(block);
         self.journal.event_on(self.links[place].label(), format!("The cluster has the identifiers {block} to {last}."));
     }
@@ -117,7 +118,9 @@ impl Observer {
     fn follow_cluster(&mut self, place: usize, frame: &LoggedFrame) -> Result<()> {
         let heard = self.links[place].listener.hear(frame.id.number, frame.data());
         self.show(place, frame, || words::frame(&heard));
-        let (link, known, leader) = (&mut self.links[place], self.whole.attendance.known, self.leadership.leader());
+        let link = &mut self.links[place];
+        let known = self.whole.attendance.known;
+        let leader = self.leadership.leader();
         if !self.journal.on(link.label(), |journal| link.strangers.admits(frame, &heard, known, leader, journal)) {
             self.add_other(place, frame);
             return Ok(());
@@ -131,7 +134,8 @@ impl Observer {
     }
 
     fn follow_node(&mut self, heard: &Heard) {
-        let (Activity { attendance, absences, .. }, journal) = (&mut self.whole, &mut self.journal);
+        let Activity { attendance, absences, .. } = &mut self.whole;
+        let journal = &mut self.journal;
         let pause = attendance.hear(heard, self.leadership.leader, journal);
         self.returns.hear(heard, pause, journal);
         self.settings.hear(heard);
@@ -151,7 +155,8 @@ impl Observer {
         self.add_other(place, frame);
         let service = decode_service_frame(frame, self.options.health_id);
         self.show(place, frame, || words::other_frame(frame, service));
-        let (link, journal) = (&mut self.links[place], &mut self.journal);
+        let link = &mut self.links[place];
+        let journal = &mut self.journal;
         match service {
             Some(ServiceFrame::Announcement(..)) => self.has_service = true,
             Some(ServiceFrame::Health(health)) => {
@@ -191,7 +196,8 @@ impl Observer {
     }
 
     fn check_timeouts(&mut self) {
-        let (whole, journal) = (&mut self.whole, &mut self.journal);
+        let whole = &mut self.whole;
+        let journal = &mut self.journal;
         self.next_check = journal.now + journal.timeout / CHECKS;
         whole.check_timeouts(journal);
         self.links.iter_mut().for_each(|link| link.check_timeouts(whole, journal));

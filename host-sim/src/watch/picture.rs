@@ -33,7 +33,8 @@ impl Sketch {
         if self.details.len() >= EVENTS {
             return;
         }
-        let (from, purpose) = (place(heard.sender), purpose(heard.gist));
+        let from = place(heard.sender);
+        let purpose = purpose(heard.gist);
         let frame = |to| SentFrame { from, to, purpose, text: words::frame(heard), arrival: Some(now), fault: None };
         let frames = heard.receivers.iter().map(|to| Happening::Frame(frame(place(to))));
         self.details.extend(frames.map(|what| RunEvent { micros: now, what }));

@@ -86,7 +86,8 @@ impl Series {
     /// Adds a sign, and returns their number. The count restarts after a gap of this many timeouts.
     const fn add(&mut self, gap: u64, journal: &Journal) -> u32 {
         if self.count == 0 || journal.has_passed(gap, self.last) {
-            (self.count, self.first) = (0, journal.now);
+            self.count = 0;
+            self.first = journal.now;
         }
         self.count = self.count.saturating_add(1);
         self.last = journal.now;

@@ -5,7 +5,7 @@ use quoring::parts::controller::ErrorCode;
 pub(super) use quoring::parts::controller::{ServiceFrame, ServiceReason as Reason, WarningKind};
 
 use super::log::LoggedFrame;
-use super::words::capitalized;
+use super::words::cause_and_fix;
 
 /// `health_id` is the identifier of the health frames of node 0.
 pub(super) fn decode_service_frame(frame: &LoggedFrame, health_id: Option<u32>) -> Option<ServiceFrame> {
@@ -40,8 +40,8 @@ pub(super) fn reason_texts(reason: Reason) -> (String, String) {
         ),
         Reason::Error(error) => match ErrorCode(-i32::from(error)).text().and_then(|text| text.to_str().ok()) {
             Some(text) => {
-                let (cause, fix) = text.split_once(": ").unwrap_or((text, "correct that in its firmware"));
-                return (format!("reports the error -{error}, \"{cause}\""), capitalized(fix) + ".");
+                let (cause, fix) = cause_and_fix(text, "correct that in its firmware");
+                return (format!("reports the error -{error}, \"{cause}\""), fix);
             }
             None => (format!("reports the error -{error}"), LATER),
         },

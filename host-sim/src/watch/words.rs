@@ -39,6 +39,12 @@ pub(super) fn nodes(set: NodeSet) -> String {
     }
 }
 
+/// Splits a library text of the form `cause: fix`. The fix becomes a sentence.
+pub(super) fn cause_and_fix<'t>(text: &'t str, default_fix: &'t str) -> (&'t str, String) {
+    let (cause, fix) = text.split_once(": ").unwrap_or((text, default_fix));
+    (cause, capitalized(fix) + ".")
+}
+
 pub(super) fn capitalized(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters).collect()

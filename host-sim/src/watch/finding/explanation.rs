@@ -44,8 +44,8 @@ impl Finding {
         let follows = match other.symptom {
             NoNode(_) => false,
             Halts(_) => is_same_node && matches!(cause, NoNode(_)),
-            // Boards without a node send only service frames.
-            ClusterSilent | BusSilent | Stands if cause == NewMachine => true,
+            // This also covers the time before a first start, if the nodes run later in the log.
+            silence if silence.follows_from_no_nodes() && cause == NewMachine => true,
             NoLogs => matches!(cause, Reports(trouble) if trouble.cause == Cause::LOST_LOGS),
             Unplugged | Stalls | LosesFrames if cause == Restarts => false,
             Babbler(_) | FullBus => cause.blocks_bus(),
@@ -93,6 +93,11 @@ impl Symptom {
         let is_about_bus =
             matches!(self, BusErrors | SharedBusOff | SharedJoin | BusPauses | SharedLosses | LosesFrames);
         is_about_bus || matches!(self, Unplugged | Pauses) || self.is_indirect()
+    }
+
+    /// Returns whether it is expected while no board runs a node, and all send only service frames.
+    pub(crate) const fn follows_from_no_nodes(self) -> bool {
+        matches!(self, Self::ClusterSilent | Self::BusSilent | Self::Stands)
     }
 
     /// Returns whether it is known from health frames, or is only a consequence.

@@ -27,7 +27,8 @@ pub(super) fn parse(line: &[u8]) -> Option<LogLine<'_>> {
     };
     let id = id?.try_into().ok()?;
     // A spreadsheet translates the word.
-    let is_extended = matches!(cells.next()?, b"true" | b"TRUE" | b"True" | b"1") || id > 0x7FF;
+    let extended = cells.next()?;
+    let is_extended = extended.eq_ignore_ascii_case(b"true") || extended == b"1" || id > 0x7FF;
     let interface = INTERFACES.get(number(cells.next()?, 10)? as usize)?;
     let (id, payload) =
         frame(Identifier { number: id, is_extended }, Payload::Classic, number(cells.next()?, 10)? as usize, cells)?;

@@ -29,11 +29,14 @@ const SHORTEST_FRAME: Micros = 40;
 /// A longer step, of 11 days, is that of a clock that was set.
 const LONGEST_PAUSE: Micros = 1_000_000_000_000;
 
+/// The time stops here: later than in any log, and early enough for all calculations.
+const LATEST_TIME: Micros = 1 << 56;
+
 /// Turns stamps into the time since the first frame. No time passes when the clock wraps or is set.
 #[derive(Default)]
 pub(super) struct Stamps {
-    pub(super) are_of_csv: bool,
-    pub(super) meaning: Option<StampMeaning>,
+    are_of_csv: bool,
+    meaning: Option<StampMeaning>,
     /// The frames that wait for later stamps.
     held: VecDeque<LoggedFrame>,
     /// The latest stamp that has counted, and its interface.
@@ -41,7 +44,8 @@ pub(super) struct Stamps {
     /// The latest stamp of a second clock.
     stray: Option<Micros>,
     now: Micros,
-    pub(super) jumps: u64,
+    /// The stamps that were ignored, or at which the clock has wrapped or was set.
+    jumps: u64,
     /// The frames with the stamp of the one before them, since the last step finer than [`JITTER`].
     equal: usize,
     /// It rises by 3 with each stamp of a second clock, and falls by 1 with each other one.
@@ -49,13 +53,24 @@ pub(super) struct Stamps {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum StampMeaning {
+enum StampMeaning {
     Instants,
     Milliseconds,
     Distances,
 }
 
+enum StampSource {
+    /// The clock that the time follows.
+    MainClock,
+    SecondClock,
+}
+
 impl Stamps {
+    /// Notes that the log is a CSV, whose stamps may count milliseconds.
+    pub(super) const fn expect_csv(&mut self) {
+        self.are_of_csv = true;
+    }
+
     /// Adds a frame whose time is its stamp, and appends those whose time is known.
     pub(super) fn add(&mut self, frame: LoggedFrame, frames: &mut Vec<LoggedFrame>) {
         self.hold(frame);
@@ -70,30 +85,11 @@ impl Stamps {
             self.find_meaning();
         }
         while self.held.len() > LOOKAHEAD.min(most) {
-            let ((last, interface), mut frame) = (self.last, self.held[0]);
-            let next = self.held.iter().take(LOOKAHEAD).map(|it| it.time);
-            frame.time = next.filter(|time| time + JITTER >= frame.time).min().unwrap_or(frame.time);
-            let (is_late, distance) = (frame.time + JITTER < last, frame.time.abs_diff(last));
-            let is_jump = distance > JITTER;
-            let goes_on = |it: &LoggedFrame| it.time + JITTER >= last && (is_late || it.time + JITTER < frame.time);
-            let follows_stray = self.stray.is_some_and(|stray| frame.time.abs_diff(stray) < distance / 8);
-            let is_doubtful = is_late && interface != frame.interface || self.held.len() == 1 && distance > PATIENCE;
-            let is_stray = is_jump && (is_doubtful || follows_stray || self.held.iter().any(goes_on));
-            let is_due = self.held.len() >= most || self.held[self.held.len() - 1].time > frame.time + PATIENCE;
-            if is_jump && !is_stray && !is_due {
-                return;
-            }
-            let step = frame.time.checked_sub(last).filter(|step| !is_stray && *step < LONGEST_PAUSE);
-            self.jumps += u64::from(is_jump && step.is_none());
-            self.disorder = if is_stray { self.disorder + 3 } else { self.disorder.saturating_sub(1) };
-            if is_stray {
-                self.stray = Some(frame.time);
-            } else {
-                let step = step.unwrap_or(0);
-                self.equal = if step % JITTER == 0 { self.equal + usize::from(step == 0) } else { 0 };
-                // Longer than any log, and short enough for all calculations.
-                self.now = (self.now + step).min(1 << 56);
-                self.last = if is_late || frame.time > last { (frame.time, frame.interface) } else { self.last };
+            let frame = self.next_frame();
+            match self.classify(&frame, most) {
+                Some(StampSource::MainClock) => self.advance(&frame),
+                Some(StampSource::SecondClock) => self.ignore(&frame),
+                None => return,
             }
             self.held.pop_front();
             frames.push(LoggedFrame { time: self.now, ..frame });
@@ -113,6 +109,69 @@ impl Stamps {
              `candump -L can0 can1` without -H, or with one adapter that only listens"
         );
         Ok(())
+    }
+
+    /// Returns a line for each way in which the times so far differ from the stamps.
+    pub(super) fn remarks(&self) -> String {
+        let jumps = self.jumps;
+        let mut text = String::new();
+        if jumps > 0 {
+            text += &format!("Time stamps ignored as jumps of a clock that wraps, or of a second one: {jumps}.\n");
+        }
+        if self.meaning == Some(StampMeaning::Milliseconds) {
+            text += "The time stamps are too close for microseconds, and count as milliseconds.\n";
+        }
+        text
+    }
+
+    /// Returns the first held frame, with its stamp corrected for [`JITTER`].
+    fn next_frame(&self) -> LoggedFrame {
+        let frame = self.held[0];
+        let stamps = self.held.iter().take(LOOKAHEAD).map(|it| it.time);
+        let time = stamps.filter(|time| time + JITTER >= frame.time).min().unwrap_or(frame.time);
+        LoggedFrame { time, ..frame }
+    }
+
+    /// Returns which clock has stamped the next frame, or `None` for a jump that later stamps may
+    /// still contradict. It always decides once `most` frames wait.
+    fn classify(&self, frame: &LoggedFrame, most: usize) -> Option<StampSource> {
+        let (last, interface) = self.last;
+        let distance = frame.time.abs_diff(last);
+        if distance <= JITTER {
+            return Some(StampSource::MainClock);
+        }
+        let is_late = frame.time < last;
+        let lags_other_interface = is_late && frame.interface != interface;
+        let is_unconfirmed_end = self.held.len() == 1 && distance > PATIENCE;
+        let follows_stray = self.stray.is_some_and(|stray| frame.time.abs_diff(stray) < distance / 8);
+        let contradicts = |it: &LoggedFrame| it.time + JITTER >= last && (is_late || it.time + JITTER < frame.time);
+        if lags_other_interface || is_unconfirmed_end || follows_stray || self.held.iter().any(contradicts) {
+            return Some(StampSource::SecondClock);
+        }
+        let has_waited = self.held.back().is_some_and(|newest| newest.time > frame.time + PATIENCE);
+        (has_waited || self.held.len() >= most).then_some(StampSource::MainClock)
+    }
+
+    /// Advances the time to a stamp of the main clock.
+    fn advance(&mut self, frame: &LoggedFrame) {
+        let (last, _) = self.last;
+        let has_wrapped = frame.time + JITTER < last;
+        let was_set = frame.time >= last + LONGEST_PAUSE;
+        let step = if was_set { 0 } else { frame.time.saturating_sub(last) };
+        self.now = (self.now + step).min(LATEST_TIME);
+        if has_wrapped || frame.time > last {
+            self.last = (frame.time, frame.interface);
+        }
+        self.jumps += u64::from(has_wrapped || was_set);
+        self.equal = if step % JITTER == 0 { self.equal + usize::from(step == 0) } else { 0 };
+        self.disorder = self.disorder.saturating_sub(1);
+    }
+
+    /// Counts a stamp of a second clock. No time passes.
+    const fn ignore(&mut self, frame: &LoggedFrame) {
+        self.stray = Some(frame.time);
+        self.jumps += 1;
+        self.disorder += 3;
     }
 
     fn hold(&mut self, frame: LoggedFrame) {

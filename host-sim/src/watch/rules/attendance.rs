@@ -97,6 +97,11 @@ impl Attendance {
         all_nodes().filter(|node| is_missed(&self.nodes[*node])).collect()
     }
 
+    /// Returns whether the others ask for a node that has never been heard.
+    pub(super) fn has_empty_place(&self, journal: &Journal) -> bool {
+        self.missed(journal).iter().any(|node| self.nodes[node].last_frame.is_none())
+    }
+
     /// Forgets the requests to which no node could respond.
     pub(crate) fn forget_requests(&mut self) {
         all_nodes().for_each(|node| self.nodes[node].requests = Series::default());
@@ -169,7 +174,10 @@ impl Presence {
 
     /// Returns the time since its last frame, and notes for how much of it the others have waited.
     fn measure_pause(&mut self, node: NodeId, leader: Option<Leader>, journal: &Journal) -> Option<Pause> {
-        let (last, now, interval, requests) = (self.last_frame?, journal.now, journal.interval(), self.requests);
+        let last = self.last_frame?;
+        let now = journal.now;
+        let interval = journal.interval();
+        let requests = self.requests;
         // A leader must send all the time, and any other node only while it gets requests.
         let has_led = leader.is_some_and(|leader| leader.id == node && leader.was_followed_at(last, journal));
         let awaited = match requests.count {

@@ -84,7 +84,8 @@ impl BusErrors {
     }
 
     pub(crate) fn check_timeouts(&mut self, attendance: &Attendance, journal: &mut Journal) {
-        let (Series { count, first, last }, start) = (self.recent, self.errors.first);
+        let Series { count, first, last } = self.recent;
+        let start = self.errors.first;
         if count < ERRORS || journal.has_passed(1, last) {
             return;
         }

@@ -112,10 +112,11 @@ impl Fitness {
             journal.findings.withdraw(Symptom::NoNode(Reason::NoId).of(node), 0);
             journal.findings.withdraw(Symptom::NewMachine.of_bus(), 0);
         }
-        // If no node has run at all, service frames have said why.
-        let is_explained = known.is_empty() && self.nodes.0.iter().any(|board| board.reason.is_some());
-        let silence = [Symptom::ClusterSilent, Symptom::BusSilent, Symptom::Stands];
-        journal.findings.confirmed.retain(|it, _| !is_explained || !silence.contains(&it.symptom));
+        // A board's error explains the silence only if no node has run in the whole log. Otherwise
+        // a spare would hide an outage of the others. So this cannot be decided before the end.
+        if known.is_empty() && self.nodes.0.iter().any(|board| board.reason.is_some()) {
+            journal.findings.confirmed.retain(|finding, _| !finding.symptom.follows_from_no_nodes());
+        }
     }
 
     fn hear_unfit(&mut self, node: NodeId, joins: Series, journal: &mut Journal) {

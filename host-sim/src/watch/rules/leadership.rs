@@ -75,7 +75,8 @@ impl Leadership {
 
     /// Returns the leader, if the frame is a response to it.
     pub(crate) fn hear(&mut self, heard: &Heard, attendance: &mut Attendance, journal: &mut Journal) -> Option<Leader> {
-        let (sender, now) = (heard.sender, journal.now);
+        let sender = heard.sender;
+        let now = journal.now;
         if heard.details.is_some() || matches!(heard.gist, Gist::Election | Gist::Handover) {
             self.terms[sender] = heard.details.map(|details| details.term);
         }
@@ -109,7 +110,10 @@ impl Leadership {
             }
             Gist::Other => self.other_messages[sender][receiver] = Some(now),
             Gist::Election => self.elections[sender] = now,
-            Gist::Handover => (self.elections[sender], self.handover_at) = (now, Some(now)),
+            Gist::Handover => {
+                self.elections[sender] = now;
+                self.handover_at = Some(now);
+            }
             _ => {}
         }
         None
@@ -184,7 +188,8 @@ impl Leadership {
     }
 
     fn begin_term(&mut self, id: NodeId, response: &Heard, attendance: &mut Attendance, journal: &mut Journal) {
-        let (now, last_contact) = (journal.now, self.last_contact());
+        let now = journal.now;
+        let last_contact = self.last_contact();
         let is_announced = self
             .handover_at
             .take()

@@ -74,7 +74,8 @@ impl Output {
         fitness: &mut Fitness,
         journal: &mut Journal,
     ) {
-        let (now, is_witness) = (journal.now, matches!(heard.gist, Gist::Witness { .. }));
+        let now = journal.now;
+        let is_witness = matches!(heard.gist, Gist::Witness { .. });
         if self.term_start.replace(leader.since) != Some(leader.since) {
             self.change_holder(is_witness, journal);
             // Only a fit node becomes the successor.
@@ -161,7 +162,7 @@ impl Output {
 
     fn change_holder(&mut self, relies_on_witness: bool, journal: &mut Journal) {
         self.end_drive(journal);
-        self.rounds.series = Series::default();
+        self.rounds.forget();
         self.responders = NodeSet::EMPTY;
         self.awaits_commit = self.lease.is_some() && !relies_on_witness;
         self.lease.iter_mut().for_each(|lease| lease.end = 0);

@@ -74,7 +74,7 @@ impl Returns {
     }
 
     pub(crate) fn check_timeouts(&mut self, attendance: &Attendance, journal: &mut Journal) {
-        let has_empty_place = attendance.missed(journal).iter().any(|id| attendance.nodes[id].last_frame.is_none());
+        let has_empty_place = attendance.has_empty_place(journal);
         for id in all_nodes() {
             let node = &mut self.nodes[id];
             if node.pending.is_some_and(|pending| journal.has_passed(1, pending.time)) {

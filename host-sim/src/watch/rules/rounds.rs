@@ -15,7 +15,7 @@ const ROUNDS_OF_LEASE: u32 = 12;
 #[derive(Default)]
 pub(crate) struct Rounds {
     /// Those of the present leader.
-    pub(super) series: Series,
+    series: Series,
     /// Whether a leader has asked for a promise.
     is_lease_certain: bool,
 }
@@ -35,9 +35,14 @@ impl Rounds {
     pub(super) fn check_for_end(&mut self, journal: &mut Journal) {
         let have_ended = self.series.count > 0 && !self.series.is_within(journal.timeout / 2, journal);
         if have_ended && !self.is_lease_certain {
-            self.series = Series::default();
+            self.forget();
             journal.heartbeat.has_rounds = false;
         }
+    }
+
+    /// Forgets the rounds so far, as when the leader changes.
+    pub(super) fn forget(&mut self) {
+        self.series = Series::default();
     }
 
     /// Finds a leader that sends no rounds, although it has a lease, and no witness has elected it.

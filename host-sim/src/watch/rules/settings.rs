@@ -37,7 +37,10 @@ impl NodeSettings {
                 *seen = SeenSettings { has_key: uses_tags.then_some(true), ..Default::default() }
             }
             Gist::Hello { uses_tags: true, .. } => seen.has_key = Some(true),
-            Gist::Handshake { key } => (seen.has_key, seen.key) = (Some(true), Some(key)),
+            Gist::Handshake { key } => {
+                seen.has_key = Some(true);
+                seen.key = Some(key);
+            }
             _ => {}
         }
         let Some(details) = heard.details else { return };
@@ -56,7 +59,8 @@ impl NodeSettings {
 
     pub(crate) fn hear_health(&mut self, health: &Health) {
         let seen = &mut self.nodes[health.id];
-        (seen.frame, seen.has_drift) = (Some(health.frame), Some(health.uses_lease));
+        seen.frame = Some(health.frame);
+        seen.has_drift = Some(health.uses_lease);
     }
 
     /// Looks for the differences with which a node still takes part.

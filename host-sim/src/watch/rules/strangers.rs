@@ -112,9 +112,11 @@ impl Utterances {
     /// Returns whether a node sends one frame repeatedly, and no other one.
     fn is_repeating(&mut self, frame: &LoggedFrame, heard: &Heard, journal: &Journal) -> bool {
         if self.last.replace(frame.payload) != Some(frame.payload) {
-            (self.equal, self.repeats) = (Series::default(), false);
+            self.equal = Series::default();
+            self.repeats = false;
         } else if journal.has_passed(1, self.equal.first) {
-            (self.equal, self.repeats) = (Series::default(), self.equal.count >= REPEATS);
+            self.repeats = self.equal.count >= REPEATS;
+            self.equal = Series::default();
         }
         self.repeats |= self.equal.add(1, journal) >= REPEATS;
         // That is the first frame of a node. The repeats of others are only their responses.

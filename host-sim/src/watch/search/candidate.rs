@@ -110,8 +110,8 @@ impl Candidate {
         let mut intervals = self.intervals[usize::from(has_rounds)].clone();
         intervals.sort_unstable();
         // At a start or a handover, rounds follow each other at once.
-        let interval = intervals.get(intervals.len() / 2).copied().unwrap_or(0).max(self.promise / 10);
-        Heartbeat { interval, has_rounds }
+        let median = intervals.get(intervals.len() / 2).copied().unwrap_or(0);
+        Heartbeat { interval: median.max(self.promise / Heartbeat::PER_TIMEOUT), has_rounds }
     }
 
     fn add_sign(&mut self, node: NodeId) {

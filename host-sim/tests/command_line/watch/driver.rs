@@ -140,6 +140,19 @@ fn a_board_that_misses_its_inputs_just_after_its_start_has_only_restarted() {
 }
 
 #[test]
+fn an_unknown_reason_shows_that_a_board_is_not_fit() {
+    let machine = running(CLASSIC);
+    // Its health frames still say that it is fit, so the reason is the only evidence.
+    for _ in 0..10 {
+        machine.bus.inject(CanFrame::new(standard(0x6B2), &[0xEE, 0xFF, 0xC0, 0]));
+        machine.bus.inject(CanFrame::new(standard(0x6CA), &[1, 99, 0, 0, 0, 0, 0, 0]));
+        machine.run(1);
+    }
+    let expected = ["Node 2 is not fit: it gives the reason 99.", "A later version of this program knows it."];
+    assert_contains(&summary(&machine, 1), &expected);
+}
+
+#[test]
 fn a_stall_near_the_timeout_is_a_finding_for_that_board_alone() {
     for place in 0..2 {
         let machine = TwoBuses::start([Product { foreign: 20, ..CLASSIC }; 2], 92);
