@@ -7,14 +7,14 @@ use quoring::parts::controller::{
     OutputFacts, QueuedFrame, ReservedIds,
 };
 use quoring::transport::redundant::Side;
-use quoring::{Cause, Duration, Instant};
+use quoring::{Cause, ClusterId, Config, Duration, Instant, NodeId, NodeSet};
 
 use crate::code::{Code, require};
 use crate::config::{AddedLink, RawConfig};
 use crate::ffi::{EXTENDED, In, Kept, Out};
 use crate::functions;
 use crate::handle::NodeHandle;
-use crate::settings::heartbeat_us;
+use crate::settings::set_timeouts;
 
 /// `quoring_request_t`, as the slot of a command. A refused request is its error.
 pub type Slot = CommandSlot<i32>;
@@ -83,9 +83,15 @@ pub fn configure(
     if health_id != 0 {
         reserved.add_service(address(health_id, flags, 0));
     }
-    let [election_timeout, heartbeat_interval, release, port_margin] =
-        [timeout, heartbeat_us(&config, timeout), release, margin].map(|micros| Duration(micros.into()));
-    cycle.get()?.settings = CycleSettings { election_timeout, heartbeat_interval, release, port_margin, reserved };
+    let mut node = Config::new(NodeId::default(), ClusterId(0), NodeSet::EMPTY);
+    set_timeouts(&mut node, timeout, config.heartbeat_us);
+    cycle.get()?.settings = CycleSettings {
+        election_timeout: node.election_timeout,
+        heartbeat_interval: node.heartbeat_interval,
+        release: Duration(release.into()),
+        port_margin: Duration(margin.into()),
+        reserved,
+    };
     Ok(())
 }
 
