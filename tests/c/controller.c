@@ -38,7 +38,9 @@ static struct test {
     sent_t sent[2][0x800];
     bool is_bus_full;
     uint64_t pin_end_us;
-    uint32_t margin_us;
+    uint32_t margin_us;        /* that the port declares */
+    uint32_t hidden_margin_us; /* that the product subtracts */
+    uint64_t output_end_us;    /* of an output with that margin */
     uint64_t fed_us, longest_hunger_us;
     unsigned resets;
 } test;
@@ -47,6 +49,7 @@ static struct test {
 
 static int send_on(int bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
 {
+    quoring_controller_note_port_end(end_us, 0);
     if (test.is_bus_full) return QUORING_BUSY;
     sent_t *sent = &test.sent[bus][frame->id % 0x800];
     *sent = (sent_t){*frame, flags, end_us, sent->count + 1};
@@ -55,7 +58,7 @@ static int send_on(int bus, const quoring_can_frame_t *frame, uint8_t flags, uin
 
 static int send_first(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us) { return send_on(0, frame, flags, end_us); }
 static int send_second(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us) { return send_on(1, frame, flags, end_us); }
-static void drive_until(uint64_t end_us) { test.pin_end_us = end_us; }
+static void drive_until(uint64_t end_us) { quoring_controller_note_port_end(test.pin_end_us = end_us, 0); }
 static void reset(void) { test.resets++; }
 
 static void feed_watchdog(void)
@@ -334,19 +337,125 @@ static void hear_input_for(uint64_t us)
 
 uint32_t quoring_port_margin_us(void) { return test.margin_us; }
 
+static void read_lease_and_want_pin(void)
+{
+    if (quoring_drive_end(quoring_controller_node()) > world.now + test.margin_us) want_pin();
+}
+
 /* The election timeout is a second. */
-static void the_lease_ends_soon_after_the_inputs_but_the_pin_not_before_them(uint32_t margin_us)
+static void the_lease_ends_soon_after_the_inputs_but_the_pin_not_before_them(void (*control)(void), uint32_t margin_us)
 {
     new_board(1);
     test.margin_us = margin_us;
     test.input = (quoring_input_t){.id = INPUT_ID, .size = 1, .timeout_us = 100 * MS};
-    test.control = want_pin;
+    test.control = control;
     test.wanted_pin_us = UINT64_MAX;
     quoring_add_input(&test.input);
     start();
     hear_input_for(5 * SECOND);
     uint64_t inputs_end_us = world.now + 100 * MS;
     CHECK(test.pin_end_us - margin_us > inputs_end_us && test.pin_end_us - margin_us <= inputs_end_us + 200 * MS);
+}
+
+/* ---- Margins that the product does not declare ----------------------------------------------- */
+
+static uint64_t less_margin(uint64_t end_us) { return end_us > test.hidden_margin_us ? end_us - test.hidden_margin_us : 0; }
+static uint64_t own_end(void) { return less_margin(quoring_drive_end(quoring_controller_node())); }
+
+static void drive_own_output(void) { test.output_end_us = own_end(); }
+static void drive_pin_with_margin(void) { quoring_controller_drive_pin(test.output_end_us = own_end()); }
+static void send_with_margin(void) { quoring_controller_send(0, &(quoring_can_frame_t){.id = OUTPUT_ID}, 0, test.output_end_us = own_end()); }
+
+static void drive_pin_without_and_send_with_margin(void)
+{
+    uint64_t end_us = quoring_drive_end(quoring_controller_node());
+    quoring_controller_drive_pin(end_us);
+    if (test.calls % 10 == 0) quoring_controller_send(0, &(quoring_can_frame_t){.id = OUTPUT_ID}, 0, test.output_end_us = less_margin(end_us));
+}
+
+static void drive_pin_without_and_own_output_with_margin(void)
+{
+    quoring_controller_drive_pin(quoring_drive_end(quoring_controller_node()));
+    drive_own_output();
+}
+
+static void drive_until_of_custom_port(uint64_t end_us) { test.output_end_us = less_margin(end_us); }
+static void drive_until_before_port(uint64_t end_us) { drive_until(test.output_end_us = less_margin(end_us)); }
+
+static void drive_until_of_port_with_margin(uint64_t end_us)
+{
+    test.output_end_us = less_margin(end_us);
+    quoring_controller_note_port_end(end_us, test.hidden_margin_us);
+}
+
+static int send_of_custom_port(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
+{
+    (void)frame, (void)flags;
+    test.output_end_us = less_margin(end_us);
+    return test.output_end_us > world.now ? QUORING_OK : QUORING_E_EXPIRED;
+}
+
+static int send_before_port(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
+{
+    return send_first(frame, flags, test.output_end_us = less_margin(end_us));
+}
+
+typedef struct {
+    void (*control)(void);
+    void (*between_cycles)(void);
+    void (*drive_until)(uint64_t end_us);
+    int (*send_until)(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
+    bool is_measured; /* so the lease is longer only by the margin */
+} margin_user_t;
+
+static const margin_user_t MARGIN_USERS[] = {
+    {.control = drive_pin_with_margin},
+    {.control = send_with_margin},
+    {.control = drive_own_output},
+    {.between_cycles = drive_own_output},
+    {.control = drive_pin_without_and_send_with_margin},
+    {.control = drive_pin_without_and_own_output_with_margin},
+    {.control = want_pin, .drive_until = drive_until_of_custom_port},
+    {.control = want_pin, .drive_until = drive_until_before_port, .is_measured = true},
+    {.control = want_pin, .drive_until = drive_until_of_port_with_margin, .is_measured = true},
+    {.send_until = send_of_custom_port},
+    {.send_until = send_before_port, .is_measured = true},
+};
+
+/* The election timeout is a second, so a full lease has 800 to 900 ms left. */
+static void a_margin_keeps_no_output_off(margin_user_t user, uint32_t margin_us, uint32_t input_timeout_us)
+{
+    new_board(1);
+    test.hidden_margin_us = margin_us;
+    test.control = user.control;
+    test.wanted_pin_us = UINT64_MAX;
+    test.input = (quoring_input_t){.id = INPUT_ID, .size = 1, .timeout_us = input_timeout_us};
+    test.output = (quoring_output_t){.id = OUTPUT_ID, .period_us = 50 * MS};
+    quoring_add_input(&test.input);
+    if (user.drive_until) parts.drive_until = user.drive_until;
+    if (user.send_until) parts.send_until[0] = user.send_until, quoring_add_output(&test.output);
+    start();
+    qctl.is_margin_declared = false; /* as if this file did not define the function */
+    uint64_t begin_us = world.now, frame_us = 0;
+    while (world.now < begin_us + 8 * SECOND) {
+        if (world.now >= frame_us) hear(INPUT_ID, 1, 1, 0), frame_us = world.now + input_timeout_us / 3;
+        cycle();
+        CHECK(world.now < begin_us + 3 * SECOND || test.output_end_us > world.now);
+        if (user.between_cycles) user.between_cycles();
+    }
+    CHECK(test.output_end_us + margin_us <= quoring_drive_end(quoring_controller_node()));
+    if (user.is_measured) CHECK(test.output_end_us <= world.now + input_timeout_us + 250 * MS);
+}
+
+static void margins_keep_no_output_off(void)
+{
+    for (size_t user = 0; user < sizeof MARGIN_USERS / sizeof *MARGIN_USERS; user++) {
+        for (uint32_t margin_us = 10 * MS; margin_us <= 550 * MS; margin_us += 90 * MS) {
+            for (uint32_t timeout_us = 75 * MS; timeout_us <= 1200 * MS; timeout_us *= 2) {
+                a_margin_keeps_no_output_off(MARGIN_USERS[user], margin_us, timeout_us);
+            }
+        }
+    }
 }
 
 static void start_with_service(void)
@@ -892,8 +1001,10 @@ int main(void)
     a_frame_in_the_middle_of_a_copy_tears_nothing();
     an_output_is_repeated_until_the_lease_ends();
     the_pin_ends_before_the_lease();
-    the_lease_ends_soon_after_the_inputs_but_the_pin_not_before_them(0);
-    the_lease_ends_soon_after_the_inputs_but_the_pin_not_before_them(400 * MS);
+    the_lease_ends_soon_after_the_inputs_but_the_pin_not_before_them(want_pin, 0);
+    the_lease_ends_soon_after_the_inputs_but_the_pin_not_before_them(want_pin, 400 * MS);
+    the_lease_ends_soon_after_the_inputs_but_the_pin_not_before_them(read_lease_and_want_pin, 400 * MS);
+    margins_keep_no_output_off();
     a_board_is_fit_while_it_has_no_reason();
     a_command_ends_once();
     a_place_takes_the_next_command_in_the_cycle_of_the_last_result();

@@ -11,13 +11,17 @@ enum { NODES = 3, DRIVE = NODES, STATUS_ID = 0x182, SPEED_ID = 0x202, FIRST_ID =
 typedef struct {
     uint32_t input_timeout_us, erase_us, timeout_us, status_id, health_id, control_us;
     bool is_monitored, only_answers, has_own_bus;
+    void (*drive)(uint64_t now_us);
+    uint32_t margin_us;
 } product_t;
 
-static const product_t FAN = {500 * MS, 40 * MS, 500 * MS, STATUS_ID, 0, 0, false, false, false};
+static void drive_pin(uint64_t now_us) { (void)now_us, quoring_controller_drive_pin(UINT64_MAX); }
+
+static const product_t FAN = {500 * MS, 40 * MS, 500 * MS, STATUS_ID, 0, 0, false, false, false, drive_pin, 0};
 
 static quoring_rig_t *rig;
 static product_t product;
-static uint64_t commanded_until_us;
+static uint64_t commanded_until_us, timer_end_us;
 static unsigned speeds, alarms;
 
 static struct {
@@ -54,7 +58,7 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
 static void control(uint64_t now_us)
 {
     static const uint8_t command[32];
-    quoring_controller_drive_pin(UINT64_MAX);
+    product.drive(now_us);
     quoring_rig_spend(product.control_us);
     alarms += ram.status.is_missing;
     if (!quoring_controller_drives() || now_us < ram.next_command_us) return;
@@ -112,17 +116,91 @@ static const char *text_on(uint8_t id)
 
 static void power(uint8_t id, bool is_on) { quoring_rig_power(rig, id, is_on, QUORING_OLD_FIRMWARE); }
 
+/* Cuts the input of the active board, and returns the output gap. */
+static uint64_t gap_after_lost_input(void)
+{
+    uint8_t active = quoring_rig_holder(rig);
+    quoring_rig_link(rig, QUORING_SECOND_LINK, active, QUORING_LINK_CUT);
+    uint64_t off_us = off_within(3 * SECOND);
+    CHECK(quoring_rig_driver(rig) != active && quoring_rig_driver(rig) != QUORING_NO_NODE);
+    return off_us;
+}
+
 /* A failover would take more than 400 ms. */
 static void a_lost_input_costs_only_a_handover(bool is_monitored, uint64_t seed)
 {
     product_t tested = FAN;
     tested.has_own_bus = true;
     tested.is_monitored = is_monitored;
-    uint8_t active = start(tested, seed);
-    quoring_rig_link(rig, QUORING_SECOND_LINK, active, QUORING_LINK_CUT);
-    CHECK(off_within(3 * SECOND) <= (is_monitored ? 100 : 200) * MS);
-    CHECK(quoring_rig_driver(rig) != active && quoring_rig_driver(rig) != QUORING_NO_NODE);
+    start(tested, seed);
+    CHECK(gap_after_lost_input() <= (is_monitored ? 100 : 200) * MS);
 }
+
+/* ---- Products that use the lease themselves -------------------------------------------------- */
+
+static uint64_t lease_end(void) { return quoring_drive_end(quoring_controller_node()); }
+
+static void drive_until_margin(uint64_t now_us)
+{
+    uint64_t end_us = lease_end();
+    if (end_us > now_us + product.margin_us) quoring_controller_drive_pin(end_us - product.margin_us);
+}
+
+static void drive_while_margin_is_left(uint64_t now_us)
+{
+    uint64_t end_us = lease_end();
+    if (end_us > now_us + product.margin_us) quoring_controller_drive_pin(end_us);
+}
+
+static void drive_while_lease_holds_ahead(uint64_t now_us)
+{
+    if (quoring_may_drive(quoring_controller_node(), now_us + product.margin_us)) drive_pin(now_us);
+}
+
+static void drive_while_token_holds_ahead(uint64_t now_us)
+{
+    if (quoring_drive_token(quoring_controller_node(), now_us + product.margin_us)) drive_pin(now_us);
+}
+
+static void drive_until_timer(uint64_t now_us)
+{
+    uint64_t end_us = lease_end();
+    (void)now_us, quoring_controller_drive_pin(timer_end_us < end_us ? timer_end_us : end_us);
+}
+
+static void (*const WITH_MARGIN[])(uint64_t) = {drive_until_margin, drive_while_margin_is_left, drive_while_lease_holds_ahead,
+                                                drive_while_token_holds_ahead};
+
+/* A full lease has 800 to 900 ms left, and one that ends with the inputs 350 to 450 ms. */
+static void start_with_margin(void (*drive)(uint64_t), uint32_t margin_us, uint32_t input_timeout_us)
+{
+    start((product_t){input_timeout_us, 5 * MS, SECOND, STATUS_ID, .has_own_bus = true, .drive = drive, .margin_us = margin_us}, 1);
+}
+
+static void a_margin_never_switches_the_pin_off_without_a_fault(void (*drive)(uint64_t), uint32_t margin_us, uint32_t input_timeout_us)
+{
+    start_with_margin(drive, margin_us, input_timeout_us);
+    CHECK(off_within(3 * SECOND) == 0);
+    CHECK(gap_after_lost_input() <= 1100 * MS);
+}
+
+/* With a full lease, the gap would be more than 700 ms. */
+static void a_product_that_subtracts_nothing_keeps_the_short_gap(void (*drive)(uint64_t))
+{
+    start_with_margin(drive, 0, 250 * MS);
+    CHECK(gap_after_lost_input() <= 350 * MS);
+}
+
+static void a_timer_that_has_ended_the_pin_does_not_lengthen_later_gaps(void)
+{
+    timer_end_us = 0;
+    start_with_margin(drive_until_timer, 0, 250 * MS);
+    timer_end_us = UINT64_MAX;
+    advance(3 * SECOND);
+    CHECK(gap_after_lost_input() <= 350 * MS);
+}
+
+/* ---- Other faults ---------------------------------------------------------------------------- */
 
 static void a_board_is_fit_as_soon_as_its_bus_works(uint64_t seed)
 {
@@ -206,6 +284,12 @@ int main(void)
         a_drive_that_only_answers_runs_again_and_never_silences_the_horn(seed);
         an_erase_longer_than_the_timeout_of_an_input_costs_no_gap(seed);
     }
+    for (size_t way = 0; way < sizeof WITH_MARGIN / sizeof *WITH_MARGIN; way++) {
+        a_margin_never_switches_the_pin_off_without_a_fault(WITH_MARGIN[way], 400 * MS, 250 * MS);
+        a_product_that_subtracts_nothing_keeps_the_short_gap(WITH_MARGIN[way]);
+    }
+    a_product_that_subtracts_nothing_keeps_the_short_gap(drive_pin);
+    a_timer_that_has_ended_the_pin_does_not_lengthen_later_gaps();
     a_control_that_takes_time_misses_no_input(5 * MS);
     a_control_that_takes_time_misses_no_input(30 * MS);
     identifiers_of_the_cluster_are_named();

@@ -46,6 +46,13 @@ typedef struct {
     uint8_t reserved[5];  /* zeros */
 } quoring_frame_facts_t;
 
+/* The uses of the lease's end since the last cycle. */
+typedef struct {
+    uint32_t own_reads;   /* nonzero results of quoring_drive_end() that were not for the product */
+    uint32_t same_ends;   /* how often the product has passed that end for the pin or a frame */
+    bool has_earlier_end; /* it has also passed an earlier one */
+} quoring_lease_use_t;
+
 /* Passes the settings, before the node starts. `health_id` is 0 without the service. */
 int quoring_cycle_configure(quoring_cycle_t *cycle, const quoring_config_t *config, uint32_t election_timeout_us,
                             uint32_t release_us, uint32_t port_margin_us, uint32_t health_id, uint8_t flags);
@@ -60,6 +67,12 @@ int quoring_cycle_fitness(quoring_cycle_t *cycle, quoring_t *node, bool has_pass
                           quoring_warning_t *warning);
 bool quoring_cycle_end(quoring_cycle_t *cycle, uint64_t poll_us, uint64_t control_us);
 uint64_t quoring_cycle_pin_end(quoring_cycle_t *cycle, quoring_t *node, uint64_t wanted_us);
+
+/* Call the first after `control`, and the second after the port has got an end. Both return whether
+ * they have found a margin for which the lease may have been too short. */
+bool quoring_cycle_product_margin(quoring_cycle_t *cycle, quoring_t *node, const quoring_lease_use_t *use,
+                                  uint64_t now_us);
+bool quoring_cycle_port_margin(quoring_cycle_t *cycle, uint64_t margin_us);
 
 /* Command slots. Submit and read return QUORING_BUSY unless the slot is free.
  * quoring_cycle_result() returns the same as quoring_result(), or QUORING_E_REQUEST for a free

@@ -4,7 +4,7 @@ use core::task::Poll;
 
 use quoring::parts::controller::{
     CommandSlot, ControlCycle, CycleSettings, CycleWarning, FrameAddress, FrameGate, InputFacts, InputHistory,
-    OutputFacts, QueuedFrame, ReservedIds,
+    LeaseUse, OutputFacts, QueuedFrame, ReservedIds,
 };
 use quoring::transport::redundant::Side;
 use quoring::{Cause, ClusterId, Config, Duration, Instant, NodeId, NodeSet};
@@ -44,6 +44,14 @@ pub struct RawFrameFacts {
     pub is_monitored: u8,
     pub free_percent: u8,
     pub reserved: [u8; 5],
+}
+
+/// `quoring_lease_use_t`
+#[repr(C)]
+pub struct RawLeaseUse {
+    pub own_reads: u32,
+    pub same_ends: u32,
+    pub has_earlier_end: u8,
 }
 
 impl RawFrameFacts {
@@ -150,7 +158,24 @@ pub fn end(mut cycle: Kept<ControlCycle>, poll: u64, control: u64) -> bool {
 }
 
 pub fn pin_end(mut cycle: Kept<ControlCycle>, node: NodeHandle, wanted: u64) -> u64 {
-    cycle.get().map_or(0, |cycle| cycle.pin_end(Instant(wanted), Instant(functions::drive_end(node))).0)
+    let (Ok(cycle), Ok(node)) = (cycle.get(), node.get()) else { return 0 };
+    cycle.pin_end(Instant(wanted), node.lease.end()).0
+}
+
+pub fn product_margin(mut cycle: Kept<ControlCycle>, node: NodeHandle, raw: In<RawLeaseUse>, now: u64) -> bool {
+    let (Ok(cycle), Ok(node), Ok(raw)) = (cycle.get(), node.get(), raw.aligned()) else { return false };
+    let (reads, lookahead) = node.lease_reads.take(Instant(now));
+    let used = LeaseUse {
+        reads: reads.saturating_sub(raw.own_reads),
+        same_ends: raw.same_ends,
+        has_earlier_end: raw.has_earlier_end != 0,
+        lookahead,
+    };
+    cycle.note_lease_use(Instant(now), &used)
+}
+
+pub fn port_margin(mut cycle: Kept<ControlCycle>, margin: u64) -> bool {
+    cycle.get().is_ok_and(|cycle| cycle.note_port_margin(Duration(margin)))
 }
 
 pub fn submit(

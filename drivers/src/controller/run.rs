@@ -200,6 +200,9 @@ impl<'a, S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const 
 
     /// Returns the node once it has started, for example to read its status or to prefer a leader.
     /// Leave polling and health reporting to the controller.
+    ///
+    /// The node's output lease ends soon after the required inputs would time out. If you subtract
+    /// a margin from its end, include that margin in [`Settings::with_release`].
     pub fn node(
         &mut self,
     ) -> Option<

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `cycle` | whether the board is healthy, and when its output goes off |
 //! | `timeouts` | the election timeout that suits the flash and the bus |
+//! | `margin` | how much a product or port subtracts from the end of the lease |
 //! | `input` | when an input is missing |
 //! | `identifiers`, `warning` | which product misconfigurations are reported |
 //! | `commands` | when a slot accepts a command, and which of a tool's frames become commands |
@@ -22,6 +23,7 @@ mod frames;
 mod identifiers;
 mod input;
 mod machine_id;
+mod margin;
 mod service;
 #[cfg(feature = "can")]
 mod timeouts;
@@ -35,6 +37,7 @@ pub use self::frames::{ServiceFrame, ServiceReason};
 pub use self::identifiers::{FrameAddress, ReservedIds};
 pub use self::input::{InputFacts, InputHistory};
 pub use self::machine_id::{UnreadableFlash, id_page, load_machine_id};
+pub use self::margin::LeaseUse;
 pub use self::service::{BoardFacts, ButtonAction, MachineService, NodeFacts, ServiceActions};
 #[cfg(feature = "can")]
 pub use self::timeouts::{BoardTiming, HIGHEST_BUS_LOAD};

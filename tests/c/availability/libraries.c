@@ -185,6 +185,10 @@ PASS(TESTED, bool, quoring_cycle_end, (quoring_cycle_t *cycle, uint64_t poll_us,
 PASS(TESTED, uint64_t, quoring_cycle_pin_end,
      (quoring_cycle_t *cycle, quoring_t *node, uint64_t wanted_us),
      cycle, node, wanted_us)
+PASS(TESTED, bool, quoring_cycle_product_margin,
+     (quoring_cycle_t *cycle, quoring_t *node, const quoring_lease_use_t *use, uint64_t now_us),
+     cycle, node, use, now_us)
+PASS(TESTED, bool, quoring_cycle_port_margin, (quoring_cycle_t *cycle, uint64_t margin_us), cycle, margin_us)
 PASS(TESTED, int, quoring_cycle_submit,
      (quoring_cycle_t *cycle, quoring_t *node, quoring_request_t *slot, const void *command, size_t size, uint32_t within_us),
      cycle, node, slot, command, size, within_us)

@@ -13,7 +13,7 @@ void qctl_await(quoring_command_t *command)
         command->own.next = qctl.commands;
         qctl.commands = command;
     }
-    qctl.has_request = command->own.request > 0 || qctl.has_request;
+    qctl.needs_cycle = command->own.request > 0 || qctl.needs_cycle;
 }
 
 bool quoring_controller_submit(quoring_command_t *command, const void *bytes, size_t size)
@@ -113,7 +113,7 @@ static void forward_frames(void)
         uint8_t command[sizeof queued->command];
         for (uint8_t at = 0; at < facts.size; at++) command[at] = queued->command[at];
         if (quoring_cycle_forward(&qctl.rules, qctl.node, &qctl_queue.gate, &facts, command) != QUORING_OK) return;
-        qctl.has_request = true;
+        qctl.needs_cycle = true;
     }
 }
 

@@ -112,17 +112,26 @@ bool qctl_has_data(const quoring_output_t *output, uint8_t size)
     return size > 0;
 }
 
-int quoring_controller_send(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
+static int send_frame(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
 {
     if (!qctl.board || bus >= QCTL_BUSES || !qctl.board->send_until[bus]) return QUORING_E_CALLBACK;
-    return qctl.board->send_until[bus](frame, flags, end_us);
+    qctl_expect_port_end(end_us);
+    int result = qctl.board->send_until[bus](frame, flags, end_us);
+    bool needs_longer_lease = end_us == qctl_lease_end() && qctl_check_port_margin(end_us);
+    return needs_longer_lease && result == QUORING_E_EXPIRED ? QUORING_BUSY : result;
+}
+
+int quoring_controller_send(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
+{
+    qctl_note_wanted_end(end_us);
+    return send_frame(bus, frame, flags, end_us);
 }
 
 void qctl_repeat(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us, uint32_t period_us,
                  uint64_t *due_us)
 {
     if (qctl.now_us < *due_us) return;
-    if (quoring_controller_send(bus, frame, flags, end_us) != QUORING_BUSY) *due_us = qctl.now_us + period_us;
+    if (send_frame(bus, frame, flags, end_us) != QUORING_BUSY) *due_us = qctl.now_us + period_us;
 }
 
 uint64_t qctl_send_outputs(void)
@@ -132,7 +141,7 @@ uint64_t qctl_send_outputs(void)
     for (quoring_output_t *output = qctl.outputs; output; output = output->own.next) {
         quoring_can_frame_t frame = {.id = output->id, .size = output->size};
         for (uint8_t at = 0; at < output->size; at++) frame.data[at] = output->data[at];
-        qctl_repeat(output->bus, &frame, output->flags, quoring_drive_end(qctl.node), output->period_us, &output->own.due_us);
+        qctl_repeat(output->bus, &frame, output->flags, qctl_lease_end(), output->period_us, &output->own.due_us);
         next_us = qctl_earlier(next_us, output->own.due_us);
     }
     return next_us > qctl.now_us ? next_us : qctl.now_us + RETRY_US;

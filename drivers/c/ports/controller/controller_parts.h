@@ -29,7 +29,8 @@ typedef struct {
 typedef struct {
     bool has_wrong_setting;
     bool is_control_fit;
-    bool has_request; /* that the node has not been polled for */
+    bool is_margin_declared; /* by quoring_port_margin_us() */
+    bool needs_cycle; /* at once, for a new request or a longer lease */
     uint8_t service_flags;
     uint32_t health_id; /* 0 without the service */
     quoring_reason_t reason;
@@ -52,6 +53,9 @@ typedef struct {
 
     uint64_t now_us;
     uint64_t pin_end_us;
+    uint64_t port_end_us; /* this and the next are the port's last report */
+    uint32_t port_margin_us;
+    quoring_lease_use_t lease_use;
     quoring_cycle_t rules;
 } qctl_t;
 
@@ -104,6 +108,15 @@ static inline uint64_t qctl_earlier(uint64_t one, uint64_t other) { return one <
 uint64_t qctl_read_clock(void);
 uint32_t qctl_election_timeout(void);
 void qctl_idle(void *context);
+/* Returns quoring_drive_end(), without counting as a read by the product. */
+uint64_t qctl_lease_end(void);
+/* Notes an end that the product has passed for the pin or a frame. */
+void qctl_note_wanted_end(uint64_t end_us);
+/* Call the first and the last before and after passing an end to the port, which may call the
+ * second. The last returns whether the lease may have been too short for the port. */
+void qctl_expect_port_end(uint64_t end_us);
+void quoring_controller_note_port_end(uint64_t end_us, uint32_t margin_us);
+bool qctl_check_port_margin(uint64_t end_us);
 
 /* controller_frames.c */
 int qctl_check_frames(void);

@@ -188,6 +188,22 @@ int quoring_controller_send(uint8_t bus, const quoring_can_frame_t *frame, uint8
  * call it, too. Leave quoring_poll() and quoring_fit_until() to the controller. */
 quoring_t *quoring_controller_node(void);
 
+/* ---- Margins ---------------------------------------------------------------------------------
+ * A successor waits for the end of the lease. So the controller ends the lease soon after the
+ * required inputs would time out, plus any margin that is subtracted from that end, as for a
+ * watchdog. It measures the margin between itself and a port of this package. If it cannot know the
+ * margin, the lease keeps its full length, and a lost input costs a gap of up to an election
+ * timeout. That is so if the program:
+ *
+ *  - uses quoring_drive_end() other than by passing it unchanged to quoring_controller_drive_pin()
+ *    or quoring_controller_send();
+ *  - asks quoring_may_drive() or quoring_drive_token() about a future time; or
+ *  - has a `drive_until` or `send_until` that does not call a port of this package.
+ *
+ * For the short gap, define `uint32_t quoring_port_margin_us(void)` with C linkage. It returns the
+ * largest margin that the program subtracts anywhere, even if that is 0. If it returns too little,
+ * the output can stay off. */
+
 /* ---- In `main` ------------------------------------------------------------------------------- */
 
 /* The board interface of the controller. Omit what your product does not have. */

@@ -15,15 +15,22 @@ static struct {
 
 static int send_on_first(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
 {
+    quoring_controller_note_port_end(end_us, 0);
     return quoring_rig_send_on(QUORING_FIRST_LINK, frame, flags, end_us);
 }
 
 static int send_on_second(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
 {
+    quoring_controller_note_port_end(end_us, 0);
     return quoring_rig_send_on(QUORING_SECOND_LINK, frame, flags, end_us);
 }
 
-static void drive_until(uint64_t end_us) { firmware.pin_end_us = end_us; }
+static void drive_until(uint64_t end_us)
+{
+    quoring_controller_note_port_end(end_us, 0);
+    firmware.pin_end_us = end_us;
+}
+
 static bool is_begin_pressed(void) { return qrig_entered()->buttons & QUORING_BEGIN; }
 static bool is_erase_pressed(void) { return qrig_entered()->buttons & QUORING_ERASE; }
 static void reset(void) { quoring_rig_restart(NULL); }
@@ -44,6 +51,9 @@ static void control(uint64_t now_us)
     board->control_begin = qrig_board_time(board);
     board->rig->control(now_us);
     if (quoring_rig_faults(board->rig, board->id) & QUORING_FAULT_SENSOR) quoring_controller_unfit();
+    /* The simulator's checks must not look like a product that subtracts a margin. */
+    qctl.lease_use.own_reads += board->lease_reads;
+    board->lease_reads = 0;
 }
 
 /* ---- Mistakes -------------------------------------------------------------------------------- */
@@ -134,7 +144,7 @@ static void run_cycle(board_t *board)
     board->node = quoring_controller_node();
     if (!qrig_inspect(board)) return;
     check_cycle(board);
-    uint64_t output_end = board->node && has_active_output() ? quoring_drive_end(board->node) : 0;
+    uint64_t output_end = board->node && has_active_output() ? qrig_lease_end(board) : 0;
     qrig_end_turn(board, later(firmware.pin_end_us, output_end), next_clock);
 }
 

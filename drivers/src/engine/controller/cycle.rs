@@ -12,6 +12,7 @@ use quoring_core::{Duration, Instant};
 use super::frames::ServiceReason;
 use super::identifiers::{FrameAddress, ReservedIds};
 use super::input::{InputFacts, InputHistory, micros};
+use super::margin::{LeaseUse, Margin};
 use super::warning::{CycleWarning, WarningKind};
 
 /// The longest time between two cycles.
@@ -78,6 +79,7 @@ pub struct ControlCycle {
     event_end: Instant,
     /// Until when the board is the last choice, because an output or input has failed.
     holdoff_until: Instant,
+    margin: Margin,
 
     // The results of this cycle's checks.
     warning: CycleWarning,
@@ -156,7 +158,9 @@ impl ControlCycle {
             self.now >= self.monitored_end || self.now < self.holdoff_until
         };
         // The output goes off before the lease ends, but must stay on until the inputs time out.
-        let end = self.required_end + self.grace() + self.settings.release + self.settings.port_margin;
+        let end = self.margin.known().map_or(NEVER, |margin| {
+            self.required_end + self.grace() + self.settings.release + margin.max(self.settings.port_margin)
+        });
         BoardFitness { reason, until: if reason.is_some() { Instant(0) } else { end }, is_degraded }
     }
 
@@ -168,6 +172,18 @@ impl ControlCycle {
     fn grace(&self) -> Duration {
         let two_heartbeats = micros(self.settings.heartbeat_interval).saturating_mul(2);
         Duration(two_heartbeats.max(self.longest_cycle.saturating_add(micros(CYCLE))).into())
+    }
+
+    /// Notes what the product has done with the end of the lease. Returns whether the lease may
+    /// have been too short for it. The health must then be set again, and `control` repeated.
+    pub fn note_lease_use(&mut self, now: Instant, used: &LeaseUse) -> bool {
+        self.margin.note_product(now, used, self.settings.election_timeout)
+    }
+
+    /// Notes how much earlier than requested the port ends the pin or a frame. Returns whether the
+    /// lease may have been too short for that. The next cycle extends the lease.
+    pub fn note_port_margin(&mut self, margin: Duration) -> bool {
+        self.margin.note_port(margin, self.settings.election_timeout)
     }
 
     /// Returns the most important warning.

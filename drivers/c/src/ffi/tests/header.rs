@@ -16,7 +16,7 @@ use crate::application::RawEntry;
 use crate::code::Code;
 use crate::config::{OneLink, RawAdditions, RawConfig};
 use crate::counters::RawCounter;
-use crate::cycle::{RawFrameFacts, RawReason};
+use crate::cycle::{RawFrameFacts, RawLeaseUse, RawReason};
 use crate::ffi::config::Addition;
 use crate::ffi::{
     CrcFunction, EXTENDED, FD, NO_READ_BACK, RawApp, RawCan, RawCanFrame, RawFlash, RawHooks, RawLink, RawRs485,
@@ -132,6 +132,7 @@ fn conditions_of_controller() -> Vec<String> {
     ];
     layout!(all, RawFlashTiming, quoring_flash_timing_t: write_us, erase_us, erases_in_background);
     layout!(all, RawReason, quoring_reason_t: id, error, kind, bus, cause);
+    layout!(all, RawLeaseUse, quoring_lease_use_t: own_reads, same_ends, has_earlier_end);
     layout!(all, CycleWarning, quoring_warning_t: id, value, kind, bus);
     layout!(all, RawFrameFacts, quoring_frame_facts_t: id, timeout_us, age_us, size, flags, bus, last_size, has_data,
         is_monitored, free_percent);

@@ -1,0 +1,78 @@
+//! The margin that a product or its port subtracts from the end of the lease, as for a watchdog.
+//!
+//! The controller ends the lease soon after the inputs would time out, so that a successor need not
+//! wait long. A margin longer than the rest of that lease would keep the output off. So the lease
+//! is shortened only as far as the margin is known:
+//!
+//! | user of the lease's end | margin |
+//! |---|---|
+//! | a product that never reads it, or passes it back unchanged | none |
+//! | a product that uses it in any other way | unknown: the lease keeps its full length |
+//! | a port | what it reports; the whole lease if it reports nothing |
+//!
+//! Only the C controller observes margins, and only if the program declares none.
+//!
+//! A wrong guess cannot cause split brain. The margin only moves the fitness deadline, the core
+//! never grants more than the quorum has promised, and a successor waits for the latest end that
+//! was ever published.
+
+use quoring_core::{Duration, Instant};
+
+/// A check of the lease up to this far ahead needs no longer lease. It may also be a check for the
+/// present time, by an interrupt.
+const HARMLESS_LOOKAHEAD: Duration = Duration::from_millis(10);
+
+/// A product counts as having a margin for at least this many election timeouts. An output is
+/// renewed within one, so each of its outputs has read the lease again by then.
+const HOLD_TIMEOUTS: u32 = 2;
+
+/// What a product has done with the end of the lease since the last cycle.
+#[derive(Clone, Copy, Debug)]
+pub struct LeaseUse {
+    /// How often it has read the end.
+    pub reads: u32,
+    /// How often it has passed that end to the controller, for the pin or a frame.
+    pub same_ends: u32,
+    /// Whether it has also passed an earlier end.
+    pub has_earlier_end: bool,
+    /// How far into the future it has checked that the lease holds.
+    pub lookahead: Duration,
+}
+
+/// The margins seen so far. It consists of integers, and starts as zeros.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Margin {
+    /// The largest margin of the port.
+    port: Duration,
+    /// The earliest time at which the product can be found to have no margin; 0 if it has none.
+    product_until: Instant,
+}
+
+impl Margin {
+    /// Returns the margin to allow for; `None` if it is unknown.
+    pub(super) fn known(&self) -> Option<Duration> {
+        (self.product_until == Instant(0)).then_some(self.port)
+    }
+
+    /// Returns whether the margin has grown.
+    pub(super) fn note_product(&mut self, now: Instant, used: &LeaseUse, election_timeout: Duration) -> bool {
+        let was_known = self.known().is_some();
+        let has_read = used.reads > 0;
+        let may_subtract = used.reads > used.same_ends || has_read && used.has_earlier_end;
+        if may_subtract || used.lookahead > HARMLESS_LOOKAHEAD {
+            self.product_until = now + election_timeout.times(HOLD_TIMEOUTS);
+        } else if has_read && now >= self.product_until {
+            // Time alone does not suffice, because a product may need the lease only now and then.
+            self.product_until = Instant(0);
+        }
+        was_known && self.known().is_none()
+    }
+
+    /// Returns whether the margin has grown.
+    pub(super) fn note_port(&mut self, margin: Duration, election_timeout: Duration) -> bool {
+        let before = self.port;
+        // No lease is longer.
+        self.port = margin.min(election_timeout).max(before);
+        self.port > before
+    }
+}
