@@ -72,6 +72,7 @@ case $mode in
         publish failover 1 ""
         publish "failover phases" 3 500
         publish "handover phases" 5 500
+        [ "$mode" != --write ] || cargo run --quiet -p quoring-results
         ;;
     0.1.4) build build_failover && "$program-0.1.4" background=0 timeout=400 "${@:2}" ;;
     rust) build build_rust_failover && "$program-rust" "${@:2}" ;;

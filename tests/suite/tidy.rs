@@ -1,6 +1,5 @@
-//! Checks the form of all sources and texts: narrow comments, one type for each name, the layers of
-//! the C library, figures that agree with the measurements, and no ids of requirements in public
-//! documentation.
+//! Checks the form of all sources: narrow comments, one type for each name, the layers of the C
+//! library, the tutorial's code, and no ids of requirements in public documentation.
 //!
 //! `ONLY=core/src cargo test --test tidy` looks at one folder.
 
@@ -8,11 +7,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-/// The widest comment, and the widest line of a text.
+/// The widest comment.
 const COLUMNS: usize = 100;
-
-/// The folder with the measurements.
-const REPORTS: &str = "benches/reports/";
 
 /// Reads a file, given its path from the root of the repository.
 fn read(name: &str) -> String {
@@ -36,10 +32,10 @@ fn files(folder: &str) -> Vec<String> {
     found
 }
 
-/// Returns the sources and texts of this repository: path and content.
+/// Returns the sources, scripts and manifests of this repository: path and content.
 fn texts() -> impl Iterator<Item = (String, String)> {
     let only = std::env::var("ONLY").unwrap_or_default();
-    let is_text = |name: &str| [".rs", ".md", ".sh", ".toml", ".x"].iter().any(|end| name.ends_with(end));
+    let is_text = |name: &str| [".rs", ".sh", ".toml", ".x"].iter().any(|end| name.ends_with(end));
     let is_wanted = move |name: &String| name.starts_with(&only) && (is_text(name) || name.starts_with(".ci/"));
     files("").into_iter().filter(is_wanted).map(|name| (name.clone(), read(&name)))
 }
@@ -54,139 +50,6 @@ fn report(wrong: impl IntoIterator<Item = impl ToString>, what: &str) {
     assert!(wrong.is_empty(), "{} {what}:\n{}", wrong.len(), wrong.join("\n"));
 }
 
-/// Returns the number that a word such as `11,499` or `2.7` stands for.
-fn number(word: &str) -> Option<f64> {
-    word.starts_with(char::is_numeric).then(|| word.trim_end_matches('.').replace(',', "").parse().ok())?
-}
-
-/// Returns the figures that pages give in place: the page, the words around the figure, which `#`
-/// stands for, and the value that was measured.
-fn figures() -> Vec<(&'static str, &'static str, f64)> {
-    let results = String::from_iter(files(REPORTS).iter().map(|report| read(report)));
-    let nth = |row: &str, at: usize| {
-        let cells = results.lines().find_map(|line| line.strip_prefix(&format!("| {row} |")));
-        let measured = cells.and_then(|cells| cells.split_whitespace().filter_map(number).nth(at));
-        measured.unwrap_or_else(|| panic!("{REPORTS} has no such figure in the row \"{row}\""))
-    };
-    let first = |row: &str| nth(row, 0);
-    let kb = |row: &str| first(row) / 1000.0;
-    let (flash, ram) = (kb("image: all flash"), kb("all RAM, the deepest stack included"));
-    let (leader, follower) = (first("instructions per entry, leader"), first("instructions per entry, follower"));
-    let least = |with: &str| kb(&format!("five functions and `QUORING_NO_KEY`, library {with} both: all flash"));
-    let controller = kb("the controller in place of the five functions: all flash");
-    let service = kb("the controller in place of the five functions, with the service: all flash");
-    let members = kb("with changes of members: all flash");
-    let witness = kb("the witness itself, on a Cortex-M0: all flash");
-    let witness_ram = kb("the witness itself: all RAM, the deepest stack included");
-    let sealed_ram = kb("with sealed links: all RAM, the deepest stack included");
-    let sealed_leader = first("with sealed links: instructions per entry, leader");
-    let failover = first("from the kill of the leader to a write, ms") / 1000.0;
-    let idle = "500 kbit/s, idle | C, separate bank";
-    let small = kb("all flash, on a Cortex-M0");
-    let small_ram = kb("statics") + kb("deepest stack of the start");
-    let pump = nth("`pump`, STM32G0B1", 2) / 1000.0;
-    let chips = read("drivers/examples/chips/README.md");
-    let doser = chips.lines().find(|line| line.starts_with("| [`stm32g0b1`]"));
-    let doser = doser.and_then(|row| number(row.rsplit('|').nth(2)?.trim())).expect("its flash") / 1000.0;
-    let headlines = [
-        ("including the stack | # kB", small_ram),
-        ("core alone | # kB", kb("the core alone: all flash, on a Cortex-M0")),
-        ("flash: node on CAN | # kB", small),
-        ("tutorial's controller | # kB", doser),
-        ("pump controller | # kB", pump),
-        ("median | # ms", nth(idle, 3)),
-        ("1,000 | # ms", nth(idle, 4)),
-        ("leader | # |", leader),
-        ("follower | # |", follower),
-    ];
-    let summaries = ["README.md", "benches/RESULTS.md"];
-    let mut figures = Vec::from_iter(
-        summaries.into_iter().flat_map(|page| headlines.map(|(phrase, measured)| (page, phrase, measured))),
-    );
-    figures.extend([
-        ("README.md", "rises to # ms at", nth("500 kbit/s, half full | C, separate bank", 3)),
-        ("README.md", "and to # ms on an idle", nth("500 kbit/s, idle | C, shared bank", 3)),
-        ("README.md", "up to # times as many", first("Quoring's core ÷ the best other library")),
-        ("drivers/guide/failover-time.md", "is about # ms**", nth(idle, 3)),
-        ("drivers/guide/failover-time.md", "takes about # ms at", nth(idle, 6)),
-        ("core/src/lib.rs", "about # kB of flash", kb("the core alone: all flash, on a Cortex-M3")),
-        ("drivers/guide/crates-and-features.md", "about # kB of flash", kb("a small typed state: added flash")),
-        ("drivers/guide/snapshots.md", "needs # kB of stack", kb("a typed state of 2 kB: deepest stack to restore")),
-        ("drivers/c/examples/pump/README.md", "takes # kB of flash", pump),
-        ("drivers/flash-log/STORE.md", "programs about # bytes", first("8 | 2,048 | 1")),
-        ("drivers/guide/tuning.md", "adds about # kB of flash", controller - least("with")),
-        ("drivers/guide/tuning.md", "its service # kB more", service - controller),
-        ("drivers/guide/tuning.md", "shrinks to # kB of flash", least("without")),
-        ("drivers/guide/tuning.md", "| a node | # |", least("with")),
-        ("drivers/guide/tuning.md", "or # kB with a key", kb("with a key: deepest stack of `quoring_start`")),
-        ("drivers/guide/tuning.md", "about # kB of RAM", kb("`quoring_memory`")),
-        ("drivers/guide/tuning.md", "and # kB of stack", kb("deepest stack of `quoring_start`")),
-        ("drivers/guide/commands-and-reads.md", "about # kB of flash", first("`session-guard`")),
-        ("drivers/guide/lease-and-handover.md", "takes # instructions", first("`OutputLease::holds`")),
-        ("drivers/guide/flash-storage.md", "about # instructions", first("reading back")),
-        ("drivers/guide/rust-in-a-main-loop.md", "about # kB of flash", small),
-        ("drivers/guide/rust-in-a-main-loop.md", "and # kB of RAM", small_ram),
-        ("drivers/guide/rust-in-a-main-loop.md", "has # kB left", kb("left of 128 KiB, beside a log of 12 KiB")),
-        ("drivers/guide/membership.md", "adds about # kB of flash", members - flash),
-        ("drivers/guide/membership.md", "program needs about # kB of flash", witness),
-        ("drivers/guide/membership.md", "CAN needs # kB of flash", first("a witness on CAN")),
-        ("drivers/guide/membership.md", "and # kB of RAM", witness_ram),
-        ("drivers/guide/timelines-and-flash-maps.md", "about # kB of flash", first("`recording`")),
-        ("drivers/guide/timelines-and-flash-maps.md", "up to # bytes of the recorder", nth("`recording`", 1)),
-        ("drivers/guide/security.md", "about # kB of flash", kb("with sealed links: all flash") - flash),
-        ("drivers/guide/security.md", "and # kB of RAM", sealed_ram - ram),
-        ("drivers/guide/security.md", "leader # instructions", sealed_leader - leader),
-        (
-            "drivers/guide/time-and-timers.md",
-            "about # kB of flash",
-            kb("with versions and time stamps: all flash") - flash,
-        ),
-        ("drivers/guide/tuning.md", "about # s from killing", failover),
-    ]);
-    figures
-}
-
-/// Returns a text as one line, so that a phrase is found wherever the lines break.
-fn one_line(text: &str) -> String {
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
-}
-
-/// Returns the numbers in a text that stand where a phrase has `#`.
-fn numbers_in(text: &str, phrase: &str) -> Vec<f64> {
-    let (before, after) = phrase.split_once('#').expect("a place for the number");
-    let starts = text.match_indices(after).filter_map(|(at, _)| text[..at].rsplit_once(' '));
-    starts.filter(|(start, _)| start.ends_with(before.trim_end())).filter_map(|(_, word)| number(word)).collect()
-}
-
-/// Pages quote figures in place. Each figure has its home, with its method, in a benchmark report.
-#[test]
-fn a_figure_on_a_page_is_within_a_tenth_of_its_measurement() {
-    let mut wrong = Vec::new();
-    for (page, phrase, measured) in figures() {
-        match numbers_in(&one_line(&read(page)), phrase)[..] {
-            [stated] if (stated - measured).abs() <= measured / 10.0 => {}
-            [stated] => wrong.push(format!("{page}: \"{phrase}\" says {stated}, but {measured:.1} was measured")),
-            _ => wrong.push(format!("{page}: \"{phrase}\" must occur once")),
-        }
-    }
-    report(wrong, "figures are not those of the results");
-}
-
-/// Otherwise a new figure would drift unnoticed.
-#[test]
-fn each_size_and_count_of_instructions_on_a_page_is_compared_with_its_measurement() {
-    let (figures, mut wrong) = (figures(), Vec::new());
-    let is_exempt = |page: &str| page.starts_with(REPORTS) || ["CHANGELOG.md", "CONTRIBUTING.md"].contains(&page);
-    for (page, text) in texts().filter(|(page, _)| page.ends_with(".md") && !is_exempt(page)) {
-        let text = one_line(&text);
-        for unit in ["# kB of flash", "# kB of code", "# kB of RAM", "# instructions"] {
-            let compared = figures.iter().filter(|(name, phrase, _)| *name == page && phrase.ends_with(unit)).count();
-            wrong.extend((numbers_in(&text, unit).len() > compared).then(|| format!("{page}: \"{unit}\"")));
-        }
-    }
-    report(wrong, "pages have a figure that the function `figures` lacks");
-}
-
 /// A doc test cannot build its three crates, so the repository has them as examples.
 #[test]
 fn the_tutorial_shows_the_code_that_is_built() {
@@ -197,18 +60,14 @@ fn the_tutorial_shows_the_code_that_is_built() {
 }
 
 #[test]
-fn comments_and_texts_end_at_column_100() {
+fn comments_end_at_column_100() {
     let mut wrong = Vec::new();
     for (name, text) in texts() {
-        let mut in_code = false;
         for (number, line) in (1..).zip(text.lines()) {
-            in_code ^= line.trim_start().starts_with("```");
             let width = line.chars().count();
             let counts = match name.rsplit('.').next() {
                 // The space excludes links, such as `https://`.
                 Some("rs") => line.trim_start().starts_with("//") || line.contains(" // "),
-                // A row of a table and a link cannot be wrapped.
-                Some("md") => !in_code && !line.starts_with('|') && !line.contains("]("),
                 _ => line.trim_start().starts_with('#'),
             };
             wrong.extend((counts && width > COLUMNS).then(|| format!("{name}:{number}: {width} columns")));

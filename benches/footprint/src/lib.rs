@@ -1,4 +1,4 @@
-//! The examples of `drivers/guide/tuning.md` as statics, whose sizes `benches/memory.sh` reads.
+//! Three examples of `Resources` as statics, whose sizes `benches/memory.sh` reads.
 #![no_std]
 
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;

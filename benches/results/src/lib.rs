@@ -1,10 +1,18 @@
 //! The generated tables in `benches/reports`. Each is between `<!-- name -->` and `<!-- /name -->`.
+//!
+//! The README and the guide have tables that are generated from these. Each `--write` regenerates
+//! them, and so does `cargo run -p quoring-results`, which measures nothing.
+
+mod summaries;
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 
+pub use self::summaries::write_summaries;
+
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 const REPORTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../reports");
 
 /// Returns the rows of a table, without its head.
@@ -16,19 +24,27 @@ pub fn read(name: &str) -> Result<Vec<Vec<String>>> {
 /// Returns the same from the text of a page, such as that of a release.
 pub fn rows(page: &str, name: &str) -> Result<Vec<Vec<String>>> {
     let [_, table, _] = split(page, name)?;
-    let cells = |line: &str| line.trim_matches('|').split('|').map(|cell| cell.trim().into()).collect();
     Ok(table.lines().skip(2).map(cells).collect())
+}
+
+fn cells(line: &str) -> Vec<String> {
+    line.trim_matches('|').split('|').map(|cell| cell.trim().into()).collect()
 }
 
 /// Returns the path and the text of the report that contains a table.
 fn report_with(name: &str) -> Result<(PathBuf, String)> {
     for entry in fs::read_dir(REPORTS).context(REPORTS)? {
         let path = entry?.path();
-        if let Some(page) = fs::read_to_string(&path).ok().filter(|page| split(page, name).is_ok()) {
+        if let Some(page) = read_page(&path).ok().filter(|page| split(page, name).is_ok()) {
             return Ok((path, page));
         }
     }
     bail!("no page in {REPORTS} has the table `{name}`")
+}
+
+/// Reads a page, which has other line endings in some checkouts on Windows.
+fn read_page(path: &Path) -> Result<String> {
+    Ok(fs::read_to_string(path).with_context(|| path.display().to_string())?.replace("\r\n", "\n"))
 }
 
 /// Returns the text of a page before a table, the table, and the text after it.
@@ -40,17 +56,24 @@ fn split(page: &str, name: &str) -> Result<[String; 3]> {
 }
 
 /// Prints a table, whose first row is the head. With `--write` on the command line, it also
-/// replaces the one in its report.
+/// replaces the one in its report, and regenerates the tables that quote it.
 pub fn publish(name: &str, rows: &[Vec<String>]) -> Result<()> {
-    let mut lines: Vec<_> = rows.iter().map(|row| format!("| {} |\n", row.join(" | "))).collect();
-    lines.insert(1, format!("|---|{}\n", "--:|".repeat(rows[0].len() - 1)));
-    print!("{}", lines.concat());
+    let table = render(rows);
+    print!("{table}");
     if std::env::args().any(|argument| argument == "--write") {
         let (path, page) = report_with(name)?;
         let [before, _, after] = split(&page, name)?;
-        fs::write(&path, before + &lines.concat() + &after).with_context(|| path.display().to_string())?;
+        fs::write(&path, before + &table + &after).with_context(|| path.display().to_string())?;
+        write_summaries()?;
     }
     Ok(())
+}
+
+/// Returns a table as Markdown. Its first row is the head.
+fn render(rows: &[Vec<String>]) -> String {
+    let mut lines: Vec<_> = rows.iter().map(|row| format!("| {} |\n", row.join(" | "))).collect();
+    lines.insert(1, format!("|---|{}\n", "--:|".repeat(rows[0].len() - 1)));
+    lines.concat()
 }
 
 /// Returns a row of a table.

@@ -37,7 +37,7 @@ LEASE, WATCHDOG = 0.6, 1
 # The longest dose, which outlasts each test.
 DOSE = 255
 
-# The README of the examples states the peak. This leaves a quarter of the stack unused.
+# The README of the examples tells users to leave this much.
 LARGEST_STACK = 10 << 10
 
 PAGE, PAGES = 2 << 10, 12

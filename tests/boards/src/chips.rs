@@ -5,13 +5,13 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
-use crate::figures::{Mode, SizeTable, Unit};
+use crate::figures::{FOOTPRINT, Mode, SizeTable, Unit};
 use crate::{Image, Sizes, setup};
 
 /// The folder of the examples in the repository.
 pub const EXAMPLES: &str = "drivers/examples/chips";
 
-const TABLE: SizeTable = SizeTable { page: "drivers/examples/chips/README.md", unit: Unit::Bytes };
+const TABLE: SizeTable = SizeTable { page: FOOTPRINT, unit: Unit::Bytes };
 
 /// Returns the names of all examples.
 pub fn names() -> Result<Vec<String>> {
@@ -21,22 +21,32 @@ pub fn names() -> Result<Vec<String>> {
     Ok(names)
 }
 
-/// Links these examples, and publishes their rows in the README.
+/// Links these examples, and publishes their rows in the footprint report.
 pub fn publish(names: &[String], mode: Mode) -> Result<()> {
     for name in names {
         let sizes = link(&setup::source(EXAMPLES), name)?;
-        TABLE.publish(&format!("[`{name}`]({name}/src/main.rs)"), &[sizes.flash(), sizes.ram], mode)?;
+        TABLE.publish(&format!("`{name}`"), &[sizes.flash(), sizes.ram], mode)?;
+        // It opens sessions, so it shows what their guard costs.
+        if name == "pico2" {
+            let sizes = link_with(&setup::source(EXAMPLES), name, "quoring/session-guard")?;
+            TABLE.publish("`pico2` with `session-guard`", &[sizes.flash(), sizes.ram], mode)?;
+        }
     }
     Ok(())
 }
 
 /// Links an example of the workspace in the folder `examples`.
 pub fn link(examples: &Path, name: &str) -> Result<Sizes> {
+    link_with(examples, name, "")
+}
+
+/// The same with these features, separated by commas.
+fn link_with(examples: &Path, name: &str, features: &str) -> Result<Sizes> {
     // The firmware of the tests has this folder, too, so most procedural macros are built already.
     let images = setup::built("firmware");
     let folder = examples.join(name);
     let config = fs::read_to_string(folder.join(".cargo/config.toml"))?;
     let target = config.lines().find_map(|line| line.strip_prefix("target = ")).context("no target")?.trim_matches('"');
-    setup::run(&mut setup::cargo("build", &folder, target, &images)?)?;
+    setup::run(setup::cargo("build", &folder, target, &images)?.args(["--features", features]))?;
     Ok(Image::open(&images.join(target).join("release").join(name))?.sizes())
 }

@@ -1,4 +1,4 @@
-//! Figures in the tables of the manual, and their comparison with a measurement.
+//! Sizes in the tables of the reports, and their comparison with a measurement.
 
 use std::fs;
 
@@ -6,6 +6,13 @@ use anyhow::{Context, Result, ensure};
 use quoring_results::{TOLERANCE, is_near, number};
 
 use crate::setup;
+
+/// The report that has most sizes.
+pub const FOOTPRINT: &str = "benches/reports/footprint.md";
+
+/// What to do about a figure that is out of date.
+pub const ADVICE: &str = "Update the figures with `cargo run --release -p quoring-boards --bin budget -- --write`, \
+    and give the reason in the commit message.";
 
 /// What happens to a measurement, besides that it is printed.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -83,12 +90,9 @@ impl SizeTable {
         println!("{measured}");
         if mode == Mode::Write {
             fs::write(path, text.replace(stated, &measured))?;
+            quoring_results::write_summaries()?;
         }
-        ensure!(
-            agrees || mode != Mode::Check,
-            "{} is more than {TOLERANCE} % off:\n{stated}\nRenew it with `budget --write`.",
-            self.page
-        );
+        ensure!(agrees || mode != Mode::Check, "{} is more than {TOLERANCE} % off:\n{stated}\n{ADVICE}", self.page);
         Ok(())
     }
 }

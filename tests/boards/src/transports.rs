@@ -16,7 +16,7 @@ const ROWS: [(&str, &str); 5] = [
     ("`SealedCan`", "can,sealed"),
 ];
 
-/// Measures the table of the guide, and publishes it.
+/// Measures the table of the report, and publishes it.
 pub fn publish(mode: Mode) -> Result<()> {
     let [base_flash, base_ram] = measure("")?;
     for (name, features) in ROWS {

@@ -1,9 +1,8 @@
 //! Links the example programs of `drivers/examples/chips`, and measures their flash and RAM.
 //!
 //! ```text
-//! chips [FOLDER...]            prints the table of the README there, by default with all examples
-//! chips --check [FOLDER...]    fails if a number of that table is out of date
-//! chips --write [FOLDER...]    puts the numbers into that table
+//! chips [FOLDER...]            prints their rows of the footprint report, by default all
+//! chips --check [FOLDER...]    fails if one of those rows is out of date; `budget` updates them
 //! ```
 
 #[cfg(not(unix))]
@@ -16,7 +15,7 @@ fn main() -> anyhow::Result<()> {
     use anyhow::Context;
     use quoring_boards::{chips, figures::Mode};
 
-    let (mode, names) =
-        Mode::parse(std::env::args().skip(1)).context("usage: chips [--check | --write] [FOLDER...]")?;
+    let arguments = Mode::parse(std::env::args().skip(1)).filter(|(mode, _)| *mode != Mode::Write);
+    let (mode, names) = arguments.context("usage: chips [--check] [FOLDER...]")?;
     chips::publish(&if names.is_empty() { chips::names()? } else { names }, mode)
 }

@@ -1,5 +1,7 @@
 //! The main loop of `main.rs` with a small typed state in place of the sum. An image with it is
 //! only linked, for its size.
+//!
+//! `budget headroom` also links this file into the node of 0.1.4, so it uses only that API.
 
 use core::sync::atomic::Ordering::Relaxed;
 use core::task::Poll;
@@ -10,19 +12,47 @@ use serde::{Deserialize, Serialize};
 use crate::host::{self, Failure};
 use crate::{APPLIED, Node, link};
 
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 struct Tank {
-    liters: u32,
-    limit: u16,
+    mode: Mode,
+    low: u16,
+    high: u16,
     is_open: bool,
+    pumps: [Pump; 2],
+}
+
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+enum Mode {
+    #[default]
+    Off,
+    Manual,
+    Automatic,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Pump {
+    hours: u32,
+    is_locked: bool,
 }
 
 #[derive(Serialize, Deserialize)]
 enum Command {
-    Add(u32),
-    Drain,
-    SetLimit(u16),
+    SetMode(Mode),
+    SetLevels { low: u16, high: u16 },
     SetValve(bool),
+    CountHour(u8),
+    Lock(u8),
+    UnlockAll,
+}
+
+impl Tank {
+    fn pump(&mut self, number: u8) -> &mut Pump {
+        &mut self.pumps[usize::from(number % 2)]
+    }
+
+    fn hours(&self) -> u32 {
+        self.pumps[0].hours + self.pumps[1].hours
+    }
 }
 
 impl TypedState for Tank {
@@ -32,18 +62,20 @@ impl TypedState for Tank {
     fn apply(&mut self, command: Command) -> u32 {
         APPLIED.store(APPLIED.load(Relaxed) + 1, Relaxed);
         match command {
-            Command::Add(liters) => self.liters = self.liters.saturating_add(liters),
-            Command::Drain => self.liters = 0,
-            Command::SetLimit(limit) => self.limit = limit,
+            Command::SetMode(mode) => self.mode = mode,
+            Command::SetLevels { low, high } => (self.low, self.high) = (low, high),
             Command::SetValve(is_open) => self.is_open = is_open,
+            Command::CountHour(number) => self.pump(number).hours += 1,
+            Command::Lock(number) => self.pump(number).is_locked = true,
+            Command::UnlockAll => self.pumps.iter_mut().for_each(|pump| pump.is_locked = false),
         }
-        self.liters
+        self.hours()
     }
 }
 
 #[inline(never)]
 pub(crate) fn run(node: &mut Node) -> ! {
-    let mut tank = Replica::<Tank, 16>::new(Tank { liters: 0, limit: 0, is_open: false });
+    let mut tank = Replica::<Tank, 24>::new(Tank::default());
     let mut request = None;
     let mut next_poll = host::now();
     loop {
@@ -62,7 +94,7 @@ pub(crate) fn run(node: &mut Node) -> ! {
             request = None;
         }
         host::end_step(&host::Report {
-            state: u64::from(tank.liters).to_le_bytes(),
+            state: u64::from(tank.hours()).to_le_bytes(),
             applied: APPLIED.load(Relaxed),
             has_lease: node.output_lease().holds(now),
         });
@@ -71,5 +103,5 @@ pub(crate) fn run(node: &mut Node) -> ! {
 
 /// Returns a command of which the compiler knows nothing.
 fn command(byte: u8) -> Command {
-    core::hint::black_box(Command::Add(byte.into()))
+    core::hint::black_box(Command::CountHour(byte))
 }

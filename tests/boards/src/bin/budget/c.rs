@@ -1,5 +1,7 @@
 //! The costs of a node in C: the image `count`, and the flash of the smallest programs.
 
+use std::process::Command;
+
 use quoring_boards::c::{self, Features};
 
 use crate::*;
@@ -55,7 +57,26 @@ pub(crate) fn rows(extent: Extent) -> Result<Vec<Row>> {
     }
     let keyed = Image::open(&c::build("SEALED_CAN-TIME", Features::SmallForM0)?)?.sizes().flash();
     rows.push(Row::new("small library for the Cortex-M0: a node on CAN with a key and time: all flash", keyed));
+    rows.push(Row::new("the example `pump`, on an STM32G0B1: all flash", headroom::current_pump()?));
+    rows.push(Row::new("the witness of `battery`: all flash", witness()?));
+    rows.push(Row::new("the guard, on a Cortex-M0: all flash", guard()?));
     Ok(rows)
+}
+
+/// Returns the flash of a witness on CAN with its drivers.
+fn witness() -> Result<u64> {
+    let battery = setup::source("drivers/c/examples/battery");
+    headroom::link_example(&battery, "battery/today", "thumbv6m-none-eabi", "stm32f407_witness")
+}
+
+/// Returns the flash of the guard, which an actuator links without any library.
+fn guard() -> Result<u64> {
+    let image = setup::built("c-boards/guard.elf");
+    let mut gcc = Command::new("arm-none-eabi-gcc");
+    gcc.args(["-std=c99", "-Os", "-mcpu=cortex-m0", "-nostdlib", "-ffunction-sections", "-Wl,--gc-sections"]);
+    gcc.args(["-equoring_guard_start", "-uquoring_guard_time", "-uquoring_guard_accept", "-uquoring_guard_is_live"]);
+    setup::run(gcc.arg(setup::source("drivers/c/ports/guard/quoring_guard.c")).arg("-o").arg(&image))?;
+    Ok(Image::open(&image)?.sizes().flash())
 }
 
 /// Returns each marker with the instructions from it to the next one. After a pause, they belong to

@@ -202,15 +202,16 @@ fn keep_member(manifest: &Path, member: &str) -> Result<()> {
 }
 
 fn released_battery(commit: &str) -> Result<u64> {
-    stm32g0b1(&released_example(commit, "battery")?, &format!("battery/{commit}"), "thumbv6m-none-eabi-small")
+    let example = released_example(commit, "battery")?;
+    link_example(&example, &format!("battery/{commit}"), "thumbv6m-none-eabi-small", "stm32g0b1")
 }
 
 fn released_pump(commit: &str) -> Result<u64> {
-    stm32g0b1(&released_example(commit, "pump")?, &format!("pump/{commit}"), "thumbv6m-none-eabi")
+    link_example(&released_example(commit, "pump")?, &format!("pump/{commit}"), "thumbv6m-none-eabi", "stm32g0b1")
 }
 
-fn current_pump() -> Result<u64> {
-    stm32g0b1(&setup::source(C_EXAMPLES).join("pump"), "pump/today", "thumbv6m-none-eabi")
+pub(crate) fn current_pump() -> Result<u64> {
+    link_example(&setup::source(C_EXAMPLES).join("pump"), "pump/today", "thumbv6m-none-eabi", "stm32g0b1")
 }
 
 /// Returns the folder of a released example in C that builds with today's Quoring.
@@ -221,15 +222,15 @@ fn released_example(commit: &str, name: &str) -> Result<PathBuf> {
     Ok(example)
 }
 
-/// Links an example in C for the STM32G0B1, in a build folder of this name.
-fn stm32g0b1(example: &Path, name: &str, library: &str) -> Result<u64> {
+/// Links a program of an example in C, in a build folder of this name, and returns its flash.
+pub(crate) fn link_example(example: &Path, name: &str, library: &str, program: &str) -> Result<u64> {
     let folder = setup::built("c-boards").join(name);
     let options = [
         "-DCMAKE_TOOLCHAIN_FILE=boards/arm.cmake".to_owned(),
         format!("-DQUORING_TARGET={library}"),
         format!("-DQUORING_CARGO_DIR={}", setup::built("c").display()),
     ];
-    flash(&c::build_project(example, &folder, &options, "stm32g0b1")?)
+    flash(&c::build_project(example, &folder, &options, program)?)
 }
 
 /// Replaces a relative path in a file by that of a folder in this repository.

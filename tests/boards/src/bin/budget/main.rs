@@ -6,27 +6,29 @@
 //! budget --check [PART...]   fails if a published number is out of date, or a count is worse than
 //!                            in the last release; without QUORING_LONG=1, it leaves out most sizes
 //!                            of optional features
-//! budget --write [PART...]   puts the numbers into their pages
+//! budget --write [PART...]   puts the numbers into benches/reports, the README and the guide
 //! budget --functions         prints the instructions per entry and the code by function, and the
 //!                            longest steps
 //! ```
 //!
 //! Without parts, it measures all of them:
 //!
-//! | part | measures | page |
-//! |---|---|---|
-//! | `headroom` | programs that must fit their chip; it fails if one does not | results |
-//! | `rust` | the mps2 image, the instructions of three emulated boards, a witness | results |
-//! | `small` | a node in a chip with 128 KiB, also without CAN, and the core alone | results |
-//! | `typed` | the flash, RAM and stack of a typed state | results |
-//! | `c` | a node in C, and each addition | results, guide |
-//! | `can` | the transports for CAN | guide |
-//! | `chips` | the programs for boards that you can buy | their README |
+//! | part | measures |
+//! |---|---|
+//! | `headroom` | programs that must fit their chip; it fails only if one does not |
+//! | `rust` | the mps2 image, the instructions of three emulated boards, a witness |
+//! | `small` | a node in a chip with 128 KiB, also without CAN, and the core alone |
+//! | `typed` | the flash, RAM and stack of a typed state |
+//! | `resources` | the RAM of three examples of `Resources` |
+//! | `c` | a node in C, each addition, and the examples |
+//! | `one-file` | Quoring as one C file, on Xtensa |
+//! | `can` | the transports for CAN |
+//! | `chips` | the programs for boards that you can buy |
 
 #[cfg(unix)]
 mod c;
 #[cfg(unix)]
-mod c_manual;
+mod c_additions;
 #[cfg(unix)]
 mod ethernet;
 #[cfg(unix)]
@@ -41,6 +43,8 @@ mod release;
 mod run;
 #[cfg(unix)]
 mod rust;
+#[cfg(unix)]
+mod scripts;
 #[cfg(unix)]
 mod small;
 #[cfg(unix)]
@@ -65,11 +69,10 @@ fn main() -> anyhow::Result<()> {
 }
 
 #[cfg(unix)]
-const PARTS: [&str; 7] = ["headroom", "rust", "small", "typed", "c", "can", "chips"];
+const PARTS: [&str; 9] = ["headroom", "rust", "small", "typed", "resources", "c", "one-file", "can", "chips"];
 
 #[cfg(unix)]
-const USAGE: &str =
-    "usage: budget [--check | --write] [headroom | rust | small | typed | c | can | chips]..., or budget --functions";
+const USAGE: &str = "usage: budget [--check | --write] [PART...], or budget --functions";
 
 #[cfg(unix)]
 fn main() -> Result<()> {
@@ -92,10 +95,12 @@ fn measure(part: &str, mode: Mode) -> Result<()> {
         "rust" => publish("budget", rust::rows, mode),
         "small" => publish("budget small", small::rows, mode),
         "typed" => publish("budget typed", typed::rows, mode),
-        "c" => publish("budget c", c::rows, mode).and_then(|()| c_manual::measure(mode)),
+        "c" => publish("budget c", c::rows, mode).and_then(|()| c_additions::measure(mode)),
+        "resources" => scripts::resources(mode),
+        "one-file" => scripts::one_file(mode),
         "can" => transports::publish(mode),
         "chips" => chips::publish(&chips::names()?, mode),
-        _ => bail!(USAGE),
+        _ => bail!("{USAGE}\nthe parts are: {}", PARTS.join(" ")),
     }
 }
 

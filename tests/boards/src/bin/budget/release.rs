@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Context, Result};
+use quoring_boards::figures::FOOTPRINT;
 use quoring_boards::setup;
 
 /// The commits of the releases.
@@ -20,7 +21,7 @@ const LAST_RELEASE: &str = RELEASE_0_1_5;
 
 /// Returns the footprint report of the last release.
 pub(crate) fn last_report() -> Result<String> {
-    Ok(fs::read_to_string(extract(LAST_RELEASE, "benches/reports/footprint.md")?)?)
+    Ok(fs::read_to_string(extract(LAST_RELEASE, FOOTPRINT)?)?)
 }
 
 /// Copies a file or a folder of a release, and returns the path of the copy.

@@ -3,12 +3,13 @@
 use crate::*;
 
 /// The optional features, with the names of their rows for flash and for `.bss`.
-const OPTIONS: [(&str, &str, Option<&str>); 5] = [
+const OPTIONS: [(&str, &str, Option<&str>); 6] = [
     ("members,open", "changes of members", Some("changes of members and a place for a fourth node")),
     ("open,witness", "support for a witness", None),
     ("open,versions", "versions of commands", None),
     ("open,time", "versions and time stamps", None),
     ("open,digests", "a comparison of the states", Some("a comparison of the states")),
+    ("open,recording", "a recording", None),
 ];
 
 /// Measures the node without authentication.

@@ -1,5 +1,6 @@
 //! A table in `benches/reports/footprint.md`, and its comparison with a measurement.
 
+use quoring_boards::figures::ADVICE;
 use quoring_results::{TOLERANCE, figure, is_near, number, row};
 
 use crate::release::LAST_VERSION;
@@ -76,8 +77,7 @@ pub(crate) fn check(rows: &[Row], table: &[Vec<String>], extent: Extent) -> Resu
         });
     }
     faults.extend(stated.keys().filter(|_| extent == Extent::All).map(|name| format!("{name}: in the report only")));
-    let advice = "Update the figures with `budget --write`, and give the reason in the commit message.";
-    ensure!(faults.is_empty(), "{}\n{advice}", faults.join("\n"));
+    ensure!(faults.is_empty(), "{}\n{ADVICE}", faults.join("\n"));
     Ok(())
 }
 

@@ -1,9 +1,9 @@
-//! The tables of sizes in the manual for C.
+//! The sizes of programs in C, and what each optional call adds.
 
 use anyhow::Result;
 use quoring_boards::Image;
 use quoring_boards::c::{self, Features};
-use quoring_boards::figures::{Mode, SizeTable, Unit};
+use quoring_boards::figures::{FOOTPRINT, Mode, SizeTable, Unit};
 
 use crate::Extent;
 
@@ -39,7 +39,7 @@ const PROGRAMS: [(&str, &str, Features); 10] = [
     ("a witness on CAN", "NO_NODE-WITNESS-CAN", Features::All),
 ];
 
-const TABLES: SizeTable = SizeTable { page: "drivers/guide/tuning.md", unit: Unit::Kilobytes };
+const TABLES: SizeTable = SizeTable { page: FOOTPRINT, unit: Unit::Kilobytes };
 
 /// Measures the rows, and publishes them.
 pub(crate) fn measure(mode: Mode) -> Result<()> {
