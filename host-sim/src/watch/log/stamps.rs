@@ -29,6 +29,10 @@ const SHORTEST_FRAME: Micros = 40;
 /// A longer step, of 11 days, is that of a clock that was set.
 const LONGEST_PAUSE: Micros = 1_000_000_000_000;
 
+/// Above any stamp of a CSV in milliseconds, and low enough to add to. Only a line of `candump` in
+/// such a log can exceed it.
+const LATEST_STAMP: Micros = 1 << 63;
+
 /// The time stops here: later than in any log, and early enough for all calculations.
 const LATEST_TIME: Micros = 1 << 56;
 
@@ -176,7 +180,7 @@ impl Stamps {
 
     fn hold(&mut self, frame: LoggedFrame) {
         let time = match self.meaning {
-            Some(StampMeaning::Milliseconds) => frame.time * 1000,
+            Some(StampMeaning::Milliseconds) => frame.time.saturating_mul(1000).min(LATEST_STAMP),
             Some(StampMeaning::Distances) => {
                 (self.held.back().map_or(self.last.0, |it| it.time) + frame.time) % (1 << 62)
             }

@@ -221,6 +221,16 @@ fn a_csv_with_stamps_in_milliseconds_is_read_as_such() {
     assert_eq!(output.replace(remark, ""), watch(&log, "").text(1));
 }
 
+#[test]
+fn a_huge_stamp_after_a_csv_in_milliseconds_is_ignored() {
+    let csv = as_csv(&healthy_log(), |time| (time / 1000).cast_signed());
+    // Multiplied by 1000, the first stamp barely fits in 64 bits, and the second does not.
+    for seconds in ["18446744073.709551", "99999999999.999999"] {
+        let output = watch(format!("{csv}({seconds}) can0 301#01\n"), &CLASSIC.options()).text(0);
+        contains(&output, "Time stamps ignored as jumps of a clock that wraps, or of a second one: 1.");
+    }
+}
+
 /// Returns a log as SavvyCAN saves it.
 fn as_csv(log: &str, stamp: impl Fn(u64) -> i64) -> String {
     let mut csv = String::from("Time Stamp,ID,Extended,Dir,Bus,LEN,D1,D2,D3,D4,D5,D6,D7,D8\r\n");
