@@ -18,9 +18,7 @@ c() {
     require cc ar
     released=$(sources 0.1.4)
     build_with_ports "$ROOT" new
-    write_public_header
-    check_names "$released" "$released"/drivers/c/{include,testing,ports/fram,ports/guard,ports/linux}/quoring*.h \
-        "$WORK/public/quoring_controller.h"
+    check_names "$released" "$released"/drivers/c/{include,testing,ports/fram,ports/guard,ports/linux}/quoring*.h
     link_with new "$ROOT" -DPUMP_TWO_LINKS "$released"/drivers/c/examples/pump/{test,machine,panel,pump}.c
     timeout 600 "$WORK/new" 1 20
     link_with new "$ROOT" "$RELEASE/c/judged.c"
@@ -59,16 +57,7 @@ ports() {
         -DCONFIG_{QUORING_PORT,QUORING_CONTROLLER,SOC_TWAI_SUPPORTED,SOC_WIFI_SUPPORTED}=y
 }
 
-update() {
-    require cc ar
-    released=$(sources 0.1.4)
-    build_library "$released" old
-    build_with_ports "$ROOT" new
-    cc -std=c99 -I"$released"/drivers/c/{include,ports/controller} "$RELEASE/c/board.c" "$COMPAT/unused.c" \
-        "$released"/drivers/c/ports/controller/*.c "$WORK/old.a" -o "$WORK/old"
-    link_with new "$ROOT" "$RELEASE/c/board.c"
-    boards update "$WORK/old" "$WORK/new"
-}
+update() { update_controllers 0.1.4; }
 
 # Cargo links both versions into one program, because their version numbers differ.
 update_typed() {
@@ -81,12 +70,4 @@ update_hosts() {
     build 0.1.0/programs
     build_old 0.1.4 0.1.0/programs quoring
     python3 "$COMPAT/0.1.1/store.py" update "$WORK/serve" $((PORT + 85)) "$WORK/old_quoring" "$BIN/quoring"
-}
-
-# Writes the header of the controller for `names.py`, which cannot read an array of functions. The
-# fields `own` are private: a program compiles the sources of the controller with its own.
-write_public_header() {
-    mkdir "$WORK/public"
-    sed '/^    struct {$/,/^    } own;$/d; s/(\*send_until\[2\]).*/send_until[2];/' \
-        "$released/drivers/c/ports/controller/quoring_controller.h" >"$WORK/public/quoring_controller.h"
 }

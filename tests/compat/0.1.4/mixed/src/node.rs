@@ -1,4 +1,4 @@
-// A polled node on FRAM. `main.rs` includes this file once for each version of `quoring`.
+// A polled node on FRAM. `cluster.rs` includes this file once for each version of `quoring`.
 
 use std::task::Poll;
 

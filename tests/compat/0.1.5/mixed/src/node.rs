@@ -1,0 +1,1 @@
+../../../0.1.4/mixed/src/node.rs
