@@ -1,6 +1,8 @@
 //! The fingerprint's probes run the user's `Deserialize` on made-up commands.
 
+use std::collections::BTreeSet;
 use std::marker::PhantomData;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use quoring::mutex::NoopRawMutex;
 use quoring::testing::Cluster;
@@ -66,40 +68,54 @@ fn a_conversion_may_reject_a_probe() {
     assert_eq!(send(&Validated(4)), 1);
 }
 
-type Shared = SharedReplica<NoopRawMutex, Count<Watched>, 8>;
-
 thread_local! {
-    static WATCHED: Cell<Option<&'static Shared>> = const { Cell::new(None) };
-    static DECODED: Cell<u32> = const { Cell::new(0) };
+    static REPLICA: Cell<Option<&'static SharedReplica<NoopRawMutex, Watched<true>, 8>>> = const { Cell::new(None) };
+    /// Whether a state (or else a command) was decoded, and whether that was within the lock.
+    static DECODED: RefCell<BTreeSet<(bool, bool)>> = const { RefCell::new(BTreeSet::new()) };
 }
 
-/// A command that counts its decodings, and panics within the lock of `WATCHED`'s snapshot buffer.
+/// A state or a command that notes whether it is decoded within the lock of `REPLICA`'s snapshot.
 #[derive(Clone, Serialize)]
-struct Watched(u8);
+struct Watched<const IS_STATE: bool>(u8);
 
-impl<'de> Deserialize<'de> for Watched {
+impl<'de, const IS_STATE: bool> Deserialize<'de> for Watched<IS_STATE> {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        // This borrows the buffer, which a save or a restore borrows mutably while it has the lock.
-        WATCHED.get().map(|replica| replica.known_commands());
-        DECODED.set(DECODED.get() + 1);
+        if let Some(replica) = REPLICA.get() {
+            // This takes the same lock, and panics if it is held.
+            let is_locked = catch_unwind(AssertUnwindSafe(|| replica.known_commands())).is_err();
+            DECODED.with_borrow_mut(|decoded| decoded.insert((IS_STATE, is_locked)));
+        }
         u8::deserialize(from).map(Self)
     }
+}
+
+impl TypedState for Watched<true> {
+    type Command = Watched<false>;
+    type Reply = ();
+
+    fn apply(&mut self, _: Watched<false>) {
+        self.0 += 1;
+    }
+}
+
+#[track_caller]
+fn assert_only_states_were_decoded_in_the_lock() {
+    let decoded = DECODED.take();
+    assert!(decoded.contains(&(true, true)) && decoded.contains(&(false, false)), "{decoded:?}");
+    assert!(!decoded.contains(&(false, true)), "a command was decoded within the lock");
 }
 
 /// With `CriticalSectionRawMutex`, the lock blocks interrupts.
 #[test]
 fn a_shared_replica_runs_the_probes_outside_of_its_lock() {
-    let (cluster, [leader, follower, _]) = start::<Count<Watched>, 8>(&Count(0, PhantomData));
-    WATCHED.set(Some(follower.shared()));
-    let first = follower.node.status().snapshot;
-    (0..12).for_each(|_| _ = leader.propose(&Watched(0)).unwrap());
-    assert!(follower.node.status().snapshot > first);
+    let (cluster, [leader, follower, _]) = start::<_, 8>(&Watched(0));
+    REPLICA.set(Some(follower.shared()));
+    (0..12).for_each(|_| leader.propose(&Watched(0)).unwrap());
+    assert_only_states_were_decoded_in_the_lock();
 
     let follower = follower.restart();
-    WATCHED.set(Some(follower.shared()));
-    DECODED.set(0);
-    assert_eq!(follower.shared().read_local(|count| count.0), 0, "it has not restored its snapshot yet");
+    REPLICA.set(Some(follower.shared()));
     cluster.leader();
     assert_eq!(follower.read().0, 12);
-    assert!(DECODED.get() > 0);
+    assert_only_states_were_decoded_in_the_lock();
 }
