@@ -258,3 +258,30 @@ impl TypedState for Unordered {
 fn a_hash_map_in_a_typed_state_is_found() {
     check_typed(Replica::<_, 300>::new(Unordered::default()), |random| random as u8, [1]);
 }
+
+/// Its conversion panics on the made-up commands of the fingerprint.
+#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
+#[serde(from = "u8")]
+struct Milliamps(u8);
+
+impl From<u8> for Milliamps {
+    fn from(milliamps: u8) -> Self {
+        assert!(milliamps >= 4, "below the loop's range");
+        Self(milliamps)
+    }
+}
+
+impl TypedState for Milliamps {
+    type Command = Self;
+    type Reply = ();
+
+    fn apply(&mut self, current: Self) {
+        *self = current;
+    }
+}
+
+#[test]
+#[should_panic(expected = "serde(try_from")]
+fn a_conversion_that_panics_on_a_probe_is_found_with_its_fix() {
+    check_typed(Replica::<_, 1>::new(Milliamps(4)), |random| Milliamps(4 + random as u8 % 17), [1]);
+}
