@@ -57,13 +57,8 @@ impl Raft<'_> {
             && self.local_timer().is_some_and(|(_, end)| end <= self.now)
     }
 
-    /// Returns the rank of a peer among successors: its timer outweighs a penalty.
-    pub(super) fn successor_rank(&self, peer: &Progress) -> (bool, bool) {
-        (self.has_timer(peer), peer.has_no_penalty())
-    }
-
     /// Returns whether a peer has not reported that it lacks its timer.
-    fn has_timer(&self, peer: &Progress) -> bool {
+    pub(super) fn has_timer(&self, peer: &Progress) -> bool {
         !self.uses_time() || peer.capabilities.is_none_or(|reported| reported.has_any(Capabilities::TIME))
     }
 

@@ -57,13 +57,8 @@ impl Raft<'_> {
         // The nodes rotate, so that two faulty ones do not pass the output back and forth.
         let from = if self.has_fault(Planted::ForgetLapses) { LOWEST_ID } else { self.config.id.get() };
         let successor = self.best_successor(ready, from)?;
-        #[cfg(not(feature = "time"))]
-        let is_preferred = self.peer(successor)?.has_no_penalty();
-        #[cfg(feature = "time")]
-        let is_preferred = {
-            let peer = self.peers.get(self.peer_index(successor)?)?;
-            if cannot_drive { peer.has_no_penalty() } else { self.is_better_active_node(peer) }
-        };
+        let peer = self.peers.get(self.peer_index(successor)?)?;
+        let is_preferred = if cannot_drive { peer.has_no_penalty() } else { self.is_better_active_node(peer) };
         let is_preferred = is_preferred && !self.has_fault(Planted::PauseForCleanNode);
         let is_better = if cannot_drive {
             is_preferred || self.has_backoff_elapsed()
@@ -87,7 +82,7 @@ impl Raft<'_> {
     pub(crate) fn best_successor(&self, nodes: NodeSet, from: u8) -> Option<NodeId> {
         let mut best = None;
         for peer in self.peers.iter().filter(|peer| nodes.contains(peer.node) && self.can_succeed(peer)) {
-            let rank = (self.successor_rank(peer), peer.matched, peer.node.get() >= from);
+            let rank = (self.has_timer(peer), peer.has_no_penalty(), peer.matched, peer.node.get() >= from);
             if best.is_none_or(|(best_rank, _)| rank > best_rank) {
                 best = Some((rank, peer.node));
             }

@@ -12,8 +12,8 @@ impl Raft<'_> {
         false
     }
 
-    pub(super) fn successor_rank(&self, peer: &Progress) -> bool {
-        peer.has_no_penalty()
+    pub(super) const fn has_timer(&self, _peer: &Progress) -> bool {
+        true
     }
 
     pub(super) const fn with_timer(&self, reported: Capabilities) -> Capabilities {
@@ -24,5 +24,9 @@ impl Raft<'_> {
 
     pub(super) const fn seeks_timer(&self) -> bool {
         false
+    }
+
+    pub(super) fn is_better_active_node(&self, peer: &Progress) -> bool {
+        peer.has_no_penalty()
     }
 }
