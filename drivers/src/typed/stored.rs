@@ -30,7 +30,7 @@ impl Stored<'_> {
         })
     }
 
-    /// Replaces `state` if `is_same_type` accepts the decoded state and its number of missing bytes.
+    /// Replaces `state` if `is_same_type` accepts the decoded state and its missing byte count.
     #[inline(never)] // keeps the decoded state out of the callers' frames
     fn replace<T: Serialize + DeserializeOwned>(
         &self,
