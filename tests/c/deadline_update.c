@@ -134,7 +134,7 @@ static void the_old_library_stops_before_a_timer_that_it_would_not_count(void)
 int main(int count, char **words)
 {
     CHECK(count == 2);
-    load_libraries(words[1]);
+    find_libraries_in(words[1]);
     for (seed = 1; seed <= 30; seed++) {
         a_version_that_comes_with_the_library_is_seen_from_the_same_entry_on();
         a_cluster_that_keeps_its_version_is_unchanged_and_can_go_back();

@@ -10,8 +10,9 @@
 #include "quoring_updates.h"
 #include "quoring_witness.h"
 
-const char *const LIBRARY_NAMES[LIBRARIES] = {"tested", "0.1.2", "0.1.3", "0.1.4"};
+const char *const LIBRARY_NAMES[LIBRARIES] = {"tested", "0.1.2", "0.1.3", "0.1.4", "0.1.5"};
 
+static const char *library_folder;
 static void *objects[LIBRARIES];
 static struct {
     library_t library;
@@ -25,16 +26,17 @@ static void *found(void *address)
     exit(2);
 }
 
-void load_libraries(const char *folder)
+void find_libraries_in(const char *folder) { library_folder = folder; }
+
+static void *find(library_t library, const char *name)
 {
-    for (int library = 0; library < LIBRARIES; library++) {
+    if (!objects[library]) {
         char path[4096];
-        snprintf(path, sizeof path, "%s/%s.so", folder, LIBRARY_NAMES[library]);
+        snprintf(path, sizeof path, "%s/%s.so", library_folder, LIBRARY_NAMES[library]);
         objects[library] = found(dlopen(path, RTLD_LAZY | RTLD_LOCAL));
     }
+    return found(dlsym(objects[library], name));
 }
-
-static void *find(library_t library, const char *name) { return found(dlsym(objects[library], name)); }
 
 void use_library(uint8_t id, library_t library) { boards[id].library = library; }
 

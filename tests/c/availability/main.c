@@ -29,7 +29,7 @@ static void draw_run(uint64_t seed)
     uint64_t stream = draw_machine(seed);
     draw_faults(&stream, KINDS_OF_OWN_LOOP);
     machine.is_watched = is_watched;
-    /* A node of 0.1.2 has no health frames, and no release derives its timeouts. */
+    /* A node of 0.1.2 has no health frames, and only 0.1.5 and later derive timeouts. */
     if (is_watched || machine.has_separate_bank) return;
     /* A restarted node of 0.1.3 halts at its own late messages, whatever its peers do. */
     if (qrig_draw(&stream, 10) == 0 && !has_fault(LAGGING_GATEWAY)) mix_libraries(&stream);
@@ -84,7 +84,7 @@ int main(int count, char **words)
         fprintf(stderr, "usage: availability FOLDER FIRST COUNT, or availability FOLDER SEED trace|bus\n");
         return 2;
     }
-    load_libraries(words[1]);
+    find_libraries_in(words[1]);
     is_watched = strcmp(words[3], "bus") == 0;
     FILE *trace = is_watched || strcmp(words[3], "trace") == 0 ? stdout : NULL;
     uint64_t first = strtoull(words[2], NULL, 10), seeds = trace ? 1 : strtoull(words[3], NULL, 10);

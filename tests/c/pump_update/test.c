@@ -151,7 +151,7 @@ static void a_rescue_works_with_spares_of_either_firmware(uint8_t last, uint8_t 
 int main(int count, char **words)
 {
     CHECK(count == 2);
-    load_libraries(words[1]);
+    find_libraries_in(words[1]);
     for (uint8_t first = 0; first < NODES; first++) the_boards_are_updated_in_turn(first);
     blank_spares_join_boards_with_the_other_firmware();
     a_rescue_works_with_spares_of_either_firmware(NEW, NEW);
