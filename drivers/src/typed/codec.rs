@@ -5,8 +5,12 @@ use postcard::{Deserializer, Error};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::TypedState;
+use super::meaning::{self, Part};
 use super::shape::Shape;
-use super::{TypedState, meaning};
+
+/// The highest variant index that takes one byte.
+const UNKNOWN_VARIANT: u8 = 0x7F;
 
 /// The bytes that a decoder reads after the end of its input.
 #[derive(Clone, Copy)]
@@ -57,10 +61,7 @@ pub(super) fn encode_unchecked<T: Serialize + DeserializeOwned>(
 }
 
 /// Encodes a value that is not misread, and returns its length and the shape of the decoded value.
-///
-/// The decoded value may differ, because a conversion can round, scale or clamp it, even to another
-/// variant. But serde counts a skipped variant only when it encodes, so a variant after a skipped
-/// one shifts again in every round trip.
+/// That value may differ, because a conversion can round, scale or clamp it.
 pub(super) fn encode_checked<T: Serialize + DeserializeOwned>(
     value: &T,
     buffer: &mut [u8],
@@ -68,16 +69,33 @@ pub(super) fn encode_checked<T: Serialize + DeserializeOwned>(
     let len = write(value, buffer)?;
     let shape = decoded_shape::<T>(buffer, len)?;
     let sent = meaning::walk(value, &mut |_| {}).filter(|sent| !sent.omits_field).ok_or(Unencodable::Altered)?;
-    if sent.all_variants != shape.all_variants {
-        let mut rewritten = Err(Unencodable::Altered);
-        read_back::<T>(buffer, len, &mut |decoded, buffer| rewritten = write(decoded, buffer))?;
-        let second = rewritten.and_then(|len| decoded_shape::<T>(buffer, len));
-        if !second.is_ok_and(|second| second.all_variants == shape.all_variants) {
-            return Err(Unencodable::Altered);
-        }
-        write(value, buffer)?;
+    if sent.all_variants != shape.all_variants && !is_conversion(value, buffer, len, shape.all_variants) {
+        return Err(Unencodable::Altered);
     }
     Ok((len, shape))
+}
+
+/// Returns whether it is a conversion that gives `value` other `variants` when its `len` bytes are
+/// decoded. If so, `buffer` still has these bytes.
+///
+/// The other cause is a skipped variant, which serde counts only when it encodes. A variant after
+/// it shifts again in every round trip, or ends as the fallback of `#[serde(other)]`.
+fn is_conversion<T: Serialize + DeserializeOwned>(value: &T, buffer: &mut [u8], len: usize, variants: u32) -> bool {
+    let has_variants = |buffer: &mut [u8], len: usize| {
+        decoded_shape::<T>(buffer, len).is_ok_and(|shape| shape.all_variants == variants)
+    };
+    let mut is_fallback = false;
+    meaning::walk(value, &mut |part| {
+        if let Part::Variant { start, .. } = part
+            && let Some(index) = buffer.get_mut(start).map(|index| core::mem::replace(index, UNKNOWN_VARIANT))
+        {
+            is_fallback |= has_variants(buffer, len);
+            buffer[start] = index;
+        }
+    });
+    let mut rewritten = None;
+    _ = read_back::<T>(buffer, len, &mut |decoded, buffer| rewritten = write(decoded, buffer).ok());
+    !is_fallback && rewritten.is_some_and(|len| has_variants(buffer, len)) && write(value, buffer).is_ok()
 }
 
 fn write(value: &impl Serialize, buffer: &mut [u8]) -> Result<usize, Unencodable> {

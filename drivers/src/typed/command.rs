@@ -37,14 +37,17 @@ pub(super) fn decode<S: TypedState>(bytes: &[u8]) -> Option<S::Command> {
     let mut read = 0;
     let command = codec::decode(bytes, Padding::zeros(APPENDED_LIMIT), &mut read).ok()?;
     let missing = read.checked_sub(bytes.len())?;
-    (missing == 0 || lacks_whole_fields(&command, bytes.len(), missing)).then_some(command)
+    (missing == 0 || lacks_whole_fields(&command, bytes, missing)).then_some(command)
 }
 
 /// Returns whether the `missing` bytes after the `present` ones were decoded as whole fields.
-fn lacks_whole_fields(command: &impl Serialize, present: usize, missing: usize) -> bool {
-    // A conversion can change the length of a number on either side of the boundary.
-    let from_end = meaning::walk(command, &mut |_| {}).and_then(|meaning| meaning.len.checked_sub(missing));
-    present > 0 && from_end.into_iter().chain([present]).any(|start| meaning::has_field_at(command, start))
+fn lacks_whole_fields(command: &impl Serialize, present: &[u8], missing: usize) -> bool {
+    let Some(last) = present.last() else { return false };
+    // A conversion can change the length of a number on either side of the boundary. So does a
+    // truncated varint, whose last byte has the top bit.
+    let len = meaning::walk(command, &mut |_| {}).filter(|_| last & 0x80 == 0).map(|meaning| meaning.len);
+    let from_end = len.and_then(|len| len.checked_sub(missing));
+    from_end.into_iter().chain([present.len()]).any(|start| meaning::has_field_at(command, start))
 }
 
 /// Returns the check that accepts the bytes that this firmware can apply.

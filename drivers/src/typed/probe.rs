@@ -17,7 +17,7 @@ use crate::engine::trailer::CellPayload;
 /// A probe can set this many bytes at the start of a command.
 const PREFIX: usize = 64;
 /// It also ends a recursive type.
-const PADDING: Padding = Padding::ones(255);
+const PADDING_LIMIT: usize = 255;
 /// The most enums that are told apart.
 const ENUMS: usize = 16;
 /// Variants from this index on take two bytes.
@@ -60,7 +60,12 @@ impl Prefix {
     fn decode<C: DeserializeOwned>(&self) -> Result<C, usize> {
         let bytes = self.bytes.get(..=self.last.into()).unwrap_or_default();
         let mut read = 0;
-        codec::decode(bytes, PADDING, &mut read).map_err(|_| read.saturating_sub(1))
+        codec::decode(bytes, Padding::ones(PADDING_LIMIT), &mut read).map_err(|_| read.saturating_sub(1))
+    }
+
+    /// Returns the command with zeros from this position on, as an old command is padded.
+    fn decode_up_to<C: DeserializeOwned>(&self, position: usize) -> Option<C> {
+        codec::decode(self.bytes.get(..position)?, Padding::zeros(PADDING_LIMIT), &mut 0).ok()
     }
 
     /// Sets a byte, and returns whether a command gets past it.
@@ -217,17 +222,24 @@ pub(super) fn compare<C: Serialize + DeserializeOwned>(
         let (mut prefix, mut short) = (Prefix::new(), ShortCommands::Refused);
         for [position, value, count, a, b, c, d] in records {
             prefix.set((position & !TAG, value));
+            let mut has_same_fields = |command: C| {
+                let own = Shape::count_fields(&command);
+                let hash = Shape::up_to(&command, own.min(count)).folded().to_le_bytes();
+                let is_same = [[a, b], [c, d]].get(usize::from(count.saturating_sub(own))) == Some(&hash);
+                if is_same && own > count {
+                    short = ShortCommands::Padded;
+                }
+                is_same
+            };
             let agrees = match prefix.decode::<C>() {
                 _ if count == STEP_ONLY => true,
-                // It lacks a variant that the probe has set, or the next enum's second variant.
-                Err(rejected) => rejected <= prefix.last.into() || prefix.clone().accepts::<C>((rejected as u8, 0)),
-                Ok(command) => {
-                    let own = Shape::count_fields(&command);
-                    if own > count {
-                        short = ShortCommands::Padded;
-                    }
-                    let hash = Shape::up_to(&command, own.min(count)).folded().to_le_bytes();
-                    [[a, b], [c, d]].get(usize::from(count.saturating_sub(own))) == Some(&hash)
+                Ok(command) => has_same_fields(command),
+                // It lacks a variant that the probe has set.
+                Err(rejected) if rejected <= prefix.last.into() => true,
+                // An appended field rejects ones, or the next enum lacks its second variant.
+                Err(rejected) => {
+                    prefix.decode_up_to(rejected).is_some_and(has_same_fields)
+                        || prefix.clone().accepts::<C>((rejected as u8, 0))
                 }
             };
             if !agrees {

@@ -101,7 +101,7 @@ fn short_commands_can_follow_only_a_snapshot_of_version_2() {
     enum Longer {
         Raise(u16),
         Clear,
-        Shift { by: u8 },
+        Shift { by: u16 },
     }
 
     impl TypedState for Same {
@@ -111,12 +111,13 @@ fn short_commands_can_follow_only_a_snapshot_of_version_2() {
         fn apply(&mut self, _: Longer) {}
     }
 
-    let admits_a_short_command = |version| {
+    let admits = |version, command: &[u8]| {
         let mut replica = Replica::<Same, 6>::new(Same::default());
         block_on(Application::restore(&mut replica, &mut example_of(version).as_slice())).unwrap();
-        Application::known_commands(&replica).unwrap()(&[2]).is_ok()
+        Application::known_commands(&replica).unwrap()(command).is_ok()
     };
-    assert_eq!([2, 3].map(admits_a_short_command), [true, false]);
+    assert_eq!([2, 3].map(|version| admits(version, &[2])), [true, false]);
+    assert!(!admits(2, &[2, 200]), "this ends within a field");
 }
 
 /// A leader with Quoring 0.1.4 may have sent any of the cells, as zeros.

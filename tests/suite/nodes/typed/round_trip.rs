@@ -72,6 +72,23 @@ fn a_skipped_variant_is_found_anywhere_in_a_command() {
 }
 
 #[test]
+fn a_variant_that_a_skipped_one_shifts_to_the_fallback_is_found() {
+    #[derive(Serialize, Deserialize)]
+    enum Lenient {
+        Hold,
+        #[serde(skip)]
+        #[expect(dead_code)]
+        SelfTest,
+        Close,
+        #[serde(other)]
+        Unknown,
+    }
+
+    assert_eq!([Lenient::Hold, Lenient::Unknown].map(|command| encode(&command)), [Ok(()); 2]);
+    assert_eq!(encode(&(7, Lenient::Close)), Err(Error::CommandAltered));
+}
+
+#[test]
 fn an_omitted_field_is_found_even_if_the_other_bytes_decode() {
     #[derive(Serialize, Deserialize)]
     struct Run {

@@ -34,6 +34,24 @@ struct Appended {
     ramp: u8,
 }
 
+/// Its new field rejects the ones of a probe.
+#[derive(Clone, Serialize, Deserialize)]
+struct Zoned {
+    percent: u8,
+    zone: Zone,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+struct ZonedFirst {
+    zone: Zone,
+    percent: u8,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+enum Zone {
+    Main,
+}
+
 /// A command type whose last variant is beyond the fingerprint's probes.
 #[derive(Clone, Serialize, Deserialize)]
 #[rustfmt::skip]
@@ -52,7 +70,7 @@ macro_rules! commands {
         }
     )*};
 }
-commands!(Old Inserted Appended);
+commands!(Old Inserted Appended Zoned ZonedFirst);
 
 impl<C: Command> Command for Large<C> {
     fn percent(self) -> u8 {
@@ -154,6 +172,19 @@ fn an_inserted_field_beyond_the_fingerprint_halts_the_node() {
         leader.propose(&Large::Run(Old { percent: 80 })).unwrap();
         sleep(SOON);
         assert_halts_at_each_start::<Large<Inserted>>(follower.node);
+    });
+}
+
+#[test]
+fn a_field_that_rejects_the_probe_can_be_appended_but_not_inserted() {
+    on_both_front_ends(|| {
+        let (cluster, [leader, follower, other]) = start::<Old>(install);
+        leader.propose(&Old { percent: 0 }).unwrap();
+        leader.propose(&Old { percent: 80 }).unwrap();
+        let updated = install::<Zoned>(follower.node);
+        cluster.leader();
+        assert_eq!(updated.read().0, 80);
+        assert_halts_at_each_start::<ZonedFirst>(other.node);
     });
 }
 
