@@ -447,6 +447,19 @@ static void a_margin_keeps_no_output_off(margin_user_t user, uint32_t margin_us,
     if (user.is_measured) CHECK(test.output_end_us <= world.now + input_timeout_us + 250 * MS);
 }
 
+static void a_declared_margin_adds_to_that_of_the_port(void)
+{
+    new_board(1);
+    test.margin_us = test.hidden_margin_us = 300 * MS;
+    test.control = drive_pin_with_margin;
+    test.input = (quoring_input_t){.id = INPUT_ID, .size = 1, .timeout_us = 100 * MS};
+    quoring_add_input(&test.input);
+    parts.drive_until = drive_until_of_port_with_margin;
+    start();
+    hear_input_for(3 * SECOND);
+    CHECK(test.output_end_us > world.now + 50 * MS);
+}
+
 static void margins_keep_no_output_off(void)
 {
     for (size_t user = 0; user < sizeof MARGIN_USERS / sizeof *MARGIN_USERS; user++) {
@@ -1005,6 +1018,7 @@ int main(void)
     the_lease_ends_soon_after_the_inputs_but_the_pin_not_before_them(want_pin, 400 * MS);
     the_lease_ends_soon_after_the_inputs_but_the_pin_not_before_them(read_lease_and_want_pin, 400 * MS);
     margins_keep_no_output_off();
+    a_declared_margin_adds_to_that_of_the_port();
     a_board_is_fit_while_it_has_no_reason();
     a_command_ends_once();
     a_place_takes_the_next_command_in_the_cycle_of_the_last_result();

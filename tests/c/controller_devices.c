@@ -22,7 +22,7 @@ static const product_t FAN = {500 * MS, 40 * MS, 500 * MS, STATUS_ID, 0, 0, fals
 static quoring_rig_t *rig;
 static product_t product;
 static uint64_t commanded_until_us, timer_end_us;
-static unsigned speeds, alarms;
+static unsigned speeds, alarms, short_leases;
 
 static struct {
     uint32_t state;
@@ -150,6 +150,7 @@ static void drive_while_margin_is_left(uint64_t now_us)
 {
     uint64_t end_us = lease_end();
     if (end_us > now_us + product.margin_us) quoring_controller_drive_pin(end_us);
+    else short_leases += end_us > now_us;
 }
 
 static void drive_while_lease_holds_ahead(uint64_t now_us)
@@ -182,6 +183,16 @@ static void a_margin_never_switches_the_pin_off_without_a_fault(void (*drive)(ui
     start_with_margin(drive, margin_us, input_timeout_us);
     CHECK(off_within(3 * SECOND) == 0);
     CHECK(gap_after_lost_input() <= 1100 * MS);
+}
+
+/* With a full lease, this product looks like one without a margin. The controller tests that once. */
+static void a_product_that_checks_the_remaining_lease_soon_has_a_full_one_for_good(void)
+{
+    start_with_margin(drive_while_margin_is_left, 400 * MS, 250 * MS);
+    advance(4 * SECOND);
+    short_leases = 0;
+    advance(10 * SECOND);
+    CHECK(short_leases == 0);
 }
 
 /* With a full lease, the gap would be more than 700 ms. */
@@ -288,6 +299,7 @@ int main(void)
         a_margin_never_switches_the_pin_off_without_a_fault(WITH_MARGIN[way], 400 * MS, 250 * MS);
         a_product_that_subtracts_nothing_keeps_the_short_gap(WITH_MARGIN[way]);
     }
+    a_product_that_checks_the_remaining_lease_soon_has_a_full_one_for_good();
     a_product_that_subtracts_nothing_keeps_the_short_gap(drive_pin);
     a_timer_that_has_ended_the_pin_does_not_lengthen_later_gaps();
     a_control_that_takes_time_misses_no_input(5 * MS);

@@ -101,8 +101,8 @@ static bool check_product_margin(void)
     return has_grown;
 }
 
-/* A custom port reports nothing. Unless the margin is declared, it may be the whole lease. */
-void qctl_expect_port_end(uint64_t end_us) { qctl.port_end_us = qctl.is_margin_declared ? end_us : 0; }
+/* A custom port reports nothing, so its margin may be the whole lease. */
+void qctl_expect_port_end(void) { qctl.port_end_us = 0; }
 
 void quoring_controller_note_port_end(uint64_t end_us, uint32_t margin_us)
 {
@@ -112,8 +112,9 @@ void quoring_controller_note_port_end(uint64_t end_us, uint32_t margin_us)
 
 bool qctl_check_port_margin(uint64_t end_us)
 {
-    /* An end in the past says nothing about what is subtracted before the port. */
-    uint64_t received_us = end_us > qctl.now_us ? qctl_earlier(qctl.port_end_us, end_us) : end_us;
+    /* A declared margin includes what is subtracted before the port. An end in the past hides it. */
+    bool is_measured = !qctl.is_margin_declared && end_us > qctl.now_us;
+    uint64_t received_us = is_measured ? qctl_earlier(qctl.port_end_us, end_us) : end_us;
     bool has_grown = quoring_cycle_port_margin(&qctl.rules, end_us - received_us + qctl.port_margin_us);
     qctl.needs_cycle |= has_grown;
     return has_grown;
@@ -140,7 +141,7 @@ void quoring_controller_drive_pin(uint64_t until_us)
 static void drive_pin(void)
 {
     uint64_t end_us = quoring_cycle_pin_end(&qctl.rules, qctl.node, qctl.pin_end_us);
-    qctl_expect_port_end(end_us);
+    qctl_expect_port_end();
     qctl.board->drive_until(end_us);
     qctl_check_port_margin(end_us);
 }

@@ -115,7 +115,7 @@ bool qctl_has_data(const quoring_output_t *output, uint8_t size)
 static int send_frame(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
 {
     if (!qctl.board || bus >= QCTL_BUSES || !qctl.board->send_until[bus]) return QUORING_E_CALLBACK;
-    qctl_expect_port_end(end_us);
+    qctl_expect_port_end();
     int result = qctl.board->send_until[bus](frame, flags, end_us);
     bool needs_longer_lease = end_us == qctl_lease_end() && qctl_check_port_margin(end_us);
     return needs_longer_lease && result == QUORING_E_EXPIRED ? QUORING_BUSY : result;

@@ -114,7 +114,7 @@ uint64_t qctl_lease_end(void);
 void qctl_note_wanted_end(uint64_t end_us);
 /* Call the first and the last before and after passing an end to the port, which may call the
  * second. The last returns whether the lease may have been too short for the port. */
-void qctl_expect_port_end(uint64_t end_us);
+void qctl_expect_port_end(void);
 void quoring_controller_note_port_end(uint64_t end_us, uint32_t margin_us);
 bool qctl_check_port_margin(uint64_t end_us);
 

@@ -196,13 +196,16 @@ quoring_t *quoring_controller_node(void);
  * timeout. That is so if the program:
  *
  *  - uses quoring_drive_end() other than by passing it unchanged to quoring_controller_drive_pin()
- *    or quoring_controller_send();
+ *    or quoring_controller_send(), or also passes an earlier end to one of them;
  *  - asks quoring_may_drive() or quoring_drive_token() about a future time; or
  *  - has a `drive_until` or `send_until` that does not call a port of this package.
  *
- * For the short gap, define `uint32_t quoring_port_margin_us(void)` with C linkage. It returns the
- * largest margin that the program subtracts anywhere, even if that is 0. If it returns too little,
- * the output can stay off. */
+ * In the cycle in which the controller finds such a margin, it calls `control` a second time. */
+
+/* Define this for the short gap, and if one result of quoring_drive_end() serves both the
+ * controller and an output of your own. Return the largest margin that your code subtracts
+ * anywhere, even if that is 0. If it is too small, the output can stay off. */
+uint32_t quoring_port_margin_us(void);
 
 /* ---- In `main` ------------------------------------------------------------------------------- */
 

@@ -159,7 +159,7 @@ impl ControlCycle {
         };
         // The output goes off before the lease ends, but must stay on until the inputs time out.
         let end = self.margin.known().map_or(NEVER, |margin| {
-            self.required_end + self.grace() + self.settings.release + margin.max(self.settings.port_margin)
+            self.required_end + self.grace() + self.settings.release + self.settings.port_margin + margin
         });
         BoardFitness { reason, until: if reason.is_some() { Instant(0) } else { end }, is_degraded }
     }

@@ -46,6 +46,8 @@ pub(super) struct Margin {
     port: Duration,
     /// The earliest time at which the product can be found to have no margin; 0 if it has none.
     product_until: Instant,
+    /// A margin that returns before this time was only hidden by the full lease, so it is final.
+    probation_until: Instant,
 }
 
 impl Margin {
@@ -60,10 +62,13 @@ impl Margin {
         let has_read = used.reads > 0;
         let may_subtract = used.reads > used.same_ends || has_read && used.has_earlier_end;
         if may_subtract || used.lookahead > HARMLESS_LOOKAHEAD {
-            self.product_until = now + election_timeout.times(HOLD_TIMEOUTS);
-        } else if has_read && now >= self.product_until {
+            let is_final = now < self.probation_until;
+            let until = if is_final { Instant(u64::MAX) } else { now + election_timeout.times(HOLD_TIMEOUTS) };
+            self.product_until = self.product_until.max(until);
+        } else if has_read && !was_known && now >= self.product_until {
             // Time alone does not suffice, because a product may need the lease only now and then.
             self.product_until = Instant(0);
+            self.probation_until = now + election_timeout;
         }
         was_known && self.known().is_none()
     }
