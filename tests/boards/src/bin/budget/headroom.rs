@@ -87,6 +87,12 @@ const PROGRAMS: &[Program] = &[
         link: || released_pump(RELEASE_0_1_4),
         extent: Extent::Shared,
     },
+    Program {
+        name: "typed node on CAN of 0.1.4, Cortex-M0, with `TYPE_CHECKS` off",
+        space: SMALL_BOARD,
+        link: typed_node_without_checks,
+        extent: Extent::Shared,
+    },
     // It is also today's `battery`.
     Program {
         name: "`battery` of 0.1.5, STM32G0B1",
@@ -164,6 +170,33 @@ fn stm32g474_without_panic_texts() -> Result<u64> {
     let examples = released_chip(RELEASE_0_1_1, "stm32g474")?;
     replace(&examples.join("stm32g474/Cargo.toml"), r#", features = ["print-defmt"]"#, "")?;
     Ok(chips::link(&examples, "stm32g474")?.flash())
+}
+
+/// Links the node for 128 KiB of 0.1.4, with the typed state of `tank.rs` in place of its sum.
+fn typed_node_without_checks() -> Result<u64> {
+    let firmware = extract(RELEASE_0_1_4, "tests/firmware")?;
+    let workspace = firmware.join("Cargo.toml");
+    keep_member(&workspace, "small")?;
+    mark_version(&workspace, RELEASE_0_1_4)?;
+    for folder in ["drivers", "core", "ring"] {
+        redirect(&workspace, &format!("../../{folder}"), folder)?;
+    }
+    // That release's lock file lacks serde.
+    for file in ["Cargo.lock", "small/src/tank.rs"] {
+        fs::copy(setup::source("tests/firmware").join(file), firmware.join(file))?;
+    }
+
+    let manifest = firmware.join("small/Cargo.toml");
+    replace(&manifest, "quoring-small", "small")?;
+    fs::remove_dir_all(firmware.join("small/src/bin"))?;
+    let serde = r#"serde = { version = "1", default-features = false, features = ["derive"] }"#;
+    replace(&manifest, r#""nor"] }"#, &format!("\"nor\", \"typed\"] }}\n{serde}"))?;
+    let reply = "    type Reply = u32;";
+    replace(&firmware.join("small/src/tank.rs"), reply, &format!("{reply}\n    const TYPE_CHECKS: bool = false;"))?;
+    let main = firmware.join("small/src/main.rs");
+    replace(&main, "mod uart;", "mod tank;\nmod uart;")?;
+    replace(&main, "    run(node)", "    tank::run(node)")?;
+    Ok(chips::link(&firmware, "small")?.flash())
 }
 
 fn released_tutorial() -> Result<u64> {
