@@ -21,15 +21,6 @@ pub(super) struct Stored<'s> {
 }
 
 impl Stored<'_> {
-    /// Replaces `state`, unless the snapshot would change its meaning.
-    fn replace_checked<T: Serialize + DeserializeOwned>(&self, state: &mut T) -> Result<(), RestoreError> {
-        self.replace(state, |decoded, missing| match self.shape {
-            Some(shape) => shape.agrees_with(decoded),
-            // Without a fingerprint, only a snapshot that ends within a field shows a changed type.
-            None => missing == 0 || meaning::has_field_at(decoded, self.bytes.len()),
-        })
-    }
-
     /// Replaces `state` if `is_same_type` accepts the decoded state and its missing byte count.
     #[inline(never)] // keeps the decoded state out of the callers' frames
     fn replace<T: Serialize + DeserializeOwned>(
@@ -74,7 +65,11 @@ impl<T: Serialize + DeserializeOwned> Form for T {
     }
 
     fn restore(&mut self, stored: &Stored<'_>) -> Result<(), RestoreError> {
-        stored.replace_checked(self)
+        stored.replace(self, |decoded, missing| match stored.shape {
+            Some(shape) => shape.agrees_with(decoded),
+            // Without a fingerprint, only a snapshot that ends within a field shows a changed type.
+            None => missing == 0 || meaning::has_field_at(decoded, stored.bytes.len()),
+        })
     }
 
     fn trim_zeros(&self, write: &mut dyn FnMut(u8)) -> usize {
@@ -147,7 +142,7 @@ pub(super) fn restore<S: TypedState>(
     {
         return migration.restore(state, stored);
     }
-    if S::TYPE_CHECKS { stored.replace_checked(state) } else { stored.replace(state, |_, _| true) }
+    if S::TYPE_CHECKS { Form::restore(state, stored) } else { stored.replace(state, |_, _| true) }
 }
 
 /// Adds a state of any length to `digest`, without the zeros at its end, which only new firmware
