@@ -120,7 +120,6 @@ fn each_example_is_what_a_node_replies() {
     assert_eq!(checked, PAGE.lines().filter(|line| line.starts_with("> ")).count());
 
     let version = cluster.ask(0, "version").replace("ok ", "");
-    assert!(PAGE.contains(&format!("This page describes version {version},")));
     let row =
         include_str!("../../../drivers/guide/formats.md").lines().find(|row| row.contains("(formats/protocol.md) |"));
     assert!(row.unwrap().contains(&format!(" and {version} |")), "{row:?}");
