@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::TypedState;
-use super::meaning::{self, Part};
+use super::meaning::{self, Meaning, Part};
 use super::shape::Shape;
 
 /// The highest variant index that takes one byte.
@@ -62,13 +62,10 @@ pub(super) fn encode_unchecked<T: Serialize + DeserializeOwned>(
 
 /// Encodes a value that is not misread, and returns its length and the shape of the decoded value.
 /// That value may differ, because a conversion can round, scale or clamp it.
-pub(super) fn encode_checked<T: Serialize + DeserializeOwned>(
-    value: &T,
-    buffer: &mut [u8],
-) -> Result<(usize, Shape), Unencodable> {
-    let len = write(value, buffer)?;
-    let shape = decoded_shape::<T>(buffer, len)?;
-    let sent = meaning::walk(value, &mut |_| {}).filter(|sent| !sent.omits_field).ok_or(Unencodable::Altered)?;
+pub(super) fn encode_checked(value: &dyn Encodable, buffer: &mut [u8]) -> Result<(usize, Shape), Unencodable> {
+    let len = value.write(buffer)?;
+    let shape = decoded_shape(value, buffer, len)?;
+    let sent = value.walk(&mut |_| {}).filter(|sent| !sent.omits_field).ok_or(Unencodable::Altered)?;
     if sent.all_variants != shape.all_variants && !is_conversion(value, buffer, len, shape.all_variants) {
         return Err(Unencodable::Altered);
     }
@@ -80,12 +77,12 @@ pub(super) fn encode_checked<T: Serialize + DeserializeOwned>(
 ///
 /// The other cause is a skipped variant, which serde counts only when it encodes. A variant after
 /// it shifts again in every round trip, or ends as the fallback of `#[serde(other)]`.
-fn is_conversion<T: Serialize + DeserializeOwned>(value: &T, buffer: &mut [u8], len: usize, variants: u32) -> bool {
+fn is_conversion(value: &dyn Encodable, buffer: &mut [u8], len: usize, variants: u32) -> bool {
     let has_variants = |buffer: &mut [u8], len: usize| {
-        decoded_shape::<T>(buffer, len).is_ok_and(|shape| shape.all_variants == variants)
+        decoded_shape(value, buffer, len).is_ok_and(|shape| shape.all_variants == variants)
     };
     let mut is_fallback = false;
-    meaning::walk(value, &mut |part| {
+    value.walk(&mut |part| {
         if let Part::Variant { start, .. } = part
             && let Some(index) = buffer.get_mut(start).map(|index| core::mem::replace(index, UNKNOWN_VARIANT))
         {
@@ -94,8 +91,46 @@ fn is_conversion<T: Serialize + DeserializeOwned>(value: &T, buffer: &mut [u8], 
         }
     });
     let mut rewritten = None;
-    _ = read_back::<T>(buffer, len, &mut |decoded, buffer| rewritten = write(decoded, buffer).ok());
-    !is_fallback && rewritten.is_some_and(|len| has_variants(buffer, len)) && write(value, buffer).is_ok()
+    _ = value.read_back(buffer, len, &mut |decoded, buffer| rewritten = decoded.write(buffer).ok());
+    !is_fallback && rewritten.is_some_and(|len| has_variants(buffer, len)) && value.write(buffer).is_ok()
+}
+
+fn decoded_shape(value: &dyn Encodable, buffer: &mut [u8], len: usize) -> Result<Shape, Unencodable> {
+    let mut shape = Shape::default();
+    value.read_back(buffer, len, &mut |decoded, _| shape = decoded.shape()).map(|()| shape)
+}
+
+/// Sees a decoded value, and the buffer that it came from.
+type Look<'l> = &'l mut dyn FnMut(&dyn Encodable, &mut [u8]);
+
+/// A state, a command or a reply. As a trait object, all three share the code of the checks.
+pub(super) trait Encodable {
+    fn write(&self, buffer: &mut [u8]) -> Result<usize, Unencodable>;
+
+    fn walk(&self, visit: &mut dyn FnMut(Part)) -> Option<Meaning>;
+
+    fn shape(&self) -> Shape;
+
+    /// Decodes another value of this type, as [`read_back`] does.
+    fn read_back(&self, buffer: &mut [u8], len: usize, look: Look<'_>) -> Result<(), Unencodable>;
+}
+
+impl<T: Serialize + DeserializeOwned> Encodable for T {
+    fn write(&self, buffer: &mut [u8]) -> Result<usize, Unencodable> {
+        write(self, buffer)
+    }
+
+    fn walk(&self, visit: &mut dyn FnMut(Part)) -> Option<Meaning> {
+        meaning::walk(self, visit)
+    }
+
+    fn shape(&self) -> Shape {
+        Shape::of(self)
+    }
+
+    fn read_back(&self, buffer: &mut [u8], len: usize, look: Look<'_>) -> Result<(), Unencodable> {
+        read_back::<T>(buffer, len, &mut |decoded, buffer| look(decoded, buffer))
+    }
 }
 
 fn write(value: &impl Serialize, buffer: &mut [u8]) -> Result<usize, Unencodable> {
@@ -106,32 +141,40 @@ fn write(value: &impl Serialize, buffer: &mut [u8]) -> Result<usize, Unencodable
     }
 }
 
-fn decoded_shape<T: Serialize + DeserializeOwned>(buffer: &mut [u8], len: usize) -> Result<Shape, Unencodable> {
-    let mut shape = Shape::default();
-    read_back::<T>(buffer, len, &mut |decoded, _| shape = Shape::of(decoded)).map(|()| shape)
-}
-
 /// Decodes exactly the first `len` bytes of `buffer`, and calls `look` with the value and `buffer`.
-#[inline(never)] // one copy of the value on the stack, however often it is called
 fn read_back<T: DeserializeOwned>(
     buffer: &mut [u8],
     len: usize,
     look: &mut dyn FnMut(&T, &mut [u8]),
 ) -> Result<(), Unencodable> {
-    let mut read = 0;
-    let decoded = decode(buffer.get(..len).unwrap_or_default(), Padding::NONE, &mut read);
-    let decoded = decoded.as_ref().map_err(|_| Unencodable::Undecodable)?;
-    if read != len {
-        return Err(Unencodable::Altered);
-    }
-    look(decoded, buffer);
-    Ok(())
+    let mut result = Err(Unencodable::Undecodable);
+    inspect(buffer, len, Padding::NONE, &mut |decoded, read, buffer| {
+        result = if read == len { Ok(()) } else { Err(Unencodable::Altered) };
+        look(decoded, buffer);
+    });
+    result
 }
 
-/// Decodes a value, and sets `read` to the number of bytes read, also if it fails.
+/// Decodes the first `len` bytes of `buffer`. If that succeeds, calls `look` with the value, the
+/// number of bytes read, and `buffer`.
 ///
-/// Borrow a state from the result, because each move takes the state's size in stack.
+/// Decode a state only here. Each move of it, even out of [`decode`], takes its size in stack.
 #[inline(never)]
+pub(super) fn inspect<T: DeserializeOwned>(
+    buffer: &mut [u8],
+    len: usize,
+    padding: Padding,
+    look: &mut dyn FnMut(&mut T, usize, &mut [u8]),
+) {
+    let mut read = 0;
+    let bytes = buffer.get(..len).unwrap_or_default();
+    let mut decoded = T::deserialize(&mut Deserializer::from_flavor(Padded { bytes, padding, position: &mut read }));
+    if let Ok(decoded) = &mut decoded {
+        look(decoded, read, buffer);
+    }
+}
+
+/// Decodes a command or a reply, and sets `read` to the number of bytes read, also if it fails.
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8], padding: Padding, read: &mut usize) -> postcard::Result<T> {
     *read = 0;
     T::deserialize(&mut Deserializer::from_flavor(Padded { bytes, padding, position: read }))

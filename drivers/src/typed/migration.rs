@@ -52,7 +52,7 @@ impl<S: Serialize + DeserializeOwned> Migration<S> {
         if meaning::hash(&restored) == meaning::hash(state) { encoded } else { Err(SaveError::LossyMigration) }
     }
 
-    pub(super) fn restore(&self, state: &mut S, stored: &Stored<'_>) -> Result<(), RestoreError> {
+    pub(super) fn restore(&self, state: &mut S, stored: &mut Stored<'_>) -> Result<(), RestoreError> {
         let mut result = Ok(());
         let restored = (self.convert)(state, &mut |previous| result = previous.restore(stored));
         result.map(|()| *state = restored)

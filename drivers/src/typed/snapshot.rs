@@ -140,11 +140,12 @@ impl<const BYTES: usize> StateBytes<BYTES> {
         if fingerprint.is_none() && needs_fingerprint::<S>(context) {
             return Err(RestoreError::StateTypeChanged);
         }
-        let bytes = self.head.get(..self.len.saturating_sub(trailer.len)).unwrap_or(&self.head);
         let shape = fingerprint.map(|fingerprint| &fingerprint.state);
-        let restored = self
-            .check_overflow(trailer.len)
-            .and_then(|()| stored::restore(state, context, &Stored { bytes, shape, capacity: BYTES }));
+        let restored = self.check_overflow(trailer.len).and_then(|()| {
+            let len = self.len.saturating_sub(trailer.len).min(self.head.len());
+            let bytes = self.head.get_mut(..len).unwrap_or_default();
+            stored::restore(state, context, &mut Stored { bytes, shape, capacity: BYTES })
+        });
         let Some(fingerprint) = fingerprint else { return restored };
         self.short_commands = self.short_commands.max(fingerprint.short_commands);
         // If the type of an initial state has changed, the node replays the whole log on its own.

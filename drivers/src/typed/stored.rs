@@ -13,7 +13,7 @@ use crate::{RestoreError, SaveError};
 
 /// The state in a snapshot.
 pub(super) struct Stored<'s> {
-    pub(super) bytes: &'s [u8],
+    pub(super) bytes: &'s mut [u8],
     /// Its shape, if the snapshot has a fingerprint.
     pub(super) shape: Option<&'s Shape>,
     /// `BYTES` of the replica.
@@ -22,29 +22,33 @@ pub(super) struct Stored<'s> {
 
 impl Stored<'_> {
     /// Replaces `state` if `is_same_type` accepts the decoded state and its missing byte count.
-    #[inline(never)] // keeps the decoded state out of the callers' frames
     fn replace<T: Serialize + DeserializeOwned>(
-        &self,
+        &mut self,
         state: &mut T,
-        is_same_type: impl FnOnce(&T, usize) -> bool,
+        is_same_type: impl Fn(&T, usize) -> bool,
     ) -> Result<(), RestoreError> {
-        let mut read = 0;
-        let padding = Padding::zeros(self.capacity.saturating_sub(self.bytes.len()));
-        let mut decoded = codec::decode(self.bytes, padding, &mut read);
-        let decoded = decoded.as_mut().map_err(|_| RestoreError::StateTypeChanged)?;
-        let missing = read.saturating_sub(self.bytes.len());
-        if !is_same_type(decoded, missing) {
-            return Err(RestoreError::StateTypeChanged);
-        }
-        // A field that this firmware lacks must be unused. One that the snapshot lacks must be zero
-        // here too, or this node would differ from one that has applied the commands instead.
-        let has_unknown_data = self.bytes.iter().skip(read).any(|&byte| byte != 0);
-        if has_unknown_data || missing > 0 && state.trim_zeros(&mut |_| {}) < missing {
-            return Err(RestoreError::Refused);
-        }
-        core::mem::swap(state, decoded);
-        Ok(())
+        let (len, mut result) = (self.bytes.len(), Err(RestoreError::StateTypeChanged));
+        let padding = Padding::zeros(self.capacity.saturating_sub(len));
+        codec::inspect(self.bytes, len, padding, &mut |decoded, read, bytes| {
+            let missing = read.saturating_sub(len);
+            if is_same_type(decoded, missing) {
+                let unread = bytes.get(read..).unwrap_or_default();
+                result = check_last_fields(state, unread, missing).map(|()| core::mem::swap(state, decoded));
+            }
+        });
+        result
     }
+}
+
+/// Checks the fields that only one side has. One that this firmware lacks must be unused. One that
+/// the snapshot lacks must be zero in `state` too, or this node would differ from one that has
+/// applied the commands instead.
+fn check_last_fields(state: &impl Form, unread: &[u8], missing: usize) -> Result<(), RestoreError> {
+    let has_unknown_data = unread.iter().any(|&byte| byte != 0);
+    if has_unknown_data || missing > 0 && state.trim_zeros(&mut |_| {}) < missing {
+        return Err(RestoreError::Refused);
+    }
+    Ok(())
 }
 
 /// A type that snapshots can store.
@@ -53,7 +57,7 @@ pub(super) trait Form {
     fn encode(&self, buffer: &mut [u8]) -> Result<(usize, Shape), SaveError>;
 
     /// Replaces the state, unless the snapshot would change its meaning.
-    fn restore(&mut self, stored: &Stored<'_>) -> Result<(), RestoreError>;
+    fn restore(&mut self, stored: &mut Stored<'_>) -> Result<(), RestoreError>;
 
     /// Passes on the encoded bytes without the zeros at their end, and returns the number of these.
     fn trim_zeros(&self, write: &mut dyn FnMut(u8)) -> usize;
@@ -64,11 +68,12 @@ impl<T: Serialize + DeserializeOwned> Form for T {
         codec::encode_checked(self, buffer).map_err(|error| save_error(error, buffer))
     }
 
-    fn restore(&mut self, stored: &Stored<'_>) -> Result<(), RestoreError> {
-        stored.replace(self, |decoded, missing| match stored.shape {
+    fn restore(&mut self, stored: &mut Stored<'_>) -> Result<(), RestoreError> {
+        let (shape, len) = (stored.shape, stored.bytes.len());
+        stored.replace(self, |decoded, missing| match shape {
             Some(shape) => shape.agrees_with(decoded),
             // Without a fingerprint, only a snapshot that ends within a field shows a changed type.
-            None => missing == 0 || meaning::has_field_at(decoded, stored.bytes.len()),
+            None => missing == 0 || meaning::has_field_at(decoded, len),
         })
     }
 
@@ -134,7 +139,7 @@ pub(super) fn encode<S: TypedState>(
 pub(super) fn restore<S: TypedState>(
     state: &mut S,
     context: Option<TypedContext>,
-    stored: &Stored<'_>,
+    stored: &mut Stored<'_>,
 ) -> Result<(), RestoreError> {
     #[cfg(feature = "versions")]
     if let Some(migration) = S::MIGRATION
