@@ -141,6 +141,18 @@ impl<S: TypedState, const BYTES: usize> Replica<S, BYTES> {
         Self::encode(command)
     }
 
+    /// Decodes the fingerprint's probes as a node does, for a test whose nodes save no fingerprint.
+    ///
+    /// # Panics
+    /// A conversion in the command type panics.
+    #[cfg(feature = "std")]
+    #[doc(hidden)]
+    pub fn run_probes() {
+        if S::TYPE_CHECKS {
+            super::probe::record_all::<S::Command>(crate::engine::trailer::MAX_CELLS, &mut |_| {});
+        }
+    }
+
     /// Returns the reply in the response of such a method.
     ///
     /// # Errors

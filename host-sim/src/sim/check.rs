@@ -74,12 +74,14 @@ where
 ///
 /// # Panics
 /// See [`check`]. It also panics if a command or the state is longer than `BYTES`, if `Debug`
-/// shows a field that a snapshot lacks, or if the state has the random order of a `HashMap`.
+/// shows a field that a snapshot lacks, if the state has the random order of a `HashMap`, or if a
+/// conversion panics on a made-up command.
 pub fn check_typed<S: TypedState + Clone + fmt::Debug + Send + Sync + 'static, const BYTES: usize>(
     replica: Replica<S, BYTES>,
     command: impl Fn(u64) -> S::Command,
     seeds: impl IntoIterator<Item = u64>,
 ) {
+    Replica::<S, BYTES>::run_probes();
     let encode = |random| Replica::<S, BYTES>::encode(&command(random)).unwrap_or_else(|error| panic!("{error}"));
     let bytes = |random| encode(random).to_vec();
     for seed in seeds {
