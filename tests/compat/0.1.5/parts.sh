@@ -35,30 +35,10 @@ c() {
 
 # Links the pump with a separate flash bank and derived timeouts, and with each other function of
 # the port.
-chip() {
-    require arm-none-eabi-gcc
-    released=$(sources 0.1.5)
-    build_library "$ROOT" chip thumbv7m-none-eabi
-    local pump=$released/drivers/c/examples/pump
-    python3 "$COMPAT/0.1.2/names.py" calls "$released/drivers/c/ports/stm32/quoring_stm32.h" | grep -v '^int main' >"$WORK/calls.c"
-    arm-none-eabi-gcc -std=gnu99 -mcpu=cortex-m3 -mthumb -nostartfiles -ffunction-sections -Wl,--gc-sections,--undefined=functions \
-        -O1 -Wall -Werror -Wno-deprecated-declarations -D{QUORING_STM32G4,STM32G474xx,QUORING_STM32_SECOND_CAN} \
-        -D{WITH_WITHDRAWAL,WITH_SEPARATE_BANK,WITH_PLL,PUMP_FAST_FAILOVER} \
-        --specs=nano.specs -L"$pump/boards" -T stm32g474re.ld -I"$ROOT"/drivers/c/{include,ports/{controller,guard,stm32}} \
-        "$pump"/{main,pump,boards/startup,boards/stm32g474}.c "$WORK/calls.c" "$ROOT"/drivers/c/ports/{controller,guard,stm32}/*.c \
-        "$WORK/chip.a" -o "$WORK/chip"
-}
+chip() { link_pump 0.1.5 -D{WITH_SEPARATE_BANK,WITH_PLL,PUMP_FAST_FAILOVER}; }
 
 # It has no new Kconfig options, and the port for the Pico has no new functions.
-ports() {
-    require cc cmake
-    unset RUSTUP_TOOLCHAIN # CMake then finds the libraries of the other checks
-    released=$(sources 0.1.5)
-    has_functions "$released" zephyr "quoring_controller quoring_port" \
-        -DOPTIONS="QUORING QUORING_PORT QUORING_CONTROLLER QUORING_SHELL QUORING_WITHDRAWAL CAN ARCH_POSIX 64BIT"
-    has_functions "$released" esp-idf __idf_quoring -DCONFIG_IDF_TARGET=linux \
-        -DCONFIG_{QUORING_PORT,QUORING_CONTROLLER,SOC_TWAI_SUPPORTED,SOC_WIFI_SUPPORTED}=y
-}
+ports() { has_sdk_functions 0.1.5; }
 
 update() { update_controllers 0.1.5; }
 
