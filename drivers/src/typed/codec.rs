@@ -81,18 +81,22 @@ fn is_conversion(value: &dyn Encodable, buffer: &mut [u8], len: usize, variants:
     let has_variants = |buffer: &mut [u8], len: usize| {
         decoded_shape(value, buffer, len).is_ok_and(|shape| shape.all_variants == variants)
     };
+    let mut rewritten = None;
+    _ = value.read_back(buffer, len, &mut |decoded, buffer| rewritten = decoded.write(buffer).ok());
+    if !rewritten.is_some_and(|len| has_variants(buffer, len)) || value.write(buffer).is_err() {
+        return false;
+    }
+    // This decodes once for each variant, so it comes last.
     let mut is_fallback = false;
     value.walk(&mut |part| {
         if let Part::Variant { start, .. } = part
             && let Some(index) = buffer.get_mut(start).map(|index| core::mem::replace(index, UNKNOWN_VARIANT))
         {
-            is_fallback |= has_variants(buffer, len);
+            is_fallback = is_fallback || has_variants(buffer, len);
             buffer[start] = index;
         }
     });
-    let mut rewritten = None;
-    _ = value.read_back(buffer, len, &mut |decoded, buffer| rewritten = decoded.write(buffer).ok());
-    !is_fallback && rewritten.is_some_and(|len| has_variants(buffer, len)) && value.write(buffer).is_ok()
+    !is_fallback
 }
 
 fn decoded_shape(value: &dyn Encodable, buffer: &mut [u8], len: usize) -> Result<Shape, Unencodable> {
