@@ -11,8 +11,8 @@ use crate::{Admit, CommandContext, RESPONSE_LIMIT, Rejection, Response};
 /// The code with which a node rejects bytes that are not a valid command.
 pub(super) const UNKNOWN: Rejection = Rejection(u8::MAX);
 
-/// The maximum number of bytes that appended fields may add to a command.
-const APPENDED_LIMIT: usize = 255;
+/// The bytes that appended fields may add to a command.
+pub(super) const APPENDED: Padding = Padding::zeros(255);
 
 /// How a node treats a command that lacks fields. Its bytes cannot show whether this firmware has
 /// appended or inserted them.
@@ -35,7 +35,7 @@ pub(super) fn decode<S: TypedState>(bytes: &[u8]) -> Option<S::Command> {
         return decode_exactly(bytes);
     }
     let mut read = 0;
-    let command = codec::decode(bytes, Padding::zeros(APPENDED_LIMIT), &mut read).ok()?;
+    let command = codec::decode(bytes, APPENDED, &mut read).ok()?;
     let missing = read.checked_sub(bytes.len())?;
     (missing == 0 || lacks_whole_fields(&command, bytes, missing)).then_some(command)
 }

@@ -140,7 +140,8 @@ impl Tail {
         };
         let short = probe::compare::<C>(&mut self.cells(probes.clone())).ok_or(RestoreError::CommandTypeChanged)?;
         fingerprint.short_commands = fingerprint.short_commands.max(short);
-        let (mut stored, mut is_current) = (self.cells(probes.clone()), true);
+        let mut stored = self.cells(probes.clone());
+        let mut is_current = true;
         probe::record_all::<C>(probe_cells(fingerprint.state.count), &mut |own| {
             is_current &= stored.next() == Some(own);
         });

@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::codec::{self, Padding};
-use super::command::ShortCommands;
+use super::command::{APPENDED, ShortCommands};
 use super::meaning::{self, Part};
 use super::shape::Shape;
 use crate::engine::trailer::CellPayload;
@@ -17,7 +17,7 @@ use crate::engine::trailer::CellPayload;
 /// A probe can set this many bytes at the start of a command.
 const PREFIX: usize = 64;
 /// It also ends a recursive type.
-const PADDING_LIMIT: usize = 255;
+const PADDING: Padding = Padding::ones(255);
 /// The most enums that are told apart.
 const ENUMS: usize = 16;
 /// Variants from this index on take two bytes.
@@ -60,12 +60,12 @@ impl Prefix {
     fn decode<C: DeserializeOwned>(&self) -> Result<C, usize> {
         let bytes = self.bytes.get(..=self.last.into()).unwrap_or_default();
         let mut read = 0;
-        codec::decode(bytes, Padding::ones(PADDING_LIMIT), &mut read).map_err(|_| read.saturating_sub(1))
+        codec::decode(bytes, PADDING, &mut read).map_err(|_| read.saturating_sub(1))
     }
 
     /// Returns the command with zeros from this position on, as an old command is padded.
     fn decode_up_to<C: DeserializeOwned>(&self, position: usize) -> Option<C> {
-        codec::decode(self.bytes.get(..position)?, Padding::zeros(PADDING_LIMIT), &mut 0).ok()
+        codec::decode(self.bytes.get(..position)?, APPENDED, &mut 0).ok()
     }
 
     /// Sets a byte, and returns whether a command gets past it.
@@ -219,7 +219,8 @@ pub(super) fn compare<C: Serialize + DeserializeOwned>(
     records: &mut dyn Iterator<Item = CellPayload>,
 ) -> Option<ShortCommands> {
     explain_panic::<C, _>(|| {
-        let (mut prefix, mut short) = (Prefix::new(), ShortCommands::Refused);
+        let mut prefix = Prefix::new();
+        let mut short = ShortCommands::Refused;
         for [position, value, count, a, b, c, d] in records {
             prefix.set((position & !TAG, value));
             let mut has_same_fields = |command: C| {

@@ -27,7 +27,8 @@ impl Stored<'_> {
         state: &mut T,
         is_same_type: impl Fn(&T, usize) -> bool,
     ) -> Result<(), RestoreError> {
-        let (len, mut result) = (self.bytes.len(), Err(RestoreError::StateTypeChanged));
+        let mut result = Err(RestoreError::StateTypeChanged);
+        let len = self.bytes.len();
         let padding = Padding::zeros(self.capacity.saturating_sub(len));
         codec::inspect(self.bytes, len, padding, &mut |decoded, read, bytes| {
             let missing = read.saturating_sub(len);

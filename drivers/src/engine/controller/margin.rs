@@ -10,7 +10,8 @@
 //! | a product that uses it in any other way | unknown: the lease keeps its full length |
 //! | a port | what it reports; the whole lease if it reports nothing |
 //!
-//! Only the C controller observes margins, and only if the program declares none.
+//! Only the C controller observes margins. If the program declares one, only the margin that a port
+//! itself reports is added to it.
 //!
 //! A wrong guess cannot cause split brain. The margin only moves the fitness deadline, the core
 //! never grants more than the quorum has promised, and a successor waits for the latest end that

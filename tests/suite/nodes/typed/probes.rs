@@ -41,7 +41,7 @@ impl TryFrom<u8> for Validated {
 /// The number of commands.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(bound = "")]
-struct Count<C>(u8, PhantomData<C>);
+pub(super) struct Count<C>(u8, PhantomData<C>);
 
 impl<C: Serialize + DeserializeOwned> TypedState for Count<C> {
     type Command = C;

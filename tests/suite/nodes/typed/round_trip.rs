@@ -6,6 +6,7 @@ use quoring::typed::{Error, Replica, TypedState};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::probes::Count;
 use super::start;
 use crate::*;
 
@@ -47,18 +48,8 @@ fn a_value_after_a_skipped_variant_is_not_sent_returned_or_saved() {
     });
 }
 
-#[derive(Clone, Serialize, Deserialize)]
-struct Discard<C>(std::marker::PhantomData<C>);
-
-impl<C: Serialize + DeserializeOwned> TypedState for Discard<C> {
-    type Command = C;
-    type Reply = ();
-
-    fn apply(&mut self, _: C) {}
-}
-
 fn encode<C: Serialize + DeserializeOwned>(command: &C) -> Result<(), Error> {
-    Replica::<Discard<C>, 32>::encode(command).map(drop)
+    Replica::<Count<C>, 32>::encode(command).map(drop)
 }
 
 #[test]
