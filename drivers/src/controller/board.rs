@@ -43,19 +43,46 @@ pub trait Board {
         filters: &mut dyn Iterator<Item = IdFilter>,
     ) -> Result<Self::Port, &'static str>;
 
-    /// Sends a classic frame, and withdraws it if it cannot arrive by `end`, even if the program
-    /// hangs. See [`SharedPort::send_until`](crate::transport::can::SharedPort::send_until).
+    /// Sends a frame, and withdraws it if it cannot arrive by `end`, even if the program hangs. A
+    /// frame of up to 8 bytes is a classic one, also on a CAN FD bus. See
+    /// [`SharedPort::send_until`](crate::transport::can::SharedPort::send_until).
     ///
     /// # Errors
     /// See [`NotSent`].
     fn send_until(&mut self, frame: &CanFrame, end: Instant) -> Result<(), NotSent>;
+
+    /// Like [`start_can`](Self::start_can), for the second bus. It is called only if the settings
+    /// have one, after `start_can`. If the two drivers have different types, make
+    /// [`Port`](Self::Port) an enum.
+    ///
+    /// # Errors
+    /// The cause and the fix. By default, the board has no second CAN controller.
+    fn start_second_can(
+        &mut self,
+        bus: CanConfig,
+        filters: &mut dyn Iterator<Item = IdFilter>,
+    ) -> Result<Self::Port, &'static str> {
+        let _ = (bus, filters);
+        Err("the board has no second CAN controller: add `second_can` to `stm32_board!`, or implement \
+             `Board::start_second_can`")
+    }
+
+    /// Like [`send_until`](Self::send_until), for the second bus. Implement it together with
+    /// [`start_second_can`](Self::start_second_can).
+    ///
+    /// # Errors
+    /// See [`NotSent`].
+    fn send_second_until(&mut self, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
+        let _ = (frame, end);
+        Err(NotSent::Full)
+    }
 
     /// Keeps the output pin on until `end`, or switches it off if that has passed. A hardware timer
     /// must switch it off, even if the program hangs.
     fn drive_until(&mut self, end: Instant);
 
     /// Returns the maximum time by which a frame is withdrawn, or the pin goes off, before its
-    /// `end`.
+    /// `end`. With two buses, it is the larger of their margins.
     fn margin(&self) -> Duration;
 
     /// Feeds the watchdog. It is called in each cycle, and during long flash operations.
