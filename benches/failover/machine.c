@@ -8,13 +8,7 @@
 enum { COMMAND_BYTES = RUST_COMMAND_BYTES };
 
 static bool is_rust(const board_t *board) { return board != NULL; }
-static void ignore_commission(board_t *board) { (void)board; }
-
-static void choose_language(quoring_rig_t *rig)
-{
-    static const rust_hooks_t hooks = {.is_rust = is_rust, .note_commission = ignore_commission};
-    allow_rust_boards(rig, &hooks);
-}
+static void choose_language(quoring_rig_t *rig) { allow_rust_boards(rig, is_rust); }
 #else
 #define either_drives quoring_controller_drives
 #define either_drive_pin quoring_controller_drive_pin

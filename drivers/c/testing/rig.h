@@ -208,6 +208,7 @@ struct quoring_rig {
     quoring_rig_config_t config;
     const controller_calls_t *controller; /* or NULL */
     void (*control)(uint64_t now_us);
+    void (*on_reset)(board_t *board); /* called when firmware resets its board; or NULL */
     uint64_t now;
     uint64_t random;
     char failure[SENTENCE_BYTES];

@@ -1,6 +1,5 @@
-/* Tracks the logs, and checks each repair. The linker puts the functions `__wrap_...` between the C
- * controller and the library, and rust_board.c reports for the Rust controller. A repair may lose
- * commands only if it passes here, as "A majority loses its logs" in known-limits.md describes. */
+/* Tracks the logs, and checks each repair that observer.c reports. A repair may lose commands only
+ * if it passes here, as "A majority loses its logs" in known-limits.md describes. */
 #include "repairs.h"
 
 /* A repair follows its button within the first time, and a commission within the second. */
@@ -81,6 +80,7 @@ void note_cycle(uint8_t id, const commands_t *state)
     if (!flash->lineage && !status->is_recovering) {
         unsigned of_leader = status->leader == QUORING_NO_NODE ? 0 : truth.places[status->leader].flash.lineage;
         flash->lineage = of_leader ? of_leader : truth.lineage;
+        if (!flash->lineage) quoring_rig_fail("a cluster has begun without a commission.");
         qrig_trace(rig, "board %u has a log of lineage %u", id, flash->lineage);
     }
     if (flash->lineage != truth.lineage && either_drives()) quoring_rig_fail("a second cluster drives.");
@@ -151,28 +151,4 @@ void note_commission(board_t *board)
     counts.commissions++;
     begin_lineage(&(commands_t){{0}});
     qrig_forget_history(rig, 0);
-}
-
-int __real_quoring_format(void *memory, size_t size, const quoring_config_t *config);
-int __wrap_quoring_format(void *memory, size_t size, const quoring_config_t *config)
-{
-    int result = __real_quoring_format(memory, size, config);
-    note_erase(qrig_entered(), result == QUORING_OK);
-    return result;
-}
-
-int __real_quoring_continue_log(void *memory, size_t size, const quoring_config_t *config, uint32_t voters, uint32_t tag);
-int __wrap_quoring_continue_log(void *memory, size_t size, const quoring_config_t *config, uint32_t voters, uint32_t tag)
-{
-    int result = __real_quoring_continue_log(memory, size, config, voters, tag);
-    note_rescue(qrig_entered(), result == QUORING_OK);
-    return result;
-}
-
-int __real_quoring_commission(quoring_t *node);
-int __wrap_quoring_commission(quoring_t *node)
-{
-    int result = __real_quoring_commission(node);
-    if (result == QUORING_OK) note_commission(qrig_entered());
-    return result;
 }

@@ -81,15 +81,14 @@ static void control(uint64_t now_us)
 
 void new_machine(uint64_t seed, uint8_t nodes)
 {
-    static rust_hooks_t hooks = {NULL, note_commission, note_erase, note_rescue};
-    hooks.is_rust = is_rust;
     quoring_rig_config_t config = {.size = sizeof config, .seed = seed, .nodes = nodes, .boot = boot, .started = started};
     config.can = (quoring_can_t){.first_id = 0x680, .bit_rate = 500000, .keeps_order = true};
     if (seed % 10) config.can.flags = QUORING_CAN_FD; /* a run then takes less time */
     config.goes_on_after_halt = true;
     quoring_rig_free(rig);
     rig = quoring_rig_new_controllers(&config, control);
-    allow_rust_boards(rig, &hooks);
+    allow_rust_boards(rig, is_rust);
+    observe_repairs();
     QUORING_RIG_VARIABLE(rig, product);
     truth = (truth_t){0};
 }

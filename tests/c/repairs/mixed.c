@@ -97,20 +97,12 @@ static void replace_follower(uint8_t active)
     require_snapshot(id);
 }
 
-static int stay_busy(void *context, uint32_t offset)
-{
-    (void)context, (void)offset;
-    quoring_rig_spend(MS);
-    quoring_rig_now_us(); /* the simulator detects an endless wait from clock reads */
-    return QUORING_BUSY;
-}
-
 /* The watchdog is fed while a board waits for its flash, so only a time limit ends that wait. */
 static void try_spare_with_stuck_flash(uint8_t active)
 {
     uint8_t id = (active + 1) % BOARDS;
     put_in_blank(id);
-    rig->boards[id].config.flash.erase = stay_busy;
+    jam_flash(id);
     pass_time(40 * SECOND, 0);
     char text[256];
     quoring_rig_node(rig, id);

@@ -74,6 +74,12 @@ void note_commission(board_t *board);
 void note_erase(board_t *board, bool is_done);
 void note_rescue(board_t *board, bool is_done);
 
+/* observer.c */
+/* Call it on a new machine, after allow_rust_boards(). */
+void observe_repairs(void);
+/* Keeps each erase of this board busy until its next start. */
+void jam_flash(uint8_t id);
+
 /* technicians.c */
 bool await_whole(void);
 void hold(uint8_t id, uint8_t button);

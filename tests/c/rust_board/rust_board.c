@@ -34,7 +34,7 @@ typedef struct {
     rust_status_t status;
     uint64_t next_us, drive_end_us;
     uint8_t state[RUST_STATE_BYTES];
-    bool has_node, has_commissioned;
+    bool has_node;
 } rust_view_t;
 
 /* One call of `control`. Rust sets the first half, and C the second. */
@@ -68,14 +68,13 @@ typedef struct {
     rust_cycle_t *cycle;        /* during `control` */
     quoring_command_t *command; /* the slot of the product, once it was used */
     uint64_t pin_end_us, output_end_us;
-    uint8_t last_buttons; /* that were down */
     bool accepts[STANDARD_IDS];
-    bool is_watchdog_fed, has_read_id, has_changed_id;
+    bool is_watchdog_fed;
 } rust_board_t;
 
 static rust_board_t rust_boards[MAX_BOARDS];
 static const controller_calls_t *c_calls;
-static const rust_hooks_t *hooks;
+static bool (*is_rust)(const board_t *board);
 
 static rust_board_t *entered(void) { return &rust_boards[qrig_entered()->id]; }
 
@@ -86,25 +85,9 @@ bool runs_rust(const board_t *board) { return rust_boards[board->id].controller 
 static const quoring_flash_t *flash(void) { return &qrig_entered()->config.flash; }
 static quoring_can_t can(void) { return qrig_can_of(&qrig_entered()->ports[QUORING_FIRST_LINK]); }
 
-static void note_change(uint32_t offset)
-{
-    bool is_id_page = offset >= qrig_chip_size(flash()) - flash()->page_size;
-    if (is_id_page && !qrig_entered()->chip.has_failed) entered()->has_changed_id = true;
-}
-
 int rust_board_read(uint32_t offset, uint8_t *bytes, size_t size) { return flash()->read(flash()->context, offset, bytes, size); }
-
-int rust_board_write(uint32_t offset, const uint8_t *bytes, size_t size)
-{
-    note_change(offset);
-    return flash()->write(flash()->context, offset, bytes, size);
-}
-
-int rust_board_erase(uint32_t offset)
-{
-    note_change(offset);
-    return flash()->erase(flash()->context, offset);
-}
+int rust_board_write(uint32_t offset, const uint8_t *bytes, size_t size) { return flash()->write(flash()->context, offset, bytes, size); }
+int rust_board_erase(uint32_t offset) { return flash()->erase(flash()->context, offset); }
 
 void rust_board_accept(uint32_t first_id, uint8_t count)
 {
@@ -125,13 +108,7 @@ uint64_t rust_board_now(void) { return quoring_rig_now_us(); }
 void rust_board_drive_until(uint64_t end_us) { entered()->pin_end_us = end_us; }
 void rust_board_feed_watchdog(void) { entered()->is_watchdog_fed = true; }
 void rust_board_reset(void) { quoring_rig_restart(NULL); }
-
-uint8_t rust_board_buttons(void)
-{
-    uint8_t buttons = qrig_entered()->buttons;
-    if (buttons) entered()->last_buttons = buttons;
-    return buttons;
-}
+uint8_t rust_board_buttons(void) { return qrig_entered()->buttons; }
 
 /* ---- The product ----------------------------------------------------------------------------- */
 
@@ -238,27 +215,17 @@ static void open_either(board_t *board)
     rust_board_t *rust = entered();
     rust_controller_free(rust->controller);
     *rust = (rust_board_t){0};
-    if (hooks->is_rust(board)) rust->controller = rust_controller_new();
+    if (is_rust(board)) rust->controller = rust_controller_new();
     else c_calls->open(board);
 }
 
-/* The C controller leaves the machine id in the configuration, where the checks look for it. */
+/* The C controller leaves the machine id in the configuration, where the checks look for it. The
+ * last page starts with the id and its inverse. */
 static void read_machine_id(board_t *board)
 {
-    quoring_config_t config = board->config;
-    config.flash.log_pages--;
-    quoring_service_load_id(&config, &board->config.cluster);
-}
-
-/* A reset follows each repair. The flash shows which one it was, because only an erase changes the
- * id, and does so last. If the power has failed before that, the last button tells. */
-static void report_repairs(board_t *board, const rust_board_t *rust)
-{
-    if (rust->view.has_commissioned) hooks->note_commission(board);
-    if (!board->must_restart) return;
-    bool is_erase = rust->has_changed_id || (board->chip.has_failed && rust->last_buttons == QUORING_ERASE);
-    if (is_erase) hooks->note_erase(board, rust->has_changed_id);
-    else hooks->note_rescue(board, !board->chip.has_failed);
+    uint32_t words[2];
+    memcpy(words, board->chip.bytes + qrig_chip_size(&board->chip_form) - board->chip_form.page_size, sizeof words);
+    board->config.cluster = words[0] == ~words[1] ? words[0] : 0;
 }
 
 static void report_start(board_t *board)
@@ -282,12 +249,10 @@ static void run_rust_cycle(board_t *board)
     rust_board_t *rust = entered();
     board->control_begin = NEVER;
     rust->output_end_us = 0;
-    rust->is_watchdog_fed = rust->has_changed_id = false;
+    rust->is_watchdog_fed = false;
     rust_view_t view = rust->view = rust_controller_step(rust->controller);
     show_state(view.state);
-    report_repairs(board, rust);
-    if (!rust->has_read_id || rust->has_changed_id) read_machine_id(board);
-    rust->has_read_id = true;
+    read_machine_id(board);
 
     bool has_started = view.has_node && !board->node;
     board->node = view.has_node ? (quoring_t *)rust : NULL;
@@ -318,12 +283,12 @@ static void explain_either(char *text, size_t size)
     snprintf(text, size, "%s", report);
 }
 
-void allow_rust_boards(quoring_rig_t *rig, const rust_hooks_t *hooks_of_test)
+void allow_rust_boards(quoring_rig_t *rig, bool (*chooser)(const board_t *board))
 {
     static const controller_calls_t calls = {open_either, run_either_cycle, {hear_either, NULL}, explain_either};
     c_calls = rig->controller;
     rig->controller = &calls;
-    hooks = hooks_of_test;
+    is_rust = chooser;
 }
 
 /* ---- What the simulator asks a node ---------------------------------------------------------- */

@@ -12,19 +12,8 @@
 
 enum { RUST_STATE_BYTES = 64, RUST_COMMAND_BYTES = 2 };
 
-typedef struct {
-    /* It is asked at each start of a board. */
-    bool (*is_rust)(const board_t *board);
-
-    /* The Rust controller calls no function that the linker can wrap, so these report its repairs.
-     * `is_done` is false if the power has failed first. */
-    void (*note_commission)(board_t *board);
-    void (*note_erase)(board_t *board, bool is_done);
-    void (*note_rescue)(board_t *board, bool is_done);
-} rust_hooks_t;
-
-/* Call it after quoring_rig_new_controllers(). `hooks` must last. */
-void allow_rust_boards(quoring_rig_t *rig, const rust_hooks_t *hooks);
+/* Call it after quoring_rig_new_controllers(). `is_rust` is asked at each start of a board. */
+void allow_rust_boards(quoring_rig_t *rig, bool (*is_rust)(const board_t *board));
 
 bool runs_rust(const board_t *board);
 

@@ -76,7 +76,6 @@ pub struct BoardView {
     pub drive_end_us: u64,
     pub state: ProductState,
     pub has_node: bool,
-    pub has_commissioned: bool,
 }
 
 /// `rust_cycle_t`

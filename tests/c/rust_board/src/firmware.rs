@@ -4,7 +4,7 @@ use std::sync::OnceLock;
 
 use quoring::controller::{CanConfig, Controller, Cycle, Input, Memory, Output, Settings};
 use quoring::typed::TypedState;
-use quoring::{CommandContext, Diagnosis, Duration, Instant, NodeId, NodeSet, Role, Wait};
+use quoring::{CommandContext, Diagnosis, Duration, Instant, NodeId, Role};
 use serde::{Deserialize, Serialize};
 
 use crate::board::SimulatedBoard;
@@ -65,10 +65,8 @@ impl BoardFirmware {
 
     /// Runs one cycle.
     pub fn step(&mut self) -> BoardView {
-        let was_founding = self.is_founding();
         let next = self.controller.step(|cycle| control(cycle, &mut self.is_slot_busy));
         let mut view = BoardView { next_us: next.0, state: self.controller.state().0, ..BoardView::default() };
-        view.has_commissioned = self.is_founding() && !was_founding;
         let Some(node) = self.controller.node() else { return view };
         let status = node.status();
         view.has_node = true;
@@ -102,15 +100,6 @@ impl BoardFirmware {
 
     pub fn report(&self) -> String {
         self.controller.report().to_string()
-    }
-
-    /// Returns whether board 0 is commissioned, but has not stored that. It then still recovers,
-    /// but waits neither for a response nor for the commission.
-    fn is_founding(&mut self) -> bool {
-        let Some(node) = self.controller.node() else { return false };
-        let status = node.status();
-        let has_all_responses = node.waits_for() == Some(Wait::NewCluster { unanswered: NodeSet::EMPTY });
-        status.id.get() == 0 && status.is_recovering && has_all_responses
     }
 }
 
