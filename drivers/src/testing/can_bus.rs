@@ -152,6 +152,8 @@ pub struct Wires {
     pub collisions: u32,
     /// Whether all frames of other devices have a higher priority than those of the cluster.
     pub is_foreign_first: bool,
+    /// The bit rate for the data of other devices' CAN FD frames, if not the nominal one.
+    pub data_bit_rate: Option<u64>,
     /// The frames of other devices that wait for the bus.
     foreign: Vec<CanFrame>,
     /// What `candump -L` has written, error frames included. A test starts it with an empty text.
@@ -339,7 +341,8 @@ impl Wires {
         let foreign = (0..self.foreign.len()).min_by_key(|at| self.foreign[*at].id());
         if let Some(at) = foreign.filter(|at| own.is_none_or(|(frame, ..)| self.foreign[*at].id() < frame.id())) {
             let frame = self.foreign.remove(at);
-            let format = if frame.data().len() > 8 { Format::Fd(bit_rate) } else { Format::Classic };
+            let data_bit_rate = self.data_bit_rate.unwrap_or(bit_rate);
+            let format = if frame.data().len() > 8 { Format::Fd(data_bit_rate) } else { Format::Classic };
             return Some(Transmission { frame, format, senders: Vec::new() });
         }
         let &(frame, format, _) = own?;

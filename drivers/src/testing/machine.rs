@@ -3,6 +3,7 @@
 mod actuators;
 mod board;
 mod cabinet;
+mod cable;
 mod chip;
 mod firmware;
 mod flash;
@@ -23,13 +24,14 @@ use quoring_core::{Members, NodeSet, Status};
 use quoring_flash_log::mock::{MockFlash, Tear};
 
 use self::cabinet::{BoardSlot, Cabinet};
+use self::cable::bus_id;
 use self::firmware::{Observed, Program};
 use self::peripherals::Peripherals;
 use self::sensors::{SensorBehavior, Sensors};
 use super::Executor;
 use crate::controller::{Button, Cycle, FlashTiming, Input, Output, Report, Settings};
 use crate::engine::controller::FrameAddress;
-use crate::transport::can::{CanFrame, Id};
+use crate::transport::can::CanFrame;
 use crate::typed::TypedState;
 use crate::{Duration, Health, Instant};
 
@@ -218,19 +220,20 @@ impl<S> Machine<S> {
             let active = active.filter(|seen| !seen.waits_for_time).and_then(|seen| seen.status);
             let Some(active) = active.filter(|active| active.members == members) else { return false };
             let goal = goal.insert(goal.filter(|goal| goal.term == active.term).unwrap_or(active));
-            let mut on_bus =
-                self.boards().filter(|board| self.has_power(*board) && !self.slot(*board).is_unplugged.get());
+            let mut on_bus = self.boards().filter(|board| self.has_power(*board) && self.is_on_a_bus(*board));
             on_bus.all(|board| self.status(board).is_some_and(|it| !it.is_recovering && it.applied >= goal.last))
         })
     }
 
     /// Lets a sensor send `data` once in each `period`.
+    #[track_caller]
     pub fn set_input(&self, input: Input, data: &[u8], period: Duration) {
         self.set_sensor(input, data, period, Rc::new(|| true));
     }
 
     /// Like [`set_input`](Self::set_input), for a drive that sends its status only while it
     /// receives `output`.
+    #[track_caller]
     pub fn set_reply(&self, input: Input, data: &[u8], period: Duration, output: Output) {
         let (cabinet, executor) = (Rc::clone(&self.cabinet), self.executor.clone());
         self.set_sensor(input, data, period, Rc::new(move || recent_frame(&cabinet, executor.now(), output).is_some()));
@@ -238,22 +241,29 @@ impl<S> Machine<S> {
 
     /// Stops a sensor.
     pub fn silence_input(&self, input: Input) {
-        self.sensors.borrow_mut().silence(&self.executor, can_id(input.address));
+        self.sensors.borrow_mut().silence(&self.executor, bus_id(input.address));
     }
 
     /// Blocks a sensor's frames for one board.
     pub fn block_input(&self, board: usize, input: Input) {
-        self.slot(board).blocked.borrow_mut().push(can_id(input.address));
+        self.slot(board).blocked.borrow_mut().push(bus_id(input.address));
     }
 
     /// Undoes [`block_input`](Self::block_input).
     pub fn unblock_input(&self, board: usize, input: Input) {
-        self.slot(board).blocked.borrow_mut().retain(|id| *id != can_id(input.address));
+        self.slot(board).blocked.borrow_mut().retain(|id| *id != bus_id(input.address));
     }
 
     /// Sends one frame, as a tool does. It arrives when the machine runs.
+    #[track_caller]
     pub fn send(&self, id: u32, data: &[u8]) {
-        self.cabinet.bus.inject(CanFrame::new(can_id(FrameAddress::of(id)), data));
+        self.inject(FrameAddress::of(id), data);
+    }
+
+    /// Like [`send`](Self::send), on the second bus.
+    #[track_caller]
+    pub fn send_on_second_bus(&self, id: u32, data: &[u8]) {
+        self.inject(FrameAddress { bus: 1, ..FrameAddress::of(id) }, data);
     }
 
     /// Holds a button for four seconds, during which the machine runs.
@@ -296,16 +306,34 @@ impl<S> Machine<S> {
         }
     }
 
-    /// Pulls a board's CAN plug.
+    /// Pulls a board's CAN plug; with two buses, both plugs.
     pub fn unplug(&self, board: usize) {
-        self.slot(board).is_unplugged.set(true);
-        self.cabinet.update_plug(board);
+        self.buses().for_each(|bus| self.unplug_from(board, bus));
     }
 
-    /// Puts the plug back.
+    /// Puts a board's plugs back.
     pub fn plug(&self, board: usize) {
-        self.slot(board).is_unplugged.set(false);
-        self.cabinet.update_plug(board);
+        self.check_board(board);
+        self.cabinet.cables.iter().for_each(|cable| cable.plug(board));
+    }
+
+    /// Pulls a board's plug from one bus: 0, or 1 for the second. [`plug`](Self::plug) undoes it.
+    #[track_caller]
+    pub fn unplug_from(&self, board: usize, bus: usize) {
+        self.check_board(board);
+        self.cabinet.cable(bus).unplug(board);
+    }
+
+    /// Cuts a bus, so that no board sends or receives on it: 0, or 1 for the second.
+    #[track_caller]
+    pub fn cut_bus(&self, bus: usize) {
+        self.cabinet.cable(bus).cut();
+    }
+
+    /// Undoes [`cut_bus`](Self::cut_bus).
+    #[track_caller]
+    pub fn restore_bus(&self, bus: usize) {
+        self.cabinet.cable(bus).restore();
     }
 
     /// Stops a board's program until its watchdog resets it.
@@ -354,8 +382,13 @@ impl<S> Machine<S> {
     /// Returns the data of the last frame that any board has sent with this identifier.
     #[must_use]
     pub fn last_frame(&self, id: u32) -> Option<Vec<u8>> {
-        let (_, frame) = self.cabinet.actuators.borrow().last_frame(can_id(FrameAddress::of(id)))?;
-        Some(frame.data().to_vec())
+        self.last_data(FrameAddress::of(id))
+    }
+
+    /// Like [`last_frame`](Self::last_frame), on the second bus.
+    #[must_use]
+    pub fn last_frame_on_second_bus(&self, id: u32) -> Option<Vec<u8>> {
+        self.last_data(FrameAddress { bus: 1, ..FrameAddress::of(id) })
     }
 
     /// Returns what is wrong with a board; `None` if it is off or has not finished a cycle.
@@ -416,9 +449,26 @@ impl<S> Machine<S> {
         self.slot(board).clock_rate.set(rate.max(1));
     }
 
+    #[track_caller]
     fn set_sensor(&self, input: Input, data: &[u8], period: Duration, is_awake: Rc<dyn Fn() -> bool>) {
-        let behavior = SensorBehavior { frame: CanFrame::new(can_id(input.address), data), period, is_awake };
-        self.sensors.borrow_mut().set(&self.executor, self.cabinet.bus, behavior);
+        let cable = self.cabinet.cable(input.address.bus.into());
+        let behavior = SensorBehavior { frame: cable.frame(input.address, data), period, is_awake };
+        self.sensors.borrow_mut().set(&self.executor, bus_id(input.address), cable.bus, behavior);
+    }
+
+    #[track_caller]
+    fn inject(&self, address: FrameAddress, data: &[u8]) {
+        let cable = self.cabinet.cable(address.bus.into());
+        cable.bus.inject(cable.frame(address, data));
+    }
+
+    fn last_data(&self, address: FrameAddress) -> Option<Vec<u8>> {
+        let (_, frame) = self.cabinet.actuators.borrow().last_frame(bus_id(address))?;
+        Some(frame.data().to_vec())
+    }
+
+    fn is_on_a_bus(&self, board: usize) -> bool {
+        self.cabinet.cables.iter().any(|cable| cable.reaches(board))
     }
 
     #[track_caller]
@@ -430,9 +480,18 @@ impl<S> Machine<S> {
         0..self.cabinet.slots.len()
     }
 
+    fn buses(&self) -> std::ops::Range<usize> {
+        0..self.cabinet.cables.len()
+    }
+
+    #[track_caller]
+    fn check_board(&self, board: usize) {
+        assert!(self.boards().contains(&board), "there is no board {board}: the boards are {:?}", self.boards());
+    }
+
     #[track_caller]
     fn slot(&self, board: usize) -> &BoardSlot {
-        assert!(self.boards().contains(&board), "there is no board {board}: the boards are {:?}", self.boards());
+        self.check_board(board);
         &self.cabinet.slots[board]
     }
 
@@ -448,8 +507,14 @@ impl<S> Machine<S> {
 
     fn describe(&self, board: usize) -> String {
         let (slot, is_active) = (self.slot(board), self.active() == Some(board));
-        let notes =
-            [(is_active, " (active)"), (slot.is_unplugged.get(), " (unplugged)"), (slot.is_hung.get(), " (hung)")];
+        let unplugged = Vec::from_iter(self.cabinet.cables.iter().map(|cable| cable.is_unplugged(board)));
+        let notes = [
+            (is_active, " (active)"),
+            (!unplugged.contains(&false), " (unplugged)"),
+            (unplugged == [true, false], " (unplugged from bus 0)"),
+            (unplugged == [false, true], " (unplugged from bus 1)"),
+            (slot.is_hung.get(), " (hung)"),
+        ];
         let notes = String::from_iter(notes.iter().filter(|(applies, _)| *applies).map(|(_, note)| *note));
         match self.report(board) {
             Some(report) => format!("board {board}{notes}: {report}"),
@@ -461,19 +526,16 @@ impl<S> Machine<S> {
 
 /// Returns the last frame of an output, unless that is older than three periods.
 fn recent_frame(cabinet: &Cabinet, now: Instant, output: Output) -> Option<CanFrame> {
-    let (time, frame) = cabinet.actuators.borrow().last_frame(can_id(output.address))?;
+    let (time, frame) = cabinet.actuators.borrow().last_frame(bus_id(output.address))?;
     (now <= time + output.period.times(3)).then_some(frame)
 }
 
-#[track_caller]
-fn can_id(address: FrameAddress) -> Id {
-    address.can_id().expect("a CAN identifier has at most 29 bits")
-}
-
-/// One line for each board, with its report.
+/// One line for each board, with its report, and one for each bus that is cut.
 impl<S> fmt::Display for Machine<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.boards().try_for_each(|board| writeln!(f, "{}", self.describe(board)))
+        self.boards().try_for_each(|board| writeln!(f, "{}", self.describe(board)))?;
+        let mut cut = self.buses().filter(|bus| self.cabinet.cable(*bus).is_cut());
+        cut.try_for_each(|bus| writeln!(f, "bus {bus} is cut"))
     }
 }
 

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::vec;
 use std::vec::Vec;
 
-use crate::transport::can::{CanFrame, Id, raw_id};
+use super::cable::BusId;
+use crate::transport::can::{CanFrame, raw_id};
 use crate::{Duration, Instant};
 
 const CLOCK_ADVICE: &str = "Check that each board has its own id, and that `with_drift_ppm` covers its clock";
@@ -16,15 +17,15 @@ pub(super) struct Actuators {
     pulses: Vec<Option<(Instant, Instant)>>,
     /// The length of all earlier pulses.
     earlier: Duration,
-    outputs: Vec<Id>,
+    outputs: Vec<BusId>,
     /// The last frame with each identifier, and when it arrived.
-    frames: BTreeMap<Id, (Instant, CanFrame)>,
+    frames: BTreeMap<BusId, (Instant, CanFrame)>,
     /// The board that was the last to become active.
     successor: Option<usize>,
 }
 
 impl Actuators {
-    pub(super) fn new(boards: usize, release: Duration, outputs: Vec<Id>) -> Self {
+    pub(super) fn new(boards: usize, release: Duration, outputs: Vec<BusId>) -> Self {
         Self {
             release,
             pulses: vec![None; boards],
@@ -68,9 +69,9 @@ impl Actuators {
     }
 
     /// Records a frame that a board has sent.
-    pub(super) fn receive(&mut self, board: usize, now: Instant, frame: &CanFrame) {
-        self.frames.insert(frame.id(), (now, *frame));
-        if !self.outputs.contains(&frame.id()) {
+    pub(super) fn receive(&mut self, board: usize, bus: usize, now: Instant, frame: &CanFrame) {
+        self.frames.insert((bus, frame.id()), (now, *frame));
+        if !self.outputs.contains(&(bus, frame.id())) {
             return;
         }
         let id = raw_id(frame.id()).0;
@@ -96,7 +97,7 @@ impl Actuators {
         Duration(self.earlier.0 + self.pulses.iter().flatten().map(|(on, off)| (now.min(*off) - *on).0).sum::<u64>())
     }
 
-    pub(super) fn last_frame(&self, id: Id) -> Option<(Instant, CanFrame)> {
+    pub(super) fn last_frame(&self, id: BusId) -> Option<(Instant, CanFrame)> {
         self.frames.get(&id).copied()
     }
 }

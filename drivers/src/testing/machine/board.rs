@@ -10,7 +10,7 @@ use super::peripherals::{Peripherals, WithdrawingPort};
 use super::port::ChipPort;
 use crate::clock::OnBoard;
 use crate::controller::{Board, Button, FlashTiming, IdFilter};
-use crate::testing::can_bus::{BusController, Format};
+use crate::testing::can_bus::BusController;
 use crate::transport::can::{CanConfig, CanFrame, Id, NotSent, SharedPort, raw_id};
 use crate::{Duration, Instant};
 
@@ -31,6 +31,26 @@ impl VirtualBoard {
             clock: OnBoard::new(clock, &slot.uid.get().to_le_bytes(), parts.cabinet.random()),
             id: slot.jumper.get(),
         }
+    }
+
+    fn start_port(&self, bus: usize, config: CanConfig, filters: Vec<IdFilter>) -> &'static WithdrawingPort {
+        let Peripherals { cabinet, board, chip, can, .. } = &*self.parts;
+        assert!(can[bus].get().is_none(), "the controller starts each bus once");
+        let blocked = Rc::clone(&self.parts.slot().blocked);
+        let controller = BusController::new(move |id| {
+            let is_wanted = config.sender(id).is_some() || filters.iter().any(|filter| accepts(*filter, id));
+            is_wanted && !blocked.borrow().contains(&(bus, id))
+        });
+        let port = cabinet.cable(bus).attach(*board, controller);
+        let (driver, clock) = (ChipPort { chip: Rc::clone(chip), bus, port, config }, ChipClock(Rc::clone(chip)));
+        let shared = &*Box::leak(Box::new(SharedPort::new(driver, clock, config, self.parts.latency())));
+        can[bus].set(Some((shared, port)));
+        shared
+    }
+
+    fn send(&self, bus: usize, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
+        let (shared, _) = self.parts.can[bus].get().expect("the controller starts a bus before it sends");
+        shared.send_until(frame, end).inspect(|()| self.parts.has_sent.signal(()))
     }
 }
 
@@ -65,26 +85,23 @@ impl Board for VirtualBoard {
         bus: CanConfig,
         filters: &mut dyn Iterator<Item = IdFilter>,
     ) -> Result<Self::Port, &'static str> {
-        let Peripherals { cabinet, board, chip, can, .. } = &*self.parts;
-        assert!(can.get().is_none(), "the controller starts CAN once");
-        let (filters, blocked) = (Vec::from_iter(filters), Rc::clone(&self.parts.slot().blocked));
-        let controller = BusController::new(move |id| {
-            let is_wanted = bus.sender(id).is_some() || filters.iter().any(|filter| accepts(*filter, id));
-            is_wanted && !blocked.borrow().contains(&id)
-        });
-        let format = if bus.is_fd() { Format::Fd(bus.data_bit_rate().into()) } else { Format::Classic };
-        let port = cabinet.bus.attach(*board, controller, format);
-        cabinet.update_plug(*board);
-        let driver = ChipPort { chip: Rc::clone(chip), port, config: bus };
-        let shared =
-            &*Box::leak(Box::new(SharedPort::new(driver, ChipClock(Rc::clone(chip)), bus, self.parts.latency())));
-        can.set(Some((shared, port)));
-        Ok(shared)
+        Ok(self.start_port(0, bus, filters.collect()))
     }
 
     fn send_until(&mut self, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
-        let (shared, _) = self.parts.can.get().expect("the controller starts CAN before it sends");
-        shared.send_until(frame, end).inspect(|()| self.parts.has_sent.signal(()))
+        self.send(0, frame, end)
+    }
+
+    fn start_second_can(
+        &mut self,
+        bus: CanConfig,
+        filters: &mut dyn Iterator<Item = IdFilter>,
+    ) -> Result<Self::Port, &'static str> {
+        Ok(self.start_port(1, bus, filters.collect()))
+    }
+
+    fn send_second_until(&mut self, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
+        self.send(1, frame, end)
     }
 
     fn drive_until(&mut self, end: Instant) {
@@ -92,8 +109,7 @@ impl Board for VirtualBoard {
     }
 
     fn margin(&self) -> Duration {
-        let (shared, _) = self.parts.can.get().expect("the controller starts CAN before it asks");
-        shared.margin()
+        self.parts.ports().map(|(shared, _)| shared.margin()).max().expect("the controller starts CAN before it asks")
     }
 
     fn feed_watchdog(&mut self) {

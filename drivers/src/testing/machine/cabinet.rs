@@ -1,4 +1,4 @@
-//! The parts of a machine that outlast a reset: the bus, the slots of the boards, and the checks.
+//! The parts of a machine that outlast a reset: the buses, the boards' slots, and the checks.
 
 use std::boxed::Box;
 use std::cell::{Cell, RefCell};
@@ -9,15 +9,15 @@ use quoring_flash_log::mock::MockFlash;
 use quoring_ports::{Geometry, Medium};
 
 use super::actuators::Actuators;
+use super::cable::{BUSES, BusId, Cable};
 use super::chip::EXACT;
 use super::firmware::Observed;
 use super::flash;
 use super::ledger::Ledger;
 use crate::controller::{Button, FlashTiming, Settings, SetupError};
 use crate::engine::controller::{BOARDS, ServiceFrame};
-use crate::testing::can_bus::{Bus, BusController, Format};
 use crate::testing::{Executor, Random, VirtualClock};
-use crate::transport::can::{CanFrame, Id, raw_id};
+use crate::transport::can::{CanFrame, raw_id};
 use crate::typed::TypedState;
 use crate::{Clock, Health};
 
@@ -26,7 +26,7 @@ const CRYSTAL_ERROR: u64 = 50;
 
 pub(super) struct Cabinet {
     pub(super) time: VirtualClock,
-    pub(super) bus: &'static Bus,
+    pub(super) cables: Vec<Cable>,
     pub(super) slots: Vec<BoardSlot>,
     pub(super) flash_timing: Cell<FlashTiming>,
     pub(super) actuators: RefCell<Actuators>,
@@ -41,13 +41,12 @@ pub(super) struct BoardSlot {
     /// The microseconds that its clock counts in a second.
     pub(super) clock_rate: Cell<u64>,
     pub(super) jumper: Cell<u8>,
-    pub(super) is_unplugged: Cell<bool>,
     pub(super) is_hung: Cell<bool>,
     pub(super) held: Cell<Option<Button>>,
     /// What a service tool has pressed since the last cycle.
     pub(super) pressed: Cell<Option<Button>>,
     /// The identifiers that it does not receive.
-    pub(super) blocked: Rc<RefCell<Vec<Id>>>,
+    pub(super) blocked: Rc<RefCell<Vec<BusId>>>,
     /// Its task, while it has power.
     pub(super) task: Cell<Option<usize>>,
     /// Its last cycle since it has started.
@@ -62,22 +61,23 @@ impl Cabinet {
     ) -> Rc<Self> {
         let (boards, health_id) = (usize::from(settings.boards), settings.health_id);
         assert!((1..=BOARDS).contains(&boards), "the settings are refused: {}", SetupError::Boards);
-        let outputs = settings.outputs.iter().filter_map(|output| output.address.can_id()).collect();
+        let outputs = settings.outputs.iter().map(|output| output.address);
+        let outputs = outputs.filter_map(|address| Some((address.bus.into(), address.can_id()?))).collect();
         let cabinet = Rc::new(Self {
             time: executor.clock(),
-            bus: Bus::start(executor, settings.bus.bit_rate().into(), 0, 1),
+            cables: std::vec![Cable::new(executor, settings.bus)],
             slots: (0..boards).map(|_| BoardSlot::new(flash::geometry(settings.snapshot_pages))).collect(),
             flash_timing: FlashTiming::STM32G0.into(),
             actuators: Actuators::new(boards, settings.release, outputs).into(),
             ledger: Ledger::new(boards).into(),
             random: Random::new(1).into(),
         });
-        // Sensors and actuators acknowledge the frames of a board that is otherwise alone.
-        cabinet.bus.attach(BOARDS, BusController::new(|_| false), Format::Classic);
-        let weak = Rc::downgrade(&cabinet);
-        cabinet.bus.wires().tap = Some(Box::new(move |board, frame| {
-            weak.upgrade().inspect(|cabinet| cabinet.receive(board, health_id, frame));
-        }));
+        for (bus, cable) in cabinet.cables.iter().enumerate() {
+            let weak = Rc::downgrade(&cabinet);
+            cable.bus.wires().tap = Some(Box::new(move |board, frame| {
+                weak.upgrade().inspect(|cabinet| cabinet.receive(board, bus, health_id, frame));
+            }));
+        }
         cabinet
     }
 
@@ -85,7 +85,7 @@ impl Cabinet {
     pub(super) fn insert_blank(&self, board: usize) {
         let slot = &self.slots[board];
         slot.flash.replace_with(|old| MockFlash::new(old.geometry()).with_seed(self.random()));
-        slot.is_unplugged.set(false);
+        self.cables.iter().for_each(|cable| cable.plug(board));
         slot.blocked.take();
         slot.uid.set(self.random());
         slot.clock_rate.set(EXACT - CRYSTAL_ERROR + self.random() % (2 * CRYSTAL_ERROR));
@@ -100,19 +100,15 @@ impl Cabinet {
         slot.is_hung.set(false);
         slot.observed.set(None);
         slot.pressed.set(None);
-        self.bus.wires().controllers[board] = None;
+        self.cables.iter().for_each(|cable| cable.detach(board));
         self.actuators.borrow_mut().drive(board, now, now);
         self.ledger.borrow_mut().note_restart(board);
     }
 
-    /// Tells the bus whether a board is plugged in, once its CAN controller has started.
-    pub(super) fn update_plug(&self, board: usize) {
-        let has_started = self.bus.wires().controllers[board].is_some();
-        match self.slots[board].is_unplugged.get() {
-            _ if !has_started => {}
-            true => self.bus.unplug(board),
-            false => self.bus.plug(board),
-        }
+    #[track_caller]
+    pub(super) fn cable(&self, bus: usize) -> &Cable {
+        assert!(bus < BUSES, "there is no bus {bus}: the first bus is 0, and the second 1");
+        self.cables.get(bus).expect("the machine has no second bus: call `Settings::with_second_bus`")
     }
 
     pub(super) fn set_seed(&self, seed: u64) {
@@ -125,8 +121,8 @@ impl Cabinet {
         (0..4).fold(0, |number, _| number << 16 | random.below(1 << 16) as u64)
     }
 
-    fn receive(&self, board: usize, health_id: u32, frame: &CanFrame) {
-        self.actuators.borrow_mut().receive(board, self.time.now(), frame);
+    fn receive(&self, board: usize, bus: usize, health_id: u32, frame: &CanFrame) {
+        self.actuators.borrow_mut().receive(board, bus, self.time.now(), frame);
         if let Some(ServiceFrame::Health(health)) = ServiceFrame::decode(health_id, raw_id(frame.id()).0, frame.data())
         {
             self.slots[board].health.set(Some(health));
@@ -141,7 +137,6 @@ impl BoardSlot {
             uid: Cell::default(),
             clock_rate: EXACT.into(),
             jumper: Cell::default(),
-            is_unplugged: false.into(),
             is_hung: false.into(),
             held: Cell::default(),
             pressed: Cell::default(),

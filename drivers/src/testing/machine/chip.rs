@@ -17,7 +17,8 @@ pub(super) const EXACT: u64 = 1_000_000;
 
 /// An externally visible effect of the program.
 pub(super) enum Effect {
-    Send(CanFrame, Format),
+    /// Puts a frame into a mailbox for this bus.
+    Send(usize, CanFrame, Format),
     /// Keeps the pin on until this time of the machine.
     Drive(Instant),
     /// Tells the checks that the board is active.

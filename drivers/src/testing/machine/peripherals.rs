@@ -7,6 +7,7 @@ use std::task::{Context, Waker};
 use embassy_sync::signal::Signal;
 
 use super::cabinet::{BoardSlot, Cabinet};
+use super::cable::BUSES;
 use super::chip::{Chip, ChipClock, Effect};
 use super::port::ChipPort;
 use crate::mutex::NoopRawMutex;
@@ -25,8 +26,8 @@ pub(super) struct Peripherals {
     pub(super) cabinet: Rc<Cabinet>,
     pub(super) board: usize,
     pub(super) chip: Rc<Chip>,
-    /// The program's port and the controller below it, once CAN has started.
-    pub(super) can: Cell<Option<(&'static WithdrawingPort, BusPort)>>,
+    /// The program's port and the controller below it, for each bus that has started.
+    pub(super) can: [Cell<Option<(&'static WithdrawingPort, BusPort)>>; BUSES],
     /// Starts the ticks. They stop while no frame waits, which saves most of a test's time.
     pub(super) has_sent: Signal<NoopRawMutex, ()>,
 }
@@ -36,11 +37,15 @@ impl Peripherals {
         // Most counters start at the reset, but some keep running across it.
         let origin = Instant(if cabinet.random().is_multiple_of(2) { 0 } else { cabinet.random() % (1 << 40) });
         let chip = Rc::new(Chip::new(cabinet.time.clone(), origin, cabinet.slots[board].clock_rate.get()));
-        Rc::new(Self { cabinet: Rc::clone(cabinet), board, chip, can: Cell::default(), has_sent: Signal::new() })
+        Rc::new(Self { cabinet: Rc::clone(cabinet), board, chip, can: Default::default(), has_sent: Signal::new() })
     }
 
     pub(super) fn slot(&self) -> &BoardSlot {
         &self.cabinet.slots[self.board]
+    }
+
+    pub(super) fn ports(&self) -> impl Iterator<Item = (&'static WithdrawingPort, BusPort)> {
+        self.can.iter().filter_map(Cell::get)
     }
 
     /// Returns the longest time between two interrupts that withdraw frames.
@@ -63,37 +68,40 @@ impl Peripherals {
     }
 
     fn perform(&self, now: Instant, effect: &Effect) {
-        match (effect, self.can.get()) {
-            (Effect::Drive(end), _) => self.cabinet.actuators.borrow_mut().drive(self.board, now, *end),
-            (Effect::TakeOver, _) => self.cabinet.actuators.borrow_mut().take_over(self.board),
-            (Effect::Send(frame, format), Some((_, port))) => {
+        match effect {
+            Effect::Drive(end) => self.cabinet.actuators.borrow_mut().drive(self.board, now, *end),
+            Effect::TakeOver => self.cabinet.actuators.borrow_mut().take_over(self.board),
+            Effect::Send(bus, frame, format) => {
+                let (_, port) = self.can[*bus].get().expect("only a port that has started sends");
                 let sent = port.poll_write(&Context::from_waker(Waker::noop()), frame, *format);
                 assert!(sent.is_ready(), "a delayed frame has its mailbox");
             }
-            (Effect::Stall(end), Some((shared, port))) => {
+            Effect::Stall(end) => {
                 // An interrupt that is pending runs between two erases.
-                self.chip.interrupt(|| shared.withdraw_if_due());
-                port.bus.controller(port.place).stalled_until = *end;
+                self.withdraw_if_due();
+                self.ports().for_each(|(_, port)| port.bus.controller(port.place).stalled_until = *end);
             }
-            (_, None) => {}
         }
     }
 
     /// Runs the interrupt that withdraws frames. It never returns.
     pub(super) async fn tick(&self) {
+        let controllers = || self.ports().map(|(_, port)| port.bus.controller(port.place));
+        let stall_end = || controllers().map(|controller| controller.stalled_until).max().unwrap_or(Instant(0));
         loop {
             self.has_sent.wait().await;
-            let Some((shared, port)) = self.can.get() else { continue };
-            let controller = || port.bus.controller(port.place);
-            while controller().is_sending() || !self.chip.effects.borrow().is_empty() {
+            while controllers().any(|controller| controller.is_sending()) || !self.chip.effects.borrow().is_empty() {
                 self.chip.time.sleep(TICK).await;
-                let stall_end = || controller().stalled_until;
                 while self.chip.time.now() < stall_end() {
                     self.chip.time.sleep_until(stall_end()).await;
                 }
-                self.chip.interrupt(|| shared.withdraw_if_due());
+                self.withdraw_if_due();
             }
         }
+    }
+
+    fn withdraw_if_due(&self) {
+        self.chip.interrupt(|| self.ports().for_each(|(shared, _)| shared.withdraw_if_due()));
     }
 
     pub(super) fn feed_watchdog(&self) {

@@ -4,13 +4,14 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use super::cable::BusId;
 use crate::Duration;
 use crate::testing::Executor;
 use crate::testing::can_bus::Bus;
-use crate::transport::can::{CanFrame, Id};
+use crate::transport::can::CanFrame;
 
 #[derive(Default)]
-pub(super) struct Sensors(BTreeMap<Id, Sensor>);
+pub(super) struct Sensors(BTreeMap<BusId, Sensor>);
 
 struct Sensor {
     behavior: Rc<RefCell<SensorBehavior>>,
@@ -27,7 +28,7 @@ pub(super) struct SensorBehavior {
 
 impl Sensors {
     /// Starts a sensor, or changes what it sends next.
-    pub(super) fn set(&mut self, executor: &Executor, bus: &'static Bus, behavior: SensorBehavior) {
+    pub(super) fn set(&mut self, executor: &Executor, id: BusId, bus: &'static Bus, behavior: SensorBehavior) {
         assert!(behavior.period > Duration::ZERO, "a sensor needs a period above 0");
         let start = || {
             let behavior = Rc::new(RefCell::new(behavior.clone()));
@@ -43,11 +44,11 @@ impl Sensors {
             });
             Sensor { behavior, task }
         };
-        let sensor = self.0.entry(behavior.frame.id()).or_insert_with(start);
+        let sensor = self.0.entry(id).or_insert_with(start);
         sensor.behavior.replace(behavior);
     }
 
-    pub(super) fn silence(&mut self, executor: &Executor, id: Id) {
+    pub(super) fn silence(&mut self, executor: &Executor, id: BusId) {
         self.0.remove(&id).into_iter().for_each(|sensor| executor.kill(sensor.task));
     }
 }
