@@ -4,7 +4,7 @@
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __stm32_board_type {
-    ($family:ident, $has_separate_bank:expr) => {
+    ($family:ident, $has_separate_bank:expr $(, $second_can:ident)?) => {
         #[derive(Clone, Copy, Debug)]
         struct Chip;
 
@@ -36,25 +36,54 @@ macro_rules! __stm32_board_type {
 
         static TIMER_STATE: $crate::controller::stm32::Tim2State = $crate::controller::stm32::Tim2State::new();
         static TIMER: BoardTimer = BoardTimer::new(Chip, &TIMER_STATE);
-        static PORT: $crate::dependencies::embassy_sync::once_lock::OnceLock<BoardPort> =
-            $crate::dependencies::embassy_sync::once_lock::OnceLock::new();
+        static PORTS: [$crate::dependencies::embassy_sync::once_lock::OnceLock<BoardPort>; BUSES] =
+            [const { $crate::dependencies::embassy_sync::once_lock::OnceLock::new() }; BUSES];
 
         #[unsafe(export_name = "TIM2")]
         extern "C" fn handle_tim2() {
             TIMER.handle_interrupt();
-            if let Some(port) = PORT.try_get() {
-                port.withdraw_if_due();
+            for port in &PORTS {
+                if let Some(port) = port.try_get() {
+                    port.withdraw_if_due();
+                }
             }
+        }
+
+        fn margin_of(controller: fdcan::Controller) -> $crate::Duration {
+            PORTS[controller as usize].try_get().map_or(BoardTimer::LATENCY, BoardPort::margin)
+        }
+
+        fn send_on(
+            controller: fdcan::Controller,
+            frame: &$crate::transport::can::CanFrame,
+            end: $crate::Instant,
+        ) -> ::core::result::Result<(), $crate::transport::can::NotSent> {
+            PORTS[controller as usize].try_get().ok_or($crate::transport::can::NotSent::Full)?.send_until(frame, end)
         }
 
         struct Stm32Board<W: ::embassy_stm32::wdg::Instance + 'static> {
             id: u8,
             clock: $crate::clock::OnBoard<BoardTimer>,
             flash: $crate::controller::stm32::Stm32Medium<Chip>,
-            can: Option<::embassy_stm32::can::CanConfigurator<'static>>,
+            /// An unused one must stay here: on a G0, its `drop` disables the shared interrupt.
+            cans: [Option<::embassy_stm32::can::CanConfigurator<'static>>; BUSES],
             watchdog: ::embassy_stm32::wdg::IndependentWatchdog<'static, W>,
             begin: ::embassy_stm32::gpio::Input<'static>,
             erase: ::embassy_stm32::gpio::Input<'static>,
+        }
+
+        impl<W: ::embassy_stm32::wdg::Instance + 'static> Stm32Board<W> {
+            fn start_port(
+                &mut self,
+                controller: fdcan::Controller,
+                bus: $crate::transport::can::CanConfig,
+                filters: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
+                latency: $crate::Duration,
+            ) -> ::core::result::Result<&'static BoardPort, &'static str> {
+                let can = self.cans[controller as usize].take().ok_or($crate::controller::stm32::STARTED_TWICE)?;
+                let port = start_fdcan(can, controller, bus, filters)?;
+                Ok(PORTS[controller as usize].get_or_init(|| BoardPort::new(port, TIMER, bus, latency)))
+            }
         }
 
         impl<W: ::embassy_stm32::wdg::Instance + 'static> $crate::controller::Board for Stm32Board<W> {
@@ -83,8 +112,7 @@ macro_rules! __stm32_board_type {
                 bus: $crate::transport::can::CanConfig,
                 filters: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
             ) -> ::core::result::Result<Self::Port, &'static str> {
-                let port = start_fdcan(self.can.take().ok_or($crate::controller::stm32::STARTED_TWICE)?, bus, filters)?;
-                Ok(PORT.get_or_init(|| BoardPort::new(port, TIMER, bus, BoardTimer::LATENCY)))
+                self.start_port(fdcan::Controller::First, bus, filters, BoardTimer::LATENCY)
             }
 
             fn send_until(
@@ -92,15 +120,35 @@ macro_rules! __stm32_board_type {
                 frame: &$crate::transport::can::CanFrame,
                 end: $crate::Instant,
             ) -> ::core::result::Result<(), $crate::transport::can::NotSent> {
-                PORT.try_get().ok_or($crate::transport::can::NotSent::Full)?.send_until(frame, end)
+                send_on(fdcan::Controller::First, frame, end)
             }
+
+            $(
+                fn start_second_can(
+                    &mut self,
+                    bus: $crate::transport::can::CanConfig,
+                    filters: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
+                ) -> ::core::result::Result<Self::Port, &'static str> {
+                    // The interrupt serves the first bus first, and may wait for a frame there.
+                    let latency = margin_of(fdcan::Controller::First);
+                    self.start_port(fdcan::Controller::$second_can, bus, filters, latency)
+                }
+
+                fn send_second_until(
+                    &mut self,
+                    frame: &$crate::transport::can::CanFrame,
+                    end: $crate::Instant,
+                ) -> ::core::result::Result<(), $crate::transport::can::NotSent> {
+                    send_on(fdcan::Controller::$second_can, frame, end)
+                }
+            )?
 
             fn drive_until(&mut self, end: $crate::Instant) {
                 TIMER.drive_until(end);
             }
 
             fn margin(&self) -> $crate::Duration {
-                PORT.try_get().map_or(BoardTimer::LATENCY, BoardPort::margin)
+                margin_of(fdcan::Controller::First)$(.max(margin_of(fdcan::Controller::$second_can)))?
             }
 
             fn feed_watchdog(&mut self) {

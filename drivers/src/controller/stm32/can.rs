@@ -21,33 +21,75 @@ pub fn assign_filters(filters: &mut dyn Iterator<Item = IdFilter>, mut set: impl
     }
 }
 
-/// Defines `Irqs` and the handlers of an FDCAN controller.
+/// Expands to the block if the controllers differ. Otherwise the block would bury the cause under
+/// twenty other errors.
 #[doc(hidden)]
 #[macro_export]
-macro_rules! __stm32_can_interrupts {
-    (G0, $can:ident) => { $crate::__stm32_can_interrupts!($can: TIM16_FDCAN_IT0, TIM17_FDCAN_IT1); };
-    ($family:ident, FDCAN1) => { $crate::__stm32_can_interrupts!(FDCAN1: FDCAN1_IT0, FDCAN1_IT1); };
-    ($family:ident, FDCAN2) => { $crate::__stm32_can_interrupts!(FDCAN2: FDCAN2_IT0, FDCAN2_IT1); };
-    ($family:ident, FDCAN3) => { $crate::__stm32_can_interrupts!(FDCAN3: FDCAN3_IT0, FDCAN3_IT1); };
-    ($can:ident: $first:ident, $second:ident) => {
-        ::embassy_stm32::bind_interrupts!(struct Irqs {
-            $first => ::embassy_stm32::can::IT0InterruptHandler<::embassy_stm32::peripherals::$can>;
-            $second => ::embassy_stm32::can::IT1InterruptHandler<::embassy_stm32::peripherals::$can>;
-        });
+macro_rules! __stm32_if_different {
+    (FDCAN1 FDCAN1 => $block:tt) => {
+        $crate::__stm32_if_different!()
+    };
+    (FDCAN2 FDCAN2 => $block:tt) => {
+        $crate::__stm32_if_different!()
+    };
+    (FDCAN3 FDCAN3 => $block:tt) => {
+        $crate::__stm32_if_different!()
+    };
+    ($($can:ident)+ => $block:tt) => {
+        $block
+    };
+    () => {
+        ::core::compile_error!("`can` and `second_can` must name different FDCAN controllers")
     };
 }
 
-/// Defines the module `fdcan`, and `start_fdcan`, which returns its port.
+/// Defines `Irqs` and the handlers of the FDCAN controllers.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __stm32_can_interrupts {
+    // The controllers of a G0 share two vectors. A handler may run without a cause.
+    (G0: $($can:ident)+) => {
+        ::embassy_stm32::bind_interrupts!(struct Irqs {
+            TIM16_FDCAN_IT0 => $(::embassy_stm32::can::IT0InterruptHandler<::embassy_stm32::peripherals::$can>),+;
+            TIM17_FDCAN_IT1 => $(::embassy_stm32::can::IT1InterruptHandler<::embassy_stm32::peripherals::$can>),+;
+        });
+    };
+    ($family:ident: $($can:ident)+) => { $crate::__stm32_can_interrupts!([] $($can)+); };
+    ([$($known:tt)*] FDCAN1 $($can:ident)?) => {
+        $crate::__stm32_can_interrupts!([$($known)* FDCAN1 FDCAN1_IT0 FDCAN1_IT1] $($can)?);
+    };
+    ([$($known:tt)*] FDCAN2 $($can:ident)?) => {
+        $crate::__stm32_can_interrupts!([$($known)* FDCAN2 FDCAN2_IT0 FDCAN2_IT1] $($can)?);
+    };
+    ([$($known:tt)*] FDCAN3 $($can:ident)?) => {
+        $crate::__stm32_can_interrupts!([$($known)* FDCAN3 FDCAN3_IT0 FDCAN3_IT1] $($can)?);
+    };
+    ([$($can:ident $first:ident $second:ident)+]) => {
+        ::embassy_stm32::bind_interrupts!(struct Irqs {$(
+            $first => ::embassy_stm32::can::IT0InterruptHandler<::embassy_stm32::peripherals::$can>;
+            $second => ::embassy_stm32::can::IT1InterruptHandler<::embassy_stm32::peripherals::$can>;
+        )+});
+    };
+}
+
+/// Defines `BUSES`, the module `fdcan`, and `start_fdcan`, which returns a port of that module.
+///
+/// The controllers of a chip share their clock and their reset. The driver counts the users of
+/// both, so only the first `CanConfigurator` resets them, and it gives each controller its own part
+/// of the message RAM.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __stm32_can {
-    ($family:ident, $can:ident) => {
-        $crate::__stm32_can_interrupts!($family, $can);
-        $crate::__fdcan_port!(fdcan, withdraws from $can);
+    ($family:ident, $can:ident $(, $second:ident)?) => {
+        $crate::__stm32_can_interrupts!($family: $can $($second)?);
+        $crate::__fdcan_port!(fdcan, withdraws from $can $(or $second)?);
+
+        const BUSES: usize = [stringify!($can) $(, stringify!($second))?].len();
 
         #[inline(never)] // The queues pass through the stack only during this call.
         fn start_fdcan(
             can: ::embassy_stm32::can::CanConfigurator<'static>,
+            controller: fdcan::Controller,
             bus: $crate::transport::can::CanConfig,
             filters: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
         ) -> ::core::result::Result<fdcan::Port<true>, &'static str> {
@@ -72,9 +114,14 @@ macro_rules! __stm32_can {
                     can.properties().set_standard_filter(slot.into(), Filter { filter, action });
                 }
             });
-            let queues = ::cortex_m::singleton!(: fdcan::Queues = fdcan::queues());
+            let queues = match controller {
+                fdcan::Controller::First => ::cortex_m::singleton!(: fdcan::Queues = fdcan::queues()),
+                $(fdcan::Controller::$second => ::cortex_m::singleton!(: fdcan::Queues = fdcan::queues()),)?
+            };
             let queues = queues.ok_or($crate::controller::stm32::STARTED_TWICE)?;
-            Ok(fdcan::Port::start(can, queues, bus, bus.data_bit_rate()).with_classic_frames())
+            let mut port = fdcan::Port::start(can, queues, bus, bus.data_bit_rate()).with_classic_frames();
+            port.controller = controller;
+            Ok(port)
         }
     };
 }

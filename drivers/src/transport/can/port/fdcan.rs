@@ -38,54 +38,73 @@
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __fdcan_port {
-    ($module:ident, withdraws from $controller:ident) => {
-        $crate::__fdcan_port!($module);
+    // With two controllers, both ports have one type and share their code.
+    ($module:ident, withdraws from $first:ident $(or $second:ident)?) => {
+        $crate::__fdcan_port!(@module $module $(, $second)?);
 
         const _: () = {
             use ::embassy_stm32::can::IT0InterruptHandler;
-            use ::embassy_stm32::interrupt::typelevel::Handler;
-            use ::embassy_stm32::{pac, peripherals};
+            use ::embassy_stm32::interrupt::typelevel::Handler as _;
+            use ::embassy_stm32::pac::{self, can::Fdcan};
+            use ::embassy_stm32::peripherals;
+            use $module::Controller;
+
+            fn registers(controller: Controller) -> Fdcan {
+                match controller {
+                    Controller::First => pac::$first,
+                    $(Controller::$second => pac::$second,)?
+                }
+            }
 
             /// Moves the frames in the driver's queue to the controller, as far as that has space.
             /// Only the driver's interrupt can do that, and it moves one each time.
-            fn drain_queue() {
+            fn drain_queue(controller: Controller) {
                 for _ in 0..$module::QUEUED {
                     // SAFETY: the handler takes the driver's lock, and may run without a cause.
-                    unsafe { <IT0InterruptHandler<peripherals::$controller> as Handler<_>>::on_interrupt() };
+                    unsafe {
+                        match controller {
+                            Controller::First => IT0InterruptHandler::<peripherals::$first>::on_interrupt(),
+                            $(Controller::$second => IT0InterruptHandler::<peripherals::$second>::on_interrupt(),)?
+                        }
+                    }
                 }
             }
 
             /// A FIFO cannot cancel frames, but access to the configuration empties it.
-            fn empty_fifo() {
-                pac::$controller.cccr().modify(|control| control.set_cce(true));
-                pac::$controller.cccr().modify(|control| control.set_cce(false));
+            fn empty_fifo(controller: Controller) {
+                registers(controller).cccr().modify(|control| control.set_cce(true));
+                registers(controller).cccr().modify(|control| control.set_cce(false));
             }
 
-            fn set_stopped(is_stopped: bool) {
-                pac::$controller.cccr().modify(|control| control.set_init(is_stopped));
+            fn set_stopped(controller: Controller, is_stopped: bool) {
+                registers(controller).cccr().modify(|control| control.set_init(is_stopped));
                 // The controller follows within a frame, unless it has no clock.
-                _ = (0..1_000_000).any(|_| pac::$controller.cccr().read().init() == is_stopped);
+                _ = (0..1_000_000).any(|_| registers(controller).cccr().read().init() == is_stopped);
             }
 
             impl<const CLASSIC: bool> $crate::transport::can::Withdraw for $module::Port<CLASSIC> {
                 fn is_sending(&mut self) -> bool {
-                    drain_queue();
-                    pac::$controller.txbrp().read().0 != 0
+                    drain_queue(self.controller);
+                    registers(self.controller).txbrp().read().0 != 0
                 }
 
                 fn withdraw(&mut self) {
-                    set_stopped(true);
-                    empty_fifo();
-                    drain_queue();
+                    let controller = self.controller;
+                    set_stopped(controller, true);
+                    empty_fifo(controller);
+                    drain_queue(controller);
                     // After bus-off, the driver's interrupt starts the controller.
-                    set_stopped(true);
-                    empty_fifo();
-                    set_stopped(false);
+                    set_stopped(controller, true);
+                    empty_fifo(controller);
+                    set_stopped(controller, false);
                 }
             }
         };
     };
     ($module:ident) => {
+        $crate::__fdcan_port!(@module $module);
+    };
+    (@module $module:ident $(, $second:ident)?) => {
         mod $module {
             use ::core::task::{Context, Poll, ready};
 
@@ -110,12 +129,21 @@ macro_rules! __fdcan_port {
                 (TxFdBuf::new(), RxFdBuf::new())
             }
 
+            /// The controllers on which a port can run. With only one, this type has no size.
+            #[derive(Clone, Copy)]
+            pub(super) enum Controller {
+                First,
+                $($second,)?
+            }
+
             /// The port on an FDCAN controller.
             pub struct Port<const HAS_CLASSIC_FRAMES: bool = false> {
                 can: BufferedCanFd<'static, QUEUED, 16>,
                 bus: CanConfig,
                 /// The bit rate for the data that it sends, unless that is the nominal one.
                 fast_rate: Option<u32>,
+                /// The controller from which it withdraws frames.
+                pub(super) controller: Controller,
             }
 
             impl Port {
@@ -156,12 +184,13 @@ macro_rules! __fdcan_port {
                         can.properties().set_standard_filter(StandardFilterSlot::_0, Filter { filter, action });
                     }
                     let fast_rate = (bus.is_fd() && data_bit_rate <= UNCOMPENSATED).then_some(data_bit_rate);
-                    Self { can: can.into_normal_mode().buffered_fd(tx, rx), bus, fast_rate }
+                    let can = can.into_normal_mode().buffered_fd(tx, rx);
+                    Self { can, bus, fast_rate, controller: Controller::First }
                 }
 
                 /// Sends the program's frames of up to 8 bytes as classic ones, also with CAN FD.
                 pub fn with_classic_frames(self) -> Port<true> {
-                    Port { can: self.can, bus: self.bus, fast_rate: self.fast_rate }
+                    Port { can: self.can, bus: self.bus, fast_rate: self.fast_rate, controller: self.controller }
                 }
             }
 
