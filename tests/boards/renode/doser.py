@@ -11,9 +11,11 @@ import re
 import subprocess
 import sys
 from collections.abc import Callable
+from dataclasses import replace
 from functools import cache
 from pathlib import Path
 
+import rtt
 from monitor import BOOLEANS, Monitor, address_of, start_renode
 from stm32 import (
     ERASE_BUTTON,
@@ -302,6 +304,17 @@ def all_boards_start_again_after_the_log_has_wrapped(doser: Doser) -> None:
     doser.active()
 
 
+def check_refusal(g0b1: Path) -> None:
+    """The panic handler prints nothing, so the board itself must log why it does not start."""
+    small_chip = replace(STM32G0B1, corrections=("sysbus WriteWord 0x1FFF75E0 128",))
+    with start_renode() as monitor:
+        [board] = connect_boards(monitor, [(small_chip, g0b1)])
+        board.ask(f'cpu AddHook {address_of(g0b1, "HardFault") & ~1} "self.IsHalted = True"')
+        monitor.run(0.02)
+        assert any(b"the log is outside the flash" in frame for frame in rtt.read_frames(board))
+        print("a board whose log is outside its flash logs that", flush=True)
+
+
 def run_alike(g0b1: Path) -> None:
     with start_renode() as monitor:
         doser = Doser(monitor, [(STM32G0B1, g0b1)] * 3, G0B1_FAILOVER)
@@ -340,6 +353,7 @@ def main() -> None:
     if len(sys.argv) != 3:
         sys.exit(__doc__)
     g0b1, h743 = (Path(name).resolve() for name in sys.argv[1:])
+    check_refusal(g0b1)
     run_alike(g0b1)
     run_mixed(g0b1, h743)
 
