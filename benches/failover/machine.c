@@ -5,10 +5,10 @@
 
 #ifdef RUST_BOARDS
 #include "../../tests/c/rust_board/rust_board.h"
-enum { COMMAND_BYTES = RUST_COMMAND_BYTES };
+enum { COMMAND_BYTES = 2 };
 
-static bool is_rust(const board_t *board) { return board != NULL; }
-static void choose_language(quoring_rig_t *rig) { allow_rust_boards(rig, is_rust); }
+static bool always(uint8_t id) { return (void)id, true; }
+static void choose_language(quoring_rig_t *rig) { allow_rust_boards(rig, always, COMMAND_BYTES); }
 #else
 #define either_drives quoring_controller_drives
 #define either_drive_pin quoring_controller_drive_pin
@@ -16,12 +16,6 @@ static void choose_language(quoring_rig_t *rig) { allow_rust_boards(rig, is_rust
 enum { COMMAND_BYTES = 8 };
 
 static void choose_language(quoring_rig_t *rig) { (void)rig; }
-
-static bool either_hand_over(quoring_rig_t *rig, uint8_t id)
-{
-    quoring_t *node = quoring_rig_node(rig, id);
-    return quoring_forget(node, quoring_transfer(node, QUORING_NO_NODE)) == QUORING_OK;
-}
 #endif
 
 enum { FIRST_ID = 0x680, HEALTH_ID = 0x330, SENSOR_PERIOD_US = 20 * MS, SENSOR_TIMEOUT_US = 200 * MS };
@@ -128,7 +122,11 @@ static void control(uint64_t now_us)
     next_command_us = rig->now + qrig_random(rig, 2 * SECOND / options.commands);
 }
 
-void request_handover(uint8_t id) { require(either_hand_over(machine.rig, id), "the handover is refused"); }
+void request_handover(uint8_t id)
+{
+    quoring_t *node = quoring_rig_node(machine.rig, id);
+    require(quoring_forget(node, quoring_transfer(node, QUORING_NO_NODE)) == QUORING_OK, "the handover is refused");
+}
 
 /* ---- The devices ----------------------------------------------------------------------------- */
 

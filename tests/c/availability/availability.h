@@ -50,6 +50,8 @@ typedef struct {
     uint8_t device_bus;
     uint32_t input_timeout_us;
     uint64_t commissioning_us; /* before the calm start */
+    uint8_t rust_boards;       /* one bit for each */
+    bool is_adapted;           /* the Rust controller cannot run what the seed has drawn */
 
     /* What happens in a run. */
     quoring_rig_t *rig;
@@ -107,6 +109,13 @@ typedef struct {
 
 extern downtime_t downtime;
 
+/* The controllers of a machine. The Rust controller always has the service, and only CAN links. So
+ * except with C_BOARDS, each machine has the service, a second bus replaces a gateway, and a dying
+ * board replaces a lagging gateway. */
+typedef enum { C_BOARDS, C_BOARDS_LIKE_RUST, RUST_BOARDS, MIXED_BOARDS } boards_t;
+
+extern boards_t boards;
+
 /* Draws the machine, its product and its faults. */
 void draw_product(uint64_t seed);
 
@@ -122,6 +131,8 @@ typedef enum {
 
 /* Draws the faults of a run from the first `kinds`, and adds to the machine what they need. */
 void draw_faults(uint64_t *stream, kind_t kinds);
+/* Call it after draw_faults(). Gives the machine a second bus in place of its gateway. */
+void replace_gateway(void);
 /* Returns the only fault of the run, or KINDS if it has several. */
 kind_t only_fault(void);
 bool has_fault(kind_t kind);

@@ -121,6 +121,15 @@ void draw_faults(uint64_t *stream, kind_t kinds)
     draw_last_cut(stream);
 }
 
+void replace_gateway(void)
+{
+    machine.links = TWO_BUSES;
+    for (fault_t *fault = faults; fault < last_cut; fault++) {
+        uint64_t stream = fault->stream;
+        if (fault->kind == LAGGING_GATEWAY) *fault = draw_fault(&stream, DIES);
+    }
+}
+
 kind_t only_fault(void) { return last_cut == faults + 1 ? faults[0].kind : KINDS; }
 
 bool has_fault(kind_t kind)

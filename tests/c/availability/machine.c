@@ -68,17 +68,13 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
 
 static void derive_timeouts(void *context, uint8_t id, quoring_config_t *config)
 {
-    (void)context, (void)id, (void)config;
-#ifdef RELEASED
-    qrig_exit("0.1.4 cannot derive its timeouts.");
-#else
+    (void)context, (void)id;
     const quoring_flash_timing_t timing = {256 / separate_bank.word_size * WORD_WRITE_US, separate_bank.erase_us, true};
     uint8_t load = PRODUCT_LOAD + (machine.has_busy_bus ? FOREIGN_LOAD : 0);
     int result = quoring_derive_timeouts(config, &timing, load, 0, &separate_bank.failover_us);
     if (result != QUORING_OK) qrig_exit(quoring_text(result));
     separate_bank.timeout_us = config->election_timeout_us;
     separate_bank.failover_with_witness_us = separate_bank.failover_us;
-#endif
 }
 
 static void started(void *context, uint8_t id, quoring_t *node)

@@ -6,7 +6,7 @@
 enum { COMMAND_US = 3 * SECOND, LOOK_US = SECOND / 4 };
 
 quoring_rig_t *rig;
-bool (*is_rust)(const board_t *board);
+bool (*is_rust)(uint8_t id);
 bool has_time;
 
 static struct {
@@ -87,7 +87,7 @@ void new_machine(uint64_t seed, uint8_t nodes)
     config.goes_on_after_halt = true;
     quoring_rig_free(rig);
     rig = quoring_rig_new_controllers(&config, control);
-    allow_rust_boards(rig, is_rust);
+    allow_rust_boards(rig, is_rust, sizeof product.number);
     observe_repairs();
     QUORING_RIG_VARIABLE(rig, product);
     truth = (truth_t){0};

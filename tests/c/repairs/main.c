@@ -2,11 +2,11 @@
 
 static const char USAGE[] = "usage: repairs c|rust|mixed FIRST_SEED COUNT, repairs c|rust|mixed SEED trace, or repairs directed [trace]";
 
-static bool never(const board_t *board) { return (void)board, false; }
-static bool always(const board_t *board) { return (void)board, true; }
+static bool never(uint8_t id) { return (void)id, false; }
+static bool always(uint8_t id) { return (void)id, true; }
 
 /* The chip decides, so that a board keeps its firmware on the shelf. */
-static bool by_chip(const board_t *board) { return board->chip_id & 1; }
+static bool by_chip(uint8_t id) { return rig->boards[id].chip_id & 1; }
 
 /* A third of the shelves begin with the boards of another machine. */
 static void run(uint64_t seed, FILE *trace)
@@ -32,7 +32,7 @@ static void show_boards(void)
         quoring_rig_node(rig, id);
         rig->controller->waits_for(text, sizeof text);
         printf("board %u in %s: lineage %u, term %lu, last entry %lu, voters %lx. %s\n", id,
-               runs_rust(&rig->boards[id]) ? "Rust" : "C", truth.places[id].flash.lineage,
+               runs_rust(id) ? "Rust" : "C", truth.places[id].flash.lineage,
                (unsigned long)status->term, (unsigned long)status->last, (unsigned long)status->voters, text);
     }
 }

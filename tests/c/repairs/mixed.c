@@ -15,7 +15,7 @@ static language_t languages[BOARDS];
 static uint64_t output_at[BOARDS], health_at[BOARDS];
 
 static language_t other_than(language_t language) { return language == IN_C ? IN_RUST : IN_C; }
-static bool is_chosen(const board_t *board) { return languages[board->id] == IN_RUST; }
+static bool is_chosen(uint8_t id) { return languages[id] == IN_RUST; }
 static bool has_failed(void) { return rig->failure[0]; }
 
 static void require(bool holds, const char *failure)

@@ -6,6 +6,7 @@
 #define REPAIRS_H
 
 #include "../rust_board/rust_board.h"
+#include "rig.h"
 
 #define EACH_PLACE(id) for (uint8_t id = 0; id < rig->config.nodes; id++)
 
@@ -57,7 +58,7 @@ extern counts_t counts;
 
 /* machine.c */
 /* Chooses the controller of each board that starts. */
-extern bool (*is_rust)(const board_t *board);
+extern bool (*is_rust)(uint8_t id);
 /* Whether the entries have time stamps. All boards must agree on that. */
 extern bool has_time;
 void new_machine(uint64_t seed, uint8_t nodes);

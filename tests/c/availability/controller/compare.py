@@ -1,30 +1,30 @@
 #!/usr/bin/env python3
-"""Runs the availability test on two builds of the controller, and compares them seed by seed.
+"""Compares today's controllers with the C controller of 0.1.5, seed by seed.
 
-usage: compare.py RELEASED TESTED FIRST COUNT
+usage: compare.py RELEASED TESTED FIRST COUNT BOARDS...
+
+BOARDS is `c`, `rust` or `mixed`. Each gets its own table and verdict.
 
 Below 200 seeds, TESTED must break no rule. So few seeds cannot rank the builds, because a small
 change gives each seed another course. From 200 on, some runs meet a known limit. TESTED must then
 break no guarantee, fail no more seeds than RELEASED, and have no more downtime.
-
-RELEASED cannot run the seeds from 1000000 on, which have a separate flash bank. They are compared
-with the same machines and faults on the other chips, with TESTED. Their downtime is not ranked,
-because it counts in timeouts, and a frame takes more of a short one.
 """
 
+import os
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from functools import cache
 from typing import NamedTuple
 
 SEEDS_TO_RANK = 200
 WORST_SEEDS = 5
-SEPARATE_BANK_SEEDS = 1_000_000
-RELEASE = "0.1.4"
+RELEASE = "0.1.5"
 
 
 class Run(NamedTuple):
     fault: str
+    is_adapted: int
     failed: int
     broke_guarantee: int
     gaps: int
@@ -40,11 +40,24 @@ class Totals(NamedTuple):
     failed: int
 
 
-def runs_of(program: str, first: str, count: str) -> list[Run]:
-    printed = subprocess.run([program, first, count], check=True, stdout=subprocess.PIPE, text=True).stdout
+@cache
+def run_of(program: str, boards: str, seed: int) -> Run:
+    printed = subprocess.run([program, boards, str(seed), "1"], check=True, stdout=subprocess.PIPE, text=True).stdout
     # The sentence of a failure is on an indented line of its own.
-    lines = [line.split("\t") for line in printed.replace("\n  ", " ").splitlines()]
-    return [Run._make([fault, *map(int, figures), text]) for fault, *figures, text in lines]
+    fault, *figures, text = printed.replace("\n  ", " ").rstrip().split("\t")
+    return Run._make([fault, *map(int, figures), text])
+
+
+def runs_of(old_program: str, program: str, boards: str, seeds: range) -> tuple[list[Run], list[Run]]:
+    """Returns the released and the tested runs, on the same machines."""
+
+    def run_both(seed: int) -> tuple[Run, Run]:
+        tested = run_of(program, boards, seed)
+        return run_of(old_program, "c-like-rust" if tested.is_adapted else "c", seed), tested
+
+    with ThreadPoolExecutor(os.cpu_count()) as pool:
+        pairs = list(pool.map(run_both, seeds))
+    return [released for released, _ in pairs], [tested for _, tested in pairs]
 
 
 def totals(runs: list[Run]) -> Totals:
@@ -61,27 +74,27 @@ def print_row(name: str, released: list[Run], tested: list[Run]) -> None:
     print(f"| {name:15} | {len(tested):4} | {' | '.join(cells)} |")
 
 
-def print_table(baseline: str, released: list[Run], tested: list[Run]) -> None:
+def print_table(boards: str, released: list[Run], tested: list[Run]) -> None:
     headings = [f"{it:18}" for it in ("downtime, s", "avoidable, s", "gaps", "failed seeds")]
-    print(f"| {baseline.split()[0]} -> tested | runs | {' | '.join(headings)} |")
+    print(f"| {RELEASE} -> {boards:6} | runs | {' | '.join(headings)} |")
     print(f"|{'-' * 17}|-----:|" + f"{'-' * 19}:|" * len(headings))
     for fault in sorted({run.fault for run in tested}):
         print_row(fault, *([run for run in runs if run.fault == fault] for runs in (released, tested)))
     print_row("all", released, tested)
 
 
-def print_seeds(baseline: str, released: list[Run], tested: list[Run]) -> None:
-    for name, runs in (baseline, released), ("tested", tested):
+def print_seeds(boards: str, released: list[Run], tested: list[Run]) -> None:
+    for name, runs in (RELEASE, released), (boards, tested):
         for run in runs:
             if run.failed:
                 print(f"{name}: {run.text}")
     losses = sorted(((new.downtime_us - old.downtime_us, new.text) for old, new in zip(released, tested)), reverse=True)
     for lost_us, text in losses[:WORST_SEEDS]:
         if lost_us > 0:
-            print(f"{lost_us / 1e6:.2f} s more downtime than {baseline}: {text}")
+            print(f"{lost_us / 1e6:.2f} s more downtime than {RELEASE}: {text}")
 
 
-def complaint(baseline: str, released: list[Run], tested: list[Run]) -> str | None:
+def complaint(released: list[Run], tested: list[Run]) -> str | None:
     old, new = totals(released), totals(tested)
     if not tested:
         return "Nothing has run."
@@ -90,24 +103,25 @@ def complaint(baseline: str, released: list[Run], tested: list[Run]) -> str | No
     if any(run.broke_guarantee for run in tested):
         return "A run breaks one of the rules A, E, G and H."
     if new.failed > old.failed:
-        return f"More seeds fail than with {baseline}."
-    is_longer = baseline == RELEASE and new.downtime_s > old.downtime_s
-    return "The downtime is longer than with 0.1.4." if is_longer else None
+        return f"More seeds fail than with {RELEASE}."
+    return f"The downtime is longer than with {RELEASE}." if new.downtime_s > old.downtime_s else None
 
 
 def main() -> None:
-    if len(sys.argv) != 5:
+    if len(sys.argv) < 6:
         sys.exit(__doc__)
-    old_program, program, first, count = sys.argv[1:]
-    baseline, old_first = RELEASE, first
-    if int(first) >= SEPARATE_BANK_SEEDS:
-        baseline, old_program, old_first = "other chips", program, str(int(first) % SEPARATE_BANK_SEEDS)
-    with ThreadPoolExecutor() as pool:
-        released, tested = pool.map(runs_of, (old_program, program), (old_first, first), (count, count))
-    print_seeds(baseline, released, tested)
-    print_table(baseline, released, tested)
-    if sentence := complaint(baseline, released, tested):
-        sys.exit(f"{sentence} To see a run: SEEDS='NUMBER trace' tests/c/check controller_availability")
+    old_program, program, first, count, *languages = sys.argv[1:]
+    complaints = []
+    for boards in languages:
+        released, tested = runs_of(old_program, program, boards, range(int(first), int(first) + int(count)))
+        print_seeds(boards, released, tested)
+        print_table(boards, released, tested)
+        sys.stdout.flush()
+        if sentence := complaint(released, tested):
+            trace = f"BOARDS={boards} SEEDS='NUMBER trace' tests/c/check controller_availability"
+            complaints.append(f"{boards}: {sentence} To see a run: {trace}")
+    if complaints:
+        sys.exit("\n".join(complaints))
 
 
 if __name__ == "__main__":

@@ -1,11 +1,13 @@
-/* The availability test of the controller. `tests/c/check` links it once with today's controller
- * and library, and once with those of 0.1.4.
- * usage: PROGRAM FIRST COUNT, or PROGRAM SEED trace
+/* The availability test of the controller. `tests/c/check` links it once with today's C controller
+ * and library, and once with those of 0.1.5. The Rust controller is always today's.
+ * usage: PROGRAM BOARDS FIRST COUNT, or PROGRAM BOARDS SEED trace
+ *
+ * BOARDS is `c`, `rust`, `mixed`, or `c-like-rust` for C boards in the machines of the last two.
  *
  * For compare.py, it prints these fields for each seed, with tabs between them: the fault, whether
- * it breaks a rule, whether it breaks a guarantee, the number of output gaps, the downtime, the
- * time without an active node in which a board could have driven, and the run in words. The times
- * are microseconds for a timeout of 0.5 s. */
+ * the machine was adapted to Rust, whether it breaks a rule, whether it breaks a guarantee, the
+ * number of output gaps, the downtime, the time without an active node in which a board could have
+ * driven, and the run in words. The times are microseconds for a timeout of 0.5 s. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -15,18 +17,26 @@ static unsigned long long unscaled(uint64_t us) { return us * MS / (scaled(SECON
 
 static void print_figures(const quoring_rig_verdict_t *verdict)
 {
-    printf("%s\t%d\t%d\t%u\t%llu\t%llu\t", only_fault() == KINDS ? "two or three" : name_of(only_fault()), verdict->broken != 0,
-           (verdict->broken & GUARANTEES) != 0, downtime.gaps, unscaled(downtime.us), unscaled(verdict->needless_off_us));
+    printf("%s\t%d\t%d\t%d\t%u\t%llu\t%llu\t", only_fault() == KINDS ? "two or three" : name_of(only_fault()), machine.is_adapted,
+           verdict->broken != 0, (verdict->broken & GUARANTEES) != 0, downtime.gaps, unscaled(downtime.us),
+           unscaled(verdict->needless_off_us));
+}
+
+static bool choose_boards(const char *name)
+{
+    static const char *const NAMES[] = {"c", "c-like-rust", "rust", "mixed"};
+    while (boards < MIXED_BOARDS && strcmp(name, NAMES[boards]) != 0) boards++;
+    return strcmp(name, NAMES[boards]) == 0;
 }
 
 int main(int count, char **words)
 {
-    if (count != 3) {
-        fprintf(stderr, "usage: %s FIRST COUNT, or %s SEED trace\n", words[0], words[0]);
+    if (count != 4 || !choose_boards(words[1])) {
+        fprintf(stderr, "usage: %s c|c-like-rust|rust|mixed FIRST COUNT, or with SEED trace\n", words[0]);
         return 2;
     }
-    FILE *trace = strcmp(words[2], "trace") == 0 ? stdout : NULL;
-    uint64_t first = strtoull(words[1], NULL, 10), seeds = trace ? 1 : strtoull(words[2], NULL, 10);
+    FILE *trace = strcmp(words[3], "trace") == 0 ? stdout : NULL;
+    uint64_t first = strtoull(words[2], NULL, 10), seeds = trace ? 1 : strtoull(words[3], NULL, 10);
     for (uint64_t seed = first; seed - first < seeds; seed++) {
         draw_seed(seed, draw_product);
         quoring_rig_verdict_t verdict = run(seed, trace);

@@ -1,9 +1,9 @@
-/* A product on the controller, and its device. It uses only the API of 0.1.4, so that it also
+/* A product on the controller, and its device. It uses only the API of 0.1.5, so that it also
  * builds with that release. The product always wants its output on. */
 #include <string.h>
 
+#include "../../rust_board/rust_board.h"
 #include "../availability.h"
-#include "quoring_controller.h"
 #include "rig_parts.h"
 
 /* These times are scaled. The shortest timeout outlasts an erase and two status frames. */
@@ -30,6 +30,7 @@ static struct {
     bool is_output_off;
 } device;
 
+boards_t boards;
 downtime_t downtime;
 
 /* ---- The firmware ---------------------------------------------------------------------------- */
@@ -51,14 +52,14 @@ void boot_firmware(uint8_t id, quoring_config_t *config)
 
 static void control(uint64_t now_us)
 {
-    if (machine.trace) trace_events(product.id, quoring_controller_node());
-    if (quoring_controller_drives()) {
+    if (machine.trace && !runs_rust(product.id)) trace_events(product.id, quoring_controller_node());
+    if (either_drives()) {
         machine.last_active = product.id;
-        if (is_command_due()) quoring_controller_submit(&product.command, &now_us, sizeof now_us);
+        if (is_command_due()) either_submit(&product.command, &now_us, sizeof now_us);
     }
-    if (!passes_checks(product.id)) quoring_controller_unfit();
+    if (!passes_checks(product.id)) either_unfit();
     product.order.data[0] = 1;
-    if (machine.has_pin) quoring_controller_drive_pin(UINT64_MAX);
+    if (machine.has_pin) either_drive_pin(UINT64_MAX);
 }
 
 /* ---- The device ------------------------------------------------------------------------------ */
@@ -105,14 +106,31 @@ static void step_device(void *context, uint64_t now_us)
 
 /* ---- The machine ----------------------------------------------------------------------------- */
 
+/* A mixed machine has both languages. Its own stream of random numbers leaves the rest as it is. */
+static uint8_t draw_rust_boards(uint64_t seed)
+{
+    uint8_t all = (uint8_t)((1u << machine.boards) - 1);
+    uint64_t stream = ~(seed % SEPARATE_BANK_SEEDS);
+    return boards == MIXED_BOARDS ? (uint8_t)(1 + qrig_draw(&stream, all - 1u)) : boards == RUST_BOARDS ? all : 0;
+}
+
+static bool is_rust(uint8_t id) { return machine.rust_boards >> id & 1; }
+
 void draw_product(uint64_t seed)
 {
     uint64_t stream = draw_machine(seed);
     machine.has_pin = !machine.sends_frames || one_in(&stream, 2);
     machine.has_service = !one_in(&stream, 4);
+    machine.is_adapted = boards != C_BOARDS && !machine.has_service;
+    machine.has_service |= machine.is_adapted;
     machine.commissioning_us = machine.has_service ? COMMISSIONING_US : 0;
     machine.input_timeout_us = (uint32_t)scaled(SHORTEST_INPUT_TIMEOUT_US) << qrig_draw(&stream, 3);
     draw_faults(&stream, KINDS);
+    if (boards != C_BOARDS && machine.links == BUS_AND_GATEWAY) {
+        machine.is_adapted = true;
+        replace_gateway();
+    }
+    machine.rust_boards = draw_rust_boards(seed);
     machine.sets_fitness = false; /* the controller does */
     machine.has_own_inputs = has_fault(OWN_INPUT);
     machine.device_bus = machine.links == TWO_BUSES && one_in(&stream, 2);
@@ -125,6 +143,7 @@ quoring_rig_t *new_rig(quoring_rig_config_t *config)
 {
     quoring_rig_t *rig = quoring_rig_new_controllers(config, control);
     quoring_rig_device_t actuator = {.cycle_us = (uint32_t)scaled(DEVICE_CYCLE_US), .step = step_device, .hear = hear_in_actuator};
+    allow_rust_boards(rig, is_rust, sizeof(uint64_t));
     QUORING_RIG_VARIABLE(rig, product);
     quoring_rig_add_device_on(rig, machine.device_bus, &actuator);
     return rig;
@@ -141,6 +160,10 @@ const char *start_machine(void)
 
 void print_firmware(void)
 {
+    if (machine.rust_boards) printf(", Rust on");
+    for (uint8_t id = 0; id < machine.boards; id++) {
+        if (is_rust(id)) printf(" %u", id);
+    }
     if (machine.has_pin) printf(", pin");
     if (machine.has_service) printf(", service");
     if (machine.device_bus) printf(", device on bus 1");

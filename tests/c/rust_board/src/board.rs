@@ -26,10 +26,11 @@ pub struct SimulatedBoard {
 impl SimulatedBoard {
     pub fn new(config: &BoardConfig) -> Self {
         let BoardConfig { word_size: word, page_size: page, pages, .. } = *config;
+        let erased = (!config.overwrites).then_some(0xFF);
         Self {
             id: config.id,
             clock: OnBoard::new(SimulatedClock, &config.chip_id.to_ne_bytes(), config.random),
-            flash: SimulatedFlash(Geometry { word, page, pages, erased: Some(0xFF), ordered: true }),
+            flash: SimulatedFlash(Geometry { word, page, pages, erased, ordered: true }),
             flash_timing: FlashTiming {
                 write: Duration(config.write_us.into()),
                 erase: Duration(config.erase_us.into()),
@@ -65,16 +66,23 @@ impl Board for SimulatedBoard {
         _: CanConfig,
         filters: &mut dyn Iterator<Item = IdFilter>,
     ) -> Result<SimulatedPort, &'static str> {
-        filters.for_each(|filter| ffi::rust_board_accept(number_of(filter.first), filter.count));
-        Ok(SimulatedPort)
+        Ok(SimulatedPort::start(0, filters))
     }
 
     fn send_until(&mut self, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
-        match ffi::rust_board_send_until(&frame.into(), end.0) {
-            OK => Ok(()),
-            BUSY => Err(NotSent::Full),
-            _ => Err(NotSent::Expired),
-        }
+        send_until(0, frame, end)
+    }
+
+    fn start_second_can(
+        &mut self,
+        _: CanConfig,
+        filters: &mut dyn Iterator<Item = IdFilter>,
+    ) -> Result<SimulatedPort, &'static str> {
+        Ok(SimulatedPort::start(1, filters))
+    }
+
+    fn send_second_until(&mut self, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
+        send_until(1, frame, end)
     }
 
     fn drive_until(&mut self, end: Instant) {
@@ -99,6 +107,14 @@ impl Board for SimulatedBoard {
 
     fn reset(&mut self) {
         ffi::rust_board_reset();
+    }
+}
+
+fn send_until(bus: u8, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
+    match ffi::rust_board_send_until(bus, &frame.into(), end.0) {
+        OK => Ok(()),
+        BUSY => Err(NotSent::Full),
+        _ => Err(NotSent::Expired),
     }
 }
 
@@ -156,16 +172,25 @@ impl Medium for SimulatedFlash {
     }
 }
 
-pub struct SimulatedPort;
+pub struct SimulatedPort {
+    bus: u8,
+}
+
+impl SimulatedPort {
+    fn start(bus: u8, filters: &mut dyn Iterator<Item = IdFilter>) -> Self {
+        filters.for_each(|filter| ffi::rust_board_accept(bus, number_of(filter.first), filter.count));
+        Self { bus }
+    }
+}
 
 impl CanPort for SimulatedPort {
     fn poll_send(&mut self, _: &mut Context<'_>, frame: &CanFrame) -> Poll<()> {
-        if ffi::rust_board_send(&frame.into()) == OK { Poll::Ready(()) } else { Poll::Pending }
+        if ffi::rust_board_send(self.bus, &frame.into()) == OK { Poll::Ready(()) } else { Poll::Pending }
     }
 
     fn poll_receive(&mut self, _: &mut Context<'_>) -> Poll<CanFrame> {
         let mut frame = SimulatedFrame { id: 0, size: 0, data: [0; _] };
-        if ffi::rust_board_receive(&mut frame) != OK {
+        if ffi::rust_board_receive(self.bus, &mut frame) != OK {
             return Poll::Pending;
         }
         let id = frame.id.try_into().ok().and_then(StandardId::new).expect("the bus has standard identifiers");
@@ -173,7 +198,7 @@ impl CanPort for SimulatedPort {
     }
 
     fn state(&mut self) -> BusState {
-        match ffi::rust_board_bus_state() {
+        match ffi::rust_board_bus_state(self.bus) {
             0 => BusState::Active,
             1 => BusState::Passive,
             _ => BusState::Off,

@@ -11,10 +11,30 @@ pub const OK: i32 = 0;
 /// `QUORING_BUSY`
 pub const BUSY: i32 = 1;
 
-/// `RUST_STATE_BYTES` bytes. Serde supports arrays of up to 32 elements.
+/// `RUST_STATE_BYTES` bytes, of which the product uses the first `rust_board_state_size()`.
 pub type ProductState = [[u8; 32]; 2];
-/// `RUST_COMMAND_BYTES` bytes.
-pub type ProductCommand = [u8; 2];
+/// `RUST_COMMAND_BYTES` bytes, of which the product uses the first `rust_board_command_size()`.
+pub type ProductCommand = [u8; 8];
+
+/// `rust_bus_t`
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct BusConfig {
+    pub first_id: u32,
+    pub bit_rate: u32,
+    pub data_bit_rate: u32,
+    pub is_fd: bool,
+}
+
+/// `rust_frame_t`
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct FrameConfig {
+    pub id: u32,
+    pub time_us: u32,
+    pub size: u8,
+    pub bus: u8,
+}
 
 /// `rust_config_t`
 #[repr(C)]
@@ -26,25 +46,22 @@ pub struct BoardConfig {
     pub pages: u32,
     pub write_us: u32,
     pub erase_us: u32,
-    pub first_id: u32,
-    pub bit_rate: u32,
-    pub data_bit_rate: u32,
+    pub buses: [BusConfig; 2],
+    pub input: FrameConfig,
+    pub output: FrameConfig,
     pub health_id: u32,
-    pub input_id: u32,
-    pub input_timeout_us: u32,
-    pub output_id: u32,
-    pub output_period_us: u32,
+    pub fixed_machine_id: u32,
     pub election_timeout_us: u32,
     pub heartbeat_us: u32,
     pub lease_drift_ppm: u32,
     pub snapshot_after: u32,
     pub snapshot_pages: u16,
+    pub key: [u8; 16],
     pub id: u8,
     pub nodes: u8,
-    pub input_size: u8,
-    pub output_size: u8,
+    pub overwrites: bool,
     pub erases_in_background: bool,
-    pub is_fd: bool,
+    pub has_key: bool,
     pub has_time: bool,
 }
 
@@ -88,9 +105,10 @@ pub struct ProductCycle {
     pub is_slot_busy: bool,
     pub has_ended: bool,
     pub has_succeeded: bool,
+    pub is_unfit: bool,
     pub has_command: bool,
     pub command: ProductCommand,
-    pub output: u8,
+    pub output: [u8; 8],
     pub pin_until_us: u64,
 }
 
@@ -109,16 +127,18 @@ unsafe extern "C" {
     fn rust_board_read(offset: u32, bytes: *mut u8, size: usize) -> i32;
     fn rust_board_write(offset: u32, bytes: *const u8, size: usize) -> i32;
     pub safe fn rust_board_erase(offset: u32) -> i32;
-    pub safe fn rust_board_accept(first_id: u32, count: u8);
-    pub safe fn rust_board_send(frame: &SimulatedFrame) -> i32;
-    pub safe fn rust_board_receive(frame: &mut SimulatedFrame) -> i32;
-    pub safe fn rust_board_bus_state() -> i32;
-    pub safe fn rust_board_send_until(frame: &SimulatedFrame, end_us: u64) -> i32;
+    pub safe fn rust_board_accept(bus: u8, first_id: u32, count: u8);
+    pub safe fn rust_board_send(bus: u8, frame: &SimulatedFrame) -> i32;
+    pub safe fn rust_board_receive(bus: u8, frame: &mut SimulatedFrame) -> i32;
+    pub safe fn rust_board_bus_state(bus: u8) -> i32;
+    pub safe fn rust_board_send_until(bus: u8, frame: &SimulatedFrame, end_us: u64) -> i32;
     pub safe fn rust_board_now() -> u64;
     pub safe fn rust_board_drive_until(end_us: u64);
     pub safe fn rust_board_feed_watchdog();
     pub safe fn rust_board_buttons() -> u8;
     pub safe fn rust_board_reset();
+    pub safe fn rust_board_state_size() -> usize;
+    pub safe fn rust_board_command_size() -> usize;
     pub safe fn rust_board_apply(index: u64, command: &ProductCommand, state: &mut ProductState);
     pub safe fn rust_board_control(cycle: &mut ProductCycle);
 }
@@ -167,8 +187,23 @@ extern "C" fn rust_controller_step(board: &mut BootedBoard) -> BoardView {
 }
 
 #[unsafe(no_mangle)]
+extern "C" fn rust_controller_prefer_leader(board: &mut BootedBoard, id: u8) {
+    board.firmware.prefer_leader(id);
+}
+
+#[unsafe(no_mangle)]
 extern "C" fn rust_controller_hand_over(board: &mut BootedBoard) -> bool {
     board.firmware.hand_over()
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn rust_controller_is_handing_over(board: &mut BootedBoard) -> bool {
+    board.firmware.is_handing_over()
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn rust_controller_forget_handover(board: &mut BootedBoard) -> bool {
+    board.firmware.forget_handover()
 }
 
 /// `quoring_diagnosis_t` is a `Diagnosis`, as in the C library.
@@ -177,9 +212,22 @@ extern "C" fn rust_controller_diagnose(board: &mut BootedBoard, diagnosis: &mut 
     board.firmware.diagnose(diagnosis);
 }
 
-/// Writes the report as a C string.
+#[unsafe(no_mangle)]
+extern "C" fn rust_controller_take_event(board: &mut BootedBoard, text: &mut [u8; 256]) -> bool {
+    board.firmware.take_event().map(|event| write_c_string(&event, text)).is_some()
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn rust_controller_waits_for(board: &mut BootedBoard, text: &mut [u8; 256]) {
+    write_c_string(&board.firmware.waits_for(), text);
+}
+
 #[unsafe(no_mangle)]
 extern "C" fn rust_controller_report(board: &BootedBoard, text: &mut [u8; 256]) {
+    write_c_string(&board.firmware.report(), text);
+}
+
+fn write_c_string(string: &str, text: &mut [u8; 256]) {
     text.fill(0);
-    text[..255].iter_mut().zip(board.firmware.report().bytes()).for_each(|(to, from)| *to = from);
+    text[..255].iter_mut().zip(string.bytes()).for_each(|(to, from)| *to = from);
 }

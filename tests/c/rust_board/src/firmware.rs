@@ -1,71 +1,57 @@
 //! The firmware of a board: a controller whose state and cycles call the C product.
 
-use std::sync::OnceLock;
-
 use quoring::controller::{CanConfig, Controller, Cycle, Input, Memory, Output, Settings};
-use quoring::typed::TypedState;
-use quoring::{CommandContext, Diagnosis, Duration, Instant, NodeId, Role};
-use serde::{Deserialize, Serialize};
+use quoring::plain::Request;
+use quoring::{Diagnosis, Duration, Instant, NodeId, Role};
 
 use crate::board::SimulatedBoard;
-use crate::ffi::{self, BoardView, ProductCommand, ProductCycle, ProductState, SimulatedStatus};
+use crate::ffi::{self, BoardConfig, BoardView, BusConfig, FrameConfig, ProductCycle, ProductState, SimulatedStatus};
+use crate::state::{SharedCommand, SharedState};
 
 const PEERS: usize = 4;
 const FRAME: usize = 128;
-const PAGES: usize = 9;
+const PAGES: usize = 30;
+const BYTES: usize = size_of::<ProductState>();
 
 /// `QUORING_NO_NODE`
 const NO_NODE: u8 = 255;
 /// `QUORING_E_HALTED`
 const HALTED: i32 = -17;
 
-pub type BoardMemory = Memory<'static, SimulatedBoard, PEERS, FRAME, PAGES>;
-
-/// Postcard encodes arrays of bytes as they are, so snapshots and commands are the same as in C.
-#[derive(Default, Serialize, Deserialize)]
-struct SharedState(ProductState);
-
-impl TypedState for SharedState {
-    type Command = ProductCommand;
-    type Reply = ();
-
-    fn apply_with_context(&mut self, command: ProductCommand, context: CommandContext) {
-        ffi::rust_board_apply(context.index().0, &command, &mut self.0);
-    }
+/// What the firmware borrows until the next start.
+#[derive(Default)]
+pub struct BoardMemory {
+    controller: Memory<'static, SimulatedBoard, PEERS, FRAME, PAGES>,
+    input: Option<Input>,
+    output: Option<Output>,
 }
 
 pub struct BoardFirmware {
-    controller: Controller<'static, SharedState, SimulatedBoard, { size_of::<ProductState>() }, FRAME, PAGES>,
+    controller: Controller<'static, SharedState, SimulatedBoard, BYTES, FRAME, PAGES>,
+    product: Product,
+    handover: Option<Request>,
+}
+
+/// What the control function keeps between cycles.
+struct Product {
+    output: Option<Output>,
+    output_size: usize,
     is_slot_busy: bool,
 }
 
 impl BoardFirmware {
     pub fn new(memory: &'static mut BoardMemory) -> Self {
         let config = ffi::rust_board_config();
-        let bus = CanConfig::standard(config.first_id as u16, config.bit_rate);
-        let bus = if config.is_fd { bus.with_fd() } else { bus };
-        let bus = if config.data_bit_rate == 0 { bus } else { bus.with_data_bit_rate(config.data_bit_rate) };
-        let settings = Settings::new(config.nodes, bus, config.health_id)
-            .with_election_timeout(Duration(config.election_timeout_us.into()))
-            .with_inputs(inputs())
-            .with_outputs(outputs())
-            .with_drift_ppm(config.lease_drift_ppm)
-            .with_snapshot_pages(config.snapshot_pages)
-            .with_config(|node| {
-                let config = ffi::rust_board_config();
-                if config.heartbeat_us != 0 {
-                    node.heartbeat_interval = Duration(config.heartbeat_us.into());
-                }
-                node.snapshot_after = config.snapshot_after;
-                node.time_stamps = config.has_time;
-            });
-        let controller = Controller::new(settings, SimulatedBoard::new(&config), memory);
-        Self { controller: controller.expect("the settings are valid"), is_slot_busy: false }
+        (memory.input, memory.output) = (input_of(config.input), output_of(config.output));
+        let settings = settings_of(&config).with_inputs(memory.input.as_slice()).with_outputs(memory.output.as_slice());
+        let controller = Controller::new(settings, SimulatedBoard::new(&config), &mut memory.controller);
+        let product = Product { output: memory.output, output_size: config.output.size.into(), is_slot_busy: false };
+        Self { controller: controller.expect("the settings are valid"), product, handover: None }
     }
 
     /// Runs one cycle.
     pub fn step(&mut self) -> BoardView {
-        let next = self.controller.step(|cycle| control(cycle, &mut self.is_slot_busy));
+        let next = self.controller.step(|cycle| self.product.control(cycle));
         let mut view = BoardView { next_us: next.0, state: self.controller.state().0, ..BoardView::default() };
         let Some(node) = self.controller.node() else { return view };
         let status = node.status();
@@ -89,9 +75,31 @@ impl BoardFirmware {
         view
     }
 
+    pub fn prefer_leader(&mut self, id: u8) {
+        self.controller.node().expect("only a node has a preference").prefer_leader(NodeId::new(id));
+    }
+
     pub fn hand_over(&mut self) -> bool {
-        let Some(node) = self.controller.node() else { return false };
-        node.transfer(None).is_ok_and(|request| node.forget(request).is_ok())
+        self.handover = self.controller.node().and_then(|node| node.transfer(None).ok());
+        self.handover.is_some()
+    }
+
+    pub fn is_handing_over(&mut self) -> bool {
+        let node = self.controller.node();
+        self.handover = self.handover.filter(|&request| node.is_some_and(|node| node.result(request).is_pending()));
+        self.handover.is_some()
+    }
+
+    pub fn forget_handover(&mut self) -> bool {
+        self.controller.node().zip(self.handover.take()).is_some_and(|(node, request)| node.forget(request).is_ok())
+    }
+
+    pub fn take_event(&mut self) -> Option<String> {
+        self.controller.node()?.poll_event().map(|event| format!("{event:?}"))
+    }
+
+    pub fn waits_for(&mut self) -> String {
+        self.controller.node().and_then(|node| node.waits_for()).map(|wait| wait.to_string()).unwrap_or_default()
     }
 
     pub fn diagnose(&mut self, diagnosis: &mut Diagnosis) {
@@ -113,43 +121,61 @@ const fn number_of(role: Role) -> u8 {
     }
 }
 
-/// All boards of all runs have the same input, or none.
-fn inputs() -> &'static [Input] {
-    static INPUT: OnceLock<Option<Input>> = OnceLock::new();
-    let input = INPUT.get_or_init(|| {
-        let config = ffi::rust_board_config();
-        let timeout = Duration(config.input_timeout_us.into());
-        (config.input_size > 0).then(|| Input::required(config.input_id, config.input_size, timeout))
-    });
-    input.as_slice()
-}
-
-/// All boards of all runs have the same output.
-fn outputs() -> &'static [Output; 1] {
-    static OUTPUTS: OnceLock<[Output; 1]> = OnceLock::new();
-    OUTPUTS.get_or_init(|| {
-        let config = ffi::rust_board_config();
-        [Output::new(config.output_id, config.output_size, Duration(config.output_period_us.into()))]
-    })
-}
-
-fn control(cycle: &mut Cycle<'_, SharedState>, is_slot_busy: &mut bool) {
-    let result = cycle.result(&ProductCommand::default());
-    *is_slot_busy &= result.is_none();
-    let mut product = ProductCycle {
-        now_us: cycle.now().0,
-        state: cycle.state().0,
-        is_active: cycle.is_active(),
-        is_slot_busy: *is_slot_busy,
-        has_ended: result.is_some(),
-        has_succeeded: matches!(result, Some(Ok(()))),
-        ..ProductCycle::default()
-    };
-    ffi::rust_board_control(&mut product);
-    if product.has_command {
-        assert!(cycle.submit(product.command), "a slot is free once it has shown its result");
-        *is_slot_busy = true;
+impl Product {
+    fn control(&mut self, cycle: &mut Cycle<'_, SharedState>) {
+        let result = cycle.result(&SharedCommand::default());
+        self.is_slot_busy &= result.is_none();
+        let mut product = ProductCycle {
+            now_us: cycle.now().0,
+            state: cycle.state().0,
+            is_active: cycle.is_active(),
+            is_slot_busy: self.is_slot_busy,
+            has_ended: result.is_some(),
+            has_succeeded: matches!(result, Some(Ok(()))),
+            ..ProductCycle::default()
+        };
+        ffi::rust_board_control(&mut product);
+        if product.has_command {
+            assert!(cycle.submit(SharedCommand(product.command)), "a slot is free once it has shown its result");
+            self.is_slot_busy = true;
+        }
+        if product.is_unfit {
+            cycle.unfit();
+        }
+        if let Some(output) = self.output {
+            cycle.set(output, &product.output[..self.output_size]);
+        }
+        cycle.drive_pin_until(Instant(product.pin_until_us));
     }
-    cycle.set(outputs()[0], &[product.output; 8][..ffi::rust_board_config().output_size.into()]);
-    cycle.drive_pin_until(Instant(product.pin_until_us));
+}
+
+fn settings_of(config: &BoardConfig) -> Settings<SharedState, BYTES, FRAME> {
+    let [first, second] = config.buses.map(bus_of);
+    assert!(second.is_none() && !config.has_key && config.fixed_machine_id == 0, "only C has these");
+    Settings::new(config.nodes, first.expect("a board has a bus"), config.health_id)
+        .with_election_timeout(Duration(config.election_timeout_us.into()))
+        .with_drift_ppm(config.lease_drift_ppm)
+        .with_snapshot_pages(config.snapshot_pages)
+        .with_config(|node| {
+            let config = ffi::rust_board_config();
+            if config.heartbeat_us != 0 {
+                node.heartbeat_interval = Duration(config.heartbeat_us.into());
+            }
+            node.snapshot_after = config.snapshot_after;
+            node.time_stamps = config.has_time;
+        })
+}
+
+fn bus_of(BusConfig { first_id, bit_rate, data_bit_rate, is_fd }: BusConfig) -> Option<CanConfig> {
+    let bus = (bit_rate != 0).then(|| CanConfig::standard(first_id as u16, bit_rate))?;
+    let bus = if is_fd { bus.with_fd() } else { bus };
+    Some(if data_bit_rate == 0 { bus } else { bus.with_data_bit_rate(data_bit_rate) })
+}
+
+fn input_of(FrameConfig { id, time_us, size, bus: _ }: FrameConfig) -> Option<Input> {
+    (size != 0).then(|| Input::required(id, size, Duration(time_us.into())))
+}
+
+fn output_of(FrameConfig { id, time_us, size, bus: _ }: FrameConfig) -> Option<Output> {
+    (size != 0).then(|| Output::new(id, size, Duration(time_us.into())))
 }
