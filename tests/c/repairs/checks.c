@@ -58,12 +58,14 @@ void note_start(uint8_t id, quoring_t *node)
     quoring_status(node, &status);
     if (flash->is_rescuing && status.term > flash->term + TERMS_OF_A_RESCUE) {
         qrig_trace(rig, "board %u is rescued", id);
+        if (equipment.has_witness) quoring_rig_fail("a machine with a witness is rescued.");
         counts.rescues++;
         counts.lossy_rescues += !has_all(&flash->applied, &truth.acknowledged);
         begin_lineage(&flash->applied);
         flash->lineage = truth.lineage;
         truth.is_adding = true;
     }
+    if (flash->is_rescuing && status.last == 0) quoring_rig_fail("a rescue has erased the log.");
     flash->is_rescuing = false;
     if (status.last == 0) *flash = (flash_t){0};
     look_for_used_majority();
@@ -83,6 +85,9 @@ void note_cycle(uint8_t id, const commands_t *state)
         if (!flash->lineage) quoring_rig_fail("a cluster has begun without a commission.");
         qrig_trace(rig, "board %u has a log of lineage %u", id, flash->lineage);
     }
+    /* A witness has no log, but it belongs to the first leader that counts on it. */
+    flash_t *witness = &truth.places[WITNESS].flash;
+    if (equipment.has_witness && !witness->lineage && status->role == QUORING_LEADER) witness->lineage = flash->lineage;
     if (flash->lineage != truth.lineage && either_drives()) quoring_rig_fail("a second cluster drives.");
 }
 
@@ -109,7 +114,8 @@ static void require_button(const board_t *board, uint8_t button, uint64_t within
 static void require_no_other_log(const board_t *board, const char *failure)
 {
     EACH_PLACE(id) {
-        if (id != board->id && truth.places[id].flash.lineage && !truth.places[id].flash.is_used) quoring_rig_fail(failure);
+        const flash_t *flash = &truth.places[id].flash;
+        if (id != board->id && !is_witness(id) && flash->lineage && !flash->is_used) quoring_rig_fail(failure);
     }
 }
 
@@ -124,7 +130,7 @@ void note_erase(board_t *board, bool is_done)
     qrig_trace(rig, "board %u erases", board->id);
     require_button(board, QUORING_ERASE, REPAIR_US);
     EACH_PLACE(id) {
-        bool is_in_machine = id != board->id && is_sound(id) && is_sound(board->id);
+        bool is_in_machine = id != board->id && !is_witness(id) && is_sound(id) && is_sound(board->id);
         if (is_in_machine && runs_node(board)) quoring_rig_fail("a board is erased beside others.");
     }
     /* After a power cut, the next start shows whether the log is gone. */

@@ -8,6 +8,7 @@ enum { COMMAND_US = 3 * SECOND, LOOK_US = SECOND / 4 };
 quoring_rig_t *rig;
 bool (*is_rust)(uint8_t id);
 bool has_time;
+equipment_t equipment;
 
 static struct {
     commands_t state;
@@ -41,6 +42,11 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
     config->snapshot_after = 8;
     config->app = (quoring_app_t){.context = &product.state, .apply = apply, .state = &product.state, .state_size = sizeof product.state};
     if (has_time) quoring_add_time(config, &(quoring_time_t){.option.size = sizeof(quoring_time_t)});
+    if (equipment.has_key) config->key = (const uint8_t *)"key of a product";
+    if (equipment.has_witness) {
+        config->cluster = (uint32_t)rig->config.seed | 1; /* each machine has its own */
+        quoring_add_witness(config, &(quoring_witness_option_t){.option.size = sizeof(quoring_witness_option_t), .id = WITNESS});
+    }
     product.id = id;
     product.output = (quoring_output_t){.id = OUTPUT_ID, .size = 1, .period_us = OUTPUT_US, .data = {1}};
     quoring_add_output(&product.output);
@@ -84,6 +90,7 @@ void new_machine(uint64_t seed, uint8_t nodes)
     quoring_rig_config_t config = {.size = sizeof config, .seed = seed, .nodes = nodes, .boot = boot, .started = started};
     config.can = (quoring_can_t){.first_id = 0x680, .bit_rate = 500000, .keeps_order = true};
     if (seed % 10) config.can.flags = QUORING_CAN_FD; /* a run then takes less time */
+    if (equipment.has_second_bus) config.second_can = config.can;
     config.goes_on_after_halt = true;
     quoring_rig_free(rig);
     rig = quoring_rig_new_controllers(&config, control);
@@ -107,7 +114,7 @@ bool is_whole(void)
     if (active == QUORING_NO_NODE || qrig_unhealthy_board(rig)) return false;
     const quoring_status_t *status = &rig->boards[active].status;
     EACH_PLACE(id) {
-        if (!has_all(&truth.places[id].flash.applied, &truth.acknowledged)) return false;
+        if (!is_witness(id) && !has_all(&truth.places[id].flash.applied, &truth.acknowledged)) return false;
     }
     return status->tolerates_failure && status->voters == (1u << rig->config.nodes) - 1;
 }

@@ -2,6 +2,9 @@
 
 static const char USAGE[] = "usage: repairs c|rust|mixed FIRST_SEED COUNT, repairs c|rust|mixed SEED trace, or repairs directed [trace]";
 
+/* From this seed on, a machine has a key, a second bus or a witness, in all seven combinations. */
+enum { EQUIPPED_SEEDS = 1000000 };
+
 static bool never(uint8_t id) { return (void)id, false; }
 static bool always(uint8_t id) { return (void)id, true; }
 
@@ -11,7 +14,9 @@ static bool by_chip(uint8_t id) { return rig->boards[id].chip_id & 1; }
 /* A third of the shelves begin with the boards of another machine. */
 static void run(uint64_t seed, FILE *trace)
 {
-    uint8_t nodes = seed % 8 == 0 ? 5 : 3;
+    unsigned extras = seed < EQUIPPED_SEEDS ? 0 : 1 + seed % 7;
+    equipment = (equipment_t){.has_key = extras & 1, .has_second_bus = extras & 2, .has_witness = extras & 4};
+    uint8_t nodes = seed % 8 == 0 && !equipment.has_witness ? 5 : 3;
     clear_shelf();
     if (seed % 3 == 0) {
         new_machine(~seed, nodes);
@@ -27,10 +32,10 @@ static void run(uint64_t seed, FILE *trace)
 static void show_boards(void)
 {
     EACH_PLACE(id) {
-        char text[256];
+        char text[256] = "It is the witness.";
         const quoring_status_t *status = &rig->boards[id].status;
         quoring_rig_node(rig, id);
-        rig->controller->waits_for(text, sizeof text);
+        if (!is_witness(id)) rig->controller->waits_for(text, sizeof text);
         printf("board %u in %s: lineage %u, term %lu, last entry %lu, voters %lx. %s\n", id,
                runs_rust(id) ? "Rust" : "C", truth.places[id].flash.lineage,
                (unsigned long)status->term, (unsigned long)status->last, (unsigned long)status->voters, text);
@@ -59,6 +64,9 @@ static bool search(uint64_t first, uint64_t seeds, FILE *trace)
     printf("%lu spares had copied a part of a log before its rescue, and needed ERASE\n", counts.stuck_spares);
     printf("%lu spares were not blank to the survivor, and needed ERASE before the rescue\n", counts.unheard_spares);
     printf("%lu machines had lost a board while the spares were added, and needed another rescue\n", counts.stuck_changes);
+    if (first + seeds > EQUIPPED_SEEDS) {
+        printf("%lu machines with a witness had lost their leader's log or a majority, and needed a new commission\n", counts.lost_machines);
+    }
     return failed == 0;
 }
 

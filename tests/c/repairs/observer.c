@@ -1,14 +1,11 @@
 /* Detects commissions, erases and rescues from outside of the controller, in the same way for both
- * languages: from a board's flash accesses, its reset and its node's diagnosis. */
+ * languages: from a board's flash accesses, its reset and its node's status. */
 #include "repairs.h"
-
-#include "quoring_diagnosis.h"
 
 /* What a board has done since its start. */
 static struct {
     uint8_t last_buttons; /* that were down */
     bool has_changed_id;  /* in this cycle */
-    bool is_founding;
     bool is_flash_jammed;
 } seen[MAX_BOARDS];
 
@@ -19,7 +16,7 @@ static quoring_flash_t chip;
 
 static void note_change(const board_t *board, uint32_t offset)
 {
-    bool is_id_page = offset >= qrig_chip_size(&board->chip_form) - board->chip_form.page_size;
+    bool is_id_page = !equipment.has_witness && offset >= qrig_chip_size(&board->chip_form) - board->chip_form.page_size;
     if (is_id_page && !board->chip.has_failed) seen[board->id].has_changed_id = true;
 }
 
@@ -57,32 +54,35 @@ static void configured(void *context, uint8_t id, quoring_config_t *config)
 /* ---- Repairs --------------------------------------------------------------------------------- */
 
 /* A reset follows each repair. The flash shows which one it was, because only an erase changes the
- * id, and does so last. If the power has failed before that, the last button tells. */
+ * id, and does so last. If the power has failed before that, the last button tells. So it does
+ * with a witness, where no page has the id. */
 static void note_reset(board_t *board)
 {
-    bool has_changed_id = seen[board->id].has_changed_id, is_cut = board->chip.has_failed;
-    if (has_changed_id || (is_cut && seen[board->id].last_buttons == QUORING_ERASE)) note_erase(board, has_changed_id);
+    bool is_cut = board->chip.has_failed, wants_erase = seen[board->id].last_buttons == QUORING_ERASE;
+    bool is_erased = equipment.has_witness ? wants_erase && !is_cut : seen[board->id].has_changed_id;
+    if (is_erased || (is_cut && wants_erase)) note_erase(board, is_erased);
     else note_rescue(board, !is_cut);
 }
 
-/* Returns whether board 0 is commissioned, but has not stored that. It then still recovers, but
- * waits neither for a response nor for the commission. */
-static bool is_founding(board_t *board)
+/* Returns whether a node counts as a voter without any entry, as only those of a new cluster do. */
+static bool is_founder(const board_t *board) { return board->node && runs_node(board) && !board->status.is_recovering && !board->status.last; }
+
+/* The other nodes follow the one that is commissioned, once it has stored that. */
+static bool is_first_founder(const board_t *board)
 {
-    quoring_diagnosis_t diagnosis = {0};
-    if (board->id != 0 || !board->node || !qrig_status(board).is_recovering) return false;
-    quoring_diagnose(board->node, &diagnosis);
-    return diagnosis.present.cause == QUORING_CAUSE_NEW_CLUSTER;
+    EACH_BOARD(other, rig) {
+        if (is_founder(other) != (other == board)) return false;
+    }
+    return true;
 }
 
 static void run_cycle(board_t *board)
 {
-    bool was_founding = seen[board->id].is_founding;
+    bool was_recovering = board->status.is_recovering;
     if (board->buttons) seen[board->id].last_buttons = board->buttons;
     seen[board->id].has_changed_id = false;
     controller.run_cycle(board);
-    seen[board->id].is_founding = is_founding(board);
-    if (seen[board->id].is_founding && !was_founding) note_commission(board);
+    if (was_recovering && is_first_founder(board)) note_commission(board);
 }
 
 void observe_repairs(void)

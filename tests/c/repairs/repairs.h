@@ -10,6 +10,7 @@
 
 #define EACH_PLACE(id) for (uint8_t id = 0; id < rig->config.nodes; id++)
 
+enum { WITNESS = 2 };
 enum { MOST_COMMANDS = 8 * RUST_STATE_BYTES };
 enum { OUTPUT_ID = 0x202, OUTPUT_US = SECOND, HEALTH_ID = 0x330 };
 
@@ -49,7 +50,7 @@ typedef struct {
 /* Of all runs. */
 typedef struct {
     unsigned long commands, commissions, rescues, lossy_rescues, erases, cut_rescues, cut_erases, stuck_spares, stuck_changes;
-    unsigned long unheard_spares;
+    unsigned long unheard_spares, lost_machines;
 } counts_t;
 
 extern quoring_rig_t *rig;
@@ -61,6 +62,12 @@ extern counts_t counts;
 extern bool (*is_rust)(uint8_t id);
 /* Whether the entries have time stamps. All boards must agree on that. */
 extern bool has_time;
+/* What the next machines have besides their boards and one bus. */
+typedef struct {
+    bool has_key, has_second_bus, has_witness;
+} equipment_t;
+extern equipment_t equipment;
+static inline bool is_witness(uint8_t id) { return equipment.has_witness && id == WITNESS; }
 void new_machine(uint64_t seed, uint8_t nodes);
 void pass_time(uint64_t us, uint32_t faults);
 /* Returns whether all boards vote, one drives, and all have the acknowledged commands. */

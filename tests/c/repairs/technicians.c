@@ -112,7 +112,7 @@ static void put_in_used(uint8_t id, uint8_t from)
 {
     quoring_rig_spare_t *spare = shelf[from].spare;
     flash_t flash = shelf[from].flash;
-    if (!spare) return;
+    if (!spare || is_witness(id) != is_witness(from)) return;
     qrig_trace(rig, "used board %u of lineage %u replaces board %u", from, flash.lineage, id);
     shelf[from].spare = NULL;
     remove_board(id);
@@ -120,9 +120,14 @@ static void put_in_used(uint8_t id, uint8_t from)
     quoring_rig_put_in(rig, id, spare);
 }
 
+/* A witness has no buttons, so it is replaced. */
 static void erase_alone(uint8_t id)
 {
     quoring_rig_plug(rig, id, false);
+    if (is_witness(id)) {
+        put_in_blank(id);
+        return;
+    }
     power(id, true);
     wait_us(SECOND);
     hold(id, QUORING_ERASE);
@@ -197,6 +202,21 @@ static void act(uint8_t id)
     }
 }
 
+static void repair_buses(void)
+{
+    for (uint8_t bus = 0; bus < rig->links; bus++) quoring_rig_link(rig, bus, QUORING_NO_NODE, QUORING_LINK_WORKS);
+}
+
+/* Either bus alone must be enough for all rules of the service. */
+static void cut_one_bus(void)
+{
+    uint8_t bus = (uint8_t)below(MAX_LINKS), victim = is_one_in(2) ? any_place() : QUORING_NO_NODE;
+    repair_buses();
+    if (is_one_in(3)) return;
+    qrig_trace(rig, "bus %u is cut at board %u", bus, victim);
+    quoring_rig_link(rig, bus, victim, QUORING_LINK_CUT);
+}
+
 void work_carelessly(uint64_t seed)
 {
     chance = ~seed;
@@ -209,6 +229,7 @@ void work_carelessly(uint64_t seed)
     if (has_faults_in_first_start) wait_us(below(10 * SECOND));
     else await_whole();
     for (uint32_t actions = 1 + below(ACTIONS); actions > 0; actions--) {
+        if (equipment.has_second_bus) cut_one_bus();
         act(any_place());
         wait_us(below(is_one_in(2) ? SECOND : 6 * SECOND));
     }
@@ -218,7 +239,7 @@ void work_carelessly(uint64_t seed)
 
 static bool has_own_log(uint8_t id)
 {
-    return runs_node(&rig->boards[id]) && truth.lineage && truth.places[id].flash.lineage == truth.lineage &&
+    return rig->boards[id].node && runs_node(&rig->boards[id]) && truth.lineage && truth.places[id].flash.lineage == truth.lineage &&
            !rig->boards[id].status.is_recovering;
 }
 
@@ -236,6 +257,7 @@ static uint8_t find_survivor(void)
 static bool is_used(uint8_t id, uint8_t survivor)
 {
     const board_t *board = &rig->boards[id];
+    if (is_witness(id) && truth.places[id].flash.is_used) return true;
     if (!board->config.cluster || has_own_log(id)) return false;
     if (!runs_node(board) || board->config.cluster != rig->boards[survivor].config.cluster) return true;
     return truth.places[id].flash.lineage && truth.places[id].flash.lineage != truth.lineage;
@@ -303,12 +325,30 @@ static void erase_stuck_spares(void)
     connect_all();
 }
 
-static void save_machine(uint8_t survivor)
+static void erase_used_boards(uint8_t survivor)
 {
     EACH_PLACE(id) {
         if (is_used(id, survivor)) erase_alone(id);
     }
     connect_all();
+}
+
+/* The buttons cannot rescue it. With one log left, it stops if the witness is blank, or has voted
+ * for the other node: a known limit. */
+static void save_machine_with_witness(uint8_t survivor)
+{
+    erase_used_boards(survivor);
+    if (await_whole() || qrig_leader(rig)) return;
+    bool has_both_logs = true;
+    for (uint8_t id = 0; id < WITNESS; id++) has_both_logs &= has_own_log(id) && !truth.places[id].flash.is_used;
+    if (has_both_logs) return;
+    counts.lost_machines++;
+    begin_anew();
+}
+
+static void save_machine(uint8_t survivor)
+{
+    erase_used_boards(survivor);
     if (!await_whole() && !has_majority(survivor)) rescue(survivor);
     if (!await_whole()) erase_stuck_spares();
     if (!await_whole()) erase_unheard_spares(survivor);
@@ -322,6 +362,7 @@ void repair_by_the_book(void)
 {
     qrig_trace(rig, "the careful technician comes");
     wait_us(MS);
+    if (equipment.has_second_bus) repair_buses();
     connect_all();
     EACH_PLACE(id) {
         quoring_rig_cut_in_flash(rig, id, 0);
@@ -330,6 +371,7 @@ void repair_by_the_book(void)
     wait_us(4 * SECOND);
     uint8_t survivor = find_survivor();
     if (survivor == QUORING_NO_NODE) begin_anew();
+    else if (equipment.has_witness) save_machine_with_witness(survivor);
     else save_machine(survivor);
     if (!await_whole()) qrig_fail(rig, "the careful technician does not get the machine to work.");
 }
