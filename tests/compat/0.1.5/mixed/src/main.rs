@@ -1,7 +1,9 @@
-//! Released nodes beside those of the working tree, with a typed state, in virtual time. The
-//! versions exchange only messages and FRAM images.
+//! Released nodes and Rust controllers beside those of the working tree, with a typed state, in
+//! virtual time. The versions exchange only messages and the images of their FRAM or flash.
 
 include!("cluster.rs");
+
+mod machine;
 
 fn main() {
     println!("a rolling update");
@@ -16,4 +18,14 @@ fn main() {
 
     println!("a rollback of a cluster that the working tree has started");
     Cluster::new(NEW, Generations::Free).install_on_all(OLD);
+
+    println!("a rolling update of Rust controllers, and a released spare");
+    let mut machine = machine::Machine::commission(machine::OLD);
+    machine.install_on_all(machine::NEW);
+    machine.lead_with_spare(machine::OLD, machine::NEW);
+
+    println!("a rollback of Rust controllers that the working tree has commissioned, and an updated spare");
+    let mut machine = machine::Machine::commission(machine::NEW);
+    machine.install_on_all(machine::OLD);
+    machine.lead_with_spare(machine::NEW, machine::OLD);
 }
