@@ -12,6 +12,7 @@
 //! | on an STM32 | a [`Controller`], with a board from `stm32_board!` |
 //! | on another chip | a [`Controller`], with your own [`Board`] |
 
+mod binding;
 mod board;
 mod commands;
 mod cycle;
@@ -25,7 +26,6 @@ mod report;
 mod run;
 mod service;
 mod settings;
-mod steps;
 #[doc(hidden)]
 pub mod stm32;
 

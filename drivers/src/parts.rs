@@ -1,6 +1,7 @@
 //! What the C library, the simulator and the macros need beyond the public API. This module may
 //! change in any version.
 
+pub use quoring_core::Late;
 pub use quoring_ring::Memory;
 
 pub use crate::engine::controller;

@@ -17,7 +17,6 @@ mod node;
 
 mod applier;
 mod clock;
-mod controller;
 mod diagnosis;
 mod front_end;
 mod log_writer;
@@ -44,7 +43,6 @@ pub use self::node::PlainNode;
 pub use self::requests::Request;
 #[cfg(feature = "typed")]
 pub use self::state_machine::RestoreOutcome;
-#[cfg(feature = "typed")]
 pub(crate) use self::state_machine::copy;
 pub use self::state_machine::{PIECE, PlainEntry, SnapshotContext, StateMachine, StateRefused};
 #[cfg(feature = "witness")]

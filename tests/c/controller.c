@@ -231,6 +231,8 @@ static void set_trap(void (*action)(void))
 
 static void interrupt_with_frame(void) { hear(INPUT_ID, 8, 2, 0); }
 
+static void take_input(void) { qctl_next_input(NULL, &(quoring_binding_input_t){.timeout_us = 0}); }
+
 static bool is_filled_with(const uint8_t *data, uint8_t value) { return data[0] == value && memcmp(data, data + 1, 7) == 0; }
 
 /* The test calls the part of the cycle that copies, so that nothing else springs the trap. */
@@ -250,9 +252,9 @@ static void a_frame_in_the_middle_of_a_copy_tears_nothing(void)
     hear(INPUT_ID, 8, 1, 0);
     /* The loop compares `taken` first, which lies on that page, too. */
     set_trap(interrupt_with_frame);
-    qctl_take_inputs();
+    take_input();
     CHECK(!trap.action && input->count == 0 && is_filled_with(input->data, 0));
-    qctl_take_inputs();
+    take_input();
     CHECK(input->count == 2 && is_filled_with(input->data, 2));
 
     /* On two cores, the loop can also come while the listener copies. */
@@ -261,10 +263,10 @@ static void a_frame_in_the_middle_of_a_copy_tears_nothing(void)
     test.input = (quoring_input_t){.id = INPUT_ID, .size = 8};
     quoring_add_input(&test.input);
     *frame = (quoring_can_frame_t){INPUT_ID, 8, {3, 3, 3, 3, 3, 3, 3, 3}};
-    set_trap(qctl_take_inputs);
+    set_trap(take_input);
     quoring_controller_hear(frame, 0);
     CHECK(!trap.action && test.input.count == 0 && is_filled_with(test.input.data, 0));
-    qctl_take_inputs();
+    take_input();
     CHECK(test.input.count == 1 && is_filled_with(test.input.data, 3));
     sigaction(SIGSEGV, &before, NULL);
     munmap(pages, 2 * trap.size);
@@ -434,8 +436,9 @@ static void a_margin_keeps_no_output_off(margin_user_t user, uint32_t margin_us,
     quoring_add_input(&test.input);
     if (user.drive_until) parts.drive_until = user.drive_until;
     if (user.send_until) parts.send_until[0] = user.send_until, quoring_add_output(&test.output);
-    start();
-    qctl.is_margin_declared = false; /* as if this file did not define the function */
+    EXPECT(open_board(), QUORING_OK);
+    qctl.binding.declared_margin_us = NULL; /* as if this file did not define the function */
+    cycles(5 * SECOND);
     uint64_t begin_us = world.now, frame_us = 0;
     while (world.now < begin_us + 8 * SECOND) {
         if (world.now >= frame_us) hear(INPUT_ID, 1, 1, 0), frame_us = world.now + input_timeout_us / 3;

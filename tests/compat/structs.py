@@ -16,7 +16,7 @@ from pathlib import Path
 
 FOLDERS = ["include", "testing", "ports/controller", "ports/fram", "ports/guard"]
 # Only the controller's sources call their functions. Public headers use some of their types.
-PRIVATE_HEADERS = ["quoring_cycle.h", "quoring_service.h"]
+PRIVATE_HEADERS = ["quoring_binding.h", "quoring_cycle.h", "quoring_service.h"]
 # The name, the compiler and the header folders of each target.
 TARGETS = [
     ("this machine", ["cc"], [*FOLDERS, "ports/linux"]),

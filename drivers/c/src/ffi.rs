@@ -4,6 +4,7 @@
 //! Null is checked, but sizes and lifetimes cannot be. Structures are copied at any alignment,
 //! because some allocators align to 4 bytes only.
 
+pub mod binding;
 mod callbacks;
 pub mod config;
 mod crc;
@@ -15,7 +16,7 @@ use core::mem::MaybeUninit;
 use core::{ptr, slice};
 
 use quoring::Diagnosis;
-use quoring::parts::controller::{CommandSlot, ControlCycle, FrameGate, InputHistory, MachineService};
+use quoring::parts::controller::InputHistory;
 
 pub use self::callbacks::Action;
 pub use self::crc::CrcFunction;
@@ -33,6 +34,10 @@ pub struct Out<T>(*mut T);
 /// A pointer to a value that the caller keeps from one call to the next, valid during the call.
 #[repr(transparent)]
 pub struct Kept<T>(*mut T);
+
+/// A valid [`Kept`] pointer, whose value the caller's functions also change. Borrow it only between
+/// their calls.
+pub struct Shared<T>(*mut T);
 
 /// A pointer to space for a part of a configuration, valid for as long as that is used.
 #[repr(transparent)]
@@ -117,19 +122,28 @@ impl Kept<Diagnosis> {
     }
 }
 
-/// A state that consists of integers, so that any bits are valid.
-pub trait Integers {}
+/// A state in the caller's memory. It is valid as zeros, and with what the header lets the caller
+/// write.
+pub trait CallerState {}
 
-impl Integers for CommandSlot<i32> {}
-impl Integers for ControlCycle {}
-impl Integers for FrameGate {}
-impl Integers for InputHistory {}
-impl Integers for MachineService {}
+impl CallerState for InputHistory {}
+impl CallerState for u64 {}
 
-impl<T: Integers> Kept<T> {
+impl<T: CallerState> Kept<T> {
     pub fn get(&mut self) -> Result<&mut T, Code> {
-        // SAFETY: the caller has such a state there, and any bits are valid for it.
+        // SAFETY: the caller has such a state there.
         check(self.0).map(|()| unsafe { &mut *self.0 })
+    }
+
+    pub fn share(self) -> Result<Shared<T>, Code> {
+        check(self.0).map(|()| Shared(self.0))
+    }
+}
+
+impl<T> Shared<T> {
+    pub const fn get(&mut self) -> &mut T {
+        // SAFETY: the pointer is from `share`, and no borrow spans a callback that uses the value.
+        unsafe { &mut *self.0 }
     }
 }
 

@@ -8,9 +8,8 @@ use super::commands::Submissions;
 use super::inputs::InputSlot;
 use super::outputs::OutputSlot;
 use super::{DATA, Input, Output, Reason};
-use crate::engine::controller::{CycleSettings, FrameAddress};
+use crate::engine::controller::{CycleSettings, Frame, FrameAddress};
 use crate::plain::Request;
-use crate::transport::can::CanFrame;
 use crate::typed::{Error, Replica, TypedState};
 
 /// Submits a command to the node, with its expiry time.
@@ -35,7 +34,7 @@ pub struct Cycle<'c, S: TypedState> {
     pub(super) settings: &'c CycleSettings,
     pub(super) default_expiry: Duration,
     pub(super) submit: Submit<'c, S::Command>,
-    pub(super) send: &'c mut dyn FnMut(&CanFrame, Instant) -> bool,
+    pub(super) send: &'c mut dyn FnMut(&Frame<'_>, Instant) -> bool,
     pub(super) pin_end: Instant,
     /// Why the product has failed in this cycle. Reading an input can set it.
     pub(super) failure: core::cell::Cell<Option<Reason>>,
@@ -94,7 +93,10 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         match self.outputs.iter().zip(&mut *self.output_slots).find(|(listed, _)| **listed == output) {
             None => self.fail(Reason::Unlisted(output.address.id)),
             Some(_) if data.len() != output.size.into() => self.fail(Reason::OutputSize(output.address.id)),
-            Some((_, slot)) => _ = crate::plain::copy(data, slot.data.insert([0; DATA])),
+            Some((_, slot)) => {
+                crate::plain::copy(data, &mut slot.data);
+                slot.is_set = true;
+            }
         }
     }
 
@@ -106,7 +108,7 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// Keeps the output pin on, so that its load is off at `end`: a hardware timer switches the pin
     /// off [the release time](super::Settings::with_release) earlier.
     pub const fn drive_pin_until(&mut self, end: Instant) {
-        self.pin_end = end.saturating_sub(self.settings.release);
+        self.pin_end = end;
     }
 
     /// Reports that one of your own checks has failed. The board is unhealthy until a cycle passes
@@ -155,11 +157,12 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     pub fn send(&mut self, id: u32, data: &[u8], within: Duration) -> bool {
         let address = FrameAddress::of(id);
         let is_free = !self.settings.reserved.contains(address) && self.outputs.iter().all(|it| it.address != address);
-        let Some(can_id) = address.can_id().filter(|_| is_free && data.len() <= DATA) else {
+        if !is_free || data.len() > DATA || address.can_id().is_none() {
             self.fail(Reason::InvalidFrame(id));
             return false;
-        };
-        (self.send)(&CanFrame::new(can_id, data), self.now + within + self.settings.port_margin)
+        }
+        let end = self.now + within + self.settings.declared_margin.unwrap_or_default();
+        (self.send)(&Frame { address, is_fd: false, data }, end)
     }
 
     /// Returns the id of this board, from 0.

@@ -10,7 +10,6 @@ use quoring_ports::{Clock, Geometry, Medium};
 
 use super::Board;
 use super::hardware::Hardware;
-use crate::engine::controller::{id_page, load_machine_id};
 
 /// Longer than any erase. The watchdog is fed during the wait, so it would not catch a stuck erase.
 const LONGEST_WAIT: Duration = Duration::from_millis(30_000);
@@ -24,33 +23,7 @@ pub struct FlashFailed;
 /// The medium of the node's log.
 pub(super) struct LogFlash<'a, B: Board>(pub(super) &'a RefCell<Hardware<'a, B>>);
 
-/// A multiple of each word and read size. Some drivers need aligned buffers.
-#[repr(align(8))]
-struct Words<const BYTES: usize>([u8; BYTES]);
-
 impl<B: Board> LogFlash<'_, B> {
-    /// Returns the id of the board's machine; 0 if the board is blank.
-    pub(super) fn load_machine_id(&mut self) -> Result<u32, FlashFailed> {
-        let Geometry { pages, page, .. } = self.geometry();
-        let mut read = |offset: u32, bytes: &mut [u8]| {
-            let Words(words) = &mut Words([0; 64]);
-            let whole = words.get_mut(..bytes.len().max(self.read_size() as usize)).unwrap_or_default();
-            self.read(offset, whole).is_ok() && crate::plain::copy(whole, bytes) == bytes.len()
-        };
-        load_machine_id(pages, page, &mut read).map_err(|_| FlashFailed)
-    }
-
-    /// Writes the machine id, and reads it back.
-    pub(super) fn store_machine_id(&mut self, id: u32) -> Result<(), FlashFailed> {
-        let Geometry { pages, page, .. } = self.geometry();
-        let Words(words) = &mut Words([0; 32]);
-        crate::plain::copy(&id_page(id), words);
-        finish(|| self.poll_erase(pages * page))?;
-        self.write(pages * page, words)?;
-        finish(|| self.poll_sync())?;
-        if self.load_machine_id()? == id { Ok(()) } else { Err(FlashFailed) }
-    }
-
     /// Waits for an erase that a stopped node has started.
     pub(super) fn finish_erase(&mut self) {
         let erasing = self.0.borrow().erasing;

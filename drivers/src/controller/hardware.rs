@@ -8,7 +8,7 @@ use quoring_core::Instant;
 
 use super::inputs::{InputKind, InputSlot};
 use super::{Board, DATA};
-use crate::engine::controller::{BOARDS, BoardFacts, FrameAddress, MachineService, ServiceActions, ServiceFrame};
+use crate::engine::controller::{FrameAddress, ServiceInbox};
 use crate::transport::can::{BusState, CanConfig, CanFrame, CanPort, raw_id};
 
 /// How many frames of the cluster, and how many of command inputs, can wait.
@@ -39,10 +39,7 @@ pub(super) struct FrameSorter<'a, P> {
     pub(super) tool_frames: &'a mut Deque<ToolFrame, QUEUE>,
     /// A frame for which `tool_frames` had no space.
     pub(super) overflow: Option<FrameAddress>,
-    service: MachineService,
-    /// Each board's announcement since the service's last step, and whether a reason has arrived.
-    announced: [Option<u32>; BOARDS],
-    has_reason: bool,
+    pub(super) inbox: &'a ServiceInbox,
     /// The start of the last cycle. The port was empty then.
     pub(super) emptied_at: Instant,
 }
@@ -61,21 +58,10 @@ impl<'a, P: CanPort> FrameSorter<'a, P> {
         (bus, health_id): (CanConfig, u32),
         inputs: &'a mut [InputSlot],
         (cluster_frames, tool_frames): (&'a mut Deque<CanFrame, QUEUE>, &'a mut Deque<ToolFrame, QUEUE>),
+        inbox: &'a ServiceInbox,
         now: Instant,
     ) -> Self {
-        Self {
-            port,
-            bus,
-            health_id,
-            cluster_frames,
-            inputs,
-            tool_frames,
-            overflow: None,
-            service: MachineService::default(),
-            announced: [None; BOARDS],
-            has_reason: false,
-            emptied_at: now,
-        }
+        Self { port, bus, health_id, cluster_frames, inputs, tool_frames, overflow: None, inbox, emptied_at: now }
     }
 
     /// Empties the port, as far as there is space. Returns whether a frame has arrived.
@@ -95,20 +81,6 @@ impl<'a, P: CanPort> FrameSorter<'a, P> {
         count > 0
     }
 
-    /// Runs the service. Its frames are timestamped now: with a timestamp from before a long erase,
-    /// the other boards would seem silent, which permits ERASE.
-    pub(super) fn step_service(&mut self, facts: &BoardFacts) -> ServiceActions {
-        for (board, announced) in self.announced.iter_mut().enumerate() {
-            if let Some(machine) = announced.take() {
-                self.service.hear(facts.now, board, machine);
-            }
-        }
-        if core::mem::take(&mut self.has_reason) {
-            self.service.hear_reason(facts.now);
-        }
-        self.service.step(facts)
-    }
-
     fn hear(&mut self, frame: &CanFrame) {
         let (id, is_extended) = raw_id(frame.id());
         let address = FrameAddress { id, is_extended, bus: 0 };
@@ -119,15 +91,8 @@ impl<'a, P: CanPort> FrameSorter<'a, P> {
                 self.overflow = queued.err().map(|_| address).or(self.overflow);
             }
         }
-        if is_extended != FrameAddress::of(self.health_id).is_extended {
-            return;
-        }
-        if let Some((board, machine)) = ServiceFrame::decode_announcement(self.health_id, id, frame.data()) {
-            if let Some(announced) = self.announced.get_mut(usize::from(board.get())) {
-                *announced = Some(machine);
-            }
-        } else if ServiceFrame::is_reason(self.health_id, id) {
-            self.has_reason = true;
+        if is_extended == FrameAddress::of(self.health_id).is_extended {
+            self.inbox.hear(self.health_id, id, frame.data());
         }
     }
 }

@@ -3,7 +3,7 @@
 use quoring_core::Duration;
 
 use super::DATA;
-use crate::engine::controller::{ControlCycle, FrameAddress, InputFacts, InputHistory};
+use crate::engine::controller::{Checks, FrameAddress, InputFacts, InputHistory};
 
 /// A periodic CAN frame that the product reads, such as that of a sensor.
 ///
@@ -85,7 +85,7 @@ impl InputSlot {
         true
     }
 
-    pub(super) fn check(&mut self, rules: &mut ControlCycle) {
+    pub(super) fn check(&mut self, checks: &mut Checks) {
         let Input { address, size, kind, timeout } = self.input;
         let facts = InputFacts {
             frame: address,
@@ -96,6 +96,6 @@ impl InputSlot {
             // The size of a command input is only a minimum, so longer frames are not an error.
             last_size: self.last_size.filter(|last| kind != InputKind::Command || *last < size),
         };
-        self.age = rules.check_input(&facts, &mut self.history);
+        self.age = checks.check_input(&facts, &mut self.history);
     }
 }

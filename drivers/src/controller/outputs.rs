@@ -3,7 +3,7 @@
 use quoring_core::{Duration, Instant};
 
 use super::{Board, DATA};
-use crate::engine::controller::FrameAddress;
+use crate::engine::controller::{Frame, FrameAddress};
 use crate::transport::can::{CanFrame, NotSent};
 
 /// A periodic CAN frame for an actuator. Only the active board sends it, and a frame that would
@@ -34,29 +34,15 @@ impl Output {
 /// The state of an output.
 #[derive(Clone, Copy, Default)]
 pub(super) struct OutputSlot {
-    /// What the product has set in this cycle.
-    pub(super) data: Option<[u8; DATA]>,
-    pub(super) repeater: Repeater,
-}
-
-/// When a periodic frame is next due.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Repeater {
+    pub(super) data: [u8; DATA],
+    /// Whether the product has set the data in its last call.
+    pub(super) is_set: bool,
+    /// When the next frame is due.
     pub(super) due: Instant,
 }
 
-impl Repeater {
-    /// Sends the frame if it is due. It stays due while the CAN controller is full.
-    pub(super) fn send(
-        &mut self,
-        board: &mut impl Board,
-        frame: &CanFrame,
-        now: Instant,
-        end: Instant,
-        period: Duration,
-    ) {
-        if now >= self.due && board.send_until(frame, end) != Err(NotSent::Full) {
-            self.due = now + period;
-        }
-    }
+/// Passes a frame to the board. Returns `None` if it has no such bus or identifier.
+pub(super) fn send(board: &mut impl Board, frame: &Frame<'_>, end: Instant) -> Option<Result<(), NotSent>> {
+    let id = frame.address.can_id().filter(|_| frame.address.bus == 0)?;
+    Some(board.send_until(&CanFrame::new(id, frame.data), end))
 }

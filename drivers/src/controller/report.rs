@@ -6,7 +6,7 @@ use quoring_core::{Duration, Wait};
 
 use super::node::LogError;
 use super::{FlashFailed, SetupError};
-use crate::engine::controller::{CycleWarning, ErrorCode, ServiceReason, WarningKind};
+use crate::engine::controller::{CycleWarning, ErrorCode, WarningKind};
 use crate::store::paged::Error as LogFailure;
 use crate::{Halt, StartError, UpdateError};
 
@@ -74,22 +74,15 @@ pub enum Warning {
 }
 
 impl Reason {
-    /// Returns the content of the reason frame. `cause` explains a missing input.
-    pub(super) fn for_frame(self, cause: WarningKind) -> ServiceReason {
-        let ErrorCode(code) = match self {
-            Self::MissingInput(id) => return ServiceReason::Input { id, bus: 0, cause },
-            Self::OwnCheck | Self::Unlisted(_) | Self::OutputSize(_) | Self::InvalidFrame(_) => {
-                return ServiceReason::OwnCheck;
-            }
-            Self::NoMachineId => return ServiceReason::NoId,
-            Self::Flash => ErrorCode::FLASH,
+    /// Returns the number of an error that has stopped the node.
+    pub(super) fn code(self) -> ErrorCode {
+        match self {
             Self::Setup(SetupError::Bus(crate::transport::can::CanError::Share(_))) => ErrorCode::SHARE,
             Self::Setup(_) => ErrorCode::BUS,
             Self::Start(error) => error.into(),
             Self::Halted(halt) => halt.into(),
-            Self::Restarting => ErrorCode::HALTED,
-        };
-        ServiceReason::Error(code.unsigned_abs() as u8)
+            _ => ErrorCode::HALTED,
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use quoring_core::{ClusterId, Config, ConfigError, Duration, NodeId, NodeSet};
 
 use super::{CommandInput, DATA, FlashTiming, IdFilter, Input, Output};
 use crate::engine::controller::{
-    BOARDS, BoardTiming, CycleSettings, FrameAddress, HIGHEST_BUS_LOAD, ReservedIds, WarningKind,
+    BOARDS, BoardTiming, CycleSettings, FrameAddress, HIGHEST_BUS_LOAD, ReservedIds, WarningKind, is_valid_health_id,
 };
 use crate::transport::can::CanConfig;
 use crate::typed::TypedState;
@@ -190,7 +190,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
             election_timeout,
             heartbeat_interval,
             release: self.release,
-            port_margin,
+            declared_margin: Some(port_margin),
             reserved: self.reserved(),
         }
     }
@@ -221,8 +221,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     pub(super) fn check(&self, peers: usize, slots: usize) -> Result<(), SetupError> {
         let require = |condition: bool, error: SetupError| if condition { Ok(()) } else { Err(error) };
         require((1..=BOARDS.min(peers + 1)).contains(&self.boards.into()), SetupError::Boards)?;
-        let is_aligned = self.health_id != 0 && self.health_id.is_multiple_of(HEALTH_IDS);
-        require(is_aligned && FrameAddress::of(self.health_id).can_id().is_some(), SetupError::HealthId)?;
+        require(is_valid_health_id(FrameAddress::of(self.health_id)), SetupError::HealthId)?;
         let reserved = self.reserved();
         require(reserved.check_service().kind == WarningKind::NONE, SetupError::HealthId)?;
         require(self.bus.bit_rate() >= LOWEST_BIT_RATE, SetupError::BitRate)?;

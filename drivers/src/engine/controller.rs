@@ -1,47 +1,67 @@
-//! The controller's decision logic, without I/O. The Rust and C controllers are adapters around it.
+//! The hot-standby controller: its cycle, its service and its repairs, for both languages.
 //!
-//! | module | decides |
+//! It runs above a [polled node](crate::plain), and reaches the board and the product through a
+//! [`Binding`]. `quoring::controller` is the binding for Rust, and the module `controller` of the C
+//! library is the one for C. Start reading at [`step`].
+//!
+//! | module | contains |
 //! |---|---|
-//! | `cycle` | whether the board is healthy, and when its output goes off |
-//! | `timeouts` | the election timeout that suits the flash and the bus |
+//! | `cycle` | the order of a cycle |
+//! | `binding` | the interface to the board and the product |
+//! | `dialect` | the differences between Rust and C |
+//! | `checks`, `input` | whether the board is healthy, and when an input is missing |
+//! | `outputs` | when the pin goes off, and when a frame is repeated |
 //! | `margin` | how much a product or port subtracts from the end of the lease |
-//! | `input` | when an input is missing |
+//! | `commands` | which of a tool's frames become commands |
 //! | `identifiers`, `warning` | which product misconfigurations are reported |
-//! | `commands` | when a slot accepts a command, and which of a tool's frames become commands |
-//! | `service` | what the buttons do, when a new machine starts, and which machine a spare joins |
-//! | `buttons` | when a button counts as held |
-//! | `machine_id` | which machine a board belongs to, from its flash |
-//! | `frames` | the identifiers and bytes of the service's CAN frames |
+//! | `timeouts` | the election timeout that suits the flash and the bus |
+//! | `service` | the service's part of a cycle, and the repairs |
+//! | `service_rules`, `buttons` | what the buttons do, and which machine a spare joins |
+//! | `machine_id` | which machine a board belongs to, in its flash |
+//! | `frames`, `inbox` | the service's CAN frames, and those received since the last cycle |
 //! | `error_code`, `error_text` | the number of an error in such a frame, and its text |
 
+mod binding;
 mod buttons;
+mod checks;
 mod commands;
 mod cycle;
+mod dialect;
 mod error_code;
 mod error_text;
 mod frames;
 mod identifiers;
+mod inbox;
 mod input;
 mod machine_id;
 mod margin;
+mod outputs;
 mod service;
+mod service_rules;
 #[cfg(feature = "can")]
 mod timeouts;
 mod warning;
 
+pub use self::binding::{Binding, BoundNode, Frame, ServiceBinding};
 pub use self::buttons::{BEGIN, ERASE};
-pub use self::commands::{CommandSlot, FrameGate, QueuedFrame};
-pub use self::cycle::{BoardFitness, CYCLE, ControlCycle, CycleSettings, EVENT_WARNING, OutputFacts};
+pub use self::checks::{CYCLE, Checks, CycleSettings, EVENT_WARNING};
+pub use self::commands::{QueuedFrame, forward_commands};
+pub use self::cycle::{ControllerState, report_failure, step};
+pub use self::dialect::Dialect;
 pub use self::error_code::ErrorCode;
-pub use self::frames::{ServiceFrame, ServiceReason};
+pub use self::frames::{ServiceFrame, ServiceReason, is_valid_health_id};
 pub use self::identifiers::{FrameAddress, ReservedIds};
+pub use self::inbox::ServiceInbox;
 pub use self::input::{InputFacts, InputHistory};
-pub use self::machine_id::{UnreadableFlash, id_page, load_machine_id};
-pub use self::margin::LeaseUse;
-pub use self::service::{BoardFacts, ButtonAction, MachineService, NodeFacts, ServiceActions};
+pub use self::margin::{LeaseReads, PortMargin};
+pub use self::outputs::{OutputFacts, request_pin, send_for_product};
+pub use self::service::{Service, ServiceSettings};
 #[cfg(feature = "can")]
 pub use self::timeouts::{BoardTiming, HIGHEST_BUS_LOAD};
 pub use self::warning::{CycleWarning, WarningKind};
 
 /// The maximum number of boards in a machine.
 pub const BOARDS: usize = 8;
+
+/// The maximum number of CAN buses of a board.
+pub const BUSES: usize = 2;

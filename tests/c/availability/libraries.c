@@ -4,8 +4,7 @@
 #include <stdlib.h>
 
 #include "availability.h"
-#include "quoring_cycle.h"
-#include "quoring_service.h"
+#include "quoring_binding.h"
 #include "quoring_time.h"
 #include "quoring_updates.h"
 #include "quoring_witness.h"
@@ -162,44 +161,21 @@ PASS_BY_NODE(quoring_request_t, quoring_submit_within, (quoring_t *node, const v
 PASS_BY_NODE(quoring_request_t, quoring_set_members, (quoring_t *node, uint32_t voters, uint32_t learners), node, voters, learners)
 PASS_BY_NODE(int, quoring_peer, (quoring_t *node, uint8_t id, quoring_peer_t *peer), node, id, peer)
 PASS_BY_NODE(int, quoring_link_status, (quoring_t *node, uint8_t link, quoring_link_status_t *status), node, link, status)
-PASS(TESTED, int, quoring_service_step,
-     (quoring_service_t *service, quoring_t *node, const quoring_service_facts_t *facts, quoring_service_orders_t *orders),
-     service, node, facts, orders)
-PASS(TESTED, int, quoring_service_hear, (uint32_t health_id, const quoring_can_frame_t *frame, uint32_t *announced),
-     health_id, frame, announced)
-PASS(TESTED, int, quoring_service_load_id, (const quoring_config_t *config, uint32_t *id), config, id)
-PASS(TESTED, int, quoring_service_id_page, (uint32_t id, uint8_t *bytes), id, bytes)
-PASS(TESTED, int, quoring_cycle_configure,
-     (quoring_cycle_t *cycle, const quoring_config_t *config, uint32_t election_timeout_us, uint32_t release_us,
-      uint32_t port_margin_us, uint32_t health_id, uint8_t flags),
-     cycle, config, election_timeout_us, release_us, port_margin_us, health_id, flags)
-PASS(TESTED, int, quoring_cycle_begin, (quoring_cycle_t *cycle, uint64_t now_us), cycle, now_us)
-PASS(TESTED, int, quoring_cycle_output,
-     (quoring_cycle_t *cycle, quoring_t *node, const quoring_frame_facts_t *output),
-     cycle, node, output)
-PASS(TESTED, bool, quoring_cycle_input,
-     (quoring_cycle_t *cycle, const quoring_frame_facts_t *input, quoring_input_history_t *history, uint64_t *age_us),
-     cycle, input, history, age_us)
-PASS(TESTED, int, quoring_cycle_fitness,
-     (quoring_cycle_t *cycle, quoring_t *node, bool has_passed, quoring_reason_t *reason, quoring_warning_t *warning),
-     cycle, node, has_passed, reason, warning)
-PASS(TESTED, bool, quoring_cycle_end, (quoring_cycle_t *cycle, uint64_t poll_us, uint64_t control_us), cycle, poll_us, control_us)
-PASS(TESTED, uint64_t, quoring_cycle_pin_end,
-     (quoring_cycle_t *cycle, quoring_t *node, uint64_t wanted_us),
-     cycle, node, wanted_us)
-PASS(TESTED, bool, quoring_cycle_product_margin,
-     (quoring_cycle_t *cycle, quoring_t *node, const quoring_lease_use_t *use, uint64_t now_us),
-     cycle, node, use, now_us)
-PASS(TESTED, bool, quoring_cycle_port_margin, (quoring_cycle_t *cycle, uint64_t margin_us), cycle, margin_us)
-PASS(TESTED, int, quoring_cycle_submit,
-     (quoring_cycle_t *cycle, quoring_t *node, quoring_request_t *slot, const void *command, size_t size, uint32_t within_us),
-     cycle, node, slot, command, size, within_us)
-PASS(TESTED, int, quoring_cycle_read, (quoring_t *node, quoring_request_t *slot), node, slot)
-PASS(TESTED, int, quoring_cycle_result,
-     (quoring_t *node, quoring_request_t *slot, void *response, size_t *size),
-     node, slot, response, size)
-PASS(TESTED, int, quoring_cycle_update_gate, (quoring_t *node, quoring_frame_gate_t *gate), node, gate)
-PASS(TESTED, int, quoring_cycle_forward,
-     (quoring_cycle_t *cycle, quoring_t *node, quoring_frame_gate_t *gate, const quoring_frame_facts_t *frame, const void *command),
-     cycle, node, gate, frame, command)
-PASS(TESTED, int, quoring_cycle_drop, (quoring_cycle_t *cycle, const quoring_frame_facts_t *frame), cycle, frame)
+
+#define PASS_BINDING(...) PASS(TESTED, __VA_ARGS__)
+PASS_BINDING(int, quoring_binding_add_service,
+             (quoring_binding_t *binding, quoring_binding_service_t *service, quoring_binding_inbox_t *inbox, uint32_t health_id,
+              uint8_t flags),
+             binding, service, inbox, health_id, flags)
+PASS_BINDING(int, quoring_binding_add_queue, (quoring_binding_t *binding, const quoring_binding_queue_t *queue), binding, queue)
+PASS_BINDING(int, quoring_binding_open, (quoring_binding_t *binding, int error), binding, error)
+PASS_BINDING(uint64_t, quoring_binding_step, (quoring_binding_t *binding), binding)
+PASS_BINDING(int, quoring_binding_hear, (quoring_binding_inbox_t *inbox, uint32_t health_id, const quoring_can_frame_t *frame),
+             inbox, health_id, frame)
+PASS_BINDING(int, quoring_binding_unfit, (quoring_binding_t *binding), binding)
+PASS_BINDING(int, quoring_binding_drive_pin, (quoring_binding_t *binding, uint64_t until_us), binding, until_us)
+PASS_BINDING(int, quoring_binding_send,
+             (quoring_binding_t *binding, uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us),
+             binding, bus, frame, flags, end_us)
+PASS_BINDING(quoring_request_t, quoring_binding_submit,
+             (quoring_binding_t *binding, const void *command, size_t size, uint32_t within_us), binding, command, size, within_us)

@@ -6,12 +6,11 @@
  */
 #undef QUORING_NO_KEY /* it renames functions that this file defines */
 #include "quoring.h"
+#include "quoring_binding.h"
 #include "quoring_can.h"
-#include "quoring_cycle.h"
 #include "quoring_diagnosis.h"
 #include "quoring_links.h"
 #include "quoring_rs485.h"
-#include "quoring_service.h"
 #include "quoring_time.h"
 #include "quoring_updates.h"
 #include "quoring_witness.h"

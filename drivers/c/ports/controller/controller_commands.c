@@ -5,28 +5,29 @@
  * A slot is in the list from its submission until `control` has seen how it ended. */
 
 /* The product may have cleared `has_ended`, so only the list tells whether the slot is in it. */
-void qctl_await(quoring_command_t *command)
+static void await(quoring_command_t *command, quoring_request_t request)
 {
+    command->own.request = request;
     const quoring_command_t *listed = qctl.commands;
     while (listed && listed != command) listed = listed->own.next;
     if (!listed) {
         command->own.next = qctl.commands;
         qctl.commands = command;
     }
-    qctl.needs_cycle = command->own.request > 0 || qctl.needs_cycle;
+    qctl.has_request |= request > 0;
 }
 
 bool quoring_controller_submit(quoring_command_t *command, const void *bytes, size_t size)
 {
-    if (!qctl.node || quoring_cycle_submit(&qctl.rules, qctl.node, &command->own.request, bytes, size, command->within_us)) return false;
-    qctl_await(command);
+    if (!qctl.binding.node || command->own.request) return false;
+    await(command, quoring_binding_submit(&qctl.binding, bytes, size, command->within_us));
     return true;
 }
 
 bool quoring_controller_read(quoring_command_t *command)
 {
-    if (!qctl.node || quoring_cycle_read(qctl.node, &command->own.request)) return false;
-    qctl_await(command);
+    if (!qctl.binding.node || command->own.request) return false;
+    await(command, quoring_read(qctl.binding.node));
     return true;
 }
 
@@ -38,9 +39,12 @@ void qctl_collect_results(void)
             *place = command->own.next;
             continue;
         }
-        int result = quoring_cycle_result(qctl.node, &command->own.request, command->response, &command->response_size);
+        int result = quoring_result(qctl.binding.node, command->own.request, command->response, &command->response_size);
         command->has_ended = result != QUORING_BUSY;
-        if (command->has_ended) command->result = result;
+        if (command->has_ended) {
+            command->result = result;
+            command->own.request = 0;
+        }
         place = &command->own.next;
     }
 }
@@ -50,7 +54,7 @@ void qctl_collect_results(void)
 qctl_queue_t qctl_queue;
 
 /* The queue supports one writer, so only one interrupt. */
-static int open_queue(void)
+static int check_queue(void)
 {
     for (const quoring_command_input_t *input = qctl_queue.inputs; input; input = input->own.next) {
         if (input->size > QUORING_DATA_BYTES) return QUORING_E_TOO_LARGE;
@@ -77,49 +81,47 @@ static void queue_frame(uint8_t bus, const quoring_can_frame_t *frame, uint8_t f
     qctl_queue.heard++;
 }
 
-static quoring_frame_facts_t facts_of(const quoring_command_input_t *input)
-{
-    return (quoring_frame_facts_t){.id = input->id, .size = input->size, .flags = input->flags, .bus = input->bus};
-}
-
 /* To the library, these are inputs without a timeout, so it finds the same mistakes. */
-static void check_command_inputs(void)
+static void *next_input(void *previous, quoring_binding_input_t *facts)
 {
-    for (const quoring_command_input_t *input = qctl_queue.inputs; input; input = input->own.next) {
-        quoring_frame_facts_t facts = facts_of(input);
-        uint64_t age_us;
-        facts.last_size = input->own.last_size;
-        quoring_cycle_input(&qctl.rules, &facts, &(quoring_input_history_t){{0}}, &age_us);
-        if (qctl_queue.overflowed != input) continue;
-        qctl_queue.overflowed = NULL;
-        quoring_cycle_drop(&qctl.rules, &facts);
-    }
+    quoring_command_input_t *input = previous ? ((quoring_command_input_t *)previous)->own.next : qctl_queue.inputs;
+    if (!input) return NULL;
+    facts->frame = (quoring_binding_frame_t){input->id, input->size, input->flags, input->bus};
+    facts->last_size = input->own.last_size;
+    facts->has_overflowed = qctl_queue.overflowed == input;
+    if (facts->has_overflowed) qctl_queue.overflowed = NULL;
+    return input;
 }
 
-static void forward_frames(void)
+/* The interrupt reads no clock, so a new frame gets the time of the previous call. */
+static void stamp(uint64_t now_us)
 {
     for (uint32_t heard = qctl_queue.heard; qctl_queue.stamped != heard; qctl_queue.stamped++) {
         qctl_queue.frames[qctl_queue.stamped % QUORING_QUEUED_FRAMES].heard_us = qctl_queue.stamped_us;
     }
-    qctl_queue.stamped_us = (uint32_t)qctl.now_us;
-    quoring_cycle_update_gate(qctl.node, &qctl_queue.gate);
-    for (; qctl_queue.forwarded != qctl_queue.stamped; qctl_queue.forwarded++) {
-        const qctl_queued_t *queued = &qctl_queue.frames[qctl_queue.forwarded % QUORING_QUEUED_FRAMES];
-        quoring_frame_facts_t facts = facts_of(queued->input);
-        facts.size += queued->input->tag != 0;
-        facts.timeout_us = queued->input->within_us;
-        facts.age_us = qctl_queue.stamped_us - queued->heard_us;
-        facts.free_percent = (uint8_t)(100 - (qctl_queue.stamped - qctl_queue.forwarded) * 100 / QUORING_QUEUED_FRAMES);
-        uint8_t command[sizeof queued->command];
-        for (uint8_t at = 0; at < facts.size; at++) command[at] = queued->command[at];
-        if (quoring_cycle_forward(&qctl.rules, qctl.node, &qctl_queue.gate, &facts, command) != QUORING_OK) return;
-        qctl.needs_cycle = true;
-    }
+    qctl_queue.stamped_us = (uint32_t)now_us;
 }
+
+static bool peek(quoring_binding_queued_t *oldest)
+{
+    if (qctl_queue.forwarded == qctl_queue.stamped) return false;
+    const qctl_queued_t *queued = &qctl_queue.frames[qctl_queue.forwarded % QUORING_QUEUED_FRAMES];
+    const quoring_command_input_t *input = queued->input;
+    oldest->frame = (quoring_binding_frame_t){input->id, (uint8_t)(input->size + (input->tag != 0)), input->flags, input->bus};
+    oldest->within_us = input->within_us;
+    oldest->age_us = qctl_queue.stamped_us - queued->heard_us;
+    oldest->queued = qctl_queue.stamped - qctl_queue.forwarded;
+    oldest->capacity = QUORING_QUEUED_FRAMES;
+    for (uint8_t at = 0; at < oldest->frame.size; at++) oldest->command[at] = queued->command[at];
+    return true;
+}
+
+static void pop(void) { qctl_queue.forwarded++; }
 
 void quoring_add_command_input(quoring_command_input_t *input)
 {
-    static const qctl_queue_calls_t calls = {open_queue, queue_frame, check_command_inputs, forward_frames};
+    static const qctl_queue_calls_t calls = {check_queue, queue_frame};
+    static const quoring_binding_queue_t queue = {next_input, stamp, peek, pop};
     for (const quoring_command_input_t *other = qctl_queue.inputs; other; other = other->own.next) {
         if (other == input) return;
     }
@@ -127,4 +129,5 @@ void quoring_add_command_input(quoring_command_input_t *input)
     *(quoring_command_input_t *volatile *)&input->own.next = qctl_queue.inputs;
     qctl_queue.inputs = input;
     qctl.queue = &calls;
+    quoring_binding_add_queue(&qctl.binding, &queue);
 }

@@ -1,9 +1,6 @@
 /* Inputs and outputs. */
 #include "controller_parts.h"
 
-/* The retry delay for an output that found the CAN controller full. */
-enum { RETRY_US = QCTL_MS };
-
 void quoring_add_input(quoring_input_t *input)
 {
     for (const quoring_input_t *other = qctl.inputs; other; other = other->own.next) {
@@ -37,10 +34,10 @@ int qctl_check_frames(void)
     for (const quoring_output_t *output = qctl.outputs; output; output = output->own.next) {
         if (output->size > (output->flags & QUORING_CAN_FD ? QUORING_DATA_BYTES : 8)) return QUORING_E_TOO_LARGE;
         if (output->bus >= QCTL_BUSES) return QUORING_E_BUS;
-        if (!qctl.board->send_until[output->bus]) return QUORING_E_CALLBACK;
-        if (!output->period_us || !qctl.config->lease_drift_ppm) return QUORING_E_TIMEOUTS;
+        if (!qctl_board()->send_until[output->bus]) return QUORING_E_CALLBACK;
+        if (!output->period_us || !qctl.binding.config->lease_drift_ppm) return QUORING_E_TIMEOUTS;
     }
-    return qctl.board->drive_until && !qctl.config->lease_drift_ppm ? QUORING_E_TIMEOUTS : QUORING_OK;
+    return qctl_board()->drive_until && !qctl.binding.config->lease_drift_ppm ? QUORING_E_TIMEOUTS : QUORING_OK;
 }
 
 /* ---- Inputs -------------------------------------------------------------------------------------
@@ -59,8 +56,8 @@ static void hear(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags)
     }
     const qctl_queue_calls_t *queue = qctl.queue;
     if (queue) queue->hear(bus, frame, flags);
-    const qctl_service_calls_t *service = qctl.service;
-    if (service) service->hear(frame, flags);
+    qctl_listener_t *hear_for_service = qctl.hear_for_service;
+    if (hear_for_service) hear_for_service(bus, frame, flags);
 }
 
 void quoring_controller_hear(const quoring_can_frame_t *frame, uint8_t flags) { hear(0, frame, flags); }
@@ -81,22 +78,19 @@ static bool take_frame(quoring_input_t *input)
     return true;
 }
 
-void qctl_take_inputs(void)
+void *qctl_next_input(void *previous, quoring_binding_input_t *facts)
 {
-    for (const quoring_output_t *output = qctl.outputs; output; output = output->own.next) {
-        quoring_frame_facts_t facts = {.id = output->id, .size = output->size, .flags = output->flags, .bus = output->bus};
-        facts.has_data = qctl_has_data(output, QUORING_DATA_BYTES);
-        quoring_cycle_output(&qctl.rules, qctl.node, &facts);
-    }
-    for (quoring_input_t *input = qctl.inputs; input; input = input->own.next) {
-        quoring_frame_facts_t facts = {.id = input->id, .size = input->size, .flags = input->flags, .bus = input->bus};
-        facts.has_data = take_frame(input);
-        facts.timeout_us = input->timeout_us;
-        facts.is_monitored = input->own.is_monitored;
-        facts.last_size = input->own.last_size;
-        input->is_missing = quoring_cycle_input(&qctl.rules, &facts, &input->own.history, &input->age_us);
-    }
-    if (qctl.queue) qctl.queue->check();
+    quoring_input_t *input = previous ? ((quoring_input_t *)previous)->own.next : qctl.inputs;
+    if (!input) return NULL;
+    facts->frame = (quoring_binding_frame_t){input->id, input->size, input->flags, input->bus};
+    facts->timeout_us = input->timeout_us;
+    facts->has_frame = take_frame(input);
+    facts->last_size = input->own.last_size;
+    facts->is_monitored = input->own.is_monitored;
+    facts->history = &input->own.history;
+    facts->age_us = &input->age_us;
+    facts->is_missing = &input->is_missing;
+    return input;
 }
 
 void qctl_clear_counts(void)
@@ -112,37 +106,14 @@ bool qctl_has_data(const quoring_output_t *output, uint8_t size)
     return size > 0;
 }
 
-static int send_frame(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
+void *qctl_next_output(void *previous, quoring_binding_output_t *facts)
 {
-    if (!qctl.board || bus >= QCTL_BUSES || !qctl.board->send_until[bus]) return QUORING_E_CALLBACK;
-    qctl_expect_port_end();
-    int result = qctl.board->send_until[bus](frame, flags, end_us);
-    bool needs_longer_lease = end_us == qctl_lease_end() && qctl_check_port_margin(end_us);
-    return needs_longer_lease && result == QUORING_E_EXPIRED ? QUORING_BUSY : result;
-}
-
-int quoring_controller_send(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
-{
-    qctl_note_wanted_end(end_us);
-    return send_frame(bus, frame, flags, end_us);
-}
-
-void qctl_repeat(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us, uint32_t period_us,
-                 uint64_t *due_us)
-{
-    if (qctl.now_us < *due_us) return;
-    if (send_frame(bus, frame, flags, end_us) != QUORING_BUSY) *due_us = qctl.now_us + period_us;
-}
-
-uint64_t qctl_send_outputs(void)
-{
-    uint64_t next_us = UINT64_MAX;
-    if (!quoring_controller_drives()) return next_us;
-    for (quoring_output_t *output = qctl.outputs; output; output = output->own.next) {
-        quoring_can_frame_t frame = {.id = output->id, .size = output->size};
-        for (uint8_t at = 0; at < output->size; at++) frame.data[at] = output->data[at];
-        qctl_repeat(output->bus, &frame, output->flags, qctl_lease_end(), output->period_us, &output->own.due_us);
-        next_us = qctl_earlier(next_us, output->own.due_us);
-    }
-    return next_us > qctl.now_us ? next_us : qctl.now_us + RETRY_US;
+    quoring_output_t *output = previous ? ((quoring_output_t *)previous)->own.next : qctl.outputs;
+    if (!output) return NULL;
+    facts->frame = (quoring_binding_frame_t){output->id, output->size, output->flags, output->bus};
+    facts->period_us = output->period_us;
+    facts->has_data = qctl_has_data(output, QUORING_DATA_BYTES);
+    facts->data = output->data;
+    facts->due_us = &output->own.due_us;
+    return output;
 }

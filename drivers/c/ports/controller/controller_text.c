@@ -45,11 +45,12 @@ static const char *const WARNINGS[] = {
 void qctl_write_warning(char *text, size_t size)
 {
     qctl_sentence_t *sentence = &(qctl_sentence_t){text, size};
+    const quoring_warning_t *warning = &qctl.binding.warning;
     *text = 0;
-    if (!qctl.warning.kind || qctl.warning.kind >= sizeof WARNINGS / sizeof *WARNINGS) return;
-    for (const char *at = WARNINGS[qctl.warning.kind]; *at; at++) {
-        if (*at == '@') append_frame(sentence, qctl.warning.id, qctl.warning.bus);
-        else if (*at == '#') append_number(sentence, qctl.warning.value);
+    if (!warning->kind || warning->kind >= sizeof WARNINGS / sizeof *WARNINGS) return;
+    for (const char *at = WARNINGS[warning->kind]; *at; at++) {
+        if (*at == '@') append_frame(sentence, warning->id, warning->bus);
+        else if (*at == '#') append_number(sentence, warning->value);
         else append(sentence, (const char[]){*at, 0});
     }
 }
@@ -80,16 +81,17 @@ void quoring_controller_waits_for(char *text, size_t size)
 {
     if (!text || !size) return;
     qctl_sentence_t sentence = {text, size};
+    const quoring_reason_t *reason = &qctl.binding.reason;
     *text = 0;
-    switch (qctl.reason.kind) {
+    switch (reason->kind) {
     case QUORING_REASON_INPUT:
         append(&sentence, "this board does not hear the input ");
-        append_frame(&sentence, qctl.reason.id, qctl.reason.bus);
-        if (!qctl.reason.cause) append(&sentence, ": check that device, and the cable to it");
+        append_frame(&sentence, reason->id, reason->bus);
+        if (!reason->cause) append(&sentence, ": check that device, and the cable to it");
         break;
     case QUORING_REASON_OUTPUT:
         append(&sentence, "this board cannot send the output ");
-        append_frame(&sentence, qctl.reason.id, qctl.reason.bus);
+        append_frame(&sentence, reason->id, reason->bus);
         append(&sentence, ": check its plug, the cable and its transceiver");
         break;
     case QUORING_REASON_CONTROL:
@@ -100,12 +102,12 @@ void quoring_controller_waits_for(char *text, size_t size)
                           "from another machine, and in a new machine hold BEGIN on board 0");
         break;
     case QUORING_REASON_ERROR:
-        append(&sentence, qctl.has_wrong_setting ? wrong_setting(qctl.error) : quoring_text(qctl.error));
+        append(&sentence, qctl.has_wrong_setting ? wrong_setting(reason->error) : quoring_text(reason->error));
         break;
     default:
-        if (qctl.node) quoring_waits_for(qctl.node, text, size);
+        if (qctl.binding.node) quoring_waits_for(qctl.binding.node, text, size);
         while (*sentence.at) sentence.at++, sentence.left--;
     }
-    if (*text && qctl.warning.kind) append(&sentence, "; ");
+    if (*text && qctl.binding.warning.kind) append(&sentence, "; ");
     qctl_write_warning(sentence.at, sentence.left);
 }

@@ -11,7 +11,7 @@
 #ifndef QUORING_CONTROLLER_H
 #define QUORING_CONTROLLER_H
 
-#include "quoring_cycle.h"
+#include "quoring_binding.h"
 #include "quoring_links.h"
 
 #ifdef __cplusplus

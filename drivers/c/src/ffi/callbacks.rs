@@ -25,6 +25,7 @@ macro_rules! call {
         }
     };
 }
+pub(super) use call;
 
 impl Action {
     pub fn run(&self, context: UserData) -> Code {
@@ -40,6 +41,10 @@ impl RawClock {
 }
 
 impl RawFlash {
+    pub const fn can_read_and_write(&self) -> bool {
+        self.functions.read.is_some() && self.functions.write.is_some()
+    }
+
     pub fn read(&self, offset: u32, bytes: &mut [u8]) -> Code {
         call!(self.functions.read, (self.context, offset, bytes.as_mut_ptr(), bytes.len()), Code::E_CALLBACK)
     }

@@ -16,8 +16,9 @@ const SECOND_SIZE: usize = offset_of!(RawConfig, crc).next_multiple_of(align_of:
 
 const _: () = assert!(SECOND_SIZE <= offset_of!(RawConfig, crc.code), "its padding is not taken for code");
 
-/// A pointer to a configuration that gets an addition, valid during the call.
+/// A pointer to a configuration that gets an addition, or that a controller runs with.
 #[repr(transparent)]
+#[derive(Clone, Copy)]
 pub struct Extensible(pub(super) *mut RawConfig);
 
 /// A structure that begins with `quoring_option_t`. Any bits are valid for `T`.
@@ -47,10 +48,8 @@ pub struct KnownConfig<'c> {
 impl RawConfig {
     /// Returns whether flash, link and clock have all necessary functions.
     pub const fn has_devices(&self) -> bool {
-        let flash = &self.flash.functions;
-        flash.read.is_some()
-            && flash.write.is_some()
-            && (flash.erase.is_some() || self.flash.overwrites != 0)
+        self.flash.can_read_and_write()
+            && (self.flash.functions.erase.is_some() || self.flash.overwrites != 0)
             && (self.link.has_callbacks() || self.additions.link_code.is_some())
             && self.clock.now.0.is_some()
     }
@@ -131,7 +130,27 @@ impl Extensible {
 
     /// Returns a copy of the configuration.
     pub fn read(&self) -> Result<RawConfig, Code> {
-        In(self.0.cast_const()).check().map(|config| config.get())
+        self.as_input().check().map(|config| config.get())
+    }
+
+    pub const fn as_input(&self) -> In<RawConfig> {
+        In(self.0.cast_const())
+    }
+
+    /// Returns the field `cluster`; 0 if the configuration is invalid.
+    pub fn cluster(&self) -> u32 {
+        // SAFETY: a configuration of each known version has this field.
+        self.as_input().check().map_or(0, |_| unsafe { read(&raw const (*self.0).cluster) })
+    }
+
+    pub fn set_cluster(&self, cluster: u32) {
+        // SAFETY: as above.
+        _ = self.as_input().check().map(|_| unsafe { (&raw mut (*self.0).cluster).write_unaligned(cluster) });
+    }
+
+    pub fn set_log_pages(&self, pages: u16) {
+        // SAFETY: as above.
+        _ = self.as_input().check().map(|_| unsafe { (&raw mut (*self.0).flash.log_pages).write_unaligned(pages) });
     }
 
     pub fn set_timeouts(&self, election_timeout_us: u32, heartbeat_us: u32) -> Result<(), Code> {

@@ -52,7 +52,7 @@ static void control(uint64_t now_us)
     board->rig->control(now_us);
     if (quoring_rig_faults(board->rig, board->id) & QUORING_FAULT_SENSOR) quoring_controller_unfit();
     /* The simulator's checks must not look like a product that subtracts a margin. */
-    qctl.lease_use.own_reads += board->lease_reads;
+    qctl.binding.ignored_reads += board->lease_reads;
     board->lease_reads = 0;
 }
 
@@ -77,7 +77,7 @@ static void check_names(quoring_rig_t *rig)
 static void print_mistake(const board_t *board)
 {
     static uint32_t printed;
-    uint8_t kind = qctl.warning.kind;
+    uint8_t kind = quoring_controller_warning().kind;
     bool is_mistake = kind && kind != QUORING_WARNING_DROPPED_COMMAND && kind != QUORING_WARNING_SILENT_DEVICE;
     if (!is_mistake || printed >> kind & 1) return;
     printed |= 1u << kind;
@@ -92,8 +92,8 @@ static void check_cycle(board_t *board)
         require_name(board->rig, command, "a command");
     }
     print_mistake(board);
-    if (qctl.pin_end_us && !firmware.board.drive_until) qrig_fail(board->rig, "a pin needs `lease_drift_ppm`.");
-    if (!qctl.error || board->node || board->must_restart) return;
+    if (qctl.uses_pin && !firmware.board.drive_until) qrig_fail(board->rig, "a pin needs `lease_drift_ppm`.");
+    if (!qctl.binding.reason.error || board->node || board->must_restart) return;
     char cause[256];
     quoring_controller_waits_for(cause, sizeof cause);
     qrig_report_stop(board, "does not start", cause);
@@ -115,7 +115,7 @@ static void open_controller(board_t *board)
         .reset = reset,
     };
     check_names(board->rig);
-    if (qctl.board) qrig_fail(board->rig, "`boot` must not call quoring_controller_open(), because the simulator does.");
+    if (qctl_board()) qrig_fail(board->rig, "`boot` must not call quoring_controller_open(), because the simulator does.");
     quoring_controller_open_with(start, &firmware.board, &board->config, control);
 }
 
@@ -129,15 +129,15 @@ static bool has_active_output(void)
 
 static void trace_reason(board_t *board, quoring_reason_t before)
 {
-    if (!board->rig->trace || (qctl.reason.kind == before.kind && qctl.reason.id == before.id)) return;
+    if (!board->rig->trace || (qctl.binding.reason.kind == before.kind && qctl.binding.reason.id == before.id)) return;
     char cause[256] = "it is fit";
-    if (qctl.reason.kind) quoring_controller_waits_for(cause, sizeof cause);
+    if (qctl.binding.reason.kind) quoring_controller_waits_for(cause, sizeof cause);
     qrig_trace(board->rig, "board %u says: %s", board->id, cause);
 }
 
 static void run_cycle(board_t *board)
 {
-    quoring_reason_t before = qctl.reason;
+    quoring_reason_t before = qctl.binding.reason;
     board->control_begin = NEVER;
     uint64_t next_clock = quoring_controller_step();
     trace_reason(board, before);

@@ -1,4 +1,4 @@
-//! The two command sources: the product, through a slot, and a tool's CAN frames.
+//! The expiry of the product's commands, and the commands from a tool's CAN frames.
 //!
 //! # Why a frame becomes at most one command, in bus order
 //! All boards receive the frame, and it has no number by which copies could be recognized. If each
@@ -12,11 +12,10 @@
 //! A failed leader sends no entries, so its successor appends the frames that arrived during the
 //! failover.
 
-use core::task::Poll;
+use quoring_core::{Duration, EntryId};
 
-use quoring_core::{Duration, EntryId, LogIndex, Term};
-
-use super::cycle::ControlCycle;
+use super::binding::Binding;
+use super::checks::Checks;
 use super::identifiers::FrameAddress;
 use super::warning::WarningKind;
 
@@ -25,37 +24,9 @@ const FRAME_TIMEOUTS: u32 = 3;
 /// A shorter election timeout does not shorten the expiry of commands. They wait for erases, even
 /// if the heartbeats do not.
 const SHORTEST_EXPIRY: Duration = Duration::from_millis(200);
-/// Below this, the oldest frames are dropped: the newest one may be a STOP, and an interrupt cannot
-/// free space for it.
-const LEAST_FREE_PERCENT: u8 = 25;
 
-/// A slot for one request at a time. The default of `T` stands for none.
-#[derive(Clone, Copy, Debug, Default)]
-#[repr(transparent)]
-pub struct CommandSlot<T>(T);
-
-impl<T: Copy + Default + PartialEq> CommandSlot<T> {
-    /// Makes a request, unless the last one is still pending. Returns whether it was made.
-    pub fn start(&mut self, request: impl FnOnce() -> T) -> bool {
-        let is_free = self.0 == T::default();
-        if is_free {
-            self.0 = request();
-        }
-        is_free
-    }
-
-    /// Returns the result of the request once, and frees the slot. `None` if the slot is free.
-    pub fn poll<R>(&mut self, result: impl FnOnce(T) -> Poll<R>) -> Option<Poll<R>> {
-        let polled = (self.0 != T::default()).then(|| result(self.0))?;
-        if polled.is_ready() {
-            self.0 = T::default();
-        }
-        Some(polled)
-    }
-}
-
-impl ControlCycle {
-    /// Returns the time within which a leader must accept the command of a slot.
+impl Checks {
+    /// Returns the time within which a leader must accept a command of the product.
     pub fn command_expiry(&self, wanted: Option<Duration>) -> Duration {
         wanted.unwrap_or(self.settings.election_timeout.max(SHORTEST_EXPIRY))
     }
@@ -75,45 +46,67 @@ pub struct QueuedFrame {
     pub age: Duration,
     /// How long it may wait, if the product sets a limit.
     pub expiry: Option<Duration>,
-    /// How much of the queue is free.
-    pub free_percent: u8,
+    /// How many frames the queue contains.
+    pub queued: usize,
+    /// How many it can contain.
+    pub capacity: usize,
 }
 
-/// Decides which queued frames become commands. It consists of integers, and starts as zeros.
+impl QueuedFrame {
+    /// Returns whether less than a quarter of the queue is free. The oldest frames are then dropped:
+    /// the newest one may be a STOP, and an interrupt cannot free space for it.
+    const fn is_queue_crowded(&self) -> bool {
+        self.queued.saturating_mul(4) > self.capacity.saturating_mul(3)
+    }
+}
+
+/// Turns the queued frames of the command inputs into commands, as far as that is safe. It follows
+/// each poll of the node.
+pub fn forward_commands<'a>(binding: &mut impl Binding<'a>) {
+    binding.with_node(|node, state| state.gate.follow_log(node.raft().last_inherited()));
+    let now = binding.state().now;
+    binding.offer_commands(now, |node, state, queued, command| {
+        let term = node.raft().leads();
+        let propose = || term.is_some_and(|term| node.try_propose_in_term(term, command).is_ok());
+        let has_left = state.gate.forward(&mut state.checks, queued, propose);
+        state.has_work |= has_left;
+        has_left
+    });
+}
+
+/// Decides which queued frames become commands.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct FrameGate {
+pub(super) struct FrameGate {
     /// The last log entry that this board did not append as the current leader.
-    index: LogIndex,
-    term: Term,
+    inherited: EntryId,
     /// In how many more cycles the queue is dropped.
     closed_cycles: u8,
 }
 
 impl FrameGate {
-    /// Records the last entry inherited from another leader. Call it once in each cycle, after the
-    /// poll of the node.
-    pub fn follow_log(&mut self, inherited: EntryId) {
+    /// Records the last entry inherited from another leader.
+    fn follow_log(&mut self, inherited: EntryId) {
         self.closed_cycles = self.closed_cycles.saturating_sub(1);
-        if (self.index, self.term) != (inherited.index, inherited.term) {
+        if self.inherited != inherited {
             // A driver that polls two buses can deliver a frame one cycle after its entry.
-            *self = Self { index: inherited.index, term: inherited.term, closed_cycles: 2 };
+            *self = Self { inherited, closed_cycles: 2 };
         }
     }
 
     /// Lets `propose` try to append the frame, if that is safe.
     ///
     /// Returns whether the frame leaves the queue.
-    pub fn forward(&self, cycle: &mut ControlCycle, queued: &QueuedFrame, propose: impl FnOnce() -> bool) -> bool {
+    fn forward(&self, checks: &mut Checks, queued: &QueuedFrame, propose: impl FnOnce() -> bool) -> bool {
         if self.closed_cycles > 0 {
             return true;
         }
-        let has_expired = queued.age > queued.expiry.unwrap_or(cycle.command_expiry(None).times(FRAME_TIMEOUTS));
+        let has_expired = queued.age > queued.expiry.unwrap_or(checks.command_expiry(None).times(FRAME_TIMEOUTS));
         if !has_expired && propose() {
             return true;
         }
-        let is_dropped = has_expired || queued.free_percent < LEAST_FREE_PERCENT;
+        let is_dropped = has_expired || queued.is_queue_crowded();
         if is_dropped {
-            cycle.drop_frame(queued.frame);
+            checks.drop_frame(queued.frame);
         }
         is_dropped
     }

@@ -1,217 +1,197 @@
-//! Per-cycle decisions: whether the board is healthy (fit), and when its output must go off.
+//! The order of a control cycle.
 //!
 //! ```text
-//! begin -> check_output -> check_input -> fitness -> poll the node -> control -> end -> pin_end
+//! checks -> health -> poll the node -> commands -> control -> output frames -> pin -> service
 //! ```
 //!
-//! Health is evaluated before the node is polled, so that no lease is extended while inputs are
-//! missing.
+//! The node gets the board's health before it is polled, so that no lease is extended while inputs
+//! are missing. The outputs come after the poll and `control`, so that they end with the newest
+//! lease.
 
-use quoring_core::{Duration, Instant};
+use quoring_core::{Instant, Role};
 
+use super::binding::Binding;
+use super::checks::{CYCLE, Checks, CycleSettings, NEVER};
+use super::commands::FrameGate;
+use super::error_code::ErrorCode;
 use super::frames::ServiceReason;
-use super::identifiers::{FrameAddress, ReservedIds};
-use super::input::{InputFacts, InputHistory, micros};
-use super::margin::{LeaseUse, Margin};
-use super::warning::{CycleWarning, WarningKind};
+use super::margin::WantedEnds;
+use super::outputs;
 
-/// The longest time between two cycles.
-pub const CYCLE: Duration = Duration::from_millis(20);
-/// For how long a single event stays a warning.
-pub const EVENT_WARNING: Duration = Duration::from_millis(10_000);
-/// A board is healthy as soon as its fault clears, but a loose contact soon fails again. So other
-/// boards are preferred for this many election timeouts.
-const HOLDOFF_TIMEOUTS: u32 = 2;
-
-pub(super) const NEVER: Instant = Instant(u64::MAX);
-
-/// Settings that are constant across cycles.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct CycleSettings {
-    /// The node's election timeout.
-    pub election_timeout: Duration,
-    /// The node's heartbeat interval.
-    pub heartbeat_interval: Duration,
-    /// The time that the output pin takes to go off.
-    pub release: Duration,
-    /// How early the port switches the pin off or withdraws a frame, to allow for a stall.
-    pub port_margin: Duration,
-    /// The identifiers that the product must not use.
-    pub reserved: ReservedIds,
+/// The state of a controller between two cycles.
+#[derive(Debug, Default)]
+pub struct ControllerState {
+    /// The checks of the inputs and outputs, with the settings and the warning.
+    pub checks: Checks,
+    pub(super) phase: Phase,
+    /// Whether a new cluster forms only after BEGIN, as it does with the service.
+    pub(super) needs_commission: bool,
+    pub(super) now: Instant,
+    /// Whether the next cycle has work at once.
+    pub(super) has_work: bool,
+    /// The result of the product's own checks; `None` before its first call.
+    has_passed: Option<bool>,
+    /// Whether the current call of `control` has reported a failure.
+    is_failing: bool,
+    /// Until when the product wants the pin on.
+    pub(super) pin_end: Instant,
+    pub(super) wanted_ends: WantedEnds,
+    pub(super) gate: FrameGate,
 }
 
-/// An output in one cycle.
-#[derive(Clone, Copy, Debug)]
-pub struct OutputFacts {
-    /// Its identifier.
-    pub frame: FrameAddress,
-    /// Whether the product sets data, although the size is 0.
-    pub loses_data: bool,
-    /// Whether its bus is one of two, and has a fault. With one bus, a board that cannot send loses
-    /// its lease anyway.
-    pub has_bus_fault: bool,
+/// The life of a board's node.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(super) enum Phase {
+    /// The next cycle starts the node.
+    #[default]
+    New,
+    /// The board is blank, and waits for the id of its machine.
+    Blank,
+    Running,
+    /// The node has not started, or has halted. Only a reset ends this phase.
+    Failed(ErrorCode),
 }
 
-/// The health that a board reports to its node.
-#[derive(Clone, Copy, Debug)]
-pub struct BoardFitness {
-    /// Why the board cannot become active.
-    pub reason: Option<ServiceReason>,
-    /// The argument of `set_fit_until`.
-    pub until: Instant,
-    /// Whether the board should become active only if no better one is available.
-    pub is_degraded: bool,
+impl ControllerState {
+    /// Creates the state of a board that starts to receive frames `now`.
+    pub fn new(settings: CycleSettings, now: Instant) -> Self {
+        let mut state = Self::default();
+        state.checks.settings = settings;
+        state.checks.begin(now);
+        state
+    }
+
+    /// Keeps the node from starting, because a setting is invalid.
+    pub const fn refuse(&mut self, error: ErrorCode) {
+        self.phase = Phase::Failed(error);
+    }
+
+    /// Returns the start of the cycle, and after the poll of the node its end.
+    pub const fn now(&self) -> Instant {
+        self.now
+    }
+
+    /// Returns whether the node has started, and has not halted.
+    pub const fn runs(&self) -> bool {
+        matches!(self.phase, Phase::Running)
+    }
+
+    /// Returns why the node has not started, or has halted.
+    pub const fn error(&self) -> Option<ErrorCode> {
+        if let Phase::Failed(error) = self.phase { Some(error) } else { None }
+    }
+
+    /// Returns why the board cannot become active.
+    pub fn reason(&self) -> Option<ServiceReason> {
+        match self.phase {
+            Phase::New => None,
+            Phase::Blank => Some(ServiceReason::NoId),
+            Phase::Running => {
+                self.checks.missing().or((self.has_passed == Some(false)).then_some(ServiceReason::OwnCheck))
+            }
+            Phase::Failed(error) => Some(ServiceReason::Error(error.0.unsigned_abs() as u8)),
+        }
+    }
 }
 
-/// The state of a board's cycles. It consists of integers, and starts as zeros.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct ControlCycle {
-    /// Set them before the first cycle.
-    pub settings: CycleSettings,
-    now: Instant,
-    previous: Instant,
-    /// For how long the node has stalled the board in the last cycle.
-    stall: Duration,
-    /// In microseconds.
-    longest_cycle: u32,
-    /// The warning about a recent event, and when it ends.
-    event: CycleWarning,
-    event_end: Instant,
-    /// Until when the board is the last choice, because an output or input has failed.
-    holdoff_until: Instant,
-    margin: Margin,
+/// Runs one cycle, and returns the time of the next one.
+pub fn step<'a, B: Binding<'a>>(binding: &mut B) -> Instant {
+    let begin = binding.now();
+    let state = binding.state();
+    state.now = begin;
+    state.has_work = false;
+    state.pin_end = Instant(0);
+    state.checks.begin(begin);
+    outputs::check(binding);
+    binding.check_inputs();
+    set_fitness(binding);
 
-    // The results of this cycle's checks.
-    warning: CycleWarning,
-    /// The [fields](ServiceReason::fields) of the first missing output or input; zeros for none.
-    missing: (u8, u8, u8, u32),
-    /// When the first required input and the first monitored one will be missing.
-    required_end: Instant,
-    monitored_end: Instant,
+    let mut next = NEVER;
+    match binding.state().phase {
+        Phase::New | Phase::Blank => start_node(binding),
+        Phase::Running => next = run_node(binding, begin),
+        Phase::Failed(_) => {}
+    }
+    outputs::drive_pin(binding);
+    binding.serve();
+    binding.feed_watchdog();
+    if binding.state().has_work { Instant(0) } else { next.min(begin + CYCLE) }
 }
 
-impl ControlCycle {
-    /// Begins the checks of a cycle.
-    pub fn begin(&mut self, now: Instant) {
-        (self.previous, self.now) = (self.now, now);
-        (self.required_end, self.monitored_end) = (NEVER, NEVER);
-        self.missing = Default::default();
-        if now >= self.event_end {
-            self.event = CycleWarning::default();
+/// Makes the board unhealthy, until a call of `control` ends without this report.
+pub fn report_failure<'a>(binding: &mut impl Binding<'a>) {
+    let state = binding.state();
+    state.is_failing = true;
+    state.has_passed = Some(false);
+    set_fitness(binding);
+}
+
+/// Tells the node whether, and until when, the board is healthy.
+fn set_fitness<'a>(binding: &mut impl Binding<'a>) {
+    binding.with_node(|node, state| {
+        let fitness = state.checks.fitness(state.has_passed == Some(true), node.raft().role() == Role::Leader);
+        node.raft_mut().set_degraded(fitness.is_degraded);
+        node.set_fit_until(fitness.until);
+    });
+}
+
+fn start_node<'a>(binding: &mut impl Binding<'a>) {
+    binding.find_machine();
+    if binding.state().phase != Phase::New {
+        return;
+    }
+    let started = binding.start_node();
+    binding.state().phase = started.map_or_else(Phase::Failed, |()| Phase::Running);
+    binding.with_node(|node, state| {
+        if state.needs_commission {
+            node.require_commission();
         }
-        self.warning = self.settings.reserved.check_service();
-        self.warning.add(self.event);
-    }
+        state.has_work = true;
+    });
+}
 
-    /// Checks an output.
-    pub fn check_output(&mut self, output: &OutputFacts) {
-        self.warning.add(self.settings.reserved.check(output.frame));
-        if output.loses_data {
-            self.warning.add(output.frame.warning(WarningKind::NO_SIZE, 0));
+/// Polls the node, runs the product, and sends its frames. Returns the time of the next cycle.
+fn run_node<'a>(binding: &mut impl Binding<'a>, begin: Instant) -> Instant {
+    let next = match binding.poll_node() {
+        Ok(next) => next,
+        Err(halt) => {
+            binding.state().phase = Phase::Failed(halt);
+            return NEVER;
         }
-        if output.has_bus_fault {
-            self.miss(ServiceReason::Output { id: output.frame.id, bus: output.frame.bus });
-        }
+    };
+    let polled = binding.now();
+    binding.state().now = polled;
+    binding.forward_commands();
+    // While a snapshot is being restored, the state is a mix of the old one and the new one.
+    let has_state = binding.with_node(|node, _| !node.is_restoring()) == Some(true);
+    if has_state {
+        run_product(binding, polled);
     }
+    let end = binding.now();
+    let has_stalled = binding.state().checks.end(polled - begin, end - polled);
+    if has_stalled {
+        set_fitness(binding);
+        binding.state().has_work = true;
+    }
+    if has_state { next.min(outputs::send_frames(binding)) } else { next }
+}
 
-    /// Checks an input. Returns the age of its last frame, overestimated by up to one cycle.
-    pub fn check_input(&mut self, input: &InputFacts, history: &mut InputHistory) -> Option<Duration> {
-        if input.has_frame {
-            history.hear(self.previous);
-        }
-        let end = history.deadline(self.now, input.timeout, self.stall, self.settings.election_timeout);
-        let mut mistake = self.settings.reserved.check(input.frame);
-        mistake.add(history.mistake(self.now, input));
-        self.warning.add(mistake);
-        let first_end = if input.is_monitored { &mut self.monitored_end } else { &mut self.required_end };
-        *first_end = end.min(*first_end);
-        if self.now >= end && input.is_monitored {
-            self.warning.add(input.frame.warning(WarningKind::SILENT_DEVICE, 0));
-        } else if self.now >= end {
-            mistake.add(self.event);
-            // The later kinds do not keep an input from arriving.
-            let cause = if mistake.kind <= WarningKind::SHORT_TIMEOUT { mistake.kind } else { WarningKind::NONE };
-            self.miss(ServiceReason::Input { id: input.frame.id, bus: input.frame.bus, cause });
-        }
-        history.age(self.now)
+fn run_product<'a, B: Binding<'a>>(binding: &mut B, now: Instant) {
+    call_control(binding, now);
+    if B::DIALECT.measures_margins && outputs::has_product_margin_grown(binding) {
+        // The product may have found the lease too short. It decides again before the pin goes off.
+        set_fitness(binding);
+        let now = binding.now();
+        call_control(binding, now);
     }
+}
 
-    fn miss(&mut self, reason: ServiceReason) {
-        self.holdoff_until = self.now + self.settings.election_timeout.times(HOLDOFF_TIMEOUTS);
-        if self.missing.0 == 0 {
-            self.missing = reason.fields();
-        }
-    }
-
-    /// Returns the board's health after the checks. `has_passed` is the result of the product's own
-    /// checks.
-    pub fn fitness(&self, has_passed: bool, is_leader: bool) -> BoardFitness {
-        let reason = match self.missing {
-            (0, ..) => (!has_passed).then_some(ServiceReason::OwnCheck),
-            (kind, bus, cause, id) => Some(ServiceReason::new(kind, bus, cause, id)),
-        };
-        let is_degraded = if is_leader {
-            // If a device fails for all boards, the followers report it first, and the leader
-            // stays.
-            self.now >= self.monitored_end + Duration(self.settings.election_timeout.0 / 2)
-        } else {
-            self.now >= self.monitored_end || self.now < self.holdoff_until
-        };
-        // The output goes off before the lease ends, but must stay on until the inputs time out.
-        let end = self.margin.known().map_or(NEVER, |margin| {
-            self.required_end + self.grace() + self.settings.release + self.settings.port_margin + margin
-        });
-        BoardFitness { reason, until: if reason.is_some() { Instant(0) } else { end }, is_degraded }
-    }
-
-    /// Returns by how much a lease may outlast the inputs.
-    ///
-    /// A successor waits for the end of the lease, so that should come soon after an input is lost.
-    /// But the lease must outlast the next stall. And if a shared sensor is late, the other boards
-    /// need two heartbeat intervals to report that they miss it too.
-    fn grace(&self) -> Duration {
-        let two_heartbeats = micros(self.settings.heartbeat_interval).saturating_mul(2);
-        Duration(two_heartbeats.max(self.longest_cycle.saturating_add(micros(CYCLE))).into())
-    }
-
-    /// Notes what the product has done with the end of the lease. Returns whether the lease may
-    /// have been too short for it. The health must then be set again, and `control` repeated.
-    pub fn note_lease_use(&mut self, now: Instant, used: &LeaseUse) -> bool {
-        self.margin.note_product(now, used, self.settings.election_timeout)
-    }
-
-    /// Notes how much earlier than requested the port ends the pin or a frame. Returns whether the
-    /// lease may have been too short for that. The next cycle extends the lease.
-    pub fn note_port_margin(&mut self, margin: Duration) -> bool {
-        self.margin.note_port(margin, self.settings.election_timeout)
-    }
-
-    /// Returns the most important warning.
-    pub const fn warning(&self) -> CycleWarning {
-        self.warning
-    }
-
-    /// Notes how long the poll of the node and the product's `control` have taken.
-    ///
-    /// Returns whether the poll has stalled the board. The health must then be set again before the
-    /// outputs, which may have to outlast another stall.
-    pub fn end(&mut self, poll: Duration, control: Duration) -> bool {
-        self.stall = if poll >= CYCLE { poll } else { Duration::ZERO };
-        self.required_end = self.required_end + self.stall;
-        self.longest_cycle = self.longest_cycle.max(micros(poll).saturating_add(micros(control)));
-        if control > CYCLE {
-            self.note(CycleWarning { value: micros(control), kind: WarningKind::SLOW_CONTROL, id: 0, bus: 0 });
-        }
-        poll >= CYCLE
-    }
-
-    pub(super) fn note(&mut self, event: CycleWarning) {
-        (self.event, self.event_end) = (event, self.now + EVENT_WARNING);
-    }
-
-    /// Returns when the pin must go off: when the product wants that, but early enough for the
-    /// output to be off at the end of the lease.
-    pub fn pin_end(&self, wanted: Instant, lease_end: Instant) -> Instant {
-        wanted.min(lease_end.saturating_sub(self.settings.release))
-    }
+fn call_control<'a>(binding: &mut impl Binding<'a>, now: Instant) {
+    let state = binding.state();
+    state.is_failing = false;
+    state.pin_end = Instant(0);
+    let has_request = binding.control(now);
+    let state = binding.state();
+    state.has_passed = Some(!state.is_failing);
+    state.has_work |= has_request;
 }

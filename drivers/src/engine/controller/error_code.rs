@@ -6,13 +6,17 @@ use quoring_flash_log::paged::Error as LogError;
 use crate::engine::Halt;
 use crate::engine::start::StartError;
 
-/// The number of an error, which is negative.
+/// The number of an error, which is negative, or one of the first two results.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ErrorCode(pub i32);
 
 #[expect(missing_docs, reason = "`quoring.h` describes them")]
 impl ErrorCode {
+    pub const OK: Self = Self(0);
+    pub const BUSY: Self = Self(1);
     pub const HALTED: Self = Self(-17);
+    pub const EXPIRED: Self = Self(-18);
+    pub const CALLBACK: Self = Self(-22);
     pub const NODES: Self = Self(-24);
     pub const FRAME: Self = Self(-25);
     pub const SESSIONS: Self = Self(-27);

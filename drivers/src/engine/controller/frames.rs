@@ -3,6 +3,7 @@
 use quoring_core::NodeId;
 
 use super::BOARDS;
+use super::identifiers::FrameAddress;
 use super::warning::WarningKind;
 use crate::Health;
 
@@ -85,6 +86,12 @@ impl ServiceReason {
     }
 }
 
+/// Returns whether the service can use the identifiers around this one of board 0's health frame.
+pub const fn is_valid_health_id(health: FrameAddress) -> bool {
+    let limit = if health.is_extended { 1 << 29 } else { 1 << 11 };
+    health.id != 0 && health.id.is_multiple_of(HEALTH) && health.id < limit
+}
+
 /// Returns the board that sends a frame, if that is of this kind.
 fn sender(health_id: u32, kind: u32, id: u32) -> Option<NodeId> {
     let board = id.wrapping_sub(identifier(health_id, kind, 0));
@@ -108,12 +115,12 @@ impl ServiceFrame {
     }
 
     /// Returns whether this identifier is that of a board's reason.
-    pub fn is_reason(health_id: u32, id: u32) -> bool {
+    pub(super) fn is_reason(health_id: u32, id: u32) -> bool {
         sender(health_id, REASON, id).is_some()
     }
 
     /// Decodes only an announcement. A board needs the content of no other frame.
-    pub fn decode_announcement(health_id: u32, id: u32, data: &[u8]) -> Option<(NodeId, u32)> {
+    pub(super) fn decode_announcement(health_id: u32, id: u32, data: &[u8]) -> Option<(NodeId, u32)> {
         Some((sender(health_id, ANNOUNCEMENT, id)?, u32::from_le_bytes(data.try_into().ok()?)))
     }
 

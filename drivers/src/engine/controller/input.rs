@@ -2,7 +2,7 @@
 
 use quoring_core::{Duration, Instant};
 
-use super::cycle::NEVER;
+use super::checks::NEVER;
 use super::identifiers::FrameAddress;
 use super::warning::{CycleWarning, WarningKind};
 

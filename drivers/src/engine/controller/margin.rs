@@ -10,7 +10,7 @@
 //! | a product that uses it in any other way | unknown: the lease keeps its full length |
 //! | a port | what it reports; the whole lease if it reports nothing |
 //!
-//! Only the C controller observes margins. If the program declares one, only the margin that a port
+//! Only the C dialect observes margins. If the program declares one, only the margin that a port
 //! itself reports is added to it.
 //!
 //! A wrong guess cannot cause split brain. The margin only moves the fitness deadline, the core
@@ -27,20 +27,41 @@ const HARMLESS_LOOKAHEAD: Duration = Duration::from_millis(10);
 /// renewed within one, so each of its outputs has read the lease again by then.
 const HOLD_TIMEOUTS: u32 = 2;
 
-/// What a product has done with the end of the lease since the last cycle.
-#[derive(Clone, Copy, Debug)]
-pub struct LeaseUse {
+/// How a product has read the lease since the last cycle.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct LeaseReads {
     /// How often it has read the end.
-    pub reads: u32,
-    /// How often it has passed that end to the controller, for the pin or a frame.
-    pub same_ends: u32,
-    /// Whether it has also passed an earlier end.
-    pub has_earlier_end: bool,
+    pub ends: u32,
     /// How far into the future it has checked that the lease holds.
     pub lookahead: Duration,
 }
 
-/// The margins seen so far. It consists of integers, and starts as zeros.
+/// The ends that a product has passed to the controller since the last cycle, for the pin or a
+/// frame.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct WantedEnds {
+    /// How many were the end of the lease.
+    same: u32,
+    has_earlier: bool,
+}
+
+impl WantedEnds {
+    pub(super) fn note(&mut self, end: Instant, lease_end: Instant) {
+        self.same = self.same.wrapping_add((end == lease_end && end != Instant(0)).into());
+        self.has_earlier |= end < lease_end;
+    }
+}
+
+/// How much earlier than the controller has requested the hardware ends the pin or a frame.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct PortMargin {
+    /// What the program has subtracted before it called the port.
+    pub before: Duration,
+    /// What the port subtracts.
+    pub own: Duration,
+}
+
+/// The margins seen so far.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Margin {
     /// The largest margin of the port.
@@ -58,11 +79,17 @@ impl Margin {
     }
 
     /// Returns whether the margin has grown.
-    pub(super) fn note_product(&mut self, now: Instant, used: &LeaseUse, election_timeout: Duration) -> bool {
+    pub(super) fn note_product(
+        &mut self,
+        now: Instant,
+        reads: LeaseReads,
+        wanted: WantedEnds,
+        election_timeout: Duration,
+    ) -> bool {
         let was_known = self.known().is_some();
-        let has_read = used.reads > 0;
-        let may_subtract = used.reads > used.same_ends || has_read && used.has_earlier_end;
-        if may_subtract || used.lookahead > HARMLESS_LOOKAHEAD {
+        let has_read = reads.ends > 0;
+        let may_subtract = reads.ends > wanted.same || has_read && wanted.has_earlier;
+        if may_subtract || reads.lookahead > HARMLESS_LOOKAHEAD {
             let is_final = now < self.probation_until;
             let until = if is_final { Instant(u64::MAX) } else { now + election_timeout.times(HOLD_TIMEOUTS) };
             self.product_until = self.product_until.max(until);

@@ -1,213 +1,230 @@
-//! The service buttons: commissioning a machine, rescuing it, and erasing a used board.
+//! The service's part of a cycle: it sends the status frames, and carries out what `service_rules`
+//! decides about the machine id, commissioning and repairs.
 
-use quoring_core::{Duration, Instant, NodeId, NodeSet, Wait};
+use quoring_core::{Duration, Instant, Members, NodeId, NodeSet, Role};
+use quoring_ports::{Clock, Link, PolledStore};
+use quoring_ring::{DEFAULT_CRC32C, continue_crc32c};
 
-use super::BOARDS;
-use super::buttons::{BEGIN, Buttons, ERASE};
+use super::binding::{Binding, Frame, ServiceBinding};
+use super::cycle::Phase;
+use super::error_code::ErrorCode;
+use super::frames::ServiceFrame;
+use super::identifiers::FrameAddress;
+use super::inbox::ServiceInbox;
+use super::service_rules::{BoardFacts, ButtonAction, NodeFacts, ServiceActions, ServiceRules};
+use super::{BUSES, machine_id, outputs};
+use crate::Diagnosis;
+use crate::plain::{PlainNode, Request};
 
-/// A board announces itself once a second, and counts as absent after this time.
-const SILENCE: Duration = Duration::from_millis(2500);
-/// A blank board joins a machine when it has heard no other one for this time.
-const LISTENING: Duration = Duration::from_millis(3000);
-/// A repair needs this long without a leader.
-const NO_LEADER: Duration = Duration::from_millis(10_000);
-/// The other boards adopt a new machine's id within this time, and respond within this many
-/// election timeouts.
-const COMMISSIONING: Duration = Duration::from_millis(10_000);
-const COMMISSIONING_TIMEOUTS: u32 = 5;
+/// The period of the service's frames.
+const PERIOD: Duration = Duration::from_millis(1000);
 
-/// The state of a board's service. It consists of integers, and starts as zeros.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct MachineService {
-    buttons: Buttons,
-    /// What each board has last announced, and until when that counts.
-    announced: [u32; BOARDS],
-    heard_until: [Instant; BOARDS],
-    /// The last id that was announced, and since when no other one was.
-    heard_machine: u32,
-    heard_machine_since: Instant,
-    /// Until when another board counts as present because of its reason frame. A board with an
-    /// error sends no announcements.
-    reason_heard_until: Instant,
-    commissioning_until: Instant,
-    /// No repair is allowed before this time, because a leader was known.
-    repairs_from: Instant,
-}
-
-/// The board in one cycle.
+/// The settings of the service.
 #[derive(Clone, Copy, Debug)]
-pub struct BoardFacts {
-    /// The time of its clock.
-    pub now: Instant,
-    /// Its node id.
+pub struct ServiceSettings {
+    /// The identifier of board 0's health frame.
+    pub health: FrameAddress,
+    /// This board.
     pub id: NodeId,
-    /// All boards of the machine, at most [`BOARDS`].
+    /// All boards of the machine, with the witness; at most [`BOARDS`](super::BOARDS).
     pub boards: NodeSet,
-    /// Its node's election timeout.
-    pub election_timeout: Duration,
-    /// The id of its machine; 0 while it has none.
-    pub machine: u32,
-    /// The buttons that are down: 1 for BEGIN, 2 for ERASE.
-    pub buttons: u8,
-    /// The button that a service tool has pressed, or 0.
-    pub pressed: u8,
-    /// Whether its node has failed to start, or has halted.
-    pub has_error: bool,
-    /// Whether that is only because the log needs newer firmware.
-    pub is_firmware_too_old: bool,
-    /// Its node, once that has started.
-    pub node: Option<NodeFacts>,
+    /// Whether the machine id is in the flash. Otherwise the firmware has a fixed one.
+    pub has_id_page: bool,
 }
 
-/// The node of a board in one cycle.
-#[derive(Clone, Copy, Debug)]
-pub struct NodeFacts {
-    /// Whether its log has an entry.
-    pub has_entries: bool,
-    /// Whether it recovers its log from the others.
-    pub is_recovering: bool,
-    /// The leader that it knows.
-    pub leader: Option<NodeId>,
-    /// The voters in its log.
-    pub voters: NodeSet,
-    /// What it waits for, if it knows no leader.
-    pub wait: Option<Wait>,
+/// The state of a board's service.
+#[derive(Debug)]
+pub struct Service {
+    settings: ServiceSettings,
+    is_id_loaded: bool,
+    /// The request that makes the spares voters.
+    adding: Option<Request>,
+    /// When each [`Kind`] of frame is next due on each bus.
+    due: [[Instant; BUSES]; 3],
+    diagnosis: Diagnosis,
+    rules: ServiceRules,
 }
 
-/// What a board must do in this cycle, in this order.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct ServiceActions {
-    /// Store this machine id, and then start the node with it.
-    pub join: Option<u32>,
-    /// Confirm a new cluster, if the node finds one.
-    pub commission: bool,
-    /// Announce this machine id, or 0 for a board without a log.
-    pub announce: Option<u32>,
-    /// Make all boards voters, unless that request is pending.
-    pub add_spares: bool,
-    /// The effect of a button.
-    pub action: Option<ButtonAction>,
+#[derive(Clone, Copy)]
+enum Kind {
+    Health,
+    Reason,
+    Announcement,
 }
 
-/// The effect of a button.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum ButtonAction {
-    /// Choose a random id for a new machine, and store it.
-    CreateMachine,
-    /// Stop the node, make it the only voter of its log, and reset the board.
-    Rescue,
-    /// Stop the node, erase its log and then the machine id, and reset the board.
-    Erase,
-}
-
-impl BoardFacts {
-    const fn runs(&self) -> bool {
-        self.node.is_some() && !self.has_error
-    }
-
-    fn has_log(&self) -> bool {
-        self.node.is_some_and(|node| node.has_entries && !node.is_recovering)
-    }
-
-    fn others(&self) -> NodeSet {
-        self.boards.without(self.id)
-    }
-
-    /// Spares in all other slots show that the old cluster is gone, and not merely unplugged.
-    fn are_other_logs_lost(&self) -> bool {
-        let wait = self.node.and_then(|node| node.wait);
-        matches!(wait, Some(Wait::LostLogs { recovering }) if self.others().difference(recovering).is_empty())
-    }
-
-    fn is_only_voter(&self) -> bool {
-        self.node.is_some_and(|node| node.voters == NodeSet::EMPTY.with(self.id))
-    }
-}
-
-impl MachineService {
-    /// Records a board's announcement: the id of its machine, or 0 if it has no log.
-    pub fn hear(&mut self, now: Instant, board: usize, machine: u32) {
-        if let (Some(announced), Some(until)) = (self.announced.get_mut(board), self.heard_until.get_mut(board)) {
-            (*announced, *until) = (machine, now + SILENCE);
-        }
-        if machine != 0 && machine != self.heard_machine {
-            (self.heard_machine, self.heard_machine_since) = (machine, now);
+impl Service {
+    /// Creates the state at the board's start.
+    pub fn new(settings: ServiceSettings) -> Self {
+        Self {
+            settings,
+            is_id_loaded: false,
+            adding: None,
+            due: Default::default(),
+            diagnosis: Diagnosis::new(),
+            rules: ServiceRules::default(),
         }
     }
 
-    /// Notes a reason frame of another board.
-    pub fn hear_reason(&mut self, now: Instant) {
-        self.reason_heard_until = now + SILENCE;
+    /// Lets the cycle start the node only if the board has a machine id.
+    pub fn find_machine<'a>(&mut self, binding: &mut impl ServiceBinding<'a>) {
+        let mut loaded = Ok(());
+        if self.settings.has_id_page && !self.is_id_loaded {
+            self.is_id_loaded = true;
+            loaded = binding.reserve_id_page().and_then(|()| load_machine_id(binding));
+        }
+        let phase = match loaded {
+            Ok(()) if binding.machine_id() == 0 => Phase::Blank,
+            Ok(()) => Phase::New,
+            Err(error) => Phase::Failed(error),
+        };
+        let state = binding.state();
+        state.phase = phase;
+        state.needs_commission = true;
     }
 
-    /// Runs one cycle.
-    pub fn step(&mut self, board: &BoardFacts) -> ServiceActions {
-        let mut actions = ServiceActions::default();
-        let leader = board.node.and_then(|node| node.leader);
-        if !board.has_error {
-            actions.join = self.machine_to_join(board);
-            if board.node.is_some_and(|node| node.has_entries) {
-                self.commissioning_until = Instant(0);
+    /// Runs the service's part of a cycle. `pressed` is the button that a service tool has pressed
+    /// since the last one, or 0.
+    pub fn serve<'a>(&mut self, binding: &mut impl ServiceBinding<'a>, inbox: &ServiceInbox, pressed: u8) {
+        if !binding.state().runs() {
+            binding.tend_buses();
+        }
+        let facts = self.board_facts(binding, pressed);
+        // The frames are timestamped now. With a timestamp from before a long erase, the other
+        // boards would seem silent, which permits ERASE.
+        self.rules.hear(&facts, inbox);
+        let actions = self.rules.step(&facts);
+        self.send_frames(binding, &facts, actions.announce);
+        if let Some(machine) = actions.join {
+            adopt(binding, machine);
+        }
+        self.make_requests(binding, &actions);
+        match actions.action {
+            Some(ButtonAction::CreateMachine) => {
+                let machine = new_machine_id(binding, facts.now);
+                adopt(binding, machine);
             }
-            // Board 0 announces a new id until the others have started with it.
-            let is_founding = board.now < self.commissioning_until;
-            actions.commission = is_founding && board.node.is_some();
-            actions.announce = Some(if is_founding || board.has_log() { board.machine } else { 0 });
-            // After a rescue, this board is the only voter.
-            let has_spares = board.boards != NodeSet::EMPTY.with(board.id);
-            actions.add_spares = leader == Some(board.id) && board.is_only_voter() && has_spares;
+            Some(ButtonAction::Rescue) => self.rescue(binding),
+            Some(ButtonAction::Erase) => self.erase(binding),
+            None => {}
         }
-        if leader.is_some() {
-            self.repairs_from = board.now + NO_LEADER;
+    }
+
+    fn board_facts<'a>(&self, binding: &mut impl ServiceBinding<'a>, pressed: u8) -> BoardFacts {
+        let error = binding.state().error();
+        BoardFacts {
+            now: binding.now(),
+            id: self.settings.id,
+            boards: self.settings.boards,
+            election_timeout: binding.state().checks.settings.election_timeout,
+            machine: binding.machine_id(),
+            buttons: binding.buttons(),
+            pressed,
+            has_error: error.is_some(),
+            is_firmware_too_old: error == Some(ErrorCode::FIRMWARE),
+            node: binding.with_node(|node, _| node_facts(node)),
         }
-        let is_quiet = !board.runs() || board.now >= self.repairs_from;
-        match self.buttons.update(board.now, board.buttons) | board.pressed {
-            // A sole voter is always the leader, so it could otherwise never be erased.
-            ERASE if (is_quiet || board.is_only_voter()) && self.may_erase(board) => {
-                actions.action = Some(ButtonAction::Erase)
+    }
+
+    fn send_frames<'a>(&mut self, binding: &mut impl ServiceBinding<'a>, facts: &BoardFacts, announce: Option<u32>) {
+        let health_id = self.settings.health.id;
+        if self.due[Kind::Health as usize].iter().any(|&due| facts.now >= due)
+            && let Some(health) = binding.health(&mut self.diagnosis)
+        {
+            self.repeat(binding, facts, Kind::Health, health_id + u32::from(facts.id.get()), &health.encode());
+        }
+        if let Some(reason) = binding.state().reason() {
+            let (id, data) = ServiceFrame::encode_reason(health_id, facts.id, reason);
+            self.repeat(binding, facts, Kind::Reason, id, &data);
+        }
+        if let Some(machine) = announce {
+            let (id, data) = ServiceFrame::encode_announcement(health_id, facts.id, machine);
+            self.repeat(binding, facts, Kind::Announcement, id, &data);
+        }
+    }
+
+    /// Sends a frame on each bus on which it is due.
+    fn repeat<'a>(&mut self, binding: &mut impl Binding<'a>, facts: &BoardFacts, kind: Kind, id: u32, data: &[u8]) {
+        // A port refuses a frame that it cannot withdraw in time. The timeout outlasts any stall.
+        let end = facts.now + facts.election_timeout.max(PERIOD);
+        for (bus, due) in (0..).zip(&mut self.due[kind as usize]) {
+            let frame = Frame { address: FrameAddress { id, bus, ..self.settings.health }, is_fd: false, data };
+            outputs::repeat(binding, &frame, facts.now..end, PERIOD, due);
+        }
+    }
+
+    fn make_requests<'a>(&mut self, binding: &mut impl Binding<'a>, actions: &ServiceActions) {
+        binding.with_node(|node, state| {
+            state.has_work |= actions.commission && node.commission().is_ok();
+            // The request waits for the spares. If it fails, a later cycle repeats it.
+            if let Some(request) = self.adding {
+                self.adding = node.result(request).is_pending().then_some(request);
+            } else if actions.add_spares {
+                self.adding = node.set_members(Members::voters(self.settings.boards)).ok();
+                state.has_work |= self.adding.is_some();
             }
-            BEGIN if is_quiet && !board.has_error => self.begin(board, &mut actions),
-            _ => {}
-        }
-        actions
+        });
     }
 
-    /// A blank board joins the boards that have a log. It waits while they disagree, because one of
-    /// them is from another machine.
-    fn machine_to_join(&self, board: &BoardFacts) -> Option<u32> {
-        let is_agreed = self.heard_machine != 0 && board.now - self.heard_machine_since >= LISTENING;
-        (board.machine == 0 && is_agreed).then_some(self.heard_machine)
+    /// Makes this board the only voter of its log. The next start shows whether a repair has
+    /// worked, and the button repeats it.
+    fn rescue<'a>(&self, binding: &mut impl ServiceBinding<'a>) {
+        let Some(tag) = binding.with_node(|node, _| node.log_tag()) else { return };
+        stop(binding);
+        binding.continue_log(tag, NodeSet::EMPTY.with(self.settings.id));
+        binding.reset();
     }
 
-    fn may_erase(&self, board: &BoardFacts) -> bool {
-        let heard = || board.boards.iter().filter_map(|other| self.announcement(board.now, other));
-        // If other boards are present, this one may hold the last copy of the log.
-        let hears_none = heard().next().is_none();
-        if board.is_firmware_too_old {
-            // Its log is intact. The other boards may have halted for the same reason.
-            let has_moved = heard().any(|machine| machine != 0 && machine != board.machine);
-            return has_moved || hears_none && board.now >= self.reason_heard_until;
+    /// Makes the board blank. The id is erased last, so that a log never exists without it.
+    fn erase<'a>(&self, binding: &mut impl ServiceBinding<'a>) {
+        stop(binding);
+        if binding.format_log() && self.settings.has_id_page {
+            _ = store_machine_id(binding, 0);
         }
-        hears_none || !board.runs()
+        binding.reset();
     }
+}
 
-    fn begin(&mut self, board: &BoardFacts, actions: &mut ServiceActions) {
-        if board.has_log() {
-            actions.action = board.are_other_logs_lost().then_some(ButtonAction::Rescue);
-            return;
-        }
-        // The boards of a new machine run no node yet, so only their announcements show them.
-        let are_others_blank = board.others().iter().all(|other| self.announcement(board.now, other) == Some(0));
-        actions.commission = board.node.is_some();
-        if board.id.get() == 0 && are_others_blank {
-            actions.action = (board.machine == 0 && actions.join.is_none()).then_some(ButtonAction::CreateMachine);
-            self.commissioning_until = board.now + COMMISSIONING + board.election_timeout.times(COMMISSIONING_TIMEOUTS);
-        }
+fn node_facts(node: &PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>) -> NodeFacts {
+    let status = node.status();
+    let leader = status.leader.filter(|_| status.role != Role::Halted);
+    NodeFacts {
+        has_entries: status.last.0 > 0,
+        is_recovering: status.is_recovering,
+        leader,
+        voters: status.members.voters,
+        // Only a rescue needs it, and it takes time in each cycle.
+        wait: if leader.is_none() { node.waits_for() } else { None },
     }
+}
 
-    /// Returns what a board announces, unless it is silent.
-    fn announcement(&self, now: Instant, board: NodeId) -> Option<u32> {
-        let board = usize::from(board.get());
-        self.announced.get(board).copied().filter(|_| self.heard_until.get(board).is_some_and(|&until| now < until))
+fn load_machine_id<'a>(binding: &mut impl ServiceBinding<'a>) -> Result<(), ErrorCode> {
+    machine_id::load(&mut binding.flash()?).map(|machine| binding.set_machine_id(machine))
+}
+
+fn store_machine_id<'a>(binding: &mut impl ServiceBinding<'a>, machine: u32) -> Result<(), ErrorCode> {
+    machine_id::store(&mut binding.flash()?, machine).map(|()| binding.set_machine_id(machine))
+}
+
+/// Stores a machine id, unless the board turns out to have one: the first read may have failed.
+fn adopt<'a>(binding: &mut impl ServiceBinding<'a>, machine: u32) {
+    let mut result = load_machine_id(binding);
+    if result.is_ok() && binding.machine_id() == 0 {
+        result = store_machine_id(binding, machine);
     }
+    if let Err(error) = result {
+        binding.state().phase = Phase::Failed(error);
+    }
+}
+
+/// The time differs between machines even if the chip has no unique id and no random numbers.
+fn new_machine_id<'a>(binding: &mut impl ServiceBinding<'a>, now: Instant) -> u32 {
+    let (seed, board) = binding.seeds();
+    let numbers = [seed, now.0, board.into()].map(u64::to_le_bytes);
+    continue_crc32c(DEFAULT_CRC32C, 0, numbers.as_flattened()).max(1)
+}
+
+fn stop<'a>(binding: &mut impl ServiceBinding<'a>) {
+    binding.state().phase = Phase::Failed(ErrorCode::HALTED);
+    binding.drive_until(Instant(0));
+    binding.stop_node();
 }

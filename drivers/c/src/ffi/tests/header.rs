@@ -4,9 +4,7 @@ use std::collections::BTreeSet;
 use std::mem::offset_of;
 use std::process::Command;
 
-use quoring::parts::controller::{
-    BOARDS, ButtonAction, ControlCycle, CycleWarning, FrameGate, InputHistory, MachineService,
-};
+use quoring::parts::controller::{CycleWarning, InputHistory, ServiceInbox};
 use quoring::transport::redundant::LinkStatus;
 use quoring::{Cause, Diagnosis, Trouble};
 
@@ -15,8 +13,9 @@ use crate::additions::versions::RawVersions;
 use crate::application::RawEntry;
 use crate::code::Code;
 use crate::config::{OneLink, RawAdditions, RawConfig};
+use crate::controller::{MEMORY, RawBinding, RawReason};
 use crate::counters::RawCounter;
-use crate::cycle::{RawFrameFacts, RawLeaseUse, RawReason};
+use crate::ffi::binding::{RawBoard, RawCalls, RawFrame, RawInput, RawOutput, RawQueue, RawQueued};
 use crate::ffi::config::Addition;
 use crate::ffi::{
     CrcFunction, EXTENDED, FD, NO_READ_BACK, RawApp, RawCan, RawCanFrame, RawFlash, RawHooks, RawLink, RawRs485,
@@ -24,17 +23,15 @@ use crate::ffi::{
 };
 use crate::functions::VERSION;
 use crate::reports::{EVENT_TEXTS, NO_NODE, RawEvent, RawPeer, RawStatus};
-use crate::service::{RawFacts, RawOrders, RawServiceFrame, action_number};
 use crate::timeouts::RawFlashTiming;
 
 const HEADERS: &str = concat!(
     include_str!("../../../include/quoring.h"),
     include_str!("../../../include/quoring_can.h"),
-    include_str!("../../../include/quoring_cycle.h"),
+    include_str!("../../../include/quoring_binding.h"),
     include_str!("../../../include/quoring_diagnosis.h"),
     include_str!("../../../include/quoring_rs485.h"),
     include_str!("../../../include/quoring_links.h"),
-    include_str!("../../../include/quoring_service.h"),
     include_str!("../../../include/quoring_time.h"),
     include_str!("../../../include/quoring_updates.h"),
     include_str!("../../../include/quoring_witness.h"),
@@ -121,32 +118,31 @@ fn conditions_of_additions() -> Vec<String> {
 
 fn conditions_of_controller() -> Vec<String> {
     let mut all = vec![
-        format!("QUORING_SERVICE_BOARDS == {BOARDS}"),
-        format!("QUORING_SERVICE_CREATE == {}", action_number(ButtonAction::CreateMachine)),
-        format!("QUORING_SERVICE_RESCUE == {}", action_number(ButtonAction::Rescue)),
-        format!("QUORING_SERVICE_ERASE == {}", action_number(ButtonAction::Erase)),
-        format!("sizeof(quoring_service_t) >= {}", size_of::<MachineService>()),
-        format!("sizeof(quoring_cycle_t) >= {}", size_of::<ControlCycle>()),
+        format!("sizeof(quoring_binding_service_t) == {MEMORY}"),
+        format!("sizeof(quoring_binding_inbox_t) >= {}", size_of::<ServiceInbox>()),
         format!("sizeof(quoring_input_history_t) >= {}", size_of::<InputHistory>()),
-        format!("sizeof(quoring_frame_gate_t) >= {}", size_of::<FrameGate>()),
     ];
     layout!(all, RawFlashTiming, quoring_flash_timing_t: write_us, erase_us, erases_in_background);
     layout!(all, RawReason, quoring_reason_t: id, error, kind, bus, cause);
-    layout!(all, RawLeaseUse, quoring_lease_use_t: own_reads, same_ends, has_earlier_end);
     layout!(all, CycleWarning, quoring_warning_t: id, value, kind, bus);
-    layout!(all, RawFrameFacts, quoring_frame_facts_t: id, timeout_us, age_us, size, flags, bus, last_size, has_data,
-        is_monitored, free_percent);
-    layout!(all, RawFacts, quoring_service_facts_t: now_us, health_id, cluster, election_timeout_us, announced, error,
-        reason_id, reason_kind, reason_bus, heard, id, nodes, buttons, pressed, heard_reason, reason_cause);
-    layout!(all, RawServiceFrame, quoring_service_frame_t: id, size, data);
-    layout!(all, RawOrders, quoring_service_orders_t: announcement, reason, join, commission, add_spares, action);
+    layout!(all, RawBinding, quoring_binding_t: calls, board, config, declared_margin_us, tend_bus, node,
+        ignored_reads, port_margin_us, port_end_us, reason, warning, pressed, memory);
+    layout!(all, RawFrame, quoring_binding_frame_t: id, size, flags, bus);
+    layout!(all, RawInput, quoring_binding_input_t: frame, timeout_us, last_size, has_frame, is_monitored,
+        has_overflowed, history, age_us, is_missing);
+    layout!(all, RawOutput, quoring_binding_output_t: frame, period_us, has_data, data, due_us);
+    layout!(all, RawQueued, quoring_binding_queued_t: frame, within_us, age_us, queued, capacity, command);
+    layout!(all, RawCalls, quoring_binding_calls_t: start, control, next_input, next_output);
+    layout!(all, RawQueue, quoring_binding_queue_t: next_input, stamp, peek, pop);
+    layout!(all, RawBoard, quoring_board_t: memory, memory_size, send_until, drive_until, release_us, feed_watchdog,
+        is_begin_pressed, is_erase_pressed, reset);
     all
 }
 
 #[test]
 #[cfg_attr(miri, ignore = "runs a compiler")]
 fn the_header_compiles_as_c_and_cpp_and_has_the_same_numbers() {
-    let mut source = format!("{HEADERS}#include \"quoring_serial.h\"\n");
+    let mut source = format!("{HEADERS}#include \"quoring_serial.h\"\n#include \"quoring_controller.h\"\n");
     for (number, condition) in
         [conditions(), conditions_of_additions(), conditions_of_controller()].concat().iter().enumerate()
     {
@@ -156,7 +152,16 @@ fn the_header_compiles_as_c_and_cpp_and_has_the_same_numbers() {
     std::fs::write(&path, source).unwrap();
     for (compiler, language, standard) in [("cc", "c", "-std=c99"), ("c++", "c++", "-std=c++11")] {
         let mut command = Command::new(compiler);
-        command.args(["-x", language, standard, "-fsyntax-only", "-Iinclude", "-Werror", "-pedantic"]);
+        command.args([
+            "-x",
+            language,
+            standard,
+            "-fsyntax-only",
+            "-Iinclude",
+            "-Iports/controller",
+            "-Werror",
+            "-pedantic",
+        ]);
         command.args(["-Wall", "-Wextra", "-Wshadow", "-Wconversion", "-Wcast-qual", "-Wcast-align", "-Wundef"]);
         assert!(command.arg(&path).status().unwrap().success(), "{standard}");
     }

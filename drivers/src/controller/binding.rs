@@ -1,0 +1,233 @@
+//! Connects the engine's cycle with the board and the product.
+
+use core::cell::Cell;
+use core::task::{Context, Waker};
+
+use quoring_core::{Duration, Instant};
+use quoring_ports::Clock;
+
+use super::hardware::{Hardware, QUEUE, ToolFrame};
+use super::node::{BoardLink, BoardLog, BoardNode};
+use super::{Board, Controller, Cycle, Reason};
+use crate::engine::controller::{
+    self as engine, Binding, ControllerState, Dialect, EVENT_WARNING, ErrorCode, Frame, OutputFacts, PortMargin,
+    QueuedFrame,
+};
+use crate::plain::PlainNode;
+use crate::transport::can::NotSent;
+use crate::typed::{Error, Replica, TypedState};
+use crate::{OutputLease, UpdateError};
+
+/// A controller during one cycle, with the product's function `F`.
+pub(super) struct RustBinding<'c, C, F> {
+    pub(super) controller: &'c mut C,
+    /// `None` after its call.
+    pub(super) control: Option<F>,
+}
+
+impl<'a, S: TypedState, B: Board, F, const BYTES: usize, const FRAME: usize, const PAGES: usize> Binding<'a>
+    for RustBinding<'_, Controller<'a, S, B, BYTES, FRAME, PAGES>, F>
+where
+    F: FnOnce(&mut Cycle<'_, S>),
+{
+    const DIALECT: Dialect = Dialect::RUST;
+
+    type Store = BoardLog<'a, B>;
+    type Link = BoardLink<'a, B>;
+    type Clock = B::Clock;
+
+    fn state(&mut self) -> &mut ControllerState {
+        &mut self.controller.engine
+    }
+
+    fn start_node(&mut self) -> Result<(), ErrorCode> {
+        let controller = &mut *self.controller;
+        let started = controller.launcher.start(controller.settings.bus, &mut controller.node);
+        started.map_err(|error| controller.error.insert(error).code())
+    }
+
+    fn poll_node(&mut self) -> Result<Instant, ErrorCode> {
+        let controller = &mut *self.controller;
+        match controller.node.as_mut().ok_or(ErrorCode::HALTED)?.poll(&mut controller.replica) {
+            Ok(next) => Ok(next),
+            Err(UpdateError::Halted(halt)) => Err(controller.error.insert(Reason::Halted(halt)).code()),
+            Err(error) => {
+                controller.state_error = Some((error, controller.clock.now() + EVENT_WARNING));
+                Ok(Instant(0))
+            }
+        }
+    }
+
+    fn with_node<R>(&mut self, access: impl FnOnce(&mut BoardNode<'a, B>, &mut ControllerState) -> R) -> Option<R> {
+        Some(access(self.controller.node.as_mut()?, &mut self.controller.engine))
+    }
+
+    fn lease(&mut self) -> Option<OutputLease<'a>> {
+        self.controller.node.as_ref().map(PlainNode::output_lease)
+    }
+
+    fn now(&mut self) -> Instant {
+        self.controller.clock.now()
+    }
+
+    fn has_bus_fault(&mut self, _: u8) -> bool {
+        false
+    }
+
+    fn send_until(&mut self, frame: &Frame<'_>, end: Instant) -> (ErrorCode, PortMargin) {
+        let result = match super::outputs::send(&mut self.controller.hardware.borrow_mut().board, frame, end) {
+            Some(Ok(())) => ErrorCode::OK,
+            Some(Err(NotSent::Full)) => ErrorCode::BUSY,
+            Some(Err(NotSent::Expired)) => ErrorCode::EXPIRED,
+            None => ErrorCode::BUS,
+        };
+        (result, PortMargin::default())
+    }
+
+    fn drive_until(&mut self, end: Instant) -> PortMargin {
+        self.controller.hardware.borrow_mut().board.drive_until(end);
+        PortMargin::default()
+    }
+
+    fn feed_watchdog(&mut self) {
+        self.controller.hardware.borrow_mut().board.feed_watchdog();
+    }
+
+    fn check_inputs(&mut self) {
+        let engine = &mut self.controller.engine;
+        let hardware = &mut *self.controller.hardware.borrow_mut();
+        hardware.is_blocking = !engine.runs();
+        let frames = &mut hardware.frames;
+        frames.receive(&mut Context::from_waker(Waker::noop()));
+        if !frames.cluster_frames.is_full() {
+            frames.emptied_at = engine.now();
+        }
+        if !engine.runs() {
+            frames.cluster_frames.clear();
+        }
+        frames.inputs.iter_mut().for_each(|slot| slot.check(&mut engine.checks));
+        if let Some(frame) = frames.overflow.take() {
+            engine.checks.drop_frame(frame);
+        }
+    }
+
+    fn for_each_output(&mut self, mut visit: impl FnMut(&mut Self, &OutputFacts<'_>, &mut Instant)) {
+        // `visit` needs the whole binding.
+        let slots = core::mem::take(&mut self.controller.outputs);
+        for (output, slot) in self.controller.settings.outputs.iter().zip(&mut *slots) {
+            let data = slot.data.get(..output.size.into()).unwrap_or_default();
+            let frame = Frame { address: output.address, is_fd: false, data };
+            let facts = OutputFacts { frame, period: output.period, is_set: slot.is_set, loses_data: false };
+            visit(self, &facts, &mut slot.due);
+        }
+        self.controller.outputs = slots;
+    }
+
+    fn offer_commands(
+        &mut self,
+        now: Instant,
+        mut take: impl FnMut(&mut BoardNode<'a, B>, &mut ControllerState, &QueuedFrame, &[u8]) -> bool,
+    ) {
+        let Controller { node: Some(node), hardware, settings, engine, .. } = self.controller else { return };
+        let queue = &mut *hardware.borrow_mut();
+        let queue = &mut *queue.frames.tool_frames;
+        let decode = |frame: &ToolFrame| {
+            let source = settings.commands.iter().find(|source| source.as_input().address == frame.address)?;
+            Some(((source.decode)(&frame.data)?, source.as_input().timeout))
+        };
+        // Frames that the product ignores must not push out a command that waits for a leader.
+        for _ in 0..queue.len() {
+            if let Some(frame) = queue.pop_front().filter(|frame| decode(frame).is_some()) {
+                _ = queue.push_back(frame);
+            }
+        }
+        while let Some(frame) = queue.front()
+            && let Some((command, within)) = decode(frame)
+        {
+            let queued = QueuedFrame {
+                frame: frame.address,
+                age: now - frame.earliest,
+                expiry: (within != Duration::ZERO).then_some(within),
+                queued: queue.len(),
+                capacity: QUEUE,
+            };
+            match Replica::<S, BYTES>::encode_for(node, &command) {
+                Ok(bytes) if !take(node, engine, &queued, &bytes) => break,
+                Ok(_) => {}
+                Err(_) => engine.checks.drop_frame(frame.address),
+            }
+            queue.pop_front();
+        }
+    }
+
+    fn control(&mut self, now: Instant) -> bool {
+        let Some(control) = self.control.take() else { return false };
+        let (pin_end, has_submitted) = self.controller.run_product(now, control);
+        engine::request_pin(self, pin_end);
+        if self.controller.failure.is_some() {
+            engine::report_failure(self);
+        }
+        has_submitted
+    }
+
+    fn find_machine(&mut self) {
+        let service = self.controller.service;
+        service.borrow_mut().find_machine(self);
+    }
+
+    fn serve(&mut self) {
+        let Controller { hardware, service, pressed, has_news, .. } = self.controller;
+        let (service, pressed) = (*service, core::mem::take(pressed));
+        // The poll of the node may have stalled, and left announcements in the port.
+        *has_news = hardware.borrow_mut().frames.receive(&mut Context::from_waker(Waker::noop()));
+        let inbox = hardware.borrow().frames.inbox;
+        service.borrow_mut().serve(self, inbox, pressed);
+    }
+
+    fn forward_commands(&mut self) {
+        engine::forward_commands(self);
+    }
+}
+
+impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGES: usize>
+    Controller<'_, S, B, BYTES, FRAME, PAGES>
+{
+    /// Calls `control`. Returns until when it wants the pin on, and whether it made a request.
+    fn run_product(&mut self, now: Instant, control: impl FnOnce(&mut Cycle<'_, S>)) -> (Instant, bool) {
+        let Some(node) = &mut self.node else { return (Instant(0), false) };
+        self.submissions.collect(|request| node.result(request).map_err(Error::of_request));
+        self.outputs.iter_mut().for_each(|slot| slot.is_set = false);
+        #[cfg(feature = "time")]
+        let deadline = match self.launcher.config.time_stamps {
+            true => node.update_local_timer(&mut self.timer, self.replica.next_deadline()),
+            false => Instant(0),
+        };
+        let Hardware { board, frames, .. } = &mut *self.hardware.borrow_mut();
+        let mut has_submitted = false;
+        let mut cycle = Cycle {
+            state: &*self.replica,
+            now,
+            status: node.status(),
+            holds_lease: node.output_lease().holds(now),
+            #[cfg(feature = "time")]
+            deadline,
+            input_slots: frames.inputs,
+            outputs: self.settings.outputs,
+            output_slots: self.outputs,
+            submissions: &mut self.submissions,
+            settings: &self.engine.checks.settings,
+            default_expiry: self.engine.checks.command_expiry(None),
+            submit: &mut |command, within| {
+                self.replica.submit_within(node, command, within).inspect(|_| has_submitted = true)
+            },
+            send: &mut |frame, end| super::outputs::send(board, frame, end) == Some(Ok(())),
+            pin_end: Instant(0),
+            failure: Cell::new(None),
+        };
+        control(&mut cycle);
+        self.failure = cycle.failure.get();
+        let pin_end = cycle.pin_end;
+        frames.inputs.iter_mut().for_each(|slot| slot.count = 0);
+        (pin_end, has_submitted)
+    }
+}

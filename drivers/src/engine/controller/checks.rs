@@ -1,0 +1,181 @@
+//! The checks of a cycle: whether the board is healthy (fit), and what it warns of.
+
+use quoring_core::{Duration, Instant};
+
+use super::frames::ServiceReason;
+use super::identifiers::ReservedIds;
+use super::input::{InputFacts, InputHistory, micros};
+use super::margin::Margin;
+use super::outputs::OutputFacts;
+use super::warning::{CycleWarning, WarningKind};
+
+/// The longest time between two cycles.
+pub const CYCLE: Duration = Duration::from_millis(20);
+/// For how long a single event stays a warning.
+pub const EVENT_WARNING: Duration = Duration::from_millis(10_000);
+/// A board is healthy as soon as its fault clears, but a loose contact soon fails again. So other
+/// boards are preferred for this many election timeouts.
+const HOLDOFF_TIMEOUTS: u32 = 2;
+
+pub(super) const NEVER: Instant = Instant(u64::MAX);
+
+/// Settings that are constant across cycles.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct CycleSettings {
+    /// The node's election timeout.
+    pub election_timeout: Duration,
+    /// The node's heartbeat interval.
+    pub heartbeat_interval: Duration,
+    /// The time that the output pin takes to go off.
+    pub release: Duration,
+    /// How long before the end of the lease the program ends the pin or withdraws a frame, if it
+    /// declares that.
+    pub declared_margin: Option<Duration>,
+    /// The identifiers that the product must not use.
+    pub reserved: ReservedIds,
+}
+
+/// The health that a board reports to its node.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct BoardFitness {
+    /// The argument of `set_fit_until`.
+    pub(super) until: Instant,
+    /// Whether the board should become active only if no better one is available.
+    pub(super) is_degraded: bool,
+}
+
+/// The results of this cycle's checks, and the history that they need.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Checks {
+    /// Set them before the first cycle.
+    pub settings: CycleSettings,
+    now: Instant,
+    previous: Instant,
+    /// For how long the node has stalled the board in the last cycle.
+    stall: Duration,
+    /// In microseconds.
+    longest_cycle: u32,
+    /// The warning about a recent event, and when it ends.
+    event: CycleWarning,
+    event_end: Instant,
+    /// Until when the board is the last choice, because an output or input has failed.
+    holdoff_until: Instant,
+    pub(super) margin: Margin,
+
+    // The results of this cycle's checks.
+    warning: CycleWarning,
+    /// The first output or input that is missing.
+    missing: Option<ServiceReason>,
+    /// When the first required input and the first monitored one will be missing.
+    required_end: Instant,
+    monitored_end: Instant,
+}
+
+impl Checks {
+    /// Begins the checks of a cycle.
+    pub(super) fn begin(&mut self, now: Instant) {
+        (self.previous, self.now) = (self.now, now);
+        (self.required_end, self.monitored_end) = (NEVER, NEVER);
+        self.missing = None;
+        if now >= self.event_end {
+            self.event = CycleWarning::default();
+        }
+        self.warning = self.settings.reserved.check_service();
+        self.warning.add(self.event);
+    }
+
+    /// Checks an output. Only a board with two buses has a bus fault: with one bus, a board that
+    /// cannot send loses its lease anyway.
+    pub(super) fn check_output(&mut self, output: &OutputFacts<'_>, has_bus_fault: bool) {
+        let address = output.frame.address;
+        self.warning.add(self.settings.reserved.check(address));
+        if output.loses_data {
+            self.warning.add(address.warning(WarningKind::NO_SIZE, 0));
+        }
+        if has_bus_fault {
+            self.miss(ServiceReason::Output { id: address.id, bus: address.bus });
+        }
+    }
+
+    /// Checks an input. Returns the age of its last frame, overestimated by up to one cycle.
+    pub fn check_input(&mut self, input: &InputFacts, history: &mut InputHistory) -> Option<Duration> {
+        if input.has_frame {
+            history.hear(self.previous);
+        }
+        let end = history.deadline(self.now, input.timeout, self.stall, self.settings.election_timeout);
+        let mut mistake = self.settings.reserved.check(input.frame);
+        mistake.add(history.mistake(self.now, input));
+        self.warning.add(mistake);
+        let first_end = if input.is_monitored { &mut self.monitored_end } else { &mut self.required_end };
+        *first_end = end.min(*first_end);
+        if self.now >= end && input.is_monitored {
+            self.warning.add(input.frame.warning(WarningKind::SILENT_DEVICE, 0));
+        } else if self.now >= end {
+            mistake.add(self.event);
+            // The later kinds do not keep an input from arriving.
+            let cause = if mistake.kind <= WarningKind::SHORT_TIMEOUT { mistake.kind } else { WarningKind::NONE };
+            self.miss(ServiceReason::Input { id: input.frame.id, bus: input.frame.bus, cause });
+        }
+        history.age(self.now)
+    }
+
+    fn miss(&mut self, reason: ServiceReason) {
+        self.holdoff_until = self.now + self.settings.election_timeout.times(HOLDOFF_TIMEOUTS);
+        self.missing.get_or_insert(reason);
+    }
+
+    /// Returns the first output or input that is missing.
+    pub(super) const fn missing(&self) -> Option<ServiceReason> {
+        self.missing
+    }
+
+    /// Returns the board's health after the checks. `has_passed` is the result of the product's own
+    /// checks.
+    pub(super) fn fitness(&self, has_passed: bool, is_leader: bool) -> BoardFitness {
+        let is_degraded = if is_leader {
+            // If a device fails for all boards, the followers report it first, and the leader
+            // stays.
+            self.now >= self.monitored_end + Duration(self.settings.election_timeout.0 / 2)
+        } else {
+            self.now >= self.monitored_end || self.now < self.holdoff_until
+        };
+        // The output goes off before the lease ends, but must stay on until the inputs time out.
+        let declared = self.settings.declared_margin.unwrap_or_default();
+        let end = (self.margin.known())
+            .map_or(NEVER, |margin| self.required_end + self.grace() + self.settings.release + declared + margin);
+        BoardFitness { until: if has_passed && self.missing.is_none() { end } else { Instant(0) }, is_degraded }
+    }
+
+    /// Returns by how much a lease may outlast the inputs.
+    ///
+    /// A successor waits for the end of the lease, so that should come soon after an input is lost.
+    /// But the lease must outlast the next stall. And if a shared sensor is late, the other boards
+    /// need two heartbeat intervals to report that they miss it too.
+    fn grace(&self) -> Duration {
+        let two_heartbeats = micros(self.settings.heartbeat_interval).saturating_mul(2);
+        Duration(two_heartbeats.max(self.longest_cycle.saturating_add(micros(CYCLE))).into())
+    }
+
+    /// Returns the most important warning.
+    pub const fn warning(&self) -> CycleWarning {
+        self.warning
+    }
+
+    /// Notes how long the poll of the node and the product's `control` have taken.
+    ///
+    /// Returns whether the poll has stalled the board. The health must then be set again before the
+    /// outputs, which may have to outlast another stall.
+    pub(super) fn end(&mut self, poll: Duration, control: Duration) -> bool {
+        self.stall = if poll >= CYCLE { poll } else { Duration::ZERO };
+        self.required_end = self.required_end + self.stall;
+        self.longest_cycle = self.longest_cycle.max(micros(poll).saturating_add(micros(control)));
+        if control > CYCLE {
+            self.note(CycleWarning { value: micros(control), kind: WarningKind::SLOW_CONTROL, id: 0, bus: 0 });
+        }
+        poll >= CYCLE
+    }
+
+    pub(super) fn note(&mut self, event: CycleWarning) {
+        (self.event, self.event_end) = (event, self.now + EVENT_WARNING);
+    }
+}

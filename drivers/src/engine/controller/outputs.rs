@@ -1,0 +1,139 @@
+//! The pin and the repeated frames. The hardware ends both with the lease, even if the program
+//! hangs.
+
+use quoring_core::{Duration, Instant};
+
+use super::binding::{Binding, Frame};
+use super::checks::NEVER;
+use super::error_code::ErrorCode;
+use super::margin::PortMargin;
+
+/// The retry delay for an output frame when the CAN controller is full.
+const RETRY: Duration = Duration::from_millis(1);
+
+/// An output in one cycle.
+#[derive(Clone, Copy, Debug)]
+pub struct OutputFacts<'d> {
+    /// Its frame, with the data that the product has set last.
+    pub frame: Frame<'d>,
+    /// The time between two frames.
+    pub period: Duration,
+    /// Whether the product is known to have set the data in its last call.
+    pub is_set: bool,
+    /// Whether the product sets data, although the size is 0.
+    pub loses_data: bool,
+}
+
+/// Keeps the pin on until `end`, as far as the lease allows. Each call of `control` must repeat it.
+pub fn request_pin<'a, B: Binding<'a>>(binding: &mut B, end: Instant) {
+    let state = binding.state();
+    state.pin_end =
+        if B::DIALECT.ends_timed_pin_early { end.saturating_sub(state.checks.settings.release) } else { end };
+    note_wanted_end(binding, end);
+}
+
+/// Lets `send` pass a frame of the product's own to the port, which withdraws it at `end`.
+pub fn send_for_product<'a, B: Binding<'a>>(
+    binding: &mut B,
+    end: Instant,
+    send: impl FnOnce(&mut B) -> (ErrorCode, PortMargin),
+) -> ErrorCode {
+    note_wanted_end(binding, end);
+    let sent = send(binding);
+    outcome(binding, end, sent)
+}
+
+/// Passes each output to the checks.
+pub(super) fn check<'a>(binding: &mut impl Binding<'a>) {
+    binding.for_each_output(|binding, output, _| {
+        let has_bus_fault = binding.has_bus_fault(output.frame.address.bus);
+        binding.state().checks.check_output(output, has_bus_fault);
+    });
+}
+
+/// Ends the pin when the product wants that, but early enough for the load to be off at the end of
+/// the lease.
+pub(super) fn drive_pin<'a>(binding: &mut impl Binding<'a>) {
+    let lease_end = lease_end(binding);
+    let state = binding.state();
+    let end = state.pin_end.min(lease_end.saturating_sub(state.checks.settings.release));
+    let margin = binding.drive_until(end);
+    has_port_margin_grown(binding, end, margin);
+}
+
+/// Sends the outputs that are due, on the active board. Returns when the next one is.
+pub(super) fn send_frames<'a, B: Binding<'a>>(binding: &mut B) -> Instant {
+    let Some(lease) = binding.lease().filter(|lease| lease.holds(binding.now())) else { return NEVER };
+    let now = binding.state().now;
+    let mut next = NEVER;
+    binding.for_each_output(|binding, output, due| {
+        if output.is_set || !B::DIALECT.stops_unset_outputs {
+            repeat(binding, &output.frame, now..lease.end(), output.period, due);
+            next = next.min(*due);
+        }
+    });
+    if next > now { next } else { now + RETRY }
+}
+
+/// Sends a frame if it is `due` at the start of `valid`. It stays due while the port is full.
+pub(super) fn repeat<'a>(
+    binding: &mut impl Binding<'a>,
+    frame: &Frame<'_>,
+    valid: core::ops::Range<Instant>,
+    period: Duration,
+    due: &mut Instant,
+) {
+    if valid.start < *due {
+        return;
+    }
+    let sent = binding.send_until(frame, valid.end);
+    if outcome(binding, valid.end, sent) != ErrorCode::BUSY {
+        *due = valid.start + period;
+    }
+}
+
+/// Returns the result of a frame with this `end`. If it has expired only because the lease did not
+/// allow for the port's margin yet, the next cycle can send it.
+fn outcome<'a, B: Binding<'a>>(binding: &mut B, end: Instant, (result, margin): (ErrorCode, PortMargin)) -> ErrorCode {
+    let needs_longer_lease =
+        B::DIALECT.measures_margins && end == lease_end(binding) && has_port_margin_grown(binding, end, margin);
+    if needs_longer_lease && result == ErrorCode::EXPIRED { ErrorCode::BUSY } else { result }
+}
+
+fn lease_end<'a>(binding: &mut impl Binding<'a>) -> Instant {
+    binding.lease().map_or(Instant(0), |lease| lease.end())
+}
+
+fn note_wanted_end<'a, B: Binding<'a>>(binding: &mut B, end: Instant) {
+    if B::DIALECT.measures_margins {
+        let lease_end = lease_end(binding);
+        binding.state().wanted_ends.note(end, lease_end);
+    }
+}
+
+/// Returns whether the lease may have been too short for the last call of `control`.
+pub(super) fn has_product_margin_grown<'a>(binding: &mut impl Binding<'a>) -> bool {
+    let wanted = core::mem::take(&mut binding.state().wanted_ends);
+    if binding.state().checks.settings.declared_margin.is_some() {
+        return false;
+    }
+    let now = binding.now();
+    let reads = binding.take_lease_reads(now);
+    let checks = &mut binding.state().checks;
+    checks.margin.note_product(now, reads, wanted, checks.settings.election_timeout)
+}
+
+/// Returns whether the lease may have been too short for the port. The next cycle extends it.
+fn has_port_margin_grown<'a, B: Binding<'a>>(binding: &mut B, end: Instant, margin: PortMargin) -> bool {
+    if !B::DIALECT.measures_margins {
+        return false;
+    }
+    let state = binding.state();
+    let checks = &mut state.checks;
+    // A declared margin includes what is subtracted before the port. An end in the past hides it.
+    let is_measured = checks.settings.declared_margin.is_none() && end > state.now;
+    let total = Duration(margin.own.0.saturating_add(if is_measured { margin.before.0 } else { 0 }));
+    let has_grown = checks.margin.note_port(total, checks.settings.election_timeout);
+    state.has_work |= has_grown;
+    has_grown
+}
