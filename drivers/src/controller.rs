@@ -11,38 +11,69 @@
 //! | in a host test | `testing::Machine` |
 //! | on an STM32 | a [`Controller`], with a board from `stm32_board!` |
 //! | on another chip | a [`Controller`], with your own [`Board`] |
+//!
+//! A program pays for each of these options only if it uses it:
+//!
+//! | option | in the [`Settings`] | in the firmware | feature |
+//! |---|---|---|---|
+//! | authentication | `with_key` | `Memory::with_key` | `sealed` |
+//! | a second bus | [`with_second_bus`](Settings::with_second_bus) | [`Memory::with_second_bus`] | |
+//! | two boards and a witness | `with_witness` | `WitnessController` on the third chip | `witness` |
+//! | frames of up to 64 bytes | a CAN FD bus | [`Memory::with_long_frames`] | |
 
 mod binding;
 mod board;
 mod commands;
 mod cycle;
 mod flash;
+mod frame_data;
 mod hardware;
 mod inputs;
+#[cfg(feature = "sealed")]
+mod key;
+mod link;
+mod listener;
 mod memory;
 mod node;
 mod outputs;
 mod report;
 mod run;
+mod second_bus;
 mod service;
 mod settings;
+mod setup_error;
 #[doc(hidden)]
 pub mod stm32;
+#[cfg(feature = "witness")]
+mod witness;
 
 pub use self::board::{Board, IdFilter};
 pub use self::commands::CommandInput;
 pub use self::cycle::Cycle;
 pub use self::flash::FlashFailed;
+pub use self::frame_data::LongFrameMemory;
 pub use self::inputs::Input;
+#[cfg(feature = "sealed")]
+pub use self::key::KeyMemory;
 pub use self::memory::Memory;
 pub use self::outputs::Output;
 pub use self::report::{Reason, Report, Warning};
 pub use self::run::Controller;
+pub use self::second_bus::SecondBusMemory;
 pub use self::service::Button;
-pub use self::settings::{Settings, SetupError};
+pub use self::settings::Settings;
+pub use self::setup_error::SetupError;
+#[cfg(feature = "witness")]
+pub use self::witness::{WitnessController, WitnessMemory};
 pub use crate::engine::timing::FlashTiming;
 #[doc(no_inline)]
 pub use crate::transport::can::CanConfig;
 
-/// The maximum data length of an input or output, in bytes.
-const DATA: usize = 8;
+/// The most bytes in a classic frame, and in one of CAN FD.
+const CLASSIC_DATA: usize = 8;
+const FD_DATA: usize = 64;
+
+/// Returns the most bytes in a frame on this bus.
+const fn data_limit(bus: CanConfig) -> usize {
+    if bus.is_fd() { FD_DATA } else { CLASSIC_DATA }
+}

@@ -34,8 +34,7 @@ pub fn derive(
         flash: FlashTiming {
             write: Duration(flash.write_us.into()),
             erase: Duration(flash.erase_us.into()),
-            // A witness waits for its erases, and the lease can wait for its vote.
-            erases_in_background: flash.erases_in_background != 0 && raw.additions.witness_code.is_none(),
+            erases_in_background: flash.erases_in_background != 0,
         },
         snapshot_pages: raw.flash.snapshot_pages,
         bus,
@@ -45,11 +44,9 @@ pub fn derive(
         release: Duration(release.into()),
     };
     let timing = match &raw.additions.link {
-        // The slower bus must suffice alone.
         AddedLink::Two(links) => {
             let [first, second] = links.get();
-            let (first, second) = (on(bus_of(&first.link)?), on(bus_of(&second.link)?));
-            core::cmp::max_by_key(first, second, |timing| timing.node_timing(&node).round_trip)
+            on(bus_of(&first.link)?).with_second_bus(bus_of(&second.link)?, &node)
         }
         link => on(bus_of(link)?),
     };

@@ -6,9 +6,10 @@ use core::task::{Context, Waker};
 use quoring_core::{Duration, Instant};
 use quoring_ports::Clock;
 
-use super::hardware::{Hardware, QUEUE, ToolFrame};
-use super::node::{BoardLink, BoardLog, BoardNode};
-use super::{Board, Controller, Cycle, Reason};
+use super::link::BoardLink;
+use super::listener::{QUEUE, ToolFrame};
+use super::node::{BoardLog, BoardNode};
+use super::{Board, Controller, Cycle, FD_DATA, Reason};
 use crate::engine::controller::{
     self as engine, Binding, ControllerState, Dialect, EVENT_WARNING, ErrorCode, Frame, OutputFacts, PortMargin,
     QueuedFrame,
@@ -42,7 +43,7 @@ where
 
     fn start_node(&mut self) -> Result<(), ErrorCode> {
         let controller = &mut *self.controller;
-        let started = controller.launcher.start(controller.settings.bus, &mut controller.node);
+        let started = controller.launcher.start(&mut controller.node);
         started.map_err(|error| controller.error.insert(error).code())
     }
 
@@ -70,12 +71,12 @@ where
         self.controller.clock.now()
     }
 
-    fn has_bus_fault(&mut self, _: u8) -> bool {
-        false
+    fn has_bus_fault(&mut self, bus: u8) -> bool {
+        self.controller.node.as_ref().is_some_and(|node| node.link().has_bus_fault(bus))
     }
 
     fn send_until(&mut self, frame: &Frame<'_>, end: Instant) -> (ErrorCode, PortMargin) {
-        let result = match super::outputs::send(&mut self.controller.hardware.borrow_mut().board, frame, end) {
+        let result = match self.controller.hardware.borrow_mut().send_until(frame, end) {
             Some(Ok(())) => ErrorCode::OK,
             Some(Err(NotSent::Full)) => ErrorCode::BUSY,
             Some(Err(NotSent::Expired)) => ErrorCode::EXPIRED,
@@ -94,33 +95,41 @@ where
     }
 
     fn check_inputs(&mut self) {
-        let engine = &mut self.controller.engine;
-        let hardware = &mut *self.controller.hardware.borrow_mut();
+        let Controller { hardware, listener, engine, has_backlog, .. } = self.controller;
+        let hardware = &mut *hardware.borrow_mut();
         hardware.is_blocking = !engine.runs();
-        let frames = &mut hardware.frames;
-        frames.receive(&mut Context::from_waker(Waker::noop()));
-        if !frames.cluster_frames.is_full() {
-            frames.emptied_at = engine.now();
+        hardware.receive(&mut Context::from_waker(Waker::noop()));
+        let listener = &mut *listener.borrow_mut();
+        let is_drained = hardware.buses().all(|bus| bus.is_drained);
+        if is_drained {
+            listener.drained_at = engine.now();
         }
+        // One port keeps its frames in order.
+        *has_backlog = !is_drained && hardware.second.is_some();
         if !engine.runs() {
-            frames.cluster_frames.clear();
+            hardware.buses().for_each(|bus| bus.cluster_frames.clear());
         }
-        frames.inputs.iter_mut().for_each(|slot| slot.check(&mut engine.checks));
-        if let Some(frame) = frames.overflow.take() {
+        listener.inputs.iter_mut().for_each(|slot| slot.check(&mut engine.checks));
+        if let Some(frame) = listener.overflow.take() {
             engine.checks.drop_frame(frame);
         }
+    }
+
+    fn has_backlog(&mut self) -> bool {
+        self.controller.has_backlog
     }
 
     fn for_each_output(&mut self, mut visit: impl FnMut(&mut Self, &OutputFacts<'_>, &mut Instant)) {
         // `visit` needs the whole binding.
         let slots = core::mem::take(&mut self.controller.outputs);
-        for (output, slot) in self.controller.settings.outputs.iter().zip(&mut *slots) {
-            let data = slot.data.get(..output.size.into()).unwrap_or_default();
-            let frame = Frame { address: output.address, is_fd: false, data };
+        let data = core::mem::take(&mut self.controller.output_data);
+        for (row, (output, slot)) in self.controller.settings.outputs.iter().zip(&mut *slots).enumerate() {
+            let frame = Frame { address: output.address, is_fd: false, data: data.row(row, output.size) };
             let facts = OutputFacts { frame, period: output.period, is_set: slot.is_set, loses_data: false };
             visit(self, &facts, &mut slot.due);
         }
         self.controller.outputs = slots;
+        self.controller.output_data = data;
     }
 
     fn offer_commands(
@@ -128,27 +137,29 @@ where
         now: Instant,
         mut take: impl FnMut(&mut BoardNode<'a, B>, &mut ControllerState, &QueuedFrame, &[u8]) -> bool,
     ) {
-        let Controller { node: Some(node), hardware, settings, engine, .. } = self.controller else { return };
-        let queue = &mut *hardware.borrow_mut();
-        let queue = &mut *queue.frames.tool_frames;
-        let decode = |frame: &ToolFrame| {
+        let Controller { node: Some(node), listener, settings, engine, .. } = self.controller else { return };
+        let queue = &mut listener.borrow_mut().tool_frames;
+        let decode = |frame: ToolFrame, data: &[u8]| {
             let source = settings.commands.iter().find(|source| source.as_input().address == frame.address)?;
-            Some(((source.decode)(&frame.data)?, source.as_input().timeout))
+            Some(((source.decode)(data)?, source.as_input().timeout))
         };
+        let buffer = &mut [0; FD_DATA];
         // Frames that the product ignores must not push out a command that waits for a leader.
-        for _ in 0..queue.len() {
-            if let Some(frame) = queue.pop_front().filter(|frame| decode(frame).is_some()) {
-                _ = queue.push_back(frame);
+        for _ in 0..queue.frames.len() {
+            let Some((frame, data)) = queue.front(buffer) else { break };
+            queue.pop();
+            if decode(frame, data).is_some() {
+                queue.push(frame, data);
             }
         }
-        while let Some(frame) = queue.front()
-            && let Some((command, within)) = decode(frame)
+        while let Some((frame, data)) = queue.front(buffer)
+            && let Some((command, within)) = decode(frame, data)
         {
             let queued = QueuedFrame {
                 frame: frame.address,
                 age: now - frame.earliest,
                 expiry: (within != Duration::ZERO).then_some(within),
-                queued: queue.len(),
+                queued: queue.frames.len(),
                 capacity: QUEUE,
             };
             match Replica::<S, BYTES>::encode_for(node, &command) {
@@ -156,7 +167,7 @@ where
                 Ok(_) => {}
                 Err(_) => engine.checks.drop_frame(frame.address),
             }
-            queue.pop_front();
+            queue.pop();
         }
     }
 
@@ -176,11 +187,11 @@ where
     }
 
     fn serve(&mut self) {
-        let Controller { hardware, service, pressed, has_news, .. } = self.controller;
+        let Controller { hardware, listener, service, pressed, has_news, .. } = self.controller;
         let (service, pressed) = (*service, core::mem::take(pressed));
         // The poll of the node may have stalled, and left announcements in the port.
-        *has_news = hardware.borrow_mut().frames.receive(&mut Context::from_waker(Waker::noop()));
-        let inbox = hardware.borrow().frames.inbox;
+        *has_news = hardware.borrow_mut().receive(&mut Context::from_waker(Waker::noop()));
+        let inbox = listener.borrow().inbox;
         service.borrow_mut().serve(self, inbox, pressed);
     }
 
@@ -202,7 +213,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             true => node.update_local_timer(&mut self.timer, self.replica.next_deadline()),
             false => Instant(0),
         };
-        let Hardware { board, frames, .. } = &mut *self.hardware.borrow_mut();
+        let listener = &mut *self.listener.borrow_mut();
         let mut has_submitted = false;
         let mut cycle = Cycle {
             state: &*self.replica,
@@ -211,23 +222,25 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             holds_lease: node.output_lease().holds(now),
             #[cfg(feature = "time")]
             deadline,
-            input_slots: frames.inputs,
+            input_slots: listener.inputs,
+            input_data: &listener.data,
             outputs: self.settings.outputs,
             output_slots: self.outputs,
+            output_data: self.output_data.reborrow(),
             submissions: &mut self.submissions,
             settings: &self.engine.checks.settings,
             default_expiry: self.engine.checks.command_expiry(None),
             submit: &mut |command, within| {
                 self.replica.submit_within(node, command, within).inspect(|_| has_submitted = true)
             },
-            send: &mut |frame, end| super::outputs::send(board, frame, end) == Some(Ok(())),
+            send: &mut |frame, end| self.hardware.borrow_mut().send_until(frame, end).map(|sent| sent.is_ok()),
             pin_end: Instant(0),
             failure: Cell::new(None),
         };
         control(&mut cycle);
         self.failure = cycle.failure.get();
         let pin_end = cycle.pin_end;
-        frames.inputs.iter_mut().for_each(|slot| slot.count = 0);
+        listener.inputs.iter_mut().for_each(|slot| slot.count = 0);
         (pin_end, has_submitted)
     }
 }

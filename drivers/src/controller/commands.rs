@@ -25,7 +25,8 @@ pub struct CommandInput<C> {
 
 impl<C> CommandInput<C> {
     /// `decode` gets the data of each frame that has at least `min_size` bytes, and returns `None`
-    /// to ignore it. An identifier above 0x7FF has 29 bits.
+    /// to ignore it. It gets at most 8 bytes, unless `min_size` is
+    /// [larger](super::Memory::with_long_frames). An identifier above 0x7FF has 29 bits.
     ///
     /// ```
     /// # use quoring::controller::CommandInput;
@@ -53,6 +54,13 @@ impl<C> CommandInput<C> {
     #[must_use]
     pub const fn extended(mut self) -> Self {
         self.input = self.input.extended();
+        self
+    }
+
+    /// Receives the frame on [the second bus](super::Settings::with_second_bus).
+    #[must_use]
+    pub const fn on_second_bus(mut self) -> Self {
+        self.input = self.input.on_second_bus();
         self
     }
 

@@ -5,15 +5,19 @@ use core::fmt;
 use quoring_core::{Duration, Instant, Status};
 
 use super::commands::Submissions;
+use super::frame_data::DataRows;
 use super::inputs::InputSlot;
 use super::outputs::OutputSlot;
-use super::{DATA, Input, Output, Reason};
+use super::{CLASSIC_DATA, Input, Output, Reason};
 use crate::engine::controller::{CycleSettings, Frame, FrameAddress};
 use crate::plain::Request;
 use crate::typed::{Error, Replica, TypedState};
 
 /// Submits a command to the node, with its expiry time.
 type Submit<'c, C> = &'c mut dyn FnMut(&C, Duration) -> Result<Request, Error>;
+
+/// Queues a frame until a time, and returns whether there was space; `None` if it is invalid.
+type SendFrame<'c> = &'c mut dyn FnMut(&Frame<'_>, Instant) -> Option<bool>;
 
 /// One control cycle of a product with the state `S`: read the inputs, and set the outputs.
 ///
@@ -28,13 +32,15 @@ pub struct Cycle<'c, S: TypedState> {
     #[cfg(feature = "time")]
     pub(super) deadline: Instant,
     pub(super) input_slots: &'c [InputSlot],
+    pub(super) input_data: &'c DataRows<'c>,
     pub(super) outputs: &'c [Output],
     pub(super) output_slots: &'c mut [OutputSlot],
+    pub(super) output_data: DataRows<'c>,
     pub(super) submissions: &'c mut Submissions<S::Command>,
     pub(super) settings: &'c CycleSettings,
     pub(super) default_expiry: Duration,
     pub(super) submit: Submit<'c, S::Command>,
-    pub(super) send: &'c mut dyn FnMut(&Frame<'_>, Instant) -> bool,
+    pub(super) send: SendFrame<'c>,
     pub(super) pin_end: Instant,
     /// Why the product has failed in this cycle. Reading an input can set it.
     pub(super) failure: core::cell::Cell<Option<Reason>>,
@@ -67,10 +73,21 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         self.deadline
     }
 
-    /// Returns the data of an input's last frame, padded with zeros. It is all zeros before the
-    /// first frame.
+    /// Returns the first 8 of an input's [`bytes`](Self::bytes), padded with zeros.
     pub fn data(&self, input: Input) -> [u8; 8] {
-        self.slot(input).map_or([0; DATA], |slot| slot.data)
+        let mut data = [0; CLASSIC_DATA];
+        crate::plain::copy(self.bytes(input), &mut data);
+        data
+    }
+
+    /// Returns the data of an input's last frame, with the input's size. It is all zeros before the
+    /// first frame.
+    pub fn bytes(&self, input: Input) -> &'c [u8] {
+        match self.row(input) {
+            Some(row) => self.input_data.row(row, input.size),
+            // The board is unhealthy now, but the product must not panic on an index.
+            None => [0; super::FD_DATA].get(..input.size.into()).unwrap_or_default(),
+        }
     }
 
     /// Returns whether an input has never arrived, or its timeout has passed.
@@ -90,11 +107,11 @@ impl<'c, S: TypedState> Cycle<'c, S> {
 
     /// Sets the data of an output. Its length must match the output's size.
     pub fn set(&mut self, output: Output, data: &[u8]) {
-        match self.outputs.iter().zip(&mut *self.output_slots).find(|(listed, _)| **listed == output) {
+        match self.outputs.iter().zip(&mut *self.output_slots).enumerate().find(|(_, (listed, _))| **listed == output) {
             None => self.fail(Reason::Unlisted(output.address.id)),
             Some(_) if data.len() != output.size.into() => self.fail(Reason::OutputSize(output.address.id)),
-            Some((_, slot)) => {
-                crate::plain::copy(data, &mut slot.data);
+            Some((row, (_, slot))) => {
+                crate::plain::copy(data, self.output_data.row_mut(row));
                 slot.is_set = true;
             }
         }
@@ -139,9 +156,9 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         Some(self.submissions.result(command)?.and_then(|response| Replica::<S, 0>::decode_reply(&response)))
     }
 
-    /// Sends a frame of up to 8 bytes from any board, even an unhealthy one. Returns whether the
-    /// CAN controller accepted it. If it is still queued after `within`, all queued frames are
-    /// withdrawn, so allow for a busy bus.
+    /// Sends a frame of up to 8 bytes, or 64 on a CAN FD bus, from any board, even an unhealthy one.
+    /// Returns whether the CAN controller accepted it. If it is still queued after `within`, all
+    /// queued frames are withdrawn, so allow for a busy bus.
     ///
     /// Give each board its own identifier. This sends a status twice a second:
     ///
@@ -155,14 +172,12 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// }
     /// ```
     pub fn send(&mut self, id: u32, data: &[u8], within: Duration) -> bool {
-        let address = FrameAddress::of(id);
-        let is_free = !self.settings.reserved.contains(address) && self.outputs.iter().all(|it| it.address != address);
-        if !is_free || data.len() > DATA || address.can_id().is_none() {
-            self.fail(Reason::InvalidFrame(id));
-            return false;
-        }
-        let end = self.now + within + self.settings.declared_margin.unwrap_or_default();
-        (self.send)(&Frame { address, is_fd: false, data }, end)
+        self.send_to(FrameAddress::of(id), data, within)
+    }
+
+    /// Like [`send`](Self::send), on [the second bus](super::Settings::with_second_bus).
+    pub fn send_on_second_bus(&mut self, id: u32, data: &[u8], within: Duration) -> bool {
+        self.send_to(FrameAddress { bus: 1, ..FrameAddress::of(id) }, data, within)
     }
 
     /// Returns the id of this board, from 0.
@@ -175,12 +190,26 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         &self.status
     }
 
+    fn send_to(&mut self, address: FrameAddress, data: &[u8], within: Duration) -> bool {
+        let is_free = !self.settings.reserved.contains(address) && self.outputs.iter().all(|it| it.address != address);
+        let end = self.now + within + self.settings.declared_margin.unwrap_or_default();
+        let sent = is_free.then(|| (self.send)(&Frame { address, is_fd: false, data }, end)).flatten();
+        if sent.is_none() {
+            self.fail(Reason::InvalidFrame(address.id));
+        }
+        sent == Some(true)
+    }
+
     fn slot(&self, input: Input) -> Option<&InputSlot> {
-        let slot = self.input_slots.iter().find(|slot| slot.input == input);
-        if slot.is_none() {
+        self.input_slots.get(self.row(input)?)
+    }
+
+    fn row(&self, input: Input) -> Option<usize> {
+        let row = self.input_slots.iter().position(|slot| slot.input == input);
+        if row.is_none() {
             self.fail(Reason::Unlisted(input.address.id));
         }
-        slot
+        row
     }
 
     fn fail(&self, reason: Reason) {

@@ -1,4 +1,4 @@
-//! The board's flash: the log pages, followed by one page for the machine id.
+//! The board's flash: the log pages, and then one for the machine id, unless that is fixed.
 
 use core::cell::RefCell;
 use core::fmt;
@@ -66,7 +66,7 @@ impl<B: Board> Medium for LogFlash<'_, B> {
 
     fn geometry(&self) -> Geometry {
         let whole = self.with(|flash| flash.geometry());
-        Geometry { pages: whole.pages.saturating_sub(1), ..whole }
+        Geometry { pages: whole.pages.saturating_sub(self.0.borrow().has_id_page.into()), ..whole }
     }
 
     fn read_size(&self) -> u32 {

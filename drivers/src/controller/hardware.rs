@@ -1,25 +1,35 @@
-//! The board and its CAN port, which the controller shares with the node's store and link.
+//! The board and its CAN ports, which the controller shares with the node's store and link.
 
 use core::cell::RefCell;
+use core::future::poll_fn;
 use core::task::{Context, Poll};
 
-use heapless::{Deque, Vec};
+use embassy_futures::select::select;
+use embassy_futures::yield_now;
+use heapless::Deque;
 use quoring_core::Instant;
+use quoring_ports::Clock;
 
-use super::inputs::{InputKind, InputSlot};
-use super::{Board, DATA};
-use crate::engine::controller::{FrameAddress, ServiceInbox};
-use crate::transport::can::{BusState, CanConfig, CanFrame, CanPort, raw_id};
+use super::Board;
+use super::listener::Listener;
+use crate::engine::controller::{BUSES, Frame};
+use crate::transport::can::{BusState, CanConfig, CanFrame, CanPort, NotSent};
 
-/// How many frames of the cluster, and how many of command inputs, can wait.
-pub(super) const QUEUE: usize = 16;
+/// The cluster's frames that wait for the node. The inputs are checked before the node is polled,
+/// so the port is emptied before the node asks for them.
+pub(super) type ClusterFrames = Deque<CanFrame, 16>;
 
-/// The most frames in one call of [`FrameSorter::receive`], so that a flooded bus cannot block it.
+/// The most frames in one call of [`Bus::receive`], so that a flooded bus cannot block it.
 const BURST: usize = 64;
 
 pub(super) struct Hardware<'a, B: Board> {
     pub(super) board: B,
-    pub(super) frames: FrameSorter<'a, B::Port>,
+    pub(super) first: Bus<'a, B::Port>,
+    pub(super) second: Option<&'a mut Bus<'a, B::Port>>,
+    /// It gets all frames that are not the cluster's. A witness has none.
+    pub(super) listener: Option<&'a RefCell<Listener<'a>>>,
+    /// Whether the last flash page is set aside for the machine id.
+    pub(super) has_id_page: bool,
     /// Whether each access to the flash feeds the watchdog, as during a start or a repair.
     pub(super) is_blocking: bool,
     /// The offset of the page that is being erased.
@@ -28,77 +38,92 @@ pub(super) struct Hardware<'a, B: Board> {
     pub(super) busy_since: Option<Instant>,
 }
 
-/// Demultiplexes received frames. The inputs are checked before the node is polled, so the
-/// cluster's frames between them must wait here.
-pub(super) struct FrameSorter<'a, P> {
+/// One CAN bus of a board.
+pub(super) struct Bus<'a, P> {
     pub(super) port: P,
-    bus: CanConfig,
-    health_id: u32,
-    pub(super) cluster_frames: &'a mut Deque<CanFrame, QUEUE>,
-    pub(super) inputs: &'a mut [InputSlot],
-    pub(super) tool_frames: &'a mut Deque<ToolFrame, QUEUE>,
-    /// A frame for which `tool_frames` had no space.
-    pub(super) overflow: Option<FrameAddress>,
-    pub(super) inbox: &'a ServiceInbox,
-    /// The start of the last cycle. The port was empty then.
-    pub(super) emptied_at: Instant,
+    pub(super) config: CanConfig,
+    pub(super) cluster_frames: &'a mut ClusterFrames,
+    /// Whether the last call of `receive` has left no frame in the port.
+    pub(super) is_drained: bool,
 }
 
-/// A frame of a command input.
-pub(super) struct ToolFrame {
-    /// The frame arrived after this time.
-    pub(super) earliest: Instant,
-    pub(super) address: FrameAddress,
-    pub(super) data: Vec<u8, DATA, u8>,
-}
-
-impl<'a, P: CanPort> FrameSorter<'a, P> {
-    pub(super) fn new(
-        port: P,
-        (bus, health_id): (CanConfig, u32),
-        inputs: &'a mut [InputSlot],
-        (cluster_frames, tool_frames): (&'a mut Deque<CanFrame, QUEUE>, &'a mut Deque<ToolFrame, QUEUE>),
-        inbox: &'a ServiceInbox,
-        now: Instant,
-    ) -> Self {
-        Self { port, bus, health_id, cluster_frames, inputs, tool_frames, overflow: None, inbox, emptied_at: now }
+impl<'a, B: Board> Hardware<'a, B> {
+    /// Returns the bus with this number, if the board has it.
+    pub(super) fn bus(&mut self, number: u8) -> Option<&mut Bus<'a, B::Port>> {
+        if number == 0 { Some(&mut self.first) } else { self.second.as_deref_mut() }
     }
 
-    /// Empties the port, as far as there is space. Returns whether a frame has arrived.
+    pub(super) fn buses(&mut self) -> impl Iterator<Item = &mut Bus<'a, B::Port>> {
+        [Some(&mut self.first), self.second.as_deref_mut()].into_iter().flatten()
+    }
+
+    /// Empties the ports, as far as there is space. Returns whether a frame has arrived.
     pub(super) fn receive(&mut self, cx: &mut Context<'_>) -> bool {
+        (0..BUSES as u8).fold(false, |has_frames, number| self.receive_on(number, cx) | has_frames)
+    }
+
+    fn receive_on(&mut self, number: u8, cx: &mut Context<'_>) -> bool {
+        let listener = self.listener;
+        let hear = |frame: &CanFrame| listener.into_iter().for_each(|it| it.borrow_mut().hear(number, frame));
+        self.bus(number).is_some_and(|bus| bus.receive(cx, hear))
+    }
+
+    /// Passes a frame to the board. Returns `None` if its bus is absent, or cannot carry it.
+    pub(super) fn send_until(&mut self, frame: &Frame<'_>, end: Instant) -> Option<Result<(), NotSent>> {
+        let bus = frame.address.bus;
+        let id = frame.address.can_id()?;
+        if frame.data.len() > super::data_limit(self.bus(bus)?.config) {
+            return None;
+        }
+        let frame = CanFrame::new(id, frame.data);
+        Some(if bus == 0 { self.board.send_until(&frame, end) } else { self.board.send_second_until(&frame, end) })
+    }
+
+    /// Waits until `time`, or until a frame arrives. Other tasks run at least once. Cancel-safe.
+    pub(super) async fn wait(hardware: &RefCell<Self>, clock: &B::Clock, time: Instant) {
+        yield_now().await;
+        let frame = poll_fn(|cx| if hardware.borrow_mut().receive(cx) { Poll::Ready(()) } else { Poll::Pending });
+        select(frame, clock.sleep_until(time)).await;
+    }
+}
+
+impl<'a, P: CanPort> Bus<'a, P> {
+    pub(super) const fn new(port: P, config: CanConfig, cluster_frames: &'a mut ClusterFrames) -> Self {
+        Self { port, config, cluster_frames, is_drained: false }
+    }
+
+    /// Queues the cluster's frames, and passes the others to `hear`. Returns whether there was one.
+    fn receive(&mut self, cx: &mut Context<'_>, mut hear: impl FnMut(&CanFrame)) -> bool {
         let mut count = 0;
-        while count < BURST
-            && !self.cluster_frames.is_full()
-            && let Poll::Ready(frame) = self.port.poll_receive(cx)
-        {
+        self.is_drained = false;
+        while count < BURST && !self.cluster_frames.is_full() {
+            let Poll::Ready(frame) = self.port.poll_receive(cx) else {
+                self.is_drained = true;
+                break;
+            };
             count += 1;
-            if self.bus.sender(frame.id()).is_some() {
+            if self.config.sender(frame.id()).is_some() {
                 _ = self.cluster_frames.push_back(frame);
             } else {
-                self.hear(&frame);
+                hear(&frame);
             }
         }
         count > 0
     }
-
-    fn hear(&mut self, frame: &CanFrame) {
-        let (id, is_extended) = raw_id(frame.id());
-        let address = FrameAddress { id, is_extended, bus: 0 };
-        for slot in self.inputs.iter_mut().filter(|slot| slot.input.address == address) {
-            if slot.hear(frame.data()) && slot.input.kind == InputKind::Command {
-                let data = frame.data().iter().copied().take(DATA).collect();
-                let queued = self.tool_frames.push_back(ToolFrame { earliest: self.emptied_at, address, data });
-                self.overflow = queued.err().map(|_| address).or(self.overflow);
-            }
-        }
-        if is_extended == FrameAddress::of(self.health_id).is_extended {
-            self.inbox.hear(self.health_id, id, frame.data());
-        }
-    }
 }
 
-/// The port of the node's link.
-pub(super) struct ClusterPort<'a, B: Board>(pub(super) &'a RefCell<Hardware<'a, B>>);
+/// The port of the node's link on one bus.
+pub(super) struct ClusterPort<'a, B: Board> {
+    pub(super) hardware: &'a RefCell<Hardware<'a, B>>,
+    pub(super) bus: u8,
+}
+
+impl<'a, B: Board> ClusterPort<'a, B> {
+    pub(super) fn with_bus<R>(&self, access: impl FnOnce(&mut Bus<'a, B::Port>) -> R) -> R {
+        let Hardware { first, second, .. } = &mut *self.hardware.borrow_mut();
+        access(second.as_deref_mut().filter(|_| self.bus != 0).unwrap_or(first))
+    }
+}
 
 impl<B: Board> CanPort for ClusterPort<'_, B> {
     const KEEPS_ORDER: bool = B::Port::KEEPS_ORDER;
@@ -106,34 +131,33 @@ impl<B: Board> CanPort for ClusterPort<'_, B> {
     const WAKES: bool = B::Port::WAKES;
 
     fn poll_send(&mut self, cx: &mut Context<'_>, frame: &CanFrame) -> Poll<()> {
-        self.0.borrow_mut().frames.port.poll_send(cx, frame)
+        self.with_bus(|bus| bus.port.poll_send(cx, frame))
     }
 
     fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<CanFrame> {
-        let frames = &mut self.0.borrow_mut().frames;
-        if frames.cluster_frames.is_empty() {
-            frames.receive(cx);
+        if self.with_bus(|bus| bus.cluster_frames.is_empty()) {
+            self.hardware.borrow_mut().receive_on(self.bus, cx);
         }
-        frames.cluster_frames.pop_front().map_or(Poll::Pending, Poll::Ready)
+        self.with_bus(|bus| bus.cluster_frames.pop_front()).map_or(Poll::Pending, Poll::Ready)
     }
 
     fn state(&mut self) -> BusState {
-        self.0.borrow_mut().frames.port.state()
+        self.with_bus(|bus| bus.port.state())
     }
 
     fn failed_writes(&self) -> u32 {
-        self.0.borrow().frames.port.failed_writes()
+        self.with_bus(|bus| bus.port.failed_writes())
     }
 
     fn data_bit_rate(&self) -> Option<u32> {
-        self.0.borrow().frames.port.data_bit_rate()
+        self.with_bus(|bus| bus.port.data_bit_rate())
     }
 
     fn keeps_order(&self) -> bool {
-        self.0.borrow().frames.port.keeps_order()
+        self.with_bus(|bus| bus.port.keeps_order())
     }
 
     fn wakes(&self) -> bool {
-        self.0.borrow().frames.port.wakes()
+        self.with_bus(|bus| bus.port.wakes())
     }
 }

@@ -2,13 +2,13 @@
 
 use quoring_core::Duration;
 
-use super::DATA;
 use crate::engine::controller::{Checks, FrameAddress, InputFacts, InputHistory};
 
 /// A periodic CAN frame that the product reads, such as that of a sensor.
 ///
 /// An identifier above 0x7FF has 29 bits. `size` is the number of bytes that the product needs, up
-/// to 8: a shorter frame is ignored. Give a `timeout` at least three periods of the frame.
+/// to 8, or 64 [with CAN FD](super::Memory::with_long_frames): a shorter frame is ignored. Give a
+/// `timeout` at least three periods of the frame.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Input {
     pub(crate) address: FrameAddress,
@@ -53,13 +53,19 @@ impl Input {
         self.address.is_extended = true;
         self
     }
+
+    /// Receives the frame on [the second bus](super::Settings::with_second_bus).
+    #[must_use]
+    pub const fn on_second_bus(mut self) -> Self {
+        self.address.bus = 1;
+        self
+    }
 }
 
 /// What a board has received of an input.
 #[derive(Clone, Copy)]
 pub(super) struct InputSlot {
     pub(super) input: Input,
-    pub(super) data: [u8; DATA],
     /// The age as of the last check.
     pub(super) age: Option<Duration>,
     /// The frames since the product's last cycle.
@@ -73,14 +79,14 @@ pub(super) struct InputSlot {
 impl InputSlot {
     pub(super) fn new(input: Input) -> Self {
         let history = InputHistory::default();
-        Self { input, data: [0; DATA], age: None, count: 0, history, is_unchecked: false, last_size: None }
+        Self { input, age: None, count: 0, history, is_unchecked: false, last_size: None }
     }
 
-    /// Stores the data of a frame. Returns `false` if the frame is too short.
-    pub(super) fn hear(&mut self, data: &[u8]) -> bool {
+    /// Stores the data of a frame in `row`. Returns `false` if the frame is too short.
+    pub(super) fn hear(&mut self, data: &[u8], row: &mut [u8]) -> bool {
         self.last_size = Some(data.len() as u8);
         let Some(data) = data.get(..self.input.size.into()) else { return false };
-        crate::plain::copy(data, &mut self.data);
+        crate::plain::copy(data, row);
         (self.count, self.is_unchecked) = (self.count.saturating_add(1), true);
         true
     }

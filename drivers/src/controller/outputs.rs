@@ -2,9 +2,7 @@
 
 use quoring_core::{Duration, Instant};
 
-use super::{Board, DATA};
-use crate::engine::controller::{Frame, FrameAddress};
-use crate::transport::can::{CanFrame, NotSent};
+use crate::engine::controller::FrameAddress;
 
 /// A periodic CAN frame for an actuator. Only the active board sends it, and a frame that would
 /// arrive after a failover is withdrawn. The actuator must enter its safe state when the frames
@@ -17,7 +15,8 @@ pub struct Output {
 }
 
 impl Output {
-    /// Creates a classic frame with `size` bytes, up to 8. An identifier above 0x7FF has 29 bits.
+    /// Creates a frame with `size` bytes: a classic one with up to 8, and otherwise
+    /// [one of CAN FD](super::Memory::with_long_frames). An identifier above 0x7FF has 29 bits.
     #[must_use]
     pub const fn new(id: u32, size: u8, period: Duration) -> Self {
         Self { address: FrameAddress::of(id), size, period }
@@ -29,20 +28,20 @@ impl Output {
         self.address.is_extended = true;
         self
     }
+
+    /// Sends the frame on [the second bus](super::Settings::with_second_bus).
+    #[must_use]
+    pub const fn on_second_bus(mut self) -> Self {
+        self.address.bus = 1;
+        self
+    }
 }
 
 /// The state of an output.
 #[derive(Clone, Copy, Default)]
 pub(super) struct OutputSlot {
-    pub(super) data: [u8; DATA],
     /// Whether the product has set the data in its last call.
     pub(super) is_set: bool,
     /// When the next frame is due.
     pub(super) due: Instant,
-}
-
-/// Passes a frame to the board. Returns `None` if it has no such bus or identifier.
-pub(super) fn send(board: &mut impl Board, frame: &Frame<'_>, end: Instant) -> Option<Result<(), NotSent>> {
-    let id = frame.address.can_id().filter(|_| frame.address.bus == 0)?;
-    Some(board.send_until(&CanFrame::new(id, frame.data), end))
 }

@@ -36,7 +36,8 @@ pub enum Reason {
     Unlisted(u32),
     /// The product sets the output with this identifier to data of the wrong size.
     OutputSize(u32),
-    /// The product sends a frame that is too long, or whose identifier is reserved or an output's.
+    /// The product sends a frame that its bus cannot carry, or whose identifier is reserved or an
+    /// output's.
     InvalidFrame(u32),
     /// It is blank, and waits for the id of its machine.
     NoMachineId,
@@ -50,6 +51,11 @@ pub enum Reason {
     Halted(Halt),
     /// It is about to reset, after an erase or a rescue.
     Restarting,
+    /// It has two buses, and cannot send on that of the output with this identifier.
+    BusFault(u32),
+    /// It is a witness, and has stopped.
+    #[cfg(feature = "witness")]
+    Witness(crate::WitnessError<FlashFailed>),
 }
 
 /// A misconfiguration or fault that does not stop a board. A `u32` is the identifier of a frame.
@@ -78,6 +84,7 @@ impl Reason {
     pub(super) fn code(self) -> ErrorCode {
         match self {
             Self::Setup(SetupError::Bus(crate::transport::can::CanError::Share(_))) => ErrorCode::SHARE,
+            Self::Setup(SetupError::TwoBuses(_)) => ErrorCode::SHARE,
             Self::Setup(_) => ErrorCode::BUS,
             Self::Start(error) => error.into(),
             Self::Halted(halt) => halt.into(),
@@ -132,8 +139,8 @@ impl fmt::Display for Reason {
             Self::OutputSize(id) => write!(f, "the data for the output {id:#x} must have the size of that `Output`"),
             Self::InvalidFrame(id) => write!(
                 f,
-                "`send` has refused the frame {id:#x}: it needs at most 8 bytes, and an identifier that is neither \
-                 reserved nor that of an output"
+                "`send` has refused the frame {id:#x}: it needs a bus of the settings, at most 8 bytes or 64 with CAN \
+                 FD, and an identifier that is neither reserved nor that of an output"
             ),
             Self::NoMachineId => f.write_str(
                 "the board is blank, and waits for the id of its machine: switch all boards on, and disconnect any \
@@ -147,6 +154,11 @@ impl fmt::Display for Reason {
             Self::Start(error) => error.fmt(f),
             Self::Halted(halt) => halt.fmt(f),
             Self::Restarting => f.write_str("the board restarts after a repair"),
+            Self::BusFault(id) => {
+                write!(f, "the board cannot send the output {id:#x}: check its plug, the cable and its transceiver")
+            }
+            #[cfg(feature = "witness")]
+            Self::Witness(error) => error.fmt(f),
         }
     }
 }

@@ -4,7 +4,7 @@ use core::fmt;
 
 use quoring_core::{ClusterId, Config, ConfigError, Duration, NodeId, NodeSet};
 
-use super::{CommandInput, DATA, FlashTiming, IdFilter, Input, Output};
+use super::{CommandInput, FlashTiming, IdFilter, Input, Output, SetupError, data_limit};
 use crate::engine::controller::{
     BOARDS, BoardTiming, CycleSettings, FrameAddress, HIGHEST_BUS_LOAD, ReservedIds, WarningKind, is_valid_health_id,
 };
@@ -19,10 +19,15 @@ const LOWEST_BIT_RATE: u32 = 10_000;
 /// The settings of a product with the state `S`. All its boards use the same.
 ///
 /// The encoded state takes at most `BYTES` bytes: see [the sizes](crate::typed#sizes). `FRAME` is
-/// the size of the largest command plus 80, as a multiple of 16 from 128 to 256.
+/// the size of the largest command plus 80, or 92 with a key, as a multiple of 16 from 128 to 256.
 pub struct Settings<S: TypedState + 'static, const BYTES: usize = 64, const FRAME: usize = 128> {
     pub(crate) boards: u8,
     pub(crate) bus: CanConfig,
+    pub(crate) second_bus: Option<CanConfig>,
+    #[cfg(feature = "sealed")]
+    pub(crate) key: Option<[u8; 16]>,
+    /// The machine id, if there is a witness.
+    pub(crate) witness: Option<u32>,
     pub(crate) health_id: u32,
     pub(crate) inputs: &'static [Input],
     pub(crate) outputs: &'static [Output],
@@ -35,49 +40,6 @@ pub struct Settings<S: TypedState + 'static, const BYTES: usize = 64, const FRAM
     configure: fn(&mut Config),
 }
 
-/// Why a controller cannot run with its settings. The text names the fix.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[cfg_attr(feature = "defmt", derive(defmt::Format))]
-#[non_exhaustive]
-pub enum SetupError {
-    /// The number of boards is not 1 to 8, or exceeds `PEERS` + 1 of the [`Memory`](super::Memory).
-    Boards,
-    /// The board has this id, which is not below the number of boards.
-    BoardId(u8),
-    /// `health_id` is 0, too high, not a multiple of 16, or too near the identifiers of the bus.
-    HealthId,
-    /// The bit rate is below 10,000 bit/s.
-    BitRate,
-    /// The boards reserve the identifier of this frame.
-    Reserved(u32),
-    /// The frame with this identifier has more than 8 bytes, or an identifier above 29 bits.
-    Frame(u32),
-    /// Two inputs or two outputs have this identifier.
-    Duplicate(u32),
-    /// The output with this identifier has the period 0.
-    Period(u32),
-    /// There are more inputs or outputs than `SLOTS` of the [`Memory`](super::Memory).
-    Slots,
-    /// The flash has fewer pages than this.
-    FlashTooSmall(u32),
-    /// The log has this many pages, more than `PAGES` of the [`Memory`](super::Memory).
-    FlashTooLarge(u32),
-    /// The snapshot pages are too small for the state.
-    SnapshotPages,
-    /// The election timeout is 5 ms or less.
-    ElectionTimeout,
-    /// The load of the bus is above 75 percent.
-    BusLoad,
-    /// The configuration of the node is invalid.
-    Config(ConfigError),
-    /// The settings of the bus are invalid.
-    Bus(crate::transport::can::CanError),
-    /// The log does not suit the flash.
-    Layout(crate::store::paged::LayoutError),
-    /// The board has refused the settings, for this reason.
-    Board(&'static str),
-}
-
 impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, FRAME> {
     /// Creates the settings for this many `boards`, usually three, on a `bus`.
     ///
@@ -88,6 +50,10 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         Self {
             boards,
             bus,
+            second_bus: None,
+            #[cfg(feature = "sealed")]
+            key: None,
+            witness: None,
             health_id,
             inputs: &[],
             outputs: &[],
@@ -117,6 +83,42 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     #[must_use]
     pub const fn with_commands(self, commands: &'static [CommandInput<S::Command>]) -> Self {
         Self { commands, ..self }
+    }
+
+    /// Adds a second bus, so that one broken cable does not stop the machine. The boards send their
+    /// own frames on both buses, and reserve the same kinds of identifiers on both. An input or
+    /// output is on the first bus, unless you call its `on_second_bus`. A board that cannot send on
+    /// the bus of an output is unhealthy.
+    ///
+    /// The timeouts are derived from the slower bus. The firmware also needs
+    /// [`Memory::with_second_bus`](super::Memory::with_second_bus), and a board with a second CAN
+    /// controller.
+    #[must_use]
+    pub const fn with_second_bus(self, bus: CanConfig) -> Self {
+        Self { second_bus: Some(bus), ..self }
+    }
+
+    /// Authenticates the messages between the boards with 16 random bytes that all of them have. It
+    /// does not protect the frames of the product or the service: see
+    /// [Security](crate::guide::security). You can also call this at run time, with a key that the
+    /// board has stored.
+    ///
+    /// The firmware also needs [`Memory::with_key`](super::Memory::with_key).
+    #[cfg(feature = "sealed")]
+    #[must_use]
+    pub const fn with_key(self, key: [u8; 16]) -> Self {
+        Self { key: Some(key), ..self }
+    }
+
+    /// Adds a witness, so that two boards tolerate the failure of one. It has the id after the last
+    /// board's, and runs a [`WitnessController`](super::WitnessController) with these settings.
+    ///
+    /// A witness cannot learn the machine id, so you give it here: a number above 0 that differs
+    /// between machines that could exchange a board. Such a machine has no rescue.
+    #[cfg(feature = "witness")]
+    #[must_use]
+    pub const fn with_witness(self, machine_id: u32) -> Self {
+        Self { witness: Some(machine_id), ..self }
     }
 
     /// Sets the release time: how long the load on the pin takes to turn off. The pin goes off this
@@ -161,14 +163,46 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         Self { configure, ..self }
     }
 
-    /// Returns the configuration of a board's node, and the worst-case failover time.
+    /// Returns the id of the witness, if there is one.
+    pub(crate) fn witness_id(&self) -> Option<NodeId> {
+        self.witness.and(NodeId::new(self.boards))
+    }
+
+    /// Checks the id of a board that runs the product.
+    pub(super) fn board_id(&self, id: u8) -> Result<NodeId, SetupError> {
+        match NodeId::new(id) {
+            Some(id) if id.get() < self.boards => Ok(id),
+            Some(id) if Some(id) == self.witness_id() => Err(SetupError::WitnessId),
+            _ => Err(SetupError::BoardId(id)),
+        }
+    }
+
+    /// Returns the number of boards, with the witness.
+    fn nodes(&self) -> usize {
+        usize::from(self.boards) + usize::from(self.witness.is_some())
+    }
+
+    /// Returns the configuration of a board's node or of the witness, and the worst-case failover
+    /// time.
     pub(crate) fn config(&self, id: NodeId, flash: FlashTiming) -> Result<(Config, Duration), ConfigError> {
-        let (cluster, voters) = (ClusterId(0), NodeSet::first(self.boards.into()));
+        let (cluster, voters) = (ClusterId(self.witness.unwrap_or(0)), NodeSet::first(self.nodes() as u32));
+        let fix = |config: &mut Config| {
+            (config.id, config.cluster, config.voters, config.spares) = (id, cluster, voters, NodeSet::EMPTY);
+            config.lease_drift = Some(self.drift_ppm);
+            #[cfg(feature = "witness")]
+            {
+                config.witness = self.witness_id().or(config.witness);
+            }
+        };
         let mut config = Config::new(id, cluster, voters);
-        config.lease_drift = Some(self.drift_ppm);
+        fix(&mut config);
         let Self { snapshot_pages, bus, bus_load, release, .. } = *self;
-        let timing =
-            BoardTiming { flash, snapshot_pages, bus, bus_load, message_size: FRAME as u16, has_key: false, release };
+        #[cfg(feature = "sealed")]
+        let has_key = self.key.is_some();
+        #[cfg(not(feature = "sealed"))]
+        let has_key = false;
+        let timing = BoardTiming { flash, snapshot_pages, bus, bus_load, message_size: FRAME as u16, has_key, release };
+        let timing = self.second_bus.map_or(timing, |bus| timing.with_second_bus(bus, &config));
         match self.election_timeout {
             Some(timeout) => config.set_election_timeout(timeout),
             None => timing.derive_timeouts(&mut config)?,
@@ -178,9 +212,10 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
             config.time_stamps = true;
         }
         (self.configure)(&mut config);
-        (config.id, config.cluster, config.voters, config.spares) = (id, cluster, voters, NodeSet::EMPTY);
-        config.lease_drift = Some(self.drift_ppm);
-        config.validate()?;
+        fix(&mut config);
+        // A witness is not a valid node, so it checks the configuration of board 0.
+        let checked = if Some(id) == self.witness_id() { NodeId::default() } else { id };
+        Config { id: checked, ..config }.validate()?;
         Ok((config, timing.node_timing(&config).longest_gap(&config)))
     }
 
@@ -195,9 +230,15 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         }
     }
 
+    fn buses(&self) -> impl Iterator<Item = (u8, CanConfig)> {
+        (0..).zip([Some(self.bus), self.second_bus].into_iter().flatten())
+    }
+
     fn reserved(&self) -> ReservedIds {
         let mut reserved = ReservedIds::default();
-        reserved.add_cluster(FrameAddress { id: self.bus.first_id(), is_extended: self.bus.is_extended(), bus: 0 });
+        for (bus, config) in self.buses() {
+            reserved.add_cluster(FrameAddress { id: config.first_id(), is_extended: config.is_extended(), bus });
+        }
         reserved.add_service(FrameAddress::of(self.health_id));
         reserved
     }
@@ -207,12 +248,12 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         self.inputs.iter().copied().chain(self.commands.iter().map(CommandInput::as_input))
     }
 
-    /// Returns the identifiers that a board must receive besides those of the cluster.
-    pub(super) fn filters(&self) -> impl Iterator<Item = IdFilter> {
+    /// Returns the identifiers that a board must receive on a bus, besides those of the cluster.
+    pub(super) fn filters(&self, bus: u8) -> impl Iterator<Item = IdFilter> {
         // Each half is aligned, so that a hardware mask matches it exactly.
         let health = FrameAddress::of(self.health_id);
         let service = [FrameAddress { id: health.id - HEALTH_IDS, ..health }, health];
-        let inputs = self.all_inputs().map(|input| (input.address, 1));
+        let inputs = self.all_inputs().filter(move |input| input.address.bus == bus).map(|input| (input.address, 1));
         let ranges = service.into_iter().map(|first| (first, HEALTH_IDS as u8)).chain(inputs);
         ranges.filter_map(|(first, count)| Some(IdFilter { first: first.can_id()?, count }))
     }
@@ -220,11 +261,12 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     /// Checks the settings for a memory with this many `peers` and `slots`.
     pub(super) fn check(&self, peers: usize, slots: usize) -> Result<(), SetupError> {
         let require = |condition: bool, error: SetupError| if condition { Ok(()) } else { Err(error) };
-        require((1..=BOARDS.min(peers + 1)).contains(&self.boards.into()), SetupError::Boards)?;
+        require(self.boards > 0 && self.nodes() <= BOARDS.min(peers + 1), SetupError::Boards)?;
+        require(self.witness != Some(0), SetupError::MachineId)?;
         require(is_valid_health_id(FrameAddress::of(self.health_id)), SetupError::HealthId)?;
         let reserved = self.reserved();
         require(reserved.check_service().kind == WarningKind::NONE, SetupError::HealthId)?;
-        require(self.bus.bit_rate() >= LOWEST_BIT_RATE, SetupError::BitRate)?;
+        require(self.buses().all(|(_, bus)| bus.bit_rate() >= LOWEST_BIT_RATE), SetupError::BitRate)?;
         // Such a value was probably meant as milliseconds. No cluster would keep a leader with it.
         require(self.election_timeout.is_none_or(|timeout| timeout.0 > 5000), SetupError::ElectionTimeout)?;
         require(self.bus_load <= HIGHEST_BUS_LOAD, SetupError::BusLoad)?;
@@ -232,31 +274,40 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         if let Some(output) = self.outputs.iter().find(|output| output.period == Duration::ZERO) {
             return Err(SetupError::Period(output.address.id));
         }
-        check_frames(&reserved, self.inputs.iter().map(|input| (input.address, input.size)))?;
-        check_frames(
+        self.check_frames(&reserved, self.inputs.iter().map(|input| (input.address, input.size)))?;
+        self.check_frames(
             &reserved,
             self.commands.iter().map(CommandInput::as_input).map(|input| (input.address, input.size)),
         )?;
-        check_frames(&reserved, self.outputs.iter().map(|output| (output.address, output.size)))
+        self.check_frames(&reserved, self.outputs.iter().map(|output| (output.address, output.size)))
     }
-}
 
-fn check_frames(
-    reserved: &ReservedIds,
-    mut frames: impl Iterator<Item = (FrameAddress, u8)> + Clone,
-) -> Result<(), SetupError> {
-    while let Some((address, size)) = frames.next() {
-        if usize::from(size) > DATA || address.can_id().is_none() {
-            return Err(SetupError::Frame(address.id));
-        }
-        if reserved.contains(address) {
-            return Err(SetupError::Reserved(address.id));
-        }
-        if frames.clone().any(|(other, _)| other == address) {
-            return Err(SetupError::Duplicate(address.id));
-        }
+    /// Checks that no input or output has more than `limit` bytes.
+    pub(super) fn check_data_sizes(&self, limit: usize) -> Result<(), SetupError> {
+        let mut sizes = self.all_inputs().map(|input| input.size).chain(self.outputs.iter().map(|output| output.size));
+        if sizes.all(|size| usize::from(size) <= limit) { Ok(()) } else { Err(SetupError::LongFrameMemory) }
     }
-    Ok(())
+
+    fn check_frames(
+        &self,
+        reserved: &ReservedIds,
+        mut frames: impl Iterator<Item = (FrameAddress, u8)> + Clone,
+    ) -> Result<(), SetupError> {
+        while let Some((address, size)) = frames.next() {
+            let bus =
+                if address.bus == 0 { self.bus } else { self.second_bus.ok_or(SetupError::NoSecondBus(address.id))? };
+            if usize::from(size) > data_limit(bus) || address.can_id().is_none() {
+                return Err(SetupError::Frame(address.id));
+            }
+            if reserved.contains(address) {
+                return Err(SetupError::Reserved(address.id));
+            }
+            if frames.clone().any(|(other, _)| other == address) {
+                return Err(SetupError::Duplicate(address.id));
+            }
+        }
+        Ok(())
+    }
 }
 
 impl<S: TypedState, const BYTES: usize, const FRAME: usize> Clone for Settings<S, BYTES, FRAME> {
@@ -272,40 +323,3 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> fmt::Debug for Setti
         f.debug_struct("Settings").field("boards", &self.boards).field("bus", &self.bus).finish_non_exhaustive()
     }
 }
-
-impl fmt::Display for SetupError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Boards => f.write_str("a machine has 1 to 8 boards: for more than 3, raise `PEERS` of `Memory`"),
-            Self::BoardId(id) => write!(f, "the board id {id} is not below the number of boards: check the jumpers"),
-            Self::HealthId => f.write_str(
-                "`health_id` must be a multiple of 16 above 0, and its 32 identifiers must not overlap those of the bus",
-            ),
-            Self::BitRate => f.write_str("the bit rate is too low: give it in bit/s, such as 250_000"),
-            Self::Reserved(id) => write!(
-                f,
-                "the identifier {id:#x} is reserved: the boards use 32 from the first one of the bus, and 32 around \
-                 `health_id`; move the frame or that range"
-            ),
-            Self::Frame(id) => write!(f, "the frame {id:#x} may have at most 8 bytes and an identifier of 29 bits"),
-            Self::Duplicate(id) => write!(f, "the settings list the frame {id:#x} twice: remove one"),
-            Self::Period(id) => write!(f, "the output {id:#x} needs a period above 0"),
-            Self::Slots => f.write_str("there are too many inputs or outputs: raise `SLOTS` of `Memory`"),
-            Self::FlashTooSmall(pages) => {
-                write!(f, "the flash for the log is too small: give it {pages} pages or more")
-            }
-            Self::FlashTooLarge(pages) => write!(f, "the log has {pages} pages: raise `PAGES` of `Memory` to that"),
-            Self::SnapshotPages => f.write_str("the state does not fit into a snapshot: call `with_snapshot_pages`"),
-            Self::ElectionTimeout => {
-                f.write_str("the election timeout must be above 5 ms: use `Duration::from_millis`")
-            }
-            Self::BusLoad => f.write_str("the bus load must be at most 75 percent: use a higher bit rate"),
-            Self::Config(error) => error.fmt(f),
-            Self::Bus(error) => error.fmt(f),
-            Self::Layout(error) => error.fmt(f),
-            Self::Board(text) => f.write_str(text),
-        }
-    }
-}
-
-impl core::error::Error for SetupError {}

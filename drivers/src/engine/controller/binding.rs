@@ -91,6 +91,12 @@ pub trait Binding<'a>: Sized {
     /// [`Checks::check_input`](super::Checks::check_input).
     fn check_inputs(&mut self);
 
+    /// Returns whether this cycle's `check_inputs` has left frames in a port, although the node may
+    /// have got later ones from another port.
+    fn has_backlog(&mut self) -> bool {
+        false
+    }
+
     /// Calls `visit` with each output, and the time at which its next frame is due.
     fn for_each_output(&mut self, visit: impl FnMut(&mut Self, &OutputFacts<'_>, &mut Instant));
 

@@ -63,7 +63,13 @@ impl QueuedFrame {
 /// Turns the queued frames of the command inputs into commands, as far as that is safe. It follows
 /// each poll of the node.
 pub fn forward_commands<'a>(binding: &mut impl Binding<'a>) {
-    binding.with_node(|node, state| state.gate.follow_log(node.raft().last_inherited()));
+    let has_backlog = binding.has_backlog();
+    binding.with_node(|node, state| {
+        if !has_backlog {
+            state.gate.count_cycle();
+        }
+        state.gate.follow_log(node.raft().last_inherited());
+    });
     let now = binding.state().now;
     binding.offer_commands(now, |node, state, queued, command| {
         let term = node.raft().leads();
@@ -84,9 +90,13 @@ pub(super) struct FrameGate {
 }
 
 impl FrameGate {
+    /// Notes a cycle at whose start all earlier frames have reached the queue.
+    const fn count_cycle(&mut self) {
+        self.closed_cycles = self.closed_cycles.saturating_sub(1);
+    }
+
     /// Records the last entry inherited from another leader.
     fn follow_log(&mut self, inherited: EntryId) {
-        self.closed_cycles = self.closed_cycles.saturating_sub(1);
         if self.inherited != inherited {
             // A driver that polls two buses can deliver a frame one cycle after its entry.
             *self = Self { inherited, closed_cycles: 2 };

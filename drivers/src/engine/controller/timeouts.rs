@@ -42,14 +42,27 @@ impl BoardTiming {
         let free = (100 - self.bus_load.min(HIGHEST_BUS_LOAD)).min(usable_share).max(1);
         let (frame_time, _) = divide_word(self.bus.micros_of_frame(8).saturating_mul(100), free.into());
         let round_trip = Duration(frame_time.into()).times(frames);
+        #[cfg_attr(not(feature = "witness"), expect(unused_mut))]
+        let mut flash = FlashTiming { erase: self.flash.erase.times(self.snapshot_pages.max(1).into()), ..self.flash };
+        // A witness waits for its erases, and the lease can wait for its vote.
+        #[cfg(feature = "witness")]
+        {
+            flash.erases_in_background &= config.witness.is_none();
+        }
         NodeTiming {
-            flash: FlashTiming { erase: self.flash.erase.times(self.snapshot_pages.max(1).into()), ..self.flash },
+            flash,
             round_trip,
             // Heartbeats then take at most an eighth of what is free.
             shortest_heartbeat: round_trip.times(2),
             release: self.release,
             cycle: CYCLE_RESERVE,
         }
+    }
+
+    /// Returns the timing with the slower of its own bus and a second one. Each must suffice alone.
+    #[must_use]
+    pub fn with_second_bus(self, bus: CanConfig, config: &Config) -> Self {
+        core::cmp::max_by_key(self, Self { bus, ..self }, |timing| timing.node_timing(config).round_trip)
     }
 
     /// Sets the shortest timeouts that are safe.

@@ -58,11 +58,15 @@ pub(super) enum SessionStage {
     Taken = 2,
 }
 
+/// Returns whether all bytes of a key are equal, as in flash that was never written.
+pub(crate) fn is_blank([first, rest @ ..]: &[u8; 16]) -> bool {
+    rest.iter().all(|byte| byte == first)
+}
+
 impl Key {
     /// Returns `None` if this is not a secret, such as the content of erased flash.
     pub(super) fn new(cipher: &impl Cipher, cluster: ClusterId, secret: &[u8; 16]) -> Option<Self> {
-        let [first, rest @ ..] = secret;
-        if rest.iter().all(|byte| byte == first) {
+        if is_blank(secret) {
             return None;
         }
         let [a, b, c, d, ..] = derive(cipher, secret, cluster, Purpose::KeyId, &[0; TAG_AT]);

@@ -1,0 +1,85 @@
+//! The memory for the data of inputs and outputs, with 8 or 64 bytes for each.
+
+use core::fmt;
+
+use heapless::Deque;
+use heapless::deque::DequeView;
+
+use super::listener::QUEUE;
+use super::{CLASSIC_DATA, FD_DATA};
+
+/// The memory for inputs and outputs of more than 8 bytes: see
+/// [`Memory::with_long_frames`](super::Memory::with_long_frames).
+pub struct LongFrameMemory<const SLOTS: usize = 8>(pub(super) DataMemory<SLOTS, FD_DATA, { QUEUE * FD_DATA }>);
+
+impl<const SLOTS: usize> LongFrameMemory<SLOTS> {
+    /// Creates empty memory.
+    #[must_use]
+    #[inline(always)] // So that it is built in place, not on the stack.
+    pub const fn new() -> Self {
+        Self(DataMemory::NEW)
+    }
+}
+
+impl<const SLOTS: usize> Default for LongFrameMemory<SLOTS> {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl<const SLOTS: usize> fmt::Debug for LongFrameMemory<SLOTS> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "LongFrameMemory of {} bytes", size_of::<Self>())
+    }
+}
+
+pub(super) type ClassicFrameMemory<const SLOTS: usize> = DataMemory<SLOTS, CLASSIC_DATA, { QUEUE * CLASSIC_DATA }>;
+
+pub(super) struct DataMemory<const SLOTS: usize, const WIDTH: usize, const QUEUED: usize> {
+    inputs: [[u8; WIDTH]; SLOTS],
+    outputs: [[u8; WIDTH]; SLOTS],
+    tool_frames: Deque<u8, QUEUED>,
+}
+
+/// A borrowed [`DataMemory`].
+pub(super) struct FrameData<'a> {
+    pub(super) inputs: DataRows<'a>,
+    pub(super) outputs: DataRows<'a>,
+    pub(super) tool_frames: &'a mut DequeView<u8>,
+}
+
+impl<const SLOTS: usize, const WIDTH: usize, const QUEUED: usize> DataMemory<SLOTS, WIDTH, QUEUED> {
+    pub(super) const NEW: Self =
+        Self { inputs: [[0; WIDTH]; SLOTS], outputs: [[0; WIDTH]; SLOTS], tool_frames: Deque::new() };
+
+    pub(super) fn lend(&mut self) -> FrameData<'_> {
+        FrameData {
+            inputs: DataRows { bytes: self.inputs.as_flattened_mut(), width: WIDTH },
+            outputs: DataRows { bytes: self.outputs.as_flattened_mut(), width: WIDTH },
+            tool_frames: &mut self.tool_frames,
+        }
+    }
+}
+
+/// One row of bytes for each input, or for each output.
+#[derive(Default)]
+pub(super) struct DataRows<'a> {
+    bytes: &'a mut [u8],
+    pub(super) width: usize,
+}
+
+impl DataRows<'_> {
+    /// Returns the first `size` bytes of a row.
+    pub(super) fn row(&self, row: usize, size: u8) -> &[u8] {
+        self.bytes.get(row * self.width..row * self.width + usize::from(size)).unwrap_or_default()
+    }
+
+    /// Borrows all rows for a shorter time.
+    pub(super) const fn reborrow(&mut self) -> DataRows<'_> {
+        DataRows { bytes: self.bytes, width: self.width }
+    }
+
+    pub(super) fn row_mut(&mut self, row: usize) -> &mut [u8] {
+        self.bytes.get_mut(row * self.width..(row + 1) * self.width).unwrap_or_default()
+    }
+}

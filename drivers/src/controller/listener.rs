@@ -1,0 +1,87 @@
+//! Sorts the received frames that are not the cluster's: inputs, commands, and service frames.
+
+use heapless::Deque;
+use heapless::deque::DequeView;
+use quoring_core::Instant;
+
+use super::frame_data::DataRows;
+use super::inputs::{InputKind, InputSlot};
+use super::{CLASSIC_DATA, FD_DATA};
+use crate::engine::controller::{FrameAddress, ServiceInbox};
+use crate::transport::can::{CanFrame, raw_id};
+
+/// How many frames of command inputs can wait.
+pub(super) const QUEUE: usize = 16;
+
+pub(super) struct Listener<'a> {
+    pub(super) inputs: &'a mut [InputSlot],
+    /// The data of each input's last frame.
+    pub(super) data: DataRows<'a>,
+    pub(super) tool_frames: ToolFrames<'a>,
+    /// A frame for which `tool_frames` had no space.
+    pub(super) overflow: Option<FrameAddress>,
+    pub(super) health: FrameAddress,
+    pub(super) inbox: &'a ServiceInbox,
+    /// The start of the last cycle in which the ports were emptied.
+    pub(super) drained_at: Instant,
+}
+
+impl Listener<'_> {
+    pub(super) fn hear(&mut self, bus: u8, frame: &CanFrame) {
+        let (id, is_extended) = raw_id(frame.id());
+        let address = FrameAddress { id, is_extended, bus };
+        for (row, slot) in self.inputs.iter_mut().enumerate().filter(|(_, slot)| slot.input.address == address) {
+            if slot.hear(frame.data(), self.data.row_mut(row)) && slot.input.kind == InputKind::Command {
+                let limit = if usize::from(slot.input.size) > CLASSIC_DATA { FD_DATA } else { CLASSIC_DATA };
+                let data = frame.data().get(..limit).unwrap_or(frame.data());
+                let frame = ToolFrame { earliest: self.drained_at, address, size: data.len() as u8 };
+                if !self.tool_frames.push(frame, data) {
+                    self.overflow = Some(address);
+                }
+            }
+        }
+        if is_extended == self.health.is_extended {
+            self.inbox.hear(self.health.id, id, frame.data());
+        }
+    }
+}
+
+/// A frame of a command input.
+#[derive(Clone, Copy)]
+pub(super) struct ToolFrame {
+    /// The frame arrived after this time.
+    pub(super) earliest: Instant,
+    pub(super) address: FrameAddress,
+    size: u8,
+}
+
+/// The queue of the command inputs. The data has a queue of its own, whose size depends on whether
+/// the product has long frames.
+pub(super) struct ToolFrames<'a> {
+    pub(super) frames: &'a mut Deque<ToolFrame, QUEUE>,
+    pub(super) data: &'a mut DequeView<u8>,
+}
+
+impl ToolFrames<'_> {
+    /// Returns whether there was space.
+    pub(super) fn push(&mut self, frame: ToolFrame, data: &[u8]) -> bool {
+        let has_space = self.frames.push_back(frame).is_ok();
+        // There is space for the longest data of each frame.
+        data.iter().filter(|_| has_space).for_each(|&byte| _ = self.data.push_back(byte));
+        has_space
+    }
+
+    /// Returns the oldest frame, with its data in `buffer`.
+    pub(super) fn front<'b>(&self, buffer: &'b mut [u8; FD_DATA]) -> Option<(ToolFrame, &'b [u8])> {
+        let frame = *self.frames.front()?;
+        let data = buffer.get_mut(..frame.size.into())?;
+        data.iter_mut().zip(self.data.iter()).for_each(|(to, from)| *to = *from);
+        Some((frame, data))
+    }
+
+    /// Removes the oldest frame.
+    pub(super) fn pop(&mut self) {
+        let size = self.frames.pop_front().map_or(0, |frame| frame.size);
+        (0..size).for_each(|_| _ = self.data.pop_front());
+    }
+}
