@@ -29,6 +29,10 @@ pub mod peripherals {
     pub struct FDCAN1;
 }
 
+pub mod can {
+    pub use super::Registers as Fdcan;
+}
+
 pub trait Handler<T> {
     fn on_interrupt();
 }
