@@ -1,4 +1,4 @@
-//! A simulated machine on a host: boards running a product's controller, their bus, and sensors.
+//! A simulated machine on a host: boards running a product's controller, their buses, and sensors.
 
 mod actuators;
 mod board;
@@ -7,10 +7,13 @@ mod cable;
 mod chip;
 mod firmware;
 mod flash;
+#[cfg(feature = "sealed")]
+mod keys;
 mod ledger;
 mod peripherals;
 mod port;
 mod sensors;
+mod witness;
 
 use std::boxed::Box;
 use std::cell::{RefCell, RefMut};
@@ -86,6 +89,9 @@ const STEP: Duration = Duration::from_millis(1);
 /// deterministic. Each board has a watchdog of 1 s, and by default the flash of an STM32G0, whose
 /// erase stalls it for 40 ms.
 ///
+/// The machine has the second bus, the key and the witness that the settings name. The witness is
+/// the last board, and takes the same faults as the others.
+///
 /// # Panics
 /// The test fails on split brain (two active boards), a lost command, diverging states, invalid
 /// settings, or a wait of two virtual minutes.
@@ -138,6 +144,9 @@ impl<S: TypedState + Default + 'static> Machine<S> {
             cabinet: Cabinet::new(&executor, &settings),
             executor,
             program: Rc::new(move |parts: Rc<Peripherals>| {
+                if parts.cabinet.witness == Some(parts.board) {
+                    return Box::pin(witness::main(parts, settings));
+                }
                 let control = create(parts.board);
                 Box::pin(firmware::main(parts, settings, control))
             }),
@@ -189,6 +198,7 @@ impl<S> Machine<S> {
     /// [`replace`](Self::replace) all other boards.
     #[track_caller]
     pub fn rescue(&self, survivor: usize) {
+        assert!(self.cabinet.witness.is_none(), "a machine with a witness has no rescue: bring a lost board back");
         self.run_for(Duration(NO_LEADER.0 + 2 * self.election_timeout().0));
         self.hold(survivor, Button::Begin);
         self.run_until_ready();
@@ -209,19 +219,29 @@ impl<S> Machine<S> {
         self.wait("the condition has not come true", condition)
     }
 
-    /// Runs until a board is active, and all boards on the bus have its state.
+    /// Runs until a board is active, and all boards on a bus have its state. If no board of a
+    /// machine with a witness is missing, it also runs until any one of them may fail.
     #[track_caller]
     pub fn run_until_ready(&self) -> Duration {
         let members = Members::voters(NodeSet::first(self.boards().len() as u32));
         // Under a stream of commands, the standby boards never have the very last one.
         let mut goal: Option<Status> = None;
+        let mut tolerant_since = None;
         self.wait("the machine has not become ready", || {
             let active = self.active().and_then(|board| self.slot(board).observed.get());
-            let active = active.filter(|seen| !seen.waits_for_time).and_then(|seen| seen.status);
-            let Some(active) = active.filter(|active| active.members == members) else { return false };
+            tolerant_since = active.filter(|seen| seen.tolerates_failure).and(tolerant_since.or(Some(self.now())));
+            let Some(seen) = active.filter(|seen| !seen.waits_for_time) else { return false };
+            let Some(active) = seen.status.filter(|active| active.members == members) else { return false };
             let goal = goal.insert(goal.filter(|goal| goal.term == active.term).unwrap_or(active));
-            let mut on_bus = self.boards().filter(|board| self.has_power(*board) && self.is_on_a_bus(*board));
-            on_bus.all(|board| self.status(board).is_some_and(|it| !it.is_recovering && it.applied >= goal.last))
+            let is_ready = |board: usize| {
+                if Some(board) != self.cabinet.witness {
+                    return self.status(board).is_some_and(|it| !it.is_recovering && it.applied >= goal.last);
+                }
+                // Only the leader knows whether the witness counts, and notices a change late.
+                tolerant_since.is_some_and(|since| self.now() >= since + seen.election_timeout)
+                    || !self.boards().all(|board| self.is_present(board))
+            };
+            self.boards().filter(|board| self.is_present(*board)).all(is_ready)
         })
     }
 
@@ -275,8 +295,25 @@ impl<S> Machine<S> {
     }
 
     /// Calls [`Controller::press`](crate::controller::Controller::press) on a board.
+    #[track_caller]
     pub fn press(&self, board: usize, button: Button) {
+        assert!(Some(board) != self.cabinet.witness, "board {board} is the witness, which has no buttons");
         self.slot(board).pressed.set(Some(button));
+    }
+
+    /// Stores keys on a board or the witness, which passes them to
+    /// [`Controller::set_keys`](crate::controller::Controller::set_keys) in its next cycle and at
+    /// each start. A spare has only the key of the settings.
+    #[cfg(feature = "sealed")]
+    pub fn set_keys(&self, board: usize, key: [u8; 16], other: Option<[u8; 16]>) {
+        self.slot(board).keys.store(key, other);
+    }
+
+    /// Lets a board run without a key, from its next start until it is replaced.
+    #[cfg(feature = "sealed")]
+    #[doc(hidden)]
+    pub fn remove_key(&self, board: usize) {
+        self.slot(board).keys.remove();
     }
 
     /// Switches a board off.
@@ -394,10 +431,10 @@ impl<S> Machine<S> {
     /// Returns what is wrong with a board; `None` if it is off or has not finished a cycle.
     #[must_use]
     pub fn report(&self, board: usize) -> Option<Report> {
-        self.slot(board).observed.get().map(|seen| seen.report)
+        self.slot(board).report.get()
     }
 
-    /// Returns the last health frame of a board.
+    /// Returns the last health frame of a board, on either bus. A witness sends none.
     #[must_use]
     pub fn health(&self, board: usize) -> Option<Health> {
         self.slot(board).health.get()
@@ -467,8 +504,9 @@ impl<S> Machine<S> {
         Some(frame.data().to_vec())
     }
 
-    fn is_on_a_bus(&self, board: usize) -> bool {
-        self.cabinet.cables.iter().any(|cable| cable.reaches(board))
+    /// Returns whether a board has power and a bus.
+    fn is_present(&self, board: usize) -> bool {
+        self.has_power(board) && self.cabinet.cables.iter().any(|cable| cable.reaches(board))
     }
 
     #[track_caller]
@@ -510,6 +548,7 @@ impl<S> Machine<S> {
         let unplugged = Vec::from_iter(self.cabinet.cables.iter().map(|cable| cable.is_unplugged(board)));
         let notes = [
             (is_active, " (active)"),
+            (self.cabinet.witness == Some(board), " (witness)"),
             (!unplugged.contains(&false), " (unplugged)"),
             (unplugged == [true, false], " (unplugged from bus 0)"),
             (unplugged == [false, true], " (unplugged from bus 1)"),

@@ -14,7 +14,7 @@ use super::chip::EXACT;
 use super::firmware::Observed;
 use super::flash;
 use super::ledger::Ledger;
-use crate::controller::{Button, FlashTiming, Settings, SetupError};
+use crate::controller::{Button, FlashTiming, Report, Settings, SetupError};
 use crate::engine::controller::{BOARDS, ServiceFrame};
 use crate::testing::{Executor, Random, VirtualClock};
 use crate::transport::can::{CanFrame, raw_id};
@@ -28,6 +28,8 @@ pub(super) struct Cabinet {
     pub(super) time: VirtualClock,
     pub(super) cables: Vec<Cable>,
     pub(super) slots: Vec<BoardSlot>,
+    /// The slot of the witness.
+    pub(super) witness: Option<usize>,
     pub(super) flash_timing: Cell<FlashTiming>,
     pub(super) actuators: RefCell<Actuators>,
     pub(super) ledger: RefCell<Ledger>,
@@ -37,6 +39,8 @@ pub(super) struct Cabinet {
 /// The place of a board, and the board in it.
 pub(super) struct BoardSlot {
     pub(super) flash: Rc<RefCell<MockFlash>>,
+    #[cfg(feature = "sealed")]
+    pub(super) keys: super::keys::StoredKeys,
     pub(super) uid: Cell<u64>,
     /// The microseconds that its clock counts in a second.
     pub(super) clock_rate: Cell<u64>,
@@ -49,7 +53,8 @@ pub(super) struct BoardSlot {
     pub(super) blocked: Rc<RefCell<Vec<BusId>>>,
     /// Its task, while it has power.
     pub(super) task: Cell<Option<usize>>,
-    /// Its last cycle since it has started.
+    /// Its last cycle since it has started. A witness has only the report.
+    pub(super) report: Cell<Option<Report>>,
     pub(super) observed: Cell<Option<Observed>>,
     pub(super) health: Cell<Option<Health>>,
 }
@@ -59,14 +64,20 @@ impl Cabinet {
         executor: &Executor,
         settings: &Settings<S, BYTES, FRAME>,
     ) -> Rc<Self> {
-        let (boards, health_id) = (usize::from(settings.boards), settings.health_id);
+        let witness = settings.witness.map(|_| usize::from(settings.boards));
+        let (boards, health_id) = (usize::from(settings.boards) + usize::from(witness.is_some()), settings.health_id);
         assert!((1..=BOARDS).contains(&boards), "the settings are refused: {}", SetupError::Boards);
         let outputs = settings.outputs.iter().map(|output| output.address);
         let outputs = outputs.filter_map(|address| Some((address.bus.into(), address.can_id()?))).collect();
         let cabinet = Rc::new(Self {
             time: executor.clock(),
-            cables: std::vec![Cable::new(executor, settings.bus)],
+            cables: [settings.bus]
+                .into_iter()
+                .chain(settings.second_bus)
+                .map(|bus| Cable::new(executor, bus))
+                .collect(),
             slots: (0..boards).map(|_| BoardSlot::new(flash::geometry(settings.snapshot_pages))).collect(),
+            witness,
             flash_timing: FlashTiming::STM32G0.into(),
             actuators: Actuators::new(boards, settings.release, outputs).into(),
             ledger: Ledger::new(boards).into(),
@@ -87,6 +98,8 @@ impl Cabinet {
         slot.flash.replace_with(|old| MockFlash::new(old.geometry()).with_seed(self.random()));
         self.cables.iter().for_each(|cable| cable.plug(board));
         slot.blocked.take();
+        #[cfg(feature = "sealed")]
+        slot.keys.erase();
         slot.uid.set(self.random());
         slot.clock_rate.set(EXACT - CRYSTAL_ERROR + self.random() % (2 * CRYSTAL_ERROR));
         slot.jumper.set(board as u8);
@@ -98,6 +111,7 @@ impl Cabinet {
     pub(super) fn stop(&self, board: usize) {
         let (slot, now) = (&self.slots[board], self.time.now());
         slot.is_hung.set(false);
+        slot.report.set(None);
         slot.observed.set(None);
         slot.pressed.set(None);
         self.cables.iter().for_each(|cable| cable.detach(board));
@@ -134,6 +148,8 @@ impl BoardSlot {
     fn new(geometry: Geometry) -> Self {
         Self {
             flash: Rc::new(MockFlash::new(geometry).into()),
+            #[cfg(feature = "sealed")]
+            keys: super::keys::StoredKeys::default(),
             uid: Cell::default(),
             clock_rate: EXACT.into(),
             jumper: Cell::default(),
@@ -142,6 +158,7 @@ impl BoardSlot {
             pressed: Cell::default(),
             blocked: Rc::default(),
             task: Cell::default(),
+            report: Cell::default(),
             observed: Cell::default(),
             health: Cell::default(),
         }

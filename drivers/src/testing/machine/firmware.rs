@@ -13,23 +13,24 @@ use super::board::VirtualBoard;
 use super::cabinet::Cabinet;
 use super::chip::Effect;
 use super::peripherals::Peripherals;
-use crate::controller::{Controller, Cycle, Memory, Reason, Report, Settings};
+use crate::controller::{
+    Controller, Cycle, LongFrameMemory, Memory, Reason, Report, SecondBusMemory, Settings, SetupError,
+};
 use crate::engine::controller::BOARDS;
 use crate::typed::TypedState;
 use crate::{Duration, Instant};
 
 /// The time from a reset to `main`.
 const BOOT_TIME: Duration = Duration::from_millis(5);
-/// The time of a cycle without work on the flash.
-const CYCLE_TIME: Duration = Duration(100);
+/// The memory of each board suits the largest machine.
+pub(super) const PEERS: usize = BOARDS - 1;
 
 /// A product's `main`, which returns at a reset or a power loss.
 pub(super) type Program = Rc<dyn Fn(Rc<Peripherals>) -> Pin<Box<dyn Future<Output = ()>>>>;
 
-/// A board after a cycle.
+/// A controller after a cycle.
 #[derive(Clone, Copy)]
 pub(super) struct Observed {
-    pub(super) report: Report,
     pub(super) status: Option<Status>,
     /// In the time of the machine.
     pub(super) lease_end: Instant,
@@ -37,6 +38,7 @@ pub(super) struct Observed {
     pub(super) longest_gap: Duration,
     /// A new machine has no timestamps yet, so it would refuse a command that needs a timer.
     pub(super) waits_for_time: bool,
+    pub(super) tolerates_failure: bool,
 }
 
 /// Runs a board, and restarts it after each reset, until the power fails in a flash operation.
@@ -59,11 +61,19 @@ pub(super) async fn main<S: TypedState + Default, const BYTES: usize, const FRAM
     mut control: impl FnMut(&mut Cycle<'_, S>),
 ) {
     let (chip, slot) = (&parts.chip, parts.slot());
-    let mut memory = Memory::<_, { BOARDS - 1 }, FRAME, 32, 64>::new();
-    let mut controller = Controller::new(settings, VirtualBoard::new(&parts), &mut memory)
-        .unwrap_or_else(|error| panic!("board {} refuses its settings: {error}", parts.board));
+    let mut memory = Memory::<_, PEERS, FRAME, 32, 64>::new();
+    let (mut second_bus, mut long_frames) = (SecondBusMemory::new(), LongFrameMemory::new());
+    let memory = memory.with_second_bus(&mut second_bus).with_long_frames(&mut long_frames);
+    #[cfg(feature = "sealed")]
+    let (settings, mut key) = (slot.keys.start(settings), crate::controller::KeyMemory::new());
+    #[cfg(feature = "sealed")]
+    let memory = memory.with_key(&mut key);
+    let mut controller =
+        Controller::new(settings, VirtualBoard::new(&parts), memory).unwrap_or_else(|error| refuse(parts.board, error));
     let (mut state, mut active_term) = (Vec::new(), None);
     while !slot.is_hung.get() {
+        #[cfg(feature = "sealed")]
+        slot.keys.apply(parts.board, |key, other| controller.set_keys(key, other));
         slot.pressed.take().into_iter().for_each(|button| controller.press(button));
         let next = controller.step(|cycle| {
             // Only once in a term: a board that overruns its lease does not take over again.
@@ -84,29 +94,33 @@ pub(super) async fn main<S: TypedState + Default, const BYTES: usize, const FRAM
         #[cfg(not(feature = "time"))]
         let waits_for_time = false;
         let observed = Observed {
-            report: controller.report(),
             status: node.map(|(status, ..)| status),
             lease_end: chip.machine_time(lease_end),
             election_timeout: controller.election_timeout(),
             longest_gap: controller.longest_gap(),
             waits_for_time,
+            tolerates_failure: controller.node().is_some_and(|node| node.tolerates_failure()),
         };
         let is_whole = node.is_some_and(|(.., is_restoring)| !is_restoring);
         state.clear();
         state = postcard::to_extend(controller.state(), state).expect("serde can encode the state");
-        check(&parts, &observed, is_whole.then_some(&state));
+        let report = controller.report();
+        check(&parts, &report, &observed, is_whole.then_some(&state));
         slot.observed.set(Some(observed));
-
-        chip.spend(CYCLE_TIME);
-        parts.catch_up().await;
+        slot.report.set(Some(report));
+        parts.end_cycle().await;
         controller.wait_until(next).await;
     }
     pending().await
 }
 
-fn check(parts: &Peripherals, observed: &Observed, state: Option<&[u8]>) {
+pub(super) fn refuse(board: usize, error: SetupError) -> ! {
+    panic!("board {board} refuses its settings: {error}")
+}
+
+fn check(parts: &Peripherals, report: &Report, observed: &Observed, state: Option<&[u8]>) {
     let ledger = &mut *parts.cabinet.ledger.borrow_mut();
-    if observed.report.reason == Some(Reason::NoMachineId) {
+    if report.reason == Some(Reason::NoMachineId) {
         ledger.note_blank(parts.board);
     }
     let Some(status) = &observed.status else { return };

@@ -17,6 +17,8 @@ use crate::{Clock, Duration, Instant};
 
 /// The period of the interrupt that withdraws frames.
 const TICK: Duration = Duration::from_millis(1);
+/// The time of a cycle without work on the flash.
+const CYCLE_TIME: Duration = Duration(100);
 const WATCHDOG: Duration = Duration::from_millis(1000);
 const WATCHDOG_BUG: &str = "the controller has not fed the watchdog for a second, which is a bug in Quoring";
 
@@ -51,6 +53,12 @@ impl Peripherals {
     /// Returns the longest time between two interrupts that withdraw frames.
     pub(super) fn latency(&self) -> Duration {
         Duration(TICK.0 + self.cabinet.flash_timing.get().erase_stall().0)
+    }
+
+    /// Spends the time of a cycle, and catches up.
+    pub(super) async fn end_cycle(&self) {
+        self.chip.spend(CYCLE_TIME);
+        self.catch_up().await;
     }
 
     /// Lets the effects of a cycle happen, and returns when the machine has reached its end.
