@@ -1,14 +1,20 @@
 //! The controller for Rust, in a [`Machine`]. Every test also passes the machine's own checks for
 //! split brain, lost commands and diverging states.
 
+mod all_settings;
 mod checks;
 mod commands;
 mod failover;
+mod firmware;
+mod keys;
+mod long_frames;
 mod mistakes;
 mod search;
+mod second_bus;
 mod service;
 mod timeouts;
 mod timers;
+mod witness;
 
 use quoring::controller::{
     Button, CanConfig, CommandInput, Cycle, FlashTiming, Input, Output, Reason, Settings, Warning,
@@ -78,6 +84,10 @@ const NOTE: u32 = 0x212;
 const SAMPLE: u32 = 0x213;
 
 const BUS: CanConfig = CanConfig::standard(0x680, 250_000);
+const SECOND_BUS: CanConfig = CanConfig::standard(0x640, 500_000);
+const FD_BUS: CanConfig = CanConfig::standard(0x660, 500_000).with_fd().with_data_bit_rate(2_000_000);
+const KEY: [u8; 16] = *b"a key for a test";
+const MACHINE_ID: u32 = 0xC01D;
 const HEALTH: u32 = 0x6C0;
 const TIMEOUT: Duration = ms(1000);
 const RELEASE: Duration = ms(30);
@@ -138,7 +148,12 @@ fn commissioned(seed: u64) -> Machine<Pump> {
 
 /// Returns a machine whose pin is on, with its active board and the two others.
 fn running(seed: u64) -> (Machine<Pump>, [usize; 3]) {
-    let machine = commissioned(seed);
+    running_with(SETTINGS, seed)
+}
+
+fn running_with(settings: Settings<Pump>, seed: u64) -> (Machine<Pump>, [usize; 3]) {
+    let machine = blank(settings, seed);
+    machine.commission();
     let boards = switch_on(&machine);
     (machine, boards)
 }
@@ -168,11 +183,15 @@ fn warning(machine: &Machine<Pump>, board: usize) -> Option<Warning> {
     machine.report(board)?.warning
 }
 
+/// Returns whether the pin is on, and the output comes from this board.
+fn drives(machine: &Machine<Pump>, board: usize) -> bool {
+    machine.is_pin_on() && machine.output(SPEED).is_some_and(|data| usize::from(data[0]) == board)
+}
+
 /// Runs until another board drives the pin and the output, and returns how long that took.
 #[track_caller]
 fn failover(machine: &Machine<Pump>, old: usize) -> Duration {
-    let sends = |board: usize| machine.output(SPEED).is_some_and(|data| usize::from(data[0]) == board);
-    machine.run_until(|| machine.active().is_some_and(|new| new != old && sends(new)) && machine.is_pin_on())
+    machine.run_until(|| machine.active().is_some_and(|new| new != old && drives(machine, new)))
 }
 
 /// Checks that a condition holds for a time.

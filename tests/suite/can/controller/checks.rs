@@ -13,15 +13,20 @@ pub(super) fn next_sample() -> u32 {
 /// Returns a machine whose active board has a slow clock, and so overstays its lease.
 fn with_slow_clock(settings: Settings<Pump>, percent: u64) -> (Machine<Pump>, usize) {
     let machine = blank(settings, 1);
+    let slow = activate_slow_board(&machine, percent);
+    (machine, slow)
+}
+
+fn activate_slow_board(machine: &Machine<Pump>, percent: u64) -> usize {
     machine.commission();
     machine.set_clock_rate(0, percent * 10_000);
-    restart(&machine, 0);
+    restart(machine, 0);
     [1, 2].into_iter().for_each(|board| machine.block_input(board, FLOW));
     machine.run_until(|| machine.active() == Some(0));
     [1, 2].into_iter().for_each(|board| machine.unblock_input(board, FLOW));
     machine.run_for(seconds(3));
     assert_eq!(machine.active(), Some(0));
-    (machine, 0)
+    0
 }
 
 #[test]
@@ -45,6 +50,18 @@ fn a_pin_within_the_release_time_of_another_is_split_brain() {
 #[test]
 fn an_output_frame_after_a_failover_is_split_brain() {
     let (machine, slow) = with_slow_clock(SETTINGS, 20);
+    machine.unplug(slow);
+    machine.run_until(|| machine.active().is_some_and(|board| board != slow));
+    machine.plug(slow);
+    assert_found(&["the output 0x202 of board 0 arrived after board"], || machine.run_for(ms(100)));
+}
+
+#[test]
+fn a_late_output_frame_on_the_second_bus_is_split_brain() {
+    const OUTPUT: Output = SPEED.on_second_bus();
+    let settings = SETTINGS.with_second_bus(SECOND_BUS).with_outputs(&[OUTPUT]);
+    let machine = blank_with(settings, 1, |_| Box::new(|cycle| cycle.set(OUTPUT, &[0, 0])));
+    let slow = activate_slow_board(&machine, 20);
     machine.unplug(slow);
     machine.run_until(|| machine.active().is_some_and(|board| board != slow));
     machine.plug(slow);

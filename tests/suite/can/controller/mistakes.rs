@@ -35,12 +35,49 @@ fn wrong_settings_are_refused_with_their_fix() {
 }
 
 #[test]
+fn wrong_settings_for_a_second_bus_long_frames_or_a_witness_are_refused_with_their_fix() {
+    const ON_SECOND: &[Output] = &[SPEED.on_second_bus()];
+    const IN_CLUSTER: &[Input] = &[Input::optional(0x65F, 1).on_second_bus()];
+    const IN_SERVICE: &[Input] = &[Input::optional(HEALTH, 1).on_second_bus()];
+    const LONG: &[Input] = &[Input::optional(0x182, 64).on_second_bus()];
+    const TOO_LONG: &[Output] = &[Output::new(0x202, 65, ms(50))];
+    let second = |first, bit_rate| SETTINGS.with_second_bus(CanConfig::standard(first, bit_rate));
+    let cases = [
+        (SETTINGS.with_outputs(ON_SECOND), "0x202 is on the second bus: call `Settings::with_second_bus`"),
+        (second(0x640, 250_000).with_inputs(IN_CLUSTER), "0x65f is reserved"),
+        (second(0x640, 250_000).with_inputs(IN_SERVICE), "0x6c0 is reserved"),
+        (second(0x6A0, 250_000), "must not overlap"),
+        (second(0x640, 500), "in bit/s"),
+        (second(0x641, 250_000), "on the second bus"),
+        (settings(3, FD_BUS).with_second_bus(BUS).with_inputs(LONG), "64 on a bus with CAN FD"),
+        (settings(3, FD_BUS).with_outputs(TOO_LONG), "64 on a bus with CAN FD"),
+        (settings(2, BUS).with_witness(0), "a machine id above 0"),
+        (settings(8, BUS).with_witness(MACHINE_ID), "1 to 8 boards"),
+        (settings(0, BUS).with_witness(MACHINE_ID), "1 to 8 boards"),
+        (settings(1, BUS).with_witness(MACHINE_ID), "witness"),
+    ];
+    for (settings, fix) in cases {
+        assert_found(&[fix], || drop(blank(settings, 0)));
+    }
+    for (board, id) in [(1, 2), (2, 1)] {
+        assert_found(&["check the firmware and the jumpers"], || {
+            let machine = blank(settings(2, BUS).with_witness(MACHINE_ID), 0);
+            machine.set_jumper(board, id);
+            restart(&machine, board);
+            machine.run_for(ms(1));
+        });
+    }
+}
+
+#[test]
 fn a_product_that_uses_a_frame_wrongly_never_drives() {
     type Mistake = fn(&mut Cycle<'_, Pump>);
-    let mistakes: [(Mistake, _); 6] = [
+    let mistakes: [(Mistake, _); 8] = [
         (|cycle| _ = cycle.send(HEALTH, &[], TIMEOUT), Reason::InvalidFrame(HEALTH)),
         (|cycle| _ = cycle.send(0x202, &[0, 0], TIMEOUT), Reason::InvalidFrame(0x202)),
         (|cycle| _ = cycle.send(0x310, &[0; 9], TIMEOUT), Reason::InvalidFrame(0x310)),
+        (|cycle| _ = cycle.send_on_second_bus(0x310, &[0], TIMEOUT), Reason::InvalidFrame(0x310)),
+        (|cycle| _ = cycle.bytes(FLOW.on_second_bus()), Reason::Unlisted(0x182)),
         (|cycle| _ = cycle.data(Input::optional(0x190, 1)), Reason::Unlisted(0x190)),
         (|cycle| cycle.set(Output::new(0x290, 1, ms(50)), &[0]), Reason::Unlisted(0x290)),
         (|cycle| cycle.set(SPEED, &[0]), Reason::OutputSize(0x202)),

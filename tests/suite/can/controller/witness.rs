@@ -1,0 +1,156 @@
+//! Two boards and a witness.
+
+use super::*;
+
+const WITNESS: usize = 2;
+const PAIR: Settings<Pump> = settings(2, BUS).with_witness(MACHINE_ID);
+
+const FAULTS: [fn(&Machine<Pump>, usize); 4] = [Machine::cut_power, Machine::unplug, Machine::hang, Machine::replace];
+
+fn heal(machine: &Machine<Pump>, board: usize) {
+    machine.restore_power(board);
+    machine.plug(board);
+}
+
+#[test]
+fn only_begin_with_both_boards_present_commissions_a_machine() {
+    let machine = blank(PAIR, 1);
+    assert_stays(&machine, seconds(5), || machine.active().is_none());
+    machine.cut_power(1);
+    machine.hold(0, Button::Begin);
+    assert_stays(&machine, seconds(20), || machine.active().is_none());
+    machine.restore_power(1);
+    machine.commission();
+    assert!((0..3).all(|board| machine.report(board) == Some(Default::default())), "{machine}");
+}
+
+#[test]
+fn the_standby_takes_over_after_each_fault_of_the_active_board() {
+    let (machine, _) = running_with(PAIR, 2);
+    for (number, fault) in FAULTS.into_iter().enumerate() {
+        let [old, ..] = roles(&machine);
+        fault(&machine, old);
+        let start = machine.now();
+        // A board that has restarted may win the election itself.
+        machine.run_until(|| machine.active() != Some(old));
+        failover(&machine, usize::MAX);
+        assert!(machine.now() - start <= machine.longest_gap(), "fault {number}: {:?}", machine.now() - start);
+        let [new, ..] = roles(&machine);
+        heal(&machine, old);
+        assert_stays(&machine, seconds(5), || drives(&machine, new));
+        machine.run_until_ready();
+    }
+}
+
+#[test]
+fn no_fault_of_the_standby_or_the_witness_interrupts_the_output() {
+    let (machine, [active, ..]) = running_with(PAIR, 3);
+    let mut note = 0_u16;
+    for (board, fault) in [1 - active, WITNESS].into_iter().flat_map(|board| FAULTS.map(|fault| (board, fault))) {
+        fault(&machine, board);
+        note += 1;
+        machine.send(NOTE, &note.to_le_bytes());
+        assert_stays(&machine, seconds(3), || drives(&machine, active));
+        assert_eq!(machine.state().last_note, note);
+        heal(&machine, board);
+        assert_stays(&machine, seconds(3), || drives(&machine, active));
+        machine.run_until_ready();
+    }
+}
+
+#[test]
+fn all_three_can_be_replaced_in_turn_as_soon_as_the_machine_is_ready() {
+    let (machine, [first, ..]) = running_with(PAIR, 4);
+    for board in [WITNESS, first, WITNESS, 1 - first] {
+        machine.replace(board);
+        machine.run_until_ready();
+    }
+    assert!(machine.state().is_on && machine.is_pin_on());
+}
+
+#[test]
+fn a_board_that_has_missed_a_command_waits_for_the_other_one() {
+    let (machine, [first, ..]) = running_with(PAIR, 5);
+    machine.cut_power(1 - first);
+    machine.send(NOTE, &[1, 0]);
+    machine.run_until(|| machine.state().notes == 1);
+    machine.cut_power(first);
+    machine.restore_power(1 - first);
+    assert_stays(&machine, seconds(10), || machine.active().is_none());
+    machine.restore_power(first);
+    machine.run_until_ready();
+    assert_eq!(machine.state().notes, 1);
+}
+
+#[test]
+fn there_is_no_rescue() {
+    let (machine, [lost, ..]) = running_with(PAIR, 6);
+    [lost, WITNESS].into_iter().for_each(|board| machine.replace(board));
+    machine.run_for(seconds(14));
+    for board in 0..3 {
+        machine.hold(board, Button::Begin);
+        assert_stays(&machine, seconds(3), || machine.active().is_none());
+    }
+    assert!(machine.status(1 - lost).is_some_and(|status| status.durable.0 > 0));
+    assert!(machine.to_string().contains("without a witness"), "{machine}");
+    assert_found(&["a machine with a witness has no rescue"], || machine.rescue(1 - lost));
+
+    (0..3).for_each(|board| machine.replace(board));
+    machine.commission();
+    assert_eq!(machine.state(), Pump::default());
+}
+
+#[test]
+fn begin_does_nothing_while_a_board_with_a_log_is_absent() {
+    let (machine, [absent, ..]) = running_with(PAIR, 9);
+    machine.cut_power(absent);
+    machine.run_until(|| machine.active().is_some());
+    for board in [1 - absent, WITNESS] {
+        machine.replace(board);
+        machine.run_for(seconds(12));
+        machine.hold(1 - absent, Button::Begin);
+        assert_stays(&machine, seconds(5), || machine.active().is_none());
+    }
+}
+
+#[test]
+fn four_boards_and_a_witness_survive_the_loss_of_two_boards() {
+    let machine = blank(settings(4, BUS).with_witness(MACHINE_ID), 10);
+    machine.commission();
+    switch_on(&machine);
+    for _ in 0..2 {
+        let [active, ..] = roles(&machine);
+        machine.cut_power(active);
+        failover(&machine, active);
+    }
+}
+
+#[test]
+fn an_erased_board_joins_again() {
+    let (machine, [active, ..]) = running_with(PAIR, 7);
+    let standby = 1 - active;
+    machine.unplug(standby);
+    machine.run_for(seconds(12));
+    machine.hold(standby, Button::Erase);
+    machine.run_until(|| machine.status(standby).is_some_and(|status| status.last.0 == 0));
+    machine.plug(standby);
+    machine.run_until_ready();
+    machine.cut_power(active);
+    failover(&machine, active);
+}
+
+#[test]
+fn a_power_cut_in_the_vote_of_the_witness_loses_nothing() {
+    let (machine, _) = running_with(PAIR, 8);
+    for skip in 0..5 {
+        let [old, ..] = roles(&machine);
+        machine.cut_power_in_write(WITNESS, skip);
+        machine.cut_power(old);
+        machine.run_until(|| !machine.has_power(WITNESS));
+        machine.restore_power(WITNESS);
+        machine.run_for(seconds(3));
+        machine.restore_power(old);
+        machine.run_until_ready();
+    }
+    assert!(machine.is_pin_on());
+}
