@@ -9,6 +9,7 @@
 /* ---- What Rust exports ----------------------------------------------------------------------- */
 
 typedef struct rust_controller rust_controller_t;
+typedef struct rust_witness rust_witness_t;
 
 typedef struct {
     uint32_t first_id, bit_rate, data_bit_rate; /* `bit_rate` is 0 if the bus does not exist */
@@ -71,17 +72,22 @@ bool rust_controller_hand_over(rust_controller_t *controller);
 bool rust_controller_is_handing_over(rust_controller_t *controller);
 bool rust_controller_forget_handover(rust_controller_t *controller);
 bool rust_controller_take_event(rust_controller_t *controller, char text[256]);
-void rust_controller_waits_for(rust_controller_t *controller, char text[256]);
 void rust_controller_diagnose(rust_controller_t *controller, quoring_diagnosis_t *diagnosis);
 void rust_controller_report(rust_controller_t *controller, char text[256]);
+
+rust_witness_t *rust_witness_new(void);
+void rust_witness_free(rust_witness_t *witness);
+uint64_t rust_witness_step(rust_witness_t *witness);
+bool rust_witness_runs(const rust_witness_t *witness);
 
 /* ---- The boards ------------------------------------------------------------------------------ */
 
 enum { STANDARD_IDS = 0x800, TIMED_WRITE_BYTES = 256 };
 
-/* Its address is also the `node` of its board. */
+/* Its address is also the `node` or the `witness` of its board. */
 typedef struct {
-    rust_controller_t *controller; /* NULL on a C board */
+    rust_controller_t *controller; /* on a C board, this and the next are NULL */
+    rust_witness_t *witness;
     rust_view_t view;
     quoring_entry_t entry;
     rust_cycle_t *cycle;        /* during `control` */
@@ -98,7 +104,7 @@ static uint8_t command_size;
 
 static rust_board_t *entered(void) { return &rust_boards[qrig_entered()->id]; }
 
-bool runs_rust(uint8_t id) { return rust_boards[id].controller != NULL; }
+bool runs_rust(uint8_t id) { return rust_boards[id].controller || rust_boards[id].witness; }
 
 /* ---- The hardware ---------------------------------------------------------------------------- */
 
@@ -132,7 +138,7 @@ uint8_t rust_board_buttons(void) { return qrig_entered()->buttons; }
 
 /* ---- The product ----------------------------------------------------------------------------- */
 
-size_t rust_board_state_size(void) { return qrig_entered()->app.state_size; }
+size_t rust_board_state_size(void) { return qrig_entered()->config.app.state_size; }
 size_t rust_board_command_size(void) { return command_size; }
 
 /* The state lives in Rust. The product and the simulator see a copy where a C board has it. */
@@ -246,6 +252,7 @@ rust_config_t rust_board_config(void)
 static bool choose_language(const board_t *board)
 {
     rust_controller_free(entered()->controller);
+    rust_witness_free(entered()->witness);
     *entered() = (rust_board_t){0};
     return is_rust(board->id);
 }
@@ -363,6 +370,36 @@ void allow_rust_boards(quoring_rig_t *rig, bool (*chooser)(uint8_t id), uint8_t 
     command_size = size_of_commands;
 }
 
+/* ---- The witness ----------------------------------------------------------------------------- */
+
+int __real_quoring_witness_start(quoring_witness_t **witness, void *memory, size_t size, const quoring_config_t *config);
+int __wrap_quoring_witness_start(quoring_witness_t **witness, void *memory, size_t size, const quoring_config_t *config)
+{
+    if (!choose_language(qrig_entered())) return __real_quoring_witness_start(witness, memory, size, config);
+    entered()->witness = rust_witness_new();
+    if (!rust_witness_runs(entered()->witness)) return QUORING_E_FLASH;
+    *witness = (quoring_witness_t *)entered();
+    return QUORING_OK;
+}
+
+uint64_t __real_quoring_witness_poll(quoring_witness_t *witness);
+uint64_t __wrap_quoring_witness_poll(quoring_witness_t *witness)
+{
+    rust_board_t *rust = entered();
+    if (!rust->witness) return __real_quoring_witness_poll(witness);
+    rust->is_watchdog_fed = false;
+    uint64_t next_us = rust_witness_step(rust->witness);
+    check_outputs(qrig_entered(), rust);
+    return next_us;
+}
+
+int __real_quoring_witness_halt(const quoring_witness_t *witness);
+int __wrap_quoring_witness_halt(const quoring_witness_t *witness)
+{
+    if (!entered()->witness) return __real_quoring_witness_halt(witness);
+    return rust_witness_runs(entered()->witness) ? 0 : QUORING_E_HALTED;
+}
+
 /* ---- What the simulator and the tests ask a node --------------------------------------------- */
 
 static rust_board_t *rust_board_of(const quoring_t *node)
@@ -431,10 +468,10 @@ int __real_quoring_waits_for(quoring_t *node, char *text, size_t size);
 int __wrap_quoring_waits_for(quoring_t *node, char *text, size_t size)
 {
     if (!rust_board_of(node)) return __real_quoring_waits_for(node, text, size);
-    char wait[256];
-    rust_controller_waits_for(rust_board_of(node)->controller, wait);
-    snprintf(text, size, "%s", wait);
-    return QUORING_OK;
+    /* Unlike `waits_for` in Rust, this includes the faults of a bus. */
+    quoring_diagnosis_t diagnosis = {0};
+    rust_controller_diagnose(rust_board_of(node)->controller, &diagnosis);
+    return quoring_trouble_text(diagnosis.present.cause, diagnosis.present.nodes, text, size);
 }
 
 int __real_quoring_prefer_leader(quoring_t *node, uint8_t id);

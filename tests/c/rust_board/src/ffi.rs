@@ -4,7 +4,7 @@ use core::mem::ManuallyDrop;
 
 use quoring::Diagnosis;
 
-use crate::firmware::{BoardFirmware, BoardMemory};
+use crate::firmware::{BoardFirmware, BoardMemory, WitnessFirmware};
 
 /// `QUORING_OK`
 pub const OK: i32 = 0;
@@ -153,13 +153,28 @@ pub fn write(offset: u32, bytes: &[u8]) -> i32 {
     unsafe { rust_board_write(offset, bytes.as_ptr(), bytes.len()) }
 }
 
-/// `rust_controller_t`: the firmware, and the memory that it borrows until the next start.
-struct BootedBoard {
-    firmware: ManuallyDrop<BoardFirmware>,
+/// A firmware, and the memory that it borrows until the next start.
+struct Booted<F> {
+    firmware: ManuallyDrop<F>,
     memory: *mut BoardMemory,
 }
 
-impl Drop for BootedBoard {
+/// `rust_controller_t`
+type BootedBoard = Booted<BoardFirmware>;
+/// `rust_witness_t`
+type BootedWitness = Booted<WitnessFirmware>;
+
+impl<F> Booted<F> {
+    /// Only the firmware that `start` returns may keep the memory.
+    fn new(start: fn(&'static mut BoardMemory) -> F) -> Box<Self> {
+        let memory = Box::into_raw(Box::default());
+        // SAFETY: nothing else uses the memory, and `drop` frees it after the firmware.
+        let firmware = ManuallyDrop::new(start(unsafe { &mut *memory }));
+        Box::new(Self { firmware, memory })
+    }
+}
+
+impl<F> Drop for Booted<F> {
     fn drop(&mut self) {
         // SAFETY: the firmware is not used again.
         unsafe { ManuallyDrop::drop(&mut self.firmware) };
@@ -168,14 +183,12 @@ impl Drop for BootedBoard {
     }
 }
 
-// SAFETY, for each `no_mangle`: only this file defines names that begin with `rust_controller_`.
+// SAFETY, for each `no_mangle`: only this file defines names that begin with `rust_controller_`
+// or `rust_witness_`.
 
 #[unsafe(no_mangle)]
 extern "C" fn rust_controller_new() -> Box<BootedBoard> {
-    let memory = Box::into_raw(Box::default());
-    // SAFETY: nothing else uses the memory, and `drop` frees it after the firmware.
-    let firmware = ManuallyDrop::new(BoardFirmware::new(unsafe { &mut *memory }));
-    Box::new(BootedBoard { firmware, memory })
+    Booted::new(BoardFirmware::new)
 }
 
 #[unsafe(no_mangle)]
@@ -218,13 +231,26 @@ extern "C" fn rust_controller_take_event(board: &mut BootedBoard, text: &mut [u8
 }
 
 #[unsafe(no_mangle)]
-extern "C" fn rust_controller_waits_for(board: &mut BootedBoard, text: &mut [u8; 256]) {
-    write_c_string(&board.firmware.waits_for(), text);
+extern "C" fn rust_controller_report(board: &BootedBoard, text: &mut [u8; 256]) {
+    write_c_string(&board.firmware.report(), text);
 }
 
 #[unsafe(no_mangle)]
-extern "C" fn rust_controller_report(board: &BootedBoard, text: &mut [u8; 256]) {
-    write_c_string(&board.firmware.report(), text);
+extern "C" fn rust_witness_new() -> Box<BootedWitness> {
+    Booted::new(WitnessFirmware::new)
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn rust_witness_free(_: Option<Box<BootedWitness>>) {}
+
+#[unsafe(no_mangle)]
+extern "C" fn rust_witness_step(witness: &mut BootedWitness) -> u64 {
+    witness.firmware.step()
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn rust_witness_runs(witness: &BootedWitness) -> bool {
+    witness.firmware.runs()
 }
 
 fn write_c_string(string: &str, text: &mut [u8; 256]) {

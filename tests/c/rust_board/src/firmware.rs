@@ -1,6 +1,9 @@
-//! The firmware of a board: a controller whose state and cycles call the C product.
+//! The firmware of a board: a controller whose state and cycles call the C product, or a witness.
 
-use quoring::controller::{CanConfig, Controller, Cycle, Input, Memory, Output, Settings};
+use quoring::controller::{
+    CanConfig, Controller, Cycle, Input, KeyMemory, Memory, Output, SecondBusMemory, Settings, SetupError,
+    WitnessController, WitnessMemory,
+};
 use quoring::plain::Request;
 use quoring::{Diagnosis, Duration, Instant, NodeId, Role};
 
@@ -22,9 +25,15 @@ const HALTED: i32 = -17;
 #[derive(Default)]
 pub struct BoardMemory {
     controller: Memory<'static, SimulatedBoard, PEERS, FRAME, PAGES>,
+    witness: WitnessMemory<'static, SimulatedBoard, PEERS, FRAME>,
+    key: KeyMemory<'static, SimulatedBoard, PEERS>,
+    second_bus: SecondBusMemory<'static, SimulatedBoard, PEERS, FRAME>,
     input: Option<Input>,
     output: Option<Output>,
 }
+
+/// `None` if the witness has found its flash unusable.
+pub struct WitnessFirmware(Option<WitnessController<'static, SimulatedBoard>>);
 
 pub struct BoardFirmware {
     controller: Controller<'static, SharedState, SimulatedBoard, BYTES, FRAME, PAGES>,
@@ -44,7 +53,8 @@ impl BoardFirmware {
         let config = ffi::rust_board_config();
         (memory.input, memory.output) = (input_of(config.input), output_of(config.output));
         let settings = settings_of(&config).with_inputs(memory.input.as_slice()).with_outputs(memory.output.as_slice());
-        let controller = Controller::new(settings, SimulatedBoard::new(&config), &mut memory.controller);
+        let lent = memory.controller.with_key(&mut memory.key).with_second_bus(&mut memory.second_bus);
+        let controller = Controller::new(settings, SimulatedBoard::new(&config), lent);
         let product = Product { output: memory.output, output_size: config.output.size.into(), is_slot_busy: false };
         Self { controller: controller.expect("the settings are valid"), product, handover: None }
     }
@@ -98,16 +108,32 @@ impl BoardFirmware {
         self.controller.node()?.poll_event().map(|event| format!("{event:?}"))
     }
 
-    pub fn waits_for(&mut self) -> String {
-        self.controller.node().and_then(|node| node.waits_for()).map(|wait| wait.to_string()).unwrap_or_default()
-    }
-
     pub fn diagnose(&mut self, diagnosis: &mut Diagnosis) {
         self.controller.node().expect("only a node is diagnosed").diagnose(diagnosis);
     }
 
     pub fn report(&self) -> String {
         self.controller.report().to_string()
+    }
+}
+
+impl WitnessFirmware {
+    pub fn new(memory: &'static mut BoardMemory) -> Self {
+        let config = ffi::rust_board_config();
+        let lent = memory.witness.with_key(&mut memory.key).with_second_bus(&mut memory.second_bus);
+        match WitnessController::new(settings_of(&config), SimulatedBoard::new(&config), lent) {
+            Err(SetupError::Witness(_)) => Self(None),
+            witness => Self(Some(witness.expect("the settings are valid"))),
+        }
+    }
+
+    /// Returns the time of the next step.
+    pub fn step(&mut self) -> u64 {
+        self.0.as_mut().map_or(u64::MAX, |witness| witness.step().0)
+    }
+
+    pub fn runs(&self) -> bool {
+        self.0.as_ref().is_some_and(|witness| witness.report().reason.is_none())
     }
 }
 
@@ -151,8 +177,13 @@ impl Product {
 
 fn settings_of(config: &BoardConfig) -> Settings<SharedState, BYTES, FRAME> {
     let [first, second] = config.buses.map(bus_of);
-    assert!(second.is_none() && !config.has_key && config.fixed_machine_id == 0, "only C has these");
-    Settings::new(config.nodes, first.expect("a board has a bus"), config.health_id)
+    let has_witness = config.fixed_machine_id != 0;
+    let boards = config.nodes - u8::from(has_witness);
+    let settings = Settings::new(boards, first.expect("a board has a bus"), config.health_id);
+    let settings = second.map_or(settings, |bus| settings.with_second_bus(bus));
+    let settings = if config.has_key { settings.with_key(config.key) } else { settings };
+    let settings = if has_witness { settings.with_witness(config.fixed_machine_id) } else { settings };
+    settings
         .with_election_timeout(Duration(config.election_timeout_us.into()))
         .with_drift_ppm(config.lease_drift_ppm)
         .with_snapshot_pages(config.snapshot_pages)
@@ -172,10 +203,12 @@ fn bus_of(BusConfig { first_id, bit_rate, data_bit_rate, is_fd }: BusConfig) -> 
     Some(if data_bit_rate == 0 { bus } else { bus.with_data_bit_rate(data_bit_rate) })
 }
 
-fn input_of(FrameConfig { id, time_us, size, bus: _ }: FrameConfig) -> Option<Input> {
-    (size != 0).then(|| Input::required(id, size, Duration(time_us.into())))
+fn input_of(FrameConfig { id, time_us, size, bus }: FrameConfig) -> Option<Input> {
+    let input = (size != 0).then(|| Input::required(id, size, Duration(time_us.into())))?;
+    Some(if bus == 0 { input } else { input.on_second_bus() })
 }
 
-fn output_of(FrameConfig { id, time_us, size, bus: _ }: FrameConfig) -> Option<Output> {
-    (size != 0).then(|| Output::new(id, size, Duration(time_us.into())))
+fn output_of(FrameConfig { id, time_us, size, bus }: FrameConfig) -> Option<Output> {
+    let output = (size != 0).then(|| Output::new(id, size, Duration(time_us.into())))?;
+    Some(if bus == 0 { output } else { output.on_second_bus() })
 }
