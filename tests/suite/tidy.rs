@@ -60,6 +60,19 @@ fn the_tutorial_shows_the_code_that_is_built() {
 }
 
 #[test]
+fn the_tutorial_shows_all_changes_for_a_key_and_a_second_bus() {
+    let page = read("drivers/guide/rust-tutorial.md");
+    let listing = page.split("```diff\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
+    let [old, new] =
+        ["src/main.rs", "examples/two_buses.rs"].map(|file| read(&format!("drivers/examples/chips/stm32g0b1/{file}")));
+    for (sign, text, other) in [('-', &old, &new), ('+', &new, &old)] {
+        let changed = text.lines().filter(|line| !line.starts_with("//!") && !other.lines().any(|it| it == *line));
+        let shown = listing.lines().filter_map(|line| line.strip_prefix(sign));
+        assert_eq!(Vec::from_iter(shown), Vec::from_iter(changed));
+    }
+}
+
+#[test]
 fn comments_end_at_column_100() {
     let mut wrong = Vec::new();
     for (name, text) in texts() {

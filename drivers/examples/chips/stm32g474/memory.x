@@ -1,5 +1,5 @@
-/* The last 344 KiB of the 512 KiB of flash are for the log of the node. The example `doser` has its
-   log in the second bank, so build.rs gives it the whole first bank. */
+/* The last 344 KiB of the 512 KiB of flash are for the log of the node. The programs in `examples`
+   have their log in the second bank, so build.rs gives them the whole first bank. */
 MEMORY
 {
   FLASH : ORIGIN = 0x08000000, LENGTH = DEFINED(DOSER_FLASH) ? DOSER_FLASH : 168K
