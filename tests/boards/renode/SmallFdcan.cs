@@ -1,4 +1,4 @@
-// FDCAN of an STM32G0 or G4, for classic frames of 11 bits with mask filters. Renode has no such
+// FDCAN of an STM32G0 or G4, for 11-bit identifiers with mask filters. Renode has no such
 // controller, and none whose frames wait while nobody acknowledges them.
 using System.Collections.Generic;
 using System.Linq;
@@ -33,6 +33,9 @@ namespace Antmicro.Renode.Peripherals.CAN
 
         // Whether the last frame with this identifier has come from this controller.
         public bool IsLastSenderOf(uint id) => lastSenders.GetValueOrDefault(id) == this;
+
+        public bool IsWaiting(uint id) => Enumerable.Range(sent, WaitingFrames)
+            .Any(frame => memory.ReadDoubleWord(SendFifo + frame % Slots * Element) >> 18 == id);
 
         public void Plug(bool isIn)
         {
@@ -80,7 +83,7 @@ namespace Antmicro.Renode.Peripherals.CAN
 
         public void OnFrameReceived(CANMessageFrame frame)
         {
-            if(!IsOnBus || !Accepts(frame.Id)) return;
+            if(!IsOnBus || !Accepts(frame.Id) || frame.FDFormat && !HasFd) return;
             // Renode's frames take no time, so they can come faster than on any bus.
             arrived.Enqueue(frame);
             Send();
@@ -98,8 +101,10 @@ namespace Antmicro.Renode.Peripherals.CAN
             while(IsOnBus && WaitingFrames > 0 && onBus == null)
             {
                 var element = SendFifo + sent % Slots * Element;
-                var length = (int)(memory.ReadDoubleWord(element + 4) >> 16 & 15);
-                onBus = new CANMessageFrame(memory.ReadDoubleWord(element) >> 18, memory.ReadBytes(element + 8, length));
+                var format = memory.ReadDoubleWord(element + 4);
+                var isFd = HasFd && (format & FdFormat) != 0;
+                var data = memory.ReadBytes(element + 8, System.Math.Min(Lengths[format >> 16 & 15], isFd ? 64 : 8));
+                onBus = new CANMessageFrame(memory.ReadDoubleWord(element) >> 18, data, fdFormat: isFd);
                 if(ClockMegahertz == 0) Deliver();
                 else Transmit(onBus);
             }
@@ -107,7 +112,8 @@ namespace Antmicro.Renode.Peripherals.CAN
             IRQ.Set((causes & enabled) != 0);
         }
 
-        // A frame has 47 bits besides its data, and about one stuff bit in ten.
+        // A frame has 47 bits besides its data, and about one stuff bit in ten. All have the
+        // nominal bit rate.
         private void Transmit(CANMessageFrame frame)
         {
             if(machine.SystemBus.TryGetCurrentCPU(out var cpu)) cpu.SyncTime();
@@ -141,12 +147,15 @@ namespace Antmicro.Renode.Peripherals.CAN
         {
             var element = ReceiveFifo + stored++ % Slots * Element;
             memory.WriteDoubleWord(element, frame.Id << 18);
-            memory.WriteDoubleWord(element + 4, (uint)frame.Data.Length << 16);
+            var code = (uint)System.Array.IndexOf(Lengths, frame.Data.Length);
+            memory.WriteDoubleWord(element + 4, code << 16 | (frame.FDFormat ? FdFormat : 0));
             memory.WriteBytes(element + 8, frame.Data, 0, frame.Data.Length);
             causes |= Received;
         }
 
         private bool IsOnBus => !isUnplugged && (control & Init) == 0;
+
+        private bool HasFd => (control & FdOperation) != 0;
 
         private long ClocksPerBit => ((bitTiming >> 16 & 0x1FF) + 1) * ((bitTiming >> 8 & 0xFF) + (bitTiming & 0x7F) + 3);
 
@@ -155,8 +164,10 @@ namespace Antmicro.Renode.Peripherals.CAN
         private const int Release = 0, Endianness = 4, BitTiming = 0x1C, Filtering = 0x80;
         private const uint RejectOthers = 1 << 5, MaskToFifo = 2 << 3 | 1;
         private const uint Init = 1, Configuration = 2, Received = 1, Sent = 1 << 7;
+        private const uint FdOperation = 1 << 8, FdFormat = 1 << 21;
         private const int Slots = 3, Element = 72, ReceiveFifo = 0xB0, SendFifo = 0x278;
 
+        private static readonly int[] Lengths = { 0, 1, 2, 3, 4, 5, 6, 7, 8, 12, 16, 20, 24, 32, 48, 64 };
         private static readonly Dictionary<uint, SmallFdcan> lastSenders = new Dictionary<uint, SmallFdcan>();
         private static long busFreeAt;
 

@@ -127,6 +127,12 @@ STM32F105_WITH_TWO_BUSES = add_second_bus(
     STM32F103, "can2", "can2: CAN.STMCAN @ sysbus <0x40006800, +0x400> { master: can; [0-3] -> nvic@[63-66] }"
 )
 STM32G0B1_WITH_TWO_BUSES = replace(STM32G0B1, second_can="can2")
+STM32G474RE_WITH_TWO_BUSES = add_second_bus(
+    STM32G474RE,
+    "can2",
+    "can2Memory: Memory.ArrayMemory @ sysbus 0x4000A750 { size: 0x350 }",
+    "can2: CAN.SmallFdcan @ sysbus 0x40006800 { memory: can2Memory; IRQ -> nvic@86 }",
+)
 
 
 class Board:
@@ -195,11 +201,11 @@ class Board:
         self.ask(f"connector Disconnect sysbus.{controller} {old}")
         self.ask(f"connector Connect sysbus.{controller} {new}")
 
-    def add_devices(self, model: str) -> None:
-        """Puts the other devices of an example on the bus. They get the name `devices`."""
+    def add_devices(self, model: str, bus: int = 0) -> None:
+        """Puts the other devices of an example on a bus. They get the name `devices`."""
         self.ask(f'include "{HERE / model}.cs"')
         self.ask(f'machine LoadPlatformDescriptionFromString "devices: CAN.{model} @ sysbus"')
-        self.ask("connector Connect sysbus.devices link")
+        self.ask(f"connector Connect sysbus.devices {BUSES[bus]}")
 
     def set_button(self, is_pressed: bool, pin: int = BUTTON) -> None:
         self.ask(f"gpioPortA OnGPIO {pin} {not is_pressed}")
