@@ -5,10 +5,12 @@ use std::cell::Cell;
 use crate::controller::{Settings, SetupError};
 use crate::typed::TypedState;
 
+type Key = [u8; 16];
+
 #[derive(Default)]
 pub(super) struct StoredKeys {
     /// The arguments of `set_keys`; `None` for the key of the settings.
-    keys: Cell<Option<([u8; 16], Option<[u8; 16]>)>>,
+    keys: Cell<Option<(Key, Option<Key>)>>,
     /// Whether the controller has yet to get them.
     are_new: Cell<bool>,
     /// Whether the program ignores the key of the settings.
@@ -16,7 +18,7 @@ pub(super) struct StoredKeys {
 }
 
 impl StoredKeys {
-    pub(super) fn store(&self, key: [u8; 16], other: Option<[u8; 16]>) {
+    pub(super) fn store(&self, key: Key, other: Option<Key>) {
         self.keys.set(Some((key, other)));
         self.are_new.set(true);
     }
@@ -43,7 +45,7 @@ impl StoredKeys {
     }
 
     /// Passes the keys to the controller of `board`, unless it has them.
-    pub(super) fn apply(&self, board: usize, set: impl FnOnce([u8; 16], Option<[u8; 16]>) -> Result<(), SetupError>) {
+    pub(super) fn apply(&self, board: usize, set: impl FnOnce(Key, Option<Key>) -> Result<(), SetupError>) {
         if let (true, Some((key, other))) = (self.are_new.take(), self.keys.get()) {
             set(key, other).unwrap_or_else(|error| panic!("board {board} refuses its keys: {error}"));
         }
