@@ -2,6 +2,7 @@
 //! split brain, lost commands and diverging states.
 
 mod all_settings;
+mod backlog;
 mod checks;
 mod commands;
 mod failover;
