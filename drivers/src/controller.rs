@@ -17,8 +17,8 @@
 //! | option | in the [`Settings`] | in the firmware | feature |
 //! |---|---|---|---|
 //! | authentication | `with_key` | `Memory::with_key` | `sealed` |
-//! | a second bus | [`with_second_bus`](Settings::with_second_bus) | [`Memory::with_second_bus`] | |
-//! | two boards and a witness | `with_witness` | `WitnessController` on the third chip | `witness` |
+//! | a second bus | `with_second_bus` | [`Memory::with_second_bus`] | |
+//! | a witness | `with_witness` | `WitnessController` on the third chip | `witness` |
 //! | frames of up to 64 bytes | a CAN FD bus | [`Memory::with_long_frames`] | |
 
 mod binding;

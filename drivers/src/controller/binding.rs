@@ -11,8 +11,8 @@ use super::listener::{QUEUE, ToolFrame};
 use super::node::{BoardLog, BoardNode};
 use super::{Board, Controller, Cycle, FD_DATA, Reason};
 use crate::engine::controller::{
-    self as engine, Binding, ControllerState, Dialect, EVENT_WARNING, ErrorCode, Frame, OutputFacts, PortMargin,
-    QueuedFrame,
+    self as engine, Binding, ControllerState, Dialect, EVENT_WARNING, ErrorCode, OutgoingFrame, OutputFacts,
+    PortMargin, QueuedFrame,
 };
 use crate::plain::PlainNode;
 use crate::transport::can::NotSent;
@@ -75,7 +75,7 @@ where
         self.controller.node.as_ref().is_some_and(|node| node.link().has_bus_fault(bus))
     }
 
-    fn send_until(&mut self, frame: &Frame<'_>, end: Instant) -> (ErrorCode, PortMargin) {
+    fn send_until(&mut self, frame: &OutgoingFrame<'_>, end: Instant) -> (ErrorCode, PortMargin) {
         let result = match self.controller.hardware.borrow_mut().send_until(frame, end) {
             Some(Ok(())) => ErrorCode::OK,
             Some(Err(NotSent::Full)) => ErrorCode::BUSY,
@@ -124,7 +124,7 @@ where
         let slots = core::mem::take(&mut self.controller.outputs);
         let data = core::mem::take(&mut self.controller.output_data);
         for (row, (output, slot)) in self.controller.settings.outputs.iter().zip(&mut *slots).enumerate() {
-            let frame = Frame { address: output.address, is_fd: false, data: data.row(row, output.size) };
+            let frame = OutgoingFrame { address: output.address, is_fd: false, data: data.row(row, output.size) };
             let facts = OutputFacts { frame, period: output.period, is_set: slot.is_set, loses_data: false };
             visit(self, &facts, &mut slot.due);
         }

@@ -57,7 +57,9 @@ impl<C> CommandInput<C> {
         self
     }
 
-    /// Receives the frame on [the second bus](super::Settings::with_second_bus).
+    /// Receives the frame on [the second bus](super::Settings::with_second_bus). All command inputs
+    /// must be on the same bus. Put a required or monitored input there too: otherwise a board that
+    /// has lost only that bus stays active, and receives no command.
     #[must_use]
     pub const fn on_second_bus(mut self) -> Self {
         self.input = self.input.on_second_bus();

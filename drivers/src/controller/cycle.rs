@@ -9,7 +9,7 @@ use super::frame_data::DataRows;
 use super::inputs::InputSlot;
 use super::outputs::OutputSlot;
 use super::{CLASSIC_DATA, Input, Output, Reason};
-use crate::engine::controller::{CycleSettings, Frame, FrameAddress};
+use crate::engine::controller::{CycleSettings, FrameAddress, OutgoingFrame};
 use crate::plain::Request;
 use crate::typed::{Error, Replica, TypedState};
 
@@ -17,7 +17,7 @@ use crate::typed::{Error, Replica, TypedState};
 type Submit<'c, C> = &'c mut dyn FnMut(&C, Duration) -> Result<Request, Error>;
 
 /// Queues a frame until a time, and returns whether there was space; `None` if it is invalid.
-type SendFrame<'c> = &'c mut dyn FnMut(&Frame<'_>, Instant) -> Option<bool>;
+type SendFrame<'c> = &'c mut dyn FnMut(&OutgoingFrame<'_>, Instant) -> Option<bool>;
 
 /// One control cycle of a product with the state `S`: read the inputs, and set the outputs.
 ///
@@ -156,9 +156,9 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         Some(self.submissions.result(command)?.and_then(|response| Replica::<S, 0>::decode_reply(&response)))
     }
 
-    /// Sends a frame of up to 8 bytes, or 64 on a CAN FD bus, from any board, even an unhealthy one.
-    /// Returns whether the CAN controller accepted it. If it is still queued after `within`, all
-    /// queued frames are withdrawn, so allow for a busy bus.
+    /// Sends a frame of up to 8 bytes, or 64 on a CAN FD bus, from any board, even an unhealthy
+    /// one. Returns whether the CAN controller accepted it. If it is still queued after `within`,
+    /// all queued frames are withdrawn, so allow for a busy bus.
     ///
     /// Give each board its own identifier. This sends a status twice a second:
     ///
@@ -193,7 +193,7 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     fn send_to(&mut self, address: FrameAddress, data: &[u8], within: Duration) -> bool {
         let is_free = !self.settings.reserved.contains(address) && self.outputs.iter().all(|it| it.address != address);
         let end = self.now + within + self.settings.declared_margin.unwrap_or_default();
-        let sent = is_free.then(|| (self.send)(&Frame { address, is_fd: false, data }, end)).flatten();
+        let sent = is_free.then(|| (self.send)(&OutgoingFrame { address, is_fd: false, data }, end)).flatten();
         if sent.is_none() {
             self.fail(Reason::InvalidFrame(address.id));
         }

@@ -12,20 +12,20 @@ use quoring_ports::Clock;
 
 use super::Board;
 use super::listener::Listener;
-use crate::engine::controller::{BUSES, Frame};
+use crate::engine::controller::{BUSES, OutgoingFrame};
 use crate::transport::can::{BusState, CanConfig, CanFrame, CanPort, NotSent};
 
 /// The cluster's frames that wait for the node. The inputs are checked before the node is polled,
 /// so the port is emptied before the node asks for them.
 pub(super) type ClusterFrames = Deque<CanFrame, 16>;
 
-/// The most frames in one call of [`Bus::receive`], so that a flooded bus cannot block it.
+/// The most frames in one call of [`BoardBus::receive`], so that a flooded bus cannot block it.
 const BURST: usize = 64;
 
 pub(super) struct Hardware<'a, B: Board> {
     pub(super) board: B,
-    pub(super) first: Bus<'a, B::Port>,
-    pub(super) second: Option<&'a mut Bus<'a, B::Port>>,
+    pub(super) first: BoardBus<'a, B::Port>,
+    pub(super) second: Option<&'a mut BoardBus<'a, B::Port>>,
     /// It gets all frames that are not the cluster's. A witness has none.
     pub(super) listener: Option<&'a RefCell<Listener<'a>>>,
     /// Whether the last flash page is set aside for the machine id.
@@ -39,7 +39,7 @@ pub(super) struct Hardware<'a, B: Board> {
 }
 
 /// One CAN bus of a board.
-pub(super) struct Bus<'a, P> {
+pub(super) struct BoardBus<'a, P> {
     pub(super) port: P,
     pub(super) config: CanConfig,
     pub(super) cluster_frames: &'a mut ClusterFrames,
@@ -49,11 +49,11 @@ pub(super) struct Bus<'a, P> {
 
 impl<'a, B: Board> Hardware<'a, B> {
     /// Returns the bus with this number, if the board has it.
-    pub(super) fn bus(&mut self, number: u8) -> Option<&mut Bus<'a, B::Port>> {
+    pub(super) fn bus(&mut self, number: u8) -> Option<&mut BoardBus<'a, B::Port>> {
         if number == 0 { Some(&mut self.first) } else { self.second.as_deref_mut() }
     }
 
-    pub(super) fn buses(&mut self) -> impl Iterator<Item = &mut Bus<'a, B::Port>> {
+    pub(super) fn buses(&mut self) -> impl Iterator<Item = &mut BoardBus<'a, B::Port>> {
         [Some(&mut self.first), self.second.as_deref_mut()].into_iter().flatten()
     }
 
@@ -69,7 +69,7 @@ impl<'a, B: Board> Hardware<'a, B> {
     }
 
     /// Passes a frame to the board. Returns `None` if its bus is absent, or cannot carry it.
-    pub(super) fn send_until(&mut self, frame: &Frame<'_>, end: Instant) -> Option<Result<(), NotSent>> {
+    pub(super) fn send_until(&mut self, frame: &OutgoingFrame<'_>, end: Instant) -> Option<Result<(), NotSent>> {
         let bus = frame.address.bus;
         let id = frame.address.can_id()?;
         if frame.data.len() > super::data_limit(self.bus(bus)?.config) {
@@ -87,7 +87,7 @@ impl<'a, B: Board> Hardware<'a, B> {
     }
 }
 
-impl<'a, P: CanPort> Bus<'a, P> {
+impl<'a, P: CanPort> BoardBus<'a, P> {
     pub(super) const fn new(port: P, config: CanConfig, cluster_frames: &'a mut ClusterFrames) -> Self {
         Self { port, config, cluster_frames, is_drained: false }
     }
@@ -119,7 +119,7 @@ pub(super) struct ClusterPort<'a, B: Board> {
 }
 
 impl<'a, B: Board> ClusterPort<'a, B> {
-    pub(super) fn with_bus<R>(&self, access: impl FnOnce(&mut Bus<'a, B::Port>) -> R) -> R {
+    pub(super) fn with_bus<R>(&self, access: impl FnOnce(&mut BoardBus<'a, B::Port>) -> R) -> R {
         let Hardware { first, second, .. } = &mut *self.hardware.borrow_mut();
         access(second.as_deref_mut().filter(|_| self.bus != 0).unwrap_or(first))
     }

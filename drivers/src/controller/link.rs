@@ -9,7 +9,7 @@ use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use quoring_core::{Config, Late, NodeId};
 use quoring_ports::{Link, LinkReport, Received, Sending};
 
-use super::hardware::{Bus, ClusterFrames, ClusterPort, Hardware};
+use super::hardware::{BoardBus, ClusterFrames, ClusterPort, Hardware};
 #[cfg(feature = "sealed")]
 use super::key::{Keys, Seal};
 use super::second_bus::{Join, SecondBus};
@@ -19,11 +19,11 @@ use crate::transport::can::{Can, CanBuffers, CanParts};
 use crate::transport::redundant::BelowSeal;
 use crate::typed::TypedState;
 
-pub(super) type CanLink<'a, B> = Can<'a, NoopRawMutex, ClusterPort<'a, B>, <B as Board>::Clock>;
+pub(super) type BusLink<'a, B> = Can<'a, NoopRawMutex, ClusterPort<'a, B>, <B as Board>::Clock>;
 
 /// The link of a node, or one of the links below it.
 pub(super) enum BoardLink<'a, B: Board> {
-    Can(&'a mut CanLink<'a, B>),
+    Can(&'a mut BusLink<'a, B>),
     Layer(&'a mut dyn LinkLayer),
 }
 
@@ -53,7 +53,7 @@ pub(super) struct LinkMemory<'a, B: Board, const PEERS: usize, const FRAME: usiz
     hardware: Late<RefCell<Hardware<'a, B>>>,
     cluster_frames: ClusterFrames,
     buffers: CanBuffers<FRAME, PEERS>,
-    can: Late<CanLink<'a, B>>,
+    can: Late<BusLink<'a, B>>,
     link: Late<BoardLink<'a, B>>,
     pub(super) second_bus: Option<&'a mut dyn SecondBus<'a, B>>,
     #[cfg(feature = "sealed")]
@@ -64,7 +64,7 @@ pub(super) struct LinkMemory<'a, B: Board, const PEERS: usize, const FRAME: usiz
 pub(super) struct LinkParts<'a, B: Board> {
     pub(super) hardware: &'a RefCell<Hardware<'a, B>>,
     buffers: CanParts<'a>,
-    can: &'a mut Late<CanLink<'a, B>>,
+    can: &'a mut Late<BusLink<'a, B>>,
     link: &'a mut Late<BoardLink<'a, B>>,
     join: Option<&'a mut dyn Join<'a, B>>,
     #[cfg(feature = "sealed")]
@@ -94,6 +94,8 @@ impl<'a, B: Board, const PEERS: usize, const FRAME: usize> LinkMemory<'a, B, PEE
         #[cfg(feature = "sealed")]
         let seal = match settings.key {
             Some(key) => Some((self.seal.take().ok_or(SetupError::KeyMemory)?, Keys::new(key, None)?)),
+            // The program probably passes the wrong settings, and would run unprotected.
+            None if self.seal.is_some() => return Err(SetupError::NoKey),
             None => None,
         };
         let second = match settings.second_bus {
@@ -102,11 +104,11 @@ impl<'a, B: Board, const PEERS: usize, const FRAME: usize> LinkMemory<'a, B, PEE
         };
         self.buffers.check(config, settings.bus).map_err(SetupError::Bus)?;
         let port = board.start_can(settings.bus, &mut filters(0)).map_err(SetupError::Board)?;
-        let second = second.map(|(memory, bus)| memory.start(&mut board, config, bus, &mut filters(1)));
+        let second = second.map(|(memory, bus)| memory.start(&mut board, config, [settings.bus, bus], &mut filters(1)));
         let (second, join) = second.transpose()?.unzip();
         let hardware = self.hardware.fill(RefCell::new(Hardware {
             board,
-            first: Bus::new(port, settings.bus, &mut self.cluster_frames),
+            first: BoardBus::new(port, settings.bus, &mut self.cluster_frames),
             second,
             listener: None,
             has_id_page: config.cluster.0 == 0,
@@ -150,7 +152,7 @@ impl<'a, B: Board> BoardLink<'a, B> {
         port: ClusterPort<'a, B>,
         config: &Config,
         buffers: CanParts<'a>,
-        place: &'a mut Late<CanLink<'a, B>>,
+        place: &'a mut Late<BusLink<'a, B>>,
     ) -> Result<Self, SetupError> {
         let clock = port.hardware.borrow().board.clock();
         let bus = port.with_bus(|bus| bus.config);
@@ -182,22 +184,29 @@ impl<B: Board> Link for BoardLink<'_, B> {
         forward!(self.try_receive(buffer))
     }
 
+    // Only the layer with a key overrides the next five.
+
+    #[cfg(feature = "sealed")]
     fn trailer(&self) -> usize {
         forward!(self.trailer())
     }
 
+    #[cfg(feature = "sealed")]
     fn authenticates(&self) -> bool {
         forward!(self.authenticates())
     }
 
+    #[cfg(feature = "sealed")]
     fn seal(&mut self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
         forward!(self.seal(peer, buffer, len))
     }
 
+    #[cfg(feature = "sealed")]
     fn needs_incarnation(&self) -> bool {
         forward!(self.needs_incarnation())
     }
 
+    #[cfg(feature = "sealed")]
     fn set_incarnation(&mut self, incarnation: u32) {
         forward!(self.set_incarnation(incarnation));
     }

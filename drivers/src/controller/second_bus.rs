@@ -6,40 +6,40 @@ use core::fmt;
 use quoring_core::{Cause, Config, Late};
 use quoring_ports::{Link, LinkReport};
 
-use super::hardware::{Bus, ClusterFrames, ClusterPort, Hardware};
-use super::link::{BoardLink, CanLink, LinkLayer};
+use super::hardware::{BoardBus, ClusterFrames, ClusterPort, Hardware};
+use super::link::{BoardLink, BusLink, LinkLayer};
 use super::{Board, IdFilter, SetupError};
 use crate::transport::can::{CanBuffers, CanConfig};
-use crate::transport::redundant::{Redundant, Side};
+use crate::transport::redundant::{Redundant, RedundantError, Side};
 
 type TwoBuses<'a, B, const PEERS: usize> = Redundant<BoardLink<'a, B>, BoardLink<'a, B>, <B as Board>::Clock, PEERS>;
 
 /// The memory for a second bus: see [`Memory::with_second_bus`](super::Memory::with_second_bus).
 pub struct SecondBusMemory<'a, B: Board, const PEERS: usize = 2, const FRAME: usize = 128> {
     cluster_frames: ClusterFrames,
-    bus: Late<Bus<'a, B::Port>>,
+    bus: Late<BoardBus<'a, B::Port>>,
     links: JoinMemory<'a, B, PEERS, FRAME>,
 }
 
 struct JoinMemory<'a, B: Board, const PEERS: usize, const FRAME: usize> {
     buffers: CanBuffers<FRAME, PEERS>,
-    second: Late<CanLink<'a, B>>,
+    second: Late<BusLink<'a, B>>,
     both: Late<TwoBuses<'a, B, PEERS>>,
 }
 
 /// A running second bus, and the memory for its link.
-type Started<'a, B> = (&'a mut Bus<'a, <B as Board>::Port>, &'a mut dyn Join<'a, B>);
+type StartedBus<'a, B> = (&'a mut BoardBus<'a, <B as Board>::Port>, &'a mut dyn Join<'a, B>);
 
 /// A [`SecondBusMemory`] of any size.
 pub(super) trait SecondBus<'a, B: Board> {
-    /// Starts the board's second CAN controller.
+    /// Checks that each bus suffices alone, and starts the board's second CAN controller.
     fn start(
         &'a mut self,
         board: &mut B,
         config: &Config,
-        bus: CanConfig,
+        buses: [CanConfig; 2],
         filters: &mut dyn Iterator<Item = IdFilter>,
-    ) -> Result<Started<'a, B>, SetupError>;
+    ) -> Result<StartedBus<'a, B>, SetupError>;
 }
 
 /// The memory for the link on both buses.
@@ -70,12 +70,17 @@ impl<'a, B: Board, const PEERS: usize, const FRAME: usize> SecondBus<'a, B> for 
         &'a mut self,
         board: &mut B,
         config: &Config,
-        bus: CanConfig,
+        [first, bus]: [CanConfig; 2],
         filters: &mut dyn Iterator<Item = IdFilter>,
-    ) -> Result<Started<'a, B>, SetupError> {
+    ) -> Result<StartedBus<'a, B>, SetupError> {
         self.links.buffers.check(config, bus).map_err(SetupError::SecondBus)?;
+        for (side, bus) in [(Side::First, first), (Side::Second, bus)] {
+            if !self.links.buffers.suits(config, bus) {
+                return Err(SetupError::TwoBuses(RedundantError::Timeouts(side)));
+            }
+        }
         let port = board.start_second_can(bus, filters).map_err(SetupError::Board)?;
-        Ok((self.bus.fill(Bus::new(port, bus, &mut self.cluster_frames)), &mut self.links))
+        Ok((self.bus.fill(BoardBus::new(port, bus, &mut self.cluster_frames)), &mut self.links))
     }
 }
 

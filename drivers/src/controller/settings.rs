@@ -88,7 +88,8 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     /// Adds a second bus, so that one broken cable does not stop the machine. The boards send their
     /// own frames on both buses, and reserve the same kinds of identifiers on both. An input or
     /// output is on the first bus, unless you call its `on_second_bus`. A board that cannot send on
-    /// the bus of an output is unhealthy.
+    /// the bus of an output is unhealthy. It notices that only after up to three election timeouts,
+    /// so also put a required input on that bus.
     ///
     /// The timeouts are derived from the slower bus. The firmware also needs
     /// [`Memory::with_second_bus`](super::Memory::with_second_bus), and a board with a second CAN
@@ -163,9 +164,14 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         Self { configure, ..self }
     }
 
+    /// Returns the machine id if there is a witness. Without its feature, that is a constant.
+    fn fixed_machine_id(&self) -> Option<u32> {
+        self.witness.filter(|_| cfg!(feature = "witness"))
+    }
+
     /// Returns the id of the witness, if there is one.
     pub(crate) fn witness_id(&self) -> Option<NodeId> {
-        self.witness.and(NodeId::new(self.boards))
+        self.fixed_machine_id().and(NodeId::new(self.boards))
     }
 
     /// Checks the id of a board that runs the product.
@@ -179,13 +185,13 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
 
     /// Returns the number of boards, with the witness.
     fn nodes(&self) -> usize {
-        usize::from(self.boards) + usize::from(self.witness.is_some())
+        usize::from(self.boards) + usize::from(self.fixed_machine_id().is_some())
     }
 
     /// Returns the configuration of a board's node or of the witness, and the worst-case failover
     /// time.
     pub(crate) fn config(&self, id: NodeId, flash: FlashTiming) -> Result<(Config, Duration), ConfigError> {
-        let (cluster, voters) = (ClusterId(self.witness.unwrap_or(0)), NodeSet::first(self.nodes() as u32));
+        let (cluster, voters) = (ClusterId(self.fixed_machine_id().unwrap_or(0)), NodeSet::first(self.nodes() as u32));
         let fix = |config: &mut Config| {
             (config.id, config.cluster, config.voters, config.spares) = (id, cluster, voters, NodeSet::EMPTY);
             config.lease_drift = Some(self.drift_ppm);
@@ -262,7 +268,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     pub(super) fn check(&self, peers: usize, slots: usize) -> Result<(), SetupError> {
         let require = |condition: bool, error: SetupError| if condition { Ok(()) } else { Err(error) };
         require(self.boards > 0 && self.nodes() <= BOARDS.min(peers + 1), SetupError::Boards)?;
-        require(self.witness != Some(0), SetupError::MachineId)?;
+        require(self.fixed_machine_id() != Some(0), SetupError::MachineId)?;
         require(is_valid_health_id(FrameAddress::of(self.health_id)), SetupError::HealthId)?;
         let reserved = self.reserved();
         require(reserved.check_service().kind == WarningKind::NONE, SetupError::HealthId)?;
@@ -271,6 +277,8 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         require(self.election_timeout.is_none_or(|timeout| timeout.0 > 5000), SetupError::ElectionTimeout)?;
         require(self.bus_load <= HIGHEST_BUS_LOAD, SetupError::BusLoad)?;
         require(self.all_inputs().count().max(self.outputs.len()) <= slots, SetupError::Slots)?;
+        let on_second_bus = self.commands.iter().filter(|source| source.as_input().address.bus != 0).count();
+        require(on_second_bus == 0 || on_second_bus == self.commands.len(), SetupError::CommandBuses)?;
         if let Some(output) = self.outputs.iter().find(|output| output.period == Duration::ZERO) {
             return Err(SetupError::Period(output.address.id));
         }

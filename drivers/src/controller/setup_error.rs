@@ -48,6 +48,8 @@ pub enum SetupError {
     Board(&'static str),
     /// The frame with this identifier is on the second bus, but the settings have none.
     NoSecondBus(u32),
+    /// The command inputs are on different buses, so their frames have no common order.
+    CommandBuses,
     /// The settings of the second bus are invalid.
     SecondBus(crate::transport::can::CanError),
     /// One of the two buses alone is too slow for the timeouts.
@@ -62,7 +64,7 @@ pub enum SetupError {
     /// The key is unusable.
     #[cfg(feature = "sealed")]
     Key(crate::transport::sealed::SealError),
-    /// The keys cannot be replaced, because the settings have none.
+    /// The program lends memory for a key, or replaces the keys, but the settings have none.
     #[cfg(feature = "sealed")]
     NoKey,
     /// The machine id of a witness is 0.
@@ -106,6 +108,7 @@ impl fmt::Display for SetupError {
             Self::Layout(error) => error.fmt(f),
             Self::Board(text) => f.write_str(text),
             Self::NoSecondBus(id) => write!(f, "the frame {id:#x} is on the second bus: call `Settings::with_second_bus`"),
+            Self::CommandBuses => f.write_str("commands keep their order only on one bus: put all command inputs on the same one"),
             Self::SecondBus(error) => write!(f, "on the second bus, {error}"),
             Self::TwoBuses(error) => error.fmt(f),
             Self::SecondBusMemory => f.write_str("a second bus needs a `SecondBusMemory`: call `Memory::with_second_bus`"),
@@ -117,7 +120,7 @@ impl fmt::Display for SetupError {
             #[cfg(feature = "sealed")]
             Self::Key(error) => error.fmt(f),
             #[cfg(feature = "sealed")]
-            Self::NoKey => f.write_str("there is no key to replace: call `Settings::with_key`"),
+            Self::NoKey => f.write_str("the settings have no key: call `Settings::with_key`"),
             Self::MachineId => f.write_str("`with_witness` needs a machine id above 0"),
             Self::WitnessId => f.write_str(
                 "a `WitnessController` needs `Settings::with_witness` and the id after the last board's, and a \

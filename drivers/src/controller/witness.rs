@@ -78,8 +78,9 @@ impl<'a, B: Board> WitnessController<'a, B> {
         }
     }
 
-    /// Answers the boards, feeds the watchdog, and returns the time of the next call. Call it earlier
-    /// when a frame arrives. It blocks while it stores a vote, for which it erases two pages.
+    /// Answers the boards, feeds the watchdog, and returns the time of the next call. Call it
+    /// earlier when a frame arrives. It blocks while it stores a vote, for which it erases two
+    /// pages.
     pub fn step(&mut self) -> Instant {
         let mut next = self.clock.now() + CYCLE;
         if self.error.is_none() {

@@ -42,7 +42,7 @@ mod service_rules;
 mod timeouts;
 mod warning;
 
-pub use self::binding::{Binding, BoundNode, Frame, ServiceBinding};
+pub use self::binding::{Binding, BoundNode, OutgoingFrame, ServiceBinding};
 pub use self::buttons::{BEGIN, ERASE};
 pub use self::checks::{CYCLE, Checks, CycleSettings, EVENT_WARNING};
 pub use self::commands::{QueuedFrame, forward_commands};
@@ -55,7 +55,7 @@ pub use self::inbox::ServiceInbox;
 pub use self::input::{InputFacts, InputHistory};
 pub use self::margin::{LeaseReads, PortMargin};
 pub use self::outputs::{OutputFacts, request_pin, send_for_product};
-pub use self::service::{Service, ServiceSettings};
+pub use self::service::{BoardService, ServiceSettings};
 #[cfg(feature = "can")]
 pub use self::timeouts::{BoardTiming, HIGHEST_BUS_LOAD};
 pub use self::warning::{CycleWarning, WarningKind};

@@ -2,7 +2,7 @@
 
 use quoring::parts::Late;
 use quoring::parts::controller::{
-    Binding, ControllerState, Dialect, ErrorCode, Frame, FrameAddress, InputFacts, InputHistory, LeaseReads,
+    Binding, ControllerState, Dialect, ErrorCode, FrameAddress, InputFacts, InputHistory, LeaseReads, OutgoingFrame,
     OutputFacts, PortMargin, QueuedFrame,
 };
 use quoring::transport::redundant::Side;
@@ -64,7 +64,7 @@ impl Binding<'static> for CBinding {
         fault.flatten().is_some_and(|fault| fault != Cause::NONE)
     }
 
-    fn send_until(&mut self, frame: &Frame<'_>, end: Instant) -> (ErrorCode, PortMargin) {
+    fn send_until(&mut self, frame: &OutgoingFrame<'_>, end: Instant) -> (ErrorCode, PortMargin) {
         let FrameAddress { id, is_extended, bus } = frame.address;
         let mut raw = RawCanFrame { id, size: frame.data.len() as u8, data: [0; _] };
         raw.data.iter_mut().zip(frame.data).for_each(|(to, from)| *to = *from);
@@ -96,7 +96,7 @@ impl Binding<'static> for CBinding {
             && let (Ok(data), Ok(due_us)) = (output.data.bytes(output.frame.size.into()), output.due_us.get())
         {
             let facts = OutputFacts {
-                frame: Frame { address: output.frame.address(), is_fd: output.frame.flags & FD != 0, data },
+                frame: OutgoingFrame { address: output.frame.address(), is_fd: output.frame.flags & FD != 0, data },
                 period: Duration(output.period_us.into()),
                 // The product writes to a structure, which leaves no trace.
                 is_set: false,

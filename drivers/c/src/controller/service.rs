@@ -2,7 +2,7 @@
 
 use quoring::parts::Late;
 use quoring::parts::controller::{
-    BEGIN, BOARDS, ERASE, ErrorCode, FrameAddress, Service, ServiceBinding, ServiceInbox, ServiceSettings,
+    BEGIN, BOARDS, BoardService, ERASE, ErrorCode, FrameAddress, ServiceBinding, ServiceInbox, ServiceSettings,
     is_valid_health_id,
 };
 use quoring::{Clock, Diagnosis, Health, LogTag, NodeId, NodeSet};
@@ -16,7 +16,7 @@ use crate::handle::NodeHandle;
 use crate::waits::symptoms;
 
 /// `quoring_binding_service_t`
-pub type ServiceMemory = Late<Service>;
+pub type ServiceMemory = Late<BoardService>;
 
 const _: () = assert!(size_of::<ServiceMemory>() <= MEMORY, "enlarge it in the header, too");
 
@@ -78,7 +78,7 @@ fn open(binding: &mut CBinding) -> Result<(), Code> {
     let has_id_page = config.cluster == 0;
     require(!has_id_page || config.additions.witness_code.is_none(), Code::E_WITNESS)?;
     let memory = added.memory.as_mut().ok_or(Code::E_ARGUMENT)?;
-    memory.fill(Service::new(ServiceSettings { health, id, boards, has_id_page }));
+    memory.fill(BoardService::new(ServiceSettings { health, id, boards, has_id_page }));
     Ok(())
 }
 
@@ -94,7 +94,7 @@ fn serve(binding: &mut CBinding) {
     }
 }
 
-fn with_service(binding: &mut CBinding, run: impl FnOnce(&mut Service, &mut CBinding)) {
+fn with_service(binding: &mut CBinding, run: impl FnOnce(&mut BoardService, &mut CBinding)) {
     // A program may add the service after it has opened the controller.
     if matches!(binding.raw().memory.service.memory, Some(Late::Empty)) {
         _ = open(binding);

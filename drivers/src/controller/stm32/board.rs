@@ -120,6 +120,11 @@ macro_rules! __stm32_board_type {
                 frame: &$crate::transport::can::CanFrame,
                 end: $crate::Instant,
             ) -> ::core::result::Result<(), $crate::transport::can::NotSent> {
+                // A withdrawal on the second bus can delay the next interrupt. That bus's margin
+                // includes this time, so it applies here too.
+                $(let end = end.saturating_sub($crate::Duration(
+                    margin_of(fdcan::Controller::$second_can).0.saturating_sub(margin_of(fdcan::Controller::First).0),
+                ));)?
                 send_on(fdcan::Controller::First, frame, end)
             }
 

@@ -23,7 +23,7 @@ pub type BoundNode<'a, B> =
 
 /// A frame of the product or the service.
 #[derive(Clone, Copy, Debug)]
-pub struct Frame<'d> {
+pub struct OutgoingFrame<'d> {
     /// Its identifier and bus.
     pub address: FrameAddress,
     /// Whether it is a CAN FD frame even if it has no more than 8 bytes.
@@ -77,7 +77,7 @@ pub trait Binding<'a>: Sized {
 
     /// Queues a frame, to be withdrawn unless it arrives by `end`. The result is
     /// [`BUSY`](ErrorCode::BUSY) if the CAN controller is full, and an error if the bus is absent.
-    fn send_until(&mut self, frame: &Frame<'_>, end: Instant) -> (ErrorCode, PortMargin);
+    fn send_until(&mut self, frame: &OutgoingFrame<'_>, end: Instant) -> (ErrorCode, PortMargin);
 
     /// Keeps the pin on until `end`.
     fn drive_until(&mut self, end: Instant) -> PortMargin;
@@ -122,10 +122,11 @@ pub trait Binding<'a>: Sized {
 
     // The parts that a program links only if it uses them
 
-    /// Calls [`Service::find_machine`](super::Service::find_machine), if there is a service.
+    /// Calls [`BoardService::find_machine`](super::BoardService::find_machine), if there is a
+    /// service.
     fn find_machine(&mut self);
 
-    /// Calls [`Service::serve`](super::Service::serve), if there is a service.
+    /// Calls [`BoardService::serve`](super::BoardService::serve), if there is a service.
     fn serve(&mut self);
 
     /// Calls [`forward_commands`](super::forward_commands), if there are command inputs.

@@ -53,8 +53,8 @@ pub struct QueuedFrame {
 }
 
 impl QueuedFrame {
-    /// Returns whether less than a quarter of the queue is free. The oldest frames are then dropped:
-    /// the newest one may be a STOP, and an interrupt cannot free space for it.
+    /// Returns whether less than a quarter of the queue is free. The oldest frames are then
+    /// dropped: the newest one may be a STOP, and an interrupt cannot free space for it.
     const fn is_queue_crowded(&self) -> bool {
         self.queued.saturating_mul(4) > self.capacity.saturating_mul(3)
     }

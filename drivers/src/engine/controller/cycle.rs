@@ -23,7 +23,7 @@ use super::outputs;
 pub struct ControllerState {
     /// The checks of the inputs and outputs, with the settings and the warning.
     pub checks: Checks,
-    pub(super) phase: Phase,
+    pub(super) phase: NodePhase,
     /// Whether a new cluster forms only after BEGIN, as it does with the service.
     pub(super) needs_commission: bool,
     pub(super) now: Instant,
@@ -41,7 +41,7 @@ pub struct ControllerState {
 
 /// The life of a board's node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(super) enum Phase {
+pub(super) enum NodePhase {
     /// The next cycle starts the node.
     #[default]
     New,
@@ -63,7 +63,7 @@ impl ControllerState {
 
     /// Keeps the node from starting, because a setting is invalid.
     pub const fn refuse(&mut self, error: ErrorCode) {
-        self.phase = Phase::Failed(error);
+        self.phase = NodePhase::Failed(error);
     }
 
     /// Returns the start of the cycle, and after the poll of the node its end.
@@ -73,23 +73,23 @@ impl ControllerState {
 
     /// Returns whether the node has started, and has not halted.
     pub const fn runs(&self) -> bool {
-        matches!(self.phase, Phase::Running)
+        matches!(self.phase, NodePhase::Running)
     }
 
     /// Returns why the node has not started, or has halted.
     pub const fn error(&self) -> Option<ErrorCode> {
-        if let Phase::Failed(error) = self.phase { Some(error) } else { None }
+        if let NodePhase::Failed(error) = self.phase { Some(error) } else { None }
     }
 
     /// Returns why the board cannot become active.
     pub fn reason(&self) -> Option<ServiceReason> {
         match self.phase {
-            Phase::New => None,
-            Phase::Blank => Some(ServiceReason::NoId),
-            Phase::Running => {
+            NodePhase::New => None,
+            NodePhase::Blank => Some(ServiceReason::NoId),
+            NodePhase::Running => {
                 self.checks.missing().or((self.has_passed == Some(false)).then_some(ServiceReason::OwnCheck))
             }
-            Phase::Failed(error) => Some(ServiceReason::Error(error.0.unsigned_abs() as u8)),
+            NodePhase::Failed(error) => Some(ServiceReason::Error(error.0.unsigned_abs() as u8)),
         }
     }
 }
@@ -108,9 +108,9 @@ pub fn step<'a, B: Binding<'a>>(binding: &mut B) -> Instant {
 
     let mut next = NEVER;
     match binding.state().phase {
-        Phase::New | Phase::Blank => start_node(binding),
-        Phase::Running => next = run_node(binding, begin),
-        Phase::Failed(_) => {}
+        NodePhase::New | NodePhase::Blank => start_node(binding),
+        NodePhase::Running => next = run_node(binding, begin),
+        NodePhase::Failed(_) => {}
     }
     outputs::drive_pin(binding);
     binding.serve();
@@ -137,11 +137,11 @@ fn set_fitness<'a>(binding: &mut impl Binding<'a>) {
 
 fn start_node<'a>(binding: &mut impl Binding<'a>) {
     binding.find_machine();
-    if binding.state().phase != Phase::New {
+    if binding.state().phase != NodePhase::New {
         return;
     }
     let started = binding.start_node();
-    binding.state().phase = started.map_or_else(Phase::Failed, |()| Phase::Running);
+    binding.state().phase = started.map_or_else(NodePhase::Failed, |()| NodePhase::Running);
     binding.with_node(|node, state| {
         if state.needs_commission {
             node.require_commission();
@@ -155,7 +155,7 @@ fn run_node<'a>(binding: &mut impl Binding<'a>, begin: Instant) -> Instant {
     let next = match binding.poll_node() {
         Ok(next) => next,
         Err(halt) => {
-            binding.state().phase = Phase::Failed(halt);
+            binding.state().phase = NodePhase::Failed(halt);
             return NEVER;
         }
     };

@@ -17,7 +17,8 @@ pub struct ServiceInbox {
 }
 
 impl ServiceInbox {
-    /// Keeps what the service needs of a frame, which has the same identifier format as `health_id`.
+    /// Keeps what the service needs of a frame, which has the same identifier format as
+    /// `health_id`.
     pub fn hear(&self, health_id: u32, id: u32, data: &[u8]) {
         if let Some((board, machine)) = ServiceFrame::decode_announcement(health_id, id, data)
             && let Some((announced, is_new)) = self.announced.iter().zip(&self.is_new).nth(board.get().into())

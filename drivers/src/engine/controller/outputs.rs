@@ -3,7 +3,7 @@
 
 use quoring_core::{Duration, Instant};
 
-use super::binding::{Binding, Frame};
+use super::binding::{Binding, OutgoingFrame};
 use super::checks::NEVER;
 use super::error_code::ErrorCode;
 use super::margin::PortMargin;
@@ -15,7 +15,7 @@ const RETRY: Duration = Duration::from_millis(1);
 #[derive(Clone, Copy, Debug)]
 pub struct OutputFacts<'d> {
     /// Its frame, with the data that the product has set last.
-    pub frame: Frame<'d>,
+    pub frame: OutgoingFrame<'d>,
     /// The time between two frames.
     pub period: Duration,
     /// Whether the product is known to have set the data in its last call.
@@ -78,7 +78,7 @@ pub(super) fn send_frames<'a, B: Binding<'a>>(binding: &mut B) -> Instant {
 /// Sends a frame if it is `due` at the start of `valid`. It stays due while the port is full.
 pub(super) fn repeat<'a>(
     binding: &mut impl Binding<'a>,
-    frame: &Frame<'_>,
+    frame: &OutgoingFrame<'_>,
     valid: core::ops::Range<Instant>,
     period: Duration,
     due: &mut Instant,

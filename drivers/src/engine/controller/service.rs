@@ -5,8 +5,8 @@ use quoring_core::{Duration, Instant, Members, NodeId, NodeSet, Role};
 use quoring_ports::{Clock, Link, PolledStore};
 use quoring_ring::{DEFAULT_CRC32C, continue_crc32c};
 
-use super::binding::{Binding, Frame, ServiceBinding};
-use super::cycle::Phase;
+use super::binding::{Binding, OutgoingFrame, ServiceBinding};
+use super::cycle::NodePhase;
 use super::error_code::ErrorCode;
 use super::frames::ServiceFrame;
 use super::identifiers::FrameAddress;
@@ -34,7 +34,7 @@ pub struct ServiceSettings {
 
 /// The state of a board's service.
 #[derive(Debug)]
-pub struct Service {
+pub struct BoardService {
     settings: ServiceSettings,
     is_id_loaded: bool,
     /// The request that makes the spares voters.
@@ -52,7 +52,7 @@ enum Kind {
     Announcement,
 }
 
-impl Service {
+impl BoardService {
     /// Creates the state at the board's start.
     pub fn new(settings: ServiceSettings) -> Self {
         Self {
@@ -73,9 +73,9 @@ impl Service {
             loaded = binding.reserve_id_page().and_then(|()| load_machine_id(binding));
         }
         let phase = match loaded {
-            Ok(()) if binding.machine_id() == 0 => Phase::Blank,
-            Ok(()) => Phase::New,
-            Err(error) => Phase::Failed(error),
+            Ok(()) if binding.machine_id() == 0 => NodePhase::Blank,
+            Ok(()) => NodePhase::New,
+            Err(error) => NodePhase::Failed(error),
         };
         let state = binding.state();
         state.phase = phase;
@@ -147,7 +147,7 @@ impl Service {
         // A port refuses a frame that it cannot withdraw in time. The timeout outlasts any stall.
         let end = facts.now + facts.election_timeout.max(PERIOD);
         for (bus, due) in (0..).zip(&mut self.due[kind as usize]) {
-            let frame = Frame { address: FrameAddress { id, bus, ..self.settings.health }, is_fd: false, data };
+            let frame = OutgoingFrame { address: FrameAddress { id, bus, ..self.settings.health }, is_fd: false, data };
             outputs::repeat(binding, &frame, facts.now..end, PERIOD, due);
         }
     }
@@ -212,7 +212,7 @@ fn adopt<'a>(binding: &mut impl ServiceBinding<'a>, machine: u32) {
         result = store_machine_id(binding, machine);
     }
     if let Err(error) = result {
-        binding.state().phase = Phase::Failed(error);
+        binding.state().phase = NodePhase::Failed(error);
     }
 }
 
@@ -224,7 +224,7 @@ fn new_machine_id<'a>(binding: &mut impl ServiceBinding<'a>, now: Instant) -> u3
 }
 
 fn stop<'a>(binding: &mut impl ServiceBinding<'a>) {
-    binding.state().phase = Phase::Failed(ErrorCode::HALTED);
+    binding.state().phase = NodePhase::Failed(ErrorCode::HALTED);
     binding.drive_until(Instant(0));
     binding.stop_node();
 }

@@ -67,7 +67,7 @@ pub(super) async fn main<S: TypedState + Default, const BYTES: usize, const FRAM
     #[cfg(feature = "sealed")]
     let (settings, mut key) = (slot.keys.start(settings), crate::controller::KeyMemory::new());
     #[cfg(feature = "sealed")]
-    let memory = memory.with_key(&mut key);
+    let memory = if settings.key.is_some() { memory.with_key(&mut key) } else { memory };
     let mut controller =
         Controller::new(settings, VirtualBoard::new(&parts), memory).unwrap_or_else(|error| refuse(parts.board, error));
     let (mut state, mut active_term) = (Vec::new(), None);

@@ -5,12 +5,12 @@ use std::cell::Cell;
 use crate::controller::{Settings, SetupError};
 use crate::typed::TypedState;
 
-type Key = [u8; 16];
+type KeyBytes = [u8; 16];
 
 #[derive(Default)]
 pub(super) struct StoredKeys {
     /// The arguments of `set_keys`; `None` for the key of the settings.
-    keys: Cell<Option<(Key, Option<Key>)>>,
+    keys: Cell<Option<(KeyBytes, Option<KeyBytes>)>>,
     /// Whether the controller has yet to get them.
     are_new: Cell<bool>,
     /// Whether the program ignores the key of the settings.
@@ -18,7 +18,7 @@ pub(super) struct StoredKeys {
 }
 
 impl StoredKeys {
-    pub(super) fn store(&self, key: Key, other: Option<Key>) {
+    pub(super) fn store(&self, key: KeyBytes, other: Option<KeyBytes>) {
         self.keys.set(Some((key, other)));
         self.are_new.set(true);
     }
@@ -45,7 +45,7 @@ impl StoredKeys {
     }
 
     /// Passes the keys to the controller of `board`, unless it has them.
-    pub(super) fn apply(&self, board: usize, set: impl FnOnce(Key, Option<Key>) -> Result<(), SetupError>) {
+    pub(super) fn apply(&self, board: usize, set: impl FnOnce(KeyBytes, Option<KeyBytes>) -> Result<(), SetupError>) {
         if let (true, Some((key, other))) = (self.are_new.take(), self.keys.get()) {
             set(key, other).unwrap_or_else(|error| panic!("board {board} refuses its keys: {error}"));
         }

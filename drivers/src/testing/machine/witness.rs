@@ -19,7 +19,7 @@ pub(super) async fn main<S: TypedState, const BYTES: usize, const FRAME: usize>(
     #[cfg(feature = "sealed")]
     let (settings, mut key) = (slot.keys.start(settings), crate::controller::KeyMemory::new());
     #[cfg(feature = "sealed")]
-    let memory = memory.with_key(&mut key);
+    let memory = if settings.key.is_some() { memory.with_key(&mut key) } else { memory };
     let mut witness = WitnessController::new(settings, VirtualBoard::new(&parts), memory)
         .unwrap_or_else(|error| refuse(parts.board, error));
     while !slot.is_hung.get() {

@@ -53,7 +53,8 @@ impl BoardFirmware {
         let config = ffi::rust_board_config();
         (memory.input, memory.output) = (input_of(config.input), output_of(config.output));
         let settings = settings_of(&config).with_inputs(memory.input.as_slice()).with_outputs(memory.output.as_slice());
-        let lent = memory.controller.with_key(&mut memory.key).with_second_bus(&mut memory.second_bus);
+        let lent = memory.controller.with_second_bus(&mut memory.second_bus);
+        let lent = if config.has_key { lent.with_key(&mut memory.key) } else { lent };
         let controller = Controller::new(settings, SimulatedBoard::new(&config), lent);
         let product = Product { output: memory.output, output_size: config.output.size.into(), is_slot_busy: false };
         Self { controller: controller.expect("the settings are valid"), product, handover: None }
@@ -120,7 +121,8 @@ impl BoardFirmware {
 impl WitnessFirmware {
     pub fn new(memory: &'static mut BoardMemory) -> Self {
         let config = ffi::rust_board_config();
-        let lent = memory.witness.with_key(&mut memory.key).with_second_bus(&mut memory.second_bus);
+        let lent = memory.witness.with_second_bus(&mut memory.second_bus);
+        let lent = if config.has_key { lent.with_key(&mut memory.key) } else { lent };
         match WitnessController::new(settings_of(&config), SimulatedBoard::new(&config), lent) {
             Err(SetupError::Witness(_)) => Self(None),
             witness => Self(Some(witness.expect("the settings are valid"))),

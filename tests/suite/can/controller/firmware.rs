@@ -3,7 +3,7 @@
 use quoring::Instant;
 use quoring::clock::OnBoard;
 use quoring::controller::{
-    Board, Controller, IdFilter, Memory, SecondBusMemory, SetupError, WitnessController, WitnessMemory,
+    Board, Controller, IdFilter, KeyMemory, Memory, SecondBusMemory, SetupError, WitnessController, WitnessMemory,
 };
 use quoring::testing::can_bus::{Bus, BusController, BusPort, Format};
 use quoring::testing::{Executor, VirtualClock};
@@ -96,6 +96,12 @@ fn a_controller_names_the_memory_that_it_lacks() {
         let mut memory: Memory<_> = Memory::new();
         assert_refused(Controller::new(settings, board(0), &mut memory), fix);
     }
+}
+
+#[test]
+fn memory_for_a_key_reveals_settings_without_one() {
+    let (mut memory, mut key): (Memory<_>, _) = (Memory::new(), KeyMemory::new());
+    assert_refused(Controller::new(SETTINGS, board(0), memory.with_key(&mut key)), "`Settings::with_key`");
 }
 
 #[test]

@@ -41,11 +41,14 @@ fn wrong_settings_for_a_second_bus_long_frames_or_a_witness_are_refused_with_the
     const IN_SERVICE: &[Input] = &[Input::optional(HEALTH, 1).on_second_bus()];
     const LONG: &[Input] = &[Input::optional(0x182, 64).on_second_bus()];
     const TOO_LONG: &[Output] = &[Output::new(0x202, 65, ms(50))];
+    const ON_BOTH: &[CommandInput<Command>] =
+        &[CommandInput::new(SWITCH, 1, |_| None), CommandInput::new(NOTE, 1, |_| None).on_second_bus()];
     let second = |first, bit_rate| SETTINGS.with_second_bus(CanConfig::standard(first, bit_rate));
     let cases = [
         (SETTINGS.with_outputs(ON_SECOND), "0x202 is on the second bus: call `Settings::with_second_bus`"),
         (second(0x640, 250_000).with_inputs(IN_CLUSTER), "0x65f is reserved"),
         (second(0x640, 250_000).with_inputs(IN_SERVICE), "0x6c0 is reserved"),
+        (second(0x640, 250_000).with_commands(ON_BOTH), "all command inputs on the same one"),
         (second(0x6A0, 250_000), "must not overlap"),
         (second(0x640, 500), "in bit/s"),
         (second(0x641, 250_000), "on the second bus"),

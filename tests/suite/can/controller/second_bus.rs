@@ -6,10 +6,8 @@ use super::*;
 
 const TWO_BUSES: Settings<Pump> = SETTINGS.with_second_bus(SECOND_BUS);
 
-const COMMANDS: &[CommandInput<Command>] = &[
-    CommandInput::new(SWITCH, 1, |data| Some(Command::Switch(data[0] == 1))),
-    CommandInput::new(SWITCH, 1, |data| Some(Command::Note(data[0].into()))).on_second_bus(),
-];
+const COMMANDS: &[CommandInput<Command>] =
+    &[CommandInput::new(SWITCH, 1, |data| Some(Command::Note(data[0].into()))).on_second_bus()];
 
 /// A product without sensors and output frames, which therefore needs neither bus in particular.
 const PIN_ONLY: Settings<Pump> = TWO_BUSES.with_inputs(&[]).with_outputs(&[]).with_commands(COMMANDS);
@@ -150,10 +148,11 @@ fn one_identifier_means_different_frames_on_the_two_buses() {
     });
     machine.set_input(SECOND_FLOW, &[8], SENSOR_PERIOD);
     machine.commission();
-    let [active, standby, _] = switch_on(&machine);
+    let [active, standby, _] = roles(&machine);
+    machine.send(SWITCH, &[2]);
     machine.send_on_second_bus(SWITCH, &[3]);
     machine.run_for(ms(300));
-    assert_eq!((machine.state().is_on, machine.state().notes), (true, 1));
+    assert_eq!((machine.state().last_note, machine.state().notes), (3, 1));
     assert_eq!(machine.output(SPEED), Some(vec![active as u8, 7]));
     assert_eq!(machine.output(SECOND_SPEED), Some(vec![active as u8, 8]));
     assert_eq!((machine.last_frame(0x310), machine.last_frame_on_second_bus(0x310)), (None, Some(vec![5])));
@@ -169,11 +168,11 @@ fn one_identifier_means_different_frames_on_the_two_buses() {
 }
 
 #[test]
-fn a_bus_that_is_too_slow_for_the_timeouts_is_reported() {
-    let machine = blank_with_pin(PIN_ONLY.with_second_bus(CanConfig::standard(0x640, 10_000)), 8);
-    machine.hold(0, Button::Begin);
-    machine.run_until(|| matches!(reason(&machine, 0), Some(Reason::Setup(_))));
-    assert!(machine.to_string().contains("alone is too slow for the timeouts"), "{machine}");
+fn a_bus_that_is_too_slow_for_the_timeouts_is_refused() {
+    let slow = CanConfig::standard(0x640, 10_000);
+    for (first, second, name) in [(BUS, slow, "the second link"), (slow, BUS, "the first link")] {
+        assert_found(&[name, "alone is too slow"], || drop(blank(settings(3, first).with_second_bus(second), 8)));
+    }
 }
 
 #[test]
