@@ -16,7 +16,7 @@ static void *objects[LIBRARIES];
 static struct {
     library_t library;
     const void *handle; /* of its node or witness */
-} boards[MAX_BOARDS];
+} nodes[MAX_BOARDS];
 
 static void *found(void *address)
 {
@@ -37,14 +37,14 @@ static void *find(library_t library, const char *name)
     return found(dlsym(objects[library], name));
 }
 
-void use_library(uint8_t id, library_t library) { boards[id].library = library; }
+void use_library(uint8_t id, library_t library) { nodes[id].library = library; }
 
-static library_t of_config(const quoring_config_t *config) { return boards[config->id].library; }
+static library_t of_config(const quoring_config_t *config) { return nodes[config->id].library; }
 
 static library_t of_handle(const void *handle)
 {
     for (int id = 0; id < MAX_BOARDS; id++) {
-        if (boards[id].handle == handle) return boards[id].library;
+        if (nodes[id].handle == handle) return nodes[id].library;
     }
     return TESTED;
 }
@@ -53,9 +53,9 @@ static library_t of_handle(const void *handle)
 static void note_handle(uint8_t id, const void *handle)
 {
     for (int other = 0; other < MAX_BOARDS; other++) {
-        if (boards[other].handle == handle) boards[other].handle = NULL;
+        if (nodes[other].handle == handle) nodes[other].handle = NULL;
     }
-    boards[id].handle = handle;
+    nodes[id].handle = handle;
 }
 
 /* Declares `function`, which points to the function `name` of a library. */
