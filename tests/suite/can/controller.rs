@@ -7,6 +7,7 @@ mod checks;
 mod commands;
 mod failover;
 mod firmware;
+mod history;
 mod keys;
 mod long_frames;
 mod mistakes;
@@ -15,6 +16,7 @@ mod second_bus;
 mod service;
 mod timeouts;
 mod timers;
+mod updates;
 mod witness;
 
 use quoring::controller::{

@@ -1,61 +1,65 @@
 //! What the actuators see of all boards, and the checks for split brain.
 
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 use std::vec;
 use std::vec::Vec;
 
-use super::cable::BusId;
-use crate::transport::can::{CanFrame, raw_id};
+use super::frames::HISTORY;
 use crate::{Duration, Instant};
 
 const CLOCK_ADVICE: &str = "Check that each board has its own id, and that `with_drift_ppm` covers its clock";
 
 pub(super) struct Actuators {
-    /// The time that the output takes to go off.
-    release: Duration,
-    /// When each pin last went on, and when it goes off or went off.
-    pulses: Vec<Option<(Instant, Instant)>>,
+    /// The last pulse of each pin.
+    pulses: Vec<Option<PinPulse>>,
     /// The length of all earlier pulses.
     earlier: Duration,
-    outputs: Vec<BusId>,
-    /// The last frame with each identifier, and when it arrived.
-    frames: BTreeMap<BusId, (Instant, CanFrame)>,
+    /// The time, the board and the new level of the edges that the test has not taken.
+    edges: VecDeque<(Instant, usize, bool)>,
     /// The board that was the last to become active.
     successor: Option<usize>,
 }
 
+#[derive(Clone, Copy)]
+struct PinPulse {
+    on: Instant,
+    /// When the pin goes off or went off.
+    off: Instant,
+    /// The time that its load then takes to go off.
+    release: Duration,
+    /// Whether its falling edge was listed.
+    has_ended: bool,
+}
+
 impl Actuators {
-    pub(super) fn new(boards: usize, release: Duration, outputs: Vec<BusId>) -> Self {
-        Self {
-            release,
-            pulses: vec![None; boards],
-            earlier: Duration::ZERO,
-            outputs,
-            frames: BTreeMap::new(),
-            successor: None,
-        }
+    pub(super) fn new(boards: usize) -> Self {
+        Self { pulses: vec![None; boards], earlier: Duration::ZERO, edges: VecDeque::new(), successor: None }
     }
 
     /// Keeps the pin of a board on until `end`, or switches it off if that has passed.
-    pub(super) fn drive(&mut self, board: usize, now: Instant, end: Instant) {
+    pub(super) fn drive(&mut self, board: usize, now: Instant, end: Instant, release: Duration) {
         match &mut self.pulses[board] {
-            Some((_, off)) if now < *off => *off = end.max(now),
+            Some(pulse) if now < pulse.off => pulse.off = end.max(now),
             _ if end <= now => {}
-            pulse => {
-                if let Some((on, off)) = pulse.replace((now, end)) {
-                    self.earlier = Duration(self.earlier.0 + (off - on).0);
-                }
+            _ => {
                 self.check_other_pins(board, now);
+                self.list_falling_edge(now);
+                self.list_edge(now, board, true);
+                if let Some(last) =
+                    self.pulses[board].replace(PinPulse { on: now, off: end, release, has_ended: false })
+                {
+                    self.earlier = Duration(self.earlier.0 + (last.off - last.on).0);
+                }
             }
         }
     }
 
     fn check_other_pins(&self, board: usize, now: Instant) {
         for (other, pulse) in self.pulses.iter().enumerate().filter(|(other, _)| *other != board) {
-            let Some((_, off)) = *pulse else { continue };
+            let Some(PinPulse { off, release, .. }) = *pulse else { continue };
             assert!(off <= now, "split brain: the pins of boards {other} and {board} are both on. {CLOCK_ADVICE}");
             assert!(
-                off + self.release <= now,
+                off + release <= now,
                 "split brain: the pin of board {board} went on {} µs after that of board {other} went off, within the \
                  release time. {CLOCK_ADVICE}",
                 (now - off).0
@@ -63,18 +67,35 @@ impl Actuators {
         }
     }
 
+    /// Lists the end of the last pulse, once it has passed.
+    fn list_falling_edge(&mut self, now: Instant) {
+        for board in 0..self.pulses.len() {
+            if let Some(pulse) = self.pulses[board].filter(|pulse| !pulse.has_ended && pulse.off <= now) {
+                self.pulses[board] = Some(PinPulse { has_ended: true, ..pulse });
+                self.list_edge(pulse.off, board, false);
+            }
+        }
+    }
+
+    fn list_edge(&mut self, time: Instant, board: usize, is_on: bool) {
+        if self.edges.len() == HISTORY {
+            self.edges.pop_front();
+        }
+        self.edges.push_back((time, board, is_on));
+    }
+
+    pub(super) fn take_edges(&mut self, now: Instant) -> Vec<(Instant, usize, bool)> {
+        self.list_falling_edge(now);
+        self.edges.drain(..).collect()
+    }
+
     /// Notes that a board has become active.
     pub(super) fn take_over(&mut self, board: usize) {
         self.successor = Some(board);
     }
 
-    /// Records a frame that a board has sent.
-    pub(super) fn receive(&mut self, board: usize, bus: usize, now: Instant, frame: &CanFrame) {
-        self.frames.insert((bus, frame.id()), (now, *frame));
-        if !self.outputs.contains(&(bus, frame.id())) {
-            return;
-        }
-        let id = raw_id(frame.id()).0;
+    /// Checks the sender of an output's frame that has arrived.
+    pub(super) fn check_output(&self, board: usize, id: u32) {
         match self.successor {
             Some(successor) if successor == board => {}
             Some(successor) => panic!(
@@ -90,14 +111,11 @@ impl Actuators {
     }
 
     pub(super) fn is_pin_on(&self, now: Instant) -> bool {
-        self.pulses.iter().flatten().any(|(_, off)| now < *off)
+        self.pulses.iter().flatten().any(|pulse| now < pulse.off)
     }
 
     pub(super) fn pin_time(&self, now: Instant) -> Duration {
-        Duration(self.earlier.0 + self.pulses.iter().flatten().map(|(on, off)| (now.min(*off) - *on).0).sum::<u64>())
-    }
-
-    pub(super) fn last_frame(&self, id: BusId) -> Option<(Instant, CanFrame)> {
-        self.frames.get(&id).copied()
+        let last_pulses = self.pulses.iter().flatten().map(|pulse| (now.min(pulse.off) - pulse.on).0);
+        Duration(self.earlier.0 + last_pulses.sum::<u64>())
     }
 }

@@ -6,20 +6,21 @@ use std::rc::Rc;
 use std::vec::Vec;
 
 use quoring_flash_log::mock::MockFlash;
-use quoring_ports::{Geometry, Medium};
+use quoring_ports::Medium;
 
 use super::actuators::Actuators;
 use super::cable::{BUSES, BusId, Cable};
 use super::chip::EXACT;
-use super::firmware::Observed;
+use super::firmware::{Firmware, Observed};
 use super::flash;
+use super::frames::{FrameHistory, SentFrame};
 use super::ledger::Ledger;
 use crate::controller::{Button, FlashTiming, Report, Settings, SetupError};
 use crate::engine::controller::{BOARDS, ServiceFrame};
 use crate::testing::{Executor, Random, VirtualClock};
 use crate::transport::can::{CanFrame, raw_id};
 use crate::typed::TypedState;
-use crate::{Clock, Health};
+use crate::{Clock, Health, Instant};
 
 /// The error of an ordinary crystal, in ppm.
 const CRYSTAL_ERROR: u64 = 50;
@@ -32,12 +33,14 @@ pub(super) struct Cabinet {
     pub(super) witness: Option<usize>,
     pub(super) flash_timing: Cell<FlashTiming>,
     pub(super) actuators: RefCell<Actuators>,
+    pub(super) frames: RefCell<FrameHistory>,
     pub(super) ledger: RefCell<Ledger>,
     random: RefCell<Random>,
 }
 
 /// The place of a board, and the board in it.
 pub(super) struct BoardSlot {
+    pub(super) firmware: RefCell<Rc<Firmware>>,
     pub(super) flash: Rc<RefCell<MockFlash>>,
     #[cfg(feature = "sealed")]
     pub(super) keys: super::keys::StoredKeys,
@@ -63,12 +66,11 @@ impl Cabinet {
     pub(super) fn new<S: TypedState, const BYTES: usize, const FRAME: usize>(
         executor: &Executor,
         settings: &Settings<S, BYTES, FRAME>,
+        firmware: &Rc<Firmware>,
     ) -> Rc<Self> {
         let witness = settings.witness.map(|_| usize::from(settings.boards));
-        let (boards, health_id) = (usize::from(settings.boards) + usize::from(witness.is_some()), settings.health_id);
+        let boards = usize::from(settings.boards) + usize::from(witness.is_some());
         assert!((1..=BOARDS).contains(&boards), "the settings are refused: {}", SetupError::Boards);
-        let outputs = settings.outputs.iter().map(|output| output.address);
-        let outputs = outputs.filter_map(|address| Some((address.bus.into(), address.can_id()?))).collect();
         let cabinet = Rc::new(Self {
             time: executor.clock(),
             cables: [settings.bus]
@@ -76,17 +78,18 @@ impl Cabinet {
                 .chain(settings.second_bus)
                 .map(|bus| Cable::new(executor, bus))
                 .collect(),
-            slots: (0..boards).map(|_| BoardSlot::new(flash::geometry(settings.snapshot_pages))).collect(),
+            slots: (0..boards).map(|_| BoardSlot::new(firmware)).collect(),
             witness,
             flash_timing: FlashTiming::STM32G0.into(),
-            actuators: Actuators::new(boards, settings.release, outputs).into(),
+            actuators: Actuators::new(boards).into(),
+            frames: RefCell::default(),
             ledger: Ledger::new(boards).into(),
             random: Random::new(1).into(),
         });
         for (bus, cable) in cabinet.cables.iter().enumerate() {
             let weak = Rc::downgrade(&cabinet);
             cable.bus.wires().tap = Some(Box::new(move |board, frame| {
-                weak.upgrade().inspect(|cabinet| cabinet.receive(board, bus, health_id, frame));
+                weak.upgrade().inspect(|cabinet| cabinet.receive(board, bus, frame));
             }));
         }
         cabinet
@@ -115,8 +118,13 @@ impl Cabinet {
         slot.observed.set(None);
         slot.pressed.set(None);
         self.cables.iter().for_each(|cable| cable.detach(board));
-        self.actuators.borrow_mut().drive(board, now, now);
+        self.drive(board, now, now);
         self.ledger.borrow_mut().note_restart(board);
+    }
+
+    /// Keeps the pin of a board on until `end`, or switches it off if that has passed.
+    pub(super) fn drive(&self, board: usize, now: Instant, end: Instant) {
+        self.actuators.borrow_mut().drive(board, now, end, self.slots[board].firmware.borrow().release);
     }
 
     #[track_caller]
@@ -135,19 +143,23 @@ impl Cabinet {
         (0..4).fold(0, |number, _| number << 16 | random.below(1 << 16) as u64)
     }
 
-    fn receive(&self, board: usize, bus: usize, health_id: u32, frame: &CanFrame) {
-        self.actuators.borrow_mut().receive(board, bus, self.time.now(), frame);
-        if let Some(ServiceFrame::Health(health)) = ServiceFrame::decode(health_id, raw_id(frame.id()).0, frame.data())
-        {
+    fn receive(&self, board: usize, bus: usize, frame: &CanFrame) {
+        let (firmware, id) = (self.slots[board].firmware.borrow(), raw_id(frame.id()).0);
+        self.frames.borrow_mut().add(SentFrame { time: self.time.now(), board, bus, frame: *frame });
+        if firmware.outputs.contains(&(bus, frame.id())) {
+            self.actuators.borrow().check_output(board, id);
+        }
+        if let Some(ServiceFrame::Health(health)) = ServiceFrame::decode(firmware.health_id, id, frame.data()) {
             self.slots[board].health.set(Some(health));
         }
     }
 }
 
 impl BoardSlot {
-    fn new(geometry: Geometry) -> Self {
+    fn new(firmware: &Rc<Firmware>) -> Self {
         Self {
-            flash: Rc::new(MockFlash::new(geometry).into()),
+            firmware: Rc::clone(firmware).into(),
+            flash: Rc::new(MockFlash::new(flash::geometry(firmware.snapshot_pages)).into()),
             #[cfg(feature = "sealed")]
             keys: super::keys::StoredKeys::default(),
             uid: Cell::default(),

@@ -29,6 +29,12 @@ impl Cable {
         Self { bus, config, is_cut: false.into(), is_unplugged: Default::default() }
     }
 
+    /// Returns whether a board with this configuration can use the bus.
+    pub(super) fn suits(&self, config: CanConfig) -> bool {
+        let timing = |config: CanConfig| (config.bit_rate(), config.data_bit_rate(), config.is_fd());
+        timing(config) == timing(self.config)
+    }
+
     /// Starts the CAN controller of a board.
     pub(super) fn attach(&self, board: usize, controller: BusController) -> BusPort {
         let format = if self.config.is_fd() { Format::Fd(self.config.data_bit_rate().into()) } else { Format::Classic };

@@ -1,5 +1,6 @@
 //! The program of a board, from power-on to power loss.
 
+use std::any::TypeId;
 use std::boxed::Box;
 use std::future::pending;
 use std::pin::Pin;
@@ -11,8 +12,10 @@ use quoring_core::Status;
 
 use super::board::VirtualBoard;
 use super::cabinet::Cabinet;
+use super::cable::BusId;
 use super::chip::Effect;
 use super::peripherals::Peripherals;
+use super::witness;
 use crate::controller::{
     Controller, Cycle, LongFrameMemory, Memory, Reason, Report, SecondBusMemory, Settings, SetupError,
 };
@@ -26,7 +29,45 @@ const BOOT_TIME: Duration = Duration::from_millis(5);
 pub(super) const PEERS: usize = BOARDS - 1;
 
 /// A product's `main`, which returns at a reset or a power loss.
-pub(super) type Program = Rc<dyn Fn(Rc<Peripherals>) -> Pin<Box<dyn Future<Output = ()>>>>;
+type Program = Box<dyn Fn(Rc<Peripherals>) -> Pin<Box<dyn Future<Output = ()>>>>;
+
+/// A program, and what the machine needs to know of its settings.
+pub(super) struct Firmware {
+    program: Program,
+    pub(super) state_type: TypeId,
+    pub(super) outputs: Vec<BusId>,
+    /// The time that the load on the pin takes to go off.
+    pub(super) release: Duration,
+    pub(super) health_id: u32,
+    pub(super) snapshot_pages: u16,
+}
+
+impl Firmware {
+    /// `create(board)` returns the control function at each start.
+    pub(super) fn new<S: TypedState + Default, const BYTES: usize, const FRAME: usize, F>(
+        settings: Settings<S, BYTES, FRAME>,
+        create: impl Fn(usize) -> F + 'static,
+    ) -> Rc<Self>
+    where
+        F: FnMut(&mut Cycle<'_, S>) + 'static,
+    {
+        let outputs = settings.outputs.iter().map(|output| output.address);
+        Rc::new(Self {
+            program: Box::new(move |parts| {
+                if parts.cabinet.witness == Some(parts.board) {
+                    return Box::pin(witness::main(parts, settings));
+                }
+                let control = create(parts.board);
+                Box::pin(main(parts, settings, control))
+            }),
+            state_type: TypeId::of::<S>(),
+            outputs: outputs.filter_map(|address| Some((address.bus.into(), address.can_id()?))).collect(),
+            release: settings.release,
+            health_id: settings.health_id,
+            snapshot_pages: settings.snapshot_pages,
+        })
+    }
+}
 
 /// A controller after a cycle.
 #[derive(Clone, Copy)]
@@ -42,11 +83,12 @@ pub(super) struct Observed {
 }
 
 /// Runs a board, and restarts it after each reset, until the power fails in a flash operation.
-pub(super) async fn power(cabinet: Rc<Cabinet>, board: usize, program: Program) {
+pub(super) async fn power(cabinet: Rc<Cabinet>, board: usize) {
     let slot = &cabinet.slots[board];
+    let firmware = Rc::clone(&slot.firmware.borrow());
     while slot.flash.borrow().is_on() {
         let parts = Peripherals::start(&cabinet, board);
-        select3(program(Rc::clone(&parts)), parts.tick(), parts.watchdog()).await;
+        select3((firmware.program)(Rc::clone(&parts)), parts.tick(), parts.watchdog()).await;
         cabinet.stop(board);
         if slot.flash.borrow().is_on() {
             cabinet.time.sleep(BOOT_TIME).await;
@@ -55,7 +97,7 @@ pub(super) async fn power(cabinet: Rc<Cabinet>, board: usize, program: Program) 
     slot.task.set(None);
 }
 
-pub(super) async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
+async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
     parts: Rc<Peripherals>,
     settings: Settings<S, BYTES, FRAME>,
     mut control: impl FnMut(&mut Cycle<'_, S>),
@@ -129,5 +171,6 @@ fn check(parts: &Peripherals, report: &Report, observed: &Observed, state: Optio
     if parts.chip.reached() < observed.lease_end {
         ledger.check_active(parts.board, status);
     }
-    state.into_iter().for_each(|state| ledger.check_state(parts.board, status, state));
+    let state_type = parts.slot().firmware.borrow().state_type;
+    state.into_iter().for_each(|state| ledger.check_state(parts.board, status, state_type, state));
 }

@@ -1,5 +1,6 @@
 //! What all boards have applied, and the checks for lost commands and diverging states.
 
+use std::any::TypeId;
 use std::collections::BTreeMap;
 use std::vec;
 use std::vec::Vec;
@@ -9,8 +10,8 @@ use quoring_core::{LogIndex, NodeSet, Role, Status, Term};
 use crate::readable::Readable;
 
 pub(super) struct Ledger {
-    /// The encoded state after each entry, and the first board that had it.
-    states: BTreeMap<LogIndex, (usize, Vec<u8>)>,
+    /// The encoded state after each entry in each state type, and the first board that had it.
+    states: BTreeMap<(LogIndex, TypeId), (usize, Vec<u8>)>,
     /// The last entry that a board has applied in each term.
     applied: BTreeMap<Term, LogIndex>,
     /// `None` for a blank board.
@@ -59,20 +60,21 @@ impl Ledger {
     /// Forgets what a rescue may lose. The survivor's entries after the committed ones may be those
     /// of a deposed leader, so only their number is known.
     fn note_rescue(&mut self, survivor: StoredLog) {
-        self.states.retain(|index, _| *index <= survivor.committed);
+        self.states.retain(|(index, _), _| *index <= survivor.committed);
         let kept = self.applied.values().max().map(|applied| (Term::ZERO, survivor.durable.min(*applied)));
         self.applied = kept.into_iter().collect();
     }
 
     /// Checks the state that a board has after its last applied entry.
-    pub(super) fn check_state(&mut self, board: usize, status: &Status, state: &[u8]) {
+    pub(super) fn check_state(&mut self, board: usize, status: &Status, state_type: TypeId, state: &[u8]) {
         let applied = self.applied.entry(status.term).or_insert(status.applied);
         *applied = status.applied.max(*applied);
         // A deadline fires before the entry that brings its time, and a cycle can end in between.
         if status.applied < status.committed {
             return;
         }
-        let (first, expected) = self.states.entry(status.applied).or_insert_with(|| (board, state.to_vec()));
+        let (first, expected) =
+            self.states.entry((status.applied, state_type)).or_insert_with(|| (board, state.to_vec()));
         assert!(
             expected == state,
             "diverging states: after entry {}, board {first} had {}, but board {board} has {}. `apply` may depend only \
@@ -106,8 +108,8 @@ impl Ledger {
         );
     }
 
-    /// Returns the newest state that any board has had.
-    pub(super) fn state(&self) -> Option<&[u8]> {
-        self.states.last_key_value().map(|(_, (_, state))| &state[..])
+    /// Returns the newest state of a type that any board has had.
+    pub(super) fn state(&self, state_type: TypeId) -> Option<&[u8]> {
+        self.states.iter().rfind(|((_, other), _)| *other == state_type).map(|(_, (_, state))| &state[..])
     }
 }

@@ -77,7 +77,7 @@ impl Peripherals {
 
     fn perform(&self, now: Instant, effect: &Effect) {
         match effect {
-            Effect::Drive(end) => self.cabinet.actuators.borrow_mut().drive(self.board, now, *end),
+            Effect::Drive(end) => self.cabinet.drive(self.board, now, *end),
             Effect::TakeOver => self.cabinet.actuators.borrow_mut().take_over(self.board),
             Effect::Send(bus, frame, format) => {
                 let (_, port) = self.can[*bus].get().expect("only a port that has started sends");

@@ -1,0 +1,128 @@
+//! The other devices on the buses, as a test sees them: sensors, tools and actuators.
+
+use std::rc::Rc;
+use std::vec::Vec;
+
+use super::cabinet::Cabinet;
+use super::cable::bus_id;
+use super::sensors::SensorBehavior;
+use super::{Machine, SentFrame};
+use crate::controller::{Input, Output};
+use crate::engine::controller::FrameAddress;
+use crate::{Duration, Instant};
+
+impl<S> Machine<S> {
+    /// Lets a sensor send `data` once in each `period`.
+    #[track_caller]
+    pub fn set_input(&self, input: Input, data: &[u8], period: Duration) {
+        self.set_sensor(input, data, period, Rc::new(|| true));
+    }
+
+    /// Like [`set_input`](Self::set_input), for a drive that sends its status only while it
+    /// receives `output`.
+    #[track_caller]
+    pub fn set_reply(&self, input: Input, data: &[u8], period: Duration, output: Output) {
+        let (cabinet, executor) = (Rc::clone(&self.cabinet), self.executor.clone());
+        self.set_sensor(input, data, period, Rc::new(move || recent_frame(&cabinet, executor.now(), output).is_some()));
+    }
+
+    /// Stops a sensor.
+    pub fn silence_input(&self, input: Input) {
+        self.sensors.borrow_mut().silence(&self.executor, bus_id(input.address));
+    }
+
+    /// Blocks a sensor's frames for one board.
+    pub fn block_input(&self, board: usize, input: Input) {
+        self.slot(board).blocked.borrow_mut().push(bus_id(input.address));
+    }
+
+    /// Undoes [`block_input`](Self::block_input).
+    pub fn unblock_input(&self, board: usize, input: Input) {
+        self.slot(board).blocked.borrow_mut().retain(|id| *id != bus_id(input.address));
+    }
+
+    /// Sends one frame, as a tool does. It arrives when the machine runs.
+    #[track_caller]
+    pub fn send(&self, id: u32, data: &[u8]) {
+        self.inject(FrameAddress::of(id), data);
+    }
+
+    /// Like [`send`](Self::send), on the second bus.
+    #[track_caller]
+    pub fn send_on_second_bus(&self, id: u32, data: &[u8]) {
+        self.inject(FrameAddress { bus: 1, ..FrameAddress::of(id) }, data);
+    }
+
+    /// Returns whether the pin of any board is on.
+    #[must_use]
+    pub fn is_pin_on(&self) -> bool {
+        self.cabinet.actuators.borrow().is_pin_on(self.now())
+    }
+
+    /// Returns the total time for which the pins have been on.
+    #[must_use]
+    pub fn pin_time(&self) -> Duration {
+        self.cabinet.actuators.borrow().pin_time(self.now())
+    }
+
+    /// Returns the time, the board and the new level of each edge of a pin since the last call,
+    /// oldest first. Only the last 10,000 are kept.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn take_pin_edges(&self) -> Vec<(Instant, usize, bool)> {
+        self.cabinet.actuators.borrow_mut().take_edges(self.now())
+    }
+
+    /// Returns the data of an output; `None` if no frame has arrived for three periods.
+    #[must_use]
+    pub fn output(&self, output: Output) -> Option<Vec<u8>> {
+        recent_frame(&self.cabinet, self.now(), output).map(|frame| frame.data().to_vec())
+    }
+
+    /// Returns the data of the last frame that any board has sent with this identifier.
+    #[must_use]
+    pub fn last_frame(&self, id: u32) -> Option<Vec<u8>> {
+        self.last_data(FrameAddress::of(id))
+    }
+
+    /// Like [`last_frame`](Self::last_frame), on the second bus.
+    #[must_use]
+    pub fn last_frame_on_second_bus(&self, id: u32) -> Option<Vec<u8>> {
+        self.last_data(FrameAddress { bus: 1, ..FrameAddress::of(id) })
+    }
+
+    /// Returns the frames that the boards have sent with this identifier, oldest first. The machine
+    /// keeps the last 10,000 of each identifier on each bus.
+    #[must_use]
+    pub fn frames(&self, id: u32) -> Vec<SentFrame> {
+        self.cabinet.frames.borrow().list(id, |_| true)
+    }
+
+    /// Like [`frames`](Self::frames), for those that have arrived after `time`.
+    #[must_use]
+    pub fn frames_after(&self, id: u32, time: Instant) -> Vec<SentFrame> {
+        self.cabinet.frames.borrow().list(id, |arrival| arrival > time)
+    }
+
+    #[track_caller]
+    fn set_sensor(&self, input: Input, data: &[u8], period: Duration, is_awake: Rc<dyn Fn() -> bool>) {
+        let cable = self.cabinet.cable(input.address.bus.into());
+        let behavior = SensorBehavior { frame: cable.frame(input.address, data), period, is_awake };
+        self.sensors.borrow_mut().set(&self.executor, bus_id(input.address), cable.bus, behavior);
+    }
+
+    #[track_caller]
+    fn inject(&self, address: FrameAddress, data: &[u8]) {
+        let cable = self.cabinet.cable(address.bus.into());
+        cable.bus.inject(cable.frame(address, data));
+    }
+
+    fn last_data(&self, address: FrameAddress) -> Option<Vec<u8>> {
+        Some(self.cabinet.frames.borrow().last(bus_id(address))?.data().to_vec())
+    }
+}
+
+/// Returns the last frame of an output, unless that is older than three periods.
+fn recent_frame(cabinet: &Cabinet, now: Instant, output: Output) -> Option<SentFrame> {
+    cabinet.frames.borrow().last(bus_id(output.address)).filter(|frame| now <= frame.time + output.period.times(3))
+}

@@ -1,0 +1,122 @@
+//! Running a machine, and what an operator does at it.
+
+use quoring_core::{Members, NodeSet, Status};
+
+use super::Machine;
+use crate::Duration;
+use crate::controller::Button;
+
+const SECOND: Duration = Duration::from_millis(1000);
+/// A button acts after a hold of 3 to 15 seconds, and a repair after 10 seconds without a leader.
+const HOLD: Duration = SECOND.times(4);
+const NO_LEADER: Duration = SECOND.times(10);
+/// Longer than the debouncing.
+const PAUSE: Duration = Duration::from_millis(200);
+/// How long a test waits for a condition, and the time between two checks.
+const PATIENCE: Duration = SECOND.times(120);
+const STEP: Duration = Duration::from_millis(1);
+
+impl<S> Machine<S> {
+    /// Holds BEGIN on board 0 of a new machine, and runs until the machine is ready.
+    #[track_caller]
+    pub fn commission(&self) {
+        self.hold(0, Button::Begin);
+        self.run_until_ready();
+    }
+
+    /// Holds BEGIN on the only surviving board, and runs until the machine is ready. First
+    /// [`replace`](Self::replace) all other boards.
+    #[track_caller]
+    pub fn rescue(&self, survivor: usize) {
+        assert!(self.cabinet.witness.is_none(), "a machine with a witness has no rescue: bring a lost board back");
+        self.run_for(Duration(NO_LEADER.0 + 2 * self.election_timeout().0));
+        self.hold(survivor, Button::Begin);
+        self.run_until_ready();
+    }
+
+    /// Runs for a time.
+    pub fn run_for(&self, time: Duration) {
+        let end = self.now() + time;
+        // The executor limits a single wait.
+        while self.now() < end {
+            self.executor.run(self.executor.sleep(PATIENCE.min(end - self.now())));
+        }
+    }
+
+    /// Runs until a condition holds, and returns how long that took.
+    #[track_caller]
+    pub fn run_until(&self, condition: impl FnMut() -> bool) -> Duration {
+        self.wait("the condition has not come true", condition)
+    }
+
+    /// Runs until a board is active, and all boards on a bus have its state. If no board of a
+    /// machine with a witness is missing, it also runs until any one of them may fail.
+    #[track_caller]
+    pub fn run_until_ready(&self) -> Duration {
+        let members = Members::voters(NodeSet::first(self.boards().len() as u32));
+        // Under a stream of commands, the standby boards never have the very last one.
+        let mut goal: Option<Status> = None;
+        let mut tolerant_since = None;
+        self.wait("the machine has not become ready", || {
+            let active = self.active().and_then(|board| self.slot(board).observed.get());
+            tolerant_since = active.filter(|seen| seen.tolerates_failure).and(tolerant_since.or(Some(self.now())));
+            let Some(seen) = active.filter(|seen| !seen.waits_for_time) else { return false };
+            let Some(active) = seen.status.filter(|active| active.members == members) else { return false };
+            let goal = goal.insert(goal.filter(|goal| goal.term == active.term).unwrap_or(active));
+            let is_ready = |board: usize| {
+                if Some(board) != self.cabinet.witness {
+                    return self.status(board).is_some_and(|it| !it.is_recovering && it.applied >= goal.last);
+                }
+                // Only the leader knows whether the witness counts, and notices a change late.
+                tolerant_since.is_some_and(|since| self.now() >= since + seen.election_timeout)
+                    || !self.boards().all(|board| self.is_present(board))
+            };
+            self.boards().filter(|board| self.is_present(*board)).all(is_ready)
+        })
+    }
+
+    /// Holds a button for four seconds, during which the machine runs.
+    pub fn hold(&self, board: usize, button: Button) {
+        for (held, time) in [(None, PAUSE), (Some(button), HOLD), (None, PAUSE)] {
+            self.slot(board).held.set(held);
+            self.run_for(time);
+        }
+    }
+
+    /// Calls [`Controller::press`](crate::controller::Controller::press) on a board.
+    #[track_caller]
+    pub fn press(&self, board: usize, button: Button) {
+        assert!(Some(board) != self.cabinet.witness, "board {board} is the witness, which has no buttons");
+        self.slot(board).pressed.set(Some(button));
+    }
+
+    /// Stores keys on a board or the witness, which passes them to
+    /// [`Controller::set_keys`](crate::controller::Controller::set_keys) in its next cycle and at
+    /// each start. A spare has only the key of the settings.
+    #[cfg(feature = "sealed")]
+    pub fn set_keys(&self, board: usize, key: [u8; 16], other: Option<[u8; 16]>) {
+        self.slot(board).keys.store(key, other);
+    }
+
+    /// Lets a board run without a key, from its next start until it is replaced.
+    #[cfg(feature = "sealed")]
+    #[doc(hidden)]
+    pub fn remove_key(&self, board: usize) {
+        self.slot(board).keys.remove();
+    }
+
+    /// Returns whether a board has power and a bus.
+    fn is_present(&self, board: usize) -> bool {
+        self.has_power(board) && self.cabinet.cables.iter().any(|cable| cable.reaches(board))
+    }
+
+    #[track_caller]
+    fn wait(&self, failure: &str, mut condition: impl FnMut() -> bool) -> Duration {
+        let start = self.now();
+        while !condition() {
+            assert!(self.now() < start + PATIENCE, "{failure} in two minutes:\n{self}");
+            self.run_for(STEP);
+        }
+        self.now() - start
+    }
+}
