@@ -384,7 +384,9 @@ impl BusPort {
     /// Returns the next frame, or `None` for a bus error.
     pub fn poll_read(&self, cx: &Context<'_>) -> Poll<Option<CanFrame>> {
         let mut controller = self.bus.controller(self.place);
-        controller.receiver = Some(cx.waker().clone());
+        if !controller.receiver.as_ref().is_some_and(|waker| waker.will_wake(cx.waker())) {
+            controller.receiver = Some(cx.waker().clone());
+        }
         if self.bus.clock.now() < controller.stalled_until {
             return Poll::Pending;
         }

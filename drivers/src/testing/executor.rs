@@ -48,7 +48,8 @@ struct ExecutorState {
 }
 
 struct Task {
-    future: Option<BoxedFuture>,
+    /// `None` during its poll, and after its end.
+    future: Option<(BoxedFuture, Waker)>,
     signal: Arc<Signal>,
 }
 
@@ -72,7 +73,8 @@ impl ExecutorState {
         let (mut tasks, ready) = (self.tasks.borrow_mut(), Arc::clone(&self.ready));
         let task = tasks.len();
         ready.lock().unwrap().reserve(task + 1);
-        tasks.push(Task { future, signal: Arc::new(Signal { task, is_ready: AtomicBool::new(false), ready }) });
+        let signal = Arc::new(Signal { task, is_ready: AtomicBool::new(false), ready });
+        tasks.push(Task { future: future.map(|future| (future, Arc::clone(&signal).into())), signal });
         task
     }
 
@@ -184,9 +186,9 @@ impl Executor {
     pub fn poll(&self, task: usize) {
         // Do not borrow the list meanwhile: the task may start and stop others.
         self.0.tasks.borrow()[task].signal.is_ready.store(false, Relaxed);
-        let Some(mut future) = self.0.tasks.borrow_mut()[task].future.take() else { return };
-        if future.as_mut().poll(&mut Context::from_waker(&self.0.waker(task))).is_pending() {
-            self.0.tasks.borrow_mut()[task].future = Some(future);
+        let Some((mut future, waker)) = self.0.tasks.borrow_mut()[task].future.take() else { return };
+        if future.as_mut().poll(&mut Context::from_waker(&waker)).is_pending() {
+            self.0.tasks.borrow_mut()[task].future = Some((future, waker));
         }
     }
 
@@ -221,6 +223,10 @@ impl fmt::Debug for Executor {
 
 impl Wake for Signal {
     fn wake(self: Arc<Self>) {
+        self.wake_by_ref();
+    }
+
+    fn wake_by_ref(self: &Arc<Self>) {
         if !self.is_ready.swap(true, Relaxed) {
             self.ready.lock().unwrap().push_back(self.task);
         }
@@ -316,13 +322,19 @@ impl Clock for VirtualClock {
 
     async fn sleep_until(&self, deadline: Instant) {
         let number = self.0.sleeps.replace(self.0.sleeps.get() + 1);
+        if self.now() >= deadline {
+            return;
+        }
         let sleep = Sleep { time: &self.0, number };
         poll_fn(|cx| {
-            sleep.time.forget(number);
             if self.now() >= deadline {
                 return Poll::Ready(());
             }
-            self.0.sleepers.borrow_mut().push((deadline, number, cx.waker().clone()));
+            let sleepers = &mut *sleep.time.sleepers.borrow_mut();
+            match sleepers.iter_mut().find(|(_, other, _)| *other == number) {
+                Some((.., waker)) => waker.clone_from(cx.waker()),
+                None => sleepers.push((deadline, number, cx.waker().clone())),
+            }
             Poll::Pending
         })
         .await;

@@ -46,20 +46,66 @@ pub fn nanoseconds(frame: &CanFrame, format: Format, bit_rate: u64) -> u64 {
 #[derive(Default)]
 struct StuffedBits {
     count: u64,
-    last: bool,
-    equal: u8,
+    run: BitRun,
     crc: u32,
 }
 
+/// The level of the last bit in bit 0, and above it how many equal bits end there, up to 4.
+type BitRun = u8;
+
+/// For each run and the byte after it, the number of stuff bits and the next run.
+static STUFFING: [[(u8, BitRun); 256]; 10] = {
+    let (mut table, mut at) = ([[(0, 0); 256]; 10], 0);
+    while at < 10 * 256 {
+        table[at / 256][at % 256] = stuff((at / 256) as BitRun, at as u32, 8);
+        at += 1;
+    }
+    table
+};
+
+/// The CRC of each byte.
+static CRC: [u32; 256] = {
+    let (mut table, mut byte) = ([0; 256], 0);
+    while byte < 256 {
+        table[byte] = continue_crc(0, byte as u32, 8);
+        byte += 1;
+    }
+    table
+};
+
 impl StuffedBits {
+    /// Adds the low `bits` of `value`, whole bytes by table.
+    #[inline]
     fn push(&mut self, value: u32, bits: u32) {
-        for bit in (0..bits).rev().map(|at| value >> at & 1 == 1) {
-            self.crc = (self.crc << 1 & 0x7FFF) ^ if bit != (self.crc >> 14 == 1) { 0x4599 } else { 0 };
-            self.equal = if bit == self.last { self.equal + 1 } else { 1 };
-            (self.last, self.count) = (bit, self.count + 1);
-            if self.equal == 5 {
-                (self.last, self.equal, self.count) = (!bit, 1, self.count + 1);
-            }
+        let (mut stuffed, mut run) = stuff(self.run, value >> (bits / 8 * 8), bits % 8);
+        self.crc = continue_crc(self.crc, value >> (bits / 8 * 8), bits % 8);
+        for byte in (0..bits / 8).rev().map(|at| (value >> (8 * at)) as u8) {
+            let (more, next) = STUFFING[usize::from(run)][usize::from(byte)];
+            (stuffed, run) = (stuffed + more, next);
+            self.crc = (self.crc << 8 & 0x7FFF) ^ CRC[usize::from((self.crc >> 7) as u8 ^ byte)];
+        }
+        (self.count, self.run) = (self.count + u64::from(bits) + u64::from(stuffed), run);
+    }
+}
+
+/// Returns the number of stuff bits in the low `bits` of `value`, and the run at their end.
+const fn stuff(mut run: BitRun, value: u32, mut bits: u32) -> (u8, BitRun) {
+    let mut stuffed = 0;
+    while bits > 0 {
+        bits -= 1;
+        let bit = (value >> bits & 1) as u8;
+        run = if bit == run & 1 { run + 2 } else { 2 | bit };
+        if run >> 1 == 5 {
+            (stuffed, run) = (stuffed + 1, 2 | (bit ^ 1));
         }
     }
+    (stuffed, run)
+}
+
+const fn continue_crc(mut crc: u32, value: u32, mut bits: u32) -> u32 {
+    while bits > 0 {
+        bits -= 1;
+        crc = (crc << 1 & 0x7FFF) ^ (((value >> bits ^ crc >> 14) & 1) * 0x4599);
+    }
+    crc
 }

@@ -83,9 +83,13 @@ impl Chip {
 
     /// Returns the time of the machine at which the chip's clock shows `local`.
     pub(super) fn machine_time(&self, local: Instant) -> Instant {
-        let counted = u128::from(local.0.saturating_sub(self.origin.0));
-        let passed = (counted * u128::from(EXACT)).div_ceil(self.rate.into());
-        Instant(self.started.0.saturating_add(passed.try_into().unwrap_or(u64::MAX)))
+        let counted = local.0.saturating_sub(self.origin.0);
+        // A division of 128 bits is slow, and only needed after 200 days.
+        let passed = match counted.checked_mul(EXACT) {
+            Some(scaled) => scaled.div_ceil(self.rate),
+            None => (u128::from(counted) * u128::from(EXACT)).div_ceil(self.rate.into()).try_into().unwrap_or(u64::MAX),
+        };
+        Instant(self.started.0.saturating_add(passed))
     }
 }
 
@@ -96,7 +100,8 @@ impl Clock for ChipClock {
     fn now(&self) -> Instant {
         let chip = &self.0;
         let now = if chip.is_in_interrupt.get() { chip.time.now() } else { chip.reached() };
-        chip.origin + Duration((u128::from((now - chip.started).0) * u128::from(chip.rate) / u128::from(EXACT)) as u64)
+        let passed = (now - chip.started).0;
+        chip.origin + Duration(passed / EXACT * chip.rate + passed % EXACT * chip.rate / EXACT)
     }
 
     async fn sleep_until(&self, deadline: Instant) {
