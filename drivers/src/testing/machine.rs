@@ -11,13 +11,17 @@ mod faults;
 mod firmware;
 mod flash;
 mod frames;
+mod incidents;
 #[cfg(feature = "sealed")]
 mod keys;
+mod largest;
 mod ledger;
 mod operation;
 mod peripherals;
 mod port;
+mod senders;
 mod sensors;
+mod state_type;
 mod update;
 mod witness;
 
@@ -80,8 +84,14 @@ use crate::typed::TypedState;
 /// the last board, and takes the same faults as the others.
 ///
 /// # Panics
-/// The test fails on split brain (two active boards), a lost command, diverging states, invalid
-/// settings, or a wait of two virtual minutes.
+/// The test fails on split brain (two active boards), a lost command, diverging states, two boards
+/// that send different data with one identifier, or a wait of two virtual minutes. It fails at the
+/// start on invalid settings, a state that can exceed `BYTES`, or a `MIGRATION` beyond the command
+/// version.
+///
+/// Dropping the machine fails the test if a board has halted or has had a
+/// [state warning](crate::controller::Warning::State) that the test has not looked at, with
+/// [`report`](Self::report) or by printing the machine.
 pub struct Machine<S> {
     executor: Executor,
     cabinet: Rc<Cabinet>,
@@ -91,6 +101,7 @@ pub struct Machine<S> {
 
 impl<S: TypedState + Default + 'static> Machine<S> {
     /// Powers up blank boards. Set the inputs, and then call [`commission`](Self::commission).
+    #[track_caller]
     pub fn new<const BYTES: usize, const FRAME: usize>(
         settings: Settings<S, BYTES, FRAME>,
         control: fn(&mut Cycle<'_, S>),
@@ -121,12 +132,14 @@ impl<S: TypedState + Default + 'static> Machine<S> {
     /// is_open[first].set(true);
     /// machine.run_until(|| machine.active().is_some_and(|board| board != first));
     /// ```
+    #[track_caller]
     pub fn with_factory<const BYTES: usize, const FRAME: usize, F: FnMut(&mut Cycle<'_, S>) + 'static>(
         settings: Settings<S, BYTES, FRAME>,
         create: impl Fn(usize) -> F + 'static,
     ) -> Self {
         let executor = Executor::default();
         let cabinet = Cabinet::new(&executor, &settings, &Firmware::new(settings, create));
+        state_type::check(&settings);
         let machine = Self { executor, cabinet, sensors: RefCell::default(), state: PhantomData };
         machine.with_seed(0)
     }
@@ -189,6 +202,14 @@ impl<S> Machine<S> {
     fn slot(&self, board: usize) -> &BoardSlot {
         self.check_board(board);
         &self.cabinet.slots[board]
+    }
+}
+
+impl<S> Drop for Machine<S> {
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            self.cabinet.incidents.borrow_mut().check();
+        }
     }
 }
 

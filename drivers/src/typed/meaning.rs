@@ -45,7 +45,7 @@ pub(super) fn walk(value: &impl Serialize, visit: &mut dyn FnMut(Part)) -> Optio
 
 /// Returns the hash of a value.
 #[cfg(feature = "versions")]
-pub(super) fn hash(value: &impl Serialize) -> Option<u32> {
+pub(crate) fn hash(value: &impl Serialize) -> Option<u32> {
     walk(value, &mut |_| {}).map(|meaning| meaning.whole)
 }
 

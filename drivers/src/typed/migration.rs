@@ -40,6 +40,11 @@ impl<S: Serialize + DeserializeOwned> Migration<S> {
         }
     }
 
+    #[cfg(all(feature = "controller", feature = "testing"))]
+    pub(crate) const fn version(&self) -> u8 {
+        self.version
+    }
+
     /// Returns whether snapshots of this command version store the previous type.
     pub(super) const fn is_pending(&self, version: u8) -> bool {
         version < self.version

@@ -50,6 +50,9 @@ impl VirtualBoard {
 
     fn send(&self, bus: usize, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
         let (shared, _) = self.parts.can[bus].get().expect("the controller starts a bus before it sends");
+        if let Some(sender) = self.parts.sender.get() {
+            self.parts.cabinet.senders.borrow_mut().check(sender, bus, frame);
+        }
         shared.send_until(frame, end).inspect(|()| self.parts.has_sent.signal(()))
     }
 }

@@ -14,7 +14,9 @@ use super::chip::EXACT;
 use super::firmware::{Firmware, Observed};
 use super::flash;
 use super::frames::{FrameHistory, SentFrame};
+use super::incidents::Incidents;
 use super::ledger::Ledger;
+use super::senders::ProductSenders;
 use crate::controller::{Button, FlashTiming, Report, Settings, SetupError};
 use crate::engine::controller::{BOARDS, ServiceFrame};
 use crate::testing::{Executor, Random, VirtualClock};
@@ -35,6 +37,8 @@ pub(super) struct Cabinet {
     pub(super) actuators: RefCell<Actuators>,
     pub(super) frames: RefCell<FrameHistory>,
     pub(super) ledger: RefCell<Ledger>,
+    pub(super) senders: RefCell<ProductSenders>,
+    pub(super) incidents: RefCell<Incidents>,
     random: RefCell<Random>,
 }
 
@@ -84,6 +88,8 @@ impl Cabinet {
             actuators: Actuators::new(boards).into(),
             frames: RefCell::default(),
             ledger: Ledger::new(boards).into(),
+            senders: RefCell::default(),
+            incidents: RefCell::default(),
             random: Random::new(1).into(),
         });
         for (bus, cable) in cabinet.cables.iter().enumerate() {
@@ -108,6 +114,7 @@ impl Cabinet {
         slot.jumper.set(board as u8);
         slot.health.set(None);
         self.ledger.borrow_mut().note_blank(board);
+        self.incidents.borrow_mut().note_blank(board);
     }
 
     /// Does what a reset or a power loss does to the peripherals of a board.

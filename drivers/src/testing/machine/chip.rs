@@ -34,6 +34,8 @@ pub(super) struct Chip {
     origin: Instant,
     /// The microseconds that the chip's clock counts in a second.
     rate: u64,
+    /// The last time of the machine at which the clock was read, and what it showed.
+    reading: Cell<(Instant, Instant)>,
     busy_until: Cell<Instant>,
     is_in_interrupt: Cell<bool>,
     /// Whether the program has ended, by a reset or a power loss within a cycle.
@@ -51,6 +53,7 @@ impl Chip {
             started,
             origin,
             rate,
+            reading: (started, origin).into(),
             busy_until: started.into(),
             is_in_interrupt: false.into(),
             is_stopped: false.into(),
@@ -97,11 +100,16 @@ impl Chip {
 pub(super) struct ChipClock(pub(super) Rc<Chip>);
 
 impl Clock for ChipClock {
+    #[inline]
     fn now(&self) -> Instant {
         let chip = &self.0;
         let now = if chip.is_in_interrupt.get() { chip.time.now() } else { chip.reached() };
-        let passed = (now - chip.started).0;
-        chip.origin + Duration(passed / EXACT * chip.rate + passed % EXACT * chip.rate / EXACT)
+        if chip.reading.get().0 != now {
+            let passed = (now - chip.started).0;
+            let counted = Duration(passed / EXACT * chip.rate + passed % EXACT * chip.rate / EXACT);
+            chip.reading.set((now, chip.origin + counted));
+        }
+        chip.reading.get().1
     }
 
     async fn sleep_until(&self, deadline: Instant) {

@@ -3,13 +3,15 @@
 use std::rc::Rc;
 use std::vec::Vec;
 
+use quoring_core::Role;
+
 use super::cabinet::Cabinet;
 use super::cable::bus_id;
 use super::sensors::SensorBehavior;
 use super::{Machine, SentFrame};
 use crate::controller::{Input, Output};
-use crate::engine::controller::FrameAddress;
-use crate::{Duration, Instant};
+use crate::engine::controller::{FrameAddress, ServiceFrame, ServiceReason};
+use crate::{Clock, Duration, Health, Instant};
 
 impl<S> Machine<S> {
     /// Lets a sensor send `data` once in each `period`.
@@ -22,8 +24,8 @@ impl<S> Machine<S> {
     /// receives `output`.
     #[track_caller]
     pub fn set_reply(&self, input: Input, data: &[u8], period: Duration, output: Output) {
-        let (cabinet, executor) = (Rc::clone(&self.cabinet), self.executor.clone());
-        self.set_sensor(input, data, period, Rc::new(move || recent_frame(&cabinet, executor.now(), output).is_some()));
+        let cabinet = Rc::clone(&self.cabinet);
+        self.set_sensor(input, data, period, Rc::new(move || recent_frame(&cabinet, output).is_some()));
     }
 
     /// Stops a sensor.
@@ -76,7 +78,7 @@ impl<S> Machine<S> {
     /// Returns the data of an output; `None` if no frame has arrived for three periods.
     #[must_use]
     pub fn output(&self, output: Output) -> Option<Vec<u8>> {
-        recent_frame(&self.cabinet, self.now(), output).map(|frame| frame.data().to_vec())
+        recent_frame(&self.cabinet, output).map(|frame| frame.data().to_vec())
     }
 
     /// Returns the data of the last frame that any board has sent with this identifier.
@@ -95,13 +97,13 @@ impl<S> Machine<S> {
     /// keeps the last 10,000 of each identifier on each bus.
     #[must_use]
     pub fn frames(&self, id: u32) -> Vec<SentFrame> {
-        self.cabinet.frames.borrow().list(id, |_| true)
+        self.list(id, |_| true)
     }
 
     /// Like [`frames`](Self::frames), for those that have arrived after `time`.
     #[must_use]
     pub fn frames_after(&self, id: u32, time: Instant) -> Vec<SentFrame> {
-        self.cabinet.frames.borrow().list(id, |arrival| arrival > time)
+        self.list(id, |arrival| arrival > time)
     }
 
     #[track_caller]
@@ -118,11 +120,31 @@ impl<S> Machine<S> {
     }
 
     fn last_data(&self, address: FrameAddress) -> Option<Vec<u8>> {
-        Some(self.cabinet.frames.borrow().last(bus_id(address))?.data().to_vec())
+        let frame = self.cabinet.frames.borrow().last(bus_id(address))?;
+        self.show(&frame);
+        Some(frame.data().to_vec())
+    }
+
+    /// Notes that the test sees a frame, which may say that its sender has halted.
+    fn show(&self, frame: &SentFrame) {
+        let health_id = self.slot(frame.board).firmware.borrow().health_id;
+        if let Some(
+            ServiceFrame::Reason(_, ServiceReason::Error(_)) | ServiceFrame::Health(Health { role: Role::Halted, .. }),
+        ) = ServiceFrame::decode(health_id, frame.id(), frame.data())
+        {
+            self.cabinet.incidents.borrow_mut().acknowledge_stop(frame.board);
+        }
+    }
+
+    fn list(&self, id: u32, is_recent: impl Fn(Instant) -> bool) -> Vec<SentFrame> {
+        let frames = self.cabinet.frames.borrow().list(id, is_recent);
+        frames.iter().for_each(|frame| self.show(frame));
+        frames
     }
 }
 
 /// Returns the last frame of an output, unless that is older than three periods.
-fn recent_frame(cabinet: &Cabinet, now: Instant, output: Output) -> Option<SentFrame> {
+fn recent_frame(cabinet: &Cabinet, output: Output) -> Option<SentFrame> {
+    let now = cabinet.time.now();
     cabinet.frames.borrow().last(bus_id(output.address)).filter(|frame| now <= frame.time + output.period.times(3))
 }

@@ -4,7 +4,7 @@ use std::string::String;
 use std::vec::Vec;
 use std::{fmt, format};
 
-use quoring_core::Status;
+use quoring_core::{Role, Status};
 
 use super::Machine;
 use super::cabinet::BoardSlot;
@@ -21,16 +21,21 @@ impl<S> Machine<S> {
         successor.filter(|board| holds_lease(self.slot(*board)) && !self.slot(*board).is_hung.get())
     }
 
-    /// Returns what is wrong with a board; `None` if it is off or has not finished a cycle.
+    /// Returns what is wrong with a board; `None` if it is off or has not finished a cycle. A halt
+    /// or a warning that it has returned no longer fails the test, on any board.
     #[must_use]
     pub fn report(&self, board: usize) -> Option<Report> {
-        self.slot(board).report.get()
+        self.slot(board).report.get().inspect(|report| self.cabinet.incidents.borrow_mut().acknowledge(report))
     }
 
     /// Returns the last health frame of a board, on either bus. A witness sends none.
     #[must_use]
     pub fn health(&self, board: usize) -> Option<Health> {
-        self.slot(board).health.get()
+        let health = self.slot(board).health.get()?;
+        if health.role == Role::Halted {
+            self.cabinet.incidents.borrow_mut().acknowledge_stop(board);
+        }
+        Some(health)
     }
 
     /// Returns whether a board is switched on.
@@ -85,10 +90,12 @@ impl<S> Machine<S> {
     }
 }
 
-/// One line for each board, with its report, and one for each bus that is cut.
+/// One line for each board, with its report, one for each earlier halt or state warning that the
+/// test has not seen, and one for each bus that is cut.
 impl<S> fmt::Display for Machine<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.boards().try_for_each(|board| writeln!(f, "{}", self.describe(board)))?;
+        f.write_str(&self.cabinet.incidents.borrow_mut().take_unseen())?;
         let mut cut = self.buses().filter(|bus| self.cabinet.cable(*bus).is_cut());
         cut.try_for_each(|bus| writeln!(f, "bus {bus} is cut"))
     }

@@ -13,22 +13,23 @@ impl<S> Machine<S> {
         if let Some(task) = self.slot(board).task.take() {
             self.executor.kill(task);
             self.cabinet.stop(board);
+            self.cabinet.incidents.borrow_mut().note_power_loss(board);
         }
     }
 
     /// Switches a board off in the middle of a flash write or erase, after `skip` words or pages.
     pub fn cut_power_in_write(&self, board: usize, skip: u64) {
         let tear = Tear::ALL[(self.cabinet.random() % Tear::ALL.len() as u64) as usize];
-        self.flash(board).cut_after(skip, tear);
+        self.slot(board).flash.borrow_mut().cut_after(skip, tear);
     }
 
     /// Switches a board on, and cancels a cut that has not happened yet.
     pub fn restore_power(&self, board: usize) {
         // The power may have failed within a cycle that has not ended.
-        if !self.flash(board).is_on() {
+        if !self.slot(board).flash.borrow().is_on() {
             self.cut_power(board);
         }
-        self.flash(board).restore_power();
+        self.slot(board).flash.borrow_mut().restore_power();
         if !self.has_power(board) {
             let task = firmware::power(Rc::clone(&self.cabinet), board);
             self.slot(board).task.set(Some(self.executor.spawn(task)));
@@ -81,12 +82,15 @@ impl<S> Machine<S> {
     /// Sets the id that a board reads at its next start.
     pub fn set_jumper(&self, board: usize, id: u8) {
         self.slot(board).jumper.set(id);
+        self.cabinet.incidents.borrow_mut().note_jumper();
     }
 
-    /// Returns the flash of a board.
+    /// Returns the flash of a board. From then on, a halt that a faulty flash can cause on this
+    /// board counts as injected, and does not fail the test.
     #[doc(hidden)]
     #[must_use]
     pub fn flash(&self, board: usize) -> RefMut<'_, MockFlash> {
+        self.cabinet.incidents.borrow_mut().note_flash_access(board);
         self.slot(board).flash.borrow_mut()
     }
 

@@ -1,6 +1,5 @@
 //! The program of a board, from power-on to power loss.
 
-use std::any::TypeId;
 use std::boxed::Box;
 use std::future::pending;
 use std::pin::Pin;
@@ -8,13 +7,15 @@ use std::rc::Rc;
 use std::vec::Vec;
 
 use embassy_futures::select::select3;
-use quoring_core::Status;
+use quoring_core::{Role, Status};
 
 use super::board::VirtualBoard;
 use super::cabinet::Cabinet;
 use super::cable::BusId;
 use super::chip::Effect;
 use super::peripherals::Peripherals;
+use super::senders::ProductSender;
+use super::state_type::StateType;
 use super::witness;
 use crate::controller::{
     Controller, Cycle, LongFrameMemory, Memory, Reason, Report, SecondBusMemory, Settings, SetupError,
@@ -34,7 +35,7 @@ type Program = Box<dyn Fn(Rc<Peripherals>) -> Pin<Box<dyn Future<Output = ()>>>>
 /// A program, and what the machine needs to know of its settings.
 pub(super) struct Firmware {
     program: Program,
-    pub(super) state_type: TypeId,
+    pub(super) state_type: StateType,
     pub(super) outputs: Vec<BusId>,
     /// The time that the load on the pin takes to go off.
     pub(super) release: Duration,
@@ -60,7 +61,7 @@ impl Firmware {
                 let control = create(parts.board);
                 Box::pin(main(parts, settings, control))
             }),
-            state_type: TypeId::of::<S>(),
+            state_type: StateType::of::<S>(),
             outputs: outputs.filter_map(|address| Some((address.bus.into(), address.can_id()?))).collect(),
             release: settings.release,
             health_id: settings.health_id,
@@ -123,7 +124,10 @@ async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
             if cycle.is_active() && active_term.replace(term) != Some(term) {
                 chip.cause(Effect::TakeOver);
             }
+            let leads = cycle.is_active() || cycle.status().role == Role::Leader;
+            parts.sender.set(Some(ProductSender { id: cycle.board(), leads }));
             control(cycle);
+            parts.sender.set(None);
         });
         if chip.is_stopped.get() {
             return parts.catch_up().await;
@@ -149,7 +153,12 @@ async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
         let report = controller.report();
         check(&parts, &report, &observed, is_whole.then_some(&state));
         slot.observed.set(Some(observed));
-        slot.report.set(Some(report));
+        parts.publish(report);
+        #[cfg(feature = "time")]
+        if observed.status.is_some_and(|status| status.leader.is_some() && status.applied == status.last) {
+            let is_kept = report.warning == Some(crate::controller::Warning::State(crate::UpdateError::DeadlineKept));
+            parts.cabinet.incidents.borrow_mut().note_deadline(parts.board, is_kept);
+        }
         parts.end_cycle().await;
         controller.wait_until(next).await;
     }

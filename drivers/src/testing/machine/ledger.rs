@@ -7,15 +7,28 @@ use std::vec::Vec;
 
 use quoring_core::{LogIndex, NodeSet, Role, Status, Term};
 
+use super::state_type::StateType;
 use crate::readable::Readable;
 
+/// More entries than the log of a board holds.
+const LOG_ENTRIES: u64 = 2048;
+
 pub(super) struct Ledger {
-    /// The encoded state after each entry in each state type, and the first board that had it.
-    states: BTreeMap<(LogIndex, TypeId), (usize, Vec<u8>)>,
+    /// The encoded state after each entry in each state type.
+    states: BTreeMap<LogIndex, Vec<KnownState>>,
+    /// The number of entries in `states` at which the old ones are dropped.
+    limit: usize,
     /// The last entry that a board has applied in each term.
     applied: BTreeMap<Term, LogIndex>,
     /// `None` for a blank board.
     logs: Vec<Option<StoredLog>>,
+}
+
+struct KnownState {
+    state_type: StateType,
+    /// The first board that had it.
+    board: usize,
+    bytes: Vec<u8>,
 }
 
 #[derive(Clone, Copy)]
@@ -29,7 +42,12 @@ struct StoredLog {
 
 impl Ledger {
     pub(super) fn new(boards: usize) -> Self {
-        Self { states: BTreeMap::new(), applied: BTreeMap::new(), logs: vec![None; boards] }
+        Self {
+            states: BTreeMap::new(),
+            limit: LOG_ENTRIES as usize,
+            applied: BTreeMap::new(),
+            logs: vec![None; boards],
+        }
     }
 
     pub(super) fn note_restart(&mut self, board: usize) {
@@ -60,29 +78,45 @@ impl Ledger {
     /// Forgets what a rescue may lose. The survivor's entries after the committed ones may be those
     /// of a deposed leader, so only their number is known.
     fn note_rescue(&mut self, survivor: StoredLog) {
-        self.states.retain(|(index, _), _| *index <= survivor.committed);
+        self.states.retain(|index, _| *index <= survivor.committed);
         let kept = self.applied.values().max().map(|applied| (Term::ZERO, survivor.durable.min(*applied)));
         self.applied = kept.into_iter().collect();
     }
 
     /// Checks the state that a board has after its last applied entry.
-    pub(super) fn check_state(&mut self, board: usize, status: &Status, state_type: TypeId, state: &[u8]) {
+    pub(super) fn check_state(&mut self, board: usize, status: &Status, state_type: StateType, state: &[u8]) {
         let applied = self.applied.entry(status.term).or_insert(status.applied);
         *applied = status.applied.max(*applied);
         // A deadline fires before the entry that brings its time, and a cycle can end in between.
         if status.applied < status.committed {
             return;
         }
-        let (first, expected) =
-            self.states.entry((status.applied, state_type)).or_insert_with(|| (board, state.to_vec()));
-        assert!(
-            expected == state,
-            "diverging states: after entry {}, board {first} had {}, but board {board} has {}. `apply` may depend only \
-             on the state and the command, and serde must save each field that it reads",
-            status.applied.0,
-            Readable(expected),
-            Readable(state)
-        );
+        let known = self.states.entry(status.applied).or_default();
+        let is_comparable = |known: &&KnownState| known.state_type.layout == state_type.layout;
+        if let Some(KnownState { board: first, bytes: expected, .. }) = known.iter().find(is_comparable) {
+            assert!(
+                expected == state,
+                "diverging states: after entry {}, board {first} had {}, but board {board} has {}. `apply` may depend \
+                 only on the state, the command and its context, in old and new firmware alike, and serde must save \
+                 each field that it reads",
+                status.applied.0,
+                Readable(expected),
+                Readable(state)
+            );
+        }
+        if known.iter().all(|known| known.state_type != state_type) {
+            known.push(KnownState { state_type, board, bytes: state.to_vec() });
+            self.drop_old_states();
+        }
+    }
+
+    /// Drops the states that no board can reach again from its log.
+    fn drop_old_states(&mut self) {
+        if self.states.len() > self.limit {
+            let logs = self.logs.iter().flatten();
+            self.states.retain(|index, _| logs.clone().any(|log| log.durable.0.abs_diff(index.0) <= LOG_ENTRIES));
+            self.limit = self.states.len() + LOG_ENTRIES as usize;
+        }
     }
 
     /// Checks that a leader has all that was applied under earlier leaders.
@@ -110,6 +144,7 @@ impl Ledger {
 
     /// Returns the newest state of a type that any board has had.
     pub(super) fn state(&self, state_type: TypeId) -> Option<&[u8]> {
-        self.states.iter().rfind(|((_, other), _)| *other == state_type).map(|(_, (_, state))| &state[..])
+        let known = self.states.values().rev().flatten().find(|known| known.state_type.id == state_type)?;
+        Some(&known.bytes)
     }
 }

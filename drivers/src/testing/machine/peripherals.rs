@@ -10,6 +10,8 @@ use super::cabinet::{BoardSlot, Cabinet};
 use super::cable::BUSES;
 use super::chip::{Chip, ChipClock, Effect};
 use super::port::ChipPort;
+use super::senders::ProductSender;
+use crate::controller::Report;
 use crate::mutex::NoopRawMutex;
 use crate::testing::can_bus::BusPort;
 use crate::transport::can::SharedPort;
@@ -32,6 +34,8 @@ pub(super) struct Peripherals {
     pub(super) can: [Cell<Option<(&'static WithdrawingPort, BusPort)>>; BUSES],
     /// Starts the ticks. They stop while no frame waits, which saves most of a test's time.
     pub(super) has_sent: Signal<NoopRawMutex, ()>,
+    /// The board, while its control function runs.
+    pub(super) sender: Cell<Option<ProductSender>>,
 }
 
 impl Peripherals {
@@ -39,7 +43,14 @@ impl Peripherals {
         // Most counters start at the reset, but some keep running across it.
         let origin = Instant(if cabinet.random().is_multiple_of(2) { 0 } else { cabinet.random() % (1 << 40) });
         let chip = Rc::new(Chip::new(cabinet.time.clone(), origin, cabinet.slots[board].clock_rate.get()));
-        Rc::new(Self { cabinet: Rc::clone(cabinet), board, chip, can: Default::default(), has_sent: Signal::new() })
+        Rc::new(Self {
+            cabinet: Rc::clone(cabinet),
+            board,
+            chip,
+            can: Default::default(),
+            has_sent: Signal::new(),
+            sender: Cell::default(),
+        })
     }
 
     pub(super) fn slot(&self) -> &BoardSlot {
@@ -53,6 +64,12 @@ impl Peripherals {
     /// Returns the longest time between two interrupts that withdraw frames.
     pub(super) fn latency(&self) -> Duration {
         Duration(TICK.0 + self.cabinet.flash_timing.get().erase_stall().0)
+    }
+
+    /// Shows the report of a cycle to the test.
+    pub(super) fn publish(&self, report: Report) {
+        self.slot().report.set(Some(report));
+        self.cabinet.incidents.borrow_mut().note(self.board, self.chip.time.now(), &report);
     }
 
     /// Spends the time of a cycle, and catches up.

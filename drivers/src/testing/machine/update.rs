@@ -2,8 +2,8 @@
 
 use std::any::{TypeId, type_name};
 
-use super::Machine;
 use super::firmware::Firmware;
+use super::{Machine, state_type};
 use crate::controller::{Cycle, Settings};
 use crate::typed::TypedState;
 
@@ -14,8 +14,8 @@ impl<S> Machine<S> {
     /// The firmware may have another state type, which [`state_as`](Self::state_as) returns.
     ///
     /// # Panics
-    /// The settings are invalid, or change what an update cannot: the number of boards, the
-    /// witness, the snapshot pages, or a bus's bit rate.
+    /// [`new`](Self::new) would refuse the firmware, or it changes what an update cannot: the
+    /// number of boards, the witness, the snapshot pages, or a bus's bit rate.
     #[track_caller]
     pub fn install<T: TypedState + Default + 'static, const BYTES: usize, const FRAME: usize>(
         &self,
@@ -24,6 +24,7 @@ impl<S> Machine<S> {
         control: impl FnMut(&mut Cycle<'_, T>) + Clone + 'static,
     ) {
         self.check_update(&settings);
+        state_type::check(&settings);
         let firmware = Firmware::new(settings, move |_| control.clone());
         self.cut_power(board);
         self.slot(board).firmware.replace(firmware);
@@ -40,7 +41,7 @@ impl<S> Machine<S> {
     pub fn state_as<T: TypedState + Default + 'static>(&self) -> T {
         let mut boards = self.boards().filter(|board| Some(*board) != self.cabinet.witness);
         assert!(
-            boards.any(|board| self.slot(board).firmware.borrow().state_type == TypeId::of::<T>()),
+            boards.any(|board| self.slot(board).firmware.borrow().state_type.id == TypeId::of::<T>()),
             "no board has firmware with the state `{}`: call `state_as` with the type that you have installed",
             type_name::<T>()
         );

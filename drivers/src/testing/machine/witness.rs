@@ -29,7 +29,7 @@ pub(super) async fn main<S: TypedState, const BYTES: usize, const FRAME: usize>(
         if parts.chip.is_stopped.get() {
             return parts.catch_up().await;
         }
-        slot.report.set(Some(witness.report()));
+        parts.publish(witness.report());
         parts.end_cycle().await;
         witness.wait_until(next).await;
     }

@@ -1,5 +1,8 @@
 //! The machine's own checks find injected bugs.
 
+mod incidents;
+mod state_size;
+
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
 use super::*;
@@ -73,6 +76,35 @@ fn a_command_that_reads_a_sensor_makes_the_states_diverge() {
     let machine = commissioned(2);
     machine.send(SAMPLE, &[]);
     assert_found(&["diverging states"], || machine.run_for(seconds(1)));
+}
+
+/// Returns a machine whose boards send their id twice a second, if `id` returns an identifier.
+fn with_status(id: fn(&Cycle<'_, Pump>) -> Option<u32>) -> Machine<Pump> {
+    blank_with(SETTINGS, 1, move |board| {
+        let mut due = quoring::Instant(0);
+        Box::new(move |cycle| {
+            control(cycle);
+            if cycle.now() >= due && id(cycle).is_some_and(|id| cycle.send(id, &[board as u8], TIMEOUT)) {
+                due = cycle.now() + ms(500);
+            }
+        })
+    })
+}
+
+#[test]
+fn two_boards_may_not_send_different_data_with_one_identifier() {
+    assert_found(&["different data with the identifier 0x310"], || with_status(|_| Some(0x310)).commission());
+}
+
+#[test]
+fn an_identifier_may_belong_to_one_board_or_to_the_active_one() {
+    with_status(|cycle| Some(0x310 + u32::from(cycle.board()))).commission();
+    let machine = with_status(|cycle| cycle.is_active().then_some(0x310));
+    machine.commission();
+    let [first, ..] = switch_on(&machine);
+    machine.unplug(first);
+    failover(&machine, first);
+    machine.run_until(|| machine.last_frame(0x310) != Some(vec![first as u8]));
 }
 
 fn send_five_notes(machine: &Machine<Pump>) {

@@ -94,3 +94,32 @@ fn a_state_type_that_no_board_has_is_refused() {
 fn an_update_cannot_change_the_flash_layout() {
     blank(SETTINGS, 3).install(0, NEXT.with_snapshot_pages(2), next_control);
 }
+
+#[test]
+fn a_migration_beyond_the_command_version_is_refused() {
+    let forgotten = NEXT.with_config(|_| {});
+    assert_found(&["config.command_version = 1"], || drop(Machine::new(forgotten, next_control)));
+    assert_found(&["config.command_version = 1"], || blank(SETTINGS, 4).install(0, forgotten, next_control));
+}
+
+#[test]
+fn firmware_that_applies_an_old_command_in_a_new_way_diverges() {
+    #[derive(Default, Serialize, Deserialize)]
+    struct InvertedPump(Pump);
+
+    impl TypedState for InvertedPump {
+        type Command = Command;
+        type Reply = u16;
+
+        fn apply(&mut self, command: Command) -> u16 {
+            self.0.is_on = matches!(command, Command::Switch(false));
+            0
+        }
+    }
+
+    let machine = commissioned(5);
+    machine.install(1, Settings::<InvertedPump>::new(3, BUS, HEALTH).with_election_timeout(TIMEOUT), |_| {});
+    machine.run_until_ready();
+    machine.send(SWITCH, &[1]);
+    assert_found(&["diverging states"], || machine.run_for(seconds(1)));
+}
