@@ -81,6 +81,8 @@ pub const DEGRADED: u8 = 17;
 pub const LOCAL_TIMER: u8 = 18;
 /// The only byte of a part that asks for the context of deadlines.
 pub const DEADLINE_CONTEXT: u8 = 19;
+/// The only byte of a part that asks for time stamps.
+pub const TIME_STAMPS: u8 = 20;
 
 /// An item of a recording.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

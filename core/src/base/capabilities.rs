@@ -176,6 +176,13 @@ impl Capabilities {
         Self(self.0 | HELD).with_command_version(version)
     }
 
+    /// Returns whether a node with this set holds the command version.
+    #[cfg(feature = "versions")]
+    #[doc(hidden)]
+    pub const fn is_held(self) -> bool {
+        self.0 & HELD != 0
+    }
+
     /// Returns the set to report for a node that is configured with this set and supports version
     /// `known`.
     #[cfg(feature = "versions")]

@@ -35,6 +35,12 @@ impl Raft<'_> {
         if is_follower { NodeSet::EMPTY } else { self.silent(now, self.members().all()) }
     }
 
+    /// Returns whether the log lacks the space for the largest command.
+    #[doc(hidden)]
+    pub fn is_log_full(&self) -> bool {
+        self.client_space() < self.state.store.largest()
+    }
+
     /// Returns whether this node leads, and the cluster would continue without any one of its
     /// voters.
     pub fn tolerates_failure(&self, now: Instant) -> bool {
@@ -72,7 +78,7 @@ impl Raft<'_> {
             _ if self.needs_recovery_responses() => Some(self.recovery_wait()),
             _ if self.state.joining.is_recovering() => Some(Wait::Log),
             _ if self.waits_for_application(now) => Some(Wait::Application),
-            _ if self.client_space() < self.state.store.largest() && !self.waits_for_follower() => Some(Wait::Snapshot),
+            _ if self.is_log_full() && !self.waits_for_follower() => Some(Wait::Snapshot),
             Role::Leader => self.leader_wait(now).or_else(|| self.fitness_wait(now)),
             _ if self.state.leader.is_some() => self.fitness_wait(now),
             _ => Some(Wait::Leader { silent: self.silent(now, self.members().electorate()) }),

@@ -5,7 +5,7 @@ use quoring_ring::Kind;
 use super::{
     APPLICATION_TIMEOUT, CLOCK_STOP, COMMISSION, DEADLINE_CONTEXT, DEGRADED, DIGEST, FIT_UNTIL, GENERATIONS, HAS_JOB,
     Input, LINK_LOSS, LOCAL_TIMER, PROMISE, REQUIRE_COMMISSION, RecordedRaft, SNAPSHOT_GENERATIONS, STORED_COMMIT,
-    TRANSFER_AT_ONCE, TYPED_STATE, UNLISTED_NODE, write,
+    TIME_STAMPS, TRANSFER_AT_ONCE, TYPED_STATE, UNLISTED_NODE, write,
 };
 use crate::wire::{FrameError, StateDigest};
 use crate::{
@@ -114,6 +114,11 @@ impl<'a> RecordedRaft<'a> {
     #[doc(hidden)]
     pub fn ask_for_deadline_context(&mut self) {
         self.part(DEADLINE_CONTEXT, &(), Raft::ask_for_deadline_context);
+    }
+
+    #[doc(hidden)]
+    pub fn want_time_stamps(&mut self) {
+        self.part(TIME_STAMPS, &(), Raft::want_time_stamps);
     }
 
     pub fn set_has_job(&mut self, has_job: bool) {

@@ -56,6 +56,7 @@ typedef struct {
     quoring_binding_frame_t frame;
     uint32_t within_us, age_us;
     uint32_t queued, capacity;
+    bool has_filter, is_repeat;
     uint8_t command[1 + 64];
 } quoring_binding_queued_t;
 
@@ -92,7 +93,8 @@ typedef struct {
     quoring_reason_t reason;
     quoring_warning_t warning;
     uint8_t pressed; /* the button that a service tool has pressed */
-    uint64_t memory[40];
+    bool hides_lease; /* `control` must see that the pin has gone off */
+    uint64_t memory[50];
 } quoring_binding_t;
 
 typedef struct {

@@ -23,8 +23,8 @@ use crate::handle::NodeHandle;
 use crate::node::STOPPED;
 use crate::settings::set_timeouts;
 
-/// The size of `memory` in `quoring_binding_t` and `quoring_binding_service_t`.
-pub const MEMORY: usize = 320;
+/// The size of `memory` in `quoring_binding_t`.
+const MEMORY: usize = 400;
 
 /// `quoring_reason_t`
 #[repr(C)]
@@ -52,6 +52,7 @@ pub struct RawBinding {
     pub reason: RawReason,
     pub warning: CycleWarning,
     pub pressed: u8,
+    pub hides_lease: u8,
     pub memory: Private,
     unused: [u8; MEMORY - size_of::<Private>()],
 }
@@ -97,6 +98,7 @@ impl CBinding {
             release: Duration(self.board().ok_or(Code::E_ARGUMENT)?.release_us.into()),
             declared_margin: declared_margin_us.run().map(|micros| Duration(micros.into())),
             reserved: self.reserved_ids(&config),
+            has_wear: config.flash.overwrites == 0,
         };
         self.state().checks.settings = settings;
         self.raw().memory.clock = config.clock;
@@ -120,10 +122,10 @@ impl CBinding {
         reserved
     }
 
-    /// Updates the reason and the warning that the program reads.
+    /// Updates what the program reads of the state.
     fn publish(&mut self) {
         let state = self.state();
-        let (reason, warning) = (state.reason(), state.checks.warning());
+        let (reason, warning, hides_lease) = (state.reason(), state.checks.warning(), state.hides_lease());
         let (kind, bus, cause, id) = reason.map(ServiceReason::fields).unwrap_or_default();
         let reason = match state.error() {
             Some(ErrorCode(error)) => RawReason { error, kind, ..RawReason::default() },
@@ -131,6 +133,7 @@ impl CBinding {
         };
         self.raw().reason = reason;
         self.raw().warning = warning;
+        self.raw().hides_lease = hides_lease.into();
     }
 }
 
@@ -194,6 +197,9 @@ pub fn send(raw: Kept<RawBinding>, bus: u8, frame: In<RawCanFrame>, flags: u8, e
 
 pub fn submit(raw: Kept<RawBinding>, command: In<u8>, size: usize, within: u32) -> Result<Request, Code> {
     let mut binding = CBinding::new(raw)?;
+    if binding.with_node(|node, state| state.submitter(node.status().role).may_submit()) == Some(false) {
+        return Err(Code::E_EXPIRED);
+    }
     let within = binding.state().checks.command_expiry(unless_0(within));
     functions::submit_within(binding.raw().node, command, size, within.0 as u32)
 }

@@ -49,7 +49,14 @@ where
 
     fn poll_node(&mut self) -> Result<Instant, ErrorCode> {
         let controller = &mut *self.controller;
-        match controller.node.as_mut().ok_or(ErrorCode::HALTED)?.poll(&mut controller.replica) {
+        let node = controller.node.as_mut().ok_or(ErrorCode::HALTED)?;
+        // A new machine has no earlier firmware to roll back to.
+        #[cfg(feature = "time")]
+        if controller.postpones_time && node.raft().leads().is_some() && node.raft().last_inherited().index.0 == 0 {
+            controller.postpones_time = false;
+            node.raft_mut().want_time_stamps();
+        }
+        match node.poll(&mut controller.replica) {
             Ok(next) => Ok(next),
             Err(UpdateError::Halted(halt)) => Err(controller.error.insert(Reason::Halted(halt)).code()),
             Err(error) => {
@@ -137,7 +144,7 @@ where
         now: Instant,
         mut take: impl FnMut(&mut BoardNode<'a, B>, &mut ControllerState, &QueuedFrame, &[u8]) -> bool,
     ) {
-        let Controller { node: Some(node), listener, settings, engine, .. } = self.controller else { return };
+        let Controller { node: Some(node), listener, settings, engine, replica, .. } = self.controller else { return };
         let queue = &mut listener.borrow_mut().tool_frames;
         let decode = |frame: ToolFrame, data: &[u8]| {
             let source = settings.commands.iter().find(|source| source.as_input().address == frame.address)?;
@@ -159,6 +166,7 @@ where
                 frame: frame.address,
                 age: now - frame.earliest,
                 expiry: (within != Duration::ZERO).then_some(within),
+                is_repeat: settings.is_repeat.map(|is_repeat| is_repeat(replica, &command)),
                 queued: queue.frames.len(),
                 capacity: QUEUE,
             };
@@ -209,7 +217,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         self.submissions.collect(|request| node.result(request).map_err(Error::of_request));
         self.outputs.iter_mut().for_each(|slot| slot.is_set = false);
         #[cfg(feature = "time")]
-        let deadline = match self.launcher.config.time_stamps {
+        let deadline = match node.check_time() != Err(crate::TimeError::SwitchedOff) {
             true => node.update_local_timer(&mut self.timer, self.replica.next_deadline()),
             false => Instant(0),
         };
@@ -219,7 +227,10 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             state: &*self.replica,
             now,
             status: node.status(),
-            holds_lease: node.output_lease().holds(now),
+            holds_lease: node.output_lease().holds(now) && !self.engine.hides_lease(),
+            submitter: self.engine.submitter(node.raft().role()),
+            has_read_stale_data: Cell::new(false),
+            knows_of_missing_input: Cell::new(false),
             #[cfg(feature = "time")]
             deadline,
             input_slots: listener.inputs,

@@ -16,8 +16,9 @@ pub(super) const IN_FLIGHT: usize = 4;
 /// A CAN frame from a tool or panel that is decoded into a command of type `C`.
 ///
 /// Each frame takes effect at most once and in bus order, even while no board is healthy. It can be
-/// lost in a failover, so have the tool check the effect. Each command wears the flash: use an
-/// [`Input`] for a periodic frame.
+/// lost in a failover, so have the tool check the effect. Each command wears the flash. So for a
+/// keypad that repeats its frame, add [a filter](super::Settings::with_repeat_filter), and use an
+/// [`Input`] for a sensor.
 pub struct CommandInput<C> {
     input: Input,
     pub(super) decode: fn(&[u8]) -> Option<C>,
@@ -58,8 +59,8 @@ impl<C> CommandInput<C> {
     }
 
     /// Receives the frame on [the second bus](super::Settings::with_second_bus). All command inputs
-    /// must be on the same bus. Put a required or monitored input there too: otherwise a board that
-    /// has lost only that bus stays active, and receives no command.
+    /// must be on the same bus. A board that loses this bus yields to one that has it. If all boards
+    /// lose it, the outputs stop only if a required input is there too.
     #[must_use]
     pub const fn on_second_bus(mut self) -> Self {
         self.input = self.input.on_second_bus();

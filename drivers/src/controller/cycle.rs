@@ -1,15 +1,16 @@
 //! The product's view of one control cycle.
 
+use core::cell::Cell;
 use core::fmt;
 
-use quoring_core::{Duration, Instant, Status};
+use quoring_core::{Duration, Instant, Refused, Status};
 
 use super::commands::Submissions;
 use super::frame_data::DataRows;
-use super::inputs::InputSlot;
+use super::inputs::{InputKind, InputSlot};
 use super::outputs::OutputSlot;
 use super::{CLASSIC_DATA, Input, Output, Reason};
-use crate::engine::controller::{CycleSettings, FrameAddress, OutgoingFrame};
+use crate::engine::controller::{CycleSettings, FrameAddress, OutgoingFrame, Submitter};
 use crate::plain::Request;
 use crate::typed::{Error, Replica, TypedState};
 
@@ -21,14 +22,19 @@ type SendFrame<'c> = &'c mut dyn FnMut(&OutgoingFrame<'_>, Instant) -> Option<bo
 
 /// One control cycle of a product with the state `S`: read the inputs, and set the outputs.
 ///
-/// Your function is called on every running board, at least every 20 ms, and must not block. The
-/// outputs take effect only on the active board. **Set them in every cycle:** otherwise the pin
-/// goes off and the frames stop.
+/// Your function is called on every board whose node has started, even after a halt, at least every
+/// 20 ms. It must not block. The outputs take effect only on the active board. **Set them in every
+/// cycle:** otherwise the pin goes off and the frames stop.
 pub struct Cycle<'c, S: TypedState> {
     pub(super) state: &'c S,
     pub(super) now: Instant,
     pub(super) status: Status,
     pub(super) holds_lease: bool,
+    pub(super) submitter: Submitter,
+    /// Whether the product has read the data of a required input that is missing.
+    pub(super) has_read_stale_data: Cell<bool>,
+    /// Whether it has asked about such an input, and so knows that the data is stale.
+    pub(super) knows_of_missing_input: Cell<bool>,
     #[cfg(feature = "time")]
     pub(super) deadline: Instant,
     pub(super) input_slots: &'c [InputSlot],
@@ -43,7 +49,7 @@ pub struct Cycle<'c, S: TypedState> {
     pub(super) send: SendFrame<'c>,
     pub(super) pin_end: Instant,
     /// Why the product has failed in this cycle. Reading an input can set it.
-    pub(super) failure: core::cell::Cell<Option<Reason>>,
+    pub(super) failure: Cell<Option<Reason>>,
 }
 
 impl<'c, S: TypedState> Cycle<'c, S> {
@@ -53,6 +59,9 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     }
 
     /// Returns whether this is the active board. At most one board is.
+    ///
+    /// If the pin has gone off because the lease was late, this is `false` in at least one cycle
+    /// before the pin can go on again. So start a minimum off time whenever it is `false`.
     pub fn is_active(&self) -> bool {
         self.holds_lease && self.failure.get().is_none()
     }
@@ -83,6 +92,7 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// Returns the data of an input's last frame, with the input's size. It is all zeros before the
     /// first frame.
     pub fn bytes(&self, input: Input) -> &'c [u8] {
+        self.has_read_stale_data.update(|has_read| has_read || self.lacks(input));
         match self.row(input) {
             Some(row) => self.input_data.row(row, input.size),
             // The board is unhealthy now, but the product must not panic on an index.
@@ -92,11 +102,12 @@ impl<'c, S: TypedState> Cycle<'c, S> {
 
     /// Returns whether an input has never arrived, or its timeout has passed.
     pub fn is_missing(&self, input: Input) -> bool {
-        self.slot(input).is_none_or(|slot| slot.age.is_none() || slot.history.is_missing())
+        self.age(input).is_none() || self.slot(input).is_some_and(|slot| slot.history.is_missing())
     }
 
     /// Returns the age of an input's last frame, overestimated by up to one cycle.
     pub fn age(&self, input: Input) -> Option<Duration> {
+        self.knows_of_missing_input.update(|knows| knows || self.lacks(input));
         self.slot(input)?.age
     }
 
@@ -138,16 +149,29 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// Returns whether it was submitted. You can call it in each cycle while the state is not what
     /// you want.
     ///
+    /// The commands of an unhealthy board expire at once, because its data may be stale. Only a
+    /// leader can still record a fault. If a required input has been missing since its election, it
+    /// must not read that input without asking [`is_missing`](Self::is_missing).
+    ///
     /// The command expires unless a leader accepts it within an election timeout, or 200 ms if that
-    /// is longer. For a frame that all boards receive, use a
-    /// [`CommandInput`](super::CommandInput) instead.
+    /// is longer. All boards run your function, so submit a step such as "add 1" only while
+    /// [active](Self::is_active). For a key, use a [`CommandInput`](super::CommandInput) instead.
     pub fn submit(&mut self, command: S::Command) -> bool {
         self.submit_within(command, self.default_expiry)
     }
 
     /// Like [`submit`](Self::submit), with a custom expiry time.
     pub fn submit_within(&mut self, command: S::Command, time: Duration) -> bool {
-        self.submissions.submit(&command, || (self.submit)(&command, time))
+        // Unlike a C product, this one shows which inputs it reads.
+        let submitter = Submitter {
+            is_healthy: self.submitter.is_healthy && self.failure.get().is_none(),
+            relies_on_stale_data: self.has_read_stale_data.get() && !self.knows_of_missing_input.get(),
+            ..self.submitter
+        };
+        self.submissions.submit(&command, || match submitter.may_submit() {
+            true => (self.submit)(&command, time),
+            false => Err(Error::Refused(Refused::Expired)),
+        })
     }
 
     /// Returns the reply or the error, if a submitted command of this variant has completed in this
@@ -198,6 +222,11 @@ impl<'c, S: TypedState> Cycle<'c, S> {
             self.fail(Reason::InvalidFrame(address.id));
         }
         sent == Some(true)
+    }
+
+    /// Returns whether this is a required input that is missing.
+    fn lacks(&self, input: Input) -> bool {
+        input.kind == InputKind::Required && self.slot(input).is_some_and(|slot| slot.history.is_missing())
     }
 
     fn slot(&self, input: Input) -> Option<&InputSlot> {

@@ -98,6 +98,7 @@ impl InputSlot {
             size,
             timeout: matches!(kind, InputKind::Required | InputKind::Monitored).then_some(timeout),
             is_monitored: kind == InputKind::Monitored,
+            is_command: kind == InputKind::Command,
             has_frame: core::mem::take(&mut self.is_unchecked),
             // The size of a command input is only a minimum, so longer frames are not an error.
             last_size: self.last_size.filter(|last| kind != InputKind::Command || *last < size),

@@ -53,6 +53,8 @@ pub enum Reason {
     Restarting,
     /// It has two buses, and cannot send on that of the output with this identifier.
     BusFault(u32),
+    /// It cannot get commands applied, so no command could switch its outputs off.
+    Blocked,
     /// It is a witness, and has stopped.
     #[cfg(feature = "witness")]
     Witness(crate::WitnessError<FlashFailed>),
@@ -77,6 +79,8 @@ pub enum Warning {
     NoSize(u32),
     /// The state cannot be saved or updated, and the node continues.
     State(UpdateError),
+    /// The log has been getting this many entries per minute, which soon wears out its flash.
+    CommandRate(u32),
 }
 
 impl Reason {
@@ -102,6 +106,7 @@ impl Warning {
             WarningKind::DROPPED_COMMAND => Self::DroppedCommand(id),
             WarningKind::SILENT_DEVICE => Self::SilentDevice(id),
             WarningKind::NO_SIZE => Self::NoSize(id),
+            WarningKind::COMMAND_RATE => Self::CommandRate(value),
             _ => return None,
         })
     }
@@ -157,6 +162,10 @@ impl fmt::Display for Reason {
             Self::BusFault(id) => {
                 write!(f, "the board cannot send the output {id:#x}: check its plug, the cable and its transceiver")
             }
+            Self::Blocked => f.write_str(
+                "no command can be applied, because this log or most others are full: install firmware that can save \
+                 the state, and do not erase the boards",
+            ),
             #[cfg(feature = "witness")]
             Self::Witness(error) => error.fmt(f),
         }
@@ -181,6 +190,11 @@ impl fmt::Display for Warning {
             }
             Self::NoSize(id) => write!(f, "the data of the frame {id:#x} is ignored, because its size is 0"),
             Self::State(error) => error.fmt(f),
+            Self::CommandRate(rate) => write!(
+                f,
+                "{rate} commands or timers per minute soon wear out the flash: submit only changes, and use \
+                 `with_repeat_filter` for a keypad"
+            ),
         }
     }
 }

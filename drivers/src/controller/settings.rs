@@ -3,8 +3,9 @@
 use core::fmt;
 
 use quoring_core::{ClusterId, Config, ConfigError, Duration, NodeId, NodeSet};
+use quoring_ports::Medium;
 
-use super::{CommandInput, FlashTiming, IdFilter, Input, Output, SetupError, data_limit};
+use super::{Board, CommandInput, FlashTiming, IdFilter, Input, Output, SetupError, data_limit};
 use crate::engine::controller::{
     BOARDS, BoardTiming, CycleSettings, FrameAddress, HIGHEST_BUS_LOAD, ReservedIds, WarningKind, is_valid_health_id,
 };
@@ -15,6 +16,8 @@ use crate::typed::TypedState;
 const HEALTH_IDS: u32 = 16;
 /// The lowest CANopen bit rate. A lower value was probably meant as kbit/s.
 const LOWEST_BIT_RATE: u32 = 10_000;
+
+type RepeatFilter<S> = fn(&S, &<S as TypedState>::Command) -> bool;
 
 /// The settings of a product with the state `S`. All its boards use the same.
 ///
@@ -32,6 +35,7 @@ pub struct Settings<S: TypedState + 'static, const BYTES: usize = 64, const FRAM
     pub(crate) inputs: &'static [Input],
     pub(crate) outputs: &'static [Output],
     pub(crate) commands: &'static [CommandInput<S::Command>],
+    pub(super) is_repeat: Option<RepeatFilter<S>>,
     election_timeout: Option<Duration>,
     bus_load: u8,
     pub(crate) drift_ppm: u32,
@@ -58,6 +62,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
             inputs: &[],
             outputs: &[],
             commands: &[],
+            is_repeat: None,
             election_timeout: None,
             bus_load: 50,
             drift_ppm: 200,
@@ -83,6 +88,46 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     #[must_use]
     pub const fn with_commands(self, commands: &'static [CommandInput<S::Command>]) -> Self {
         Self { commands, ..self }
+    }
+
+    /// Lets the command inputs act only on a change, for a keypad that repeats its frame. A frame
+    /// is ignored if `is_repeat` finds that the state already reflects its command, so it causes no
+    /// flash wear. Each change takes effect once, even across a failover or a blackout.
+    ///
+    /// Keep the key's position in the state, apart from what it controls. Otherwise the next frame
+    /// would undo a trip.
+    ///
+    /// ```
+    /// # use quoring::controller::{CanConfig, CommandInput, Settings};
+    /// # use serde::{Deserialize, Serialize};
+    /// # const BUS: CanConfig = CanConfig::standard(0x680, 250_000);
+    /// #[derive(Default, Serialize, Deserialize)]
+    /// struct Heater { switch: bool, is_on: bool }
+    /// #[derive(Serialize, Deserialize)]
+    /// enum Command { Switch(bool), Trip }
+    ///
+    /// impl quoring::typed::TypedState for Heater {
+    ///     type Command = Command;
+    ///     type Reply = ();
+    ///
+    ///     fn apply(&mut self, command: Command) {
+    ///         match command {
+    ///             Command::Switch(position) => (self.switch, self.is_on) = (position, position),
+    ///             Command::Trip => self.is_on = false,
+    ///         }
+    ///     }
+    /// }
+    ///
+    /// const SETTINGS: Settings<Heater> = Settings::<Heater>::new(3, BUS, 0x6C0)
+    ///     .with_commands(&[CommandInput::new(0x210, 1, |it| Some(Command::Switch(it[0] == 1)))])
+    ///     .with_repeat_filter(|heater, command| match command {
+    ///         Command::Switch(position) => *position == heater.switch,
+    ///         Command::Trip => false,
+    ///     });
+    /// ```
+    #[must_use]
+    pub const fn with_repeat_filter(self, is_repeat: fn(&S, &S::Command) -> bool) -> Self {
+        Self { is_repeat: Some(is_repeat), ..self }
     }
 
     /// Adds a second bus, so that one broken cable does not stop the machine. The boards send their
@@ -159,6 +204,10 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
 
     /// Lets `configure` change further fields of the node's [`Config`], such as `command_version`.
     /// Its changes of the id, the cluster, the members and the lease have no effect.
+    ///
+    /// With the feature `time`, the controller starts timestamps, which cannot be undone. So a trial
+    /// with [`hold_command_version`](Config::hold_command_version) starts none in an existing
+    /// machine, unless `configure` sets `time_stamps`. Timestamps that already run continue.
     #[must_use]
     pub const fn with_config(self, configure: fn(&mut Config)) -> Self {
         Self { configure, ..self }
@@ -215,7 +264,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         }
         #[cfg(feature = "time")]
         {
-            config.time_stamps = true;
+            config.time_stamps = !self.postpones_time();
         }
         (self.configure)(&mut config);
         fix(&mut config);
@@ -225,13 +274,24 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         Ok((config, timing.node_timing(&config).longest_gap(&config)))
     }
 
-    pub(super) fn for_cycles(&self, config: &Config, port_margin: Duration) -> CycleSettings {
+    /// Returns whether the firmware uses timestamps, but holds the command version for a trial.
+    #[cfg(feature = "time")]
+    #[inline(never)]
+    pub(super) fn postpones_time(&self) -> bool {
+        let mut config = Config::new(NodeId::default(), ClusterId(0), NodeSet::first(self.nodes() as u32));
+        config.time_stamps = true;
+        (self.configure)(&mut config);
+        config.time_stamps && config.capabilities.is_held()
+    }
+
+    pub(super) fn for_cycles(&self, config: &Config, board: &mut impl Board) -> CycleSettings {
         let Config { election_timeout, heartbeat_interval, .. } = *config;
         CycleSettings {
             election_timeout,
             heartbeat_interval,
             release: self.release,
-            declared_margin: Some(port_margin),
+            declared_margin: Some(board.margin()),
+            has_wear: board.flash().geometry().erased.is_some(),
             reserved: self.reserved(),
         }
     }

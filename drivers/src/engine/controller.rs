@@ -10,9 +10,10 @@
 //! | `binding` | the interface to the board and the product |
 //! | `dialect` | the differences between Rust and C |
 //! | `checks`, `input` | whether the board is healthy, and when an input is missing |
-//! | `outputs` | when the pin goes off, and when a frame is repeated |
+//! | `progress` | whether commands get into the log, and whether they wear it out |
+//! | `pin`, `outputs` | when the pin goes off, and when a frame is repeated |
 //! | `margin` | how much a product or port subtracts from the end of the lease |
-//! | `commands` | which of a tool's frames become commands |
+//! | `commands` | which submissions and which frames of a tool become commands |
 //! | `identifiers`, `warning` | which product misconfigurations are reported |
 //! | `timeouts` | the election timeout that suits the flash and the bus |
 //! | `service` | the service's part of a cycle, and the repairs |
@@ -36,6 +37,8 @@ mod input;
 mod machine_id;
 mod margin;
 mod outputs;
+mod pin;
+mod progress;
 mod service;
 mod service_rules;
 #[cfg(feature = "can")]
@@ -45,7 +48,7 @@ mod warning;
 pub use self::binding::{Binding, BoundNode, OutgoingFrame, ServiceBinding};
 pub use self::buttons::{BEGIN, ERASE};
 pub use self::checks::{CYCLE, Checks, CycleSettings, EVENT_WARNING};
-pub use self::commands::{QueuedFrame, forward_commands};
+pub use self::commands::{QueuedFrame, Submitter, forward_commands};
 pub use self::cycle::{ControllerState, report_failure, step};
 pub use self::dialect::Dialect;
 pub use self::error_code::ErrorCode;
@@ -54,7 +57,8 @@ pub use self::identifiers::{FrameAddress, ReservedIds};
 pub use self::inbox::ServiceInbox;
 pub use self::input::{InputFacts, InputHistory};
 pub use self::margin::{LeaseReads, PortMargin};
-pub use self::outputs::{OutputFacts, request_pin, send_for_product};
+pub use self::outputs::{OutputFacts, send_for_product};
+pub use self::pin::request_pin;
 pub use self::service::{BoardService, ServiceSettings};
 #[cfg(feature = "can")]
 pub use self::timeouts::{BoardTiming, HIGHEST_BUS_LOAD};

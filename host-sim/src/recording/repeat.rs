@@ -116,6 +116,7 @@ pub(crate) enum RecordedItem<'i> {
     Degraded(bool),
     TypedState,
     DeadlineContext,
+    TimeStamps,
     LocalTimer(quoring_core::Timestamp, Instant),
     TransferAtOnce(Instant, Option<NodeId>),
     FitUntil(Instant, Instant),
@@ -155,6 +156,7 @@ impl<'i> RecordedItem<'i> {
             }
             (&quoring_core::recording::TYPED_STATE, rest) => Some((0, Self::TypedState, rest)),
             (&quoring_core::recording::DEADLINE_CONTEXT, rest) => Some((0, Self::DeadlineContext, rest)),
+            (&quoring_core::recording::TIME_STAMPS, rest) => Some((0, Self::TimeStamps, rest)),
             (&quoring_core::recording::LOCAL_TIMER, bytes) => {
                 postcard::take_from_bytes(bytes).ok().map(|((at, end), rest)| (0, Self::LocalTimer(at, end), rest))
             }
@@ -274,6 +276,7 @@ impl Board {
                 RecordedItem::Degraded(is_degraded) => core.raft.set_degraded(is_degraded),
                 RecordedItem::LocalTimer(deadline, end) => core.raft.set_local_timer(deadline, end),
                 RecordedItem::DeadlineContext => core.raft.ask_for_deadline_context(),
+                RecordedItem::TimeStamps => core.raft.want_time_stamps(),
                 RecordedItem::TypedState => core.raft.use_typed_state(),
                 RecordedItem::TransferAtOnce(now, to) => _ = core.raft.transfer_at_once(now, to),
                 RecordedItem::FitUntil(now, deadline) => core.raft.set_fit_until(now, deadline),

@@ -34,6 +34,10 @@ pub(super) fn reason_texts(reason: Reason) -> (String, String) {
         Reason::OwnCheck => {
             ("fails a check of the product".into(), "Check the sensors and actuators that `control` checks.")
         }
+        Reason::Blocked => (
+            "cannot get commands applied".into(),
+            "Its log or most others are full. Install firmware that can save the state, and do not erase the boards.",
+        ),
         Reason::NoId => (
             "waits for the id of the machine".into(),
             "In a new machine, hold BEGIN on board 0. Otherwise check that it hears the other boards.",

@@ -43,6 +43,12 @@ impl Raft<'_> {
         self.count_growth(before.saturating_sub(self.state.store.control));
     }
 
+    /// Returns the bytes that an empty log takes.
+    #[doc(hidden)]
+    pub const fn log_capacity(&self) -> usize {
+        self.state.store.capacity
+    }
+
     /// Returns the space for new proposals of clients, records that are not durable yet included.
     ///
     /// A purge may free less than half of the log, because the newest page stays. When there is

@@ -81,6 +81,12 @@ impl Raft<'_> {
         self.state.changes.add(Changes::DEADLINE);
     }
 
+    /// Sets [`Config::time_stamps`](crate::Config::time_stamps) while the node runs.
+    #[doc(hidden)]
+    pub const fn want_time_stamps(&mut self) {
+        self.config.time_stamps = true;
+    }
+
     /// Returns the capability for time stamps if this node wants them.
     pub(super) const fn wanted_time(&self) -> Capabilities {
         if self.config.time_stamps { Capabilities::TIME } else { Capabilities::NONE }

@@ -71,7 +71,8 @@ quoring_t *quoring_controller_node(void) { return qctl.binding.node; }
 bool quoring_controller_drives(void)
 {
     const quoring_config_t *config = qctl.binding.config;
-    return qctl.binding.node && quoring_may_drive(qctl.binding.node, config->now_us(config->clock_context));
+    return qctl.binding.node && !qctl.binding.hides_lease &&
+           quoring_may_drive(qctl.binding.node, config->now_us(config->clock_context));
 }
 
 void quoring_controller_drive_pin(uint64_t until_us)

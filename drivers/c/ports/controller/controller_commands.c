@@ -113,10 +113,25 @@ static bool peek(quoring_binding_queued_t *oldest)
     oldest->queued = qctl_queue.stamped - qctl_queue.forwarded;
     oldest->capacity = QUORING_QUEUED_FRAMES;
     for (uint8_t at = 0; at < oldest->frame.size; at++) oldest->command[at] = queued->command[at];
+    if (qctl_queue.filter) qctl_queue.filter(oldest);
     return true;
 }
 
 static void pop(void) { qctl_queue.forwarded++; }
+
+static void filter(quoring_binding_queued_t *oldest)
+{
+    quoring_status_t status;
+    oldest->has_filter = true;
+    oldest->is_repeat = quoring_status(qctl.binding.node, &status) == QUORING_OK && !status.is_restoring &&
+                        qctl_queue.is_repeat(oldest->command, oldest->frame.size);
+}
+
+void quoring_add_repeat_filter(bool (*is_repeat)(const void *command, size_t size))
+{
+    qctl_queue.is_repeat = is_repeat;
+    qctl_queue.filter = is_repeat ? filter : NULL;
+}
 
 void quoring_add_command_input(quoring_command_input_t *input)
 {

@@ -51,6 +51,8 @@ typedef struct {
     const quoring_command_input_t *volatile overflowed; /* or NULL */
     volatile uint32_t heard, forwarded;
     uint32_t stamped, stamped_us;
+    bool (*is_repeat)(const void *command, size_t size);
+    void (*filter)(quoring_binding_queued_t *oldest); /* calls `is_repeat`; or NULL */
     qctl_queued_t frames[QUORING_QUEUED_FRAMES];
 } qctl_queue_t;
 

@@ -40,6 +40,7 @@ static const char *const WARNINGS[] = {
     [QUORING_WARNING_NO_SIZE] = "the data of the frame @ is ignored, because its `size` is 0: set that",
     [QUORING_WARNING_DROPPED_COMMAND] = "a frame @ has found no leader within `within_us`, or no space in the queue: repeat that command",
     [QUORING_WARNING_SILENT_DEVICE] = "the monitored input @ is missing: check that device, and the cable to it",
+    [QUORING_WARNING_COMMAND_RATE] = "# commands per minute soon wear out the flash: submit only changes, and filter a keypad's repeats",
 };
 
 void qctl_write_warning(char *text, size_t size)
@@ -96,6 +97,10 @@ void quoring_controller_waits_for(char *text, size_t size)
         break;
     case QUORING_REASON_CONTROL:
         append(&sentence, "a check of the product has failed on this board");
+        break;
+    case QUORING_REASON_BLOCKED:
+        append(&sentence, "no command can be applied, because this log or most others are full: install firmware that "
+                          "can save the state, and do not erase the boards");
         break;
     case QUORING_REASON_NO_ID:
         append(&sentence, "this board is blank, and waits for the id of its machine: switch all boards on, remove one "

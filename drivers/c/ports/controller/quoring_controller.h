@@ -28,7 +28,8 @@ extern "C" {
 
 /* ---- Inputs and outputs ----------------------------------------------------------------------
  * Add them before quoring_controller_open(). A board is fit (healthy enough to drive) while it
- * receives all inputs that have a timeout, and can send on the buses of all outputs.
+ * receives all inputs that have a timeout, can send on the buses of all outputs, and can get
+ * commands applied.
  *
  * Set each timeout to at least three frame periods. A board can lose frames while it erases its
  * flash, so each poll of the node that takes 20 ms or more extends the timeout, by up to an
@@ -90,7 +91,9 @@ void quoring_add_output(quoring_output_t *output);
  * The leader turns each frame of a command input into a command, even while no board is fit. Frames
  * take effect at most once, and in bus order. The next leader handles the frames that arrive during
  * a failover. A frame is lost if the leader misses it or fails just then, so the tool must check
- * the effect. Each command wears the flash, so use a plain input for a periodic frame. */
+ * the effect. Each command wears the flash. So for a keypad that repeats its frame, add a filter,
+ * and use a plain input for a sensor. Of two buses, a board that loses that of the command inputs
+ * yields to a board that has it. */
 
 /* The queue length. While it is three quarters full of frames waiting for a leader, a new frame
  * replaces the oldest. To change it, define a power of two in all source files. */
@@ -111,6 +114,12 @@ typedef struct quoring_command_input {
 } quoring_command_input_t;
 
 void quoring_add_command_input(quoring_command_input_t *input);
+
+/* Lets the command inputs act only on a change. `is_repeat` gets the bytes that `apply` would get,
+ * and returns whether the state already reflects them. Such a frame is ignored, and causes no wear.
+ * Each change takes effect once, even across a failover or a blackout. Keep the key's position in
+ * the state, apart from what it controls: otherwise the next frame would undo a trip. */
+void quoring_add_repeat_filter(bool (*is_repeat)(const void *command, size_t size));
 
 /* ---- The service -----------------------------------------------------------------------------
  * It sends the health frame, and handles two buttons for commissioning and repair. A button acts
@@ -140,12 +149,15 @@ enum { QUORING_BEGIN = 1, QUORING_ERASE = 2 };
 void quoring_controller_press(uint8_t button);
 
 /* ---- In `control` ------------------------------------------------------------------------------
- * `control` runs on every board whose node is running, except while a snapshot is being restored.
- * On a standby board, the state may be stale. `now_us` is the board's local time. */
+ * `control` runs on every board whose node has started, even after a halt, but not while a snapshot
+ * is being restored. On a standby board, the state may be stale. `now_us` is the board's local
+ * time. */
 
 typedef void quoring_control_t(uint64_t now_us);
 
-/* Returns whether this board holds the lease. At most one does. */
+/* Returns whether this board holds the lease. At most one does. If the pin has gone off because the
+ * lease was late, this is false in at least one call of `control` before the pin can go on again.
+ * So start a minimum off time whenever it is false. */
 bool quoring_controller_drives(void);
 
 /* Keeps the output pin on until this time, or with UINT64_MAX for as long as this board holds the
@@ -174,7 +186,11 @@ typedef struct quoring_command {
 /* Submits these bytes, unless the slot's previous command is still in flight. Returns whether it
  * submitted them. So call it in each cycle until the state is what you want. A failed command is
  * not retried. Up to `requests` commands, by default 4, can be in flight. Do not submit a frame
- * that all boards receive: their copies arrive in any order. Use a command input. */
+ * that all boards receive: their copies arrive in any order. Use a command input.
+ *
+ * The commands of a board that is not fit expire at once, because its data may be stale. Only a
+ * leader can still record a fault, unless a required input has been missing since its election. To
+ * record that too, call quoring_submit_within(). */
 bool quoring_controller_submit(quoring_command_t *command, const void *bytes, size_t size);
 
 /* The same for quoring_read(): if it ends with QUORING_OK, the state is up to date. */
@@ -260,7 +276,8 @@ enum {
     QUORING_REASON_OUTPUT,  /* it cannot send the output `id` on `bus` */
     QUORING_REASON_CONTROL, /* `control` has called quoring_controller_unfit() */
     QUORING_REASON_NO_ID,   /* it is blank, and waits for its machine id */
-    QUORING_REASON_ERROR    /* its node has not started or has halted, with `error` */
+    QUORING_REASON_ERROR,   /* its node has not started or has halted, with `error` */
+    QUORING_REASON_BLOCKED  /* it cannot get commands applied, because logs are full */
 };
 
 /* Returns the reason as of the last cycle: its `kind`, and the fields named above. For an input,
@@ -277,11 +294,12 @@ enum {
     QUORING_WARNING_SHORT_TIMEOUT,   /* they arrive every `value` microseconds, after their timeout */
     QUORING_WARNING_DROPPED_COMMAND, /* a frame of command input `id` expired or overflowed */
     QUORING_WARNING_SILENT_DEVICE,   /* the monitored input `id` is missing */
-    QUORING_WARNING_NO_SIZE          /* the frame `id` has data, but its `size` is 0 */
+    QUORING_WARNING_NO_SIZE,         /* the frame `id` has data, but its `size` is 0 */
+    QUORING_WARNING_COMMAND_RATE     /* `value` log entries per minute soon wear out the flash */
 };
 
-/* Returns the first of these warnings that applies, with `kind`, `id`, `bus` and `value`. A warning
- * about a single event lasts for 10 seconds. */
+/* Returns the first of these warnings that applies, with `kind`, `id`, `bus` and `value`; NO_SIZE
+ * comes last. A warning about a single event lasts for 10 seconds. */
 quoring_warning_t quoring_controller_warning(void);
 
 /* Describes the reason and its fix, or else writes the text of quoring_waits_for(), and then

@@ -120,6 +120,7 @@ impl Binding<'static> for CBinding {
                 frame: oldest.frame.address(),
                 age: Duration(oldest.age_us.into()),
                 expiry: unless_0(oldest.within_us),
+                is_repeat: (oldest.has_filter != 0).then_some(oldest.is_repeat != 0),
                 queued: oldest.queued as usize,
                 capacity: oldest.capacity as usize,
             };
@@ -189,17 +190,19 @@ impl CBinding {
     fn check_list(&mut self, inputs: &NextFunction<RawInput>) {
         let mut cursor = Cursor::START;
         while let Some(mut input) = inputs.next(&mut cursor) {
+            // A command input has no history, and no place for the results.
+            let history = input.history.get();
             let facts = InputFacts {
                 frame: input.frame.address(),
                 size: input.frame.size,
                 timeout: unless_0(input.timeout_us),
                 is_monitored: input.is_monitored != 0,
+                is_command: history.is_err(),
                 has_frame: input.has_frame != 0,
                 last_size: input.last_size.checked_sub(1),
             };
-            // A command input has no history, and no place for the results.
             let mut no_history = InputHistory::default();
-            let history = input.history.get().unwrap_or(&mut no_history);
+            let history = history.unwrap_or(&mut no_history);
             let checks = &mut self.state().checks;
             _ = input.age_us.write(checks.check_input(&facts, history).map_or(u64::MAX, |age| age.0));
             _ = input.is_missing.write(history.is_missing());

@@ -7,7 +7,7 @@ use quoring::parts::controller::{
 };
 use quoring::{Clock, Diagnosis, Health, LogTag, NodeId, NodeSet};
 
-use super::{CBinding, MEMORY, RawBinding, address};
+use super::{CBinding, RawBinding, address};
 use crate::code::{Code, require};
 use crate::devices::{BoardClock, Flash};
 use crate::ffi::{EXTENDED, In, Kept, RawCanFrame};
@@ -18,6 +18,8 @@ use crate::waits::symptoms;
 /// `quoring_binding_service_t`
 pub type ServiceMemory = Late<BoardService>;
 
+/// The size of `memory` in `quoring_binding_service_t`.
+pub const MEMORY: usize = 320;
 const _: () = assert!(size_of::<ServiceMemory>() <= MEMORY, "enlarge it in the header, too");
 
 /// What [`add`] stores in a binding. It is all zeros without a service.

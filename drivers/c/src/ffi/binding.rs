@@ -61,6 +61,8 @@ pub struct RawQueued {
     pub age_us: u32,
     pub queued: u32,
     pub capacity: u32,
+    pub has_filter: u8,
+    pub is_repeat: u8,
     pub command: [u8; 65],
 }
 

@@ -1,12 +1,13 @@
 //! The checks of a cycle: whether the board is healthy (fit), and what it warns of.
 
-use quoring_core::{Duration, Instant};
+use quoring_core::{Duration, Instant, Raft};
 
 use super::frames::ServiceReason;
 use super::identifiers::ReservedIds;
 use super::input::{InputFacts, InputHistory, micros};
 use super::margin::Margin;
 use super::outputs::OutputFacts;
+use super::progress::{EntryRate, Progress};
 use super::warning::{CycleWarning, WarningKind};
 
 /// The longest time between two cycles.
@@ -16,6 +17,9 @@ pub const EVENT_WARNING: Duration = Duration::from_millis(10_000);
 /// A board is healthy as soon as its fault clears, but a loose contact soon fails again. So other
 /// boards are preferred for this many election timeouts.
 const HOLDOFF_TIMEOUTS: u32 = 2;
+/// If the bus of the command inputs is cut, the followers report that within this many election
+/// timeouts of the leader, which then has no reason to hand over.
+const COMMAND_BUS_TIMEOUTS: u32 = 2;
 
 pub(super) const NEVER: Instant = Instant(u64::MAX);
 
@@ -33,6 +37,8 @@ pub struct CycleSettings {
     pub declared_margin: Option<Duration>,
     /// The identifiers that the product must not use.
     pub reserved: ReservedIds,
+    /// Whether the log's medium wears out. FRAM does not.
+    pub has_wear: bool,
 }
 
 /// The health that a board reports to its node.
@@ -61,11 +67,17 @@ pub struct Checks {
     /// Until when the board is the last choice, because an output or input has failed.
     holdoff_until: Instant,
     pub(super) margin: Margin,
+    progress: Progress,
+    entry_rate: EntryRate,
+    /// The bus of the command inputs, and when the board has last been connected to it.
+    pub(super) command_bus: Option<u8>,
+    command_bus_at: Instant,
 
     // The results of this cycle's checks.
     warning: CycleWarning,
-    /// The first output or input that is missing.
+    /// The first check that has failed.
     missing: Option<ServiceReason>,
+    lacks_input: bool,
     /// When the first required input and the first monitored one will be missing.
     required_end: Instant,
     monitored_end: Instant,
@@ -76,12 +88,28 @@ impl Checks {
     pub(super) fn begin(&mut self, now: Instant) {
         (self.previous, self.now) = (self.now, now);
         (self.required_end, self.monitored_end) = (NEVER, NEVER);
-        self.missing = None;
+        (self.missing, self.lacks_input) = (None, false);
         if now >= self.event_end {
             self.event = CycleWarning::default();
         }
         self.warning = self.settings.reserved.check_service();
         self.warning.add(self.event);
+    }
+
+    /// Checks that commands get into the log, and not too fast.
+    pub(super) fn check_log(&mut self, raft: &Raft<'_>) {
+        if self.progress.has_stopped(raft, self.now, self.command_expiry(None)) {
+            self.miss(ServiceReason::Blocked);
+        }
+        if let Some(value) = self.entry_rate.excess(raft, self.now).filter(|_| self.settings.has_wear) {
+            self.warning.add(CycleWarning { value, kind: WarningKind::COMMAND_RATE, id: 0, bus: 0 });
+        }
+    }
+
+    /// Notes that the board is connected to the bus of the command inputs, or has none. Otherwise
+    /// it would miss a STOP, so it yields to a board that is.
+    pub(super) const fn pass_command_bus(&mut self) {
+        self.command_bus_at = self.now;
     }
 
     /// Checks an output. Only a board with two buses has a bus fault: with one bus, a board that
@@ -102,6 +130,9 @@ impl Checks {
         if input.has_frame {
             history.hear(self.previous);
         }
+        if input.is_command {
+            self.command_bus = Some(input.frame.bus);
+        }
         let end = history.deadline(self.now, input.timeout, self.stall, self.settings.election_timeout);
         let mut mistake = self.settings.reserved.check(input.frame);
         mistake.add(history.mistake(self.now, input));
@@ -111,6 +142,7 @@ impl Checks {
         if self.now >= end && input.is_monitored {
             self.warning.add(input.frame.warning(WarningKind::SILENT_DEVICE, 0));
         } else if self.now >= end {
+            self.lacks_input = true;
             mistake.add(self.event);
             // The later kinds do not keep an input from arriving.
             let cause = if mistake.kind <= WarningKind::SHORT_TIMEOUT { mistake.kind } else { WarningKind::NONE };
@@ -124,7 +156,12 @@ impl Checks {
         self.missing.get_or_insert(reason);
     }
 
-    /// Returns the first output or input that is missing.
+    /// Returns whether a required input is missing.
+    pub(super) const fn lacks_input(&self) -> bool {
+        self.lacks_input
+    }
+
+    /// Returns the first check that has failed.
     pub(super) const fn missing(&self) -> Option<ServiceReason> {
         self.missing
     }
@@ -132,18 +169,26 @@ impl Checks {
     /// Returns the board's health after the checks. `has_passed` is the result of the product's own
     /// checks.
     pub(super) fn fitness(&self, has_passed: bool, is_leader: bool) -> BoardFitness {
+        let timeout = self.settings.election_timeout;
+        let without_commands = self.now - self.command_bus_at;
         let is_degraded = if is_leader {
             // If a device fails for all boards, the followers report it first, and the leader
             // stays.
-            self.now >= self.monitored_end + Duration(self.settings.election_timeout.0 / 2)
+            self.now >= self.monitored_end + Duration(timeout.0 / 2)
+                || without_commands > timeout.times(COMMAND_BUS_TIMEOUTS)
         } else {
-            self.now >= self.monitored_end || self.now < self.holdoff_until
+            self.now >= self.monitored_end || self.now < self.holdoff_until || without_commands > Duration::ZERO
         };
         // The output goes off before the lease ends, but must stay on until the inputs time out.
-        let declared = self.settings.declared_margin.unwrap_or_default();
         let end = (self.margin.known())
-            .map_or(NEVER, |margin| self.required_end + self.grace() + self.settings.release + declared + margin);
+            .map_or(NEVER, |_| self.required_end + self.grace() + self.settings.release + self.lease_margin());
         BoardFitness { until: if has_passed && self.missing.is_none() { end } else { Instant(0) }, is_degraded }
+    }
+
+    /// Returns how long before the end of the lease the program or a port ends an output, as far as
+    /// that is known.
+    pub(super) fn lease_margin(&self) -> Duration {
+        Duration(self.settings.declared_margin.unwrap_or_default().0.saturating_add(self.margin.port.0))
     }
 
     /// Returns by how much a lease may outlast the inputs.

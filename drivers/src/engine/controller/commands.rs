@@ -1,4 +1,4 @@
-//! The expiry of the product's commands, and the commands from a tool's CAN frames.
+//! Which commands of the product a board submits, and which CAN frames of a tool become commands.
 //!
 //! # Why a frame becomes at most one command, in bus order
 //! All boards receive the frame, and it has no number by which copies could be recognized. If each
@@ -11,8 +11,14 @@
 //!
 //! A failed leader sends no entries, so its successor appends the frames that arrived during the
 //! failover.
+//!
+//! # Repeated frames
+//! A keypad repeats its frame, and each command wears the flash. Only the replicated state can tell
+//! whether a frame is new: a board that compared it with its predecessor would miss a change whose
+//! command was lost, or repeat one after a restart. So the product's filter compares it with the
+//! state, once all earlier frames are applied.
 
-use quoring_core::{Duration, EntryId};
+use quoring_core::{Duration, EntryId, LogIndex};
 
 use super::binding::Binding;
 use super::checks::Checks;
@@ -37,6 +43,29 @@ impl Checks {
     }
 }
 
+/// A board whose product submits a command.
+#[derive(Clone, Copy, Debug)]
+pub struct Submitter {
+    /// Whether it has no reason that keeps it from becoming active.
+    pub is_healthy: bool,
+    /// Whether its node leads.
+    pub is_leader: bool,
+    /// Whether it has had all required inputs at some time since then.
+    pub has_led_with_inputs: bool,
+    /// Whether the product may take the old data of a missing required input, or the zeros before
+    /// its first frame, for a current value.
+    pub relies_on_stale_data: bool,
+}
+
+impl Submitter {
+    /// An unhealthy board must not affect the output of another one. A leader is the exception,
+    /// because no other board is active, and it may have to record the fault. But it must not undo
+    /// what an earlier leader has done with newer data.
+    pub const fn may_submit(self) -> bool {
+        self.is_healthy || self.is_leader && (self.has_led_with_inputs || !self.relies_on_stale_data)
+    }
+}
+
 /// The oldest frame in a board's queue.
 #[derive(Clone, Copy, Debug)]
 pub struct QueuedFrame {
@@ -46,6 +75,8 @@ pub struct QueuedFrame {
     pub age: Duration,
     /// How long it may wait, if the product sets a limit.
     pub expiry: Option<Duration>,
+    /// Whether the state already reflects its command, if the product has a filter for that.
+    pub is_repeat: Option<bool>,
     /// How many frames the queue contains.
     pub queued: usize,
     /// How many it can contain.
@@ -72,9 +103,9 @@ pub fn forward_commands<'a>(binding: &mut impl Binding<'a>) {
     });
     let now = binding.state().now;
     binding.offer_commands(now, |node, state, queued, command| {
-        let term = node.raft().leads();
-        let propose = || term.is_some_and(|term| node.try_propose_in_term(term, command).is_ok());
-        let has_left = state.gate.forward(&mut state.checks, queued, propose);
+        let (term, applied) = (node.raft().leads(), node.raft().applied());
+        let propose = || node.try_propose_in_term(term?, command).ok();
+        let has_left = state.gate.forward(&mut state.checks, queued, applied, propose);
         state.has_work |= has_left;
         has_left
     });
@@ -85,6 +116,8 @@ pub fn forward_commands<'a>(binding: &mut impl Binding<'a>) {
 pub(super) struct FrameGate {
     /// The last log entry that this board did not append as the current leader.
     inherited: EntryId,
+    /// The last entry that may stem from a frame.
+    newest: LogIndex,
     /// In how many more cycles the queue is dropped.
     closed_cycles: u8,
 }
@@ -99,23 +132,35 @@ impl FrameGate {
     fn follow_log(&mut self, inherited: EntryId) {
         if self.inherited != inherited {
             // A driver that polls two buses can deliver a frame one cycle after its entry.
-            *self = Self { inherited, closed_cycles: 2 };
+            *self = Self { inherited, newest: inherited.index, closed_cycles: 2 };
         }
     }
 
     /// Lets `propose` try to append the frame, if that is safe.
     ///
     /// Returns whether the frame leaves the queue.
-    fn forward(&self, checks: &mut Checks, queued: &QueuedFrame, propose: impl FnOnce() -> bool) -> bool {
-        if self.closed_cycles > 0 {
+    fn forward(
+        &mut self,
+        checks: &mut Checks,
+        queued: &QueuedFrame,
+        applied: LogIndex,
+        propose: impl FnOnce() -> Option<EntryId>,
+    ) -> bool {
+        let awaits_state = queued.is_repeat.is_some() && applied < self.newest;
+        let is_repeat = queued.is_repeat == Some(true);
+        if self.closed_cycles > 0 || is_repeat && !awaits_state {
             return true;
         }
         let has_expired = queued.age > queued.expiry.unwrap_or(checks.command_expiry(None).times(FRAME_TIMEOUTS));
-        if !has_expired && propose() {
+        if !has_expired
+            && !awaits_state
+            && let Some(entry) = propose()
+        {
+            self.newest = entry.index;
             return true;
         }
         let is_dropped = has_expired || queued.is_queue_crowded();
-        if is_dropped {
+        if is_dropped && !is_repeat {
             checks.drop_frame(queued.frame);
         }
         is_dropped

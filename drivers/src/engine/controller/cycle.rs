@@ -12,11 +12,12 @@ use quoring_core::{Instant, Role};
 
 use super::binding::Binding;
 use super::checks::{CYCLE, Checks, CycleSettings, NEVER};
-use super::commands::FrameGate;
+use super::commands::{FrameGate, Submitter};
 use super::error_code::ErrorCode;
 use super::frames::ServiceReason;
 use super::margin::WantedEnds;
-use super::outputs;
+use super::outputs::{self, RecentEnds};
+use super::pin::{self, PinState};
 
 /// The state of a controller between two cycles.
 #[derive(Debug, Default)]
@@ -33,8 +34,10 @@ pub struct ControllerState {
     has_passed: Option<bool>,
     /// Whether the current call of `control` has reported a failure.
     is_failing: bool,
-    /// Until when the product wants the pin on.
-    pub(super) pin_end: Instant,
+    /// Whether the node leads, and has had all required inputs since its election.
+    has_led_with_inputs: bool,
+    pub(super) pin: PinState,
+    pub(super) recent_ends: RecentEnds,
     pub(super) wanted_ends: WantedEnds,
     pub(super) gate: FrameGate,
 }
@@ -76,6 +79,22 @@ impl ControllerState {
         matches!(self.phase, NodePhase::Running)
     }
 
+    /// Returns whether `control` must be told that the board is not active, although it holds the
+    /// lease. `pin.rs` explains why.
+    pub const fn hides_lease(&self) -> bool {
+        self.pin.hides_lease
+    }
+
+    /// Returns what decides whether the product may submit a command, if its node has this role.
+    pub fn submitter(&self, role: Role) -> Submitter {
+        Submitter {
+            is_healthy: self.reason().is_none(),
+            is_leader: role == Role::Leader,
+            has_led_with_inputs: self.has_led_with_inputs,
+            relies_on_stale_data: self.checks.lacks_input(),
+        }
+    }
+
     /// Returns why the node has not started, or has halted.
     pub const fn error(&self) -> Option<ErrorCode> {
         if let NodePhase::Failed(error) = self.phase { Some(error) } else { None }
@@ -100,10 +119,12 @@ pub fn step<'a, B: Binding<'a>>(binding: &mut B) -> Instant {
     let state = binding.state();
     state.now = begin;
     state.has_work = false;
-    state.pin_end = Instant(0);
+    state.pin.wanted_end = Instant(0);
     state.checks.begin(begin);
+    binding.with_node(|node, state| state.checks.check_log(node.raft()));
     outputs::check(binding);
     binding.check_inputs();
+    check_command_bus(binding);
     set_fitness(binding);
 
     let mut next = NEVER;
@@ -112,7 +133,11 @@ pub fn step<'a, B: Binding<'a>>(binding: &mut B) -> Instant {
         NodePhase::Running => next = run_node(binding, begin),
         NodePhase::Failed(_) => {}
     }
-    outputs::drive_pin(binding);
+    // The product of a halted node must learn that it is not active, to release its other loads.
+    if binding.state().error().is_some() && has_state(binding) {
+        call_control(binding, begin);
+    }
+    pin::drive(binding);
     binding.serve();
     binding.feed_watchdog();
     if binding.state().has_work { Instant(0) } else { next.min(begin + CYCLE) }
@@ -126,10 +151,19 @@ pub fn report_failure<'a>(binding: &mut impl Binding<'a>) {
     set_fitness(binding);
 }
 
+fn check_command_bus<'a>(binding: &mut impl Binding<'a>) {
+    let has_fault = binding.state().checks.command_bus.is_some_and(|bus| binding.has_bus_fault(bus));
+    if !has_fault {
+        binding.state().checks.pass_command_bus();
+    }
+}
+
 /// Tells the node whether, and until when, the board is healthy.
 fn set_fitness<'a>(binding: &mut impl Binding<'a>) {
     binding.with_node(|node, state| {
-        let fitness = state.checks.fitness(state.has_passed == Some(true), node.raft().role() == Role::Leader);
+        let is_leader = node.raft().role() == Role::Leader;
+        state.has_led_with_inputs = is_leader && (state.has_led_with_inputs || !state.checks.lacks_input());
+        let fitness = state.checks.fitness(state.has_passed == Some(true), is_leader);
         node.raft_mut().set_degraded(fitness.is_degraded);
         node.set_fit_until(fitness.until);
     });
@@ -162,8 +196,7 @@ fn run_node<'a>(binding: &mut impl Binding<'a>, begin: Instant) -> Instant {
     let polled = binding.now();
     binding.state().now = polled;
     binding.forward_commands();
-    // While a snapshot is being restored, the state is a mix of the old one and the new one.
-    let has_state = binding.with_node(|node, _| !node.is_restoring()) == Some(true);
+    let has_state = has_state(binding);
     if has_state {
         run_product(binding, polled);
     }
@@ -174,6 +207,11 @@ fn run_node<'a>(binding: &mut impl Binding<'a>, begin: Instant) -> Instant {
         binding.state().has_work = true;
     }
     if has_state { next.min(outputs::send_frames(binding)) } else { next }
+}
+
+/// While a snapshot is being restored, the state is a mix of the old one and the new one.
+fn has_state<'a>(binding: &mut impl Binding<'a>) -> bool {
+    binding.with_node(|node, _| !node.is_restoring()) == Some(true)
 }
 
 fn run_product<'a, B: Binding<'a>>(binding: &mut B, now: Instant) {
@@ -187,9 +225,8 @@ fn run_product<'a, B: Binding<'a>>(binding: &mut B, now: Instant) {
 }
 
 fn call_control<'a>(binding: &mut impl Binding<'a>, now: Instant) {
-    let state = binding.state();
-    state.is_failing = false;
-    state.pin_end = Instant(0);
+    binding.state().is_failing = false;
+    pin::begin_control(binding, now);
     let has_request = binding.control(now);
     let state = binding.state();
     state.has_passed = Some(!state.is_failing);

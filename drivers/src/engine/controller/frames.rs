@@ -50,6 +50,8 @@ pub enum ServiceReason {
     NoId,
     /// Its node has not started or has halted, with this error of `quoring.h`, without its sign.
     Error(u8),
+    /// It cannot get commands applied.
+    Blocked,
     /// A kind of a later version.
     Unknown(u8),
 }
@@ -63,6 +65,7 @@ impl ServiceReason {
             3 => Self::OwnCheck,
             4 => Self::NoId,
             5 => Self::Error(detail),
+            6 => Self::Blocked,
             _ => Self::Unknown(kind),
         }
     }
@@ -75,6 +78,7 @@ impl ServiceReason {
             Self::OwnCheck => (3, 0, 0, 0),
             Self::NoId => (4, 0, 0, 0),
             Self::Error(error) => (5, 0, error, 0),
+            Self::Blocked => (6, 0, 0, 0),
             Self::Unknown(kind) => (kind, 0, 0, 0),
         }
     }

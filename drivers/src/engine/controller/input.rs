@@ -20,6 +20,8 @@ pub struct InputFacts {
     pub timeout: Option<Duration>,
     /// Whether the board stays healthy while the input is missing.
     pub is_monitored: bool,
+    /// Whether it is a command input.
+    pub is_command: bool,
     /// Whether a frame has arrived since the last cycle.
     pub has_frame: bool,
     /// The size of the last frame with its identifier, even if that was ignored.

@@ -65,7 +65,7 @@ pub struct PortMargin {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Margin {
     /// The largest margin of the port.
-    port: Duration,
+    pub(super) port: Duration,
     /// The earliest time at which the product can be found to have no margin; 0 if it has none.
     product_until: Instant,
     /// A margin that returns before this time was only hidden by the full lease, so it is final.

@@ -1,5 +1,4 @@
-//! The pin and the repeated frames. The hardware ends both with the lease, even if the program
-//! hangs.
+//! The repeated frames. The port withdraws them at the end of the lease, even if the program hangs.
 
 use quoring_core::{Duration, Instant};
 
@@ -24,12 +23,25 @@ pub struct OutputFacts<'d> {
     pub loses_data: bool,
 }
 
-/// Keeps the pin on until `end`, as far as the lease allows. Each call of `control` must repeat it.
-pub fn request_pin<'a, B: Binding<'a>>(binding: &mut B, end: Instant) {
-    let state = binding.state();
-    state.pin_end =
-        if B::DIALECT.ends_timed_pin_early { end.saturating_sub(state.checks.settings.release) } else { end };
-    note_wanted_end(binding, end);
+/// The last two ends of the lease with which frames were passed to the port, the older one first.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct RecentEnds([Instant; 2]);
+
+impl RecentEnds {
+    /// Notes the lease's `end`. Returns whether it is new, and the port may have withdrawn frames
+    /// since the last one, as it does with those that end by `expired`.
+    ///
+    /// The first renewal after a frame can stem from an earlier round. Only the second one shows
+    /// that the bus has worked since, so the older end counts.
+    fn follows_lapse(&mut self, end: Instant, expired: Instant) -> bool {
+        let [older, newer] = self.0;
+        if end == newer {
+            return false;
+        }
+        let has_lapsed = older.min(newer) <= expired;
+        self.0 = [if has_lapsed { end } else { newer }, end];
+        has_lapsed
+    }
 }
 
 /// Lets `send` pass a frame of the product's own to the port, which withdraws it at `end`.
@@ -51,22 +63,22 @@ pub(super) fn check<'a>(binding: &mut impl Binding<'a>) {
     });
 }
 
-/// Ends the pin when the product wants that, but early enough for the load to be off at the end of
-/// the lease.
-pub(super) fn drive_pin<'a>(binding: &mut impl Binding<'a>) {
-    let lease_end = lease_end(binding);
-    let state = binding.state();
-    let end = state.pin_end.min(lease_end.saturating_sub(state.checks.settings.release));
-    let margin = binding.drive_until(end);
-    has_port_margin_grown(binding, end, margin);
-}
-
 /// Sends the outputs that are due, on the active board. Returns when the next one is.
 pub(super) fn send_frames<'a, B: Binding<'a>>(binding: &mut B) -> Instant {
     let Some(lease) = binding.lease().filter(|lease| lease.holds(binding.now())) else { return NEVER };
-    let now = binding.state().now;
+    let state = binding.state();
+    // The product has set its outputs for a standby. The next cycle follows at once.
+    if state.pin.hides_lease {
+        return NEVER;
+    }
+    let now = state.now;
+    let follows_lapse = state.recent_ends.follows_lapse(lease.end(), now + state.checks.lease_margin());
     let mut next = NEVER;
     binding.for_each_output(|binding, output, due| {
+        // A frame that was refused or withdrawn must not cost a whole period.
+        if follows_lapse {
+            *due = now;
+        }
         if output.is_set || !B::DIALECT.stops_unset_outputs {
             repeat(binding, &output.frame, now..lease.end(), output.period, due);
             next = next.min(*due);
@@ -100,11 +112,11 @@ fn outcome<'a, B: Binding<'a>>(binding: &mut B, end: Instant, (result, margin): 
     if needs_longer_lease && result == ErrorCode::EXPIRED { ErrorCode::BUSY } else { result }
 }
 
-fn lease_end<'a>(binding: &mut impl Binding<'a>) -> Instant {
+pub(super) fn lease_end<'a>(binding: &mut impl Binding<'a>) -> Instant {
     binding.lease().map_or(Instant(0), |lease| lease.end())
 }
 
-fn note_wanted_end<'a, B: Binding<'a>>(binding: &mut B, end: Instant) {
+pub(super) fn note_wanted_end<'a, B: Binding<'a>>(binding: &mut B, end: Instant) {
     if B::DIALECT.measures_margins {
         let lease_end = lease_end(binding);
         binding.state().wanted_ends.note(end, lease_end);
@@ -124,7 +136,7 @@ pub(super) fn has_product_margin_grown<'a>(binding: &mut impl Binding<'a>) -> bo
 }
 
 /// Returns whether the lease may have been too short for the port. The next cycle extends it.
-fn has_port_margin_grown<'a, B: Binding<'a>>(binding: &mut B, end: Instant, margin: PortMargin) -> bool {
+pub(super) fn has_port_margin_grown<'a, B: Binding<'a>>(binding: &mut B, end: Instant, margin: PortMargin) -> bool {
     if !B::DIALECT.measures_margins {
         return false;
     }

@@ -24,15 +24,22 @@ impl WarningKind {
     pub const SILENT_DEVICE: Self = Self(7);
     /// An input or an output has the size 0, so its data is ignored. That can be intended.
     pub const NO_SIZE: Self = Self(8);
+    /// The log gets so many entries that its flash soon wears out. The value is those per minute.
+    pub const COMMAND_RATE: Self = Self(9);
+
+    /// Returns the place in the order of importance. `NO_SIZE` comes last, so that it hides nothing.
+    const fn rank(self) -> u8 {
+        if self.0 == Self::NO_SIZE.0 { u8::MAX - 1 } else { self.0.wrapping_sub(1) }
+    }
 }
 
-/// A warning. Of several, a controller reports the one with the lowest kind.
+/// A warning. Of several, a controller reports the most important one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[repr(C)] // It is `quoring_warning_t`.
 pub struct CycleWarning {
     /// The CAN identifier, if it concerns a frame.
     pub id: u32,
-    /// Bytes or microseconds, depending on the kind.
+    /// Bytes, microseconds or a count, depending on the kind.
     pub value: u32,
     /// What is wrong.
     pub kind: WarningKind,
@@ -43,7 +50,7 @@ pub struct CycleWarning {
 impl CycleWarning {
     /// Replaces this warning if `other` is more important.
     pub(super) fn add(&mut self, other: Self) {
-        if other.kind.0.wrapping_sub(1) < self.kind.0.wrapping_sub(1) {
+        if other.kind.rank() < self.kind.rank() {
             *self = other;
         }
     }

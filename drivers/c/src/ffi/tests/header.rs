@@ -13,7 +13,8 @@ use crate::additions::versions::RawVersions;
 use crate::application::RawEntry;
 use crate::code::Code;
 use crate::config::{OneLink, RawAdditions, RawConfig};
-use crate::controller::{MEMORY, RawBinding, RawReason};
+use crate::controller::service::MEMORY;
+use crate::controller::{RawBinding, RawReason};
 use crate::counters::RawCounter;
 use crate::ffi::binding::{RawBoard, RawCalls, RawFrame, RawInput, RawOutput, RawQueue, RawQueued};
 use crate::ffi::config::Addition;
@@ -126,12 +127,13 @@ fn conditions_of_controller() -> Vec<String> {
     layout!(all, RawReason, quoring_reason_t: id, error, kind, bus, cause);
     layout!(all, CycleWarning, quoring_warning_t: id, value, kind, bus);
     layout!(all, RawBinding, quoring_binding_t: calls, board, config, declared_margin_us, tend_bus, node,
-        ignored_reads, port_margin_us, port_end_us, reason, warning, pressed, memory);
+        ignored_reads, port_margin_us, port_end_us, reason, warning, pressed, hides_lease, memory);
     layout!(all, RawFrame, quoring_binding_frame_t: id, size, flags, bus);
     layout!(all, RawInput, quoring_binding_input_t: frame, timeout_us, last_size, has_frame, is_monitored,
         has_overflowed, history, age_us, is_missing);
     layout!(all, RawOutput, quoring_binding_output_t: frame, period_us, has_data, data, due_us);
-    layout!(all, RawQueued, quoring_binding_queued_t: frame, within_us, age_us, queued, capacity, command);
+    layout!(all, RawQueued, quoring_binding_queued_t: frame, within_us, age_us, queued, capacity, has_filter, is_repeat,
+        command);
     layout!(all, RawCalls, quoring_binding_calls_t: start, control, next_input, next_output);
     layout!(all, RawQueue, quoring_binding_queue_t: next_input, stamp, peek, pop);
     layout!(all, RawBoard, quoring_board_t: memory, memory_size, send_until, drive_until, release_us, feed_watchdog,
