@@ -228,7 +228,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             now,
             status: node.status(),
             holds_lease: node.output_lease().holds(now) && !self.engine.hides_lease(),
-            submitter: self.engine.submitter(node.raft().role()),
+            submit_right: self.engine.submit_right(node.raft().role()),
             has_read_stale_data: Cell::new(false),
             knows_of_missing_input: Cell::new(false),
             #[cfg(feature = "time")]

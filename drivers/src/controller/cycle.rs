@@ -10,7 +10,7 @@ use super::frame_data::DataRows;
 use super::inputs::{InputKind, InputSlot};
 use super::outputs::OutputSlot;
 use super::{CLASSIC_DATA, Input, Output, Reason};
-use crate::engine::controller::{CycleSettings, FrameAddress, OutgoingFrame, Submitter};
+use crate::engine::controller::{CycleSettings, FrameAddress, OutgoingFrame, SubmitRight};
 use crate::plain::Request;
 use crate::typed::{Error, Replica, TypedState};
 
@@ -30,7 +30,7 @@ pub struct Cycle<'c, S: TypedState> {
     pub(super) now: Instant,
     pub(super) status: Status,
     pub(super) holds_lease: bool,
-    pub(super) submitter: Submitter,
+    pub(super) submit_right: SubmitRight,
     /// Whether the product has read the data of a required input that is missing.
     pub(super) has_read_stale_data: Cell<bool>,
     /// Whether it has asked about such an input, and so knows that the data is stale.
@@ -149,9 +149,9 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// Returns whether it was submitted. You can call it in each cycle while the state is not what
     /// you want.
     ///
-    /// The commands of an unhealthy board expire at once, because its data may be stale. Only a
-    /// leader can still record a fault. If a required input has been missing since its election, it
-    /// must not read that input without asking [`is_missing`](Self::is_missing).
+    /// While a standby misses a required input, its commands expire at once, because its data is
+    /// stale. A leader can still record the fault. But if it has been elected without the input, it
+    /// must not read it without asking [`is_missing`](Self::is_missing).
     ///
     /// The command expires unless a leader accepts it within an election timeout, or 200 ms if that
     /// is longer. All boards run your function, so submit a step such as "add 1" only while
@@ -162,16 +162,13 @@ impl<'c, S: TypedState> Cycle<'c, S> {
 
     /// Like [`submit`](Self::submit), with a custom expiry time.
     pub fn submit_within(&mut self, command: S::Command, time: Duration) -> bool {
-        // Unlike a C product, this one shows which inputs it reads.
-        let submitter = Submitter {
-            is_healthy: self.submitter.is_healthy && self.failure.get().is_none(),
-            relies_on_stale_data: self.has_read_stale_data.get() && !self.knows_of_missing_input.get(),
-            ..self.submitter
+        let may_submit = match self.submit_right {
+            SubmitRight::Full => true,
+            SubmitRight::WithoutStaleData => !self.has_read_stale_data.get() || self.knows_of_missing_input.get(),
+            SubmitRight::None => false,
         };
-        self.submissions.submit(&command, || match submitter.may_submit() {
-            true => (self.submit)(&command, time),
-            false => Err(Error::Refused(Refused::Expired)),
-        })
+        let submit = || if may_submit { (self.submit)(&command, time) } else { Err(Error::Refused(Refused::Expired)) };
+        self.submissions.submit(&command, submit)
     }
 
     /// Returns the reply or the error, if a submitted command of this variant has completed in this

@@ -188,9 +188,9 @@ typedef struct quoring_command {
  * not retried. Up to `requests` commands, by default 4, can be in flight. Do not submit a frame
  * that all boards receive: their copies arrive in any order. Use a command input.
  *
- * The commands of a board that is not fit expire at once, because its data may be stale. Only a
- * leader can still record a fault, unless a required input has been missing since its election. To
- * record that too, call quoring_submit_within(). */
+ * While a board misses a required input, its commands expire at once, because its data is stale.
+ * Only a leader that has lost the input since its election can still record the fault. To record it
+ * on any board, call quoring_submit_within(). */
 bool quoring_controller_submit(quoring_command_t *command, const void *bytes, size_t size);
 
 /* The same for quoring_read(): if it ends with QUORING_OK, the state is up to date. */

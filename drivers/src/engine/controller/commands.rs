@@ -43,27 +43,19 @@ impl Checks {
     }
 }
 
-/// A board whose product submits a command.
-#[derive(Clone, Copy, Debug)]
-pub struct Submitter {
-    /// Whether it has no reason that keeps it from becoming active.
-    pub is_healthy: bool,
-    /// Whether its node leads.
-    pub is_leader: bool,
-    /// Whether it has had all required inputs at some time since then.
-    pub has_led_with_inputs: bool,
-    /// Whether the product may take the old data of a missing required input, or the zeros before
-    /// its first frame, for a current value.
-    pub relies_on_stale_data: bool,
-}
-
-impl Submitter {
-    /// An unhealthy board must not affect the output of another one. A leader is the exception,
-    /// because no other board is active, and it may have to record the fault. But it must not undo
-    /// what an earlier leader has done with newer data.
-    pub const fn may_submit(self) -> bool {
-        self.is_healthy || self.is_leader && (self.has_led_with_inputs || !self.relies_on_stale_data)
-    }
+/// Which commands of its product a board submits. One that misses a required input has stale data,
+/// or zeros, and must not undo what a healthy board has done.
+///
+/// A failed check of the product itself does not count. The product knows of it, and may have to
+/// record the fault, or submit the reading that ends it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum SubmitRight {
+    /// It has its inputs. Or it has lost them as the leader, so that nobody has acted on newer data.
+    Full,
+    /// It has been elected without an input. It may record that, but not use the input's data.
+    WithoutStaleData,
+    /// It is a standby without an input.
+    None,
 }
 
 /// The oldest frame in a board's queue.

@@ -12,7 +12,7 @@ use quoring_core::{Instant, Role};
 
 use super::binding::Binding;
 use super::checks::{CYCLE, Checks, CycleSettings, NEVER};
-use super::commands::{FrameGate, Submitter};
+use super::commands::{FrameGate, SubmitRight};
 use super::error_code::ErrorCode;
 use super::frames::ServiceReason;
 use super::margin::WantedEnds;
@@ -85,13 +85,13 @@ impl ControllerState {
         self.pin.hides_lease
     }
 
-    /// Returns what decides whether the product may submit a command, if its node has this role.
-    pub fn submitter(&self, role: Role) -> Submitter {
-        Submitter {
-            is_healthy: self.reason().is_none(),
-            is_leader: role == Role::Leader,
-            has_led_with_inputs: self.has_led_with_inputs,
-            relies_on_stale_data: self.checks.lacks_input(),
+    /// Returns which commands the product may submit, if its node has this role.
+    pub const fn submit_right(&self, role: Role) -> SubmitRight {
+        match role {
+            _ if !self.checks.lacks_input() => SubmitRight::Full,
+            Role::Leader if self.has_led_with_inputs => SubmitRight::Full,
+            Role::Leader => SubmitRight::WithoutStaleData,
+            _ => SubmitRight::None,
         }
     }
 

@@ -1,6 +1,7 @@
 //! The differences between the Rust and the C controller. Released products rely on each of them.
 //!
 //! A binding also validates its own settings. Rust refuses a reserved identifier, of which C warns.
+//! And only Rust sees which inputs a product reads: see [`SubmitRight`](super::SubmitRight).
 
 /// The behavior of the controller in one language.
 #[derive(Clone, Copy, Debug)]
