@@ -6,8 +6,8 @@ pub mod service;
 
 use quoring::parts::Late;
 use quoring::parts::controller::{
-    self as engine, Binding, ControllerState, CycleSettings, CycleWarning, ErrorCode, FrameAddress, ReservedIds,
-    ServiceReason, SubmitRight,
+    self as engine, Binding, ControllerState, CycleSettings, CycleWarning, ErrorCode, FrameAddress, MissingInputUse,
+    ReservedIds, ServiceReason,
 };
 use quoring::plain::Request;
 use quoring::{ClusterId, Config, Duration, Instant, NodeId, NodeSet};
@@ -198,8 +198,8 @@ pub fn send(raw: Kept<RawBinding>, bus: u8, frame: In<RawCanFrame>, flags: u8, e
 pub fn submit(raw: Kept<RawBinding>, command: In<u8>, size: usize, within: u32) -> Result<Request, Code> {
     let mut binding = CBinding::new(raw)?;
     // A C product reads its inputs from structures, so any command may rely on stale data.
-    let right = binding.with_node(|node, state| state.submit_right(node.status().role));
-    if right.is_some_and(|right| right != SubmitRight::Full) {
+    let used = MissingInputUse { has_read: true, has_asked: false };
+    if binding.with_node(|node, state| state.submit_right(node.status().role).allows(used)) == Some(false) {
         return Err(Code::E_EXPIRED);
     }
     let within = binding.state().checks.command_expiry(unless_0(within));

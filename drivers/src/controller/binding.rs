@@ -11,8 +11,8 @@ use super::listener::{QUEUE, ToolFrame};
 use super::node::{BoardLog, BoardNode};
 use super::{Board, Controller, Cycle, FD_DATA, Reason};
 use crate::engine::controller::{
-    self as engine, Binding, ControllerState, Dialect, EVENT_WARNING, ErrorCode, OutgoingFrame, OutputFacts,
-    PortMargin, QueuedFrame,
+    self as engine, Binding, ControllerState, Dialect, EVENT_WARNING, ErrorCode, MissingInputUse, OutgoingFrame,
+    OutputFacts, PortMargin, QueuedFrame, SubmitRight,
 };
 use crate::plain::PlainNode;
 use crate::transport::can::NotSent;
@@ -223,14 +223,14 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         };
         let listener = &mut *self.listener.borrow_mut();
         let mut has_submitted = false;
+        let submit_right = self.engine.submit_right(node.raft().role());
         let mut cycle = Cycle {
             state: &*self.replica,
             now,
             status: node.status(),
             holds_lease: node.output_lease().holds(now) && !self.engine.hides_lease(),
-            submit_right: self.engine.submit_right(node.raft().role()),
-            has_read_stale_data: Cell::new(false),
-            knows_of_missing_input: Cell::new(false),
+            submit_right,
+            missing_input_use: Cell::new(self.missing_input_use),
             #[cfg(feature = "time")]
             deadline,
             input_slots: listener.inputs,
@@ -250,6 +250,9 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         };
         control(&mut cycle);
         self.failure = cycle.failure.get();
+        // A product may keep the data for a later cycle, as in a filter.
+        self.missing_input_use =
+            if submit_right == SubmitRight::Full { MissingInputUse::default() } else { cycle.missing_input_use.get() };
         let pin_end = cycle.pin_end;
         listener.inputs.iter_mut().for_each(|slot| slot.count = 0);
         (pin_end, has_submitted)

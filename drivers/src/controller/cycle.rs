@@ -10,7 +10,7 @@ use super::frame_data::DataRows;
 use super::inputs::{InputKind, InputSlot};
 use super::outputs::OutputSlot;
 use super::{CLASSIC_DATA, Input, Output, Reason};
-use crate::engine::controller::{CycleSettings, FrameAddress, OutgoingFrame, SubmitRight};
+use crate::engine::controller::{CycleSettings, FrameAddress, MissingInputUse, OutgoingFrame, SubmitRight};
 use crate::plain::Request;
 use crate::typed::{Error, Replica, TypedState};
 
@@ -31,10 +31,7 @@ pub struct Cycle<'c, S: TypedState> {
     pub(super) status: Status,
     pub(super) holds_lease: bool,
     pub(super) submit_right: SubmitRight,
-    /// Whether the product has read the data of a required input that is missing.
-    pub(super) has_read_stale_data: Cell<bool>,
-    /// Whether it has asked about such an input, and so knows that the data is stale.
-    pub(super) knows_of_missing_input: Cell<bool>,
+    pub(super) missing_input_use: Cell<MissingInputUse>,
     #[cfg(feature = "time")]
     pub(super) deadline: Instant,
     pub(super) input_slots: &'c [InputSlot],
@@ -92,7 +89,9 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// Returns the data of an input's last frame, with the input's size. It is all zeros before the
     /// first frame.
     pub fn bytes(&self, input: Input) -> &'c [u8] {
-        self.has_read_stale_data.update(|has_read| has_read || self.lacks(input));
+        if self.lacks(input) {
+            self.missing_input_use.update(|used| MissingInputUse { has_read: true, ..used });
+        }
         match self.row(input) {
             Some(row) => self.input_data.row(row, input.size),
             // The board is unhealthy now, but the product must not panic on an index.
@@ -107,7 +106,9 @@ impl<'c, S: TypedState> Cycle<'c, S> {
 
     /// Returns the age of an input's last frame, overestimated by up to one cycle.
     pub fn age(&self, input: Input) -> Option<Duration> {
-        self.knows_of_missing_input.update(|knows| knows || self.lacks(input));
+        if self.lacks(input) {
+            self.missing_input_use.update(|used| MissingInputUse { has_asked: true, ..used });
+        }
         self.slot(input)?.age
     }
 
@@ -149,9 +150,10 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// Returns whether it was submitted. You can call it in each cycle while the state is not what
     /// you want.
     ///
-    /// While a standby misses a required input, its commands expire at once, because its data is
-    /// stale. A leader can still record the fault. But if it has been elected without the input, it
-    /// must not read it without asking [`is_missing`](Self::is_missing).
+    /// A standby that misses a required input must have no effect on the output. So once your
+    /// function has used that input there, its commands expire at once. A leader can still record
+    /// the fault. But if it has been elected without the input, it must not read the stale data
+    /// without asking [`is_missing`](Self::is_missing).
     ///
     /// The command expires unless a leader accepts it within an election timeout, or 200 ms if that
     /// is longer. All boards run your function, so submit a step such as "add 1" only while
@@ -162,11 +164,7 @@ impl<'c, S: TypedState> Cycle<'c, S> {
 
     /// Like [`submit`](Self::submit), with a custom expiry time.
     pub fn submit_within(&mut self, command: S::Command, time: Duration) -> bool {
-        let may_submit = match self.submit_right {
-            SubmitRight::Full => true,
-            SubmitRight::WithoutStaleData => !self.has_read_stale_data.get() || self.knows_of_missing_input.get(),
-            SubmitRight::None => false,
-        };
+        let may_submit = self.submit_right.allows(self.missing_input_use.get());
         let submit = || if may_submit { (self.submit)(&command, time) } else { Err(Error::Refused(Refused::Expired)) };
         self.submissions.submit(&command, submit)
     }

@@ -48,7 +48,7 @@ mod warning;
 pub use self::binding::{Binding, BoundNode, OutgoingFrame, ServiceBinding};
 pub use self::buttons::{BEGIN, ERASE};
 pub use self::checks::{CYCLE, Checks, CycleSettings, EVENT_WARNING};
-pub use self::commands::{QueuedFrame, SubmitRight, forward_commands};
+pub use self::commands::{MissingInputUse, QueuedFrame, SubmitRight, forward_commands};
 pub use self::cycle::{ControllerState, report_failure, step};
 pub use self::dialect::Dialect;
 pub use self::error_code::ErrorCode;

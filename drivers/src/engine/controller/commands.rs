@@ -54,8 +54,28 @@ pub enum SubmitRight {
     Full,
     /// It has been elected without an input. It may record that, but not use the input's data.
     WithoutStaleData,
-    /// It is a standby without an input.
-    None,
+    /// It is a standby without an input, which must not matter to its commands.
+    WithoutInput,
+}
+
+/// What a product has done with the required inputs since one went missing.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct MissingInputUse {
+    /// Whether it has read the data of a missing input.
+    pub has_read: bool,
+    /// Whether it has learned that one is missing.
+    pub has_asked: bool,
+}
+
+impl SubmitRight {
+    /// Returns whether the product may submit a command now.
+    pub const fn allows(self, used: MissingInputUse) -> bool {
+        match self {
+            Self::Full => true,
+            Self::WithoutStaleData => used.has_asked || !used.has_read,
+            Self::WithoutInput => !used.has_asked && !used.has_read,
+        }
+    }
 }
 
 /// The oldest frame in a board's queue.

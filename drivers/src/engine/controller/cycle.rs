@@ -91,7 +91,7 @@ impl ControllerState {
             _ if !self.checks.lacks_input() => SubmitRight::Full,
             Role::Leader if self.has_led_with_inputs => SubmitRight::Full,
             Role::Leader => SubmitRight::WithoutStaleData,
-            _ => SubmitRight::None,
+            _ => SubmitRight::WithoutInput,
         }
     }
 
