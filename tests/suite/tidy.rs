@@ -53,7 +53,7 @@ fn report(wrong: impl IntoIterator<Item = impl ToString>, what: &str) {
 /// A doc test cannot build its three crates, so the repository has them as examples.
 #[test]
 fn the_tutorial_shows_the_code_that_is_built() {
-    for file in ["doser/src/lib.rs", "doser/tests/machine.rs", "chips/stm32g0b1/src/main.rs"] {
+    for file in ["doser/src/lib.rs", "doser/tests/machine.rs", "doser/tests/day.rs", "chips/stm32g0b1/src/main.rs"] {
         let code = read(&format!("drivers/examples/{file}"));
         assert!(read("drivers/guide/rust-tutorial.md").contains(&code), "copy {file} to the page");
     }
