@@ -18,6 +18,12 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
         check_time(&self.front.raft)
     }
 
+    /// Returns the cluster time of the last applied entry.
+    #[cfg(all(feature = "controller", feature = "testing"))]
+    pub(crate) const fn applied_time(&self) -> Timestamp {
+        self.applier.time()
+    }
+
     /// Does what [`LocalTimer::update`] does for an async node. Call it after each poll.
     ///
     /// From the next poll on, the node makes one read in each heartbeat interval, to find out how

@@ -91,7 +91,8 @@ use crate::typed::TypedState;
 ///
 /// Dropping the machine fails the test if a board has halted or has had a
 /// [state warning](crate::controller::Warning::State) that the test has not looked at, with
-/// [`report`](Self::report) or by printing the machine.
+/// [`report`](Self::report) or by printing the machine. So does a warning of the command rate that
+/// has lasted ten minutes.
 pub struct Machine<S> {
     executor: Executor,
     cabinet: Rc<Cabinet>,

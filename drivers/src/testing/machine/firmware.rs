@@ -156,7 +156,8 @@ async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
         parts.publish(report);
         #[cfg(feature = "time")]
         if observed.status.is_some_and(|status| status.leader.is_some() && status.applied == status.last) {
-            let is_kept = report.warning == Some(crate::controller::Warning::State(crate::UpdateError::DeadlineKept));
+            let deadline = controller.state().next_deadline();
+            let is_kept = deadline.is_some_and(|it| controller.node().is_some_and(|node| it <= node.applied_time()));
             parts.cabinet.incidents.borrow_mut().note_deadline(parts.board, is_kept);
         }
         parts.end_cycle().await;

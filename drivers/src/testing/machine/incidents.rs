@@ -1,15 +1,21 @@
-//! Halts and state warnings, which fail a test that has not looked at them.
+//! Halts and serious warnings, which fail a test that has not looked at them.
 
+use std::collections::BTreeMap;
 use std::format;
 use std::string::String;
 use std::vec::Vec;
 
 use crate::controller::{Reason, Report, Warning};
 use crate::store::paged::Error as LogError;
-use crate::{Halt, Instant, RestoreError, SaveError, StartError, UpdateError};
+use crate::{Duration, Halt, Instant, RestoreError, SaveError, StartError, UpdateError};
+
+/// A test may send a burst of commands. Only a rate that lasts this long is the product's.
+const WEAR_TIME: Duration = Duration::from_secs(600);
 
 #[derive(Default)]
 pub(super) struct Incidents {
+    /// Since when each board has been warning of its command rate.
+    wearing: BTreeMap<usize, Instant>,
     /// The first incident of each board with each cause.
     unseen: Vec<Incident>,
     /// The causes that the test has seen on any board.
@@ -35,6 +41,8 @@ enum IncidentCause {
     /// The node has halted, or has not started.
     Stop(Reason),
     State(UpdateError),
+    /// The command rate wears out the flash.
+    Wear,
 }
 
 impl IncidentCause {
@@ -45,15 +53,16 @@ impl IncidentCause {
                 Reason::Flash | Reason::Setup(_) | Reason::Start(_) | Reason::Halted(_) | Reason::Witness(_)
             )
         });
-        let state = match report.warning {
+        let warning = match report.warning {
             // A newer snapshot is no mistake.
             Some(Warning::State(
                 UpdateError::Save(SaveError::Superseded) | UpdateError::Restore(RestoreError::Superseded),
             )) => None,
-            Some(Warning::State(error)) => Some(error),
+            Some(Warning::State(error)) => Some(Self::State(error)),
+            Some(Warning::CommandRate(_)) => Some(Self::Wear),
             _ => None,
         };
-        stop.map(Self::Stop).into_iter().chain(state.map(Self::State))
+        stop.map(Self::Stop).into_iter().chain(warning)
     }
 
     /// Returns whether only the firmware can be the cause, whatever happens to the flash.
@@ -61,6 +70,7 @@ impl IncidentCause {
         matches!(
             self,
             Self::State(_)
+                | Self::Wear
                 | Self::Stop(
                     Reason::Setup(_)
                         | Reason::Halted(
@@ -85,7 +95,14 @@ impl IncidentCause {
 impl Incidents {
     /// Notes the report of a cycle.
     pub(super) fn note(&mut self, board: usize, time: Instant, report: &Report) {
+        // Another warning may hide that of the command rate.
+        if report.warning.is_none() {
+            self.wearing.remove(&board);
+        }
         for cause in IncidentCause::all_of(report) {
+            if cause == IncidentCause::Wear && time < *self.wearing.entry(board).or_insert(time) + WEAR_TIME {
+                continue;
+            }
             let is_injected = self.tampered.contains(&board) && !cause.is_in_firmware()
                 || self.has_moved_jumper && cause.is_wrong_id();
             let is_known = self.unseen.iter().any(|known| (known.board, known.cause) == (board, cause));
@@ -146,6 +163,10 @@ impl Incidents {
             match cause {
                 IncidentCause::Stop(reason) => format!("board {board} halted at {seconds:.3} s: {reason}\n"),
                 IncidentCause::State(error) => format!("board {board} warned at {seconds:.3} s: {error}\n"),
+                IncidentCause::Wear => format!(
+                    "board {board} warned at {seconds:.3} s: for ten minutes, commands or timers have been wearing out \
+                     the flash: submit only changes, and use `with_repeat_filter` for a keypad\n"
+                ),
             }
         }))
     }

@@ -114,3 +114,15 @@ fn a_warning_that_the_test_has_seen_on_one_board_passes() {
     assert!(matches!(machine.report(0).unwrap().warning, Some(Warning::State(_))));
     blackout(&machine);
 }
+
+#[test]
+fn a_command_rate_that_wears_out_the_flash_fails_the_test_after_ten_minutes() {
+    let keypad = |minutes: u64| {
+        let machine = blank(settings(1, BUS), 1);
+        machine.commission();
+        machine.set_input(Input::optional(SWITCH, 1), &[1], ms(200));
+        machine.run_for(seconds(60 * minutes));
+    };
+    keypad(3);
+    assert_found(&["wearing out the flash"], || keypad(13));
+}
