@@ -102,7 +102,7 @@ where
     }
 
     fn check_inputs(&mut self) {
-        let Controller { hardware, listener, engine, has_backlog, .. } = self.controller;
+        let Controller { hardware, listener, engine, has_backlog, settings, .. } = self.controller;
         let hardware = &mut *hardware.borrow_mut();
         hardware.is_blocking = !engine.runs();
         hardware.receive(&mut Context::from_waker(Waker::noop()));
@@ -111,13 +111,15 @@ where
         if is_drained {
             listener.drained_at = engine.now();
         }
-        // One port keeps its frames in order.
+        // On one bus, the port returns a tool's frame before the entry for it.
         *has_backlog = !is_drained && hardware.second.is_some();
         if !engine.runs() {
             hardware.buses().for_each(|bus| bus.cluster_frames.clear());
         }
         listener.inputs.iter_mut().for_each(|slot| slot.check(&mut engine.checks));
-        if let Some(frame) = listener.overflow.take() {
+        // The identifier of a frame that the hardware has lost is unknown.
+        let overrun = settings.commands.first().filter(|_| hardware.board.take_command_overrun());
+        if let Some(frame) = listener.overflow.take().or(overrun.map(|input| input.as_input().address)) {
             engine.checks.drop_frame(frame);
         }
     }

@@ -6,6 +6,9 @@ use quoring_ports::{Clock, Medium};
 use super::FlashTiming;
 use crate::transport::can::{CanConfig, CanFrame, CanPort, Id, NotSent};
 
+/// The error of a board with one CAN controller.
+pub const NO_SECOND_CAN: &str = "the board has no second CAN controller: add `second_can` to `stm32_board!`, or implement `Board::start_second_can`";
+
 /// The hardware of one board. Implement it only for a chip that
 /// [`stm32_board!`](crate::stm32_board) does not support: see [Board
 /// bring-up](crate::guide::board).
@@ -63,8 +66,7 @@ pub trait Board {
         filters: &mut dyn Iterator<Item = IdFilter>,
     ) -> Result<Self::Port, &'static str> {
         let _ = (bus, filters);
-        Err("the board has no second CAN controller: add `second_can` to `stm32_board!`, or implement \
-             `Board::start_second_can`")
+        Err(NO_SECOND_CAN)
     }
 
     /// Like [`send_until`](Self::send_until), for the second bus. Implement it together with
@@ -75,6 +77,36 @@ pub trait Board {
     fn send_second_until(&mut self, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
         let _ = (frame, end);
         Err(NotSent::Full)
+    }
+
+    /// Starts the CAN controller of the bus with this `number`, 0 or 1. By default, it passes all
+    /// filters to [`start_can`](Self::start_can) or [`start_second_can`](Self::start_second_can).
+    ///
+    /// Implement it if an erase stalls the chip, and the CAN controller has two receive FIFOs. Give
+    /// one to the frames that match `commands`, so that other frames cannot crowd out a STOP. If it
+    /// overruns, keep the newest frame.
+    ///
+    /// The port must return the command frames in bus order, and **each one before any frame that
+    /// followed it on the bus**. Otherwise a command can take effect twice. So read the other FIFO
+    /// only while the command FIFO is empty.
+    ///
+    /// # Errors
+    /// The cause and the fix, if the hardware does not support this bus.
+    fn start_can_with_commands(
+        &mut self,
+        number: u8,
+        bus: CanConfig,
+        commands: &mut dyn Iterator<Item = IdFilter>,
+        others: &mut dyn Iterator<Item = IdFilter>,
+    ) -> Result<Self::Port, &'static str> {
+        let filters = &mut others.chain(commands);
+        if number == 0 { self.start_can(bus, filters) } else { self.start_second_can(bus, filters) }
+    }
+
+    /// Returns whether the CAN controller or its driver has lost a frame of a command input since
+    /// the last call. The controller then warns of a dropped command.
+    fn take_command_overrun(&mut self) -> bool {
+        false
     }
 
     /// Keeps the output pin on until `end`, or switches it off if that has passed. A hardware timer

@@ -83,13 +83,19 @@ impl<'a, B: Board, const PEERS: usize, const FRAME: usize> LinkMemory<'a, B, PEE
         seal: None,
     };
 
-    /// Starts the CAN controllers. `filters` returns the other identifiers to receive on a bus.
-    pub(super) fn open<S: TypedState, const BYTES: usize, F: Iterator<Item = IdFilter>>(
+    /// Starts the CAN controllers. `filters` returns the identifiers of the command inputs on a bus,
+    /// and the others to receive there.
+    pub(super) fn open<
+        S: TypedState,
+        const BYTES: usize,
+        C: Iterator<Item = IdFilter>,
+        F: Iterator<Item = IdFilter>,
+    >(
         &'a mut self,
         mut board: B,
         settings: &Settings<S, BYTES, FRAME>,
         config: &Config,
-        filters: impl Fn(u8) -> F,
+        filters: impl Fn(u8) -> (C, F),
     ) -> Result<LinkParts<'a, B>, SetupError> {
         #[cfg(feature = "sealed")]
         let seal = match settings.key {
@@ -103,8 +109,12 @@ impl<'a, B: Board, const PEERS: usize, const FRAME: usize> LinkMemory<'a, B, PEE
             None => None,
         };
         self.buffers.check(config, settings.bus).map_err(SetupError::Bus)?;
-        let port = board.start_can(settings.bus, &mut filters(0)).map_err(SetupError::Board)?;
-        let second = second.map(|(memory, bus)| memory.start(&mut board, config, [settings.bus, bus], &mut filters(1)));
+        let (commands, others) = &mut filters(0);
+        let port = board.start_can_with_commands(0, settings.bus, commands, others).map_err(SetupError::Board)?;
+        let second = second.map(|(memory, bus)| {
+            let (commands, others) = &mut filters(1);
+            memory.start(&mut board, config, [settings.bus, bus], commands, others)
+        });
         let (second, join) = second.transpose()?.unzip();
         let hardware = self.hardware.fill(RefCell::new(Hardware {
             board,

@@ -71,7 +71,8 @@ pub enum Warning {
     ShortFrame(u32, u8),
     /// The frames of an input arrive at this interval, which exceeds their timeout.
     ShortTimeout(u32, Duration),
-    /// A frame of a command input was dropped.
+    /// A frame of a command input was dropped. After an overrun of the CAN controller, this is the
+    /// identifier of the first command input.
     DroppedCommand(u32),
     /// A monitored input is missing.
     SilentDevice(u32),

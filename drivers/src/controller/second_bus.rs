@@ -38,7 +38,8 @@ pub(super) trait SecondBus<'a, B: Board> {
         board: &mut B,
         config: &Config,
         buses: [CanConfig; 2],
-        filters: &mut dyn Iterator<Item = IdFilter>,
+        commands: &mut dyn Iterator<Item = IdFilter>,
+        others: &mut dyn Iterator<Item = IdFilter>,
     ) -> Result<StartedBus<'a, B>, SetupError>;
 }
 
@@ -71,7 +72,8 @@ impl<'a, B: Board, const PEERS: usize, const FRAME: usize> SecondBus<'a, B> for 
         board: &mut B,
         config: &Config,
         [first, bus]: [CanConfig; 2],
-        filters: &mut dyn Iterator<Item = IdFilter>,
+        commands: &mut dyn Iterator<Item = IdFilter>,
+        others: &mut dyn Iterator<Item = IdFilter>,
     ) -> Result<StartedBus<'a, B>, SetupError> {
         self.links.buffers.check(config, bus).map_err(SetupError::SecondBus)?;
         for (side, bus) in [(Side::First, first), (Side::Second, bus)] {
@@ -79,7 +81,7 @@ impl<'a, B: Board, const PEERS: usize, const FRAME: usize> SecondBus<'a, B> for 
                 return Err(SetupError::TwoBuses(RedundantError::Timeouts(side)));
             }
         }
-        let port = board.start_second_can(bus, filters).map_err(SetupError::Board)?;
+        let port = board.start_can_with_commands(1, bus, commands, others).map_err(SetupError::Board)?;
         Ok((self.bus.fill(BoardBus::new(port, bus, &mut self.cluster_frames)), &mut self.links))
     }
 }

@@ -314,14 +314,21 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         self.inputs.iter().copied().chain(self.commands.iter().map(CommandInput::as_input))
     }
 
-    /// Returns the identifiers that a board must receive on a bus, besides those of the cluster.
+    /// Returns the identifiers that a board must receive on a bus, besides those of the cluster
+    /// and the command inputs.
     pub(super) fn filters(&self, bus: u8) -> impl Iterator<Item = IdFilter> {
         // Each half is aligned, so that a hardware mask matches it exactly.
         let health = FrameAddress::of(self.health_id);
         let service = [FrameAddress { id: health.id - HEALTH_IDS, ..health }, health];
-        let inputs = self.all_inputs().filter(move |input| input.address.bus == bus).map(|input| (input.address, 1));
+        let inputs = self.inputs.iter().filter(move |input| input.address.bus == bus).map(|input| (input.address, 1));
         let ranges = service.into_iter().map(|first| (first, HEALTH_IDS as u8)).chain(inputs);
         ranges.filter_map(|(first, count)| Some(IdFilter { first: first.can_id()?, count }))
+    }
+
+    /// Returns the identifiers of the command inputs on a bus.
+    pub(super) fn command_filters(&self, bus: u8) -> impl Iterator<Item = IdFilter> {
+        let addresses = self.commands.iter().map(|it| it.as_input().address).filter(move |it| it.bus == bus);
+        addresses.filter_map(|address| Some(IdFilter { first: address.can_id()?, count: 1 }))
     }
 
     /// Checks the settings for a memory with this many `peers` and `slots`.

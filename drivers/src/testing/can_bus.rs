@@ -5,6 +5,7 @@
 #![allow(missing_docs, missing_debug_implementations)]
 
 mod candump;
+mod fifos;
 mod timing;
 
 use std::boxed::Box;
@@ -17,6 +18,7 @@ use std::vec::Vec;
 use embassy_futures::select::select;
 use embassy_sync::signal::Signal;
 
+use self::fifos::TwoFifos;
 pub use self::timing::{Format, nanoseconds};
 use super::{Executor, Random, VirtualClock};
 use crate::mutex::NoopRawMutex;
@@ -71,6 +73,8 @@ pub struct BusController {
     waiting: Vec<(usize, CanFrame, Format)>,
     /// `None` is a bus error.
     received: VecDeque<Option<CanFrame>>,
+    /// With a FIFO for commands, these replace `received` and `depth`.
+    fifos: Option<TwoFifos>,
     senders: Vec<Waker>,
     receiver: Option<Waker>,
 }
@@ -78,6 +82,16 @@ pub struct BusController {
 impl BusController {
     pub fn new(filter: impl Fn(Id) -> bool + 'static) -> Self {
         Self { mailboxes: 3, depth: 16, filter: Some(Box::new(filter)), wakes_sender: true, ..Self::default() }
+    }
+
+    /// Gives the frames with these identifiers a receive FIFO of their own.
+    pub fn with_command_fifo(self, is_command: impl Fn(Id) -> bool + 'static) -> Self {
+        Self { fifos: Some(TwoFifos::new(Box::new(is_command))), ..self }
+    }
+
+    /// Returns whether the FIFO for commands has lost a frame since the last call.
+    pub fn take_command_overrun(&mut self) -> bool {
+        self.fifos.as_mut().is_some_and(TwoFifos::take_loss)
     }
 
     pub fn state(&self) -> BusState {
@@ -114,7 +128,9 @@ impl BusController {
 
     fn receive(&mut self, now: Instant, frame: Option<CanFrame>) {
         let is_stalled = now < self.stalled_until;
-        if self.received.len() < if is_stalled { 3 } else { self.depth } {
+        if let Some(fifos) = &mut self.fifos {
+            frame.into_iter().for_each(|frame| fifos.receive(now, self.stalled_until, frame));
+        } else if self.received.len() < if is_stalled { 3 } else { self.depth } {
             self.received.push_back(frame);
         } else {
             self.overruns += 1;
@@ -389,6 +405,9 @@ impl BusPort {
         }
         if self.bus.clock.now() < controller.stalled_until {
             return Poll::Pending;
+        }
+        if let Some(fifos) = &mut controller.fifos {
+            return fifos.read().map(Some);
         }
         controller.received.pop_front().map_or(Poll::Pending, Poll::Ready)
     }

@@ -61,7 +61,8 @@ namespace Antmicro.Renode.Peripherals.CAN
             case Filtering: return filtering;
             case Control: return control;
             case Causes: return causes;
-            case ReceiveStatus: return (uint)(taken % Slots << 8 | stored - taken);
+            case ReceiveStatus: return StatusOf(0);
+            case ReceiveStatus + NextFifo: return StatusOf(1);
             case SendStatus: return (uint)(requested % Slots << 16 | (WaitingFrames == Slots ? 1 << 21 : 0));
             case Pending: return (uint)Enumerable.Range(sent, WaitingFrames).Sum(frame => 1 << frame % Slots);
             default: return 0;
@@ -75,7 +76,8 @@ namespace Antmicro.Renode.Peripherals.CAN
             if(offset == Causes) causes &= ~value;
             if(offset == Enabled) enabled = value;
             if(offset == Filtering) filtering = value;
-            if(offset == Acknowledge) taken++;
+            if(offset == Acknowledge) taken[0]++;
+            if(offset == Acknowledge + NextFifo) taken[1]++;
             if(offset == Request) requested++;
             if((control & Configuration) != 0) Empty();
             Send();
@@ -83,18 +85,24 @@ namespace Antmicro.Renode.Peripherals.CAN
 
         public void OnFrameReceived(CANMessageFrame frame)
         {
-            if(!IsOnBus || !Accepts(frame.Id) || frame.FDFormat && !HasFd) return;
+            if(!IsOnBus || FifoFor(frame.Id) < 0 || frame.FDFormat && !HasFd) return;
             // Renode's frames take no time, so they can come faster than on any bus.
             arrived.Enqueue(frame);
             Send();
         }
 
-        private bool Accepts(uint id)
+        private uint StatusOf(int fifo) => (uint)(stored[fifo] % Slots << 16 | taken[fifo] % Slots << 8 | stored[fifo] - taken[fifo]);
+
+        // The first filter that matches decides. It returns -1 for a rejected frame.
+        private int FifoFor(uint id)
         {
             var filters = Enumerable.Range(0, (int)(filtering >> 16 & 31)).Select(slot => memory.ReadDoubleWord(4 * slot));
-            return (filtering & RejectOthers) == 0
-                || filters.Any(filter => filter >> 27 == MaskToFifo && ((filter >> 16 ^ id) & filter & 0x7FF) == 0);
+            var match = filters.FirstOrDefault(filter => (filter >> 27) - MaskToFifo < 2 && ((filter >> 16 ^ id) & filter & 0x7FF) == 0);
+            return match != 0 ? (int)((match >> 27) - MaskToFifo) : (filtering & RejectOthers) == 0 ? 0 : -1;
         }
+
+        // A FIFO that overwrites has lost a frame once it is full.
+        private bool HasSpace(int fifo) => stored[fifo] - taken[fifo] < Slots - (filtering >> OverwritesFirst - fifo & 1);
 
         private void Send()
         {
@@ -108,7 +116,13 @@ namespace Antmicro.Renode.Peripherals.CAN
                 if(ClockMegahertz == 0) Deliver();
                 else Transmit(onBus);
             }
-            while(arrived.Count > 0 && stored - taken < Slots) Store(arrived.Dequeue());
+            while(arrived.Count > 0)
+            {
+                var fifo = FifoFor(arrived.Peek().Id);
+                if(fifo >= 0 && !HasSpace(fifo)) break;
+                var frame = arrived.Dequeue();
+                if(fifo >= 0) Store(fifo, frame);
+            }
             IRQ.Set((causes & enabled) != 0);
         }
 
@@ -139,18 +153,18 @@ namespace Antmicro.Renode.Peripherals.CAN
 
         private void Empty()
         {
-            requested = sent = stored = taken = 0;
+            requested = sent = stored[0] = stored[1] = taken[0] = taken[1] = 0;
             onBus = null;
         }
 
-        private void Store(CANMessageFrame frame)
+        private void Store(int fifo, CANMessageFrame frame)
         {
-            var element = ReceiveFifo + stored++ % Slots * Element;
+            var element = ReceiveFifo + (fifo * Slots + stored[fifo]++ % Slots) * Element;
             memory.WriteDoubleWord(element, frame.Id << 18);
             var code = (uint)System.Array.IndexOf(Lengths, frame.Data.Length);
             memory.WriteDoubleWord(element + 4, code << 16 | (frame.FDFormat ? FdFormat : 0));
             memory.WriteBytes(element + 8, frame.Data, 0, frame.Data.Length);
-            causes |= Received;
+            causes |= Received << 3 * fifo;
         }
 
         private bool IsOnBus => !isUnplugged && (control & Init) == 0;
@@ -160,7 +174,7 @@ namespace Antmicro.Renode.Peripherals.CAN
         private long ClocksPerBit => ((bitTiming >> 16 & 0x1FF) + 1) * ((bitTiming >> 8 & 0xFF) + (bitTiming & 0x7F) + 3);
 
         private const int Control = 0x18, Causes = 0x50, Enabled = 0x54, ReceiveStatus = 0x90, Acknowledge = 0x94;
-        private const int SendStatus = 0xC4, Pending = 0xC8, Request = 0xCC;
+        private const int SendStatus = 0xC4, Pending = 0xC8, Request = 0xCC, NextFifo = 8, OverwritesFirst = 9;
         private const int Release = 0, Endianness = 4, BitTiming = 0x1C, Filtering = 0x80;
         private const uint RejectOthers = 1 << 5, MaskToFifo = 2 << 3 | 1;
         private const uint Init = 1, Configuration = 2, Received = 1, Sent = 1 << 7;
@@ -176,7 +190,8 @@ namespace Antmicro.Renode.Peripherals.CAN
         private readonly Queue<CANMessageFrame> arrived = new Queue<CANMessageFrame>();
         private uint control = Init, causes, enabled, filtering, bitTiming;
         private CANMessageFrame onBus;
-        private int requested, sent, stored, taken;
+        private readonly int[] stored = new int[2], taken = new int[2];
+        private int requested, sent;
         private bool isUnplugged;
     }
 }

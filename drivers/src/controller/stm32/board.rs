@@ -77,11 +77,12 @@ macro_rules! __stm32_board_type {
                 &mut self,
                 controller: fdcan::Controller,
                 bus: $crate::transport::can::CanConfig,
-                filters: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
+                commands: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
+                others: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
                 latency: $crate::Duration,
             ) -> ::core::result::Result<&'static BoardPort, &'static str> {
                 let can = self.cans[controller as usize].take().ok_or($crate::controller::stm32::STARTED_TWICE)?;
-                let port = start_fdcan(can, controller, bus, filters)?;
+                let port = start_fdcan(can, controller, bus, commands, others)?;
                 Ok(PORTS[controller as usize].get_or_init(|| BoardPort::new(port, TIMER, bus, latency)))
             }
         }
@@ -112,7 +113,31 @@ macro_rules! __stm32_board_type {
                 bus: $crate::transport::can::CanConfig,
                 filters: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
             ) -> ::core::result::Result<Self::Port, &'static str> {
-                self.start_port(fdcan::Controller::First, bus, filters, BoardTimer::LATENCY)
+                self.start_can_with_commands(0, bus, &mut ::core::iter::empty(), filters)
+            }
+
+            #[inline(always)] // So that a program with one bus does not link the text for the second.
+            fn start_can_with_commands(
+                &mut self,
+                number: u8,
+                bus: $crate::transport::can::CanConfig,
+                commands: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
+                others: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
+            ) -> ::core::result::Result<Self::Port, &'static str> {
+                match number {
+                    0 => self.start_port(fdcan::Controller::First, bus, commands, others, BoardTimer::LATENCY),
+                    $(1 => {
+                        // The interrupt serves the first bus first, and may wait for a frame there.
+                        let latency = margin_of(fdcan::Controller::First);
+                        self.start_port(fdcan::Controller::$second_can, bus, commands, others, latency)
+                    })?
+                    _ => Err($crate::controller::stm32::NO_SECOND_CAN),
+                }
+            }
+
+            fn take_command_overrun(&mut self) -> bool {
+                let take = |controller| with_command_fifo(controller, |fifo| fifo.take_loss());
+                take(fdcan::Controller::First) $(| take(fdcan::Controller::$second_can))?
             }
 
             fn send_until(
@@ -134,9 +159,7 @@ macro_rules! __stm32_board_type {
                     bus: $crate::transport::can::CanConfig,
                     filters: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
                 ) -> ::core::result::Result<Self::Port, &'static str> {
-                    // The interrupt serves the first bus first, and may wait for a frame there.
-                    let latency = margin_of(fdcan::Controller::First);
-                    self.start_port(fdcan::Controller::$second_can, bus, filters, latency)
+                    self.start_can_with_commands(1, bus, &mut ::core::iter::empty(), filters)
                 }
 
                 fn send_second_until(

@@ -4,19 +4,38 @@ use crate::controller::IdFilter;
 use crate::transport::can::raw_id;
 
 /// Calls `set(slot, is_extended, id, mask)` for the hardware filters that accept these ranges.
+pub fn assign_filters(filters: &mut dyn Iterator<Item = IdFilter>, mut set: impl FnMut(u8, bool, u32, u32)) {
+    assign_fifos(&mut core::iter::empty(), filters, |slot, is_extended, id, mask, _| set(slot, is_extended, id, mask));
+}
+
+/// Calls `set(slot, is_extended, id, mask, fifo)` for the hardware filters that put `commands` into
+/// FIFO 0, and `others` into FIFO 1. The first slot that matches wins.
 ///
 /// They are masks, because `embassy-stm32` 0.6 swaps the ends of a range filter. The cluster has
-/// slot 0. If there are too many ranges, the last slot accepts all identifiers.
-pub fn assign_filters(filters: &mut dyn Iterator<Item = IdFilter>, mut set: impl FnMut(u8, bool, u32, u32)) {
-    let (mut standard, mut extended) = (1..28, 1..8);
-    for filter in filters.filter(|filter| filter.count > 0) {
-        let (first, is_extended) = raw_id(filter.first);
-        let (slots, all_bits) = if is_extended { (&mut extended, (1 << 29) - 1) } else { (&mut standard, 0x7FF) };
-        let differing = first ^ (first + u32::from(filter.count) - 1);
-        let mask = all_bits & !((differing + 1).next_power_of_two() - 1);
-        match slots.next() {
-            Some(slot) => set(slot, is_extended, first, mask),
-            None => set(slots.end - 1, is_extended, 0, 0),
+/// slot 0. If there are too many commands, the last but one slot gets a mask that covers the rest.
+/// If there are too many other ranges, the last slot accepts all identifiers.
+pub fn assign_fifos(
+    commands: &mut dyn Iterator<Item = IdFilter>,
+    others: &mut dyn Iterator<Item = IdFilter>,
+    mut set: impl FnMut(u8, bool, u32, u32, u8),
+) {
+    // For each format, the last slot in use with its identifier and mask.
+    let (mut standard, mut extended) = ((0, 0, 0), (0, 0, 0));
+    for (fifo, filters) in [(0, commands as &mut dyn Iterator<Item = IdFilter>), (1, others)] {
+        for filter in filters.filter(|filter| filter.count > 0) {
+            let (first, is_extended) = raw_id(filter.first);
+            let ((slot, id, mask), slots, all_bits) =
+                if is_extended { (&mut extended, 8, (1 << 29) - 1) } else { (&mut standard, 28, 0x7FF) };
+            let differing = first ^ (first + u32::from(filter.count) - 1);
+            let own_mask = all_bits & !((differing + 1).next_power_of_two() - 1);
+            if *slot < slots - 2 + fifo {
+                (*slot, *id, *mask) = (*slot + 1, first, own_mask);
+            } else if fifo == 0 {
+                *mask &= own_mask & !(*id ^ first);
+            } else {
+                (*id, *mask) = (0, 0);
+            }
+            set(*slot, is_extended, *id, *mask, fifo);
         }
     }
 }
@@ -50,7 +69,7 @@ macro_rules! __stm32_can_interrupts {
     // The controllers of a G0 share two vectors. A handler may run without a cause.
     (G0: $($can:ident)+) => {
         ::embassy_stm32::bind_interrupts!(struct Irqs {
-            TIM16_FDCAN_IT0 => $(::embassy_stm32::can::IT0InterruptHandler<::embassy_stm32::peripherals::$can>),+;
+            TIM16_FDCAN_IT0 => $(CanInterrupt<::embassy_stm32::peripherals::$can>),+;
             TIM17_FDCAN_IT1 => $(::embassy_stm32::can::IT1InterruptHandler<::embassy_stm32::peripherals::$can>),+;
         });
     };
@@ -66,9 +85,98 @@ macro_rules! __stm32_can_interrupts {
     };
     ([$($can:ident $first:ident $second:ident)+]) => {
         ::embassy_stm32::bind_interrupts!(struct Irqs {$(
-            $first => ::embassy_stm32::can::IT0InterruptHandler<::embassy_stm32::peripherals::$can>;
+            $first => CanInterrupt<::embassy_stm32::peripherals::$can>;
             $second => ::embassy_stm32::can::IT1InterruptHandler<::embassy_stm32::peripherals::$can>;
         )+});
+    };
+}
+
+/// Lets FIFO 0 of an FDCAN controller overwrite its oldest frame. The driver keeps that bit.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __stm32_can_overwrite {
+    (H7, $registers:expr) => {
+        $registers.rxfc(0).modify(|fifo| fifo.set_fom(true))
+    };
+    ($family:ident, $registers:expr) => {
+        $registers.rxgfc().modify(|filtering| filtering.set_f0om(true))
+    };
+}
+
+/// Defines `CanInterrupt`, which runs the driver's handler under the rules of a `CommandFifo`.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __stm32_can_receiver {
+    ($($controller:ident: $can:ident),+) => {
+        struct CanInterrupt<T>(::core::marker::PhantomData<T>);
+
+        $(const _: () = {
+            use ::embassy_stm32::can::{IT0InterruptHandler, Instance};
+            use ::embassy_stm32::interrupt::typelevel::{Binding, Handler};
+            use ::embassy_stm32::peripherals::$can;
+
+            type Line = <$can as Instance>::IT0Interrupt;
+
+            impl Handler<Line> for CanInterrupt<$can> {
+                unsafe fn on_interrupt() {
+                    // SAFETY: this is the interrupt of that handler.
+                    serve_can(fdcan::Controller::$controller, || unsafe { IT0InterruptHandler::<$can>::on_interrupt() });
+                }
+            }
+
+            // SAFETY: `Irqs` binds `CanInterrupt` to this line, which calls the driver's handler.
+            unsafe impl Binding<Line, IT0InterruptHandler<$can>> for Irqs {}
+        };)+
+
+        fn can_registers(controller: fdcan::Controller) -> ::embassy_stm32::pac::can::Fdcan {
+            match controller {
+                $(fdcan::Controller::$controller => ::embassy_stm32::pac::$can,)+
+            }
+        }
+
+        fn with_command_fifo<R>(
+            controller: fdcan::Controller,
+            access: impl FnOnce(&mut $crate::transport::can::CommandFifo) -> R,
+        ) -> R {
+            use ::core::cell::Cell;
+            use $crate::dependencies::embassy_sync::blocking_mutex::CriticalSectionMutex;
+            use $crate::transport::can::CommandFifo;
+
+            static FIFOS: CriticalSectionMutex<[Cell<CommandFifo>; BUSES]> =
+                CriticalSectionMutex::new([const { Cell::new(CommandFifo::EMPTY) }; BUSES]);
+            FIFOS.lock(|fifos| {
+                let mut fifo = fifos[controller as usize].get();
+                let result = access(&mut fifo);
+                fifos[controller as usize].set(fifo);
+                result
+            })
+        }
+
+        fn serve_can(controller: fdcan::Controller, driver: fn()) {
+            const DEPTH: u8 = $crate::transport::can::CommandFifo::DEPTH;
+            let can = can_registers(controller);
+            with_command_fifo(controller, |fifo| {
+                let before = [can.rxfs(0).read(), can.rxfs(1).read()];
+                let discarded = fifo.admit([before[0].ffl(), before[1].ffl()]);
+                for number in 0..2 {
+                    for _ in 0..discarded[number] {
+                        can.rxfa(number).write(|oldest| oldest.set_fai(can.rxfs(number).read().fgi()));
+                    }
+                }
+                // This clears the last bus error, which the driver would queue like a frame.
+                _ = can.psr().read();
+                driver();
+                let late = |number: usize| (can.rxfs(number).read().fgi() + DEPTH - before[number].fpi()) % DEPTH;
+                fifo.count_late([late(0), late(1)]);
+            });
+        }
+
+        // The port's module cannot name a function of this block, but it can call a method.
+        impl fdcan::Controller {
+            fn note_read<T>(self, read: &::core::task::Poll<T>) {
+                with_command_fifo(self, |fifo| if read.is_ready() { fifo.note_read() } else { fifo.note_empty() });
+            }
+        }
     };
 }
 
@@ -82,7 +190,8 @@ macro_rules! __stm32_can_interrupts {
 macro_rules! __stm32_can {
     ($family:ident, $can:ident $(, $second:ident)?) => {
         $crate::__stm32_can_interrupts!($family: $can $($second)?);
-        $crate::__fdcan_port!(fdcan, withdraws from $can $(or $second)?);
+        $crate::__stm32_can_receiver!(First: $can $(, $second: $second)?);
+        $crate::__fdcan_port!(fdcan, withdraws from $can $(or $second)?, @through serve_can note_read);
 
         const BUSES: usize = [stringify!($can) $(, stringify!($second))?].len();
 
@@ -91,7 +200,8 @@ macro_rules! __stm32_can {
             can: ::embassy_stm32::can::CanConfigurator<'static>,
             controller: fdcan::Controller,
             bus: $crate::transport::can::CanConfig,
-            filters: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
+            commands: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
+            others: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
         ) -> ::core::result::Result<fdcan::Port<true>, &'static str> {
             use ::embassy_stm32::can::filter::{Action, Filter, FilterType};
 
@@ -104,8 +214,9 @@ macro_rules! __stm32_can {
             if !is_possible(bus.bit_rate(), 512) || (bus.is_fd() && !is_possible(bus.data_bit_rate(), 32)) {
                 return Err("the FDCAN clock does not divide into this bit rate: change the rate or the clock");
             }
-            $crate::controller::stm32::assign_filters(filters, |slot, is_extended, id, mask| {
-                let action = Action::StoreInFifo0;
+            $crate::__stm32_can_overwrite!($family, can_registers(controller));
+            $crate::controller::stm32::assign_fifos(commands, others, |slot, is_extended, id, mask, fifo| {
+                let action = if fifo == 0 { Action::StoreInFifo0 } else { Action::StoreInFifo1 };
                 if is_extended {
                     let filter = FilterType::BitMask { filter: id, mask };
                     can.properties().set_extended_filter(slot.into(), Filter { filter, action });

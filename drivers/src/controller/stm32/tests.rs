@@ -143,6 +143,25 @@ fn a_filter_accepts_its_whole_range_and_an_aligned_one_nothing_else() {
 }
 
 #[test]
+fn commands_get_fifo_0_however_many_they_are_and_other_frames_fifo_1() {
+    let extended = |raw| IdFilter { first: Id::Extended(ExtendedId::new(raw).unwrap()), count: 1 };
+    for (commands, others) in (0..12).flat_map(|commands| (0..12).map(move |others| (commands, others))) {
+        let (commands, others) = (0x100..0x100 + commands, 0x200..0x200 + others);
+        let mut slots = [None; 8];
+        assign_fifos(
+            &mut commands.clone().map(extended),
+            &mut others.clone().map(extended),
+            |slot, _, id, mask, fifo| {
+                slots[usize::from(slot)] = Some((id, mask, fifo));
+            },
+        );
+        let fifo_of = |raw| slots.iter().flatten().find(|(id, mask, _)| (id ^ raw) & mask == 0).map(|slot| slot.2);
+        assert!(slots[0].is_none() && commands.map(fifo_of).all(|fifo| fifo == Some(0)));
+        assert!(others.map(fifo_of).all(|fifo| fifo == Some(1)));
+    }
+}
+
+#[test]
 fn with_too_many_ranges_the_last_slot_accepts_all() {
     let extended = |raw| IdFilter { first: Id::Extended(ExtendedId::new(raw).unwrap()), count: 1 };
     assert_eq!(slots_for(&(1..=7).map(extended).collect::<Vec<_>>()).last(), Some(&(true, 7, 0x1FFF_FFFF)));

@@ -9,6 +9,10 @@
 //! frame was on the bus. So the log of a leader contains no other leader's entry for a queued
 //! frame, nor for a later frame. By log matching, neither does any log that contains the new entry.
 //!
+//! This needs a frame to reach the queue no later than its entry reaches the node. A port with two
+//! receive FIFOs therefore reads the one for commands first. A frame that overtakes earlier entries
+//! is harmless, because they can only drop it.
+//!
 //! A failed leader sends no entries, so its successor appends the frames that arrived during the
 //! failover.
 //!

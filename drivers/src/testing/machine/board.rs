@@ -33,14 +33,22 @@ impl VirtualBoard {
         }
     }
 
-    fn start_port(&self, bus: usize, config: CanConfig, filters: Vec<IdFilter>) -> &'static WithdrawingPort {
+    fn start_port(
+        &self,
+        bus: usize,
+        config: CanConfig,
+        commands: Vec<IdFilter>,
+        mut filters: Vec<IdFilter>,
+    ) -> &'static WithdrawingPort {
         let Peripherals { cabinet, board, chip, can, .. } = &*self.parts;
         assert!(can[bus].get().is_none(), "the controller starts each bus once");
         let blocked = Rc::clone(&self.parts.slot().blocked);
+        filters.extend(&commands);
         let controller = BusController::new(move |id| {
             let is_wanted = config.sender(id).is_some() || filters.iter().any(|filter| accepts(*filter, id));
             is_wanted && !blocked.borrow().contains(&(bus, id))
         });
+        let controller = controller.with_command_fifo(move |id| commands.iter().any(|filter| accepts(*filter, id)));
         let port = cabinet.cable(bus).attach(*board, controller);
         let (driver, clock) = (ChipPort { chip: Rc::clone(chip), bus, port, config }, ChipClock(Rc::clone(chip)));
         let shared = &*Box::leak(Box::new(SharedPort::new(driver, clock, config, self.parts.latency())));
@@ -88,7 +96,21 @@ impl Board for VirtualBoard {
         bus: CanConfig,
         filters: &mut dyn Iterator<Item = IdFilter>,
     ) -> Result<Self::Port, &'static str> {
-        Ok(self.start_port(0, bus, filters.collect()))
+        Ok(self.start_port(0, bus, Vec::new(), filters.collect()))
+    }
+
+    fn start_can_with_commands(
+        &mut self,
+        number: u8,
+        bus: CanConfig,
+        commands: &mut dyn Iterator<Item = IdFilter>,
+        others: &mut dyn Iterator<Item = IdFilter>,
+    ) -> Result<Self::Port, &'static str> {
+        Ok(self.start_port(number.into(), bus, commands.collect(), others.collect()))
+    }
+
+    fn take_command_overrun(&mut self) -> bool {
+        self.parts.ports().any(|(_, port)| port.bus.controller(port.place).take_command_overrun())
     }
 
     fn send_until(&mut self, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
@@ -100,7 +122,7 @@ impl Board for VirtualBoard {
         bus: CanConfig,
         filters: &mut dyn Iterator<Item = IdFilter>,
     ) -> Result<Self::Port, &'static str> {
-        Ok(self.start_port(1, bus, filters.collect()))
+        Ok(self.start_port(1, bus, Vec::new(), filters.collect()))
     }
 
     fn send_second_until(&mut self, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {

@@ -1,5 +1,6 @@
 //! The interface to the driver of a CAN controller.
 
+pub(super) mod command_fifo;
 mod fdcan;
 pub(super) mod polled;
 pub(super) mod shared;

@@ -1,5 +1,7 @@
 //! Commands from a tool and from the product.
 
+mod stalls;
+
 use std::cell::RefCell;
 use std::rc::Rc;
 

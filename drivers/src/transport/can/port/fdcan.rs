@@ -39,8 +39,9 @@
 #[macro_export]
 macro_rules! __fdcan_port {
     // With two controllers, both ports have one type and share their code.
-    ($module:ident, withdraws from $first:ident $(or $second:ident)?) => {
-        $crate::__fdcan_port!(@module $module $(, $second)?);
+    // `stm32_board!` wraps the driver's handler in `$serve`, and learns of each read by `$note`.
+    ($module:ident, withdraws from $first:ident $(or $second:ident)? $(, @through $serve:ident $note:ident)?) => {
+        $crate::__fdcan_port!(@module $module $(, $second)? $(; $note)?);
 
         const _: () = {
             use ::embassy_stm32::can::IT0InterruptHandler;
@@ -59,14 +60,16 @@ macro_rules! __fdcan_port {
             /// Moves the frames in the driver's queue to the controller, as far as that has space.
             /// Only the driver's interrupt can do that, and it moves one each time.
             fn drain_queue(controller: Controller) {
-                for _ in 0..$module::QUEUED {
-                    // SAFETY: the handler takes the driver's lock, and may run without a cause.
-                    unsafe {
-                        match controller {
-                            Controller::First => IT0InterruptHandler::<peripherals::$first>::on_interrupt(),
-                            $(Controller::$second => IT0InterruptHandler::<peripherals::$second>::on_interrupt(),)?
-                        }
+                // SAFETY: the handler takes the driver's lock, and may run without a cause.
+                let handler: fn() = unsafe {
+                    match controller {
+                        Controller::First => || IT0InterruptHandler::<peripherals::$first>::on_interrupt(),
+                        $(Controller::$second => || IT0InterruptHandler::<peripherals::$second>::on_interrupt(),)?
                     }
+                };
+                $(let handler = || $serve(controller, handler);)?
+                for _ in 0..$module::QUEUED {
+                    handler();
                 }
             }
 
@@ -90,10 +93,13 @@ macro_rules! __fdcan_port {
 
                 fn withdraw(&mut self) {
                     let controller = self.controller;
+                    // The receive FIFOs are emptied too, so the driver reads them first.
+                    set_stopped(controller, true);
+                    drain_queue(controller);
+                    // After bus-off, the driver's interrupt starts the controller.
                     set_stopped(controller, true);
                     empty_fifo(controller);
                     drain_queue(controller);
-                    // After bus-off, the driver's interrupt starts the controller.
                     set_stopped(controller, true);
                     empty_fifo(controller);
                     set_stopped(controller, false);
@@ -104,7 +110,13 @@ macro_rules! __fdcan_port {
     ($module:ident) => {
         $crate::__fdcan_port!(@module $module);
     };
-    (@module $module:ident $(, $second:ident)?) => {
+    (@receiving) => {
+        (16, Action::StoreInFifo0)
+    };
+    (@receiving $note:ident) => {
+        ($crate::transport::can::CommandFifo::QUEUE as usize, Action::StoreInFifo1)
+    };
+    (@module $module:ident $(, $second:ident)? $(; $note:ident)?) => {
         mod $module {
             use ::core::task::{Context, Poll, ready};
 
@@ -121,8 +133,11 @@ macro_rules! __fdcan_port {
             /// How many frames can wait in the driver, besides those in the controller.
             pub const QUEUED: usize = 2;
 
+            /// How many received frames can wait in the driver, and the FIFO for the cluster's.
+            const RECEIVING: (usize, Action) = $crate::__fdcan_port!(@receiving $($note)?);
+
             /// The driver's queues of frames.
-            pub type Queues = (TxFdBuf<QUEUED>, RxFdBuf<16>);
+            pub type Queues = (TxFdBuf<QUEUED>, RxFdBuf<{ RECEIVING.0 }>);
 
             /// Returns empty queues.
             pub fn queues() -> Queues {
@@ -138,7 +153,7 @@ macro_rules! __fdcan_port {
 
             /// The port on an FDCAN controller.
             pub struct Port<const HAS_CLASSIC_FRAMES: bool = false> {
-                can: BufferedCanFd<'static, QUEUED, 16>,
+                can: BufferedCanFd<'static, QUEUED, { RECEIVING.0 }>,
                 bus: CanConfig,
                 /// The bit rate for the data that it sends, unless that is the nominal one.
                 fast_rate: Option<u32>,
@@ -175,7 +190,7 @@ macro_rules! __fdcan_port {
                         config = config.set_frame_transmit(FrameTransmissionConfig::AllowFdCanAndBRS);
                     }
                     can.set_config(config.set_global_filter(GlobalFilter::reject_all()));
-                    let (first, mask, action) = (bus.first_id(), CanConfig::MASK, Action::StoreInFifo0);
+                    let (first, mask, action) = (bus.first_id(), CanConfig::MASK, RECEIVING.1);
                     if bus.is_extended() {
                         let filter = FilterType::BitMask { filter: first, mask };
                         can.properties().set_extended_filter(ExtendedFilterSlot::_0, Filter { filter, action });
@@ -212,8 +227,10 @@ macro_rules! __fdcan_port {
 
                 fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<CanFrame> {
                     loop {
+                        let read = self.can.reader().poll_receive(cx);
+                        $(self.controller.$note(&read);)?
                         // The controllers repeat a frame after a bus error.
-                        if let Ok(envelope) = ready!(self.can.reader().poll_receive(cx)) {
+                        if let Ok(envelope) = ready!(read) {
                             return Poll::Ready(CanFrame::new(*envelope.frame.id(), envelope.frame.data()));
                         }
                     }
