@@ -152,6 +152,26 @@ static void a_frame_without_a_leader_expires_and_is_reported(uint32_t frames)
     CHECK(count_on(2) == 0 && !warning_on(2));
 }
 
+/* Sends pairs or longer bursts, whose first frame now and then starts an erase. */
+static void an_erase_loses_no_frame_without_a_warning_and_never_the_newest(uint32_t burst)
+{
+    start(1, 40 * MS, false);
+    bool has_lost = false;
+    for (uint32_t round = 0; round < 200; round++) {
+        uint8_t active = quoring_rig_holder(rig);
+        uint32_t before = count_on(active);
+        for (uint32_t frame = 0; frame < burst; frame++) {
+            tool.wanted++;
+            advance((2 + round % 7) * MS);
+        }
+        advance(300 * MS);
+        bool is_complete = count_on(active) == before + burst;
+        CHECK(ram.state.last == tool.sent && (is_complete || warning_on(active) == QUORING_WARNING_DROPPED_COMMAND));
+        has_lost |= !is_complete;
+    }
+    CHECK(has_lost == (burst > 2));
+}
+
 /* `apply` checks the order. With QUORING_FAULT_LOSS, the bus itself can repeat a frame. */
 static void no_fault_repeats_or_reorders_a_frame(uint64_t seed)
 {
@@ -171,6 +191,8 @@ int main(void)
     each_frame_of_a_burst_counts_once();
     for (uint64_t seed = 1; seed <= 4; seed++) the_next_leader_takes_the_frames_of_a_failover(seed);
     the_newest_frames_outlast_a_long_wait();
+    an_erase_loses_no_frame_without_a_warning_and_never_the_newest(2);
+    an_erase_loses_no_frame_without_a_warning_and_never_the_newest(6);
     a_frame_without_a_leader_expires_and_is_reported(1);
     a_frame_without_a_leader_expires_and_is_reported(QUORING_QUEUED_FRAMES + 1);
     for (uint64_t seed = 1; seed <= SEEDS; seed++) no_fault_repeats_or_reorders_a_frame(seed);

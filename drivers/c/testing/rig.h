@@ -208,6 +208,7 @@ struct quoring_rig {
     quoring_rig_config_t config;
     const controller_calls_t *controller; /* or NULL */
     void (*control)(uint64_t now_us);
+    void (*hear_in_stall)(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags); /* or NULL */
     void (*on_reset)(board_t *board); /* called when firmware resets its board; or NULL */
     uint64_t now;
     uint64_t random;

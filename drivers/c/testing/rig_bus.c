@@ -168,9 +168,12 @@ static void pass_to_listener(port_t *port, const quoring_can_frame_t *frame, uin
     quoring_rig_t *rig = station->rig;
     uint8_t bus = port->wire->number;
     bool is_in_control = station->control_begin != 0 && station->control_begin <= rig->now;
-    if (station->is_hung || (station->stall_end > rig->now && !is_in_control) || station->witness) return;
+    bool is_stalled = station->stall_end > rig->now && !is_in_control;
+    if (station->is_hung || station->witness || (is_stalled && !(rig->hear_in_stall && qrig_has_controller(station)))) return;
     qrig_enter(station);
-    if (is_device(station)) {
+    if (is_stalled) {
+        rig->hear_in_stall(bus, frame, flags);
+    } else if (is_device(station)) {
         if (station->device.hear) station->device.hear(station->device.context, frame, flags, qrig_read_clock(station));
     } else if (qrig_has_controller(station)) {
         rig->controller->hear[bus](frame, flags);

@@ -173,13 +173,14 @@ def bxcan(chip: Chip) -> Table:
         "TX_IRQ": chip.interrupt(r"\w*CAN1_TX"),
         "RX0_IRQ": chip.interrupt(r"\w*CAN1_RX0"),
         **can.offsets("MCR MSR TSR IER ESR BTR FMR FM1R FS1R FFA1R FA1R"),
+        "RX1_IRQ": chip.interrupt(r"\w*CAN1_RX1"),
         "RF0R": can.offset("rfr"),
         "TX_MAILBOX": can.offset("tx"),
         "RX_MAILBOX": can.offset("rx"),
         "F0R1": can.offset("fb"),
         **can.flags("Mcr", "MCR_INRQ MCR_TXFP MCR_RFLM MCR_ABOM"),
         **can.flags("Msr", "MSR_INAK MSR_SLAK"),
-        **can.flags("Rfr", "RF0R_FMP RF0R_RFOM"),
+        **can.flags("Rfr", "RF0R_FMP RF0R_RFOM RF0R_FOVR"),
         **can.flags("Esr", "ESR_EPVF ESR_BOFF"),
         **can.flags("Tir", "ID_TXRQ ID_RTR ID_IDE"),
         "TSR_ALL_RQCP": can.bits("Tsr", "rqcp") * 0x010101,
@@ -215,13 +216,14 @@ def fdcan(chip: Chip) -> Table:
         return table | can.offsets("SIDFC XIDFC RXESC TXESC")
     ram = Peripheral(chip, "FDCANRAM1")
     parts = {"STANDARD_FILTER": "flssa", "EXTENDED_FILTER": "flesa", "RX_FIFO": "rxfifo0", "TX_FIFO": "txbuf"}
+    table |= {"COMMAND_FIFO": ram.offset("rxfifo1"), "GFC_F1OM": can.bits("Rxgfc", "f1om")}
     return table | {name: ram.offset(part) for name, part in parts.items()}
 
 
 def second_can(chip: Chip) -> Table:
     """Returns an empty table if the chip has no second controller."""
     if chip.has("CAN2"):
-        lines = {f"SECOND_{line}_IRQ": chip.interrupt(f"CAN2_{line}") for line in ("TX", "RX0")}
+        lines = {f"SECOND_{line}_IRQ": chip.interrupt(f"CAN2_{line}") for line in ("TX", "RX0", "RX1")}
         return lines | {"SECOND_CAN": chip.address("CAN2")}
     if not chip.has("FDCAN2"):
         return {}

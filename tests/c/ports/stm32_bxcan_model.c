@@ -10,13 +10,19 @@ enum { CAN = 0x40006400, SIZE = 0x400, MCR = 0, MSR = 4, TSR = 8, RF0R = 0x0C, I
 enum { TX = 0x180, RX = 0x1B0, FMR = 0x200, FS1R = 0x20C, FA1R = 0x21C, F0R1 = 0x240, F0R2 = 0x244 };
 enum { NART = 1 << 4, MAILBOXES = 3, MAILBOX = 16, BANKS = 28 };
 enum { INRQ = 1, TXFP = 1 << 2, ABOM = 1 << 6, BOFF = 1 << 2, TXRQ = 1, RFOM = 1 << 5, TMEIE = 1, FMPIE0 = 2, FINIT = 1 };
+enum { RF1R = 0x10, FM1R = 0x204, FFA1R = 0x214, RFLM = 1 << 3, FOVR = 1 << 4, FMPIE1 = 1 << 4, REJECTED = -1 };
+
+typedef struct {
+    uint32_t frames[MAILBOXES][MAILBOX];
+    unsigned stored, released; /* counts of frames */
+    bool has_overrun;
+} fifo_t;
 
 typedef struct {
     uint32_t registers[SIZE];
     uint32_t order[MAILBOXES]; /* the numbers of the full mailboxes, the oldest first */
     unsigned waiting;
-    uint32_t fifo[MAILBOXES][MAILBOX];
-    unsigned stored, released; /* counts of frames */
+    fifo_t fifos[2];
     bool has_sent;
 } model_t;
 
@@ -31,24 +37,34 @@ static void release(model_t *can, unsigned place)
     memmove(can->order + place, can->order + place + 1, (--can->waiting - place) * sizeof *can->order);
 }
 
-static bool is_accepted(int bus, uint32_t identifier)
+/* A list wins against a mask, and otherwise the lower bank. */
+static int fifo_for(int bus, uint32_t identifier)
 {
     const uint32_t *filters = models[0].registers;
-    if (filters[FMR] & FINIT) return false;
-    for (uint32_t bank = 0; bank < BANKS; bank++) {
+    if (filters[FMR] & FINIT) return REJECTED;
+    for (uint32_t rank = 0; rank < 2 * BANKS; rank++) {
+        uint32_t bank = rank % BANKS, first = filters[F0R1 + 8 * bank], second = filters[F0R2 + 8 * bank];
         bool is_own = (bank >= (filters[FMR] >> 8 & 63)) == bus;
         bool is_active = (filters[FA1R] & filters[FS1R]) >> bank & 1;
-        if (is_own && is_active && ((identifier ^ filters[F0R1 + 8 * bank]) & filters[F0R2 + 8 * bank]) == 0) return true;
+        bool is_list = filters[FM1R] >> bank & 1;
+        bool matches = is_list ? identifier == first || identifier == second : ((identifier ^ first) & second) == 0;
+        if (is_own && is_active && is_list == (rank < BANKS) && matches) return filters[FFA1R] >> bank & 1;
     }
-    return false;
+    return REJECTED;
 }
 
+/* Unless it is locked, a full FIFO replaces its last frame. */
 static void receive(int bus, const uint32_t *frame)
 {
-    model_t *can = &models[bus];
-    if (is_accepted(bus, frame[0]) && can->stored - can->released < MAILBOXES) {
-        memcpy(can->fifo[can->stored++ % MAILBOXES], frame, sizeof *can->fifo);
+    int number = fifo_for(bus, frame[0]);
+    if (number == REJECTED) return;
+    fifo_t *fifo = &models[bus].fifos[number];
+    if (fifo->stored - fifo->released == MAILBOXES) {
+        fifo->has_overrun = true;
+        if (models[bus].registers[MCR] & RFLM) return;
+        fifo->stored--;
     }
+    memcpy(fifo->frames[fifo->stored++ % MAILBOXES], frame, sizeof *fifo->frames);
 }
 
 void can_deliver(int bus, uint32_t id)
@@ -83,7 +99,8 @@ int can_raised_interrupt(int bus)
     const model_t *can = &models[bus];
     int first = bus == 0 ? 19 : FAMILY == L4 ? 86 : 63;
     if (can->has_sent && (can->registers[IER] & TMEIE)) return first;
-    return can->stored != can->released && (can->registers[IER] & FMPIE0) ? first + 1 : 0;
+    if (can->fifos[0].stored != can->fifos[0].released && (can->registers[IER] & FMPIE0)) return first + 1;
+    return can->fifos[1].stored != can->fifos[1].released && (can->registers[IER] & FMPIE1) ? first + 2 : 0;
 }
 
 bit_t can_nominal_bit(int bus)
@@ -113,9 +130,10 @@ uint32_t can_get(uint32_t address)
     if (is_can_clock_off[bus]) return 0;
     if (at == MSR) return can->registers[MCR] & 3;
     if (at == TSR) return empty_mailboxes(can) << 26 | can->has_sent;
-    if (at == RF0R) return can->stored - can->released;
-    if (at - RX < MAILBOX) assert(are_interrupts_masked); /* a handler with a higher priority could take it too */
-    if (at - RX < MAILBOX) return can->fifo[can->released % MAILBOXES][at - RX];
+    const fifo_t *fifo = &can->fifos[at == RF1R || at >= RX + MAILBOX];
+    if (at == RF0R || at == RF1R) return (fifo->stored - fifo->released) | fifo->has_overrun * FOVR;
+    if (at - RX < 2 * MAILBOX) assert(are_interrupts_masked); /* a handler with a higher priority could take it too */
+    if (at - RX < 2 * MAILBOX) return fifo->frames[fifo->released % MAILBOXES][at % MAILBOX];
     return can->registers[at];
 }
 
@@ -139,6 +157,12 @@ static void write_mailbox(model_t *can, uint32_t at, uint32_t value)
     if (*mailbox(can, number) & TXRQ) can->order[can->waiting++] = number;
 }
 
+static void write_fifo(fifo_t *fifo, uint32_t requests)
+{
+    if (requests & FOVR) fifo->has_overrun = false;
+    if ((requests & RFOM) && fifo->stored != fifo->released) fifo->released++;
+}
+
 void can_put(uint32_t address, uint32_t value)
 {
     int bus = (address - CAN) / SIZE;
@@ -146,9 +170,10 @@ void can_put(uint32_t address, uint32_t value)
     uint32_t at = address % SIZE;
     if (is_can_clock_off[bus]) return;
     assert(bus == 0 || at < FMR);
+    if (at == FM1R || at == FS1R || at == FFA1R) assert(can->registers[FMR] & FINIT);
     if (at == BTR) assert(can->registers[MCR] & INRQ);
     if (at == TSR) write_status(bus, value);
-    else if (at == RF0R) can->released += (value & RFOM) != 0;
+    else if (at == RF0R || at == RF1R) write_fifo(&can->fifos[at == RF1R], value);
     else if (at - TX < MAILBOXES * MAILBOX) write_mailbox(can, at, value);
     else can->registers[at] = value;
 }

@@ -14,11 +14,12 @@ enum { DBTP = 0x0C, CCCR = 0x18, TIMING = 0x1C, PSR = 0x44, IR = 0x50, IE = 0x54
 enum { RXF0S = ON_H7(0xA4, 0x90), RXF0A = RXF0S + 4, TXFQS = 0xC4, TXBRP = ON_H7(0xCC, 0xC8), TXBAR = ON_H7(0xD0, 0xCC) };
 enum { INIT = 1, CCE = 2, FDOE = 1 << 8, BUS_OFF = 1 << 7, IR_RECEIVED = 1, IR_BUS_OFF = ON_H7(1 << 25, 1 << 19) };
 enum { IR_SENT = ON_H7(1 << 9, 1 << 7), TXBTIE = ON_H7(0xE0, 0xDC) };
-enum { MON = 1 << 5, DAR = 1 << 6, SLOTS = 3, ELEMENT_WORDS = 18 };
+enum { RXF1S = ON_H7(0xB4, 0x98), RXF1A = RXF1S + 4, RXF1C = 0xB0, RXESC = 0xBC, IR_RECEIVED_1 = ON_H7(1 << 4, 1 << 3) };
+enum { REJECTED = -1, MON = 1 << 5, DAR = 1 << 6, SLOTS = 3, ELEMENT_WORDS = 18 };
 
 typedef struct {
     uint32_t registers[SIZE];
-    uint32_t requested, sent, stored, acknowledged; /* counts of frames */
+    uint32_t requested, sent, stored[2], acknowledged[2]; /* counts of frames */
 } model_t;
 
 static model_t models[2];
@@ -43,25 +44,52 @@ int can_raised_interrupt(int bus)
     return ON_H7(19 + bus, FAMILY == G4 && bus == 1 ? 86 : 21);
 }
 
-static bool is_accepted(int bus, uint32_t identifier)
+/* The first filter that matches chooses the FIFO. */
+static int fifo_for(int bus, uint32_t identifier)
 {
     const uint32_t *registers = models[bus].registers;
     if (identifier & 1 << 30) {
         const uint32_t *filter = part(bus, 0x88, 0x70);
-        bool is_active = ON_H7(registers[0x88] >> 16, registers[GFC] >> 24) && filter[0] >> 29 == 1 && filter[1] >> 30 == 2;
-        return (is_active && ((identifier ^ filter[0]) & filter[1] & 0x1FFFFFFF) == 0) || (registers[GFC] & 0x0C) == 0;
+        for (uint32_t left = ON_H7(registers[0x88] >> 16, registers[GFC] >> 24); left > 0; left--, filter += 2) {
+            uint32_t fifo = (filter[0] >> 29) - 1;
+            if (fifo < 2 && filter[1] >> 30 == 2 && ((identifier ^ filter[0]) & filter[1] & 0x1FFFFFFF) == 0) return fifo;
+        }
+        return registers[GFC] & 0x0C ? REJECTED : 0;
     }
-    uint32_t filter = *part(bus, 0x84, 0);
-    bool is_active = (registers[ON_H7(0x84, GFC)] >> 16 & 31) && filter >> 27 == 0x11;
-    return (is_active && ((identifier >> 18 ^ filter >> 16) & filter & 0x7FF) == 0) || (registers[GFC] & 0x30) == 0;
+    const uint32_t *filter = part(bus, 0x84, 0);
+    for (uint32_t left = registers[ON_H7(0x84, GFC)] >> 16 & 31; left > 0; left--, filter++) {
+        uint32_t fifo = (*filter >> 27) - 0x11;
+        if (fifo < 2 && ((identifier >> 18 ^ *filter >> 16) & *filter & 0x7FF) == 0) return fifo;
+    }
+    return registers[GFC] & 0x30 ? REJECTED : 0;
 }
 
+static uint32_t slots_of(const model_t *can, int fifo) { return FAMILY == H7 && fifo ? can->registers[RXF1C] >> 16 & 127 : SLOTS; }
+
+static uint32_t status_of(const model_t *can, int fifo)
+{
+    uint32_t fill = can->stored[fifo] - can->acknowledged[fifo];
+    return fill ? can->acknowledged[fifo] % slots_of(can, fifo) << 8 | fill : 0;
+}
+
+/* In the overwrite mode, no flag shows a loss, and the next frame is already being written over the
+ * oldest one of a full FIFO. */
 static void receive(int bus, const uint32_t *element)
 {
     model_t *can = &models[bus];
-    if (!is_accepted(bus, element[0]) || can->stored - can->acknowledged == SLOTS) return;
-    memcpy(part(bus, 0xA0, 0xB0) + can->stored++ % SLOTS * ELEMENT_WORDS, element, 4 * ELEMENT_WORDS);
-    interrupt(bus, IR_RECEIVED);
+    int fifo = fifo_for(bus, element[0]);
+    if (fifo == REJECTED) return;
+    uint32_t slots = slots_of(can, fifo), *elements = fifo ? part(bus, RXF1C, 0x188) : part(bus, 0xA0, 0xB0);
+    bool overwrites = fifo && ON_H7(can->registers[RXF1C] >> 31, can->registers[GFC] >> 8 & 1);
+    assert(FAMILY != H7 || (can->registers[RXESC] >> 4 * fifo & 7) == 7);
+    assert(elements + slots * ELEMENT_WORDS <= ram + (bus + 1) * RAM_SIZE / 4);
+    if (can->stored[fifo] - can->acknowledged[fifo] == slots) {
+        if (!overwrites) return;
+        can->acknowledged[fifo]++;
+    }
+    memcpy(elements + can->stored[fifo]++ % slots * ELEMENT_WORDS, element, 4 * ELEMENT_WORDS);
+    if (overwrites && can->stored[fifo] - can->acknowledged[fifo] == slots) elements[can->stored[fifo] % slots * ELEMENT_WORDS] = 0;
+    interrupt(bus, fifo ? IR_RECEIVED_1 : IR_RECEIVED);
 }
 
 void can_deliver(int bus, uint32_t id) { receive(bus, (uint32_t[ELEMENT_WORDS]){id << 18}); }
@@ -116,7 +144,7 @@ uint32_t can_get(uint32_t address)
     const model_t *can = &models[(address - CAN) / SIZE];
     uint32_t at = address % SIZE;
     if (at == TXBRP) return pending(can);
-    if (at == RXF0S) return can->acknowledged % SLOTS << 8 | (can->stored - can->acknowledged);
+    if (at == RXF0S || at == RXF1S) return status_of(can, at == RXF1S);
     if (at == TXFQS) return can->requested % SLOTS << 16 | (can->requested - can->sent == SLOTS) << 21;
     return can->registers[at];
 }
@@ -142,14 +170,16 @@ void can_put(uint32_t address, uint32_t value)
     model_t *can = &models[bus];
     uint32_t at = address % SIZE;
     bool is_open = (can->registers[CCCR] & (INIT | CCE)) == (INIT | CCE);
-    if (at == TIMING || at == DBTP || at == GFC) assert(is_open);
-    if (at == RXF0A) assert(are_interrupts_masked); /* a handler with a higher priority could empty the FIFO */
+    if (at == TIMING || at == DBTP || at == GFC || (FAMILY == H7 && (at == RXF1C || at == RXESC))) assert(is_open);
+    if (at == RXF0A || at == RXF1A) assert(are_interrupts_masked); /* a handler with a higher priority could empty the FIFO */
     if (at == CCCR && !is_open) write_mode(bus, value);
     else if (at == IR) can->registers[at] &= ~value;
-    else if (at == RXF0A) can->acknowledged += value == can->acknowledged % SLOTS;
+    else if (at == RXF0A) can->acknowledged[0] += value == status_of(can, 0) >> 8;
+    else if (at == RXF1A) can->acknowledged[1] += value == status_of(can, 1) >> 8;
     else if (at == TXBAR) can->requested += value == 1u << can->requested % SLOTS;
     else can->registers[at] = value;
-    if (can->registers[CCCR] & CCE) can->requested = can->sent = can->stored = can->acknowledged = 0;
+    if (can->registers[CCCR] & CCE) can->requested = can->sent = 0;
+    for (int fifo = 0; fifo < 2 && (can->registers[CCCR] & CCE); fifo++) can->stored[fifo] = can->acknowledged[fifo] = 0;
 }
 
 #endif

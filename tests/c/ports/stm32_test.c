@@ -217,6 +217,7 @@ int main(void)
     for (handler = ONLY_PORT; handler <= PORT_THEN_HAL; handler++) {
         for (int bus = 0; bus < BUSES; bus++) {
             test_can(bus);
+            test_command_fifo(bus);
             test_withdrawal(bus);
         }
 #ifdef QUORING_STM32_SECOND_CAN

@@ -103,6 +103,7 @@ void hal_deinit_crc(void);
 void test_separate_bank(void);
 void test_crc(void);
 void test_can(int bus);
+void test_command_fifo(int bus);
 void test_timer(void);
 void test_withdrawal(int bus);
 void test_both_controllers(void);

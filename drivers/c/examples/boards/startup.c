@@ -62,7 +62,7 @@ enum { TIM2_INTERRUPT = 28 };
  * F4. */
 #if defined(QUORING_STM32_SECOND_CAN) && (defined(QUORING_STM32F1) || defined(QUORING_STM32F4))
 #define CAN2_INTERRUPT 63
-enum { LAST_INTERRUPT = CAN2_INTERRUPT + 1 };
+enum { LAST_INTERRUPT = CAN2_INTERRUPT + 2 };
 #elif defined(WITH_WITHDRAWAL) && !defined(QUORING_STM32G0)
 enum { LAST_INTERRUPT = TIM2_INTERRUPT };
 #else
@@ -82,7 +82,7 @@ __attribute__((section(".vectors"), used)) static const struct {
         [TIM2_INTERRUPT] = quoring_stm32_timer_interrupt,
 #endif
 #ifdef CAN2_INTERRUPT
-        [CAN2_INTERRUPT] = quoring_stm32_can_interrupt, quoring_stm32_can_interrupt,
+        [CAN2_INTERRUPT] = quoring_stm32_can_interrupt, quoring_stm32_can_interrupt, quoring_stm32_can_interrupt,
 #endif
     },
 };

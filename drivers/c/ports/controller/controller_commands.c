@@ -146,3 +146,15 @@ void quoring_add_command_input(quoring_command_input_t *input)
     qctl.queue = &calls;
     quoring_binding_add_queue(&qctl.binding, &queue);
 }
+
+/* The identifier of the lost frame is unknown. */
+static void note_overrun(void) { qctl_queue.overflowed = qctl_queue.inputs; }
+
+int quoring_add_command_fifo(int (*add_filter)(uint8_t bus, uint32_t id, uint8_t flags, void (*on_overrun)(void)))
+{
+    int result = add_filter ? QUORING_OK : QUORING_E_CALLBACK;
+    for (const quoring_command_input_t *input = qctl_queue.inputs; input && result == QUORING_OK; input = input->own.next) {
+        result = add_filter(input->bus, input->id, input->flags, note_overrun);
+    }
+    return result;
+}

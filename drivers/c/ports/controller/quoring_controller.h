@@ -121,6 +121,15 @@ void quoring_add_command_input(quoring_command_input_t *input);
  * the state, apart from what it controls: otherwise the next frame would undo a trip. */
 void quoring_add_repeat_filter(bool (*is_repeat)(const void *command, size_t size));
 
+/* Gives the command inputs a receive FIFO of their own, so that no other frames crowd out a STOP
+ * while an erase stalls the chip. Call it after you have added all of them, with a function of the
+ * port such as quoring_stm32_command_filter(). Returns that function's first error.
+ *
+ * A custom port keeps the newest frame in an overrun, and calls `on_overrun`. That causes
+ * QUORING_WARNING_DROPPED_COMMAND for one of the command inputs. It must deliver the command frames
+ * in bus order, and each one before any frame that followed it on the bus. */
+int quoring_add_command_fifo(int (*add_filter)(uint8_t bus, uint32_t id, uint8_t flags, void (*on_overrun)(void)));
+
 /* ---- The service -----------------------------------------------------------------------------
  * It sends the health frame, and handles two buttons for commissioning and repair. A button acts
  * when it is released after 3 to 15 seconds, and only on a board that has had no leader for 10

@@ -150,6 +150,21 @@ int quoring_stm32_can(quoring_can_t *can, uint32_t clock_hz, quoring_stm32_liste
  * The port cannot detect a HAL callback that consumes the frames. */
 void quoring_stm32_can_interrupt(void);
 
+/* Gives the frames with this identifier the controller's second receive FIFO, so that other frames
+ * cannot crowd them out while an erase stalls the chip. Pass it to quoring_add_command_fifo(),
+ * after you have started the bus with a listener and before you send. A new start undoes it.
+ *
+ * **That FIFO has its own interrupt, or the board hangs at the first command.** On bxCAN, also call
+ * quoring_stm32_can_interrupt() in the handler of CAN1_RX1, or CAN2_RX1, at the same priority. On
+ * FDCAN, a handler that checks the flags must accept RF1N too.
+ *
+ * Without an interrupt, the FIFO keeps 2 frames on a G0 or G4, 4 on an H7, and 3 on bxCAN. If more
+ * arrive, it keeps the newest one, and the port calls `on_overrun` with interrupts masked.
+ *
+ * Returns QUORING_E_TOO_LARGE, and removes all these filters, if none is free. FDCAN has 27 for
+ * 11-bit identifiers and 7 for 29 bits. bxCAN has 13: the banks after the port's own. */
+int quoring_stm32_command_filter(uint8_t bus, uint32_t id, uint8_t flags, void (*on_overrun)(void));
+
 /* Sends a frame of your own, from any task or interrupt. Frames leave in order, and the cluster
  * leaves one of the three mailboxes to you. Returns QUORING_BUSY if there is no space, and
  * QUORING_E_TOO_LARGE if its format cannot hold it.

@@ -1,4 +1,5 @@
-/* The part of stm32_can.c for bxCAN. Each controller takes its first filter bank and its FIFO 0. */
+/* The part of stm32_can.c for bxCAN. Each controller takes its first filter bank and its FIFO 0,
+ * and for commands the next banks and its FIFO 1. */
 
 #ifdef QUORING_STM32L4
 enum { SECOND_TX_IRQ = 86, SECOND_RX0_IRQ = 87 };
@@ -29,7 +30,7 @@ static void put_bits(uint32_t address, uint32_t mask, uint32_t bits) { put(addre
 /* The first controller has the filters of both. Returns false if its clock is off. */
 static bool set_filter(controller_t controller)
 {
-    const driver_t *driver = driver_of(controller);
+    driver_t *driver = driver_of(controller);
     const quoring_can_t *bus = &driver->bus;
     uint32_t bank = IS_SECOND(controller) ? SECOND_BANK : 0;
     uint32_t bit = 1u << bank;
@@ -37,7 +38,8 @@ static bool set_filter(controller_t controller)
     /* A boot loader or HAL_CAN_ConfigFilter() may have given all banks to one controller. */
     if (CONTROLLERS == 2) put_bits(CAN + FMR, FMR_CAN2SB, SECOND_BANK << 8);
     else if (!(get(CAN + FMR) & FMR_CAN2SB)) put_bits(CAN + FMR, FMR_CAN2SB, 1 << 8);
-    put_bits(CAN + FA1R, bit, 0);
+    put_bits(CAN + FA1R, bit | driver->command_banks, 0);
+    driver->command_banks = 0;
     put_bits(CAN + FM1R, bit, 0);   /* with a mask */
     put_bits(CAN + FS1R, bit, bit); /* of 32 bits */
     put_bits(CAN + FFA1R, bit, 0);
@@ -88,19 +90,20 @@ static bool has_ignored_frame(controller_t controller)
     return false;
 }
 
-static bool take_frame(controller_t controller, quoring_can_frame_t *frame, uint8_t *flags)
+static bool take_frame(controller_t controller, uint32_t fifo, quoring_can_frame_t *frame, uint8_t *flags)
 {
-    uint32_t can = registers_of(controller);
+    uint32_t control = registers_of(controller) + RF0R + 4 * fifo;
+    uint32_t mailbox = registers_of(controller) + RX_MAILBOX + 16 * fifo;
     /* The last frame shows until its mailbox is released. The next one interrupts again. */
-    uint32_t status = get(can + RF0R);
+    uint32_t status = get(control);
     if (!(status & RF0R_FMP) || (status & RF0R_RFOM)) return false;
-    uint32_t identifier = get(can + RX_MAILBOX);
-    uint8_t code = get(can + RX_MAILBOX + 4) & 15;
+    uint32_t identifier = get(mailbox);
+    uint8_t code = get(mailbox + 4) & 15;
     *flags = identifier & ID_IDE ? QUORING_CAN_EXTENDED : 0;
     frame->id = identifier >> (identifier & ID_IDE ? 3 : 21);
     frame->size = code < 8 ? code : 8;
-    get_data(can + RX_MAILBOX + 8, frame);
-    put(can + RF0R, RF0R_RFOM);
+    get_data(mailbox + 8, frame);
+    put(control, RF0R_RFOM);
     return true;
 }
 
@@ -131,4 +134,59 @@ static int bus_state(controller_t controller)
     if (get(can + MCR) & MCR_INRQ) return QUORING_BUS_OFF; /* other code has stopped it */
     uint32_t status = get(can + ESR);
     return status & ESR_BOFF ? QUORING_BUS_OFF : status & ESR_EPVF ? QUORING_BUS_PASSIVE : QUORING_BUS_ACTIVE;
+}
+
+/* ---- FIFO 1, for commands -------------------------------------------------------------------- */
+
+enum { RF1R = RF0R + 4, RF0R_FOVR = 1 << 4, IER_FMPIE1 = 1 << 4, RX1_IRQ = RX0_IRQ + 1, SECOND_RX1_IRQ = SECOND_RX0_IRQ + 1 };
+
+/* Without RFLM, a full FIFO replaces its last frame by the newest one, which may be a STOP. */
+static void open_command_fifo(controller_t controller)
+{
+    uint32_t can = registers_of(controller);
+    /* Frames from before the last start must not become commands now. */
+    for (uint32_t frame = 0; frame < MAILBOXES; frame++) {
+        put(can + RF1R, RF0R_RFOM | RF0R_FOVR);
+        reaches(can + RF1R, RF0R_RFOM, 0);
+    }
+    put_bits(can + MCR, MCR_RFLM, 0);
+    enable_interrupt(IS_SECOND(controller) ? SECOND_RX1_IRQ : RX1_IRQ);
+    put_bits(can + IER, IER_FMPIE1, IER_FMPIE1);
+}
+
+/* Returns false if no bank is free. The filter is a list, because that wins against the mask that
+ * accepts all frames. */
+static bool add_command_filter(controller_t controller, uint32_t id, uint8_t flags)
+{
+    driver_t *driver = driver_of(controller);
+    uint32_t first = IS_SECOND(controller) ? SECOND_BANK : 0, bank = first + 1;
+    if (!driver->take_command) open_command_fifo(controller);
+    while (driver->command_banks >> bank & 1) bank++;
+    uint32_t bit = 1u << bank;
+    /* Other code may run CAN2, from which the port takes only banks that are off. */
+    bool is_of_other = bank == (get(CAN + FMR) & FMR_CAN2SB) >> 8;
+    if (bank == first + SECOND_BANK || (is_of_other && (get(CAN + FA1R) & bit))) return false;
+    put_bits(CAN + FMR, FMR_FINIT, FMR_FINIT);
+    if (is_of_other) put_bits(CAN + FMR, FMR_CAN2SB, (bank + 1) << 8);
+    put_bits(CAN + FM1R, bit, bit);
+    put_bits(CAN + FS1R, bit, bit);
+    put_bits(CAN + FFA1R, bit, bit);
+    put(CAN + F0R1 + bank * BANK_BYTES, encode(id, flags));
+    put(CAN + F0R2 + bank * BANK_BYTES, encode(id, flags));
+    put_bits(CAN + FA1R, bit, bit);
+    put_bits(CAN + FMR, FMR_FINIT, 0);
+    driver->command_banks |= bit;
+    return true;
+}
+
+static void remove_command_filters(controller_t controller) { set_filter(controller); }
+
+static bool take_command(controller_t controller, quoring_can_frame_t *frame, uint8_t *flags)
+{
+    uint32_t control = registers_of(controller) + RF1R;
+    if (get(control) & RF0R_FOVR) {
+        put(control, RF0R_FOVR);
+        driver_of(controller)->on_overrun();
+    }
+    return take_frame(controller, 1, frame, flags);
 }

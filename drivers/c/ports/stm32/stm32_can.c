@@ -1,7 +1,7 @@
 /* The receive queues and the bit timing. The header for each kind of controller provides
  * stop_controller(), start_controller(), acknowledge_interrupt(), take_frame(), give_frame(),
- * has_ignored_frame(), bus_state(), encode(), full_mailboxes(), identifier_in() and
- * empty_mailboxes(). */
+ * has_ignored_frame(), bus_state(), encode(), full_mailboxes(), identifier_in(), empty_mailboxes(),
+ * and for the command FIFO add_command_filter(), remove_command_filters() and take_command(). */
 #include <string.h>
 
 #include "stm32_chip.h"
@@ -55,6 +55,10 @@ enum { MAILBOXES = 3 };
 typedef struct {
     quoring_can_t bus;
     quoring_stm32_listener_t *listener;
+    /* These are NULL or 0 without a command FIFO, whose code is then not linked. */
+    bool (*take_command)(controller_t controller, quoring_can_frame_t *frame, uint8_t *flags);
+    void (*on_overrun)(void);
+    uint32_t command_banks; /* of bxCAN, one bit each */
     volatile uint32_t queued; /* the interrupt advances it */
     volatile uint32_t taken;  /* the node advances it */
     quoring_can_frame_t queue[QUORING_STM32_FRAMES];
@@ -122,7 +126,9 @@ static bool pass_frame(controller_t controller)
     uint8_t flags = 0;
     /* A handler with a higher priority could take the same frame, or empty the FIFO. */
     uint32_t mask = mask_interrupts();
-    bool has_frame = take_frame(controller, &frame, &flags);
+    /* Commands come first, so that none is overtaken by the log entry that a leader made of it. */
+    bool has_frame = (driver->take_command && driver->take_command(controller, &frame, &flags)) ||
+                     take_frame(controller, 0, &frame, &flags);
     bool is_own = has_frame && quoring_is_own_frame(&driver->bus, frame.id, flags);
     if (is_own && driver->queued - driver->taken < QUORING_STM32_FRAMES) {
         driver->queue[driver->queued % QUORING_STM32_FRAMES] = frame;
@@ -216,6 +222,7 @@ static int start(controller_t controller, quoring_can_t *can, uint32_t clock_hz,
     bool is_stopped = stop_controller(controller);
     driver->bus = *can;
     driver->listener = listener;
+    driver->take_command = NULL;
     driver->taken = driver->queued;
     has_handler = false;
     restore_interrupts(mask);
@@ -253,6 +260,22 @@ int quoring_stm32_can(quoring_can_t *can, uint32_t clock_hz, quoring_stm32_liste
     can->receive = receive_on_first;
     can->state = state_of_first;
     return QUORING_OK;
+}
+
+int quoring_stm32_command_filter(uint8_t bus, uint32_t id, uint8_t flags, void (*on_overrun)(void))
+{
+    controller_t controller = bus == 0 ? FIRST : SECOND;
+    driver_t *driver = driver_of(controller);
+    if (!on_overrun) return QUORING_E_CALLBACK;
+    if (bus >= CONTROLLERS || driver->bus.bit_rate == 0 || !driver->listener) return refuse(NO_LISTENER, QUORING_E_BUS);
+    uint32_t mask = mask_interrupts();
+    bool is_added = add_command_filter(controller, id, flags);
+    /* Commands in both FIFOs would lose their order. */
+    if (!is_added) remove_command_filters(controller);
+    driver->on_overrun = on_overrun;
+    driver->take_command = take_command;
+    restore_interrupts(mask);
+    return is_added ? QUORING_OK : refuse(NO_FREE_FILTER, QUORING_E_TOO_LARGE);
 }
 
 int quoring_stm32_can_send(const quoring_can_frame_t *frame, uint8_t flags) { return send_on(FIRST, frame, flags); }

@@ -118,7 +118,9 @@ typedef enum {
     NO_BIT_TIMING,
     NO_CAN_FD,
     CAN_MEMORY_IS_TAKEN,
-    OLD_REVISION
+    OLD_REVISION,
+    NO_LISTENER,
+    NO_FREE_FILTER
 } refusal_t;
 
 /* Each source defines these, because a program may compile only some of them. */

@@ -1,5 +1,5 @@
 /* The part of stm32_can.c for FDCAN. The G0 and G4 have a fixed message RAM layout. The H7 gets the
- * same one with a longer receive FIFO, in QUORING_STM32_CAN_WORDS of the memory that its
+ * same one with longer receive FIFOs, in QUORING_STM32_CAN_WORDS of the memory that its
  * controllers share. On all chips, the memory of FDCAN2 follows that of FDCAN1. */
 
 enum { ELEMENT = 72, STANDARD_FILTER = 0, EXTENDED_FILTER = 0x70, RX_FIFO = 0xB0 };
@@ -8,6 +8,7 @@ enum { ELEMENT = 72, STANDARD_FILTER = 0, EXTENDED_FILTER = 0x70, RX_FIFO = 0xB0
 enum { CAN = 0x4000A000, RAM = 0x4000AC00, CAN_IRQ = 19, RX_FRAMES = 32, TX_FIFO = RX_FIFO + RX_FRAMES * ELEMENT };
 enum { SECOND_CAN = 0x4000A400, SECOND_RAM = RAM + 4 * QUORING_STM32_CAN_WORDS, SECOND_CAN_IRQ = 20 };
 enum { SIDFC = 0x84, XIDFC = 0x88, RXF0C = 0xA0, RXF1C = 0xB0, RXESC = 0xBC, TXESC = 0xC8 };
+enum { RXF1S = 0xB4, RXF1A = 0xB8, IR_RF1N = 1 << 4, COMMAND_FRAMES = 5, COMMAND_FIFO = TX_FIFO + MAILBOXES * ELEMENT };
 enum { PART_BEGIN = 0xFFFC, PART_SIZE = 0x3FFF << 16, REVISION_Y = 0x1003 };
 enum { RXF0S = 0xA4, RXF0A = 0xA8, TXBRP = 0xCC, TXBAR = 0xD0, TXBTIE = 0xE0, IR_TC = 1 << 9, IR_BO = 1 << 25 };
 #else
@@ -17,6 +18,7 @@ enum { RAM = 0x4000B400, SECOND_CAN_IRQ = 21 }; /* the controllers share their i
 enum { RAM = 0x4000A400, SECOND_CAN_IRQ = 86 };
 #endif
 enum { CAN = 0x40006400, CAN_IRQ = 21, TX_FIFO = 0x278 };
+enum { RXF1S = 0x98, RXF1A = 0x9C, IR_RF1N = 1 << 3, COMMAND_FRAMES = 3, COMMAND_FIFO = 0x188, GFC_F1OM = 1 << 8 };
 enum { SECOND_CAN = 0x40006800, SECOND_RAM = RAM + TX_FIFO + MAILBOXES * ELEMENT };
 enum { RXF0S = 0x90, RXF0A = 0x94, TXBRP = 0xC8, TXBAR = 0xCC, TXBTIE = 0xDC, IR_TC = 1 << 7, IR_BO = 1 << 19 };
 #endif
@@ -119,9 +121,11 @@ static void check_sharing(controller_t controller)
 static bool stop_controller(controller_t controller)
 {
     uint32_t can = registers_of(controller);
+    const driver_t *driver = driver_of(controller);
     uint32_t mode = get(can + CCCR) & (CCCR_FDOE | CCCR_BRSE);
     put(can + CCCR, mode | CCCR_INIT);
     bool is_stopped = reaches(can + CCCR, CCCR_INIT, CCCR_INIT);
+    if (driver->take_command && (get(can + RXF1S) & RXF0S_FILL)) driver->on_overrun();
     put(can + CCCR, mode | CCCR_INIT | CCCR_CCE);
     return is_stopped;
 }
@@ -179,13 +183,13 @@ static bool has_ignored_frame(controller_t controller)
     return (get(can + RXF0S) & RXF0S_FILL) && !(get(can + IR) & IR_RF0N);
 }
 
-static bool take_frame(controller_t controller, quoring_can_frame_t *frame, uint8_t *flags)
+static bool take_frame(controller_t controller, uint32_t fifo, quoring_can_frame_t *frame, uint8_t *flags)
 {
-    uint32_t can = registers_of(controller);
+    uint32_t can = registers_of(controller) + fifo * (RXF1S - RXF0S);
     uint32_t status = get(can + RXF0S);
     if ((status & RXF0S_FILL) == 0) return false;
     uint32_t index = status >> 8 & 0x3F;
-    uint32_t element = memory_of(controller) + RX_FIFO + index * ELEMENT;
+    uint32_t element = memory_of(controller) + RX_FIFO + fifo * (COMMAND_FIFO - RX_FIFO) + index * ELEMENT;
     uint32_t identifier = get(element);
     uint32_t format = get(element + 4);
     *flags = (identifier & ELEMENT_XTD ? QUORING_CAN_EXTENDED : 0) | (format & ELEMENT_FDF ? QUORING_CAN_FD : 0);
@@ -202,13 +206,18 @@ static uint32_t full_mailboxes(controller_t controller) { return get(registers_o
 
 static uint32_t identifier_in(controller_t controller, uint32_t number) { return get(memory_of(controller) + TX_FIFO + number * ELEMENT); }
 
+static void resume_controller(controller_t controller)
+{
+    uint32_t can = registers_of(controller);
+    put(can + CCCR, get(can + CCCR) & (CCCR_FDOE | CCCR_BRSE));
+    reaches(can + CCCR, CCCR_INIT, 0);
+}
+
 /* The frames of a FIFO cannot be canceled, but a stop drops them. */
 static void empty_mailboxes(controller_t controller)
 {
-    uint32_t can = registers_of(controller);
     stop_controller(controller);
-    put(can + CCCR, get(can + CCCR) & (CCCR_FDOE | CCCR_BRSE));
-    reaches(can + CCCR, CCCR_INIT, 0);
+    resume_controller(controller);
 }
 
 static bool give_frame(controller_t controller, const quoring_can_frame_t *frame, uint8_t flags)
@@ -225,4 +234,65 @@ static bool give_frame(controller_t controller, const quoring_can_frame_t *frame
     put_data(element + 8, frame, sizes[code]);
     put(can + TXBAR, 1u << index);
     return true;
+}
+
+/* ---- FIFO 1, for commands ------------------------------------------------------------------------
+ * Their filters follow the cluster's. A filter that is 0 is off. */
+
+enum { STANDARD_FILTERS = 28, EXTENDED_FILTERS = 8 };
+
+/* The FIFO overwrites its oldest frame, because the newest one may be a STOP. */
+static void open_command_fifo(controller_t controller)
+{
+    uint32_t can = registers_of(controller);
+    stop_controller(controller);
+#ifdef QUORING_STM32H7
+    const uint32_t overwrites = 1u << 31;
+    uint32_t offset = memory_of(controller) - RAM;
+    for (uint32_t at = 0; at < COMMAND_FRAMES * ELEMENT; at += 4) put(RAM + offset + COMMAND_FIFO + at, 0);
+    put(can + SIDFC, STANDARD_FILTERS << 16 | (offset + STANDARD_FILTER));
+    put(can + XIDFC, EXTENDED_FILTERS << 16 | (offset + EXTENDED_FILTER));
+    put(can + RXF1C, overwrites | COMMAND_FRAMES << 16 | (offset + COMMAND_FIFO));
+    put(can + RXESC, 0x77);
+#else
+    put(can + GFC, EXTENDED_FILTERS << 24 | STANDARD_FILTERS << 16 | GFC_F1OM | GFC_REJECT_REMOTE);
+#endif
+    put(can + IE, get(can + IE) | IR_RF1N);
+    resume_controller(controller);
+}
+
+/* Returns false if no filter is free. */
+static bool add_command_filter(controller_t controller, uint32_t id, uint8_t flags)
+{
+    const uint32_t by_mask = 2u << 30, to_fifo = 2;
+    bool is_extended = flags & QUORING_CAN_EXTENDED;
+    uint32_t filter = memory_of(controller) + (is_extended ? EXTENDED_FILTER : STANDARD_FILTER);
+    uint32_t end = memory_of(controller) + (is_extended ? RX_FIFO : EXTENDED_FILTER);
+    if (!driver_of(controller)->take_command) open_command_fifo(controller);
+    do {
+        filter += is_extended ? 8 : 4;
+        if (filter == end) return false;
+    } while (get(filter) != 0);
+    /* The first word switches the filter on. */
+    if (is_extended) put(filter + 4, by_mask | 0x1FFFFFFF);
+    put(filter, is_extended ? to_fifo << 29 | (id & 0x1FFFFFFF) : by_mask | to_fifo << 27 | (id & 0x7FF) << 16 | 0x7FF);
+    return true;
+}
+
+static void remove_command_filters(controller_t controller)
+{
+    for (uint32_t at = STANDARD_FILTER + 4; at < EXTENDED_FILTER; at += 4) put(memory_of(controller) + at, 0);
+    for (uint32_t at = EXTENDED_FILTER + 8; at < RX_FIFO; at += 8) put(memory_of(controller) + at, 0);
+}
+
+/* A full FIFO loses its oldest frame, because the controller may be overwriting it. That also
+ * reveals an overrun, for which the overwrite mode has no flag. */
+static bool take_command(controller_t controller, quoring_can_frame_t *frame, uint8_t *flags)
+{
+    uint32_t can = registers_of(controller);
+    for (uint32_t status; ((status = get(can + RXF1S)) & RXF0S_FILL) == COMMAND_FRAMES;) {
+        put(can + RXF1A, status >> 8 & 0x3F);
+        driver_of(controller)->on_overrun();
+    }
+    return take_frame(controller, 1, frame, flags);
 }

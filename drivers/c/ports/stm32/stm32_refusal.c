@@ -38,6 +38,10 @@ const char *quoring_stm32_refusal(void)
         return "warning: FDCAN2 uses the memory of FDCAN1: set its `MessageRAMOffset` to QUORING_STM32_CAN_WORDS";
     case OLD_REVISION:
         return "warning: up to revision Y, this chip can read wrong data while both FDCAN run: use only one, or take revision V";
+    case NO_LISTENER:
+        return "start the bus of the command inputs with a listener before you add their filters";
+    case NO_FREE_FILTER:
+        return "the CAN controller has too few filters for the command inputs: let several commands share an identifier";
     }
     return NULL;
 }

@@ -5,11 +5,75 @@
 
 enum { HOLD_US = 4 * SECOND, RELEASE_US = SECOND / 2 };
 
+/* The port's FIFO for commands. It keeps as many frames as that of an STM32G0 or G4. */
+enum { KEPT_COMMANDS = 2 };
+
+typedef struct {
+    void (*on_overrun)(void);
+    uint64_t interrupt_time;
+    unsigned count;
+    struct {
+        quoring_can_frame_t frame;
+        uint8_t bus, flags;
+    } kept[KEPT_COMMANDS];
+} command_fifo_t;
+
 /* What main.c has on a chip. The simulator gives each board its own copy. */
 static struct {
     quoring_board_t board;
     uint64_t pin_end_us;
+    command_fifo_t fifo;
 } firmware;
+
+/* ---- Received frames ------------------------------------------------------------------------- */
+
+static int add_command_filter(uint8_t bus, uint32_t id, uint8_t flags, void (*on_overrun)(void))
+{
+    (void)bus, (void)id, (void)flags;
+    firmware.fifo.on_overrun = on_overrun;
+    return QUORING_OK;
+}
+
+static void empty_fifo(void)
+{
+    command_fifo_t *fifo = &firmware.fifo;
+    for (unsigned at = 0; at < fifo->count; at++) {
+        (fifo->kept[at].bus ? quoring_controller_hear_second : quoring_controller_hear)(&fifo->kept[at].frame, fifo->kept[at].flags);
+    }
+    fifo->count = 0;
+}
+
+static void hear_on_first(const quoring_can_frame_t *frame, uint8_t flags)
+{
+    empty_fifo();
+    quoring_controller_hear(frame, flags);
+}
+
+static void hear_on_second(const quoring_can_frame_t *frame, uint8_t flags)
+{
+    empty_fifo();
+    quoring_controller_hear_second(frame, flags);
+}
+
+/* A stall can consist of several erases, between which the interrupt runs. */
+static void hear_in_stall(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags)
+{
+    const board_t *board = qrig_entered();
+    command_fifo_t *fifo = &firmware.fifo;
+    const quoring_command_input_t *input = qctl_queue.inputs;
+    while (input && (input->id != frame->id || input->bus != bus || input->flags != flags)) input = input->own.next;
+    if (!input || !fifo->on_overrun) return;
+    uint64_t now = board->rig->now;
+    if (now >= fifo->interrupt_time) empty_fifo();
+    fifo->interrupt_time = now + 1 + (board->stall_end - now - 1) % (board->rig->config.erase_us | 1);
+    if (fifo->count == KEPT_COMMANDS) {
+        memmove(fifo->kept, fifo->kept + 1, --fifo->count * sizeof *fifo->kept);
+        fifo->on_overrun();
+    }
+    fifo->kept[fifo->count].frame = *frame;
+    fifo->kept[fifo->count].bus = bus;
+    fifo->kept[fifo->count++].flags = flags;
+}
 
 /* ---- What the controller gets ---------------------------------------------------------------- */
 
@@ -116,6 +180,7 @@ static void open_controller(board_t *board)
     };
     check_names(board->rig);
     if (qctl_board()) qrig_fail(board->rig, "`boot` must not call quoring_controller_open(), because the simulator does.");
+    quoring_add_command_fifo(add_command_filter);
     quoring_controller_open_with(start, &firmware.board, &board->config, control);
 }
 
@@ -139,6 +204,7 @@ static void run_cycle(board_t *board)
 {
     quoring_reason_t before = qctl.binding.reason;
     board->control_begin = NEVER;
+    empty_fifo();
     uint64_t next_clock = quoring_controller_step();
     trace_reason(board, before);
     board->node = quoring_controller_node();
@@ -152,8 +218,7 @@ static void run_cycle(board_t *board)
 
 quoring_rig_t *quoring_rig_new_controllers(const quoring_rig_config_t *config, void (*control_of_product)(uint64_t now_us))
 {
-    static const controller_calls_t calls = {
-        open_controller, run_cycle, {quoring_controller_hear, quoring_controller_hear_second}, quoring_controller_waits_for};
+    static const controller_calls_t calls = {open_controller, run_cycle, {hear_on_first, hear_on_second}, quoring_controller_waits_for};
     quoring_rig_t *rig = quoring_rig_new(config);
     if (!control_of_product) qrig_fail(rig, "quoring_rig_new_controllers() needs `control`.");
     if (!rig->config.step && (rig->config.hear || rig->config.hear_second || rig->config.is_ready)) {
@@ -161,6 +226,7 @@ quoring_rig_t *quoring_rig_new_controllers(const quoring_rig_config_t *config, v
     }
     rig->controller = &calls;
     rig->control = control_of_product;
+    rig->hear_in_stall = hear_in_stall;
     QUORING_RIG_VARIABLE(rig, qctl);
     QUORING_RIG_VARIABLE(rig, qctl_queue);
     QUORING_RIG_VARIABLE(rig, qctl_service);
