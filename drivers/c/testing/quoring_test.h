@@ -159,8 +159,8 @@ void quoring_rig_spend(uint64_t us);
 /* ---- Other devices, and your own frames, on CAN ------------------------------------------------
  * Each board and each device has three mailboxes, of which the cluster uses two at most. A frame
  * stays there until another controller acknowledges it, or until its sender restarts. A board that
- * hangs, or is blocked by an erase, misses the frames that are not the cluster's. But in each erase,
- * a controller keeps the last two frames of its command inputs, as after
+ * hangs, or is blocked by an erase, misses the frames that are not the cluster's. But in each
+ * erase, a controller keeps the last two frames of its command inputs, as after
  * quoring_add_command_fifo(). The simulator makes that call; your `main` must make it too.
  *
  * The CAN controllers keep transmit and receive error counters as in ISO 11898-1. So one faulty

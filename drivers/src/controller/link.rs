@@ -83,8 +83,8 @@ impl<'a, B: Board, const PEERS: usize, const FRAME: usize> LinkMemory<'a, B, PEE
         seal: None,
     };
 
-    /// Starts the CAN controllers. `filters` returns the identifiers of the command inputs on a bus,
-    /// and the others to receive there.
+    /// Starts the CAN controllers. `filters` returns the identifiers of the command inputs on a
+    /// bus, and the others to receive there.
     pub(super) fn open<
         S: TypedState,
         const BYTES: usize,

@@ -1,4 +1,4 @@
-/* Tests the receive FIFO for commands. Masked interrupts stand for an erase that stalls the chip. */
+/* Tests the receive FIFO for commands. Masked interrupts stand for a stall by an erase. */
 #include <assert.h>
 
 #include "stm32_test.h"

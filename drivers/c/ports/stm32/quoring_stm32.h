@@ -134,7 +134,7 @@ typedef void quoring_stm32_listener_t(const quoring_can_frame_t *frame, uint8_t 
  * it for quoring_add_can(). `clock_hz` is the controller's clock after any divider, and must come
  * from a crystal. Without a `listener`, the controller drops the frames of other devices. Frames
  * still pending from an earlier start are dropped, even if this call fails. On bxCAN, the port uses
- * filter bank 0.
+ * filter bank 0, and the next ones for quoring_stm32_command_filter().
  *
  * Returns QUORING_E_BUS if the clock is not a multiple of a bit rate or is less than 8 times that
  * rate, if it cannot meet a sample point that you specified, or if the controller does not respond

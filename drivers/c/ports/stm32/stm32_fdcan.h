@@ -236,7 +236,7 @@ static bool give_frame(controller_t controller, const quoring_can_frame_t *frame
     return true;
 }
 
-/* ---- FIFO 1, for commands ------------------------------------------------------------------------
+/* ---- FIFO 1, for commands -----------------------------------------------------------------------
  * Their filters follow the cluster's. A filter that is 0 is off. */
 
 enum { STANDARD_FILTERS = 28, EXTENDED_FILTERS = 8 };
