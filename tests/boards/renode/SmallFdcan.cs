@@ -61,6 +61,7 @@ namespace Antmicro.Renode.Peripherals.CAN
             case Filtering: return filtering;
             case Control: return control;
             case Causes: return causes;
+            case Enabled: return enabled;
             case ReceiveStatus: return StatusOf(0);
             case ReceiveStatus + NextFifo: return StatusOf(1);
             case SendStatus: return (uint)(requested % Slots << 16 | (WaitingFrames == Slots ? 1 << 21 : 0));

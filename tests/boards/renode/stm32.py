@@ -107,7 +107,11 @@ STM32F103 = Chip(
     can="can",
     unique_id=0x1FFF_F7E8,
     log=range(0x0803_A000, 0x0804_0000),
-    corrections=("sysbus WriteWord 0x1FFFF7E0 256",),
+    corrections=(
+        "sysbus WriteWord 0x1FFFF7E0 256",
+        # Renode stores a frame in both FIFOs if each has a filter for it, so all get FIFO 0.
+        'sysbus SetHookBeforePeripheralWrite sysbus.can "if offset == 0x214: value = 0"',
+    ),
 )
 
 
