@@ -31,7 +31,7 @@ use std::marker::PhantomData;
 use std::rc::Rc;
 
 use self::cabinet::{BoardSlot, Cabinet};
-use self::firmware::Firmware;
+use self::firmware::BoardFirmware;
 pub use self::frames::SentFrame;
 use self::sensors::Sensors;
 use super::Executor;
@@ -139,7 +139,7 @@ impl<S: TypedState + Default + 'static> Machine<S> {
         create: impl Fn(usize) -> F + 'static,
     ) -> Self {
         let executor = Executor::default();
-        let cabinet = Cabinet::new(&executor, &settings, &Firmware::new(settings, create));
+        let cabinet = Cabinet::new(&executor, &settings, &BoardFirmware::new(settings, create));
         state_type::check(&settings);
         let machine = Self { executor, cabinet, sensors: RefCell::default(), state: PhantomData };
         machine.with_seed(0)

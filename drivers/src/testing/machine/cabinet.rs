@@ -11,7 +11,7 @@ use quoring_ports::Medium;
 use super::actuators::Actuators;
 use super::cable::{BUSES, BusId, Cable};
 use super::chip::EXACT;
-use super::firmware::{Firmware, Observed};
+use super::firmware::{BoardFirmware, Observed};
 use super::flash;
 use super::frames::{FrameHistory, SentFrame};
 use super::incidents::Incidents;
@@ -44,7 +44,7 @@ pub(super) struct Cabinet {
 
 /// The place of a board, and the board in it.
 pub(super) struct BoardSlot {
-    pub(super) firmware: RefCell<Rc<Firmware>>,
+    pub(super) firmware: RefCell<Rc<BoardFirmware>>,
     pub(super) flash: Rc<RefCell<MockFlash>>,
     #[cfg(feature = "sealed")]
     pub(super) keys: super::keys::StoredKeys,
@@ -70,7 +70,7 @@ impl Cabinet {
     pub(super) fn new<S: TypedState, const BYTES: usize, const FRAME: usize>(
         executor: &Executor,
         settings: &Settings<S, BYTES, FRAME>,
-        firmware: &Rc<Firmware>,
+        firmware: &Rc<BoardFirmware>,
     ) -> Rc<Self> {
         let witness = settings.witness.map(|_| usize::from(settings.boards));
         let boards = usize::from(settings.boards) + usize::from(witness.is_some());
@@ -163,7 +163,7 @@ impl Cabinet {
 }
 
 impl BoardSlot {
-    fn new(firmware: &Rc<Firmware>) -> Self {
+    fn new(firmware: &Rc<BoardFirmware>) -> Self {
         Self {
             firmware: Rc::clone(firmware).into(),
             flash: Rc::new(MockFlash::new(flash::geometry(firmware.snapshot_pages)).into()),

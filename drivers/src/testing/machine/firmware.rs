@@ -33,7 +33,7 @@ pub(super) const PEERS: usize = BOARDS - 1;
 type Program = Box<dyn Fn(Rc<Peripherals>) -> Pin<Box<dyn Future<Output = ()>>>>;
 
 /// A program, and what the machine needs to know of its settings.
-pub(super) struct Firmware {
+pub(super) struct BoardFirmware {
     program: Program,
     pub(super) state_type: StateType,
     pub(super) outputs: Vec<BusId>,
@@ -43,7 +43,7 @@ pub(super) struct Firmware {
     pub(super) snapshot_pages: u16,
 }
 
-impl Firmware {
+impl BoardFirmware {
     /// `create(board)` returns the control function at each start.
     pub(super) fn new<S: TypedState + Default, const BYTES: usize, const FRAME: usize, F>(
         settings: Settings<S, BYTES, FRAME>,

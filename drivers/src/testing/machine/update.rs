@@ -2,7 +2,7 @@
 
 use std::any::{TypeId, type_name};
 
-use super::firmware::Firmware;
+use super::firmware::BoardFirmware;
 use super::{Machine, state_type};
 use crate::controller::{Cycle, Settings};
 use crate::typed::TypedState;
@@ -25,7 +25,7 @@ impl<S> Machine<S> {
     ) {
         self.check_update(&settings);
         state_type::check(&settings);
-        let firmware = Firmware::new(settings, move |_| control.clone());
+        let firmware = BoardFirmware::new(settings, move |_| control.clone());
         self.cut_power(board);
         self.slot(board).firmware.replace(firmware);
         self.restore_power(board);
