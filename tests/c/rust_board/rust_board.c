@@ -27,7 +27,7 @@ typedef struct {
     uint32_t chip_id, page_size, word_size, pages;
     uint32_t write_us, erase_us;
     rust_bus_t buses[MAX_LINKS];
-    rust_frame_t input, output;
+    rust_frame_t input, output, command;
     uint32_t health_id, fixed_machine_id; /* the latter is 0 without a witness */
     uint32_t election_timeout_us, heartbeat_us, lease_drift_ppm, snapshot_after;
     uint16_t snapshot_pages;
@@ -56,6 +56,7 @@ typedef struct {
 typedef struct {
     uint64_t now_us;
     uint8_t state[RUST_STATE_BYTES];
+    uint8_t input[8];
     bool is_active, is_slot_busy, has_ended, has_succeeded;
 
     bool is_unfit, has_command;
@@ -99,6 +100,7 @@ typedef struct {
 
 static rust_board_t rust_boards[MAX_BOARDS];
 static const controller_calls_t *c_calls;
+static void (*hear_c_in_stall)(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags);
 static bool (*is_rust)(uint8_t id);
 static uint8_t command_size;
 
@@ -160,6 +162,7 @@ void rust_board_control(rust_cycle_t *cycle)
     rust_board_t *rust = entered();
     if (board->chip.has_failed) return;
     show_state(cycle->state);
+    if (qctl.inputs) memcpy(qctl.inputs->data, cycle->input, sizeof cycle->input);
     if (rust->command) {
         rust->command->has_ended = cycle->has_ended;
         rust->command->result = cycle->has_succeeded ? QUORING_OK : QUORING_E_UNKNOWN;
@@ -218,6 +221,7 @@ rust_config_t rust_board_config(void)
     const quoring_rig_config_t *test = &board->rig->config;
     const quoring_input_t input = qctl.inputs ? *qctl.inputs : (quoring_input_t){0};
     const quoring_output_t output = qctl.outputs ? *qctl.outputs : (quoring_output_t){0};
+    const quoring_command_input_t command = qctl_queue.inputs ? *qctl_queue.inputs : (quoring_command_input_t){0};
     if (config->app.state_size > RUST_STATE_BYTES || !qctl.health_id) qrig_exit("a Rust board cannot run this product.");
     rust_config_t rust = {
         .random = config->random,
@@ -233,6 +237,7 @@ rust_config_t rust_board_config(void)
         .buses = {bus_of(board, QUORING_FIRST_LINK), bus_of(board, QUORING_SECOND_LINK)},
         .input = {input.id, input.timeout_us, input.size, input.bus},
         .output = {output.id, output.period_us, output.size, output.bus},
+        .command = {command.id, 0, command.size, command.bus},
         .health_id = qctl.health_id,
         .fixed_machine_id = has_witness(board) ? config->cluster : 0,
         .election_timeout_us = config->election_timeout_us ? config->election_timeout_us : SECOND,
@@ -353,6 +358,13 @@ static void hear_either(uint8_t bus, const quoring_can_frame_t *frame, uint8_t f
 static void hear_on_first(const quoring_can_frame_t *frame, uint8_t flags) { hear_either(QUORING_FIRST_LINK, frame, flags); }
 static void hear_on_second(const quoring_can_frame_t *frame, uint8_t flags) { hear_either(QUORING_SECOND_LINK, frame, flags); }
 
+/* A Rust board keeps the frames of its command input, as in a FIFO without a limit. */
+static void hear_either_in_stall(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags)
+{
+    if (!runs_rust(qrig_entered()->id)) hear_c_in_stall(bus, frame, flags);
+    else if (qctl_queue.inputs && qctl_queue.inputs->id == frame->id) hear_either(bus, frame, flags);
+}
+
 static void explain_either(char *text, size_t size)
 {
     char report[256];
@@ -366,6 +378,8 @@ void allow_rust_boards(quoring_rig_t *rig, bool (*chooser)(uint8_t id), uint8_t 
     static const controller_calls_t calls = {open_either, run_either_cycle, {hear_on_first, hear_on_second}, explain_either};
     c_calls = rig->controller;
     rig->controller = &calls;
+    hear_c_in_stall = rig->hear_in_stall;
+    if (hear_c_in_stall) rig->hear_in_stall = hear_either_in_stall;
     is_rust = chooser;
     command_size = size_of_commands;
 }

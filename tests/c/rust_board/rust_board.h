@@ -1,10 +1,10 @@
 /* Lets each board of the C simulator run the same product on the C or the Rust controller.
  *
  * The product has a state of up to RUST_STATE_BYTES in one piece, commands of one size without a
- * response, one command slot, at most one input and one output, the pin and the service. It calls
- * `either_...` in place of `quoring_controller_...`. Both languages get the timeouts, the key, the
- * buses and the witness of its configuration. Link with `--wrap` for each `__wrap_...` in
- * rust_board.c. */
+ * response, one command slot, the pin and the service. It has at most one input, one output, and one
+ * command input without a tag. It calls `either_...` in place of `quoring_controller_...`. Both
+ * languages get the timeouts, the key, the buses and the witness of its configuration. Link with
+ * `--wrap` for each `__wrap_...` in rust_board.c. */
 #ifndef RUST_BOARD_H
 #define RUST_BOARD_H
 

@@ -49,6 +49,7 @@ pub struct BoardConfig {
     pub buses: [BusConfig; 2],
     pub input: FrameConfig,
     pub output: FrameConfig,
+    pub command: FrameConfig,
     pub health_id: u32,
     pub fixed_machine_id: u32,
     pub election_timeout_us: u32,
@@ -101,6 +102,7 @@ pub struct BoardView {
 pub struct ProductCycle {
     pub now_us: u64,
     pub state: ProductState,
+    pub input: [u8; 8],
     pub is_active: bool,
     pub is_slot_busy: bool,
     pub has_ended: bool,

@@ -1,8 +1,8 @@
 //! The firmware of a board: a controller whose state and cycles call the C product, or a witness.
 
 use quoring::controller::{
-    CanConfig, Controller, Cycle, Input, KeyMemory, Memory, Output, SecondBusMemory, Settings, SetupError,
-    WitnessController, WitnessMemory,
+    CanConfig, CommandInput, Controller, Cycle, Input, KeyMemory, Memory, Output, SecondBusMemory, Settings,
+    SetupError, WitnessController, WitnessMemory,
 };
 use quoring::plain::Request;
 use quoring::{Diagnosis, Duration, Instant, NodeId, Role};
@@ -30,6 +30,7 @@ pub struct BoardMemory {
     second_bus: SecondBusMemory<'static, SimulatedBoard, PEERS, FRAME>,
     input: Option<Input>,
     output: Option<Output>,
+    command: Option<CommandInput<SharedCommand>>,
 }
 
 /// `None` if the witness has found its flash unusable.
@@ -43,6 +44,7 @@ pub struct BoardFirmware {
 
 /// What the control function keeps between cycles.
 struct Product {
+    input: Option<Input>,
     output: Option<Output>,
     output_size: usize,
     is_slot_busy: bool,
@@ -52,11 +54,18 @@ impl BoardFirmware {
     pub fn new(memory: &'static mut BoardMemory) -> Self {
         let config = ffi::rust_board_config();
         (memory.input, memory.output) = (input_of(config.input), output_of(config.output));
+        memory.command = command_of(config.command);
         let settings = settings_of(&config).with_inputs(memory.input.as_slice()).with_outputs(memory.output.as_slice());
+        let settings = settings.with_commands(memory.command.as_slice());
         let lent = memory.controller.with_second_bus(&mut memory.second_bus);
         let lent = if config.has_key { lent.with_key(&mut memory.key) } else { lent };
         let controller = Controller::new(settings, SimulatedBoard::new(&config), lent);
-        let product = Product { output: memory.output, output_size: config.output.size.into(), is_slot_busy: false };
+        let product = Product {
+            input: memory.input,
+            output: memory.output,
+            output_size: config.output.size.into(),
+            is_slot_busy: false,
+        };
         Self { controller: controller.expect("the settings are valid"), product, handover: None }
     }
 
@@ -156,6 +165,7 @@ impl Product {
         let mut product = ProductCycle {
             now_us: cycle.now().0,
             state: cycle.state().0,
+            input: self.input.map(|input| cycle.data(input)).unwrap_or_default(),
             is_active: cycle.is_active(),
             is_slot_busy: self.is_slot_busy,
             has_ended: result.is_some(),
@@ -207,6 +217,12 @@ fn bus_of(BusConfig { first_id, bit_rate, data_bit_rate, is_fd }: BusConfig) -> 
 
 fn input_of(FrameConfig { id, time_us, size, bus }: FrameConfig) -> Option<Input> {
     let input = (size != 0).then(|| Input::required(id, size, Duration(time_us.into())))?;
+    Some(if bus == 0 { input } else { input.on_second_bus() })
+}
+
+fn command_of(FrameConfig { id, size, bus, .. }: FrameConfig) -> Option<CommandInput<SharedCommand>> {
+    let decode = |data: &[u8]| Some(SharedCommand(std::array::from_fn(|at| data.get(at).copied().unwrap_or(0))));
+    let input = (size != 0).then(|| CommandInput::new(id, size, decode))?;
     Some(if bus == 0 { input } else { input.on_second_bus() })
 }
 
