@@ -116,7 +116,7 @@ macro_rules! __stm32_board_type {
                 self.start_can_with_commands(0, bus, &mut ::core::iter::empty(), filters)
             }
 
-            #[inline(always)] // So that a program with one bus does not link the text for the second.
+            #[inline(always)] // So that a program with one bus links nothing for a second.
             fn start_can_with_commands(
                 &mut self,
                 number: u8,
