@@ -140,8 +140,9 @@ int quoring_add_command_fifo(int (*add_filter)(uint8_t bus, uint32_t id, uint8_t
  *    That loses the commands which this board had not stored. The small library has no rescue: the
  *    board then only restarts, with its log unchanged.
  *  - ERASE makes a board blank, if it hears no other board or its node does not run. It also acts
- *    on a leader that is the only voter. After QUORING_E_FIRMWARE, the log is intact, so it acts
- *    only on a board that is alone, or in another machine.
+ *    on a leader that is the only voter. After QUORING_E_FIRMWARE, QUORING_E_RESTORE,
+ *    QUORING_E_SESSIONS or QUORING_E_CLOCK, other firmware can use the log, so it acts only on a
+ *    board that is alone, or in another machine.
  *
  * If `cluster` is 0, each new machine gets its own id, and a blank spare learns it from the other
  * boards. The id occupies the last flash page, so give the node one more page. */

@@ -38,8 +38,14 @@ impl ErrorCode {
     pub const CLOCK: Self = Self(-50);
     pub const RESTORE: Self = Self(-51);
     pub const DIVERGED: Self = Self(-54);
+    pub const TYPES: Self = Self(-55);
     pub const PROTECTED: Self = Self(-70);
     pub const ERASE_SIZE: Self = Self(-71);
+
+    /// Returns whether the log is intact, and other firmware can continue with it.
+    pub(super) const fn needs_other_firmware(self) -> bool {
+        matches!(self, Self::FIRMWARE | Self::TYPES | Self::RESTORE | Self::SESSIONS | Self::CLOCK)
+    }
 }
 
 impl From<Halt> for ErrorCode {
@@ -58,7 +64,9 @@ impl From<Halt> for ErrorCode {
             #[cfg(feature = "digests")]
             Halt::StateDiffers(_) => Self::DIVERGED,
             Halt::Clock => Self::CLOCK,
-            _ => Self::FLASH,
+            #[cfg(feature = "typed")]
+            Halt::StateTypeChanged | Halt::CommandTypeChanged | Halt::UnknownCommand(_) => Self::TYPES,
+            Halt::Append | Halt::Read(_) | Halt::Snapshot | Halt::Maintenance => Self::FLASH,
         }
     }
 }
@@ -102,7 +110,7 @@ impl<E> From<StartError<LogError<E>>> for ErrorCode {
         match error {
             StartError::Config(error) => error.into(),
             StartError::Store(error) => error.into(),
-            _ => Self::CORRUPT,
+            StartError::Recovery(_) => Self::CORRUPT,
         }
     }
 }

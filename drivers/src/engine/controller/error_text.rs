@@ -75,6 +75,8 @@ macro_rules! with_result_codes {
             E_PROTECTED = ErrorCode::PROTECTED.0 => c"a write or an erase had no effect: remove the write protection of the flash; the log is intact",
             E_ERASE_SIZE = ErrorCode::ERASE_SIZE.0 => c"`erase` clears more or less than `page_size`: correct it, and call quoring_format()",
             E_FIRMWARE = ErrorCode::FIRMWARE.0 => c"the log or the snapshot needs newer firmware: install it; the log is intact",
+            E_TYPES = ErrorCode::TYPES.0 =>
+                c"the firmware has another state or command type: install the previous one; the log is intact",
             E_CONFLICT = ErrorCode::CONFLICT.0 =>
                 c"the leader has another committed entry: one of the two runs from an old copy; call quoring_format() there",
             E_DUPLICATE_ID = ErrorCode::DUPLICATE_ID.0 => c"another node has the same `id`: give this one its own, and call quoring_format()",

@@ -120,7 +120,7 @@ impl BoardService {
             buttons: binding.buttons(),
             pressed,
             has_error: error.is_some(),
-            is_firmware_too_old: error == Some(ErrorCode::FIRMWARE),
+            needs_other_firmware: error.is_some_and(ErrorCode::needs_other_firmware),
             node: binding.with_node(|node, _| node_facts(node)),
         }
     }

@@ -54,8 +54,8 @@ pub(super) struct BoardFacts {
     pub(super) pressed: u8,
     /// Whether its node has failed to start, or has halted.
     pub(super) has_error: bool,
-    /// Whether that is only because the log needs newer firmware.
-    pub(super) is_firmware_too_old: bool,
+    /// Whether that is only because the log needs other firmware.
+    pub(super) needs_other_firmware: bool,
     /// Its node, once that has started.
     pub(super) node: Option<NodeFacts>,
 }
@@ -186,7 +186,7 @@ impl ServiceRules {
         let heard = || board.boards.iter().filter_map(|other| self.announcement(board.now, other));
         // If other boards are present, this one may hold the last copy of the log.
         let hears_none = heard().next().is_none();
-        if board.is_firmware_too_old {
+        if board.needs_other_firmware {
             // Its log is intact. The other boards may have halted for the same reason.
             let has_moved = heard().any(|machine| machine != 0 && machine != board.machine);
             return has_moved || hears_none && board.now >= self.reason_heard_until;
