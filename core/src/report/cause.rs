@@ -92,7 +92,7 @@ causes! {
          loses messages or goes bus-off",
 
     // The application and the flash.
-    STUCK_TIMER = 30: "applies nothing: `on_deadline` must remove the deadline, or set a later one",
+    STUCK_TIMER = 30: "skips its timer: `on_deadline` must remove the deadline, or set a later one",
     OTHER_STATE = 31:
         "finds a different state on " nodes ": let only commands change it, and new fields only from a new version on",
     SLOW_APPLICATION = 32: "waits for its application to apply an entry: restart it if it hangs",

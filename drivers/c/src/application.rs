@@ -3,7 +3,7 @@
 use core::cell::Cell;
 
 use quoring::plain::{PlainEntry, StateMachine, StateRefused};
-use quoring::{CommandContext, RESPONSE_LIMIT, Response, UpdateError};
+use quoring::{CommandContext, RESPONSE_LIMIT, Response};
 
 use crate::ffi::RawApp;
 use crate::node::Node;
@@ -19,8 +19,8 @@ pub struct Application {
     pub timer: Timer,
 }
 
-/// The work of an addition after each poll. It gets the error of that poll.
-pub type AfterPoll = fn(&mut Node, &Application, Option<&UpdateError>);
+/// The work of an addition after each poll.
+pub type AfterPoll = fn(&mut Node, &Application);
 
 /// `quoring_entry_t`
 #[repr(C)]

@@ -9,13 +9,13 @@ use crate::waits::{Sentence, symptoms};
 
 pub fn diagnose(node: NodeHandle, diagnosis: Kept<Diagnosis>) -> Result<(), Code> {
     let handle = node.get()?;
-    handle.inspect(|node| diagnosis.update(|diagnosis| symptoms(node, &handle.app).update(diagnosis)))
+    handle.inspect(|node| diagnosis.update(|diagnosis| symptoms(node).update(diagnosis)))
 }
 
 pub fn health(node: NodeHandle, diagnosis: Kept<Diagnosis>, data: Out<[u8; 8]>) -> Result<(), Code> {
     let handle = node.get()?;
     handle.inspect(|node| {
-        let health = diagnosis.update(|diagnosis| symptoms(node, &handle.app).health(diagnosis))?;
+        let health = diagnosis.update(|diagnosis| symptoms(node).health(diagnosis))?;
         data.write(health.encode())
     })
 }

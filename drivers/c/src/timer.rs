@@ -12,8 +12,6 @@ const NEVER: u64 = u64::MAX;
 /// What a node knows about the deadline.
 pub struct Timer {
     pub functions: TimerFunctions,
-    /// Whether `on_deadline` has left the deadline as it was, in the last poll.
-    pub is_stuck: Cell<bool>,
     /// Whether the program has asked for the local deadline since its start.
     pub is_local_used: Cell<bool>,
     pub local: Cell<LocalTimer>,
@@ -22,13 +20,7 @@ pub struct Timer {
 
 impl Timer {
     pub fn new(functions: TimerFunctions) -> Self {
-        Self {
-            functions,
-            is_stuck: Cell::new(false),
-            is_local_used: Cell::new(false),
-            local: Cell::default(),
-            local_end: Cell::default(),
-        }
+        Self { functions, is_local_used: Cell::new(false), local: Cell::default(), local_end: Cell::default() }
     }
 
     pub fn deadline(&self, app: &RawApp) -> Option<Timestamp> {

@@ -6,7 +6,6 @@ use core::fmt::{self, Write as _};
 use quoring::parts::Symptoms;
 use quoring::{Trouble, WaitReport};
 
-use crate::application::Application;
 use crate::code::{Code, text};
 use crate::ffi::Out;
 use crate::node::Node;
@@ -28,10 +27,10 @@ impl Sentence {
     }
 
     /// Describes the node's fault from which its other faults may follow.
-    pub fn tell_node(&mut self, node: &Node, app: &Application) -> Result<(), Code> {
+    pub fn tell_node(&mut self, node: &Node) -> Result<(), Code> {
         match node.halted() {
             Some(halt) => self.tell_halt(halt.into()),
-            None => self.tell_trouble(symptoms(node, app).obstacle()),
+            None => self.tell_trouble(symptoms(node).obstacle()),
         }
     }
 
@@ -41,9 +40,9 @@ impl Sentence {
     }
 
     /// Describes what a node has been waiting for and for how long, or that it no longer waits.
-    pub fn tell_report(&mut self, node: &Node, app: &Application, report: WaitReport) -> Result<(), Code> {
+    pub fn tell_report(&mut self, node: &Node, report: WaitReport) -> Result<(), Code> {
         let written = if report.wait.is_some() {
-            self.tell_node(node, app)?;
+            self.tell_node(node)?;
             write!(self, " (for {} s)", report.duration.0 / 1_000_000)
         } else {
             write!(self, "{report}")
@@ -74,14 +73,8 @@ impl fmt::Write for Sentence {
     }
 }
 
-/// Returns the symptoms of a node, with those that only its link and its callbacks have shown.
+/// Returns the symptoms of a node, with those that only its link has shown.
 #[inline(never)]
-#[cfg_attr(not(feature = "time"), expect(unused_variables, unused_mut))]
-pub fn symptoms<'n>(node: &'n Node, app: &Application) -> Symptoms<'n, 'static> {
-    let mut report = node.link().own_report();
-    #[cfg(feature = "time")]
-    if app.timer.is_stuck.get() {
-        report.fault = Trouble::own(quoring::Cause::STUCK_TIMER);
-    }
-    node.symptoms(report)
+pub fn symptoms(node: &Node) -> Symptoms<'_, 'static> {
+    node.symptoms(node.link().own_report())
 }

@@ -164,6 +164,10 @@ impl Symptoms<'_, '_> {
         if !self.link.fault.is_none() {
             return self.link.fault;
         }
+        #[cfg(feature = "time")]
+        if self.common.keeps_deadline.is_raised() {
+            return Trouble::own(Cause::STUCK_TIMER);
+        }
         let Some(wait) = waits_for(self.common, self.raft, self.now) else { return self.other_states() };
         let trouble = Trouble::from(wait);
         let misses_nodes = matches!(

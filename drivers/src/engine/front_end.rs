@@ -139,6 +139,9 @@ pub(crate) struct Common<'a> {
     /// The number of pages that the store has retired, at most 255.
     pub(crate) worn_pages: AtomicU8,
     pub(crate) snapshot_fault: SnapshotFault,
+    /// The applier has stopped calling a deadline handler that keeps its deadline.
+    #[cfg(feature = "time")]
+    pub(crate) keeps_deadline: Flag,
 }
 
 impl Common<'_> {

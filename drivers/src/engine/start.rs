@@ -150,6 +150,8 @@ pub(crate) fn start<'a, S: LogStore>(
             purge_pending: Flag::new(true),
             worn_pages: AtomicU8::new(0),
             snapshot_fault: SnapshotFault::new(),
+            #[cfg(feature = "time")]
+            keeps_deadline: Flag::new(false),
         },
         raft,
         started_at: now,

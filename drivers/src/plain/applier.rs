@@ -10,9 +10,9 @@ use quoring_ring::Expected;
 
 use super::store::StoreUser;
 use super::{PIECE, PlainEntry, PlainNode, SnapshotContext, StateMachine};
-use crate::engine::applier::{Applier, ApplierNeed, RestoreError, Restoring, SaveError, Saving, UpdateError};
 #[cfg(feature = "time")]
-use crate::engine::applier::{CommandContext, fire_timer};
+use crate::engine::applier::CommandContext;
+use crate::engine::applier::{Applier, ApplierNeed, RestoreError, Restoring, SaveError, Saving, UpdateError};
 
 /// The snapshot that the applier is copying. `offset` counts the bytes of the application's state.
 pub(super) enum Copying {
@@ -52,6 +52,12 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
         Ok(())
     }
 
+    /// Returns whether the application has a due deadline that its handler does not remove.
+    #[cfg(all(feature = "time", feature = "controller"))]
+    pub(crate) fn keeps_deadline(&self) -> bool {
+        self.front.common.keeps_deadline.is_raised()
+    }
+
     /// Does what the engine needs next; pending if that ends the turn.
     fn step(&mut self, state: &mut impl StateMachine) -> Poll<Result<(), UpdateError>> {
         let Self { front, applier, store, .. } = self;
@@ -86,7 +92,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
                 self.copying = Copying::Restore { restoring: Restoring::new(snapshot), offset: 0 };
             }
             #[cfg(feature = "time")]
-            Some(ApplierNeed::Timer(now)) => fire_timer(state.next_deadline(), now, || {
+            Some(ApplierNeed::Timer(now)) => applier.fire_timer(state.next_deadline(), now, || {
                 let context = if front.raft.hides_deadline_context() {
                     CommandContext::new(LogIndex::ZERO).with_time(now)
                 } else {

@@ -1,7 +1,5 @@
 //! `quoring_time.h`
 
-use quoring::UpdateError;
-
 use crate::application::{AfterPoll, Application};
 use crate::code::{Code, require};
 use crate::config::Kind;
@@ -15,7 +13,7 @@ pub fn add(config: Extensible, time: In<Addition<RawTime>>) -> Result<(), Code> 
         let time = time.get()?;
         require(time.functions.has_both_or_none(), Code::E_CALLBACK)?;
         let is_local = time.functions.has_deadline() && time.without_local_deadline == 0;
-        let after_poll: AfterPoll = if is_local { follow_locally } else { note_error };
+        let after_poll: AfterPoll = if is_local { follow_locally } else { |_, _| {} };
         additions.time_code = Some(after_poll);
         additions.timer = time.functions;
         Ok(())
@@ -29,12 +27,7 @@ pub fn local_deadline(node: NodeHandle) -> u64 {
     })
 }
 
-fn note_error(_: &mut Node, app: &Application, error: Option<&UpdateError>) {
-    app.timer.is_stuck.set(matches!(error, Some(UpdateError::DeadlineKept)));
-}
-
-fn follow_locally(node: &mut Node, app: &Application, error: Option<&UpdateError>) {
-    note_error(node, app, error);
+fn follow_locally(node: &mut Node, app: &Application) {
     if node.is_restoring() {
         return;
     }

@@ -119,7 +119,7 @@ impl ServiceBinding<'static> for CBinding {
 
     fn health(&mut self, diagnosis: &mut Diagnosis) -> Option<Health> {
         let handle = self.raw().node.get().ok()?;
-        handle.enter(|node| Ok(symptoms(node, &handle.app).health(diagnosis))).ok()
+        handle.enter(|node| Ok(symptoms(node).health(diagnosis))).ok()
     }
 
     fn tend_buses(&mut self) {

@@ -3,8 +3,6 @@
 use super::{Committed, NextStep, Restore, Save};
 use crate::application::{Application, StateReader, StateWriter};
 use crate::asynchronous::Platform;
-#[cfg(feature = "time")]
-use crate::engine::applier::fire_timer;
 use crate::engine::applier::{RestoreError, SaveError, UpdateError};
 #[cfg(feature = "typed")]
 use crate::engine::applier::{StoredFingerprint, TypedContext};
@@ -37,7 +35,7 @@ impl<P: Platform> Committed<'_, P> {
     /// }
     /// ```
     ///
-    /// A loop around this never spins: a failed step is retried after a delay.
+    /// A loop around this never spins: a failed step is retried after a delay, or up to a limit.
     ///
     /// After a restart, the state passes through old values until the node has caught up. A reader
     /// that waits for [`Node::read`](crate::Node::read) must read the state that `apply` changes,
@@ -98,11 +96,10 @@ impl<P: Platform> Committed<'_, P> {
                 self.handle_restored(restored)
             }
             #[cfg(feature = "time")]
-            NextStep::Timer(now) => fire_timer(application.next_deadline(), now, || {
+            NextStep::Timer(now) => self.applier.fire_timer(application.next_deadline(), now, || {
                 application.handle_deadline_with_context(self.deadline_context());
                 application.next_deadline()
-            })
-            .inspect_err(|_| self.current = super::Current::Repeating),
+            }),
         }
     }
 
