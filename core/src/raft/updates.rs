@@ -12,5 +12,9 @@ mod deadline_context;
 pub(super) mod digests;
 #[cfg_attr(not(feature = "time"), path = "updates/without_time.rs")]
 pub(super) mod time;
+#[cfg(feature = "time")]
+mod time_refresh;
+#[cfg(feature = "versions")]
+mod version_space;
 #[cfg_attr(not(feature = "versions"), path = "updates/without_versions.rs")]
 mod versions;

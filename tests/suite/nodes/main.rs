@@ -38,6 +38,7 @@ mod start;
 mod streams;
 mod survivor;
 mod time;
+mod time_refresh;
 mod transfer;
 mod typed;
 mod valve;

@@ -56,7 +56,7 @@ impl StoreSpace {
         const NO_OPS: usize = 8 * HEADER;
         let control = free.saturating_sub(VOTES);
         let commands = control.saturating_sub(NO_OPS);
-        let clients = commands.saturating_sub((capacity / 8).min(ring));
+        let clients = commands.saturating_sub(reserve(capacity, ring));
         let fill = match free {
             free if free < capacity / 4 || clients < largest => Fill::AlmostFull,
             free if free < capacity / 2 => Fill::Half,
@@ -68,6 +68,12 @@ impl StoreSpace {
     /// Returns the capacity of an empty log.
     pub(crate) const fn capacity(&self) -> usize {
         self.capacity
+    }
+
+    /// Returns the size of the reserve for a leader's entries.
+    #[cfg(feature = "versions")]
+    pub(crate) fn reserve(&self, ring: usize) -> usize {
+        reserve(self.capacity, ring)
     }
 
     /// Returns the size of the largest possible entry.
@@ -110,6 +116,10 @@ impl StoreSpace {
         }
         lacks_space
     }
+}
+
+fn reserve(capacity: usize, ring: usize) -> usize {
+    (capacity / 8).min(ring)
 }
 
 /// The end of the space for client entries. It only grows while the store does not change, so it is

@@ -56,12 +56,16 @@ impl Raft<'_> {
     /// Otherwise a long command would wait forever.
     pub(crate) fn client_space(&self) -> usize {
         let store = &self.state.store;
-        // The attempt itself may have appended an entry with the time.
-        let is_purged = self.last() <= self.purgeable().next();
-        if !is_purged || self.has_fault(Planted::StayBusy) {
+        if !self.is_purged() || self.has_fault(Planted::StayBusy) {
             return store.clients;
         }
         store.in_half_full_log(self.ring.capacity()).min(store.commands).max(store.clients)
+    }
+
+    /// Returns whether a snapshot would free nothing more. The last entry does not count: it may be
+    /// a provisional no-op, or the time for a command that did not fit.
+    pub(crate) fn is_purged(&self) -> bool {
+        self.last() <= self.purgeable().next()
     }
 
     /// Returns how many bytes of entries from a leader the store can accept now, but at least one

@@ -69,4 +69,10 @@ pub(crate) struct PeerRead {
 impl PeerRead {
     /// The round of a request that was answered. It never completes.
     pub(super) const ANSWERED: u64 = u64::MAX;
+
+    /// Returns the incarnation of the peer.
+    #[cfg(feature = "time")]
+    pub(crate) const fn incarnation(&self) -> u32 {
+        self.read.incarnation
+    }
 }

@@ -21,6 +21,11 @@ impl Raft<'_> {
         if !self.accept_leader(from, append.pipeline) || self.declines_entries() {
             return None;
         }
+        if append.records.is_empty() {
+            self.ask_for_refresh();
+        } else {
+            self.state.clock.note_entries(self.now);
+        }
         // 2. Refuse the append if the log lacks the entry before the new ones.
         let interruption = match self.check_previous_entry(append.prev, append.prev_fingerprint) {
             // 3. and 4. Replace entries that conflict, and append those that are new.

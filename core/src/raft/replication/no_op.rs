@@ -60,7 +60,7 @@ impl Raft<'_> {
         }
         let id = EntryId { term: self.state.hard.term, index: self.state.leading.first_index() };
         let grows_in_vain = self.state.store.is_limited() && self.state.terms.has_terms_after(self.committed(), TERMS);
-        let may_grow = id.index > self.last() && self.fits_commands(HEADER) && !grows_in_vain;
+        let may_grow = id.index > self.last() && self.fits_first_no_op() && !grows_in_vain;
         if may_grow {
             return self.append_in_term(Kind::NoOp, &[]);
         }
@@ -89,7 +89,7 @@ impl Raft<'_> {
         if self.state.role == Role::Leader
             && self.ends_provisionally()
             && self.applied().next() == self.last()
-            && self.fits_commands(HEADER)
+            && self.fits_second_no_op()
             && !self.needs_snapshot_first()
         {
             // If the ring is full, the next tick tries again.

@@ -5,10 +5,12 @@
 //! with the time comes first. The time of an entry therefore depends on the log alone.
 //!
 //! Each node extrapolates from the last entry that it has applied. A new leader continues from
-//! there: its clock may show any time, and stamps never go back.
+//! there: its clock may show any time, and stamps never go back. `time_refresh.rs` keeps the
+//! nodes from counting from an old entry.
 
 use quoring_ring::{Kind, record_size};
 
+use super::time_refresh::Refresh;
 use crate::base::capabilities::Capabilities;
 use crate::base::node_set::NodeSet;
 use crate::base::types::{Duration, Instant, Timestamp};
@@ -22,10 +24,10 @@ pub(crate) struct ClusterClock {
     /// The time of an entry: the last one of this leader, or the last one that was applied.
     time: Timestamp,
     /// The node's own clock at that time.
-    at: Instant,
-    /// When the leader was last heard, or when this leader stamped its last entry. All entries of
-    /// the log were appended before.
-    heard_at: Instant,
+    pub(super) at: Instant,
+    /// When this node last received entries or a snapshot, stamped an entry, or started. All
+    /// entries of the log were stamped before.
+    pub(super) received_at: Instant,
     /// Whether this leader has appended an entry with the time.
     has_stamped: bool,
     /// The stamp of the next entry.
@@ -35,7 +37,8 @@ pub(crate) struct ClusterClock {
     /// No entry is appended for the timer before this time, because the log was full.
     retry_at: Instant,
     /// When the node started.
-    started_at: Instant,
+    pub(super) started_at: Instant,
+    pub(super) refresh: Refresh,
     /// The nodes that ask for the context of deadlines, which may include this one.
     pub(super) asking: NodeSet,
 }
@@ -43,13 +46,13 @@ pub(crate) struct ClusterClock {
 impl ClusterClock {
     /// Starts counting, at node startup.
     pub(crate) const fn start(&mut self, now: Instant) {
-        self.heard_at = now;
+        self.received_at = now;
         self.started_at = now;
     }
 
-    /// Records that the leader was heard.
-    pub(crate) const fn hear_leader(&mut self, now: Instant) {
-        self.heard_at = now;
+    /// Records that the leader has sent entries or a part of a snapshot.
+    pub(crate) const fn note_entries(&mut self, now: Instant) {
+        self.received_at = now;
     }
 
     /// Returns the cluster time.
@@ -98,7 +101,7 @@ impl Raft<'_> {
     pub(super) const fn update_clock(&mut self) {
         if !matches!(self.state.role, Role::Leader) || !self.state.clock.has_stamped {
             self.state.clock.time = self.state.log.time;
-            self.state.clock.at = self.state.clock.heard_at;
+            self.state.clock.at = self.state.clock.received_at;
         } else if self.state.log.time.0 > self.state.clock.time.0 {
             // This leader started to stamp before it had applied the entries of earlier terms.
             self.state.clock.time = self.state.log.time;
@@ -106,7 +109,8 @@ impl Raft<'_> {
     }
 
     /// Forgets the stamps of an earlier term, when this node starts to lead.
-    pub(crate) const fn reset_stamps(&mut self) {
+    pub(crate) fn reset_stamps(&mut self) {
+        self.reset_refresh();
         self.state.clock.has_stamped = false;
         self.state.clock.next = 0;
         self.ring.set_next_flags(0);
@@ -117,7 +121,7 @@ impl Raft<'_> {
         if !self.uses_time() {
             return;
         }
-        self.state.clock.heard_at = self.now;
+        self.state.clock.received_at = self.now;
         match u8::try_from((self.now - self.state.clock.at).0 >> Duration::STAMP_SHIFT) {
             Ok(stamp) if self.state.clock.has_stamped => {
                 self.state.clock.next = stamp;
@@ -164,9 +168,9 @@ impl Raft<'_> {
     }
 
     /// Appends an entry with the time. Returns whether it fitted.
-    fn append_time(&mut self) -> bool {
+    pub(super) fn append_time(&mut self) -> bool {
         let time = self.state.clock.now(self.now);
-        self.state.clock.heard_at = self.now;
+        self.state.clock.received_at = self.now;
         self.state.clock.next = 0;
         self.ring.set_next_flags(0);
         let fits = self.fits_client_space(record_size(size_of::<Timestamp>()), 1)

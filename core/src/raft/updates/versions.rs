@@ -10,7 +10,7 @@
 //! soon as it is applied. So it relies only on recent reports: a member that had new firmware
 //! earlier in the term may have been rolled back.
 
-use quoring_ring::{Kind, record_size};
+use quoring_ring::Kind;
 
 use crate::base::capabilities::Capabilities;
 use crate::base::node_set::NodeSet;
@@ -45,7 +45,9 @@ impl Raft<'_> {
     /// that support less: they may have received new firmware.
     pub(crate) fn tick_capabilities(&mut self) {
         let (wanted, known) = (self.wanted_capabilities(), self.state.log.capabilities());
-        if known.has(wanted) || self.applied() < self.state.reports.recent.entry.max(self.state.leading.first_index()) {
+        // A provisional no-op is applied only together with an entry after it.
+        let first = if self.ends_provisionally() { self.last().previous() } else { self.state.leading.first_index() };
+        if known.has(wanted) || self.applied() < self.state.reports.recent.entry.max(first) {
             return;
         }
         let members = self.config.without_witness(self.members().all());
@@ -73,7 +75,7 @@ impl Raft<'_> {
         #[cfg(feature = "time")]
         let common = self.with_context_mark(common, members);
         if missing.is_empty()
-            && self.fits_client_space(record_size(4), 1)
+            && self.fits_capabilities(common)
             && let Ok(entry) = self.append_in_term(Kind::Capabilities, &common.bits().to_le_bytes())
         {
             self.state.reports.recent.entry = entry.index;

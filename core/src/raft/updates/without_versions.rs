@@ -1,5 +1,7 @@
-//! Stubs for `versions.rs` without the feature `versions`: a leader puts no capabilities into the
-//! log.
+//! Stubs for `versions.rs` and `version_space.rs` without the feature `versions`: a leader puts no
+//! capabilities into the log.
+
+use quoring_ring::HEADER;
 
 use crate::base::capabilities::Capabilities;
 use crate::base::types::NodeId;
@@ -10,6 +12,18 @@ pub(super) struct RecentReports {}
 
 impl Raft<'_> {
     pub(crate) const fn tick_capabilities(&mut self) {}
+
+    pub(crate) const fn spares_followers(&self) -> bool {
+        true
+    }
+
+    pub(crate) fn fits_first_no_op(&self) -> bool {
+        self.fits_commands(HEADER)
+    }
+
+    pub(crate) fn fits_second_no_op(&self) -> bool {
+        self.fits_commands(HEADER)
+    }
 
     pub(crate) const fn count_report(&mut self, _peer: NodeId) {}
 

@@ -1,0 +1,75 @@
+//! The space that a full log keeps for the entry with a new command version.
+//!
+//! An application may be unable to save a snapshot before the version rises, as in a migration. So
+//! that entry may use the reserve for a leader's entries, and may follow a provisional no-op. Other
+//! entries must not use up the reserve first, on the leader or on the followers that commit it.
+//! Their logs may be fuller by a page, which only their credit shows.
+//!
+//! | entry | reserve that it leaves on the leader | and on a quorum, while snapshots are declined |
+//! |---|---|---|
+//! | of a client | all | three quarters |
+//! | ordinary no-op | half | half |
+//!
+//! A new leader knows no credit yet. So after a run of elections without other entries, its first
+//! no-op is provisional if its log is half full.
+
+use quoring_ring::{HEADER, record_size};
+
+use crate::base::capabilities::Capabilities;
+use crate::base::types::LogIndex;
+use crate::raft::Raft;
+use crate::raft::clients::admission::Fill;
+use crate::raft::replication::progress::{Progress, ReplicationMode};
+
+/// The length of that run.
+const ELECTIONS: usize = 4;
+
+/// With fewer entries after the snapshot, the limit of `no_op.rs` is enough.
+const FEW_ENTRIES: u64 = 16;
+
+impl Raft<'_> {
+    /// Returns whether an entry with these capabilities may be appended now.
+    pub(super) fn fits_capabilities(&mut self, common: Capabilities) -> bool {
+        let is_new_version = common.command_version() > self.state.log.capabilities().command_version();
+        if is_new_version && self.declines_snapshots() {
+            return !self.pauses_clients() && self.fits_commands(record_size(4));
+        }
+        !self.ends_provisionally() && self.fits_client_space(record_size(4), 1)
+    }
+
+    /// Returns whether client entries leave enough space on the followers.
+    pub(crate) fn spares_followers(&self) -> bool {
+        self.has_reserve_on_quorum(3)
+    }
+
+    /// Returns whether the first no-op of a leader may be an ordinary one.
+    pub(crate) fn fits_first_no_op(&self) -> bool {
+        let before_run = LogIndex(self.last().0.saturating_sub(ELECTIONS as u64));
+        let may_be_stuck = self.state.store.fill() > Fill::Low
+            && self.last().since(self.covered().index) > FEW_ENTRIES
+            && self.state.terms.has_terms_after(before_run, ELECTIONS);
+        self.has_reserve_after_no_op() && !may_be_stuck
+    }
+
+    /// Returns whether an ordinary no-op may follow a provisional one.
+    pub(crate) fn fits_second_no_op(&self) -> bool {
+        self.has_reserve_after_no_op() && self.has_reserve_on_quorum(2)
+    }
+
+    /// A log without entries to purge waits for no snapshot, so it keeps no reserve.
+    fn has_reserve_after_no_op(&self) -> bool {
+        let kept = if self.is_purged() { 0 } else { self.state.store.reserve(self.ring.capacity()) / 2 };
+        self.fits_commands(HEADER + kept)
+    }
+
+    fn has_reserve_on_quorum(&self, quarters: usize) -> bool {
+        // The free space of a follower's ring limits its credit too.
+        let kept = self.state.store.reserve(self.ring.capacity() / 2) / 4 * quarters;
+        let has_reserve = |peer: &Progress| {
+            let follows =
+                peer.mode == ReplicationMode::Replicate && self.has_responded(peer, self.config.election_timeout);
+            follows && peer.credit as usize >= kept
+        };
+        !self.declines_snapshots() || self.is_quorum(has_reserve, true)
+    }
+}
