@@ -283,6 +283,12 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
         self.run(self.executor.sleep(span));
     }
 
+    /// Moves the virtual time forward in one step, in which no node runs.
+    #[cfg(all(feature = "typed", feature = "time"))]
+    pub(crate) fn skip(&self, span: Duration) {
+        self.executor.clock().pass(span);
+    }
+
     /// Waits until cluster time is running, if it is switched on for all nodes.
     #[cfg(feature = "time")]
     fn run_until_time_runs(&self) {

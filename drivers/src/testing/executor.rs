@@ -298,7 +298,7 @@ impl VirtualClock {
     }
 
     /// Advances the time by `span` and wakes all sleepers whose deadline has passed.
-    fn pass(&self, span: Duration) {
+    pub(super) fn pass(&self, span: Duration) {
         let now = self.now() + span;
         self.0.now.set(now);
         let sleepers = self.0.sleepers.borrow();

@@ -18,11 +18,20 @@ const NODES: usize = 3;
 /// Longer than an election, and than the recovery of a blank node.
 const SETTLE: Duration = Duration::from_millis(5000);
 
+#[cfg(feature = "time")]
+std::thread_local! {
+    /// The number of calls of `handle_deadline` after which another deadline was due.
+    static LATE_CALLS: Cell<u32> = const { Cell::new(0) };
+}
+
 /// Tests a firmware update from the `old` to the `new` typed state, once for each seed.
 ///
 /// It updates two of three nodes, rolls them back, and then updates all three. Meanwhile, nodes
 /// lose power, are replaced by blank boards, and exchange snapshots, and both firmwares send
 /// commands. `old_command` and `new_command` return a command for a random number.
+///
+/// While a deadline is pending, the time also jumps ahead, so the test reaches timers of up to a
+/// year.
 ///
 /// `version` is the `Config::command_version` of the new firmware. The old firmware has the version
 /// before it. [Changing a typed state](crate::guide::typed_updates) shows an example.
@@ -112,6 +121,8 @@ impl<Old: Application, New: Application> Application for Firmware<Old, New> {
     #[cfg(feature = "time")]
     fn handle_deadline_with_context(&mut self, context: crate::CommandContext) {
         either!(self, it => it.handle_deadline_with_context(context));
+        let is_late = self.next_deadline().is_some_and(|next| next <= context.timestamp());
+        LATE_CALLS.set(LATE_CALLS.get().saturating_add(is_late.into()));
     }
 
     async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError> {
@@ -176,6 +187,35 @@ where
         self.send_commands();
         (0..NODES).for_each(|node| self.start(node, Cluster::restart));
         self.compare();
+        #[cfg(feature = "time")]
+        self.reach_deadlines();
+    }
+
+    /// Lets the time jump ahead in growing steps while a deadline is pending. A short periodic
+    /// timer may hide a long one, so the steps continue after a deadline was reached.
+    #[cfg(feature = "time")]
+    fn reach_deadlines(&self) {
+        const HOUR: u64 = 3600;
+        const DAY: u64 = 24 * HOUR;
+        /// A handler that catches up with each missed period would need too long for larger steps.
+        const MOST_LATE_CALLS: u32 = 100 * NODES as u32;
+        let deadline = || self.cluster.states().first().and_then(|(_, firmware)| firmware.next_deadline());
+        let jump = |seconds| {
+            self.cluster.skip(Duration::from_secs(seconds));
+            self.compare();
+        };
+        let mut before = None;
+        LATE_CALLS.set(0);
+        for seconds in [8, 60, 500, HOUR, 8 * HOUR, 3 * DAY, 35 * DAY] {
+            before = deadline();
+            if before.is_none() || LATE_CALLS.get() > MOST_LATE_CALLS {
+                return;
+            }
+            jump(seconds);
+        }
+        if deadline() == before {
+            jump(366 * DAY);
+        }
     }
 
     fn send_commands(&mut self) {

@@ -7,7 +7,7 @@ use std::{env, fmt, fs, io};
 
 use embassy_futures::block_on;
 use quoring::typed::{Replica, TypedState};
-use quoring::{Application, CommandContext, LogIndex, Timestamp};
+use quoring::{Application, CommandContext, LogIndex, Timestamp, UpdateError};
 
 use crate::pictures::RunPicture;
 use crate::sim::client::line_limit;
@@ -75,7 +75,8 @@ where
 /// # Panics
 /// See [`check`]. It also panics if a command or the state is longer than `BYTES`, if `Debug`
 /// shows a field that a snapshot lacks, if the state has the random order of a `HashMap`, or if a
-/// conversion panics on a made-up command.
+/// conversion panics on a made-up command. Besides the runs, it calls the handler for deadlines of
+/// any length, and checks the snapshot after each call.
 pub fn check_typed<S: TypedState + Clone + fmt::Debug + Send + Sync + 'static, const BYTES: usize>(
     replica: Replica<S, BYTES>,
     command: impl Fn(u64) -> S::Command,
@@ -91,28 +92,47 @@ pub fn check_typed<S: TypedState + Clone + fmt::Debug + Send + Sync + 'static, c
     }
 }
 
-/// Restores a snapshot after each command. A run compares only saved bytes, so it would miss a
-/// field that only an output reads.
+/// Restores a snapshot after each command and each deadline. A run compares only saved bytes, so it
+/// would miss a field that only an output reads. It is also too short for most deadlines.
 fn check_snapshots<A: Application + Clone + fmt::Debug>(initial: &A, commands: &[Vec<u8>]) {
-    let mut application = initial.clone();
-    for (index, command) in (1..).zip(commands) {
-        application.apply_with_context(command, CommandContext::new(LogIndex(index)).with_time(Timestamp(index)));
-        let (mut bytes, mut restored) = (Vec::new(), initial.clone());
-        block_on(application.save(&mut bytes)).unwrap_or_else(|error| panic!("{error}"));
-        block_on(restored.restore(&mut bytes.as_slice())).unwrap_or_else(|error| panic!("{error}"));
-        let is_ordered = saved(&restored).is_some_and(|again| again == bytes);
-        let (saved, restored) = (format!("{application:?}"), format!("{restored:?}"));
-        assert!(
-            is_ordered,
-            "equal states {saved} have different bytes, so healthy nodes would differ: replace each HashMap and \
-             HashSet by a BTreeMap and a BTreeSet, and store no value that its conversion rounds"
-        );
-        assert!(
-            saved == restored,
-            "a snapshot of {saved} is restored as {restored}: let serde skip no field, and store no value that its \
-             conversion rounds"
-        );
+    /// A deadline beyond ten years probably means "never".
+    const HORIZON: Timestamp = Timestamp(10 * 365 * 24 * 3_600_000_000);
+    // The state grows most without deadlines. The second pass jumps to two after each command.
+    for deadlines in [0, 2] {
+        let (mut application, mut now) = (initial.clone(), Timestamp(0));
+        for (index, command) in (1..).zip(commands) {
+            let context = CommandContext::new(LogIndex(index));
+            now = Timestamp(now.0 + 1);
+            application.apply_with_context(command, context.with_time(now));
+            check_snapshot(initial, &application);
+            for _ in 0..deadlines {
+                let Some(deadline) = application.next_deadline().filter(|deadline| *deadline < HORIZON) else { break };
+                now = now.max(deadline);
+                application.handle_deadline_with_context(context.with_time(now));
+                let is_kept = application.next_deadline().is_some_and(|next| next <= deadline);
+                assert!(!is_kept, "{}", UpdateError::DeadlineKept);
+                check_snapshot(initial, &application);
+            }
+        }
     }
+}
+
+fn check_snapshot<A: Application + Clone + fmt::Debug>(initial: &A, application: &A) {
+    let (mut bytes, mut restored) = (Vec::new(), initial.clone());
+    block_on(application.save(&mut bytes)).unwrap_or_else(|error| panic!("{error}"));
+    block_on(restored.restore(&mut bytes.as_slice())).unwrap_or_else(|error| panic!("{error}"));
+    let is_ordered = saved(&restored).is_some_and(|again| again == bytes);
+    let (saved, restored) = (format!("{application:?}"), format!("{restored:?}"));
+    assert!(
+        is_ordered,
+        "equal states {saved} have different bytes, so healthy nodes would differ: replace each HashMap and HashSet by \
+         a BTreeMap and a BTreeSet, and store no value that its conversion rounds"
+    );
+    assert!(
+        saved == restored,
+        "a snapshot of {saved} is restored as {restored}: let serde skip no field, and store no value that its \
+         conversion rounds"
+    );
 }
 
 /// Returns the commands of a run, and its number of nodes.

@@ -218,6 +218,29 @@ fn shared_state_is_named_as_the_cause_and_a_factory_avoids_it() {
     assert_eq!(cluster.state().0.load(Relaxed), 20);
 }
 
+/// Its handler forgets to remove a deadline of a week.
+#[derive(Clone, Default, Debug, serde::Serialize, serde::Deserialize)]
+struct Weekly(Option<quoring::Timestamp>);
+
+impl TypedState for Weekly {
+    type Command = ();
+    type Reply = ();
+
+    fn apply_with_context(&mut self, (): (), context: quoring::CommandContext) {
+        self.0 = context.time().ok().map(|now| now + quoring::Duration::from_secs(7 * 24 * 3600));
+    }
+
+    fn next_deadline(&self) -> Option<quoring::Timestamp> {
+        self.0
+    }
+}
+
+#[test]
+#[should_panic(expected = "must remove the deadline")]
+fn a_long_deadline_that_a_typed_state_keeps_is_found() {
+    check_typed(Replica::<_, 16>::new(Weekly::default()), |_| (), [1]);
+}
+
 /// Its snapshots lack a field on which nothing else depends.
 #[derive(Clone, Default, Debug, serde::Serialize, serde::Deserialize)]
 struct Forgetful {

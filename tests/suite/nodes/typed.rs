@@ -4,6 +4,8 @@ mod board;
 mod changes;
 mod conversions;
 mod format;
+mod kept_deadlines;
+mod long_timers;
 mod migration;
 mod probes;
 mod round_trip;
@@ -50,6 +52,31 @@ fn start<S: TypedState + Clone + 'static, const BYTES: usize>(initial: &S) -> (N
     let mut boards = cluster.starting_at(0).map(|node| Board::install(node, initial, |_| {}));
     boards.rotate_left(cluster.leader().number);
     (cluster, boards)
+}
+
+#[test]
+fn firmware_with_more_bytes_frees_a_log_that_a_long_state_has_filled() {
+    on_both_front_ends(|| {
+        let (cluster, mut boards) = start::<Words, 8>(&Words::default());
+        let command = Replica::<Words, 8>::encode(&add("a")).unwrap().to_vec();
+        for _ in 0..600 {
+            _ = cluster.leader().try_offer(&command);
+            sleep(ms(10));
+        }
+        let count = boards[0].read().0.len();
+        assert!((100..600).contains(&count), "the log is full");
+        for _ in 0..5 {
+            boards = boards.map(Board::restart);
+            sleep(ms(2000));
+        }
+        let boards = boards.map(|board| {
+            let board = Board::<_, 2048>::install(board.node, &Words::default(), |_| {});
+            sleep(ms(5000));
+            board
+        });
+        assert!(boards[0].propose(&add("b")).is_err(), "the reply is too long");
+        assert_eq!(boards[1].read().0.concat(), "a".repeat(count) + "b");
+    });
 }
 
 #[test]

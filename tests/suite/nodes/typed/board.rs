@@ -29,7 +29,7 @@ impl<S: TypedState + Clone, const BYTES: usize> Board<S, BYTES> {
         node.set_plain_program(move |node| {
             node.main_loop().look().compare_states(1, OnDifference::Report);
             Box::new(move || match node.main_loop().poll(&mut *owned.borrow_mut()) {
-                Err(error @ UpdateError::Save(_)) => {
+                Err(error @ (UpdateError::Save(_) | UpdateError::DeadlineKept)) => {
                     reported.set(Some(error));
                     Ok(now())
                 }
