@@ -5,7 +5,6 @@ mod all_settings;
 mod backlog;
 mod checks;
 mod commands;
-mod dead_ends;
 mod failover;
 mod firmware;
 mod history;

@@ -1,5 +1,7 @@
 //! Mistakes in a product, and what the controller says about them.
 
+mod dead_ends;
+
 use super::*;
 
 #[test]
