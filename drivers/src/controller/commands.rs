@@ -59,8 +59,8 @@ impl<C> CommandInput<C> {
     }
 
     /// Receives the frame on [the second bus](super::Settings::with_second_bus). All command inputs
-    /// must be on the same bus. A board that loses this bus yields to one that has it. If all boards
-    /// lose it, the outputs stop only if a required input is there too.
+    /// must be on the same bus. A board that loses this bus yields to one that has it. If all
+    /// boards lose it, the outputs stop only if a required input is there too.
     #[must_use]
     pub const fn on_second_bus(mut self) -> Self {
         self.input = self.input.on_second_bus();

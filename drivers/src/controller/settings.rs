@@ -205,8 +205,8 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     /// Lets `configure` change further fields of the node's [`Config`], such as `command_version`.
     /// Its changes of the id, the cluster, the members and the lease have no effect.
     ///
-    /// With the feature `time`, the controller starts timestamps, which cannot be undone. So a trial
-    /// with [`hold_command_version`](Config::hold_command_version) starts none in an existing
+    /// With the feature `time`, the controller starts timestamps, which cannot be undone. So a
+    /// trial with [`hold_command_version`](Config::hold_command_version) starts none in an existing
     /// machine, unless `configure` sets `time_stamps`. Timestamps that already run continue.
     #[must_use]
     pub const fn with_config(self, configure: fn(&mut Config)) -> Self {

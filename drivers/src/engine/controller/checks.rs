@@ -7,7 +7,7 @@ use super::identifiers::ReservedIds;
 use super::input::{InputFacts, InputHistory, micros};
 use super::margin::Margin;
 use super::outputs::OutputFacts;
-use super::progress::{EntryRate, Progress};
+use super::progress::{CommandFlow, EntryRate};
 use super::warning::{CycleWarning, WarningKind};
 
 /// The longest time between two cycles.
@@ -67,7 +67,7 @@ pub struct Checks {
     /// Until when the board is the last choice, because an output or input has failed.
     holdoff_until: Instant,
     pub(super) margin: Margin,
-    progress: Progress,
+    progress: CommandFlow,
     entry_rate: EntryRate,
     /// The bus of the command inputs, and when the board has last been connected to it.
     pub(super) command_bus: Option<u8>,

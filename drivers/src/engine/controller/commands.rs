@@ -54,7 +54,7 @@ impl Checks {
 /// record the fault, or submit the reading that ends it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SubmitRight {
-    /// It has its inputs. Or it has lost them as the leader, so that nobody has acted on newer data.
+    /// It has its inputs. Or it has lost them as the leader, so nobody has acted on newer data.
     Full,
     /// It has been elected without an input. It may record that, but not use the input's data.
     WithoutStaleData,

@@ -16,14 +16,14 @@ const FEWEST_ENTRIES: usize = 25;
 
 /// Detects that no command can be applied.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Progress {
+pub(super) struct CommandFlow {
     /// The last entry of the log when the board was last not blocked.
     awaited: LogIndex,
     /// Until when it may be blocked. This is 0 at first, so a restart gives no extra time.
     deadline: Instant,
 }
 
-impl Progress {
+impl CommandFlow {
     /// Returns whether the board has been blocked for too long. `short_wait` applies after a failed
     /// snapshot.
     pub(super) fn has_stopped(&mut self, raft: &Raft<'_>, now: Instant, short_wait: Duration) -> bool {

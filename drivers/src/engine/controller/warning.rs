@@ -27,7 +27,7 @@ impl WarningKind {
     /// The log gets so many entries that its flash soon wears out. The value is those per minute.
     pub const COMMAND_RATE: Self = Self(9);
 
-    /// Returns the place in the order of importance. `NO_SIZE` comes last, so that it hides nothing.
+    /// Returns the place in the order of importance. `NO_SIZE` comes last, to hide nothing.
     const fn rank(self) -> u8 {
         if self.0 == Self::NO_SIZE.0 { u8::MAX - 1 } else { self.0.wrapping_sub(1) }
     }
