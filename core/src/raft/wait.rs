@@ -35,10 +35,11 @@ impl Raft<'_> {
         if is_follower { NodeSet::EMPTY } else { self.silent(now, self.members().all()) }
     }
 
-    /// Returns whether the log lacks the space for the largest command.
+    /// Returns whether the log lacks the space for the largest command. On a leader, that may be
+    /// the log of its followers.
     #[doc(hidden)]
     pub fn is_log_full(&self) -> bool {
-        self.client_space() < self.state.store.largest()
+        self.client_space() < self.state.store.largest() || self.state.role == Role::Leader && !self.spares_followers()
     }
 
     /// Returns whether this node leads, and the cluster would continue without any one of its

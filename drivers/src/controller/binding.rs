@@ -52,7 +52,7 @@ where
         let node = controller.node.as_mut().ok_or(ErrorCode::HALTED)?;
         // A new machine has no earlier firmware to roll back to.
         #[cfg(feature = "time")]
-        if controller.postpones_time && node.raft().leads().is_some() && node.raft().last_inherited().index.0 == 0 {
+        if controller.postpones_time && is_in_new_machine(node) {
             controller.postpones_time = false;
             node.raft_mut().want_time_stamps();
         }
@@ -208,6 +208,14 @@ where
     fn forward_commands(&mut self) {
         engine::forward_commands(self);
     }
+}
+
+/// Returns whether a node knows that all logs are empty, or is the first leader.
+#[cfg(feature = "time")]
+fn is_in_new_machine<B: Board>(node: &BoardNode<'_, B>) -> bool {
+    let raft = node.raft();
+    raft.last_inherited().index.0 == 0
+        && (raft.leads().is_some() || matches!(node.waits_for(), Some(quoring_core::Wait::Commission { .. })))
 }
 
 impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGES: usize>

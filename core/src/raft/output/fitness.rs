@@ -91,12 +91,6 @@ impl Raft<'_> {
         }
     }
 
-    /// Returns that timeout.
-    #[doc(hidden)]
-    pub const fn application_timeout(&self) -> Duration {
-        self.state.output.fitness.application_timeout
-    }
-
     /// Returns whether the program has set a deadline for its outputs, but leases are disabled.
     #[doc(hidden)]
     pub const fn lacks_lease(&self) -> bool {

@@ -3,10 +3,13 @@
 //! An output may be on only while a command can switch it off. Heartbeats renew the lease even if
 //! no entry commits, so the controller checks that itself. A board is *blocked* while its log is
 //! full, and a leader also while an entry does not commit, as when the other logs are full. That is
-//! normal during a snapshot or a catch-up, so it is tolerated for the node's application timeout.
-//! It is not normal if the board has failed to save a snapshot, because nothing else frees space.
+//! normal during a snapshot or a catch-up, so it is tolerated for a while. It is not normal if the
+//! board has failed to save a snapshot, because nothing else frees space.
 
 use quoring_core::{Duration, Instant, LogIndex, Raft};
+
+/// Saving a large snapshot, or sending it on a slow bus, takes seconds.
+const LONG_WAIT: Duration = Duration::from_millis(10_000);
 
 /// The rate is high if two windows in a row have too many entries, so a burst does not count.
 const WINDOW: Duration = Duration::from_millis(30_000);
@@ -30,7 +33,7 @@ impl CommandFlow {
         let last = raft.last();
         let awaits_commit = raft.leads().is_some() && raft.committed() < self.awaited.min(last);
         if !awaits_commit && !raft.is_log_full() {
-            *self = Self { awaited: last, deadline: now + raft.application_timeout() };
+            *self = Self { awaited: last, deadline: now + LONG_WAIT.max(short_wait) };
             return false;
         }
         if raft.has_declined_snapshot() {
