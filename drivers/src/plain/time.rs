@@ -24,6 +24,12 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
         self.applier.time()
     }
 
+    /// Returns whether the applier may have further calls for this deadline of the state.
+    #[cfg(all(feature = "controller", feature = "testing"))]
+    pub(crate) fn is_handling(&self, deadline: Option<Timestamp>) -> bool {
+        self.front.due.applier && deadline.is_some_and(|deadline| deadline <= self.applier.time())
+    }
+
     /// Does what [`LocalTimer::update`] does for an async node. Call it after each poll.
     ///
     /// From the next poll on, the node makes one read in each heartbeat interval, to find out how

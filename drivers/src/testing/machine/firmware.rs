@@ -148,6 +148,12 @@ async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
             tolerates_failure: controller.node().is_some_and(|node| node.tolerates_failure()),
         };
         let is_whole = node.is_some_and(|(.., is_restoring)| !is_restoring);
+        // A cycle can end between two calls of a deadline's handler.
+        #[cfg(feature = "time")]
+        let is_whole = {
+            let deadline = controller.state().next_deadline();
+            is_whole && !controller.node().is_some_and(|node| node.is_handling(deadline))
+        };
         state.clear();
         state = postcard::to_extend(controller.state(), state).expect("serde can encode the state");
         let report = controller.report();

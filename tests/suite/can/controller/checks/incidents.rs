@@ -126,3 +126,12 @@ fn a_command_rate_that_wears_out_the_flash_fails_the_test_after_ten_minutes() {
     keypad(3);
     assert_found(&["wearing out the flash"], || keypad(13));
 }
+
+#[test]
+fn a_kept_deadline_passes_after_a_blackout_and_a_correction() {
+    let machine = flusher(&[0]);
+    blackout(&machine);
+    machine.send(DOSE, &[60]);
+    machine.run_until(|| machine.state().interval == 60);
+    machine.run_for(seconds(1));
+}
