@@ -4,7 +4,8 @@ use quoring::{Duration, testing::Machine};
 #[test]
 fn a_day_with_a_dose_and_a_failover_in_each_hour() {
     let hours = std::env::var("DOSER_HOURS").map_or(24, |hours| hours.parse().unwrap());
-    let machine = Machine::new(SETTINGS, control);
+    // Most of the work is heartbeats, so a long election timeout makes the test faster.
+    let machine = Machine::new(SETTINGS.with_election_timeout(Duration::from_secs(5)), control);
     machine.set_input(FLOW, &[10], Duration::from_millis(100));
     machine.commission();
 
