@@ -1,0 +1,171 @@
+//! A random product: its settings, and its control function.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use quoring::controller::{CanConfig, CommandInput, Cycle, FlashTiming, Input, Output, Settings};
+use quoring::{Duration, Instant, LogIndex};
+use quoring_kit::{Random, leak, ms};
+
+use super::plant::{Command, Meter, Plant, Pump};
+
+/// The tool sends all commands with one identifier, and the keypad with another.
+pub(super) const TOOL: u32 = 0x210;
+pub(super) const KEYPAD: u32 = 0x211;
+pub(super) const DRIVE: u32 = 0x202;
+pub(super) const HEALTH: u32 = 0x6C0;
+
+pub(super) const SENSOR_PERIOD: Duration = ms(100);
+pub(super) const SENSOR_TIMEOUT: Duration = ms(300);
+pub(super) const SELECTOR: Input = Input::required(0x181, 1, SENSOR_TIMEOUT);
+const FLOW: Input = Input::required(0x182, 1, SENSOR_TIMEOUT);
+const STATUS: Input = Input::monitored(0x183, 1, SENSOR_TIMEOUT);
+const LEVEL: Input = Input::optional(0x184, 1);
+
+/// How the operator switches the pump.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(super) enum Switch {
+    /// One frame for each press.
+    Panel,
+    /// A keypad repeats its position.
+    Keypad,
+    /// A required input, which sends this byte for "on". Every board submits its value.
+    Selector(u8),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Product {
+    pub(super) switch: Switch,
+    /// One bit for each of `FLOW`, `STATUS` and `LEVEL`.
+    sensors: usize,
+    pub(super) period: Duration,
+    /// The minimum off time of the pump.
+    pub(super) rest: Duration,
+    release: Duration,
+    pub(super) buses: usize,
+    pub(super) command_bus: usize,
+    pub(super) has_witness: bool,
+    /// Whether its first release has timers.
+    pub(super) has_time: bool,
+    bit_rate: u32,
+    timeout: Option<Duration>,
+    pub(super) flash: FlashTiming,
+}
+
+/// What the control function of a board has seen and done in its last call.
+#[derive(Clone, Default)]
+pub(super) struct View {
+    pub(super) calls: u64,
+    pub(super) applied: LogIndex,
+    /// The level of a GPIO with a second load.
+    pub(super) heats: bool,
+    pub(super) pump: Pump,
+}
+
+pub(super) type Views = Rc<RefCell<[View; 3]>>;
+
+/// The connection of a running program to its view. A reset clears the GPIO.
+#[derive(Clone)]
+struct Gpio {
+    views: Views,
+    board: Option<usize>,
+}
+
+impl Drop for Gpio {
+    fn drop(&mut self) {
+        self.board.into_iter().for_each(|board| self.views.borrow_mut()[board].heats = false);
+    }
+}
+
+pub(super) fn pick<T: Copy>(random: &mut Random, choices: &[T]) -> T {
+    choices[random.below(choices.len())]
+}
+
+impl Product {
+    pub(super) fn draw(random: &mut Random) -> Self {
+        let buses = 1 + usize::from(random.one_in(4));
+        let switches = [Switch::Panel, Switch::Panel, Switch::Keypad, Switch::Selector(0), Switch::Selector(1)];
+        Self {
+            switch: pick(random, &switches),
+            sensors: random.below(8),
+            period: ms(pick(random, &[50, 200, 1000, 2000])),
+            rest: ms(pick(random, &[0, 300])),
+            release: ms(pick(random, &[0, 5, 50])),
+            buses,
+            command_bus: random.below(buses),
+            has_witness: random.one_in(8),
+            has_time: !random.one_in(4),
+            bit_rate: pick(random, &[250_000, 500_000]),
+            timeout: random.one_in(3).then_some(ms(1000)),
+            flash: pick(random, &[FlashTiming::STM32G0, FlashTiming::STM32G4, FlashTiming::STM32G0.in_separate_bank()]),
+        }
+    }
+
+    /// Returns the number of boards that run the product.
+    pub(super) const fn boards(&self) -> usize {
+        if self.has_witness { 2 } else { 3 }
+    }
+
+    pub(super) fn inputs(&self) -> Vec<Input> {
+        let sensors = [FLOW, STATUS, LEVEL].into_iter().enumerate().filter(|(bit, _)| self.sensors >> bit & 1 == 1);
+        sensors.map(|(_, input)| input).chain(matches!(self.switch, Switch::Selector(_)).then_some(SELECTOR)).collect()
+    }
+
+    const fn output(&self) -> Output {
+        Output::new(DRIVE, 1, self.period)
+    }
+
+    pub(super) fn settings<M: Meter, const BYTES: usize>(&self) -> Settings<Plant<M>, BYTES> {
+        let commands =
+            [CommandInput::new(TOOL, 1, decode), CommandInput::new(KEYPAD, 1, |it| Some(Command::Key(it[0] == 1)))];
+        let commands = commands.map(|input| if self.command_bus == 1 { input.on_second_bus() } else { input });
+        let mut settings =
+            Settings::<Plant<M>, BYTES>::new(self.boards() as u8, CanConfig::standard(0x680, self.bit_rate), HEALTH)
+                .with_bus_load(10)
+                .with_inputs(self.inputs().leak())
+                .with_outputs(leak([self.output()]))
+                .with_commands(leak(commands))
+                .with_release(self.release);
+        if self.switch == Switch::Keypad {
+            settings = settings
+                .with_repeat_filter(|plant, command| matches!(command, Command::Key(key) if *key == plant.pump.is_on));
+        }
+        if self.buses == 2 {
+            settings = settings.with_second_bus(CanConfig::standard(0x640, 500_000));
+        }
+        if self.has_witness {
+            settings = settings.with_witness(0xC01D);
+        }
+        self.timeout.map_or(settings, |timeout| settings.with_election_timeout(timeout))
+    }
+
+    pub(super) fn control<M: Meter>(self, views: &Views) -> impl FnMut(&mut Cycle<'_, Plant<M>>) + Clone + use<M> {
+        let (mut gpio, mut rest_end) = (Gpio { views: Rc::clone(views), board: None }, Instant(0));
+        move |cycle| {
+            let pump = &cycle.state().pump;
+            if let Switch::Selector(on) = self.switch
+                && (cycle.data(SELECTOR)[0] == on) != pump.is_on
+            {
+                cycle.submit(Command::Switch(!pump.is_on));
+            }
+            let runs = cycle.is_active() && pump.is_on;
+            if !runs {
+                rest_end = cycle.now() + self.rest;
+            } else if cycle.now() >= rest_end {
+                cycle.drive_pin();
+            }
+            cycle.set(self.output(), &[pump.is_on.into()]);
+
+            let board = *gpio.board.insert(cycle.board().into());
+            let view = &mut gpio.views.borrow_mut()[board];
+            (view.calls, view.heats) = (view.calls + 1, runs);
+            if std::mem::replace(&mut view.applied, cycle.status().applied) != view.applied {
+                view.pump.clone_from(pump);
+            }
+        }
+    }
+}
+
+fn decode(data: &[u8]) -> Option<Command> {
+    postcard::from_bytes(data).ok()
+}

@@ -1,0 +1,158 @@
+//! The rules that hold at every moment of a run.
+
+use quoring::controller::Reason;
+use quoring::{Duration, Instant};
+use quoring_kit::ms;
+
+use super::bench::{Bench, Fault};
+use super::firmware::PlantMachine;
+use super::product::{DRIVE, HEALTH, SENSOR_TIMEOUT, Switch, View};
+
+/// The watchdog resets a board that calls `control` no more.
+const WATCHDOG: Duration = ms(1100);
+/// The start of a reason frame with `QUORING_E_FLASH`.
+const FLASH_FAILED: [u8; 4] = [1, 5, 0, 40];
+
+#[derive(Clone, Copy, Default, Debug)]
+pub(super) struct Times {
+    pub(super) timeout: Duration,
+    pub(super) longest_gap: Duration,
+}
+
+#[derive(Default)]
+pub(super) struct Rules {
+    pub(super) times: Times,
+    /// The view of the board that has applied the most.
+    pub(super) newest: View,
+    /// The last change of the operator's wish, and the last fault or repair.
+    wished_at: Instant,
+    pub(super) disturbed_at: Instant,
+    /// The number of starts when a STOP had settled.
+    final_starts: Option<u8>,
+    /// The calls of each control function, and when that number last changed.
+    calls: [(u64, Instant); 3],
+    /// When the pin of each board last went off.
+    pin_off_at: [Option<Instant>; 3],
+    /// Since when the output has been off, and the longest such time that has ended.
+    gap_start: Option<Instant>,
+    pub(super) longest_pin_gap: Duration,
+    checked_at: Instant,
+}
+
+impl Rules {
+    pub(super) fn new(machine: &PlantMachine) -> Self {
+        let times = Times { timeout: machine.election_timeout(), longest_gap: machine.longest_gap() };
+        Self { times, checked_at: machine.now(), ..Self::default() }
+    }
+
+    pub(super) const fn note_wish(&mut self, now: Instant) {
+        (self.wished_at, self.final_starts) = (now, None);
+    }
+
+    pub(super) const fn note_disturbance(&mut self, now: Instant) {
+        self.disturbed_at = now;
+    }
+
+    /// Returns the time within which a STOP ends the output, if no further fault occurs. A board
+    /// takes up to three election timeouts to notice that it has lost one of two buses.
+    fn stop_time(&self) -> Duration {
+        Duration(self.times.longest_gap.0 + 5 * self.times.timeout.0 + SENSOR_TIMEOUT.0)
+    }
+}
+
+impl Bench {
+    pub(super) fn check_rules(&mut self) {
+        let now = self.machine.now();
+        let views = self.views.borrow();
+        if let Some(view) =
+            views.iter().max_by_key(|view| view.applied).filter(|it| it.applied > self.rules.newest.applied)
+        {
+            assert!(view.pump.notes >= self.rules.newest.pump.notes, "the machine has lost its data\n{}", self.machine);
+            self.rules.newest = view.clone();
+        }
+        drop(views);
+        let heats = self.check_second_load(now);
+        self.check_stop(now, heats);
+        self.check_starts(now);
+        self.check_rests();
+        self.check_causes();
+        self.rules.checked_at = now;
+    }
+
+    /// A board that stops calling `control` leaves its GPIO as it is. Returns whether one is on.
+    fn check_second_load(&mut self, now: Instant) -> bool {
+        let mut heats = false;
+        for (board, view) in self.views.borrow().iter().enumerate() {
+            let (calls, called_at) = &mut self.rules.calls[board];
+            if std::mem::replace(calls, view.calls) != view.calls {
+                *called_at = now;
+            }
+            assert!(!view.heats || now - *called_at < WATCHDOG, "board {board} has left its load on\n{}", self.machine);
+            heats |= view.heats;
+        }
+        heats
+    }
+
+    /// An output is on only while it can be stopped.
+    fn check_stop(&self, now: Instant, heats: bool) {
+        let since = self.rules.wished_at.max(self.rules.disturbed_at);
+        if self.wish || now - since < self.rules.stop_time() || !self.does_stop_arrive() {
+            return;
+        }
+        let drives = self.machine.frames_after(DRIVE, self.rules.checked_at).iter().any(|frame| frame.data() == [1]);
+        assert!(!self.machine.is_pin_on() && !drives && !heats, "the output is on after STOP\n{}", self.machine);
+    }
+
+    /// Returns `false` if the command frames reach no board that could take over.
+    fn does_stop_arrive(&self) -> bool {
+        let bus = self.product.command_bus;
+        let loses_bus = |fault: &Fault| matches!(*fault, Fault::UnpluggedFrom(_, lost) if lost == bus);
+        let has_successor = self.faults.len() == 1 && self.is_firmware_sound();
+        matches!(self.product.switch, Switch::Selector(_))
+            || self.product.buses == 1
+            || !self.faults.contains(&Fault::BusCut(bus)) && (has_successor || !self.faults.iter().any(loses_bus))
+    }
+
+    /// Once a STOP has settled, nothing but the operator switches the pump on.
+    fn check_starts(&mut self, now: Instant) {
+        let starts = self.pump().starts;
+        if let Some(expected) = self.rules.final_starts {
+            return assert_eq!(starts, expected, "the pump was started without a command\n{}", self.machine);
+        }
+        // A board may act on its input until that times out, and its command expires later.
+        let is_old = now - self.rules.wished_at > Duration(2 * SENSOR_TIMEOUT.0 + 2 * self.rules.times.timeout.0);
+        let is_stopped = |board: usize| {
+            let view = &self.views.borrow()[board];
+            !view.pump.is_on && self.machine.status(board).is_some_and(|status| status.last == view.applied)
+        };
+        if !self.wish && is_old && self.machine.active().is_some_and(is_stopped) {
+            self.rules.final_starts = Some(starts);
+        }
+    }
+
+    /// `control` sees every drop of its pin, so it can keep a minimum off time.
+    fn check_rests(&mut self) {
+        let rules = &mut self.rules;
+        for (time, board, is_on) in self.machine.take_pin_edges() {
+            if !is_on {
+                (rules.pin_off_at[board], rules.gap_start) = (Some(time), Some(time));
+                continue;
+            }
+            // The clocks of the boards are not exact.
+            let rest = rules.pin_off_at[board].map(|off| time + ms(1) - off);
+            assert!(rest.is_none_or(|rest| rest >= self.product.rest), "board {board} has rested only {rest:?}");
+            rules.longest_pin_gap = rules.longest_pin_gap.max(time - rules.gap_start.take().unwrap_or(time));
+        }
+    }
+
+    /// A board blames its flash only if that has failed.
+    fn check_causes(&self) {
+        for board in (0..self.product.boards()).filter(|board| !self.faults.contains(&Fault::BrokenFlash(*board))) {
+            let Some(Reason::Halted(halt)) = self.machine.report(board).and_then(|report| report.reason) else {
+                continue;
+            };
+            let reasons = self.machine.frames_after(HEALTH + 8 + board as u32, self.rules.checked_at);
+            assert!(!reasons.iter().any(|it| it.data().starts_with(&FLASH_FAILED)), "the flash is blamed for {halt:?}");
+        }
+    }
+}
