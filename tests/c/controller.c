@@ -32,7 +32,7 @@ static struct test {
     quoring_command_t places[PLACES];
     void (*control)(void);
     quoring_input_t seen; /* `input` in the last call of `control` */
-    unsigned calls, endings[PLACES], submissions;
+    unsigned calls, active_calls, endings[PLACES], submissions;
     uint64_t wanted_pin_us;
 
     sent_t sent[2][0x800];
@@ -528,6 +528,30 @@ static bool submit_in(int place)
     return is_submitted;
 }
 
+static void a_command_expires_until_the_leader_has_had_its_input(void)
+{
+    start_with_input((quoring_input_t){.id = INPUT_ID, .size = 1, .timeout_us = 300 * MS});
+    CHECK(submit_in(0));
+    cycle();
+    CHECK(test.endings[0] == 1 && test.places[0].result == QUORING_E_EXPIRED);
+    hear_input_for(SECOND);
+    cycles(SECOND);
+    CHECK(quoring_controller_reason().kind == QUORING_REASON_INPUT && submit_in(0));
+    cycles(SECOND);
+    CHECK(test.endings[0] == 2 && test.places[0].result == QUORING_OK);
+}
+
+static void a_lasting_high_command_rate_is_a_warning(void)
+{
+    new_board(1);
+    start();
+    for (int second = 0; second < 100; second++) {
+        CHECK(submit_in(0) && (second > 50 || !quoring_controller_warning().kind));
+        cycles(SECOND);
+    }
+    CHECK(quoring_controller_warning().kind == QUORING_WARNING_COMMAND_RATE && strstr(reason_text(), "wear out the flash"));
+}
+
 static void a_command_ends_once(void)
 {
     new_board(1);
@@ -869,6 +893,18 @@ static void a_node_that_has_halted_is_not_rescued(void)
     CHECK(test.resets == 0);
 }
 
+static void count_active_calls(void) { test.active_calls += quoring_controller_drives(); }
+
+static void control_runs_as_on_a_standby_after_a_halt(void)
+{
+    begin_single_board();
+    world.now -= SECOND;
+    test.control = count_active_calls;
+    test.calls = 0;
+    cycles(SECOND);
+    CHECK(quoring_controller_reason().error == QUORING_E_CLOCK && test.calls >= 50 && test.active_calls == 0);
+}
+
 static void a_board_with_a_damaged_id_takes_that_of_its_log(void)
 {
     begin_single_board();
@@ -1024,6 +1060,8 @@ int main(void)
     a_declared_margin_adds_to_that_of_the_port();
     a_board_is_fit_while_it_has_no_reason();
     a_command_ends_once();
+    a_command_expires_until_the_leader_has_had_its_input();
+    a_lasting_high_command_rate_is_a_warning();
     a_place_takes_the_next_command_in_the_cycle_of_the_last_result();
     a_product_may_clear_has_ended();
     more_places_than_requests_are_told_so();
@@ -1037,6 +1075,7 @@ int main(void)
     a_blank_board_waits_while_the_others_disagree();
     a_torn_id_without_a_log_counts_as_none();
     a_node_that_has_halted_is_not_rescued();
+    control_runs_as_on_a_standby_after_a_halt();
     a_board_with_a_damaged_id_takes_that_of_its_log();
     failed_reads_cost_no_log();
     a_log_that_needs_newer_firmware_is_not_erased_in_its_machine();

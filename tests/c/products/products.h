@@ -63,6 +63,7 @@ void send_command(uint8_t kind, uint16_t value);
 extern struct rules {
     uint64_t wished_us, disturbed_us; /* the last change of the wish, and the last fault or repair */
     bool may_miss_stop;               /* no board that can take over has the bus of the commands */
+    bool has_mixed_firmware;          /* only some boards can save the state */
     bool has_settled;
     uint8_t final_starts;
     uint8_t active;

@@ -2,6 +2,8 @@
 #include "products.h"
 
 enum { TICK_US = 5 * MS };
+/* The guide's limit for a board that waits for other boards. */
+enum { LONG_WAIT_US = 10 * SECOND };
 
 struct rules rules;
 
@@ -34,6 +36,7 @@ static bool follow_views(void)
 static void check_stop(bool heats)
 {
     uint64_t end_us = later(rules.wished_us, rules.disturbed_us) + product.longest_gap_us + 5 * product.timeout_us + SENSOR_TIMEOUT_US;
+    if (rules.has_mixed_firmware) end_us += LONG_WAIT_US;
     if (plant.wish || rig->now < end_us || rules.may_miss_stop) return;
     expect(!heats && plant.run_frame_us + TICK_US < rig->now && quoring_rig_driver(rig) == QUORING_NO_NODE, "the output is on after STOP.");
 }

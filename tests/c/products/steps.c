@@ -44,6 +44,8 @@ static bool is_firmware_sound(void)
     return true;
 }
 
+static void note_firmware(void) { rules.has_mixed_firmware = !is_firmware_sound() && memchr(run.firmware, QUORING_NEW_FIRMWARE, BOARDS); }
+
 /* ---- Faults and mistakes --------------------------------------------------------------------- */
 
 static void add_fault(void)
@@ -107,6 +109,7 @@ static void resize_history(void)
     uint16_t size = below(2) ? LARGE_HISTORY : OVERSIZE_HISTORY;
     if (product.is_mixed) return;
     run.is_oversize |= size == OVERSIZE_HISTORY;
+    note_firmware();
     send_command(HISTORY, size);
     if (below(2)) fill_log();
 }
@@ -115,6 +118,7 @@ static void resize_history(void)
 static void update(uint8_t id)
 {
     run.firmware[id] = QUORING_NEW_FIRMWARE;
+    note_firmware();
     restart(id);
 }
 

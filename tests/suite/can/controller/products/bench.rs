@@ -47,6 +47,7 @@ pub(super) struct Bench {
     pub(super) last_note: u16,
     pressed_at: Instant,
     is_verbose: bool,
+    traced: String,
 }
 
 impl Bench {
@@ -70,6 +71,7 @@ impl Bench {
             last_note: 0,
             pressed_at: Instant(0),
             is_verbose,
+            traced: String::new(),
         };
         bench.log(format_args!("{product:?}"));
         product.inputs().into_iter().for_each(|input| bench.start_sensor(input));
@@ -86,6 +88,15 @@ impl Bench {
         }
     }
 
+    /// Prints each change of a node's role, term, last entry or applied entry.
+    fn trace(&mut self) {
+        let node = |board: usize| self.machine.status(board).map(|it| (it.role, it.term.0, it.last.0, it.applied.0));
+        let Some(nodes) = self.is_verbose.then(|| format!("{:?}", [0, 1, 2].map(node))) else { return };
+        if std::mem::replace(&mut self.traced, nodes) != self.traced {
+            println!("{:9.3} s    {}", self.machine.now().0 as f64 / 1e6, self.traced);
+        }
+    }
+
     /// Returns the newest state that a control function has seen.
     pub(super) fn pump(&self) -> &Pump {
         &self.rules.newest.pump
@@ -95,6 +106,7 @@ impl Bench {
         let end = self.machine.now() + time;
         while self.machine.now() < end {
             self.machine.run_for(TICK.min(end - self.machine.now()));
+            self.trace();
             self.check_rules();
             if self.pump().is_on != self.wish && self.machine.now() >= self.pressed_at + RETRY {
                 self.press();

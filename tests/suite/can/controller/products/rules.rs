@@ -10,6 +10,8 @@ use super::product::{DRIVE, HEALTH, SENSOR_TIMEOUT, Switch, View};
 
 /// The watchdog resets a board that calls `control` no more.
 const WATCHDOG: Duration = ms(1100);
+/// The guide's limit for a board that waits for other boards.
+const LONG_WAIT: Duration = ms(10_000);
 /// The start of a reason frame with `QUORING_E_FLASH`.
 const FLASH_FAILED: [u8; 4] = [1, 5, 0, 40];
 
@@ -96,6 +98,9 @@ impl Bench {
     /// An output is on only while it can be stopped.
     fn check_stop(&self, now: Instant, heats: bool) {
         let since = self.rules.wished_at.max(self.rules.disturbed_at);
+        // A leader that can save the state takes longer to give up on followers that cannot.
+        let has_mixed_firmware = !self.is_firmware_sound() && self.installed.iter().any(|it| self.is_sound(*it));
+        let since = if has_mixed_firmware { since + LONG_WAIT } else { since };
         if self.wish || now - since < self.rules.stop_time() || !self.does_stop_arrive() {
             return;
         }

@@ -65,7 +65,8 @@ impl Bench {
     fn add_fault(&mut self) {
         let (board, bus) = (self.any_board(), self.random.below(self.product.buses));
         let mut faults = vec![Fault::Off(board), Fault::Unplugged(board), Fault::UnpluggedFrom(board, bus)];
-        faults.extend([Fault::BusCut(bus), Fault::BrokenFlash(board)]);
+        // A witness that cannot read its flash does not start, which a `Machine` refuses.
+        faults.extend([Fault::BusCut(bus), Fault::BrokenFlash(board % self.product.boards())]);
         faults.extend(self.machine.has_power(board).then_some(Fault::TornWrite(board)));
         if let inputs @ [_, ..] = &self.product.inputs()[..] {
             let input = pick(&mut self.random, inputs);
@@ -151,8 +152,18 @@ impl Bench {
         let is_finished = self.installed.iter().all(|it| *it == self.target);
         if is_finished || !matches!(self.target, Release::First | Release::Larger) {
             let next = pick(&mut self.random, choices);
-            self.previous = std::mem::replace(&mut self.target, next);
+            if next != Release::Wrong || self.save_state() {
+                self.previous = std::mem::replace(&mut self.target, next);
+            }
         }
+    }
+
+    /// Lets all boards save a snapshot that contains a command, and returns whether they have.
+    /// Otherwise firmware with another type just replays the log, and is no mistake.
+    fn save_state(&mut self) -> bool {
+        self.send_notes(FULL_LOG / 2);
+        let has_saved = |board: usize| self.machine.status(board).is_some_and(|status| status.snapshot.0 > 50);
+        (0..self.product.boards()).all(has_saved)
     }
 
     /// A technician tries ERASE on boards that have halted because of their firmware.
@@ -168,12 +179,16 @@ impl Bench {
 
     /// Returns whether all boards have firmware that can read and save the state.
     pub(super) fn is_firmware_sound(&self) -> bool {
-        self.installed.iter().all(|release| match release {
+        self.installed.iter().all(|release| self.is_sound(*release))
+    }
+
+    pub(super) const fn is_sound(&self, release: Release) -> bool {
+        match release {
             Release::First => !self.is_oversize,
             Release::Trial => !self.is_lossy,
             Release::Wrong => false,
             Release::Larger | Release::Next => true,
-        })
+        }
     }
 
     /// Heals all faults, and waits until the machine runs with all boards. Returns `false` if its
@@ -269,6 +284,7 @@ impl Bench {
         self.run_for(ms(10_000));
         let first_board = self.random.below(3);
         for board in (first_board..first_board + 3).map(|board| board % 3) {
+            self.log(format_args!("restart of board {board}"));
             self.restart(board);
             self.settle();
         }
