@@ -34,11 +34,10 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.pages.all().iter().position(is_unworn).map(|number| (number, number))
     }
 
-    /// Returns whether so little space is free that a small merge is worth its erase. The node
-    /// refuses the next entry or takes part in no election then, so it would never write enough
-    /// dead records for a cheaper one.
-    pub(super) fn needs_merge_for_space(&self) -> bool {
-        self.has_less_free_than(ELECTION) || self.hinders_node() && self.merge_gains() >= ELECTION
+    /// Returns whether so little space is free that any merge is worth its erase. The node takes
+    /// part in no election then, so it would never write enough dead records for a cheaper one.
+    pub(super) fn hinders_election(&self) -> bool {
+        self.has_less_free_than(ELECTION)
     }
 
     /// Returns whether the lack of space hinders an election, or may make the node refuse the next

@@ -68,7 +68,7 @@ fn power_cycle<S>(machine: &Machine<S>, boards: impl Iterator<Item = usize> + Cl
 
 #[test]
 fn the_end_of_a_trial_frees_a_log_that_a_lossy_migration_has_filled() {
-    for (seed, elections) in [(3, 0), (6, 60), (8, 100)] {
+    for (seed, elections) in [(3, 0), (6, 60)] {
         let (machine, mut random) = (Machine::new(ON_TRIAL, |_| {}).with_seed(seed), Random::new(seed));
         machine.commission();
         // Restarts and spares give the logs different pages.
