@@ -20,6 +20,10 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
         &mut self.front.raft
     }
 
+    pub(crate) const fn has_open_requests(&self) -> bool {
+        self.front.requests.has_open()
+    }
+
     /// See [`crate::Node::lease_drops`].
     pub fn lease_drops(&self) -> u32 {
         self.front.raft.lease_drops(self.front.clock.now())

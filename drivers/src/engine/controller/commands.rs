@@ -31,6 +31,9 @@ use super::warning::WarningKind;
 
 /// A queued frame outlasts a failover.
 const FRAME_TIMEOUTS: u32 = 3;
+/// While the product has a command in flight, frames may be only this many entries ahead of the
+/// state. A flood of them would delay each of its commands until it expires, even a STOP.
+const FRAMES_AHEAD: u64 = 3;
 /// A shorter election timeout does not shorten the expiry of commands. They wait for erases, even
 /// if the heartbeats do not.
 const SHORTEST_EXPIRY: Duration = Duration::from_millis(200);
@@ -120,7 +123,8 @@ pub fn forward_commands<'a>(binding: &mut impl Binding<'a>) {
     let now = binding.state().now;
     binding.offer_commands(now, |node, state, queued, command| {
         let (term, applied) = (node.raft().leads(), node.raft().applied());
-        let propose = || node.try_propose_in_term(term?, command).ok();
+        let yields = node.has_open_requests() && state.gate.newest.0 >= applied.0.saturating_add(FRAMES_AHEAD);
+        let propose = || node.try_propose_in_term(term.filter(|_| !yields)?, command).ok();
         let has_left = state.gate.forward(&mut state.checks, queued, applied, propose);
         state.has_work |= has_left;
         has_left

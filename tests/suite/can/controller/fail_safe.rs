@@ -105,6 +105,21 @@ fn a_board_without_its_input_does_not_submit_stale_data() {
 }
 
 #[test]
+fn a_flood_of_command_frames_does_not_starve_the_commands_of_the_product() {
+    for seed in 0..3 {
+        let machine = blank_with(derived(3, BUS).with_bus_load(10), seed, |_| Box::new(follow_flow));
+        machine.commission();
+        machine.set_input(KEYPAD, &[1, 0], ms(10));
+        for flow in [1, 7, 1, 7] {
+            machine.run_for(seconds(1));
+            machine.set_input(FLOW, &[flow], SENSOR_PERIOD);
+            let delay = machine.run_until(|| machine.state().is_on == (flow != 7));
+            assert!(delay < machine.longest_gap().times(2), "seed {seed}: {delay:?}");
+        }
+    }
+}
+
+#[test]
 fn a_leader_can_record_an_input_that_never_arrives() {
     let machine = blank_with(SETTINGS, 5, |_| {
         Box::new(|cycle| {
