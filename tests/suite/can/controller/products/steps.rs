@@ -310,6 +310,8 @@ impl Bench {
         self.check_diagnosis();
         self.target = match self.target {
             Release::Trial if self.is_lossy => Release::Next,
+            Release::Trial if self.is_oversize => Release::Larger,
+            Release::Trial => self.previous,
             Release::First | Release::Wrong if self.is_oversize => Release::Larger,
             Release::Wrong => self.previous,
             sound => sound,
