@@ -151,6 +151,21 @@ fn a_leader_with_a_half_full_log_commits_its_no_op_even_without_a_snapshot() {
     assert_eq!(cluster[0].status().committed.0, longest_log(&cluster));
 }
 
+/// Only a migration needs a reserve against a run of elections.
+#[test]
+fn a_run_of_failovers_does_not_delay_a_leader_whose_log_has_space() {
+    for (save, free) in [("save 0; save 1; save 2", TOTAL / 3), ("settle", TOTAL / 5)] {
+        let mut cluster = with_commands(THREE, &[]);
+        cluster.play(&format!("{save}; propose 0 y 10 times; run 500; propose 0 z 10 times; run 500"));
+        (0..3).for_each(|id| set_space(&mut cluster, id, TOTAL, free));
+        for id in (1..9).map(|round| round % 3) {
+            cluster.play(&format!("transfer {} to {id}; settle", (id + 2) % 3));
+            assert_eq!(cluster.leader(), Some(id), "{cluster}");
+            assert_eq!(cluster[id].status().committed, cluster[id].status().last, "{cluster}");
+        }
+    }
+}
+
 /// Node 1 remembers only the last two changes, and has no space for the entries before the no-op.
 #[test]
 fn a_follower_with_a_full_log_can_save_a_snapshot_after_several_changes() {

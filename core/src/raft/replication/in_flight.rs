@@ -38,7 +38,7 @@ impl InFlight {
         self.bytes
     }
 
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.appends.len()
     }
 

@@ -108,11 +108,11 @@ impl Raft<'_> {
     /// it needs none.
     fn end_snapshot_if_possible(&mut self, to: NodeId) {
         let now = self.now;
-        let Some(next) = self.peer(to).map(|peer| peer.next) else { return };
-        if !self.needs_snapshot(next)
+        let Some(peer) = self.peer_index(to).and_then(|index| self.peers.get(index)) else { return };
+        if !self.needs_snapshot(peer)
             && let Some(peer) = self.peer(to)
         {
-            peer.start_probe(next, now);
+            peer.start_probe(peer.next, now);
         }
     }
 

@@ -42,7 +42,7 @@ impl Raft<'_> {
     ) -> Option<Transmit> {
         let peer = self.peers.get(peer_index).expected()?;
         let (to, first) = (peer.node, peer.next);
-        if peer.mode == ReplicationMode::Snapshot || self.needs_snapshot(first) {
+        if peer.mode == ReplicationMode::Snapshot || self.needs_snapshot(peer) {
             let chunk = self.poll_chunk(to, buffer)?;
             self.state.changes.peers.insert(to);
             return Some(chunk);

@@ -3,7 +3,8 @@
 //! An application may be unable to save a snapshot before the version rises, as in a migration. So
 //! that entry may use the reserve for a leader's entries, and may follow a provisional no-op. Other
 //! entries must not use up the reserve first, on the leader or on the followers that commit it.
-//! Their logs may be fuller by a page, which only their credit shows.
+//! Their logs may be fuller by a page, which only their credit shows. These limits apply only while
+//! the leader supports a newer version than the cluster uses:
 //!
 //! | entry | reserve that it leaves on the leader | and on a quorum, while snapshots are declined |
 //! |---|---|---|
@@ -12,6 +13,9 @@
 //!
 //! A new leader knows no credit yet. So after a run of elections without other entries, its first
 //! no-op is provisional if its log is half full.
+//!
+//! A follower outside that quorum may run out of space before it has the entry. It can never save a
+//! snapshot then, so it gets the leader's.
 
 use quoring_ring::{HEADER, record_size};
 
@@ -26,6 +30,9 @@ const ELECTIONS: usize = 4;
 
 /// With fewer entries after the snapshot, the limit of `no_op.rs` is enough.
 const FEW_ENTRIES: u64 = 16;
+
+/// The heartbeat ticks that a follower with a full log gets to save a snapshot of its own.
+const FULL_TICKS: u8 = 64;
 
 impl Raft<'_> {
     /// Returns whether an entry with these capabilities may be appended now.
@@ -45,7 +52,11 @@ impl Raft<'_> {
     /// Returns whether the first no-op of a leader may be an ordinary one.
     pub(crate) fn fits_first_no_op(&self) -> bool {
         let before_run = LogIndex(self.last().0.saturating_sub(ELECTIONS as u64));
-        let may_be_stuck = self.state.store.fill() > Fill::Low
+        // A store without snapshots would wait forever for the one that precedes the second no-op.
+        let has_snapshots = self.snapshot().is_some() || self.has_declined_snapshot();
+        let may_be_stuck = self.awaits_version()
+            && has_snapshots
+            && self.state.store.fill() > Fill::Low
             && self.last().since(self.covered().index) > FEW_ENTRIES
             && self.state.terms.has_terms_after(before_run, ELECTIONS);
         self.has_reserve_after_no_op() && !may_be_stuck
@@ -56,9 +67,36 @@ impl Raft<'_> {
         self.has_reserve_after_no_op() && self.has_reserve_on_quorum(2)
     }
 
+    /// Counts the ticks for which each follower has had no space for entries that the snapshot
+    /// covers.
+    pub(crate) fn tick_full_followers(&mut self) {
+        let has_version = self.state.log.capabilities().command_version() > 0;
+        let (covered, largest) = (self.covered().index, self.state.store.largest());
+        for peer in self.peers.iter_mut() {
+            let is_full = (peer.credit as usize) < largest && peer.in_flight.len() == 0;
+            peer.full_ticks = match peer.mode {
+                _ if !has_version || peer.next > covered => 0,
+                ReplicationMode::Snapshot => peer.full_ticks,
+                _ if is_full => peer.full_ticks.saturating_add(1),
+                _ => 0,
+            };
+        }
+    }
+
+    /// Returns whether a follower needs the snapshot because its log stays full.
+    pub(crate) fn stays_full(&self, peer: &Progress) -> bool {
+        peer.full_ticks >= FULL_TICKS && peer.next <= self.covered().index
+    }
+
+    /// Returns whether this node supports a newer command version than the cluster uses.
+    const fn awaits_version(&self) -> bool {
+        self.config.command_version > self.state.log.capabilities().command_version()
+    }
+
     /// A log without entries to purge waits for no snapshot, so it keeps no reserve.
     fn has_reserve_after_no_op(&self) -> bool {
-        let kept = if self.is_purged() { 0 } else { self.state.store.reserve(self.ring.capacity()) / 2 };
+        let needs_reserve = self.awaits_version() && !self.is_purged();
+        let kept = if needs_reserve { self.state.store.reserve(self.ring.capacity()) / 2 } else { 0 };
         self.fits_commands(HEADER + kept)
     }
 
@@ -70,6 +108,6 @@ impl Raft<'_> {
                 peer.mode == ReplicationMode::Replicate && self.has_responded(peer, self.config.election_timeout);
             follows && peer.credit as usize >= kept
         };
-        !self.declines_snapshots() || self.is_quorum(has_reserve, true)
+        !self.awaits_version() || !self.declines_snapshots() || self.is_quorum(has_reserve, true)
     }
 }

@@ -6,6 +6,7 @@ use quoring_ring::HEADER;
 use crate::base::capabilities::Capabilities;
 use crate::base::types::NodeId;
 use crate::raft::Raft;
+use crate::raft::replication::progress::Progress;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct RecentReports {}
@@ -23,6 +24,12 @@ impl Raft<'_> {
 
     pub(crate) fn fits_second_no_op(&self) -> bool {
         self.fits_commands(HEADER)
+    }
+
+    pub(crate) const fn tick_full_followers(&mut self) {}
+
+    pub(crate) const fn stays_full(&self, _peer: &Progress) -> bool {
+        false
     }
 
     pub(crate) const fn count_report(&mut self, _peer: NodeId) {}
