@@ -34,10 +34,14 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         self.pages.all().iter().position(is_unworn).map(|number| (number, number))
     }
 
-    /// Returns whether so little space is free that any merge is worth its erase. The node takes
-    /// part in no election then, so it would never write enough dead records for a cheaper one.
-    pub(super) fn hinders_election(&self) -> bool {
-        self.has_less_free_than(ELECTION)
+    /// Returns whether removing the dead records of the newest page is worth an erase.
+    ///
+    /// The fuller the log, the smaller the gain may be: a node that refuses entries, or takes part
+    /// in no election, would never write enough dead records for a cheaper merge.
+    pub(super) fn is_rewrite_worthwhile(&self) -> bool {
+        let quarter = self.io.format.usable() / 4;
+        let least_gain = if self.hinders_node() { quarter.min(ELECTION) } else { quarter };
+        !self.can_open() && self.merge_gains() >= least_gain || self.has_less_free_than(ELECTION)
     }
 
     /// Returns whether the lack of space hinders an election, or may make the node refuse the next

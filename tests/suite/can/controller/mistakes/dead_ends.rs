@@ -68,7 +68,7 @@ fn power_cycle<S>(machine: &Machine<S>, boards: impl Iterator<Item = usize> + Cl
 
 #[test]
 fn the_end_of_a_trial_frees_a_log_that_a_lossy_migration_has_filled() {
-    for (seed, elections) in [(3, 0), (6, 60)] {
+    for (seed, elections) in [(3, 0), (6, 60), (8, 100)] {
         let (machine, mut random) = (Machine::new(ON_TRIAL, |_| {}).with_seed(seed), Random::new(seed));
         machine.commission();
         // Restarts and spares give the logs different pages.
@@ -98,6 +98,28 @@ fn the_end_of_a_trial_frees_a_log_that_a_lossy_migration_has_filled() {
         assert!(is_restored, "seed {seed}: {machine}\n{statuses:?}");
         machine.run_until_ready();
     }
+}
+
+/// The standby misses the last snapshot that the others can save, so its log is full first.
+#[test]
+fn a_standby_whose_log_has_no_space_for_the_new_version_gets_a_snapshot() {
+    let machine = Machine::new(ON_TRIAL, |_| {});
+    machine.commission();
+    assert!((0..180).all(|_| counts(&machine)));
+    machine.cut_power(0);
+    while machine.state().0 < 256 {
+        counts(&machine);
+    }
+    machine.restore_power(0);
+    while counts(&machine) {}
+    let last = |board: usize| machine.status(board).expect("the board runs").last;
+    assert!(last(0) < last(1).min(last(2)), "{:?}", [0, 1, 2].map(last));
+    assert!(machine.to_string().contains("the conversion to the previous type"));
+    // The reason frame of `LINKS.md` for a blocked board.
+    assert!(machine.frames(HEALTH + 8).iter().any(|frame| frame.data() == [1, 6, 0, 0, 0, 0, 0, 0]));
+    (0..3).for_each(|board| machine.install(board, RELEASED, |_| {}));
+    machine.run_until(|| (0..3).all(|board| machine.report(board).is_some_and(|report| report.reason.is_none())));
+    assert!(counts(&machine), "{machine}");
 }
 
 #[test]
