@@ -21,8 +21,13 @@
 //! whether a frame is new: a board that compared it with its predecessor would miss a change whose
 //! command was lost, or repeat one after a restart. So the product's filter compares it with the
 //! state, once all earlier frames are applied.
+//!
+//! # Floods
+//! The log absorbs a burst of frames. But a flood would keep it so far ahead of the state that each
+//! command of the product expires, even a STOP. So frames yield to a command in flight. And once
+//! the queue overflows, they are appended one at a time, which costs no throughput.
 
-use quoring_core::{Duration, EntryId, LogIndex};
+use quoring_core::{Duration, EntryId, Instant, LogIndex};
 
 use super::binding::Binding;
 use super::checks::Checks;
@@ -31,9 +36,10 @@ use super::warning::WarningKind;
 
 /// A queued frame outlasts a failover.
 const FRAME_TIMEOUTS: u32 = 3;
-/// While the product has a command in flight, frames may be only this many entries ahead of the
-/// state. A flood of them would delay each of its commands until it expires, even a STOP.
+/// How many entries frames may be ahead of the state while the product has a command in flight.
 const FRAMES_AHEAD: u64 = 3;
+/// A flood has ended if the queue has not overflowed for this long.
+const FLOOD_HOLD: Duration = Duration::from_millis(2000);
 /// A shorter election timeout does not shorten the expiry of commands. They wait for erases, even
 /// if the heartbeats do not.
 const SHORTEST_EXPIRY: Duration = Duration::from_millis(200);
@@ -123,12 +129,21 @@ pub fn forward_commands<'a>(binding: &mut impl Binding<'a>) {
     let now = binding.state().now;
     binding.offer_commands(now, |node, state, queued, command| {
         let (term, applied) = (node.raft().leads(), node.raft().applied());
-        let yields = node.has_open_requests() && state.gate.newest.0 >= applied.0.saturating_add(FRAMES_AHEAD);
-        let propose = || node.try_propose_in_term(term.filter(|_| !yields)?, command).ok();
-        let has_left = state.gate.forward(&mut state.checks, queued, applied, propose);
+        let load = NodeLoad { now, applied, has_command: node.has_open_requests() };
+        let propose = || node.try_propose_in_term(term?, command).ok();
+        let has_left = state.gate.forward(&mut state.checks, queued, load, propose);
         state.has_work |= has_left;
         has_left
     });
+}
+
+/// What the node is doing when a frame is offered.
+#[derive(Clone, Copy)]
+struct NodeLoad {
+    now: Instant,
+    applied: LogIndex,
+    /// Whether the product has a command in flight.
+    has_command: bool,
 }
 
 /// Decides which queued frames become commands.
@@ -138,6 +153,8 @@ pub(super) struct FrameGate {
     inherited: EntryId,
     /// The last entry that may stem from a frame.
     newest: LogIndex,
+    /// Until when frames are appended one at a time.
+    flood_end: Instant,
     /// In how many more cycles the queue is dropped.
     closed_cycles: u8,
 }
@@ -152,7 +169,7 @@ impl FrameGate {
     fn follow_log(&mut self, inherited: EntryId) {
         if self.inherited != inherited {
             // A driver that polls two buses can deliver a frame one cycle after its entry.
-            *self = Self { inherited, newest: inherited.index, closed_cycles: 2 };
+            *self = Self { inherited, newest: inherited.index, closed_cycles: 2, ..*self };
         }
     }
 
@@ -163,10 +180,12 @@ impl FrameGate {
         &mut self,
         checks: &mut Checks,
         queued: &QueuedFrame,
-        applied: LogIndex,
+        load: NodeLoad,
         propose: impl FnOnce() -> Option<EntryId>,
     ) -> bool {
-        let awaits_state = queued.is_repeat.is_some() && applied < self.newest;
+        let ahead = self.newest.since(load.applied);
+        let is_one_at_a_time = queued.is_repeat.is_some() || load.now < self.flood_end;
+        let awaits_state = ahead > 0 && is_one_at_a_time || ahead >= FRAMES_AHEAD && load.has_command;
         let is_repeat = queued.is_repeat == Some(true);
         if self.closed_cycles > 0 || is_repeat && !awaits_state {
             return true;
@@ -178,6 +197,9 @@ impl FrameGate {
         {
             self.newest = entry.index;
             return true;
+        }
+        if queued.is_queue_crowded() {
+            self.flood_end = load.now + FLOOD_HOLD;
         }
         let is_dropped = has_expired || queued.is_queue_crowded();
         if is_dropped && !is_repeat {

@@ -106,10 +106,10 @@ fn a_board_without_its_input_does_not_submit_stale_data() {
 
 #[test]
 fn a_flood_of_command_frames_does_not_starve_the_commands_of_the_product() {
-    for seed in 0..3 {
+    for (seed, period) in [(0, 25), (1, 10), (2, 10), (3, 3)] {
         let machine = blank_with(derived(3, BUS).with_bus_load(10), seed, |_| Box::new(follow_flow));
         machine.commission();
-        machine.set_input(KEYPAD, &[1, 0], ms(25));
+        machine.set_input(KEYPAD, &[1, 0], ms(period));
         for flow in [1, 7, 1, 7] {
             machine.run_for(seconds(1));
             machine.set_input(FLOW, &[flow], SENSOR_PERIOD);
