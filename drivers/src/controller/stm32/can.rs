@@ -173,8 +173,13 @@ macro_rules! __stm32_can_receiver {
 
         // The port's module cannot name a function of this block, but it can call a method.
         impl fdcan::Controller {
-            fn note_read<T>(self, read: &::core::task::Poll<T>) {
-                with_command_fifo(self, |fifo| if read.is_ready() { fifo.note_read() } else { fifo.note_empty() });
+            /// Reads the driver's queue. An interrupt before the note would falsify the count.
+            fn note_read<T>(self, read: impl FnOnce() -> ::core::task::Poll<T>) -> ::core::task::Poll<T> {
+                with_command_fifo(self, |fifo| {
+                    let frame = read();
+                    if frame.is_ready() { fifo.note_read() } else { fifo.note_empty() }
+                    frame
+                })
             }
         }
     };

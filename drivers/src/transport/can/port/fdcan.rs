@@ -39,7 +39,7 @@
 #[macro_export]
 macro_rules! __fdcan_port {
     // With two controllers, both ports have one type and share their code.
-    // `stm32_board!` wraps the driver's handler in `$serve`, and learns of each read by `$note`.
+    // `stm32_board!` wraps the driver's handler in `$serve`, and each read in `$note`.
     ($module:ident, withdraws from $first:ident $(or $second:ident)? $(, @through $serve:ident $note:ident)?) => {
         $crate::__fdcan_port!(@module $module $(, $second)? $(; $note)?);
 
@@ -226,11 +226,11 @@ macro_rules! __fdcan_port {
                 }
 
                 fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<CanFrame> {
+                    let read = |cx: &mut Context<'_>| self.can.reader().poll_receive(cx);
+                    $(let read = |cx: &mut Context<'_>| self.controller.$note(|| read(cx));)?
                     loop {
-                        let read = self.can.reader().poll_receive(cx);
-                        $(self.controller.$note(&read);)?
                         // The controllers repeat a frame after a bus error.
-                        if let Ok(envelope) = ready!(read) {
+                        if let Ok(envelope) = ready!(read(cx)) {
                             return Poll::Ready(CanFrame::new(*envelope.frame.id(), envelope.frame.data()));
                         }
                     }
