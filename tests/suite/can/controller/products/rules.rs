@@ -87,6 +87,10 @@ impl Bench {
         for (board, view) in self.views.borrow().iter().enumerate() {
             let (calls, called_at) = &mut self.rules.calls[board];
             if std::mem::replace(calls, view.calls) != view.calls {
+                // The watchdog's reset of a hung board is a repair: it may restore the quorum.
+                if now - *called_at > Duration(WATCHDOG.0 / 2) {
+                    self.rules.disturbed_at = now;
+                }
                 *called_at = now;
             }
             assert!(!view.heats || now - *called_at < WATCHDOG, "board {board} has left its load on\n{}", self.machine);
