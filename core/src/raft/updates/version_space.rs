@@ -1,6 +1,6 @@
 //! The space that a full log keeps for the entry with a new command version.
 //!
-//! An application may be unable to save a snapshot before the version rises, as in a migration. So
+//! A typed state with a migration may be unable to save a snapshot before the version rises. So
 //! that entry may use the reserve for a leader's entries, and may follow a provisional no-op. Other
 //! entries must not use up the reserve first, on the leader or on the followers that commit it.
 //! Their logs may be fuller by a page, which only their credit shows. These limits apply only while
@@ -25,6 +25,9 @@ use crate::raft::Raft;
 use crate::raft::clients::admission::Fill;
 use crate::raft::replication::progress::{Progress, ReplicationMode};
 
+/// Without typed states, none of these rules is linked.
+const HAS_MIGRATIONS: bool = cfg!(feature = "typed");
+
 /// The length of that run.
 const ELECTIONS: usize = 4;
 
@@ -38,7 +41,7 @@ impl Raft<'_> {
     /// Returns whether an entry with these capabilities may be appended now.
     pub(super) fn fits_capabilities(&mut self, common: Capabilities) -> bool {
         let is_new_version = common.command_version() > self.state.log.capabilities().command_version();
-        if is_new_version && self.declines_snapshots() {
+        if HAS_MIGRATIONS && is_new_version && self.declines_snapshots() {
             return !self.pauses_clients() && self.fits_commands(record_size(4));
         }
         !self.ends_provisionally() && self.fits_client_space(record_size(4), 1)
@@ -70,12 +73,14 @@ impl Raft<'_> {
     /// Counts the ticks for which each follower has had no space for entries that the snapshot
     /// covers.
     pub(crate) fn tick_full_followers(&mut self) {
-        let has_version = self.state.log.capabilities().command_version() > 0;
+        if !HAS_MIGRATIONS || self.state.log.capabilities().command_version() == 0 {
+            return;
+        }
         let (covered, largest) = (self.covered().index, self.state.store.largest());
         for peer in self.peers.iter_mut() {
             let is_full = (peer.credit as usize) < largest && peer.in_flight.len() == 0;
             peer.full_ticks = match peer.mode {
-                _ if !has_version || peer.next > covered => 0,
+                _ if peer.next > covered => 0,
                 ReplicationMode::Snapshot => peer.full_ticks,
                 _ if is_full => peer.full_ticks.saturating_add(1),
                 _ => 0,
@@ -85,12 +90,12 @@ impl Raft<'_> {
 
     /// Returns whether a follower needs the snapshot because its log stays full.
     pub(crate) fn stays_full(&self, peer: &Progress) -> bool {
-        peer.full_ticks >= FULL_TICKS && peer.next <= self.covered().index
+        HAS_MIGRATIONS && peer.full_ticks >= FULL_TICKS && peer.next <= self.covered().index
     }
 
     /// Returns whether this node supports a newer command version than the cluster uses.
     const fn awaits_version(&self) -> bool {
-        self.config.command_version > self.state.log.capabilities().command_version()
+        HAS_MIGRATIONS && self.config.command_version > self.state.log.capabilities().command_version()
     }
 
     /// A log without entries to purge waits for no snapshot, so it keeps no reserve.
