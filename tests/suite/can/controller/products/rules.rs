@@ -29,6 +29,8 @@ pub(super) struct Rules {
     /// The last change of the operator's wish, and the last fault or repair.
     wished_at: Instant,
     pub(super) disturbed_at: Instant,
+    /// For how long the output has been on since both, while the operator wants it off.
+    on_after_stop: Duration,
     /// The number of starts when a STOP had settled.
     final_starts: Option<u8>,
     /// The calls of each control function, and when that number last changed.
@@ -48,11 +50,11 @@ impl Rules {
     }
 
     pub(super) const fn note_wish(&mut self, now: Instant) {
-        (self.wished_at, self.final_starts) = (now, None);
+        (self.wished_at, self.final_starts, self.on_after_stop) = (now, None, Duration::ZERO);
     }
 
     pub(super) const fn note_disturbance(&mut self, now: Instant) {
-        self.disturbed_at = now;
+        (self.disturbed_at, self.on_after_stop) = (now, Duration::ZERO);
     }
 
     /// Returns the time within which a STOP ends the output, if no further fault occurs. A board
@@ -87,10 +89,6 @@ impl Bench {
         for (board, view) in self.views.borrow().iter().enumerate() {
             let (calls, called_at) = &mut self.rules.calls[board];
             if std::mem::replace(calls, view.calls) != view.calls {
-                // The watchdog's reset of a hung board is a repair: it may restore the quorum.
-                if now - *called_at > Duration(WATCHDOG.0 / 2) {
-                    self.rules.disturbed_at = now;
-                }
                 *called_at = now;
             }
             assert!(!view.heats || now - *called_at < WATCHDOG, "board {board} has left its load on\n{}", self.machine);
@@ -99,17 +97,24 @@ impl Bench {
         heats
     }
 
-    /// An output is on only while it can be stopped.
-    fn check_stop(&self, now: Instant, heats: bool) {
-        let since = self.rules.wished_at.max(self.rules.disturbed_at);
-        // A leader that can save the state takes longer to give up on followers that cannot.
-        let has_mixed_firmware = !self.is_firmware_sound() && self.installed.iter().any(|it| self.is_sound(*it));
-        let since = if has_mixed_firmware { since + LONG_WAIT } else { since };
-        if self.wish || now - since < self.rules.stop_time() || !self.does_stop_arrive() {
+    /// An output is on only while it can be stopped. Only its on time counts: no STOP is applied
+    /// without a quorum, so the next leader may drive until it has applied one.
+    fn check_stop(&mut self, now: Instant, heats: bool) {
+        if self.wish || !self.does_stop_arrive() {
             return;
         }
-        let drives = self.machine.frames_after(DRIVE, self.rules.checked_at).iter().any(|frame| frame.data() == [1]);
-        assert!(!self.machine.is_pin_on() && !drives && !heats, "the output is on after STOP\n{}", self.machine);
+        let (rules, stop_time) = (&self.rules, self.rules.stop_time());
+        let drives = self.machine.frames_after(DRIVE, rules.checked_at).iter().any(|frame| frame.data() == [1]);
+        let on_time = match (self.machine.is_pin_on() || heats, drives) {
+            (true, _) => now - rules.checked_at,
+            (false, true) => self.product.period.min(Duration(stop_time.0 / 2)),
+            (false, false) => Duration::ZERO,
+        };
+        self.rules.on_after_stop = rules.on_after_stop + on_time;
+        // A leader that can save the state takes longer to give up on followers that cannot.
+        let has_mixed_firmware = !self.is_firmware_sound() && self.installed.iter().any(|it| self.is_sound(*it));
+        let limit = if has_mixed_firmware { stop_time + LONG_WAIT } else { stop_time };
+        assert!(self.rules.on_after_stop < limit, "the output is on after STOP\n{}", self.machine);
     }
 
     /// Returns `false` if the command frames reach no board that could take over.
