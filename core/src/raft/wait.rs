@@ -35,6 +35,14 @@ impl Raft<'_> {
         if is_follower { NodeSet::EMPTY } else { self.silent(now, self.members().all()) }
     }
 
+    /// Returns whether this node leads with the witness's vote, but has heard no peer for an
+    /// election timeout. That vote lasts for the term, so the node keeps its lease.
+    #[doc(hidden)]
+    pub fn leads_in_isolation(&self, now: Instant) -> bool {
+        let peers = self.members().all().without(self.config.id);
+        self.has_witness_vote() && self.silent(now, peers) == peers
+    }
+
     /// Returns whether the log lacks the space for the largest command. On a leader, that may be
     /// the log of its followers.
     #[doc(hidden)]

@@ -26,6 +26,10 @@ impl Raft<'_> {
         request
     }
 
+    pub(crate) const fn has_witness_vote(&self) -> bool {
+        false
+    }
+
     pub(crate) const fn report_witness_vote(&mut self) {}
 
     pub(crate) const fn pauses_for_renewal(&self) -> bool {

@@ -3,7 +3,7 @@
 use quoring_core::{Duration, Instant, Raft};
 
 use super::frames::ServiceReason;
-use super::identifiers::ReservedIds;
+use super::identifiers::{FrameAddress, ReservedIds};
 use super::input::{InputFacts, InputHistory, micros};
 use super::margin::Margin;
 use super::outputs::OutputFacts;
@@ -69,9 +69,11 @@ pub struct Checks {
     pub(super) margin: Margin,
     progress: CommandFlow,
     entry_rate: EntryRate,
-    /// The bus of the command inputs, and when the board has last been connected to it.
-    pub(super) command_bus: Option<u8>,
+    /// One of the command inputs, and when the board has last been connected to their bus.
+    pub(super) command_input: Option<FrameAddress>,
     command_bus_at: Instant,
+    /// When the board last had an input on that bus, or did not lead in isolation.
+    contact_at: Instant,
 
     // The results of this cycle's checks.
     warning: CycleWarning,
@@ -112,8 +114,18 @@ impl Checks {
         self.command_bus_at = self.now;
     }
 
-    /// Checks an output. Only a board with two buses has a bus fault: with one bus, a board that
-    /// cannot send loses its lease anyway.
+    /// Checks that a STOP can reach a leader whose lease needs no messages.
+    pub(super) fn check_isolation(&mut self, raft: &Raft<'_>) {
+        if !raft.leads_in_isolation(self.now) {
+            self.contact_at = self.now;
+        } else if let Some(FrameAddress { id, bus, .. }) = self.command_input
+            && self.now - self.contact_at > self.settings.election_timeout.times(COMMAND_BUS_TIMEOUTS)
+        {
+            self.miss(ServiceReason::Input { id, bus, cause: WarningKind::NONE });
+        }
+    }
+
+    /// Checks an output. Only a board with two buses has a bus fault.
     pub(super) fn check_output(&mut self, output: &OutputFacts<'_>, has_bus_fault: bool) {
         let address = output.frame.address;
         self.warning.add(self.settings.reserved.check(address));
@@ -131,7 +143,10 @@ impl Checks {
             history.hear(self.previous);
         }
         if input.is_command {
-            self.command_bus = Some(input.frame.bus);
+            self.command_input = Some(input.frame);
+        }
+        if input.has_frame && self.command_input.is_some_and(|command| command.bus == input.frame.bus) {
+            self.contact_at = self.now;
         }
         let end = history.deadline(self.now, input.timeout, self.stall, self.settings.election_timeout);
         let mut mistake = self.settings.reserved.check(input.frame);

@@ -27,7 +27,7 @@
 //! command of the product expires, even a STOP. So frames yield to a command in flight. And once
 //! the queue overflows, they are appended one at a time, which costs no throughput.
 
-use quoring_core::{Duration, EntryId, Instant, LogIndex};
+use quoring_core::{Duration, EntryId, Instant, LogIndex, Term};
 
 use super::binding::Binding;
 use super::checks::Checks;
@@ -124,7 +124,7 @@ pub fn forward_commands<'a>(binding: &mut impl Binding<'a>) {
         if !has_backlog {
             state.gate.count_cycle();
         }
-        state.gate.follow_log(node.raft().last_inherited());
+        state.gate.follow_log(node.raft().last_inherited(), node.raft().leads());
     });
     let now = binding.state().now;
     binding.offer_commands(now, |node, state, queued, command| {
@@ -151,6 +151,8 @@ struct NodeLoad {
 pub(super) struct FrameGate {
     /// The last log entry that this board did not append as the current leader.
     inherited: EntryId,
+    /// The last term that this board has led since its start.
+    own_term: Option<Term>,
     /// The last entry that may stem from a frame.
     newest: LogIndex,
     /// Until when frames are appended one at a time.
@@ -165,12 +167,14 @@ impl FrameGate {
         self.closed_cycles = self.closed_cycles.saturating_sub(1);
     }
 
-    /// Records the last entry inherited from another leader.
-    fn follow_log(&mut self, inherited: EntryId) {
-        if self.inherited != inherited {
+    /// Records the last inherited entry. A leader that starts a new term, as with a witness,
+    /// inherits its own entries, whose frames have left its queue.
+    fn follow_log(&mut self, inherited: EntryId, leads: Option<Term>) {
+        if self.inherited != inherited && self.own_term != Some(inherited.term) {
             // A driver that polls two buses can deliver a frame one cycle after its entry.
-            *self = Self { inherited, newest: inherited.index, closed_cycles: 2, ..*self };
+            (self.newest, self.closed_cycles) = (inherited.index, 2);
         }
+        (self.inherited, self.own_term) = (inherited, leads.or(self.own_term));
     }
 
     /// Lets `propose` try to append the frame, if that is safe.

@@ -152,10 +152,11 @@ pub fn report_failure<'a>(binding: &mut impl Binding<'a>) {
 }
 
 fn check_command_bus<'a>(binding: &mut impl Binding<'a>) {
-    let has_fault = binding.state().checks.command_bus.is_some_and(|bus| binding.has_bus_fault(bus));
+    let has_fault = binding.state().checks.command_input.is_some_and(|input| binding.has_bus_fault(input.bus));
     if !has_fault {
         binding.state().checks.pass_command_bus();
     }
+    binding.with_node(|node, state| state.checks.check_isolation(node.raft()));
 }
 
 /// Tells the node whether, and until when, the board is healthy.

@@ -154,3 +154,41 @@ fn a_power_cut_in_the_vote_of_the_witness_loses_nothing() {
     }
     assert!(machine.is_pin_on());
 }
+
+/// The witness's vote lasts for the term, so the lease needs no further messages.
+#[test]
+fn a_leader_with_the_vote_of_the_witness_releases_the_output_if_it_hears_nothing() {
+    let settings = PAIR.with_inputs(&[DRIVE]).with_outputs(&[]);
+    let machine = blank_with(settings, 8, |_| Box::new(|cycle| cycle.drive_pin()));
+    machine.commission();
+    let [active, ..] = switch_on(&machine);
+    machine.cut_power(1 - active);
+    machine.run_for(TIMEOUT.times(3));
+    machine.cut_power(WITNESS);
+    assert_stays(&machine, TIMEOUT.times(5), || machine.is_pin_on());
+    machine.unplug(active);
+    assert!(machine.run_until(|| !machine.is_pin_on()) < TIMEOUT.times(3));
+    assert!(matches!(reason(&machine, active), Some(Reason::MissingInput(_))), "{machine}");
+    machine.plug(active);
+    machine.restore_power(WITNESS);
+    machine.run_until(|| machine.is_pin_on());
+}
+
+#[test]
+fn no_command_frame_is_lost_when_the_leader_stops_relying_on_the_witness() {
+    let (machine, [active, ..]) = running_with(PAIR, 9);
+    let mut notes: u16 = 0;
+    for _ in 0..3 {
+        machine.cut_power(1 - active);
+        machine.run_for(TIMEOUT.times(3));
+        machine.restore_power(1 - active);
+        let term = machine.status(active).map(|status| status.term);
+        while machine.status(active).map(|status| status.term) == term {
+            notes += 1;
+            machine.send(NOTE, &notes.to_le_bytes());
+            machine.run_for(ms(60));
+        }
+        machine.run_for(TIMEOUT);
+        assert_eq!(machine.state().notes, notes, "{machine}");
+    }
+}
