@@ -62,8 +62,10 @@ impl Raft<'_> {
     /// Appends the time if that of any of these peers may be behind.
     pub(crate) fn refresh_time(&mut self, peers: NodeSet) {
         let Refresh { behind, recovered_at, .. } = self.state.clock.refresh;
-        // After a start, the time is known only when the entries of earlier terms are applied.
-        if behind.intersection(peers).is_empty() || self.applied() < self.state.leading.first_index() {
+        // After a start, the time is known only when the entries of earlier terms are applied. A
+        // new leader may hand over before its own no-op is.
+        let knows_time = self.applied().next() >= self.state.leading.first_index();
+        if behind.intersection(peers).is_empty() || !knows_time || self.ends_provisionally() {
             return;
         }
         if self.is_stamp_old() {
@@ -97,7 +99,9 @@ impl Raft<'_> {
         let clock = &self.state.clock;
         let has_just_started =
             clock.received_at == clock.started_at && waits_since - clock.started_at < self.config.election_timeout;
-        has_just_started && self.config.time_stamps && self.state.hard.is_voter
+        // Firmware on trial starts no timestamps, but the cluster may have them.
+        let is_on_trial = self.config.command_version > self.config.capabilities.command_version();
+        has_just_started && (self.config.time_stamps || is_on_trial) && self.state.hard.is_voter
     }
 
     /// Returns whether the time runs, and a peer that counts from the last entry would lose more

@@ -1,4 +1,4 @@
-//! A dose of ten seconds, which must never last longer.
+//! A dose, which must never last longer than its time.
 
 use super::*;
 
@@ -64,4 +64,25 @@ fn a_power_loss_of_all_boards_does_not_prolong_a_dose() {
 
     machine.send(DOSE, &[1]);
     assert!(machine.run_until(|| machine.is_pin_on()) < TIMEOUT, "the next dose runs");
+}
+
+/// A restarted leader is often reelected, or gets the output back from a board with a penalty.
+#[test]
+fn a_dose_ends_in_time_although_the_boards_restart_in_turn_during_a_trial() {
+    let trial = derived(3, CanConfig::standard(0x680, 500_000)).with_bus_load(10).with_config(|config| {
+        config.command_version = 1;
+        config.hold_command_version(0);
+    });
+    for seed in 10..15 {
+        let machine = blank(trial, seed);
+        machine.commission();
+        machine.send(DOSE, &[30]);
+        let end = machine.now() + seconds(30);
+        for board in (0..18).map(|round| round % 3) {
+            machine.run_for(ms(1500));
+            restart(&machine, board);
+        }
+        machine.run_until(|| machine.state().until.is_none());
+        assert!(machine.now() < end + ms(500), "seed {seed}: {:?} late", machine.now() - end);
+    }
 }
