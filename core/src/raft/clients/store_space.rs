@@ -82,10 +82,16 @@ impl Raft<'_> {
 
     /// Returns whether the store has space for these entries from a leader.
     pub(crate) fn fits_in_store(&self, records: &[u8]) -> bool {
-        let is_control = |record: Record<'_>| matches!(record.header.kind, Kind::NoOp | Kind::Configuration);
+        let is_control = |Record { header, .. }: Record<'_>| {
+            matches!(header.kind, Kind::NoOp | Kind::Configuration) || Self::may_raise_version(&header)
+        };
         self.fits_commands(records.len())
-            || records.len().saturating_add(self.bytes_since(self.ring.flushed())) <= self.state.store.control
-                && Records::new(records).all(|record| record.is_ok_and(is_control))
+            || self.fits_control(records.len()) && Records::new(records).all(|record| record.is_ok_and(is_control))
+    }
+
+    /// Returns whether the store has space for this many bytes of no-ops and configurations.
+    pub(crate) fn fits_control(&self, bytes: usize) -> bool {
+        bytes.saturating_add(self.bytes_since(self.ring.flushed())) <= self.state.store.control
     }
 
     /// Returns whether the store has space for this many bytes of any entries from a leader.

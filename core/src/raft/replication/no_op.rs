@@ -72,10 +72,13 @@ impl Raft<'_> {
 
     /// Returns how many bytes to send from entry `first` on to a peer that accepts `sendable`
     /// bytes. A follower with a full log reports the space of an ordinary no-op, and accepts any
-    /// no-op.
+    /// no-op, or a new command version.
     pub(super) fn allow_no_op(&self, first: LogIndex, sendable: usize) -> usize {
-        let is_no_op = sendable >= HEADER && self.state.terms.is_provisional(first).unwrap_or(false);
-        if is_no_op { sendable.max(2 * HEADER) } else { sendable }
+        let is_control = || {
+            self.state.terms.is_provisional(first).unwrap_or(false)
+                || self.ring.header(first.0).is_some_and(|header| Self::may_raise_version(&header))
+        };
+        if (HEADER..2 * HEADER).contains(&sendable) && is_control() { 2 * HEADER } else { sendable }
     }
 
     /// Returns `index`, or the entry before it if that may be a provisional no-op.

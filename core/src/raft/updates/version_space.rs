@@ -14,10 +14,13 @@
 //! A new leader knows no credit yet. So after a run of elections without other entries, its first
 //! no-op is provisional if its log is half full.
 //!
-//! A follower outside that quorum may run out of space before it has the entry. It can never save a
+//! A leader with a newer snapshot may fill the other logs before it tries to save its own state. So
+//! as a last resort, the entry may also use the space for no-ops.
+//!
+//! A follower outside the quorum may run out of space before it has the entry. It can never save a
 //! snapshot then, so it gets the leader's.
 
-use quoring_ring::{HEADER, record_size};
+use quoring_ring::{HEADER, Header, Kind, record_size};
 
 use crate::base::capabilities::Capabilities;
 use crate::base::types::LogIndex;
@@ -42,9 +45,14 @@ impl Raft<'_> {
     pub(super) fn fits_capabilities(&mut self, common: Capabilities) -> bool {
         let is_new_version = common.command_version() > self.state.log.capabilities().command_version();
         if HAS_MIGRATIONS && is_new_version && self.declines_snapshots() {
-            return !self.pauses_clients() && self.fits_commands(record_size(4));
+            return !self.pauses_clients() && self.fits_control(record_size(4));
         }
         !self.ends_provisionally() && self.fits_client_space(record_size(4), 1)
+    }
+
+    /// Returns whether the entry with this header may raise the version.
+    pub(crate) const fn may_raise_version(header: &Header) -> bool {
+        HAS_MIGRATIONS && matches!(header.kind, Kind::Capabilities) && header.len == 4
     }
 
     /// Returns whether client entries leave enough space on the followers.

@@ -1,7 +1,7 @@
 //! Stubs for `versions.rs` and `version_space.rs` without the feature `versions`: a leader puts no
 //! capabilities into the log.
 
-use quoring_ring::HEADER;
+use quoring_ring::{HEADER, Header};
 
 use crate::base::capabilities::Capabilities;
 use crate::base::types::NodeId;
@@ -13,6 +13,10 @@ pub(super) struct RecentReports {}
 
 impl Raft<'_> {
     pub(crate) const fn tick_capabilities(&mut self) {}
+
+    pub(crate) const fn may_raise_version(_header: &Header) -> bool {
+        false
+    }
 
     pub(crate) const fn spares_followers(&self) -> bool {
         true

@@ -52,6 +52,14 @@ fn a_full_log_ends_the_output_until_firmware_can_save_the_state() {
     }
 }
 
+/// In these runs, the standbys' logs fill up before the leader's during a lossy migration.
+#[test]
+fn a_leader_with_more_log_space_than_its_standbys_fails_safe_and_recovers() {
+    for seed in [807, 4922] {
+        run(seed, false);
+    }
+}
+
 #[test]
 fn random_products_fail_safe_and_recover() {
     let is_verbose = seeds().count() == 1;
