@@ -20,6 +20,8 @@ const HOLDOFF_TIMEOUTS: u32 = 2;
 /// If the bus of the command inputs is cut, the followers report that within this many election
 /// timeouts of the leader, which then has no reason to hand over.
 const COMMAND_BUS_TIMEOUTS: u32 = 2;
+/// A leader hands over within this many election timeouts after it has lost that bus.
+const JOB_TIMEOUTS: u32 = 5;
 
 pub(super) const NEVER: Instant = Instant(u64::MAX);
 
@@ -48,6 +50,8 @@ pub(super) struct BoardFitness {
     pub(super) until: Instant,
     /// Whether the board should become active only if no better one is available.
     pub(super) is_degraded: bool,
+    /// Whether it is a standby that hears command frames which its leader misses.
+    pub(super) has_job: bool,
 }
 
 /// The results of this cycle's checks, and the history that they need.
@@ -74,6 +78,8 @@ pub struct Checks {
     command_bus_at: Instant,
     /// When the board last had an input on that bus, or did not lead in isolation.
     contact_at: Instant,
+    /// Until when a command frame that no leader has appended outweighs a penalty.
+    job_until: Instant,
 
     // The results of this cycle's checks.
     warning: CycleWarning,
@@ -112,6 +118,12 @@ impl Checks {
     /// it would miss a STOP, so it yields to a board that is.
     pub(super) const fn pass_command_bus(&mut self) {
         self.command_bus_at = self.now;
+    }
+
+    /// Notes that a command frame has waited too long. A leader without the bus yields only to a
+    /// board that reports no penalty, and a STOP must not wait until that has ended.
+    pub(super) fn note_late_frame(&mut self) {
+        self.job_until = self.now + self.settings.election_timeout.times(JOB_TIMEOUTS);
     }
 
     /// Checks that a STOP can reach a leader whose lease needs no messages.
@@ -197,7 +209,8 @@ impl Checks {
         // The output goes off before the lease ends, but must stay on until the inputs time out.
         let end = (self.margin.known())
             .map_or(NEVER, |_| self.required_end + self.grace() + self.settings.release + self.lease_margin());
-        BoardFitness { until: if has_passed && self.missing.is_none() { end } else { Instant(0) }, is_degraded }
+        let until = if has_passed && self.missing.is_none() { end } else { Instant(0) };
+        BoardFitness { until, is_degraded, has_job: !is_leader && !is_degraded && self.now < self.job_until }
     }
 
     /// Returns how long before the end of the lease the program or a port ends an output, as far as

@@ -202,6 +202,9 @@ impl FrameGate {
             self.newest = entry.index;
             return true;
         }
+        if has_expired || queued.age > checks.settings.election_timeout {
+            checks.note_late_frame();
+        }
         if queued.is_queue_crowded() {
             self.flood_end = load.now + FLOOD_HOLD;
         }

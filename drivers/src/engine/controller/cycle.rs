@@ -165,7 +165,11 @@ fn set_fitness<'a>(binding: &mut impl Binding<'a>) {
         let is_leader = node.raft().role() == Role::Leader;
         state.has_led_with_inputs = is_leader && (state.has_led_with_inputs || !state.checks.lacks_input());
         let fitness = state.checks.fitness(state.has_passed == Some(true), is_leader);
-        node.raft_mut().set_degraded(fitness.is_degraded);
+        if fitness.has_job {
+            node.raft_mut().set_has_job(true);
+        } else {
+            node.raft_mut().set_degraded(fitness.is_degraded);
+        }
         node.set_fit_until(fitness.until);
     });
 }

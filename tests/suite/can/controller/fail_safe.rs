@@ -144,6 +144,21 @@ fn a_board_that_loses_the_bus_of_the_commands_hands_over() {
 }
 
 #[test]
+fn a_board_that_loses_the_bus_of_the_commands_hands_over_to_a_board_with_a_penalty() {
+    let (machine, _) = running_without_frames_on_first_bus();
+    for _ in 0..2 {
+        restart(&machine, roles(&machine)[0]);
+        machine.run_for(TIMEOUT.times(5));
+    }
+    machine.unplug_from(roles(&machine)[0], 0);
+    for _ in 0..6 {
+        machine.send(SWITCH, &[0]);
+        machine.run_for(TIMEOUT);
+    }
+    assert!(!machine.is_pin_on() && !machine.state().is_on, "{machine}");
+}
+
+#[test]
 fn the_active_board_stays_if_all_boards_lose_the_bus_of_the_commands() {
     let (machine, _) = running_without_frames_on_first_bus();
     _ = machine.take_pin_edges();
