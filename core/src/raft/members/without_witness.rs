@@ -26,10 +26,6 @@ impl Raft<'_> {
         request
     }
 
-    pub(crate) const fn has_witness_vote(&self) -> bool {
-        false
-    }
-
     pub(crate) const fn report_witness_vote(&mut self) {}
 
     pub(crate) const fn pauses_for_renewal(&self) -> bool {
