@@ -24,7 +24,7 @@ use crate::node::STOPPED;
 use crate::settings::set_timeouts;
 
 /// The size of `memory` in `quoring_binding_t`.
-const MEMORY: usize = 400;
+const MEMORY: usize = 432;
 
 /// `quoring_reason_t`
 #[repr(C)]
