@@ -6,7 +6,9 @@ when. `Obeys` lists the rules, and what is assumed about the clocks. Times are n
 time in units as small as you like, clocks in ticks of `unit` such units.
 
 A `Voter` is a board with the seat of one generation, as in `Raft.lean`. Only the votes and
-confirmations that count appear here: those in the generation that the receiver's log names.
+confirmations that count appear here: those in the generation that the receiver's log names. In a
+cluster without generations, each board is a `Voter`, and has *inherited* the promises of the boards
+before it.
 
 The voters can change. Among the voters number `i`, `majority i` are the sets that grant a lease,
 and `quorum i` those that elect, which includes a half. Each change replaces the voters by those
@@ -78,6 +80,14 @@ structure Run (Voter : Type) where
   final : Nat → Nat → Nat → Prop
   /-- `seated t n a`: at time `a`, voter `n` took its seat from the leader of term `t`. -/
   seated : Nat → Voter → Nat → Prop
+  /-- `heard t n a`: by time `a`, and since its last start, voter `n` has received a request to
+      confirm a round of the leader of term `t`. -/
+  heard : Nat → Voter → Nat → Prop
+  /-- The length of a voter's promise in ticks, when it takes its seat. -/
+  promise : Voter → Nat
+  /-- `response u k b m e time`: at time `b` and in term `u`, voter `k` responded to the second
+      recovery request of `m` with this lock time in ticks. At time `e`, `m` counted that. -/
+  response : Nat → Voter → Nat → Voter → Nat → Nat → Prop
 
 /-- At time `x`, the leader `who` of term `t` has waited, if it is careful. -/
 def HasWaited (r : Run Voter) (t : Nat) (who : Voter) (x : Nat) : Prop :=
@@ -86,6 +96,19 @@ def HasWaited (r : Run Voter) (t : Nat) (who : Voter) (x : Nat) : Prop :=
 /-- By time `x`, the leader of a term from `t` on and before `t'` has resigned. -/
 def HasResigned (r : Run Voter) (t t' x : Nat) : Prop :=
   ∃ u a, t ≤ u ∧ u < t' ∧ r.resigned u a ∧ a ≤ x
+
+/-- `Bound c r t s t' n a time`: from `a` on, voter `n` is bound for `time` ticks to the round that
+    the leader of term `t` started at `s`. It has confirmed that round, or a voter that is bound has
+    responded to it in a term before `t'`. -/
+inductive Bound (c : Setup) (r : Run Voter) (t s t' : Nat) : Voter → Nat → Nat → Prop
+  | confirmed {n d} : r.confirm t s n d → Bound c r t s t' n d (c.timeout t)
+  | inherited {k a rest u b m e time} : Bound c r t s t' k a rest → r.response u k b m e time →
+    a ≤ b → t ≤ u → u < t' → Bound c r t s t' m e time
+
+/-- By time `v`, voter `m` has counted the response of a voter that is bound to that round. -/
+def HasInherited (c : Setup) (r : Run Voter) (t s t' : Nat) (m : Voter) (v : Nat) : Prop :=
+  ∃ k a rest u b e time, Bound c r t s t' k a rest ∧ r.response u k b m e time ∧ a ≤ b ∧ t ≤ u ∧
+    u < t' ∧ e ≤ v
 
 /-- The rules, and the assumptions about clocks. -/
 structure Obeys (majority quorum : Nat → (Voter → Prop) → Prop) (witness : Nat → Prop) (c : Setup)
@@ -158,19 +181,36 @@ structure Obeys (majority quorum : Nat → (Voter → Prop) → Prop) (witness :
     ∃ t who, t' = t + 1 ∧ r.leader t = some who ∧ r.elected t ≤ r.elected t' ∧
       (r.wait t ≤ c.timeout t ∧ c.timeout t ≤ r.wait t' ∨ HasWaited r t who (r.elected t') ∧
         r.lastEnd t ≤ r.clock who (r.elected t'))
-  /-- If one voter has confirmed a leader and another one with its id votes later, that has its seat
-      from a leader in between, or from the same one after the round began. This follows from the
-      other rules of Raft. -/
+  /-- If one voter has confirmed the round of a lease and another one with its id votes later, that
+      has its seat from a leader in between, or from the same one after the round began. Or it has
+      asked all voters, and one of the majority that granted the lease was not recovering. This
+      follows from the other rules of Raft. -/
   replaces : ∀ t s n d t' m v, r.confirm t s n d → r.vote t' m v → t < t' → r.id n = r.id m →
-    n ≠ m → ∃ u a, r.seated u m a ∧ t ≤ u ∧ u < t' ∧ a ≤ v ∧ (u = t → s ≤ a)
+    n ≠ m → r.lease t s → (∃ u a, r.seated u m a ∧ t ≤ u ∧ u < t' ∧ a ≤ v ∧ (u = t → s ≤ a)) ∨
+    HasInherited c r t s t' m v
   /-- A leader gives seats after its election. If it must wait for longer than its election timeout,
       it does so before. -/
   seatsLater : ∀ t n a, r.seated t n a → ∃ who, r.leader t = some who ∧ r.elected t ≤ a ∧
     (r.wait t ≤ c.timeout t ∨ HasWaited r t who a)
-  /-- A board that has taken a seat grants no vote for that leader's election timeout, except to a
+  /-- A board takes a seat only after a request of that leader to confirm a round. -/
+  newBoardHears : ∀ t n a, r.seated t n a → r.heard t n a
+  /-- The request contains the leader's election timeout, and the board promises that long. -/
+  newBoardPromises : ∀ t n a, r.seated t n a → r.heard t n a → c.timeout t ≤ r.promise n
+  /-- A board that has taken a seat grants no vote for the length of its promise, except to a
       successor or after a resignation. -/
   newBoardWaits : ∀ t n a t' v, r.seated t n a → r.vote t' n v → t < t' → ¬ r.successor t' →
-    r.clock n a + c.timeout t ≤ r.clock n v ∨ HasResigned r t t' v
+    r.clock n a + r.promise n ≤ r.clock n v ∨ HasResigned r t t' v
+  /-- A response is counted after it was sent. -/
+  responseAfter : ∀ u k b m e time, r.response u k b m e time → b ≤ e
+  /-- Its lock time is longer than the rest of the time for which the sender is bound, except after
+      a resignation. -/
+  lockTime : ∀ u k b m e time t s t' a rest, r.response u k b m e time →
+    Bound c r t s t' k a rest → a ≤ b →
+    r.clock k a + rest < r.clock k b + time ∨ HasResigned r t (u + 1) b
+  /-- The receiver grants no vote for that time, except to a successor or after a resignation. After
+      a restart, it waits as long. -/
+  heirWaits : ∀ u k b m e time t' v, r.response u k b m e time → r.vote t' m v → u < t' → e ≤ v →
+    ¬ r.successor t' → r.clock m e + time ≤ r.clock m v ∨ HasResigned r u t' v
   /-- A witness that stood for a leader elects another node only after it has left that leader. It
       leaves for a node with an entry of a later term, whose leader was elected before. Or it leaves
       for a candidate that the leader has sponsored, which may lose and sponsor the next one. Or the

@@ -57,6 +57,7 @@ example : ∃ r : Run Unit, Obeys (fun _ A => A ()) (fun _ A => A ()) (fun _ => 
     Drives setup r 1 () 5 := by
   refine ⟨{ clock := fun _ x => x, leader := fun t => if t = 1 then some () else none, elected := fun _ => 0, electedBy := fun _ i => i = 0,
             id := fun _ => 0, wait := fun _ => 10, released := fun _ => False, renewed := fun _ => False, lastEnd := fun _ => 8, seated := fun _ _ _ => False, sponsor := fun _ _ _ => False,
+            heard := fun _ _ _ => False, promise := fun _ => 10, response := fun _ _ _ _ _ _ => False,
             handsOver := fun _ _ => False, resigned := fun _ _ => False,
             successor := fun _ => False, isCareful := fun _ => False, vote := fun t _ v => t = 1 ∧ v = 0, confirm := fun t s _ d => t = 1 ∧ s = 0 ∧ d = 0,
             lease := fun t s => t = 1 ∧ s = 0, grantedBy := fun _ _ i => i = 0, final := fun _ _ _ => False }, ?_, fun _ _ _ _ _ w => w.elim, ?_⟩
@@ -85,7 +86,12 @@ example : ∃ r : Run Unit, Obeys (fun _ A => A ()) (fun _ A => A ()) (fun _ => 
     · exact fun _ h => h.elim
     · exact fun _ _ _ _ _ _ _ _ _ _ _ h => (h rfl).elim
     · exact fun _ _ _ h => h.elim
+    · exact fun _ _ _ h => h.elim
+    · exact fun _ _ _ h => h.elim
     · exact fun _ _ _ _ _ h => h.elim
+    · exact fun _ _ _ _ _ _ h => h.elim
+    · exact fun _ _ _ _ _ _ _ _ _ _ _ h => h.elim
+    · exact fun _ _ _ _ _ _ _ _ h => h.elim
     · exact fun _ _ _ _ _ _ w => w.elim
     · rintro t s t' ⟨rfl, _⟩ lt l
       have := one t' l; omega

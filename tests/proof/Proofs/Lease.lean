@@ -6,27 +6,21 @@ namespace Lease
 
 variable {Voter : Type} {majority quorum : Nat → (Voter → Prop) → Prop} {witness : Nat → Prop} {c : Setup} {r : Run Voter}
 
-/-- A lease that starts at `s` has ended on its holder before a timeout that starts later has ended
-    on another node. -/
-theorem lease_is_shorter (h : Obeys majority quorum witness c r) {holder other : Voter}
-    {t s x a b : Nat} (sx : s ≤ x) (sa : s ≤ a) (ab : a ≤ b) (bx : b ≤ x) (lease : r.clock holder x < r.clock holder s + c.lease t)
-    (timeout : r.clock other a + c.timeout t ≤ r.clock other b) : False := by
+/-- A lease that starts at `s` has ended on its holder before the fastest clock shows its timeout. -/
+theorem lease_is_short (h : Obeys majority quorum witness c r) {holder : Voter} {t s x : Nat} (sx : s ≤ x)
+    (lease : r.clock holder x < r.clock holder s + c.lease t)
+    (o : 1000000 * c.unit * c.timeout t < (1000000 + c.drift) * (x - s) + 1000000 * c.unit) : False := by
   have slow := h.notSlow holder s x sx
   have goes := h.forward holder s x sx
-  have fast := h.notFast other a b ab
   have short := c.short t
   have real := c.real
   generalize hp : 1000000 - c.drift = p at slow short
-  generalize hq : 1000000 + c.drift = q at fast short
-  generalize 1000000 * c.unit = k at slow fast
+  generalize hq : 1000000 + c.drift = q at o short
+  generalize 1000000 * c.unit = k at slow o
   have pq : p ≤ q := by omega
   have q0 : 0 < q := by omega
   -- In real time, the lease takes less than k * lease / p, and the timeout more than k * (timeout - 1) / q.
   have l : p * (x - s) < k * c.lease t := Nat.lt_of_lt_of_le slow (Nat.mul_le_mul_left k (by omega))
-  have o : k * c.timeout t < q * (x - s) + k := by
-    have i : k * c.timeout t ≤ k * (r.clock other b - r.clock other a) := Nat.mul_le_mul_left k (by omega)
-    have j : q * (b - a) ≤ q * (x - s) := Nat.mul_le_mul_left q (by omega)
-    omega
   have l' : q * (p * (x - s)) < q * (k * c.lease t) := Nat.mul_lt_mul_of_pos_left l q0
   have t' : p * (k * c.timeout t) ≤ p * (q * (x - s) + k) := Nat.mul_le_mul_left p (Nat.le_of_lt o)
   have s' : k * ((c.lease t + 1) * q) ≤ k * (c.timeout t * p) := Nat.mul_le_mul_left k short
@@ -35,6 +29,63 @@ theorem lease_is_shorter (h : Obeys majority quorum witness c r) {holder other :
   have e₃ : k * ((c.lease t + 1) * q) = q * (k * c.lease t) + k * q := by rw [Nat.add_mul, Nat.one_mul, Nat.mul_add]; ac_rfl
   have e₄ : k * p ≤ k * q := Nat.mul_le_mul_left k pq
   omega
+
+/-- A lease that starts at `s` has ended on its holder before a timeout that starts later has ended
+    on another node. -/
+theorem lease_is_shorter (h : Obeys majority quorum witness c r) {holder other : Voter}
+    {t s x a b : Nat} (sx : s ≤ x) (sa : s ≤ a) (ab : a ≤ b) (bx : b ≤ x) (lease : r.clock holder x < r.clock holder s + c.lease t)
+    (timeout : r.clock other a + c.timeout t ≤ r.clock other b) : False := by
+  refine lease_is_short h sx lease ?_
+  have fast := h.notFast other a b ab
+  have i := Nat.mul_le_mul_left (1000000 * c.unit) (show c.timeout t ≤ r.clock other b - r.clock other a by omega)
+  have j := Nat.mul_le_mul_left (1000000 + c.drift) (show b - a ≤ x - s by omega)
+  omega
+
+/-- The time since the start of a round, and the time for which a voter is bound to it, add up to the timeout. -/
+theorem bound_is_long (h : Obeys majority quorum witness c r) {t s t' a time : Nat} {n : Voter} (bound : Bound c r t s t' n a time) :
+    s ≤ a ∧ (1000000 * c.unit * c.timeout t ≤ (1000000 + c.drift) * (a - s) + 1000000 * c.unit * time ∨ HasResigned r t t' a) := by
+  induction bound with
+  | confirmed hd => exact ⟨h.after _ _ _ _ hd, Or.inl (Nat.le_add_left _ _)⟩
+  | @inherited k a rest u b m e time bound response ab tu ut ih =>
+    have be := h.responseAfter u k b m e time response
+    obtain ⟨sa, long | ⟨w, y, tw, wt, res, ya⟩⟩ := ih
+    rotate_left
+    · exact ⟨by omega, Or.inr ⟨w, y, tw, wt, res, by omega⟩⟩
+    refine ⟨by omega, (h.lockTime u k b m e time t s t' a rest response bound ab).imp (fun lock => ?_)
+      fun ⟨w, y, tw, wu, res, yb⟩ => ⟨w, y, tw, by omega, res, by omega⟩⟩
+    have fast := h.notFast k a b ab
+    have goes := h.forward k a b ab
+    generalize 1000000 * c.unit = z at *
+    generalize 1000000 + c.drift = q at *
+    have i := Nat.mul_le_mul_left z (show rest + 1 ≤ (r.clock k b - r.clock k a) + time by omega)
+    have j := Nat.mul_le_mul_left q (show (a - s) + (b - a) ≤ e - s by omega)
+    simp only [Nat.mul_add, Nat.mul_one] at i j
+    omega
+
+/-- A board that has inherited a promise votes only after the lease has ended, or after a resignation. -/
+theorem heir_is_late (h : Obeys majority quorum witness c r) {t s t' v x : Nat} {who m : Voter} (heir : HasInherited c r t s t' m v)
+    (hv : r.vote t' m v) (lease : r.clock who x < r.clock who s + c.lease t) :
+    s ≤ v ∧ (¬ r.successor t' → r.clock who x < r.clock who v ∨ HasResigned r t t' v) := by
+  obtain ⟨k, a, rest, u, b, e, time, bound, response, ab, tu, ut, ev⟩ := heir
+  obtain ⟨se, long | ⟨w, y, tw, wt, res, ye⟩⟩ := bound_is_long h (bound.inherited response ab tu ut)
+  rotate_left
+  · exact ⟨by omega, fun _ => Or.inr ⟨w, y, tw, wt, res, by omega⟩⟩
+  refine ⟨by omega, fun su => (h.heirWaits u k b m e time t' v response hv ut ev su).imp (fun waits => ?_)
+    fun ⟨w, y, uw, rest⟩ => ⟨w, y, by omega, rest⟩⟩
+  refine Nat.lt_of_lt_of_le lease <| Nat.le_of_not_lt fun runs => lease_is_short h (Nat.le_trans se ev) runs ?_
+  have fast := h.notFast m e v ev
+  generalize 1000000 * c.unit = z at *
+  generalize 1000000 + c.drift = q at *
+  have i := Nat.mul_le_mul_left z (show time ≤ r.clock m v - r.clock m e by omega)
+  have j := Nat.mul_le_mul_left q (show (e - s) + (v - e) ≤ v - s by omega)
+  simp only [Nat.mul_add] at j
+  omega
+
+/-- A board that has taken a seat waits for the timeout of the leader that gave it. -/
+theorem seated_waits (h : Obeys majority quorum witness c r) {t a t' v : Nat} {n : Voter} (seated : r.seated t n a) (hv : r.vote t' n v)
+    (lt : t < t') (su : ¬ r.successor t') : r.clock n a + c.timeout t ≤ r.clock n v ∨ HasResigned r t t' v :=
+  have long := h.newBoardPromises t n a seated (h.newBoardHears t n a seated)
+  (h.newBoardWaits t n a t' v seated hv lt su).imp_left fun _ => by omega
 
 /-- If a leader hands over only after its lease has ended, no later leader is elected before. -/
 theorem ended_before (h : Obeys majority quorum witness c r) {t s x : Nat} {who : Voter} (lead : r.leader t = some who) (hs : r.lease t s)
@@ -73,11 +124,13 @@ theorem ended_before (h : Obeys majority quorum witness c r) {t s x : Nat} {who 
       · rw [lead] at e; cases e
         exact (h.waitsItself t s who d t' v hd hv lt su lead).elim (Nat.lt_of_lt_of_le lease) resigned
       · exact (h.waits t s n d t' v hd hv lt su e).elim (over (h.after t s n d hd) (h.newest t s n d t' v hd hv lt)) resigned
-    obtain ⟨u, a, seated, tu, ut, av, own⟩ := h.replaces t s n d t' m v hd hv lt sameId same
+    obtain ⟨u, a, seated, tu, ut, av, own⟩ | heir := h.replaces t s n d t' m v hd hv lt sameId same hs
+    rotate_left
+    · exact ((heir_is_late h heir hv lease).2 su).elim id resigned
     rcases Nat.lt_or_eq_of_le tu with tu | rfl
     · obtain ⟨_, leadU, ea, _⟩ := h.seatsLater u m a seated
       exact later (ih u ut tu (by simp [leadU])) (by omega)
-    · exact (h.newBoardWaits t m a t' v seated hv ut su).elim (over (own rfl) av) resigned
+    · exact (seated_waits h seated hv ut su).elim (over (own rfl) av) resigned
   rcases h.changes t s t' hs lt lead' with ⟨i, gi, ei⟩ | ⟨u, i, a, tu, ut, leadU, fin, ng, ae⟩
   · by_cases same : r.leader t = r.leader t'
     · rw [lead, hw] at same; cases same
@@ -205,8 +258,10 @@ theorem ended (h : Obeys majority quorum witness c r) {t s x : Nat} {who : Voter
         exact (h.waitsItself t s who d t' v hd hv lt su lead).elim (Nat.lt_of_lt_of_le lease) gone
       · exact (h.waits t s n d t' v hd hv lt su e).elim (over sd dv) gone
     -- Another board votes than the one that has confirmed.
-    obtain ⟨u, a, seated, tu, ut, av, own⟩ := h.replaces t s n d t' m v hd hv lt sameId same
-    have waits := h.newBoardWaits u m a t' v seated hv ut
+    obtain ⟨u, a, seated, tu, ut, av, own⟩ | heir := h.replaces t s n d t' m v hd hv lt sameId same hs
+    rotate_left
+    · exact (heir_is_late h heir hv lease).imp_right fun late su => (late su).elim id gone
+    have waits := seated_waits h seated hv ut
     rcases Nat.lt_or_eq_of_le tu with tu | rfl
     · obtain ⟨giver, leadU, ea, rule⟩ := h.seatsLater u m a seated
       obtain ⟨se, before⟩ := ih u ut tu (by simp [leadU])
