@@ -42,6 +42,8 @@ pub enum Planted {
     ForgetLease,
     /// Waits for its own election timeout after a restart, although it has promised a longer one.
     ForgetPromise,
+    /// Replaces a board without learning how long the promise of that board lasts.
+    ForgetOldPromise,
     /// Hands over at once to a successor that does not wait for the end of all leases.
     HandOverEarly,
     /// Releases the output when it has dropped its lease, although its timer still runs.

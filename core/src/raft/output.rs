@@ -23,9 +23,10 @@
 //!    `election/resignation.rs` (`resigns`).
 //! 3. The lease is shorter than the promise, for any clock drift within the bound: `lease_length`
 //!    (`short`).
-//! 4. A replacement board does not know the old board's promise, so it waits before its first vote:
-//!    `take_seat`. New voters have promised nothing, so a voter change completes only after the
-//!    lease from the old voters has expired: `leave_joint` (`finalWaitsForLease`).
+//! 4. A replacement board learns from its peers how long the old board's promise may last, and
+//!    waits before its first vote: `take_seat` (`newBoardHears`), `inherit_promise` (`heirWaits`).
+//!    New voters have promised nothing, so a voter change completes only after the lease from the
+//!    old voters has expired: `leave_joint` (`finalWaitsForLease`).
 //! 5. The successor in a leadership transfer gets votes despite the promises. So it waits for the
 //!    length of its own promise before it drives: `begin_output` (`successor`). It grants no vote
 //!    meanwhile: `begin_lease`. If that wait might be too short, the old leader waits before it
@@ -43,7 +44,8 @@
 //! - all nodes use leases, and their clocks run continuously and stay within `Config::lease_drift`;
 //! - a timer switches the output off when the lease expires;
 //! - stores persist the promises, and no node starts from a copy of a log;
-//! - no board is replaced while the election timeout is being shortened;
+//! - a board that is installed while the election timeout is being shortened runs version 0.1.6 or
+//!   later, and calls `use_generations`. If it gets no seat, all other nodes run such a version;
 //! - with a witness, no leader that runs an older version has a longer timeout than a later leader.
 //!
 //! # Choosing the next active node

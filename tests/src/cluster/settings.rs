@@ -35,6 +35,8 @@ pub struct Settings {
     pub released: NodeSet,
     /// Whether the nodes use generations. If not, blank nodes recover by asking all others.
     pub has_generations: bool,
+    /// Whether the nodes call [`Config::hold_generations`]. Blank nodes then ask all others, too.
+    pub holds_generations: bool,
     /// The bytes that a follower has for commands that it forwards.
     pub forward_buffer: usize,
     /// Whether a follower may forward a second message before the first one has a response.
@@ -65,6 +67,7 @@ pub const THREE: Settings = Settings {
     without_capabilities: NodeSet::EMPTY,
     released: NodeSet::EMPTY,
     has_generations: true,
+    holds_generations: false,
     forward_buffer: 256,
     pipelines_forwarding: true,
     shares_appends: false,
@@ -90,7 +93,7 @@ impl Settings {
 
     pub fn config(&self, id: Id) -> Config {
         let id = node(id);
-        Config {
+        let mut config = Config {
             spares: self.spares,
             witness: self.witness.map(node),
             lease_drift: self.lease_drift.filter(|_| !self.without_leases.contains(id)),
@@ -105,7 +108,11 @@ impl Settings {
             max_in_flight_bytes: self.max_in_flight_bytes,
             planted: if self.released.contains(id) { Some(Planted::AskOnce) } else { self.planted },
             ..Config::new(id, CLUSTER, self.voters)
+        };
+        if self.holds_generations {
+            config.hold_generations();
         }
+        config
     }
 }
 

@@ -15,6 +15,7 @@ mod founders;
 mod full_log;
 mod generations;
 mod handover;
+mod inherited_promise;
 mod lost_log;
 mod members;
 mod members_recovery;

@@ -147,6 +147,8 @@ fn assert_sent(cluster: &Cluster, vectors: &[(&str, Vec<u8>)]) {
         let field = match bytes[4] & 31 {
             2 => 23..24,
             10 => 24..28,
+            // The last byte of the mark is the lock time.
+            19 => 41..43,
             21 => 18..20,
             _ => mark(bytes),
         };
@@ -197,6 +199,19 @@ fn assert_flips_are_detected(title: &str, mut bytes: Vec<u8>, bits: usize, is_va
         flip(&mut bytes);
     }
     assert!(is_valid(&bytes));
+}
+
+/// The election timeout is 1 s.
+#[test]
+fn a_recovery_response_has_a_lock_time_only_with_leases_and_generations() {
+    for (lease_drift, has_generations, lock_time) in [(Some(0), true, 0x90), (Some(0), false, 0), (None, true, 0)] {
+        let mut cluster = Cluster::with_leader(Settings { lease_drift, has_generations, ..THREE });
+        cluster.play("run 3000; replace 2; run 3000");
+        for link in ["0>2", "1>2"] {
+            let responses = cluster.sent.iter().filter(|message| message.is(link) && message.bytes[4] & 31 == 19);
+            assert_eq!(responses.map(|message| message.bytes[43]).max(), Some(lock_time), "{link}");
+        }
+    }
 }
 
 #[test]

@@ -16,13 +16,19 @@
 //!    timeout.
 //! 6. Leaders up to version 0.1.4 renew their term without that wait. So with a witness, a vote for
 //!    a successor is a promise, too.
+//! 7. A new board takes its seat only after a lease request of the leader that gives it, and then
+//!    waits for that promise. Otherwise it would not know the timeout of that leader. The leader
+//!    gives no seat while a longer lease of an earlier leader may run: `raise_generation`.
+//! 8. A board that recovers without a seat inherits the *lock time* of the nodes that respond: how
+//!    long a lease may still run that they hold or have granted. One of them has granted each lease
+//!    that the old board has: see `rejoin/ask_all.rs`. Versions up to 0.1.5 send no lock time.
 //!
 //! Versions 0.1.0 and 0.1.1 send no timeout, and promise their own. They store only that they have
 //! made a promise, but not its length. A node that starts on such a log assumes its current
 //! timeout.
 
 use crate::base::node_set::NodeSet;
-use crate::base::types::{Duration, Instant, NodeId};
+use crate::base::types::{Duration, Instant, NodeId, Term};
 use crate::planted::Planted;
 use crate::raft::Raft;
 
@@ -72,12 +78,45 @@ impl Raft<'_> {
         // firmware, so the promise stays.
         let length = if asked == 0 { before } else { self.config.election_timeout.max(Duration(asked.into())) };
         self.store_promise(length);
+        self.state.following.has_promised = true;
         // A recovering node confirms no leader, so it need not lock its votes for each request. But
         // the board that it replaces may have given a longer promise than this one has waited for
         // since its start.
         if self.state.hard.is_voter || length > before {
             self.lock_votes(self.now + length);
         }
+    }
+
+    /// Returns whether this board's promise covers the leases of the leader of `term`.
+    pub(crate) fn has_promised_in(&self, term: Term) -> bool {
+        if self.config.lease_drift.is_none() || self.has_fault(Planted::ForgetOldPromise) {
+            return true;
+        }
+        self.state.following.has_promised && term == self.state.hard.term
+    }
+
+    /// Returns for how many microseconds a lease may still run that this node holds or has granted.
+    #[cfg_attr(target_pointer_width = "32", inline(never))]
+    pub(crate) fn lock_time(&self) -> u32 {
+        if self.config.lease_drift.is_none() {
+            return 0;
+        }
+        // The end of this node's own lease would not do: a late confirmation may extend it, and the
+        // clock of the receiver may be faster.
+        let own = self.state.read_rounds.started_at() + self.config.election_timeout;
+        micros(own.max(self.state.output.locked_until) - self.now)
+    }
+
+    /// Makes a promise for the lock time of another node, in place of the board that this one
+    /// replaces.
+    pub(crate) fn inherit_promise(&mut self, lock_time: u32) {
+        if self.has_fault(Planted::ForgetOldPromise) {
+            return;
+        }
+        if lock_time > self.state.hard.promise() {
+            self.state.hard.set_promise(lock_time);
+        }
+        self.lock_votes(self.now + Duration(lock_time.into()));
     }
 
     /// Prepares the promise that a candidate gives itself. It is written with its vote.

@@ -47,6 +47,11 @@ impl ReadRounds {
         self.confirmed
     }
 
+    /// Returns when the current round started.
+    pub(crate) const fn started_at(&self) -> Instant {
+        self.started_at
+    }
+
     /// Returns the time since the current round started.
     pub(crate) fn age(&self, now: Instant) -> Duration {
         now - self.started_at

@@ -8,7 +8,7 @@ use crate::wire::{Mark, WitnessResponse};
 impl Raft<'_> {
     /// Handles the witness's response to a recovery request.
     pub(crate) fn handle_witness_in_recovery(&mut self, from: NodeId, response: &WitnessResponse, mark: Mark) {
-        if !self.needs_recovery_responses() || response.nonce != self.state.recovering.nonce || self.is_vote_locked() {
+        if !self.needs_recovery_responses() || response.nonce != self.state.recovering.nonce || self.delays_recovery() {
             return;
         }
         let recovering = &mut self.state.recovering;

@@ -23,6 +23,8 @@ pub(crate) struct Following {
     pub(super) chunk_progress: Option<(LogIndex, u64)>,
     pub(super) confirm_round: u32,
     pub(super) capabilities: Option<Capabilities>,
+    /// Whether this node has made the promise that the leader asks for: see `output/promise.rs`.
+    pub(crate) has_promised: bool,
 }
 
 impl Following {
