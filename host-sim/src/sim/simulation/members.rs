@@ -30,10 +30,7 @@ impl Simulation {
             // A blank node that has heard of this log starts no new cluster until it restarts.
             return false;
         }
-        let has_other_spare = nodes.clone().any(|other| other != node && self.has_prepared_spare(other));
-        // Known limit: "The timeout is shortened without a stored promise".
-        let needs_promise = self.plan.firmware.has_unequal_timeouts && self.plan.lease_drift.is_some();
-        if has_other_spare || needs_promise {
+        if nodes.clone().any(|other| other != node && self.has_prepared_spare(other)) {
             return false;
         }
         let lost = self.lost_logs_with(NodeSet::EMPTY.with(id_of(node)));
