@@ -78,7 +78,7 @@ impl Raft<'_> {
         // firmware, so the promise stays.
         let length = if asked == 0 { before } else { self.config.election_timeout.max(Duration(asked.into())) };
         self.store_promise(length);
-        self.state.following.has_promised = true;
+        self.state.following.note_promised();
         // A recovering node confirms no leader, so it need not lock its votes for each request. But
         // the board that it replaces may have given a longer promise than this one has waited for
         // since its start.
@@ -92,7 +92,7 @@ impl Raft<'_> {
         if self.config.lease_drift.is_none() || self.has_fault(Planted::ForgetOldPromise) {
             return true;
         }
-        self.state.following.has_promised && term == self.state.hard.term
+        self.state.following.has_promised() && term == self.state.hard.term
     }
 
     /// Returns for how many microseconds a lease may still run that this node holds or has granted.

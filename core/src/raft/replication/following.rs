@@ -24,7 +24,7 @@ pub(crate) struct Following {
     pub(super) confirm_round: u32,
     pub(super) capabilities: Option<Capabilities>,
     /// Whether this node has made the promise that the leader asks for: see `output/promise.rs`.
-    pub(crate) has_promised: bool,
+    has_promised: bool,
 }
 
 impl Following {
@@ -62,6 +62,15 @@ impl Following {
     /// Returns the newest read round that the leader wants to have confirmed.
     pub(crate) const fn confirm_round(&self) -> u32 {
         self.confirm_round
+    }
+
+    /// Records that this node has made the promise that the leader asks for.
+    pub(crate) const fn note_promised(&mut self) {
+        self.has_promised = true;
+    }
+
+    pub(crate) const fn has_promised(&self) -> bool {
+        self.has_promised
     }
 
     /// Returns whether the leader has this feature; `None` until it has reported its features.
