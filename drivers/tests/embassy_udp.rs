@@ -7,7 +7,8 @@ use std::thread;
 use embassy_futures::join::join;
 use embassy_futures::poll_once;
 use embassy_futures::select::{Either, select, select_slice};
-use embassy_net::{ConfigV6, IpEndpoint, Ipv4Address, Ipv4Cidr, Ipv6Address, Ipv6Cidr};
+use embassy_net::udp::{PacketMetadata, UdpSocket};
+use embassy_net::{ConfigV4, ConfigV6, IpEndpoint, Ipv4Address, Ipv4Cidr, Ipv6Address, Ipv6Cidr};
 use embassy_net::{Runner, Stack, StackResources, StaticConfigV4, StaticConfigV6};
 use embassy_time::{Instant, Timer, with_timeout};
 use futures_lite::future::block_on;
@@ -16,12 +17,14 @@ use quoring::mutex::NoopRawMutex;
 use quoring::transport::embassy_udp::{Buffers, EmbassyUdp, Error};
 use quoring::{Bootstrap, Config, DEFAULT_CRC32C, NodeId, NodeSet, Platform, Resources, Role, Transport};
 use quoring_kit::ethernet::{Chip, agree_on_segment};
-use quoring_kit::{Boxed, CLUSTER, Store, clock, executor, leak, log, node_id, reset_time};
+use quoring_kit::{Boxed, CLUSTER, Store, clock, executor, leak, log, node_id, reset_time, short_or_full};
 
 const PORT: u16 = 8184;
 /// The largest UDP payload in an Ethernet packet.
 const FRAME: usize = 1472;
 const DEPTH: usize = 4;
+/// Less than the second that a stack waits between two requests for hardware addresses.
+const AT_ONCE: embassy_time::Duration = embassy_time::Duration::from_millis(900);
 
 /// A network chip with its stack.
 struct Board {
@@ -64,6 +67,14 @@ impl Board {
         let peers = std::array::from_fn(|index| index + usize::from(index >= self.id));
         self.to(peers.map(|peer| (node_id(peer), endpoint(peer))))
     }
+
+    /// Returns a socket that only receives.
+    fn listen(&self, port: u16) -> UdpSocket<'static> {
+        let (packets, bytes) = (leak([PacketMetadata::EMPTY; DEPTH]), leak([0; FRAME]));
+        let mut socket = UdpSocket::new(self.stack, packets, bytes, &mut [], &mut []);
+        socket.bind(port).unwrap();
+        socket
+    }
 }
 
 /// Runs the stacks of boards, and carries their packets on one segment.
@@ -80,9 +91,10 @@ async fn segment(boards: Vec<Board>) {
     }
 }
 
-/// Connects boards, and runs a test on them. It must end within a minute.
+/// Connects boards, and runs a test on them. It must end within a minute, or three in
+/// the long form.
 fn wired<T>(boards: impl Into<Vec<Board>>, test: impl Future<Output = T>) -> T {
-    let test = with_timeout(embassy_time::Duration::from_secs(60), test);
+    let test = with_timeout(embassy_time::Duration::from_secs(short_or_full(60, 180)), test);
     let Either::First(Ok(result)) = block_on(select(test, segment(boards.into()))) else { panic!("the test hangs") };
     result
 }
@@ -233,6 +245,58 @@ fn live_boards_find_each_other_if_one_is_dead() {
         received.map(Cell::into_inner)
     });
     assert!(received.as_flattened().iter().all(|&count| count > 10), "of 50 heartbeats: {received:?}");
+}
+
+/// Node 0 is dead, node 1 leads, and node 2 follows. Node 3 sends nothing, like a follower without
+/// keep-alives, and its port must get only messages. The long form outlasts the neighbor cache.
+#[test]
+fn a_follower_reaches_a_silent_peer_at_once_beside_a_dead_one() {
+    let boards = [1, 2, 3].map(ethernet);
+    let (leader, follower) = (boards[0].udp::<3>(), boards[1].udp::<3>());
+    let (silent, discard) = (boards[2].listen(PORT), boards[2].listen(9));
+    let heartbeats = async {
+        loop {
+            _ = leader.send(node_id(2), b"heartbeat").await;
+            Timer::after_millis(50).await;
+        }
+    };
+    let responses = async {
+        loop {
+            _ = follower.send(node_id(1), &next(&follower).await).await;
+            next(&leader).await;
+        }
+    };
+    wired(boards, async {
+        let idle = async {
+            discard.wait_recv_ready().await;
+            // From now on, the stack answers with ICMP.
+            drop(discard);
+            Timer::after_secs(short_or_full(0, 70)).await;
+        };
+        select(idle, join(heartbeats, responses)).await;
+        for peer in [0, 3] {
+            follower.send(node_id(peer), b"pre-vote").await.unwrap();
+        }
+        let mut buffer = [0; FRAME];
+        let (len, _) = with_timeout(AT_ONCE, silent.recv_from(&mut buffer)).await.unwrap().unwrap();
+        assert_eq!(&buffer[..len], b"pre-vote");
+    });
+}
+
+/// After a quick restart, a node gets messages from a peer whose hardware address it does not have.
+#[test]
+fn a_response_does_not_wait_for_a_keep_alive_to_a_dead_peer() {
+    let boards = [1, 2].map(ethernet);
+    let ([leader, follower], stack) = (boards.each_ref().map(Board::udp::<2>), boards[1].stack);
+    wired(boards, async {
+        leader.send(node_id(2), b"heartbeat").await.unwrap();
+        next(&follower).await;
+        // This empties the neighbor cache.
+        stack.set_config_v4(ConfigV4::Static(stack.config_v4().unwrap()));
+        Timer::after_millis(10).await;
+        follower.send(node_id(1), b"response").await.unwrap();
+        assert_eq!(with_timeout(AT_ONCE, next(&leader)).await.unwrap(), b"response");
+    });
 }
 
 /// A node on a board.

@@ -46,6 +46,12 @@ struct PacketQueue<const FRAME: usize, const DEPTH: usize> {
 /// It is not `Send`, because the stack is not. Put the node's memory into a `StaticCell`, not into
 /// a `ConstStaticCell`.
 ///
+/// # Keep-alives
+/// A peer that has sent nothing for 15 s gets a datagram of one byte at UDP port 9 (discard), and
+/// then one every 15 s. That keeps the peers in the neighbor cache, so that an election does not
+/// wait for ARP. The peer's node never sees the datagram. A firewall must let it in, and let the
+/// ICMP response "port unreachable" out.
+///
 /// # More than eight peers
 /// The stack (smoltcp) caches the hardware addresses of 8 hosts. If there are more peers on one
 /// segment, enlarge the cache: build with `SMOLTCP_IFACE_NEIGHBOR_CACHE_COUNT=16` in the

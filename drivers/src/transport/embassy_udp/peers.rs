@@ -1,5 +1,7 @@
-//! The sending side: a queue for each peer, and turns for peers whose hardware address is unknown.
+//! The sending side: a queue for each peer, and the rules that get the peers' hardware addresses
+//! into the neighbor cache of the stack.
 //!
+//! # Turns
 //! The stack asks the network for one unknown address per second: that of the first socket that has
 //! a message for such a peer. If that peer is dead, the stack asks for it again and again, and
 //! never for the others. So if messages are stuck for a second, the unknown peers take turns: only
@@ -7,6 +9,16 @@
 //!
 //! A peer is known while messages from it arrive, because each of them refreshes its address in the
 //! stack. Known peers take no part in the turns.
+//!
+//! # Keep-alives
+//! Followers send no messages to each other, but an election has no time for turns. So each silent
+//! peer gets a keep-alive: a datagram to a port where no node listens. It makes the stack ask for a
+//! missing address, and it refreshes this node's address in the peer's stack. That stack answers
+//! with ICMP "port unreachable", which refreshes the peer's address here.
+//!
+//! Messages go first: keep-alives are sent one at a time, only while no message needs the stack to
+//! ask, and they never start a turn. Received messages trigger them, so they need no timer, and a
+//! node that is reconnected sends them at once.
 
 use core::cell::{Cell, RefCell};
 use core::fmt;
@@ -38,6 +50,17 @@ const TURN_LIMIT: Duration = Duration::from_millis(2250);
 /// ask for hosts of the firmware's other sockets.
 const PAUSE: Duration = Duration::from_secs(2);
 
+/// How long a peer is silent before it gets a keep-alive, and the time until its next one. Two in a
+/// row may be lost before the stack forgets the address.
+const KEEP_ALIVE_AFTER: Duration = Duration::from_secs(15);
+
+/// The time between keep-alives to different peers, and how long each may wait for an address. If
+/// the stack has just asked for another peer, it tries again after a second.
+const KEEP_ALIVE_GAP: Duration = Duration::from_millis(1100);
+
+/// The port of the discard protocol. At its own port, a node would count a keep-alive as damaged.
+const DISCARD_PORT: u16 = 9;
+
 /// Size in bytes of the longest message that an Ethernet packet carries with IPv6.
 const IPV6_MESSAGE_LIMIT: usize = 1452;
 
@@ -50,6 +73,8 @@ pub(super) struct Peers<'d, const PEERS: usize> {
     has_turn: Cell<bool>,
     /// When the next turn starts; `None` if no message waits for an address.
     next_at: Cell<Option<Instant>>,
+    /// Until when no peer gets a keep-alive.
+    quiet_until: Cell<Instant>,
 }
 
 struct PeerQueue<'d> {
@@ -60,6 +85,8 @@ struct PeerQueue<'d> {
     has_dropped: Cell<bool>,
     /// Until when the peer gets no messages.
     paused_until: Cell<Instant>,
+    /// When the peer is due for a keep-alive.
+    keep_alive_at: Cell<Instant>,
 }
 
 impl<'d, const PEERS: usize> Peers<'d, PEERS> {
@@ -69,15 +96,24 @@ impl<'d, const PEERS: usize> Peers<'d, PEERS> {
             known_until: Cell::new(Instant::MIN),
             has_dropped: Cell::new(false),
             paused_until: Cell::new(Instant::MIN),
+            keep_alive_at: Cell::new(Instant::MIN),
         });
         let addresses = addresses.map(|(peer, address)| (peer, Cell::new(address)));
-        Self { addresses, queues, turn: Cell::new(PEERS), has_turn: Cell::new(false), next_at: Cell::new(None) }
+        Self {
+            addresses,
+            queues,
+            turn: Cell::new(PEERS),
+            has_turn: Cell::new(false),
+            next_at: Cell::new(None),
+            quiet_until: Cell::new(Instant::MIN),
+        }
     }
 
     pub(super) async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), Error> {
         let (index, address, queue) = self.find(peer)?;
         let now = Instant::now();
         if !queue.is_known(now) {
+            self.defer_keep_alives(now, TURN_LIMIT);
             self.take_turns(now);
             if now < queue.paused_until.get() {
                 return Err(Error::Busy);
@@ -110,10 +146,17 @@ impl<'d, const PEERS: usize> Peers<'d, PEERS> {
         let now = Instant::now();
         for ((_, endpoint), queue) in self.addresses.iter().zip(&self.queues) {
             if endpoint.get().addr == address {
-                queue.known_until.set(now + KNOWN_FOR);
+                queue.keep_alive_at.set(now + KEEP_ALIVE_AFTER);
+                if queue.known_until.replace(now + KNOWN_FOR) <= now {
+                    // After a restart, the stack must ask for this peer before the node can respond.
+                    self.defer_keep_alives(now, KEEP_ALIVE_GAP);
+                }
             }
         }
         self.take_turns(now);
+        if now >= self.quiet_until.get() {
+            self.send_keep_alive(now);
+        }
     }
 
     /// Sets the address of a peer, and drops the messages to its last address.
@@ -123,6 +166,7 @@ impl<'d, const PEERS: usize> Peers<'d, PEERS> {
         queue.clear();
         queue.known_until.set(Instant::MIN);
         queue.paused_until.set(Instant::MIN);
+        queue.keep_alive_at.set(Instant::MIN);
         Ok(())
     }
 
@@ -163,6 +207,42 @@ impl<'d, const PEERS: usize> Peers<'d, PEERS> {
         self.has_turn.set(next.is_some());
         self.next_at.set(next.map(|_| now + TURN_LIMIT));
     }
+
+    /// Sends a keep-alive to the peer that has been due for the longest time, if there is one.
+    fn send_keep_alive(&self, now: Instant) {
+        // The last keep-alive has had its time, and so has the last message to an unknown peer.
+        self.stop_asking(now);
+        if self.queues.iter().any(PeerQueue::has_messages) {
+            return;
+        }
+        self.quiet_until.set(now + KEEP_ALIVE_GAP);
+        let peers = self.addresses.iter().map(|(_, address)| address.get()).zip(&self.queues);
+        let due = peers.filter(|(address, queue)| address.port != 0 && now >= queue.keep_alive_at.get());
+        if let Some((address, queue)) = due.min_by_key(|(_, queue)| queue.keep_alive_at.get()) {
+            queue.keep_alive_at.set(now + KEEP_ALIVE_AFTER);
+            // Not empty, because `has_messages` sees only bytes.
+            let _ = poll_once(queue.put(IpEndpoint { port: DISCARD_PORT, ..address }, &[0]));
+        }
+    }
+
+    /// Leaves the stack's requests to messages for some time.
+    fn defer_keep_alives(&self, now: Instant, time: Duration) {
+        self.quiet_until.set(self.quiet_until.get().max(now + time));
+        // If no message waits for an address, this drops only a keep-alive.
+        if self.next_at.get().is_none() {
+            self.stop_asking(now);
+        }
+    }
+
+    /// Ends the turns, and empties the queues to unknown peers.
+    fn stop_asking(&self, now: Instant) {
+        for queue in self.queues.iter().filter(|queue| queue.needs_turn(now)) {
+            queue.clear();
+            queue.has_dropped.set(false);
+        }
+        self.has_turn.set(false);
+        self.next_at.set(None);
+    }
 }
 
 impl PeerQueue<'_> {
@@ -171,9 +251,11 @@ impl PeerQueue<'_> {
     }
 
     fn needs_turn(&self, now: Instant) -> bool {
-        let has_messages =
-            || self.socket.try_borrow_mut().is_ok_and(|mut socket| poll_once(socket.flush()).is_pending());
-        !self.is_known(now) && (self.has_dropped.get() || has_messages())
+        !self.is_known(now) && (self.has_dropped.get() || self.has_messages())
+    }
+
+    fn has_messages(&self) -> bool {
+        self.socket.try_borrow_mut().is_ok_and(|mut socket| poll_once(socket.flush()).is_pending())
     }
 
     /// Waits for space in the queue, and appends a message.
