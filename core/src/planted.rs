@@ -194,6 +194,24 @@ pub enum Planted {
     WitnessIgnoresResignedLog,
     /// Announces its resignation while a lease may still run.
     ResignDuringLease,
+    /// Sends no heartbeats to its first peer.
+    SkipHeartbeats,
+    /// Asks for votes three election timeouts late while its application is behind.
+    CampaignLate,
+    /// Acknowledges entries only in its responses to heartbeats.
+    AcknowledgeLate,
+    /// Waits five times as long before it hands over to a node with a penalty.
+    LongBackoff,
+    /// Never repeats its vote request as a candidate.
+    RequestVotesOnce,
+    /// Never repeats its pre-vote request.
+    RequestPreVotesOnce,
+    /// Repeats an unconfirmed round only in every fourth tick.
+    RepeatRoundsLate,
+    /// Gives way at each pre-vote request, so that a deaf node prevents all elections.
+    AlwaysGiveWay,
+    /// Never repeats a request to its leader.
+    AskLeaderOnce,
 }
 
 impl Planted {
