@@ -88,10 +88,9 @@ pub(crate) struct Model {
     received: Option<(LogIndex, u64)>,
     /// The newest response to each pre-candidate.
     pre_votes: BTreeMap<NodeId, (Term, bool)>,
-    /// The pre-candidate that has reserved the pre-vote, or `None` if all get it, and until when.
-    preferred: (Option<NodeId>, Instant),
-    /// The number of elections since this server last knew a leader.
-    attempts: u32,
+    /// The pre-candidates to which this server has given way in this election, and until when it
+    /// refuses all others.
+    preferred: (NodeSet, Instant),
 
     // State of a leader.
     peers: BTreeMap<NodeId, Peer>,
@@ -259,8 +258,8 @@ impl Model {
     /// last vote is not durable, or if there is no later term.
     fn election_timeout(&mut self, now: Instant) {
         (self.role, self.leader, self.is_successor) = (Role::Follower, None, false);
-        self.attempts += 1;
-        if self.vote_is_durable() && self.term < Term::CEILING && now >= self.lockout_end {
+        let is_idle = self.vote_is_durable() && self.durable() >= self.last();
+        if is_idle && self.term < Term::CEILING && now >= self.lockout_end {
             (self.role, self.granted) = (Role::PreCandidate, NodeSet::EMPTY);
             self.grant(now, self.id);
         }
@@ -312,7 +311,8 @@ impl Model {
         if has_won && self.role == Role::PreCandidate {
             self.become_candidate(false);
         } else if has_won && self.role == Role::Candidate {
-            (self.role, self.leader, self.is_successor, self.attempts) = (Role::Leader, Some(self.id), false, 0);
+            (self.role, self.leader, self.is_successor) = (Role::Leader, Some(self.id), false);
+            self.preferred = Default::default();
             let peer = Peer { heard_at: now, ..Peer::default() };
             self.peers = self.voters.without(self.id).iter().map(|id| (id, peer)).collect();
             (self.successor, self.flush_seen) = (None, (self.durable.len(), now));
@@ -325,12 +325,15 @@ impl Model {
         let Some(term) = self.term.next() else { return };
         (self.term, self.vote, self.granted) = (term, Some(self.id), NodeSet::EMPTY);
         (self.role, self.leader, self.is_successor) = (Role::Candidate, None, is_successor);
+        self.preferred = Default::default();
         self.write_vote();
     }
 
     fn become_follower(&mut self, now: Instant, leader: Option<NodeId>) {
         (self.role, self.leader, self.matched, self.heard_at) = (Role::Follower, leader, 0, now);
-        self.attempts = if leader.is_some() { 0 } else { self.attempts };
+        if leader.is_some() {
+            self.preferred = Default::default();
+        }
         (self.received, self.pipeline, self.confirm, self.is_successor) = (None, None, None, false);
         self.has_resigned = false;
     }

@@ -63,11 +63,12 @@ impl Raft<'_> {
         self.state.hard.enter_term(term);
         // Votes of an earlier term must not be sent any more.
         self.cancel(Pending::VOTE_RESPONSE);
+        self.forget_pre_votes();
         let was_pre_candidate = self.state.role == Role::PreCandidate;
         self.become_follower(None);
         if was_pre_candidate {
             // The term may be that of a candidate that cannot win.
-            self.retry_pre_vote_soon();
+            self.shorten_election_timer(self.config.heartbeat_interval.times(2));
         }
     }
 }

@@ -21,7 +21,7 @@ impl Model {
             // A voter with a live leader ignores candidates.
             Message::Vote(_) if hears_leader && self.leader != Some(from) => return,
             _ => {
-                (self.term, self.vote) = (term, None);
+                (self.term, self.vote, self.preferred) = (term, None, Default::default());
                 self.become_follower(now, None);
             }
         }
@@ -89,23 +89,19 @@ impl Model {
     }
 
     /// Prevents split votes: of several servers that ask for pre-votes, only one goes on. But one
-    /// that hears nobody asks forever, so it does not always get its way.
+    /// that hears nobody asks forever, so it gets its way only once.
     fn gives_way(&mut self, now: Instant, from: NodeId, request: &VoteRequest) -> bool {
-        if self.role == Role::PreCandidate {
-            if self.compare_log(request).is_le() && from > self.id {
-                return false;
-            }
-            if self.attempts % 2 == 1 {
-                (self.role, self.heard_at) = (Role::Follower, now);
-                return true;
-            }
+        let (preferred, until) = self.preferred;
+        let is_better = self.role == Role::PreCandidate && self.compare_log(request).is_le() && from > self.id;
+        let is_electing = self.role == Role::Candidate && !self.vote_is_durable();
+        if is_better || is_electing || now < until && !preferred.contains(from) {
+            return false;
         }
-        match self.preferred {
-            (Some(node), until) if node == from && now < until + self.interval => {
-                self.preferred = (None, now + self.interval)
+        if !preferred.contains(from) {
+            self.preferred = (preferred.with(from), now + self.interval);
+            if self.role != Role::Candidate {
+                (self.role, self.leader) = (Role::Follower, None);
             }
-            (node, until) if now < until => return node.is_none(),
-            _ => self.preferred = (Some(from), now + self.interval),
         }
         true
     }

@@ -167,11 +167,11 @@ fn a_single_node_leads_when_its_own_vote_is_durable() {
 }
 
 #[test]
-fn one_node_gets_the_pre_vote_in_each_heartbeat_interval_unless_it_asks_again() {
+fn a_node_reserves_its_pre_vote_for_one_heartbeat_interval_and_once_for_each_peer() {
     let mut cluster = Cluster::with_leader(THREE);
-    let reservations = [(1000, 0, 1), (99, 2, 0), (1, 2, 1), (99, 0, 0)];
-    let after_retry = [(1, 2, 1), (0, 0, 1), (99, 2, 1), (1, 0, 1), (0, 2, 0)];
-    for (wait, from, granted) in reservations.into_iter().chain(after_retry) {
+    let reservations = [(1000, 0, 1), (0, 0, 1), (99, 2, 0), (1, 2, 1)];
+    let retries = [(0, 0, 1), (99, 2, 1), (1, 0, 1), (0, 2, 1)];
+    for (wait, from, granted) in reservations.into_iter().chain(retries) {
         cluster.play(&format!("drop *; wait {wait}"));
         cluster.forge((from, 1), 2, &Message::PreVote(candidacy(2, 1)));
         assert_eq!(cluster.messages("pre-vote-granted").len(), granted, "node {from} asks {wait} ms later");

@@ -25,6 +25,7 @@ use super::forwarder::{CloseReason, Forwarder, ForwarderState, ForwarderStatus, 
 use crate::base::capabilities::Capabilities;
 use crate::base::request::{ClientId, RequestId};
 use crate::base::types::{Instant, NodeId};
+use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::pending::Pending;
 use crate::report::error::Refused;
@@ -207,6 +208,9 @@ impl<'a> Raft<'a> {
     /// Repeats the requests and commands that have no response yet.
     pub(crate) fn retry_requests_to_leader(&mut self) {
         self.retry_recovery_requests();
+        if self.has_fault(Planted::AskLeaderOnce) {
+            return;
+        }
         let Some(leader) = self.state.leader else { return };
         // The leader may still be alive but unable to receive from this node: give up after two
         // election timeouts. If the leader is dead, the election timeout ends first.

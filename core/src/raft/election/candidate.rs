@@ -61,6 +61,7 @@ impl Raft<'_> {
         self.reset_election_timer();
         self.set_leader(None);
         self.state.hard.enter_term(term);
+        self.forget_pre_votes();
         self.vote_for(self.config.id);
         self.promise_as_candidate();
         self.set_role(Role::Candidate);
@@ -87,6 +88,10 @@ impl Raft<'_> {
 
     /// Sends the request again to the peers that have not granted their vote.
     pub(super) fn retry_vote_requests(&mut self) {
+        let is_candidate = self.state.role == Role::Candidate;
+        if self.has_fault(if is_candidate { Planted::RequestVotesOnce } else { Planted::RequestPreVotesOnce }) {
+            return;
+        }
         let missing = self.asked_again().difference(self.state.election.votes());
         self.choose_next_sponsor();
         self.schedule_all(missing, Pending::VOTE_REQUEST);

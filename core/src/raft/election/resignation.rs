@@ -14,7 +14,7 @@
 //! A leader that steps down sends one such request at once, without becoming a candidate. It may
 //! be the faulty node, so its followers ask for votes first.
 
-use crate::base::types::NodeId;
+use crate::base::types::{Duration, NodeId};
 use crate::planted::Planted;
 use crate::raft::Raft;
 use crate::raft::pending::Pending;
@@ -40,6 +40,6 @@ impl Raft<'_> {
     pub(super) fn accept_resignation(&mut self) {
         self.set_leader(None);
         self.end_promise();
-        self.shorten_election_timer(0);
+        self.shorten_election_timer(Duration::ZERO);
     }
 }

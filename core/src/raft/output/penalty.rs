@@ -140,7 +140,11 @@ impl Raft<'_> {
     /// pass the output around as fast as they can elect each other. The first backoff is short,
     /// because a single early lapse may be a coincidence.
     pub(super) fn has_backoff_elapsed(&self) -> bool {
-        self.has_led_for(EARLY_WINDOW * u32::from(self.state.output.penalty.backoff_level))
+        let timeouts = EARLY_WINDOW * u32::from(self.state.output.penalty.backoff_level);
+        if self.has_fault(Planted::LongBackoff) {
+            return self.has_led_for(5 * timeouts);
+        }
+        self.has_led_for(timeouts)
     }
 
     /// Returns whether this node has led long enough that a lapse no longer counts as early.

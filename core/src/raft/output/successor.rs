@@ -129,6 +129,9 @@ impl Raft<'_> {
     /// the failover time bound holds after any history. A node that is not fit waits longer still.
     /// It must still be able to win: it alone may have the newest log, or no node may be fit.
     pub(crate) fn campaign_delay(&self) -> Duration {
+        if self.has_fault(Planted::CampaignLate) && self.state.output.fitness.is_behind() {
+            return self.config.election_timeout.times(3);
+        }
         let longest_random = self.config.election_jitter();
         if !self.can_drive() {
             longest_random.times(2)

@@ -17,6 +17,9 @@ impl Raft<'_> {
             self.state.changes.peers.insert(to);
             return self.encode_message(to, &response, buffer);
         }
+        if self.has_fault(Planted::AcknowledgeLate) && !self.state.following.is_response_due(LogIndex::ZERO) {
+            return None;
+        }
         let acknowledged = self.durable_match();
         if !self.state.following.is_response_due(acknowledged) {
             return None;
