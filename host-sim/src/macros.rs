@@ -19,6 +19,7 @@ macro_rules! named_enum {
 
         impl $enum {
             /// Returns the name in reports and on the command line.
+            #[allow(deprecated)]
             $access const fn name(self) -> &'static str {
                 match self { $(Self::$variant => $name,)* }
             }
@@ -33,6 +34,7 @@ macro_rules! named_enum {
 
         impl $enum {
             /// All variants, in the order of reports.
+            #[allow(deprecated)]
             $visibility const ALL: [Self; $count] = [$(Self::$variant),*];
         }
     };

@@ -93,6 +93,16 @@ const FAULTS: &[(PlantedFault, &[Checker])] = &[
     (InCore(Core::EndLeaseInRenewal), &[Checker::Liveness]),
     (InCore(Core::EndLeaseInChange), &[Checker::Liveness]),
     (InCore(Core::StepDownInErase), &[Checker::Liveness]),
+    // Bugs that only delay a failover or a command.
+    (InCore(Core::SkipHeartbeats), &[Checker::Liveness]),
+    (InCore(Core::CampaignLate), &[Checker::Liveness]),
+    (InCore(Core::AcknowledgeLate), &[Checker::Liveness]),
+    (InCore(Core::LongBackoff), &[Checker::Liveness]),
+    (InCore(Core::RequestVotesOnce), &[Checker::Liveness]),
+    (InCore(Core::RequestPreVotesOnce), &[Checker::Liveness]),
+    (InCore(Core::RepeatRoundsLate), &[Checker::Liveness]),
+    (InCore(Core::AlwaysGiveWay), &[Checker::Liveness]),
+    (InCore(Core::AskLeaderOnce), &[Checker::Liveness]),
 ];
 
 /// Bugs that show only if a node loses the only copy of some entries, or if the witness is
@@ -131,6 +141,9 @@ fn is_found(planted: PlantedFault, checkers: &[Checker], seed: u64) -> bool {
         // With five nodes, it shows in less than one of a thousand runs.
         InCore(Core::ChangeTwice) => (3, WitnessRuns::None),
         InCore(Core::InheritSession | Core::RejectStored | Core::StayBusy) => (3, WitnessRuns::None),
+        // With three nodes, a failover needs every message of both survivors.
+        InCore(Core::CampaignLate | Core::AcknowledgeLate | Core::LongBackoff) => (3, WitnessRuns::None),
+        InCore(Core::RequestVotesOnce | Core::RequestPreVotesOnce | Core::RepeatRoundsLate) => (3, WitnessRuns::None),
         _ => (5, WitnessRuns::None),
     };
     let options = Options { ring, witness, ..Options::new(seed, nodes, Workload::Registers(600)) };

@@ -23,6 +23,8 @@ pub(crate) struct Guarantee {
 pub(crate) struct Wait {
     pub(crate) since: Micros,
     pub(crate) guarantee: Guarantee,
+    /// Whether the wait is overdue, and a known limit has classified it.
+    pub(crate) is_classified: bool,
 }
 
 impl Wait {
@@ -30,7 +32,8 @@ impl Wait {
     pub(crate) fn update(wait: Option<Self>, guarantee: Option<Guarantee>, now: Micros) -> Option<Self> {
         let guarantee = guarantee?;
         let goes_on = |wait: &Self| wait.guarantee.core.difference(guarantee.core).is_empty();
-        Some(Self { since: wait.filter(goes_on).map_or(now, |wait| wait.since), guarantee })
+        let new = Self { since: now, guarantee, is_classified: false };
+        Some(wait.filter(goes_on).map_or(new, |wait| Self { guarantee, ..wait }))
     }
 
     /// Returns the wait for the output, which is off from `off_from` on. `active` is the guarantee
@@ -50,7 +53,8 @@ impl Wait {
             has_whole_core && failover.is_none_or(|failover| wait.guarantee.bound < failover.bound)
         });
         let active = same_node.map(|(wait, it)| Guarantee { bound: it.bound.max(wait.guarantee.bound), ..it });
-        Self::update(wait, active.or(failover), now).map(|wait| Self { since: wait.since.max(off_from), ..wait })
+        let wait = Self::update(wait, active.or(failover), now)?;
+        Some(if wait.since < off_from { Self { since: off_from, is_classified: false, ..wait } } else { wait })
     }
 
     pub(crate) const fn is_overdue(&self, now: Micros) -> bool {

@@ -198,11 +198,11 @@ named_enum! {
         /// The healthy majority needs the witness, which has voted for a faulty node. Only that
         /// node is known to have all committed entries.
         WitnessVote = "witness_vote",
-        /// A lossy node has voted for the leader, whose lease then ends before the witness has also
-        /// voted. The leader first checks its own receiver against the witness.
+        /// Never counted.
+        #[deprecated(since = "0.1.6", note = "the cause is fixed")]
         LateWitness = "late_witness",
-        /// A faulty node has granted its pre-vote, but its vote is late or lost. The candidate asks
-        /// the witness only after half an election timeout, or the election is repeated.
+        /// Never counted.
+        #[deprecated(since = "0.1.6", note = "use `SecondFailure`")]
         MissingVote = "missing_vote",
         /// An application was saving a snapshot or applying a backlog, or had aborted a save that
         /// its log needed.
@@ -213,29 +213,35 @@ named_enum! {
         /// The leader loses many messages, but not enough for a timeout. It cannot tell that from
         /// noise on all links, where another leader would do no better.
         LossyLeader = "lossy_leader",
-        /// A lossy node has won a pre-vote or an election, or was handed the output. Its voters
-        /// cannot foresee that.
+        /// Never counted.
+        #[deprecated(since = "0.1.6", note = "use `SecondFailure`")]
         LossySuccessor = "lossy_successor",
         /// A leader that is not fit has failed early in several consecutive terms, and the fit
         /// nodes have recently lost the output, too. It pauses, assuming a common-cause fault.
         RepeatedLapses = "repeated_lapses",
-        /// A faulty node has won an election, or was handed the output, and has lost power before
-        /// it could drive. That is a second failure, which no node can foresee.
+        /// Never counted.
+        #[deprecated(since = "0.1.6", note = "use `SecondFailure`")]
         CrashedSuccessor = "crashed_successor",
-        /// A large cluster has only a bare majority, so a candidate needs all its pre-votes. The
-        /// nodes keep reserving them for different candidates.
+        /// Never counted.
+        #[deprecated(since = "0.1.6", note = "the cause is fixed")]
         BareMajority = "bare_majority",
         /// The leader's log has filled up, because it keeps the entries for a slow follower that
         /// catches up from a snapshot. Otherwise that follower would keep starting over.
         SlowFollower = "slow_follower",
+        /// A faulty node has spoiled an election, which no node can foresee. It has granted its
+        /// pre-vote but not its vote, or has won and then lost messages or power, or stalled.
+        SecondFailure = "second_failure",
     }
-    const ALL: [Self; 11];
+    const ALL: [Self; 12];
 }
 
 impl KnownLimit {
-    /// Returns all known limits, in the order of reports.
+    /// Returns the current known limits, in the order of reports.
     pub fn all() -> impl Iterator<Item = Self> {
-        Self::ALL.into_iter()
+        use KnownLimit::{
+            BusyApplication, LossyLeader, RepeatedLapses, SecondFailure, SlowFollower, SlowLeader, WitnessVote,
+        };
+        [WitnessVote, BusyApplication, SlowLeader, LossyLeader, RepeatedLapses, SlowFollower, SecondFailure].into_iter()
     }
 }
 

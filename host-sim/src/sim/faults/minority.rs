@@ -91,6 +91,8 @@ pub(crate) struct MinorityFaults {
     nodes: usize,
     store_latency: Micros,
     prng: Prng,
+    /// Decides which epochs have sporadic losses; `None` in a run without network faults.
+    losses: Option<Prng>,
 }
 
 impl MinorityFaults {
@@ -102,7 +104,8 @@ impl MinorityFaults {
             FaultSet::Crash => &ALL[5..7],
             _ => ALL,
         };
-        Self { kinds, nodes, store_latency, prng: Prng::new(seed, "minority") }
+        let losses = (set != FaultSet::Crash).then(|| Prng::new(seed, "sporadic losses"));
+        Self { kinds, nodes, store_latency, prng: Prng::new(seed, "minority"), losses }
     }
 
     /// Returns an epoch without faults. It is long enough for most nodes to rejoin the core.
@@ -133,6 +136,12 @@ impl MinorityFaults {
             epoch.injections.extend(injections.into_iter().map(|(at, injection)| (at, node, injection)));
         }
         (kind, epoch)
+    }
+
+    /// Decides whether the healthy nodes lose a few messages during a fault. Only that tests their
+    /// retransmissions.
+    pub(crate) fn has_sporadic_losses(&mut self) -> bool {
+        self.losses.as_mut().is_some_and(|prng| prng.below(2) == 0)
     }
 
     /// Returns the injections at one faulty node, with their times.

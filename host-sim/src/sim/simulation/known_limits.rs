@@ -1,5 +1,7 @@
-//! The known limits. Each is one predicate that classifies a failure of the liveness rule after it
-//! has happened. None moves a deadline.
+//! The known limits. Each one applies to some kinds of wait, and gives an overdue wait a deadline
+//! of its own: the end of the cause, and then the time for one recovery.
+
+use std::fmt;
 
 use quoring::{Config, NodeId, NodeSet, Role, Status, Term};
 
@@ -17,16 +19,47 @@ const EARLY: Micros = 2 * ELECTION_TIMEOUT.0;
 const PENALTY: Micros = 60 * ELECTION_TIMEOUT.0;
 /// For so many election timeouts, a leader waits for a follower that makes no progress.
 const STALL_TIMEOUTS: Micros = 4;
-/// From this many voters on, a bare majority may not agree on one candidate in time.
-const MANY_VOTERS: u32 = 16;
+/// A leader that commits nothing steps down after so many election timeouts, or the longest erase.
+const COMMIT_TIMEOUTS: Micros = 8;
+/// For so many election timeouts, a leader that is not fit may pause its handover.
+const BACKOFF_TIMEOUTS: Micros = 4;
 
-/// What the predicates need to know of the past. The rule itself never reads it.
+/// Who waits.
+#[derive(Clone, Copy)]
+pub(super) enum Waiter {
+    Output,
+    /// A client of this node.
+    Client(NodeId),
+}
+
+impl fmt::Display for Waiter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Output => f.write_str("no node has driven the output"),
+            Self::Client(node) => write!(f, "node {node} has answered no client"),
+        }
+    }
+}
+
+/// A period in which applications of the core were busy.
+struct Busy {
+    begin: Micros,
+    end: Micros,
+    nodes: NodeSet,
+    /// Whether all nodes wait for them: one is the leader, or needs space in its log.
+    blocks_all: bool,
+}
+
+/// What the limits need to know of the past. The rule itself never reads it.
 #[derive(Default)]
 pub(super) struct Evidence {
-    /// The periods in which an application of the core was busy, the newest last.
-    busy: Vec<(Micros, Micros)>,
-    /// When a leader last waited for a slow store, or for no longer than an erase may take.
-    slow_leader_at: Micros,
+    /// The newest is last.
+    busy: Vec<Busy>,
+    /// When the core last needed the witness, whose vote counted for a node outside it.
+    witness_vote_at: Micros,
+    /// The last tenure that waited for a slow store, or for no longer than an erase may take, and
+    /// when it last did.
+    slow_leader: (Tenure, Micros),
     /// When a leader with a half-full log last kept its snapshot for a follower.
     slow_follower_at: Micros,
     /// The last period in which the core had one candidate, and a faulty voter was running.
@@ -39,8 +72,8 @@ pub(super) struct Evidence {
     lossy_leader: (Tenure, Micros),
     /// When a node with lossy links, other than the last leader, was last a candidate.
     lossy_candidate_at: Micros,
-    /// The last tenure that has ended with a power loss.
-    crashed: Tenure,
+    /// The last tenure that has ended with a power loss, and when.
+    crashed: (Tenure, Micros),
     /// For each node, its early lapses in a row, and when it last led or seemed to have led.
     history: [(u32, Option<Micros>); NodeId::COUNT],
     /// When a leader that is not fit last had a reason to pause its handover.
@@ -61,71 +94,84 @@ struct Tenure {
 }
 
 impl Simulation {
-    /// Returns the known limit that explains an overdue wait. Only one explains a gap of an active
-    /// node in the core, whose bound is 0.
-    pub(super) fn classify(&self, wait: Wait) -> Option<KnownLimit> {
-        let Evidence {
-            busy, slow_leader_at, lossy_leader: (lossy, lossy_at), crashed, paused_at, missing_vote_at, ..
-        } = &self.liveness.evidence;
-        let noticeable = wait.since + NOTICEABLE;
-        let in_wait = busy.iter().rev().take_while(|&&(_, end)| end > wait.since);
-        let busy_time: Micros = in_wait.map(|&(begin, end)| end - begin.max(wait.since)).sum();
-        KnownLimit::all().find(|limit| match limit {
-            KnownLimit::LateWitness => self.has_new_term_with_lossy_voter(wait),
-            _ if wait.guarantee.bound == 0 => false,
-            KnownLimit::WitnessVote => self.is_witness_bound_to_minority(wait),
-            KnownLimit::MissingVote => *missing_vote_at >= noticeable,
-            KnownLimit::BusyApplication => busy_time >= NOTICEABLE,
-            KnownLimit::SlowLeader => *slow_leader_at >= noticeable,
-            KnownLimit::LossyLeader => {
-                lossy.leads_since <= wait.since && *lossy_at >= wait.since + wait.guarantee.bound / 2
+    /// Returns the known limit that allows an overdue wait to last until `now`. None allows a gap
+    /// of an active node in the core, whose bound is 0.
+    pub(super) fn classify(&self, wait: Wait, waiter: Waiter, now: Micros) -> Option<KnownLimit> {
+        let allows = |&limit: &KnownLimit| self.deadline(limit, wait, waiter).is_some_and(|deadline| now <= deadline);
+        KnownLimit::all().find(allows).filter(|_| wait.guarantee.bound > 0)
+    }
+
+    /// Returns the deadline that a limit gives to a wait, if it applies.
+    fn deadline(&self, limit: KnownLimit, wait: Wait, waiter: Waiter) -> Option<Micros> {
+        let (evidence, bound) = (&self.liveness.evidence, wait.guarantee.bound);
+        let if_noticeable = |at: Micros| (at >= wait.since + NOTICEABLE).then_some(at);
+        let end_of_cause = match (limit, waiter) {
+            (KnownLimit::WitnessVote, _) => Some(evidence.witness_vote_at).filter(|&at| wait.is_overdue(at)),
+            (KnownLimit::BusyApplication, _) => {
+                let busy_time = self.busy_time(wait.since, waiter);
+                return (busy_time >= NOTICEABLE).then_some(wait.since + bound + busy_time);
             }
-            KnownLimit::LossySuccessor => {
-                lossy.since > wait.since && !lossy.is_self_elected
-                    || self.liveness.evidence.lossy_candidate_at >= noticeable
-            }
-            KnownLimit::RepeatedLapses => *paused_at >= noticeable,
-            KnownLimit::CrashedSuccessor => crashed.since > wait.since && !crashed.is_self_elected,
-            KnownLimit::BareMajority => self.splits_pre_votes_of_bare_majority(wait),
-            KnownLimit::SlowFollower => self.liveness.evidence.slow_follower_at >= noticeable,
-        })
+            (KnownLimit::SlowLeader, Waiter::Client(_)) => if_noticeable(evidence.slow_leader.1),
+            (KnownLimit::SlowFollower, Waiter::Client(_)) => if_noticeable(evidence.slow_follower_at),
+            (KnownLimit::LossyLeader, _) => self.end_of_lossy_leader(wait),
+            (KnownLimit::RepeatedLapses, Waiter::Output) => if_noticeable(evidence.paused_at),
+            (KnownLimit::SecondFailure, _) => self.last_second_failure(wait),
+            _ => None,
+        };
+        // A handover that has failed ends in a failover.
+        Some(end_of_cause? + bound.max(self.failover_bound()))
     }
 
-    /// Whether a large cluster needs every voter of the core, and none of them has won a pre-vote.
-    fn splits_pre_votes_of_bare_majority(&self, Wait { since, guarantee }: Wait) -> bool {
-        let (voters, evidence) = (self.members().voters, &self.liveness.evidence);
-        let is_bare = guarantee.core.intersection(voters).len() == voters.len() / 2 + 1;
-        voters.len() >= MANY_VOTERS && is_bare && evidence.tenure.since <= since && evidence.lone_candidate.1 <= since
+    /// Returns for how long applications have held up the waiter since this time.
+    fn busy_time(&self, since: Micros, waiter: Waiter) -> Micros {
+        let holds_up =
+            |busy: &&Busy| busy.blocks_all || matches!(waiter, Waiter::Client(id) if busy.nodes.contains(id));
+        let in_wait = self.liveness.evidence.busy.iter().rev().take_while(|busy| busy.end > since);
+        in_wait.filter(holds_up).map(|busy| busy.end - busy.begin.max(since)).sum()
     }
 
-    /// Whether the active node needs the witness early in its term, because a voter loses messages.
-    fn has_new_term_with_lossy_voter(&self, Wait { since, guarantee }: Wait) -> bool {
-        let (senders, receivers, _) = self.world.network.borrow().profile.lossy;
-        let has_lossy_voter = !senders.union(receivers).intersection(self.members().voters).is_empty();
-        // The first lease of a term may begin after one election timeout, and lasts for up to one.
-        let is_new_term = since <= self.liveness.evidence.tenure.since + 2 * ELECTION_TIMEOUT.0;
-        guarantee.bound == 0 && self.needs_witness(guarantee.core) && has_lossy_voter && is_new_term
+    /// Returns until when a lossy leader has bound the core, if it did so for half of the bound.
+    /// It may do so only for as long as a leader waits for a commit.
+    fn end_of_lossy_leader(&self, wait: Wait) -> Option<Micros> {
+        let (tenure, lossy_at) = self.liveness.evidence.lossy_leader;
+        let begin = tenure.leads_since.max(wait.since);
+        let has_kept_itself = tenure.is_self_elected && tenure.leads_since > wait.since;
+        let longest = Config::LONGEST_ERASE.0.max(COMMIT_TIMEOUTS * self.longest_timeout());
+        (!has_kept_itself && lossy_at >= begin + wait.guarantee.bound / 2).then_some(lossy_at.min(begin + longest))
     }
 
-    fn needs_witness(&self, core: NodeSet) -> bool {
-        !self.members().is_quorum(self.with_log(core))
+    /// Returns when a faulty node has last spoiled an election during the wait: as a voter, as a
+    /// candidate, or as the winner.
+    fn last_second_failure(&self, wait: Wait) -> Option<Micros> {
+        let evidence = &self.liveness.evidence;
+        let in_election = evidence.missing_vote_at.max(evidence.lossy_candidate_at);
+        let as_winner = |(tenure, at): (Tenure, Micros)| {
+            let is_successor = tenure.since > wait.since && !tenure.is_self_elected;
+            is_successor.then_some(at.min(tenure.since + wait.guarantee.bound / 2))
+        };
+        let in_election = (in_election >= wait.since + NOTICEABLE).then_some(in_election);
+        [evidence.lossy_leader, evidence.slow_leader, evidence.crashed]
+            .into_iter()
+            .filter_map(as_winner)
+            .chain(in_election)
+            .max()
     }
 
     /// Whether the core needs the witness, whose vote counts for the log of a node outside it.
-    fn is_witness_bound_to_minority(&self, Wait { guarantee, .. }: Wait) -> bool {
-        let checkers = self.world.checkers.borrow();
-        let voted = checkers.witness.last.map(|(_, id)| id).filter(|&id| !guarantee.core.contains(id));
-        self.needs_witness(guarantee.core) && voted.is_some_and(|id| checkers.may_have_only_log(id.get().into()))
+    fn is_witness_bound_to_minority(&self) -> bool {
+        let (core, checkers) = (self.liveness.core, self.world.checkers.borrow());
+        let voted = checkers.witness.last.map(|(_, id)| id).filter(|&id| !core.contains(id));
+        voted.is_some_and(|id| checkers.may_have_only_log(id.get().into()))
+            && !self.members().is_quorum(self.with_log(core))
     }
 
     /// Notes what has happened since the sample at the time `before`.
     pub(super) fn gather_evidence(&mut self, before: Micros) {
         let now = self.world.now();
-        if self.liveness.core.iter().any(|id| self.is_application_busy(id)) {
-            let busy = &mut self.liveness.evidence.busy;
-            let since = busy.pop_if(|(_, end)| *end == before).map_or(before, |(since, _)| since);
-            busy.push((since, now));
+        if self.is_witness_bound_to_minority() {
+            self.liveness.evidence.witness_vote_at = now;
         }
+        self.note_busy_applications(before);
         self.note_restarts(before);
         self.note_lone_candidate(before);
         let is_lossy_candidate = |node: usize| {
@@ -138,7 +184,7 @@ impl Simulation {
         let last_leader = self.status(self.liveness.evidence.tenure.node).map(|status| status.role);
         let Evidence { tenure, crashed, .. } = &mut self.liveness.evidence;
         if last_leader.is_none() && !tenure.has_stepped_down {
-            *crashed = *tenure;
+            *crashed = (*tenure, now);
         }
         tenure.has_stepped_down |= !matches!(last_leader, Some(Role::Leader | Role::Candidate));
         if let Some(leader @ Status { id, term, .. }) = self.newest_leader() {
@@ -146,13 +192,26 @@ impl Simulation {
             self.note_tenure(node, term);
             let may_erase = self.stalled_since(node).is_some_and(|since| now <= since + Config::LONGEST_ERASE.0);
             if may_erase || self.world.chips[node].borrow().slow_until > before {
-                self.liveness.evidence.slow_leader_at = now;
+                self.liveness.evidence.slow_leader = (self.liveness.evidence.tenure, now);
             }
             if self.world.slots[node].is_log_half_full.get() && self.keeps_snapshot_for_follower(&leader) {
                 self.liveness.evidence.slow_follower_at = now;
             }
         }
         self.note_lossy_leader(before);
+    }
+
+    fn note_busy_applications(&mut self, before: Micros) {
+        let nodes: NodeSet = self.liveness.core.iter().filter(|&id| self.is_application_busy(id)).collect();
+        if nodes.is_empty() {
+            return;
+        }
+        let needs_space = |id: NodeId| self.world.slots[usize::from(id.get())].is_log_half_full.get();
+        let blocks_all = nodes.iter().any(needs_space) || self.newest_leader().is_some_and(|it| nodes.contains(it.id));
+        let busy = &mut self.liveness.evidence.busy;
+        let continued = busy.pop_if(|last| (last.end, last.nodes, last.blocks_all) == (before, nodes, blocks_all));
+        let begin = continued.map_or(before, |last| last.begin);
+        busy.push(Busy { begin, end: self.world.now(), nodes, blocks_all });
     }
 
     /// Whether a node outside the core still catches up from the leader's newest snapshot. A leader
@@ -212,6 +271,7 @@ impl Simulation {
     fn note_tenure(&mut self, node: usize, term: Term) {
         let (now, is_fit, successors) = (self.world.now(), self.is_fit(node), self.fit_voters());
         let successors = successors.intersection(self.liveness.core);
+        let longest_pause = BACKOFF_TIMEOUTS * self.longest_timeout();
         let Evidence { tenure, history, paused_at, .. } = &mut self.liveness.evidence;
         if tenure.term != term {
             let is_self_elected = tenure.node == node && !tenure.has_stepped_down;
@@ -225,7 +285,11 @@ impl Simulation {
             *lapses = if now <= tenure.since + EARLY { *lapses + 1 } else { 0 };
         }
         let has_led_lately = |id: NodeId| history[usize::from(id.get())].1.is_some_and(|at| now <= at + PENALTY);
-        if !is_fit && history[node].0 > 1 && successors.iter().all(has_led_lately) {
+        if !is_fit
+            && history[node].0 > 1
+            && successors.iter().all(has_led_lately)
+            && now <= tenure.since + longest_pause
+        {
             *paused_at = now;
         }
     }

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use quoring::{Duration, Members, NodeId, NodeSet};
 
-use super::known_limits::Evidence;
+use super::known_limits::{Evidence, Waiter};
 use super::probe::Probe;
 use super::{Phase, Simulation};
 use crate::sim::checker::{Erases, Guarantee, Health, Wait};
@@ -19,6 +19,9 @@ const SAMPLING_INTERVAL: Micros = 2 * MILLISECOND;
 const LONGEST_LAG: Micros = ELECTION_TIMEOUT.0 / 2;
 /// A store that stalls for at most this long is erasing.
 const LONGEST_ERASE: Micros = 1_500 * MILLISECOND;
+/// A sporadic loss delays a wait by at most this time. The next heartbeat reveals a lost append,
+/// and a leader skips one heartbeat after an append.
+const RETRANSMISSION: Micros = 2 * HEARTBEAT.0;
 
 /// The state of the liveness rule.
 pub(super) struct Liveness {
@@ -127,7 +130,7 @@ impl Simulation {
     fn count_checked_time(&self, span: Micros) {
         let counts = &mut self.world.counts.borrow_mut().liveness;
         counts.commands_checked_micros += span * u64::from(self.liveness.are_commands_checked);
-        counts.output_checked_micros += span * u64::from(self.liveness.output.is_some());
+        counts.output_checked_micros += span * u64::from(self.liveness.output.is_some_and(|it| !it.is_classified));
         counts.lease_micros += span * u64::from(self.plan.lease_drift.is_some());
     }
 
@@ -225,6 +228,11 @@ impl Simulation {
         self.liveness.bounds.timeout
     }
 
+    /// Returns the longest output gap of a failover.
+    pub(super) const fn failover_bound(&self) -> Micros {
+        self.liveness.bounds.failover
+    }
+
     // The rule.
 
     fn check_output(&mut self) {
@@ -233,10 +241,7 @@ impl Simulation {
         let failover = can_fail_over.then_some(Guarantee { core, bound: self.liveness.bounds.failover });
         let (active, off_from) = (self.guarantee_of_active_node(fit), self.world.checkers.borrow().output.off_from);
         self.liveness.output = Wait::for_output(self.liveness.output, (active, failover), off_from, now);
-        if let Some(wait) = self.liveness.output.take_if(|wait| wait.is_overdue(now)) {
-            self.world.counts.borrow_mut().liveness.output_checked_micros -= now - wait.since;
-            self.fail_rule(wait, "no node has driven the output");
-        }
+        self.liveness.output = self.liveness.output.and_then(|wait| self.check_wait(wait, Waiter::Output));
     }
 
     /// Returns the longest gap after the last active node, if that node is in the core.
@@ -264,26 +269,43 @@ impl Simulation {
     }
 
     fn check_commands(&mut self) {
-        let (now, core) = (self.world.now(), self.liveness.core);
+        let core = self.liveness.core;
         let is_over = matches!(self.phase, Phase::Healing(_)) && self.clients.are_done();
         // A failover, and as long again for the client to open a session and to repeat its command.
         let guarantee = Guarantee { core, bound: 2 * self.liveness.bounds.failover };
         let guarantee = Some(guarantee).filter(|_| !core.is_empty() && !is_over && self.plan.script.is_none());
-        self.liveness.are_commands_checked = guarantee.is_some();
         let servers = self.with_log(core);
         if let Some((node, wait)) = self.liveness.probe.act(&self.world, servers, guarantee) {
-            self.world.counts.borrow_mut().liveness.commands_checked_micros -= now - wait.since;
-            self.fail_rule(wait, &format!("node {node} has answered no client"));
+            self.liveness.probe.wait = self.check_wait(wait, Waiter::Client(id_of(node)));
         }
+        let is_classified = self.liveness.probe.wait.is_some_and(|wait| wait.is_classified);
+        self.liveness.are_commands_checked = guarantee.is_some() && !is_classified;
     }
 
-    /// Reports a wait that is overdue, unless a known limit classifies the failure. Then the time
-    /// of the wait does not count as checked, and the rule applies again from now on.
-    fn fail_rule(&self, wait: Wait, what: &str) {
-        let Wait { since, guarantee: Guarantee { core, bound } } = wait;
-        let what = format!("{what} for {} us; the core {core} guarantees {bound} us", self.world.now() - since);
-        let Some(limit) = self.classify(wait) else { return self.stuck(&what) };
-        self.world.trace(Source::Simulator, "known limit", format_args!("{}: {what}", limit.name()));
-        self.world.counts.borrow_mut().limits[limit as usize] += 1;
+    /// Fails the run if the wait is overdue, unless a known limit allows for it. Its time then does
+    /// not count as checked. Returns the wait if it continues.
+    fn check_wait(&self, wait: Wait, waiter: Waiter) -> Option<Wait> {
+        let (now, Wait { since, guarantee: Guarantee { core, bound }, .. }) = (self.world.now(), wait);
+        // An active node renews its lease often enough to lose a message.
+        let losses = if bound == 0 { 0 } else { self.world.network.borrow().sporadic_losses_since(since) };
+        let now_without_losses = now.saturating_sub(losses * RETRANSMISSION);
+        if !wait.is_overdue(now_without_losses) {
+            return Some(wait);
+        }
+        let what = format!("{waiter} for {} us; the core {core} guarantees {bound} us", now - since);
+        let Some(limit) = self.classify(wait, waiter, now_without_losses) else {
+            self.stuck(&what);
+            return None;
+        };
+        if !wait.is_classified {
+            self.world.trace(Source::Simulator, "known limit", format_args!("{}: {what}", limit.name()));
+            let counts = &mut *self.world.counts.borrow_mut();
+            counts.limits[limit as usize] += 1;
+            match waiter {
+                Waiter::Output => counts.liveness.output_checked_micros -= now - since,
+                Waiter::Client(_) => counts.liveness.commands_checked_micros -= now - since,
+            }
+        }
+        Some(Wait { is_classified: true, ..wait })
     }
 }

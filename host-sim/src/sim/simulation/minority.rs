@@ -24,7 +24,11 @@ impl Simulation {
         self.period = Period::MinorityFault;
         let faulty = self.choose_minority();
         self.operator.faulty = Some(faulty);
-        let (kind, epoch) = self.plan.minority.fault(faulty, links, longest);
+        let (kind, mut epoch) = self.plan.minority.fault(faulty, links, longest);
+        if self.plan.minority.has_sporadic_losses() {
+            // A leader asks its witness only when the lease has no time left for a retransmission.
+            epoch.links.sporadic = self.with_log(NodeSet::first(self.options.nodes as u32)).difference(faulty);
+        }
         if !faulty.is_empty() {
             self.world.trace(Source::Simulator, "minority", format_args!("{kind:?}: nodes {faulty}"));
             self.world.count_further(FurtherFault::MinorityFaults);

@@ -15,7 +15,7 @@ pub(super) const PROBE: usize = usize::MAX - 1;
 pub(super) struct Probe {
     /// The node that it has asked last.
     node: usize,
-    wait: Option<Wait>,
+    pub(super) wait: Option<Wait>,
     /// The number of the request that has no response yet.
     open: Option<u32>,
     /// It sends no request before this time.
@@ -28,7 +28,7 @@ impl Probe {
     }
 
     /// Sends a command to one of the `servers` if one is due. Returns the node and the wait if an
-    /// answer is overdue.
+    /// answer is outstanding.
     pub(super) fn act(
         &mut self,
         world: &World,
@@ -51,7 +51,7 @@ impl Probe {
             self.open = Some(request.key.sequence);
             world.send_request(request);
         }
-        self.wait.take_if(|wait| wait.is_overdue(now)).map(|wait| (self.node, wait))
+        self.wait.map(|wait| (self.node, wait))
     }
 
     /// Notes a response to any client.

@@ -11,7 +11,7 @@ use quoring_core::wire::{Envelope, InstallSnapshot, Message};
 
 use super::{CLUSTER, Micros, SimEvent, Source, World, decode_message, uncounted, unsealed};
 use crate::sim::checker::check_sender;
-use crate::sim::node::id_of;
+use crate::sim::node::{ELECTION_TIMEOUT, id_of};
 use crate::sim::prng::Prng;
 use crate::{Checker, Fault, FurtherFault, Happening, SentFrame};
 
@@ -22,6 +22,9 @@ const BACKLOG: usize = 64;
 const SLOW_QUEUE: Micros = 150_000;
 /// In a disturbed bootstrap, this many messages per million take seconds, until this time.
 const BOOTSTRAP_DELAYS: (u32, Micros) = (400_000, 1_500_000);
+/// A network with sporadic losses drops this many messages per million, but none for an election
+/// timeout after the last one. So a loss often hits the election that ends a silence.
+const SPORADIC_LOSS: u32 = 250_000;
 /// The offset of version and kind in a message, and their value in a digest (not a `Message`).
 const KIND_OFFSET: usize = 4;
 const STATE_DIGEST: u8 = 0x58;
@@ -45,6 +48,8 @@ pub(crate) struct LinkProfile {
     pub(crate) long_delays: u32,
     /// Senders and receivers with bad links, and the share of their messages that is lost.
     pub(crate) lossy: (NodeSet, NodeSet, u32),
+    /// The nodes between which a single message is lost now and then. That makes none of them faulty.
+    pub(crate) sporadic: NodeSet,
 }
 
 /// A link that carries the messages to one node slowly, one after the other.
@@ -80,6 +85,8 @@ pub(crate) struct Network {
     unplugged_until: Vec<Micros>,
     /// Whether the current partition has stopped a message, and so is counted.
     is_partition_counted: bool,
+    /// The times of the sporadic losses.
+    sporadic_losses: Vec<Micros>,
     links: Vec<Link>,
     ports: Vec<Port>,
     prng: Prng,
@@ -120,6 +127,7 @@ impl Network {
             blocked,
             unplugged_until: vec![0; nodes],
             is_partition_counted: false,
+            sporadic_losses: Vec::new(),
             links,
             ports,
             prng,
@@ -163,6 +171,11 @@ impl Network {
         are_all_faulty || is_slow || self.unplugged_until[node] > since || lossy.0.union(lossy.1).contains(id_of(node))
     }
 
+    /// Returns the number of sporadic losses since this time.
+    pub(crate) fn sporadic_losses_since(&self, since: Micros) -> u64 {
+        self.sporadic_losses.iter().rev().take_while(|&&at| at >= since).count() as u64
+    }
+
     /// Whether the partition blocks a link from or to this node.
     pub(crate) fn is_partitioned(&self, node: usize) -> bool {
         self.blocked[node] != 0 || self.blocked.iter().any(|blocked| blocked >> node & 1 != 0)
@@ -190,7 +203,9 @@ impl Network {
             self.faults.push(Fault::Dropped);
         } else if self.loses_long_messages && message.len() > self.longest_message {
             self.faults.push(Fault::TooLong);
-        } else if self.prng.chance(if is_lossy { rate } else { self.profile.loss }) {
+        } else if self.prng.chance(if is_lossy { rate } else { self.profile.loss })
+            || self.draw_sporadic_loss(now, link)
+        {
             self.faults.push(Fault::Dropped);
         } else {
             copies.push(self.dispatch(now, link, message));
@@ -200,6 +215,14 @@ impl Network {
             }
         }
         copies
+    }
+
+    fn draw_sporadic_loss(&mut self, now: Micros, (from, to): (usize, usize)) -> bool {
+        let is_affected = self.profile.sporadic.contains(id_of(from)) && self.profile.sporadic.contains(id_of(to));
+        let is_due = self.sporadic_losses.last().is_none_or(|last| now >= last + ELECTION_TIMEOUT.0);
+        let is_lost = is_affected && is_due && self.prng.chance(SPORADIC_LOSS);
+        self.sporadic_losses.extend(is_lost.then_some(now));
+        is_lost
     }
 
     fn dispatch(&mut self, now: Micros, ends: (usize, usize), message: &[u8]) -> (Micros, Delivery) {
