@@ -36,6 +36,8 @@ pub fn derive(
             erase: Duration(flash.erase_us.into()),
             erases_in_background: flash.erases_in_background != 0,
         },
+        // The controller may still take one for the machine id.
+        log_pages: raw.flash.log_pages.saturating_sub(1),
         snapshot_pages: raw.flash.snapshot_pages,
         bus,
         bus_load,

@@ -238,8 +238,8 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     }
 
     /// Returns the configuration of a board's node or of the witness, and the worst-case failover
-    /// time.
-    pub(crate) fn config(&self, id: NodeId, flash: FlashTiming) -> Result<(Config, Duration), ConfigError> {
+    /// time. `pages` counts all pages of the board's flash.
+    pub(crate) fn config(&self, id: NodeId, flash: FlashTiming, pages: u32) -> Result<(Config, Duration), ConfigError> {
         let (cluster, voters) = (ClusterId(self.fixed_machine_id().unwrap_or(0)), NodeSet::first(self.nodes() as u32));
         let fix = |config: &mut Config| {
             (config.id, config.cluster, config.voters, config.spares) = (id, cluster, voters, NodeSet::EMPTY);
@@ -256,7 +256,19 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         let has_key = self.key.is_some();
         #[cfg(not(feature = "sealed"))]
         let has_key = false;
-        let timing = BoardTiming { flash, snapshot_pages, bus, bus_load, message_size: FRAME as u16, has_key, release };
+        let other_pages = 2 * u32::from(snapshot_pages) + u32::from(self.fixed_machine_id().is_none());
+        // The controller refuses a log whose size does not fit.
+        let log_pages = pages.saturating_sub(other_pages) as u16;
+        let timing = BoardTiming {
+            flash,
+            log_pages,
+            snapshot_pages,
+            bus,
+            bus_load,
+            message_size: FRAME as u16,
+            has_key,
+            release,
+        };
         let timing = self.second_bus.map_or(timing, |bus| timing.with_second_bus(bus, &config));
         match self.election_timeout {
             Some(timeout) => config.set_election_timeout(timeout),

@@ -57,7 +57,7 @@ impl<'a, B: Board> WitnessController<'a, B> {
         settings.check(PEERS, usize::MAX)?;
         let id = settings.witness_id().filter(|id| id.get() == board.id()).ok_or(SetupError::WitnessId)?;
         let clock = board.clock();
-        let (mut config, _) = settings.config(id, board.flash_timing()).map_err(SetupError::Config)?;
+        let (mut config, _) = settings.config(id, board.flash_timing(), 0).map_err(SetupError::Config)?;
         config.seed = clock.seed();
         let parts = memory.0.open(board, &settings, &config, |_| (core::iter::empty(), core::iter::empty()))?;
         let hardware = parts.hardware;

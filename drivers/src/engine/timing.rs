@@ -40,11 +40,17 @@ impl FlashTiming {
     }
 }
 
+/// A log of this many pages gets its snapshot before it runs out of free pages. A smaller one merges
+/// pages instead, with up to three erases for each merge.
+const PAGES_WITHOUT_MERGES: u16 = 5;
+
 /// The flash and the link of a cluster.
 #[derive(Clone, Copy, Debug)]
 pub struct NodeTiming {
     /// Its `erase` is that of all pages of a snapshot.
     pub flash: FlashTiming,
+    /// The pages of the log; 0 if unknown.
+    pub log_pages: u16,
     /// The longest time for a message and its response.
     pub round_trip: Duration,
     /// The link has no space for more frequent heartbeats.
@@ -93,11 +99,43 @@ impl NodeTiming {
 
     /// Returns the longest time from the failure of the leader to the next commit.
     pub const fn failover_bound(&self, config: &Config) -> Duration {
-        config.failover_bound(self.round_trip, self.flash.longest_write())
+        let (write, erases) = self.flash_delays(config);
+        Duration(config.failover_bound(self.round_trip, write).0.saturating_add(erases.0))
     }
 
     /// Returns the worst-case output gap after the active node fails.
     pub const fn longest_gap(&self, config: &Config) -> Duration {
-        config.takeover_bound(self.round_trip, self.flash.longest_write())
+        let (write, erases) = self.flash_delays(config);
+        Duration(config.takeover_bound(self.round_trip, write).0.saturating_add(erases.0))
+    }
+
+    /// Returns the longest delay by the flash in each phase of a failover, and the further delay by
+    /// erases in all phases together.
+    ///
+    /// In general, each phase allows for an erase. But background erases delay nothing but writes
+    /// and the applier, so they can be counted if the log merges no pages:
+    ///
+    /// 1. **Before the election**, a node stores and applies the old leader's last entries. That can
+    ///    erase a log page, and then the pages of a snapshot. Both erases start with the failure,
+    ///    so only their time beyond the election timeout counts. Jitter and retries cover the writes.
+    /// 2. **In the election**, a node starts no snapshot until it has applied the new leader's first
+    ///    entry (`Raft::can_defer_erases`). Its log has the space for that, because the last quarter
+    ///    was free or a snapshot has freed it. The lease round needs no flash.
+    /// 3. That leaves one erase for each log page that a node opens. It can fall into the election
+    ///    because a node erases nothing in advance right after a restart. The records of an election
+    ///    fill less than half a page, so each node erases at most once.
+    /// 4. Three writes follow each other: the candidate's vote, the other votes, and the first
+    ///    entry. Each waits for at most one such erase. Of three nodes, only two are left to erase.
+    ///
+    /// Like the rest of the bound, this assumes standbys that are up to date. Those with version
+    /// 0.1.5 or older do not follow rule 2, and report a longer gap themselves.
+    const fn flash_delays(&self, config: &Config) -> (Duration, Duration) {
+        let FlashTiming { write, erase, erases_in_background } = self.flash;
+        if !erases_in_background || self.log_pages < PAGES_WITHOUT_MERGES || config.lease_drift.is_none() {
+            return (self.flash.longest_write(), Duration::ZERO);
+        }
+        let before_election = erase.times(2).0.saturating_sub(config.election_timeout.0);
+        let in_election = erase.times(if config.nodes().len() <= 3 { 2 } else { 3 });
+        (write, Duration(before_election.saturating_add(in_election.0)))
     }
 }

@@ -44,6 +44,12 @@ pub(crate) struct Bound {
     /// The erase runs in the background, so it delays records, but not heartbeats.
     #[arg(long, requires = "erase")]
     background: bool,
+    /// The number of log pages. With five or more, fewer background erases can delay a failover.
+    #[arg(long, value_name = "COUNT", requires_all = ["background", "lease", "nodes"], conflicts_with = "witness")]
+    pages: Option<u16>,
+    /// The number of nodes. With up to three, one erase less can delay a failover.
+    #[arg(long, value_name = "COUNT", requires = "pages", value_parser = clap::value_parser!(u32).range(1..=32))]
+    nodes: Option<u32>,
     /// The cluster uses the output lease. Also prints the worst-case output gap.
     #[arg(long)]
     lease: bool,
@@ -157,14 +163,19 @@ impl Bound {
     /// Returns the longest election timeout whose gap is `within` this time, if it is sufficient.
     fn longest_timeout(&self, config: &Config, within: Duration) -> Option<Duration> {
         let solve = |keeps_share: bool| {
-            // The gap is a linear function of the factor.
-            let scaled = |factor: f64| {
-                let times = |time: Duration| Duration((time.0 as f64 * factor) as u64);
-                let interval = if keeps_share { times(config.heartbeat_interval) } else { self.shortest_interval() };
-                Config { election_timeout: times(config.election_timeout), heartbeat_interval: interval, ..*config }
+            let share = config.heartbeat_interval.0 as f64 / config.election_timeout.0 as f64;
+            let with_timeout = |timeout: u64| {
+                let interval =
+                    if keeps_share { Duration((timeout as f64 * share) as u64) } else { self.shortest_interval() };
+                Config { election_timeout: Duration(timeout), heartbeat_interval: interval, ..*config }
             };
-            let [fixed, whole] = [0.0, 1.0].map(|factor| self.gap(&scaled(factor)).0);
-            let longest = scaled(within.0.saturating_sub(fixed) as f64 / (whole - fixed) as f64);
+            // A binary search: the gap grows with the timeout, and is longer than it.
+            let (mut fits, mut too_long) = (0, within.0);
+            while too_long - fits > 1 {
+                let middle = fits.midpoint(too_long);
+                if self.gap(&with_timeout(middle)) <= within { fits = middle } else { too_long = middle }
+            }
+            let longest = with_timeout(fits);
             self.holds(&longest).then_some(longest.election_timeout)
         };
         // The heartbeat interval keeps its share of the timeout, if the line allows that.
@@ -204,6 +215,7 @@ impl Bound {
         let erase = self.erase.unwrap_or_default();
         NodeTiming {
             flash: FlashTiming { write: self.write, erase, erases_in_background: self.background },
+            log_pages: self.pages.unwrap_or(0),
             round_trip: self.longest_round_trip(),
             shortest_heartbeat: self.shortest_interval(),
             release: Duration::ZERO,
@@ -215,7 +227,7 @@ impl Bound {
         let mut config = Config {
             lease_drift: self.lease.then_some(self.drift),
             witness: NodeId::new(2).filter(|_| self.witness),
-            ..Config::new(NodeId::default(), ClusterId(0), NodeSet::first(3))
+            ..Config::new(NodeId::default(), ClusterId(0), NodeSet::first(self.nodes.unwrap_or(3)))
         };
         self.node_timing().set_timeout(&mut config, election_timeout);
         config.heartbeat_interval = self.heartbeat.unwrap_or(config.heartbeat_interval);

@@ -32,8 +32,16 @@ const BUSES: [(CanConfig, u8); 5] = [
 fn timeouts(flash: FlashTiming, (bus, bus_load): (CanConfig, u8)) -> String {
     let mut config = Config::new(NodeId::default(), ClusterId(1), NodeSet::first(3));
     config.lease_drift = Some(200);
-    let timing =
-        BoardTiming { flash, snapshot_pages: 1, bus, bus_load, message_size: 128, has_key: false, release: ms(0) };
+    let timing = BoardTiming {
+        flash,
+        log_pages: 9,
+        snapshot_pages: 1,
+        bus,
+        bus_load,
+        message_size: 128,
+        has_key: false,
+        release: ms(0),
+    };
     timing.derive_timeouts(&mut config).unwrap();
     let node_timing = timing.node_timing(&config);
     let (timeout, gap) = (config.election_timeout.0, node_timing.longest_gap(&config).0);
@@ -46,7 +54,7 @@ fn timeouts(flash: FlashTiming, (bus, bus_load): (CanConfig, u8)) -> String {
         ("erase", flash.erase),
     ];
     let times = times.map(|(name, time)| format!("--{name} {}us", time.0)).join(" ");
-    let background = if flash.erases_in_background { " --background" } else { "" };
+    let background = if flash.erases_in_background { " --background --pages 9 --nodes 3" } else { "" };
     let bound = quoring(format!("bound --json --lease --drift 200 {times}{background}")).json(0);
     assert_eq!((bound["timeout_holds"].as_bool(), bound["without_driver_us"].as_u64()), (Some(true), Some(gap)));
     format!("{} ({})", timeout / 1000, gap.div_ceil(1000))

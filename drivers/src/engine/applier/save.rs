@@ -37,7 +37,10 @@ impl<'a> Applier<'a> {
                 if self.fingerprinting.wants_snapshot(self.applied.index) && raft.allows_snapshot() {
                     return true;
                 }
-                raft.wants_snapshot()
+                // In a failover, the new leader's first entry goes first; the core asks again when it
+                // is applied. A node that is more terms behind may never get that far.
+                let is_in_failover = raft.term().0.wrapping_sub(self.applied.term.0) == 1;
+                raft.wants_snapshot() && !(is_in_failover && raft.can_defer_erases())
             };
             // Now, because later the core may not remember the members as of this entry.
             let members = raft.members_at(self.applied.index).filter(|_| is_wanted())?;

@@ -17,6 +17,8 @@ const CYCLE_RESERVE: Duration = Duration::from_millis(40);
 pub struct BoardTiming {
     /// The flash of the log.
     pub flash: FlashTiming,
+    /// The pages of the log; 0 if unknown. Only the longest gap depends on them.
+    pub log_pages: u16,
     /// The pages of one snapshot.
     pub snapshot_pages: u16,
     /// The bus; of two, the slower one.
@@ -51,6 +53,7 @@ impl BoardTiming {
         }
         NodeTiming {
             flash,
+            log_pages: self.log_pages,
             round_trip,
             // Heartbeats then take at most an eighth of what is free.
             shortest_heartbeat: round_trip.times(2),

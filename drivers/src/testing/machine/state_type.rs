@@ -36,7 +36,7 @@ pub(super) fn check<S: TypedState, const BYTES: usize, const FRAME: usize>(setti
     }
     // A board refuses an invalid configuration by itself.
     if let Some(needed) = S::MIGRATION.map(|migration| migration.version())
-        && let Ok((config, _)) = settings.config(NodeId::default(), FlashTiming::STM32G0)
+        && let Ok((config, _)) = settings.config(NodeId::default(), FlashTiming::STM32G0, 0)
     {
         assert!(
             needed <= config.command_version,

@@ -1,0 +1,20 @@
+//! Keeps erases out of a failover. The engine's `timing.rs` derives the longest gap from this rule.
+
+use quoring_ring::HEADER;
+
+use crate::raft::Raft;
+
+impl Raft<'_> {
+    /// Returns whether snapshots and the store's maintenance may wait for the end of an election,
+    /// so that their erases do not lengthen the output gap.
+    ///
+    /// The election must not wait for them in turn. It can if the store lacks space for the largest
+    /// entry, or after a provisional no-op.
+    #[doc(hidden)]
+    #[inline(never)]
+    pub fn can_defer_erases(&self) -> bool {
+        self.config().lease_drift.is_some()
+            && self.fits_commands(self.command_limit() + HEADER)
+            && !self.ends_provisionally()
+    }
+}
