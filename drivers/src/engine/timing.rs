@@ -112,30 +112,36 @@ impl NodeTiming {
     /// Returns the longest delay by the flash in each phase of a failover, and the further delay by
     /// erases in all phases together.
     ///
-    /// In general, each phase allows for an erase. But background erases delay nothing but writes
-    /// and the applier, so they can be counted if the log merges no pages:
+    /// In general, each phase allows for an erase. But background erases delay only writes and the
+    /// applier, so they can be counted if the log merges no pages and an erase fits into a timeout:
     ///
-    /// 1. **Before the election**, a node stores and applies the old leader's last entries. That can
-    ///    erase a log page, and then the pages of a snapshot. Both erases start with the failure,
-    ///    so only their time beyond the election timeout counts. Jitter and retries cover the writes.
-    /// 2. **In the election**, a node starts no snapshot until it has applied the new leader's first
-    ///    entry (`Raft::can_defer_erases`). Its log has the space for that, because the last quarter
-    ///    was free or a snapshot has freed it. The lease round needs no flash.
-    /// 3. That leaves one erase for each log page that a node opens. It can fall into the election
-    ///    because a node erases nothing in advance right after a restart. The records of an election
-    ///    fill less than half a page, so each node erases at most once.
+    /// 1. From its vote until it has applied the new leader's first entry, a node starts no snapshot
+    ///    (`Raft::can_defer_erases`). Its log has the space for that, because it wants a snapshot
+    ///    when a quarter is still free. The lease round needs no flash.
+    /// 2. A snapshot after the old leader's last entries starts with the failure. So its erase ends
+    ///    within the election timeout, unless it waits for the erase of a log page.
+    /// 3. A node erases one log page for each that it fills, and these erases are at least half a page
+    ///    of records apart. A failover writes less. So each node delays the election by at most one
+    ///    erase: of a log page, or of the snapshot behind it. Erasing in advance cannot prevent that,
+    ///    because it pauses after a restart.
     /// 4. Three writes follow each other: the candidate's vote, the other votes, and the first
     ///    entry. Each waits for at most one such erase. Of three nodes, only two are left to erase.
+    /// 5. If both votes wait for an erase, the candidate can time out. It then repeats the pre-vote
+    ///    and the vote, but only once, because the second erase has begun by then.
     ///
     /// Like the rest of the bound, this assumes standbys that are up to date. Those with version
-    /// 0.1.5 or older do not follow rule 2, and report a longer gap themselves.
+    /// 0.1.5 or older do not follow rule 1, and report a longer gap themselves.
     const fn flash_delays(&self, config: &Config) -> (Duration, Duration) {
         let FlashTiming { write, erase, erases_in_background } = self.flash;
-        if !erases_in_background || self.log_pages < PAGES_WITHOUT_MERGES || config.lease_drift.is_none() {
+        let timeout = config.election_timeout.0;
+        let vote_with_erase = self.round_trip.0.saturating_add(write.times(2).0).saturating_add(erase.0);
+        let defers_erases = config.lease_drift.is_some() && self.log_pages >= PAGES_WITHOUT_MERGES;
+        if !erases_in_background || !defers_erases || vote_with_erase > timeout {
             return (self.flash.longest_write(), Duration::ZERO);
         }
-        let before_election = erase.times(2).0.saturating_sub(config.election_timeout.0);
-        let in_election = erase.times(if config.nodes().len() <= 3 { 2 } else { 3 });
-        (write, Duration(before_election.saturating_add(in_election.0)))
+        let erases = erase.times(if config.nodes().len() <= 3 { 2 } else { 3 });
+        let can_time_out = erase.0 > timeout - vote_with_erase;
+        let repetition = Duration(self.round_trip.0.saturating_add(write.0)).times(if can_time_out { 2 } else { 0 });
+        (write, Duration(erases.0.saturating_add(repetition.0)))
     }
 }

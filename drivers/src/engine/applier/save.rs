@@ -38,8 +38,8 @@ impl<'a> Applier<'a> {
                     return true;
                 }
                 // In a failover, the new leader's first entry goes first; the core asks again when it
-                // is applied. A node that is more terms behind may never get that far.
-                let is_in_failover = raft.term().0.wrapping_sub(self.applied.term.0) == 1;
+                // is applied. A failover takes two terms if its first candidate times out.
+                let is_in_failover = matches!(raft.term().0.wrapping_sub(self.applied.term.0), 1 | 2);
                 raft.wants_snapshot() && !(is_in_failover && raft.can_defer_erases())
             };
             // Now, because later the core may not remember the members as of this entry.
