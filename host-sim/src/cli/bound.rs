@@ -169,7 +169,7 @@ impl Bound {
                     if keeps_share { Duration((timeout as f64 * share) as u64) } else { self.shortest_interval() };
                 Config { election_timeout: Duration(timeout), heartbeat_interval: interval, ..*config }
             };
-            // A binary search: the gap grows with the timeout, and is longer than it.
+            // A binary search, because the allowance for erases depends on the timeout.
             let (mut fits, mut too_long) = (0, within.0);
             while too_long - fits > 1 {
                 let middle = fits.midpoint(too_long);

@@ -170,6 +170,50 @@ fn a_failover_ends_within_the_longest_gap_wherever_it_meets_the_erases() {
     }
 }
 
+/// A board erases no page in advance right after a restart, so its vote may have to wait for one.
+#[test]
+fn a_failover_waits_for_no_snapshot_and_ends_within_the_longest_gap_after_restarts() {
+    let settings = shortest(3, FAST_BUS).with_config(|config| config.snapshot_after = 1);
+    let mut loaded = Loaded::new(settings, FlashTiming::STM32G4.in_separate_bank());
+    let mut elections_with_erase = 0;
+    for _ in 0..short_or_full(40, 1000) {
+        let [active, standbys @ ..] = roles(&loaded.machine);
+        for board in standbys {
+            restart(&loaded.machine, board);
+            loaded.machine.run_until_ready();
+        }
+        // The standbys may learn only from the next leader that this entry is committed.
+        loaded.send_note();
+        loaded.machine.run_for(Duration(loaded.random.below(5000) as u64));
+        let (machine, start) = (&loaded.machine, loaded.machine.now());
+        let statuses = || standbys.map(|board| machine.status(board).unwrap());
+        let erases = || standbys.map(|board| loaded.erases(board));
+        let old_term = statuses()[0].term;
+        machine.cut_power(active);
+        machine.run_until(|| statuses().iter().any(|status| status.term > old_term));
+        let (snapshots, erased) = (statuses().map(|status| status.snapshot), erases());
+        failover(machine, active);
+        assert_eq!(statuses().map(|status| status.snapshot), snapshots);
+        assert!(machine.now() - start <= machine.longest_gap(), "{:?}", machine.now() - start);
+        elections_with_erase += usize::from(erases() != erased);
+        machine.restore_power(active);
+        machine.run_until_ready();
+    }
+    assert!(elections_with_erase > 0);
+}
+
+#[test]
+fn the_longest_gap_allows_for_fewer_erases_in_a_separate_bank() {
+    let gap = |boards, flash| {
+        blank(shortest(boards, FAST_BUS).with_election_timeout(ms(200)), 0).with_flash(flash).longest_gap()
+    };
+    let erases = |boards, flash: FlashTiming| {
+        (gap(boards, flash).0 - gap(boards, FlashTiming { erase: Duration::ZERO, ..flash }).0) / flash.erase.0
+    };
+    assert_eq!([erases(3, SEPARATE_BANK), erases(4, SEPARATE_BANK), erases(3, FlashTiming::STM32G0)], [2, 3, 5]);
+    assert_eq!(erases(3, FlashTiming { erase: ms(200), ..SEPARATE_BANK }), 5, "the erase outlasts the timeout");
+}
+
 #[test]
 fn a_command_frame_outlasts_a_failover_that_takes_several_short_timeouts() {
     let mut loaded = Loaded::new(shortest(3, FAST_BUS), SEPARATE_BANK);
