@@ -133,15 +133,16 @@ impl NodeTiming {
     /// 0.1.5 or older do not follow rule 1, and report a longer gap themselves.
     const fn flash_delays(&self, config: &Config) -> (Duration, Duration) {
         let FlashTiming { write, erase, erases_in_background } = self.flash;
-        let timeout = config.election_timeout.0;
-        let vote_with_erase = self.round_trip.0.saturating_add(write.times(2).0).saturating_add(erase.0);
-        let defers_erases = config.lease_drift.is_some() && self.log_pages >= PAGES_WITHOUT_MERGES;
-        if !erases_in_background || !defers_erases || vote_with_erase > timeout {
+        let round = self.round_trip.0.saturating_add(write.0);
+        // What is left of the candidate's timeout if one of the two votes waits for an erase.
+        let spare = config.election_timeout.0.saturating_sub(round).saturating_sub(self.flash.longest_write().0);
+        let is_countable = erases_in_background && self.log_pages >= PAGES_WITHOUT_MERGES && spare > 0;
+        if !is_countable || config.lease_drift.is_none() {
             return (self.flash.longest_write(), Duration::ZERO);
         }
-        let erases = erase.times(if config.nodes().len() <= 3 { 2 } else { 3 });
-        let can_time_out = erase.0 > timeout - vote_with_erase;
-        let repetition = Duration(self.round_trip.0.saturating_add(write.0)).times(if can_time_out { 2 } else { 0 });
-        (write, Duration(erases.0.saturating_add(repetition.0)))
+        // An erase, and a round if the election repeats. The sum is below the timeout.
+        let per_vote = Duration(erase.0 + if erase.0 > spare { round } else { 0 });
+        let for_first_entry = if config.nodes().len() > 3 { erase.0 } else { 0 };
+        (write, Duration(per_vote.times(2).0.saturating_add(for_first_entry)))
     }
 }
