@@ -40,8 +40,8 @@ impl FlashTiming {
     }
 }
 
-/// A log of this many pages gets its snapshot before it runs out of free pages. A smaller one merges
-/// pages instead, with up to three erases for each merge.
+/// A log of this many pages gets its snapshot before it runs out of free pages. A smaller one
+/// merges pages instead, with up to three erases for each merge.
 const PAGES_WITHOUT_MERGES: u16 = 5;
 
 /// The flash and the link of a cluster.
@@ -115,15 +115,15 @@ impl NodeTiming {
     /// In general, each phase allows for an erase. But background erases delay only writes and the
     /// applier, so they can be counted if the log merges no pages and an erase fits into a timeout:
     ///
-    /// 1. From its vote until it has applied the new leader's first entry, a node starts no snapshot
-    ///    (`Raft::can_defer_erases`). Its log has the space for that, because it wants a snapshot
-    ///    when a quarter is still free. The lease round needs no flash.
+    /// 1. From its vote until it has applied the new leader's first entry, a node starts no
+    ///    snapshot (`Raft::can_defer_erases`). Its log has the space for that, because it wants a
+    ///    snapshot when a quarter is still free. The lease round needs no flash.
     /// 2. A snapshot after the old leader's last entries starts with the failure. So its erase ends
     ///    within the election timeout, unless it waits for the erase of a log page.
-    /// 3. A node erases one log page for each that it fills, and these erases are at least half a page
-    ///    of records apart. A failover writes less. So each node delays the election by at most one
-    ///    erase: of a log page, or of the snapshot behind it. Erasing in advance cannot prevent that,
-    ///    because it pauses after a restart.
+    /// 3. A node erases one log page for each that it fills, about half a page of records apart or
+    ///    more. A failover writes less. So each node delays the election by at most one erase: of a
+    ///    log page, or of the snapshot behind it. Erasing in advance cannot prevent that, because
+    ///    it pauses after a restart.
     /// 4. Three writes follow each other: the candidate's vote, the other votes, and the first
     ///    entry. Each waits for at most one such erase. Of three nodes, only two are left to erase.
     /// 5. If both votes wait for an erase, the candidate can time out. It then repeats the pre-vote
@@ -133,16 +133,19 @@ impl NodeTiming {
     /// 0.1.5 or older do not follow rule 1, and report a longer gap themselves.
     const fn flash_delays(&self, config: &Config) -> (Duration, Duration) {
         let FlashTiming { write, erase, erases_in_background } = self.flash;
-        let round = self.round_trip.0.saturating_add(write.0);
-        // What is left of the candidate's timeout if one of the two votes waits for an erase.
-        let spare = config.election_timeout.0.saturating_sub(round).saturating_sub(self.flash.longest_write().0);
-        let is_countable = erases_in_background && self.log_pages >= PAGES_WITHOUT_MERGES && spare > 0;
-        if !is_countable || config.lease_drift.is_none() {
-            return (self.flash.longest_write(), Duration::ZERO);
+        let timeout = config.election_timeout;
+        // Times of up to four minutes cannot overflow 32 bits here, which need much less code.
+        let is_short = (timeout.0 | self.round_trip.0 | write.0 | erase.0) < 1 << 28;
+        if is_short && erases_in_background && self.log_pages >= PAGES_WITHOUT_MERGES && config.lease_drift.is_some() {
+            let (timeout, erase) = (timeout.0 as u32, erase.0 as u32);
+            let round = self.round_trip.0 as u32 + write.0 as u32;
+            let votes_with_erase = round + write.0 as u32 + erase;
+            if votes_with_erase < timeout {
+                let erases = if config.nodes().len() <= 3 { 2 } else { 3 };
+                let repeated_rounds = if votes_with_erase + erase > timeout { 2 } else { 0 };
+                return (write, Duration((erases * erase + repeated_rounds * round) as u64));
+            }
         }
-        // An erase, and a round if the election repeats. The sum is below the timeout.
-        let per_vote = Duration(erase.0 + if erase.0 > spare { round } else { 0 });
-        let for_first_entry = if config.nodes().len() > 3 { erase.0 } else { 0 };
-        (write, Duration(per_vote.times(2).0.saturating_add(for_first_entry)))
+        (self.flash.longest_write(), Duration::ZERO)
     }
 }

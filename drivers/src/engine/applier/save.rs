@@ -37,8 +37,8 @@ impl<'a> Applier<'a> {
                 if self.fingerprinting.wants_snapshot(self.applied.index) && raft.allows_snapshot() {
                     return true;
                 }
-                // In a failover, the new leader's first entry goes first; the core asks again when it
-                // is applied. A failover takes two terms if its first candidate times out.
+                // In a failover, the new leader's first entry goes first; the core asks again when
+                // it is applied. A failover takes two terms if its first candidate times out.
                 let is_in_failover = matches!(raft.term().0.wrapping_sub(self.applied.term.0), 1 | 2);
                 raft.wants_snapshot() && !(is_in_failover && raft.can_defer_erases())
             };
