@@ -25,7 +25,7 @@
 //! # Floods
 //! The log absorbs a burst of frames. But a flood would keep it so far ahead of the state that each
 //! command of the product expires, even a STOP. So frames yield to a command in flight. And once
-//! the queue overflows, they are appended one at a time, which costs no throughput.
+//! the queue overflows, they are appended one at a time.
 
 use quoring_core::{Duration, EntryId, Instant, LogIndex, Term};
 
