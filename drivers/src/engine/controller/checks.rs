@@ -116,7 +116,12 @@ impl Checks {
 
     /// Notes that the board is connected to the bus of the command inputs, or has none. Otherwise
     /// it would miss a STOP, so it yields to a board that is.
-    pub(super) const fn pass_command_bus(&mut self) {
+    pub(super) fn pass_command_bus(&mut self) {
+        let outage = self.now - self.command_bus_at;
+        // If the bus is back for all boards, a standby may notice that before the leader does.
+        if self.command_bus_at > Instant(0) && outage > self.settings.election_timeout.times(COMMAND_BUS_TIMEOUTS) {
+            self.hold_off();
+        }
         self.command_bus_at = self.now;
     }
 
@@ -179,8 +184,12 @@ impl Checks {
     }
 
     fn miss(&mut self, reason: ServiceReason) {
-        self.holdoff_until = self.now + self.settings.election_timeout.times(HOLDOFF_TIMEOUTS);
+        self.hold_off();
         self.missing.get_or_insert(reason);
+    }
+
+    fn hold_off(&mut self) {
+        self.holdoff_until = self.now + self.settings.election_timeout.times(HOLDOFF_TIMEOUTS);
     }
 
     /// Returns whether a required input is missing.
