@@ -220,7 +220,10 @@ impl TracePlayer {
                 // A follower that finds its application behind lets the others ask first.
                 let next_timeout = cluster.clock(id) + cluster[id].raft().config().election_timeout;
                 let is_follower = cluster[id].status().role == Role::Follower;
-                let is_delayed = is_follower && cluster[id].raft().poll_timeout() < Some(next_timeout);
+                let is_early = cluster[id].raft().poll_timeout() < Some(next_timeout);
+                // One whose store is busy also looks again soon, but has forgotten its leader.
+                let status = cluster[id].status();
+                let is_delayed = is_follower && is_early && (status.leader.is_some() || status.durable >= status.last);
                 model
                     .filter(|_| !is_delayed)
                     .for_each(|model| model.time_out(cluster.clock(id), &cluster[id].status(), asks, transfers));

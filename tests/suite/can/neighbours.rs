@@ -70,7 +70,8 @@ pub fn flood(bench: &Bench) {
 
 /// Lets a follower miss commands of 16 bytes, and measures while it catches up.
 fn catch_up(bench: &Bench, commands: usize) -> Disturbance {
-    let [leader, away, _] = bench.roles();
+    let leader = bench.leader();
+    let away = bench[(leader.number + 1) % 3];
     bench.power_off(away);
     let mut random = Random::new(1);
     (0..commands).for_each(|_| _ = leader.commit(&random.bytes(16)));

@@ -148,7 +148,7 @@ impl<'d, const PEERS: usize> Peers<'d, PEERS> {
             if endpoint.get().addr == address {
                 queue.keep_alive_at.set(now + KEEP_ALIVE_AFTER);
                 if queue.known_until.replace(now + KNOWN_FOR) <= now {
-                    // After a restart, the stack must ask for this peer before the node can respond.
+                    // After a restart, the stack must ask for this peer before the node responds.
                     self.defer_keep_alives(now, KEEP_ALIVE_GAP);
                 }
             }

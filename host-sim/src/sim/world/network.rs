@@ -48,7 +48,7 @@ pub(crate) struct LinkProfile {
     pub(crate) long_delays: u32,
     /// Senders and receivers with bad links, and the share of their messages that is lost.
     pub(crate) lossy: (NodeSet, NodeSet, u32),
-    /// The nodes between which a single message is lost now and then. That makes none of them faulty.
+    /// The nodes that lose a single message now and then. That makes none of them faulty.
     pub(crate) sporadic: NodeSet,
 }
 

@@ -176,7 +176,10 @@ fn a_failover_waits_for_no_snapshot_and_ends_within_the_longest_gap_after_restar
     let settings = shortest(3, FAST_BUS).with_config(|config| config.snapshot_after = 1);
     let mut loaded = Loaded::new(settings, FlashTiming::STM32G4.in_separate_bank());
     let mut elections_with_erase = 0;
-    for _ in 0..short_or_full(40, 1000) {
+    for round in 0..1000 {
+        if round >= short_or_full(40, 1000) && elections_with_erase > 0 {
+            break;
+        }
         let [active, standbys @ ..] = roles(&loaded.machine);
         for board in standbys {
             restart(&loaded.machine, board);
