@@ -129,23 +129,29 @@ impl NodeTiming {
     /// 5. If both votes wait for an erase, the candidate can time out. It then repeats the pre-vote
     ///    and the vote, but only once, because the second erase has begun by then.
     ///
-    /// Like the rest of the bound, this assumes standbys that are up to date. Those with version
-    /// 0.1.5 or older do not follow rule 1, and report a longer gap themselves.
+    /// The other nodes give a candidate half a timeout to write its vote. If an erase can take
+    /// longer, a rival among five or more nodes can split the vote, which costs another timeout.
+    ///
+    /// Like the rest of the bound, this assumes standbys that are up to date, and equal timeouts.
+    /// Standbys with version 0.1.5 or older do not follow rule 1, and report a longer gap.
     const fn flash_delays(&self, config: &Config) -> (Duration, Duration) {
         let FlashTiming { write, erase, erases_in_background } = self.flash;
         let timeout = config.election_timeout;
         // Times of up to four minutes cannot overflow 32 bits here, which need much less code.
         let is_short = (timeout.0 | self.round_trip.0 | write.0 | erase.0) < 1 << 28;
-        if is_short && erases_in_background && self.log_pages >= PAGES_WITHOUT_MERGES && config.lease_drift.is_some() {
-            let (timeout, erase) = (timeout.0 as u32, erase.0 as u32);
-            let round = self.round_trip.0 as u32 + write.0 as u32;
-            let votes_with_erase = round + write.0 as u32 + erase;
-            if votes_with_erase < timeout {
-                let erases = if config.nodes().len() <= 3 { 2 } else { 3 };
-                let repeated_rounds = if votes_with_erase + erase > timeout { 2 } else { 0 };
-                return (write, Duration((erases * erase + repeated_rounds * round) as u64));
-            }
+        if !is_short || !erases_in_background {
+            return (self.flash.longest_write(), Duration::ZERO);
         }
-        (self.flash.longest_write(), Duration::ZERO)
+        let (timeout, erase, nodes) = (timeout.0 as u32, erase.0 as u32, config.nodes().len());
+        let round = self.round_trip.0 as u32 + write.0 as u32;
+        let votes_with_erase = round + write.0 as u32 + erase;
+        let may_split = nodes >= 5 && 2 * votes_with_erase > timeout;
+        let split_vote = if may_split { timeout + timeout / 4 + 2 * round } else { 0 };
+        if self.log_pages < PAGES_WITHOUT_MERGES || config.lease_drift.is_none() || votes_with_erase >= timeout {
+            return (self.flash.longest_write(), Duration(split_vote as u64));
+        }
+        let erases = if nodes <= 3 { 2 } else { 3 };
+        let repeated_rounds = if votes_with_erase + erase > timeout { 2 } else { 0 };
+        (write, Duration((erases * erase + repeated_rounds * round + split_vote) as u64))
     }
 }

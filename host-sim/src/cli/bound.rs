@@ -169,8 +169,12 @@ impl Bound {
                     if keeps_share { Duration((timeout as f64 * share) as u64) } else { self.shortest_interval() };
                 Config { election_timeout: Duration(timeout), heartbeat_interval: interval, ..*config }
             };
-            // A binary search, because the allowance for erases depends on the timeout.
-            let (mut fits, mut too_long) = (0, within.0);
+            // The allowance for erases drops at some timeouts, so a binary search needs a narrow
+            // range.
+            let step = within.0.div_ceil(1000).max(1);
+            let mut coarse = (0..=within.0 / step).rev().map(|steps| steps * step);
+            let mut fits = coarse.find(|&timeout| self.gap(&with_timeout(timeout)) <= within).unwrap_or(0);
+            let mut too_long = fits.saturating_add(step);
             while too_long - fits > 1 {
                 let middle = fits.midpoint(too_long);
                 if self.gap(&with_timeout(middle)) <= within { fits = middle } else { too_long = middle }

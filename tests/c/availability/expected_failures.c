@@ -6,12 +6,10 @@
 #define DEAF_LEADER "a board that misses or destroys most frames leads"
 #define DEAF_LEADER_WITH_WITNESS "a board that misses most frames has the vote of the witness"
 #define TWO_MARGINAL_BOARDS "two boards keep failing and returning"
-#define LOST_FRAME_AT_HANDOVER "the last command before a planned handover loses a frame"
 
 static const expected_failure_t EXPECTED_FAILURES[] = {
     {499, 'C', DEAF_LEADER},
     {558, 'C', DEAF_LEADER_WITH_WITNESS},
-    {592, 'B', LOST_FRAME_AT_HANDOVER},
     {754, 'B', DEAF_LEADER},
     {807, 'C', DEAF_LEADER},
     {834, 'D', TWO_MARGINAL_BOARDS},

@@ -17,4 +17,11 @@ impl Raft<'_> {
             && self.fits_commands(self.command_limit() + HEADER)
             && !self.ends_provisionally()
     }
+
+    /// Returns whether the store's maintenance should wait for the first entry of this term, whose
+    /// write it would delay.
+    #[doc(hidden)]
+    pub fn defers_maintenance(&self) -> bool {
+        self.state.terms.last_term() < self.state.hard.term && self.can_defer_erases()
+    }
 }

@@ -215,6 +215,8 @@ fn the_longest_gap_allows_for_fewer_erases_in_a_separate_bank() {
     };
     assert_eq!([erases(3, SEPARATE_BANK), erases(4, SEPARATE_BANK), erases(3, FlashTiming::STM32G0)], [2, 3, 5]);
     assert_eq!(erases(3, FlashTiming { erase: ms(200), ..SEPARATE_BANK }), 5, "the erase outlasts the timeout");
+    let long_erase = FlashTiming { erase: ms(120), ..SEPARATE_BANK };
+    assert_eq!([erases(4, long_erase), erases(5, long_erase)], [3, 5], "five boards may split the vote");
 }
 
 #[test]
