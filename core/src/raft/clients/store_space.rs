@@ -102,7 +102,7 @@ impl Raft<'_> {
 
     /// Returns whether a vote and a provisional no-op fit.
     pub(crate) fn fits_no_op(&self) -> bool {
-        self.bytes_since(self.ring.flushed()) + 3 * HEADER <= self.state.store.control
+        self.fits_control(3 * HEADER)
     }
 
     /// Returns the number of bytes in the ring from `start` on.
