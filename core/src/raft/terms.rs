@@ -68,7 +68,7 @@ impl Raft<'_> {
         self.become_follower(None);
         if was_pre_candidate {
             // The term may be that of a candidate that cannot win.
-            self.shorten_election_timer(self.config.heartbeat_interval.times(2));
+            self.pause_campaign(self.config.heartbeat_interval.times(2));
         }
     }
 }

@@ -38,8 +38,7 @@ impl Raft<'_> {
 
     /// Ends the promise to the leader, and skips the fixed part of the election timeout.
     pub(super) fn accept_resignation(&mut self) {
-        self.set_leader(None);
+        self.pause_campaign(Duration::ZERO);
         self.end_promise();
-        self.shorten_election_timer(Duration::ZERO);
     }
 }
