@@ -252,8 +252,9 @@ impl Board {
                 }
                 _ => {}
             }
-            // A new state follows its input directly.
-            if self.difference.is_none() && recorded != repeated {
+            // A new state follows its input directly, but after the rejections in that input.
+            let is_rejection = matches!(item, RecordedItem::Input(Input::Rejected(..)));
+            if self.difference.is_none() && recorded != repeated && !is_rejection {
                 let place = format!("Node {node} differs from its repetition at {:.6} s", now.0 as f64 / 1e6);
                 let cause = "The recording may be damaged, or of another version of Quoring";
                 self.difference = Some(format!("{place}: it was {recorded:?}, not {repeated:?}. {cause}"));
