@@ -2,7 +2,7 @@
 //! of a shared sensor or actuator may show on only one board at a time, so a board is blamed only
 //! if another one drives meanwhile.
 
-use quoring::{Health, NodeId, NodeSet, Role};
+use quoring::{Cause, Health, NodeId, NodeSet, Role};
 
 use super::{NORMAL, PerNode, Returns, Series, all_nodes};
 use crate::sim::Micros;
@@ -63,7 +63,11 @@ impl Fitness {
         let waits = health.uses_lease && health.role == Role::Leader && !health.holds_lease;
         board.waits_since = board.waits_since.or(Some(journal.now)).filter(|_| waits);
         // A new leader waits for a moment, but not from one frame to the next.
-        board.denies_output = is_unfit || board.waits_since.is_some_and(|time| journal.now > time + journal.interval());
+        let waits_long = board.waits_since.is_some_and(|time| journal.now > time + journal.interval());
+        // A board that has stopped for a duplicate id says nothing about the other one's output.
+        if health.present.cause != Cause::DUPLICATE_ID {
+            board.denies_output = is_unfit || waits_long;
+        }
         board.reason = board.reason.filter(|it| !health.is_fit && it.reason != Reason::NoId);
         if !is_unfit && board.unfit_since.take().is_some() {
             journal.event(format!("Node {} is fit again.", health.id));
