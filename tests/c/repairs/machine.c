@@ -7,7 +7,7 @@ enum { COMMAND_US = 3 * SECOND, LOOK_US = SECOND / 4 };
 
 quoring_rig_t *rig;
 bool (*is_rust)(uint8_t id);
-bool has_time;
+bool has_time, pauses_commands;
 equipment_t equipment;
 
 static struct {
@@ -75,7 +75,7 @@ static void control(uint64_t now_us)
     note_cycle(product.id, &product.state);
     either_drive_pin(UINT64_MAX);
     if (product.command.has_ended && product.command.result == QUORING_OK) take_acknowledgement();
-    if (now_us < product.next_command_us || truth.commands == MOST_COMMANDS) return;
+    if (pauses_commands || now_us < product.next_command_us || truth.commands == MOST_COMMANDS) return;
     uint16_t number = (uint16_t)truth.commands;
     if (!either_submit(&product.command, &number, sizeof number)) return;
     truth.commands++;

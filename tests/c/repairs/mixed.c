@@ -3,7 +3,7 @@
 
 typedef enum { IN_C, IN_RUST } language_t;
 
-enum { BOARDS = 3, LONGEST_FAILOVER_US = 4 * SECOND, MOST_FAILOVERS = 30 };
+enum { BOARDS = 3, LONGEST_FAILOVER_US = 4 * SECOND, PENALTY_US = 60 * SECOND, MOST_FAILOVERS = 30 };
 
 /* The log has been purged after this many commands, so a spare needs a snapshot. C boards have also
  * compared their states by then. */
@@ -62,11 +62,22 @@ static uint8_t fail_over(uint8_t active)
     return require_service("the machine does not recover from a failover.");
 }
 
+/* Of two standbys with a penalty, the lower id wins each election. */
+static void outlast_penalties(void)
+{
+    pauses_commands = true;
+    pass_time(PENALTY_US, 0);
+    pauses_commands = false;
+}
+
 /* Cuts the power of active boards until one in the other language has taken over. */
 static uint8_t fail_over_to_other_language(uint8_t active)
 {
     language_t first = languages[active];
-    for (int count = 0; count < MOST_FAILOVERS && languages[active] == first && !has_failed(); count++) active = fail_over(active);
+    for (int count = 0; count < MOST_FAILOVERS && languages[active] == first && !has_failed(); count++) {
+        if (count == 2) outlast_penalties();
+        active = fail_over(active);
+    }
     require(languages[active] != first, "no board in the other language ever takes over.");
     return active;
 }

@@ -90,6 +90,8 @@ void jam_flash(uint8_t id);
 
 /* technicians.c */
 bool await_whole(void);
+/* Whether the boards submit no commands, because a machine has only `MOST_COMMANDS`. */
+extern bool pauses_commands;
 void hold(uint8_t id, uint8_t button);
 void put_in_blank(uint8_t id);
 void commission(void);
