@@ -24,7 +24,7 @@ const COMMIT_TIMEOUTS: Micros = 8;
 /// For so many election timeouts, a leader that is not fit may pause its handover.
 const BACKOFF_TIMEOUTS: Micros = 4;
 
-/// Who waits.
+/// The subject of a wait: the output, or a client.
 #[derive(Clone, Copy)]
 pub(super) enum Waiter {
     Output,
