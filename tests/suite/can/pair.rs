@@ -120,8 +120,9 @@ impl Ends {
         let ends = (0..nodes).map(|node| End::new(setup, node, 2)).collect();
         let ends = Self { ends, carried: RefCell::default() };
         ends.settle();
-        // A hello of the seal takes the place of this message.
-        assert!(!is_sealed || (1..nodes as u8).all(|to| ends.carry(0, &[confirm(to, 0)]).concat().is_empty()));
+        // A hello of the seal takes the place of this message, and the other handshakes follow.
+        assert!(!is_sealed || ends.carry(0, &[confirm(1, 0)]).concat().is_empty());
+        ends.settle();
         for to in 1..nodes as u8 {
             ends.check(0, &[confirm(to, 4), append(to, 1, 9, 9, &[])]);
             ends.check(to.into(), &[confirm_response(to, 4), response(to, 1, 9, 4096)]);

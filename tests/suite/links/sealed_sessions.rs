@@ -38,7 +38,7 @@ impl Ends {
         ends
     }
 
-    /// Creates them with a session between nodes 0 and 1.
+    /// Creates them with all sessions, which one message from node 0 to node 1 starts.
     fn connected() -> Self {
         let ends = Self::new();
         ends.deliver(1, &ends.message(0, 1).expect("a hello"));
@@ -94,9 +94,10 @@ fn a_hello_for_another_node_gets_no_response() {
 #[test]
 fn a_message_for_another_node_gets_no_response() {
     let ends = Ends::connected();
+    let before = ends.counts(2);
     assert!(!ends.deliver(2, &ends.message(0, 1).expect("a message")));
     assert!(ends.is_quiet());
-    assert_eq!(ends.counts(2), SealCounts { address: 1, ..SealCounts::default() });
+    assert_eq!(ends.counts(2), SealCounts { address: before.address + 1, ..before });
 }
 
 /// A node with a blank medium begins with 1, and gets a higher one after its recovery.
@@ -107,6 +108,31 @@ fn a_transport_asks_for_an_incarnation_until_it_has_more_than_the_first() {
         end.set_incarnation(incarnation);
         assert_eq!(end.needs_incarnation(), asks);
     }
+}
+
+/// Node 0 is the leader. Without this, the first pre-vote request would be lost to a handshake.
+#[test]
+fn a_restarted_follower_has_a_session_with_the_other_one_before_a_failover() {
+    let mut ends = Ends::connected();
+    ends.sealed[2] = seal(ends.plain[2], 2, SipMac, 7);
+    ends.sealed[2].set_incarnation(3);
+    sleep(ms(1000));
+    assert!(!ends.arrives(0, 2));
+    ends.settle();
+    assert!(ends.arrives(1, 2) && ends.arrives(2, 1));
+}
+
+/// No message has moved the session of two followers to the new key.
+#[test]
+fn an_idle_session_is_replaced_when_its_key_is_removed() {
+    let ends = Ends::connected();
+    ends.sealed.iter().for_each(|end| end.set_keys(NEW_KEY, Some(OLD_KEY)).unwrap());
+    for end in &ends.sealed {
+        sleep(ms(1000));
+        end.set_keys(NEW_KEY, None).unwrap();
+        ends.settle();
+    }
+    assert!(ends.arrives(1, 2) && ends.arrives(2, 1));
 }
 
 #[test]
@@ -138,11 +164,12 @@ fn a_session_is_replaced_as_soon_as_there_is_a_better_key() {
 #[test]
 fn a_session_is_replaced_as_soon_as_there_is_a_higher_incarnation() {
     let ends = Ends::connected();
+    let before = ends.counts(1).sessions;
     ends.sealed[1].set_incarnation(3);
     sleep(ms(200));
     assert!(ends.arrives(0, 1));
     ends.settle();
-    assert_eq!(ends.counts(1).sessions, 2);
+    assert_eq!(ends.counts(1).sessions, before + 1);
 }
 
 #[test]

@@ -135,6 +135,7 @@ fn sessions_begin_although_both_nodes_send_a_hello_at_once() {
     let mut pair = Pair::new();
     pair.nodes[0].set_keys(KEY, Some(OTHER_KEY)).unwrap();
     pair.nodes[1].set_keys(OTHER_KEY, Some(KEY)).unwrap();
+    pair.pass(HEARTBEAT);
     assert_eq!((pair.send(0), pair.send(1)), (None, None));
     pair.settle(0);
     assert_eq!(pair.connect(), Some(0));

@@ -121,7 +121,7 @@ impl Absence {
         let is_led = leadership.leader.is_some_and(|leader| {
             leader.since < self.since + journal.timeout && !journal.has_passed(1, leader.last_response)
         });
-        // A witness gets no requests, and sends only what it is asked for.
+        // A witness gets no requests, and sends little more than responses.
         let symptom = self.deafness().or(self.isolation().filter(|_| is_led));
         settings.barrier(node, leadership.leader()).or(symptom.filter(|_| leadership.witness != Some(node)))
     }
