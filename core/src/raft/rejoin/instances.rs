@@ -61,7 +61,9 @@ impl Instances {
         }
         self.last = instance;
         self.interval = current;
-        let is_proven = self.alternations == PROOF;
+        // The interval wraps around, so a count may be left from an earlier duplicate. Only a
+        // message of the older node shows that the newer one is not its replacement.
+        let is_proven = self.alternations >= PROOF && instance == self.previous;
         if is_proven {
             self.alternations = 0;
         }
@@ -85,5 +87,23 @@ mod tests {
         }
         let is_proven = (13..100).any(|at| instances.observe(if at % 2 == 0 { first } else { blank }, at));
         assert!(is_proven && instances.newest == blank);
+    }
+
+    /// Another peer has stopped a duplicate first. Much later, a blank board with the duplicate's
+    /// number replaces the first board.
+    #[test]
+    fn an_earlier_duplicate_does_not_stop_a_replacement_board() {
+        let (first, blank) = (of_known(0xF0 << 56), of_unknown(0x10 << 56));
+        for last_heard in 60..=80 {
+            let mut instances = Instances::NONE;
+            instances.observe(first, 0);
+            for at in 10..=last_heard {
+                instances.observe(blank, at);
+                instances.observe(first, at);
+            }
+            for at in 0..=u8::MAX {
+                assert!(!{ instances }.observe(blank, at), "{last_heard}, {at}");
+            }
+        }
     }
 }
