@@ -71,6 +71,18 @@ fn a_successor_that_fails_meanwhile_costs_no_hole() {
     }
 }
 
+/// The new leader has not driven yet, so it needs no plan. But it is about to, and a failed
+/// transfer would lengthen the gap by an election timeout.
+#[test]
+fn a_leader_whose_output_is_still_off_does_not_hand_over_to_a_board_that_is_not_ready() {
+    let mut cluster = Cluster::started(LEASED);
+    cluster.play("elect 0");
+    cluster.run_losing(500, |message| message.is("confirm-leadership"));
+    assert_eq!(cluster.call(0, |raft, now| raft.transfer(now, Some(node(1)))), Err(TransferError::NoSuccessor));
+    cluster.run(200);
+    assert!(cluster[0].lease_end() > cluster.now, "{cluster}");
+}
+
 #[test]
 fn a_board_that_lags_or_has_fallen_silent_gets_the_output_only_later() {
     let commands = "propose 0 x 10 times; settle; ".repeat(30);
