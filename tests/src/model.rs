@@ -312,7 +312,7 @@ impl Model {
             self.become_candidate(false);
         } else if has_won && self.role == Role::Candidate {
             (self.role, self.leader, self.is_successor) = (Role::Leader, Some(self.id), false);
-            self.preferred.0 = NodeSet::EMPTY;
+            self.preferred = Default::default();
             let peer = Peer { heard_at: now, ..Peer::default() };
             self.peers = self.voters.without(self.id).iter().map(|id| (id, peer)).collect();
             (self.successor, self.flush_seen) = (None, (self.durable.len(), now));
@@ -325,14 +325,14 @@ impl Model {
         let Some(term) = self.term.next() else { return };
         (self.term, self.vote, self.granted) = (term, Some(self.id), NodeSet::EMPTY);
         (self.role, self.leader, self.is_successor) = (Role::Candidate, None, is_successor);
-        self.preferred.0 = NodeSet::EMPTY;
+        self.preferred = Default::default();
         self.write_vote();
     }
 
     fn become_follower(&mut self, now: Instant, leader: Option<NodeId>) {
         (self.role, self.leader, self.matched, self.heard_at) = (Role::Follower, leader, 0, now);
         if leader.is_some() {
-            self.preferred.0 = NodeSet::EMPTY;
+            self.preferred = Default::default();
         }
         (self.received, self.pipeline, self.confirm, self.is_successor) = (None, None, None, false);
         self.has_resigned = false;

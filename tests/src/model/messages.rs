@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use quoring_core::wire::{Append, AppendResponse, Forward, InstallSnapshot, Items, Message, VoteRequest, VoteResponse};
-use quoring_core::{Instant, NodeId, NodeSet, Role, Term};
+use quoring_core::{Instant, NodeId, Role, Term};
 use quoring_ring::Records;
 
 use super::{Model, Peer, Written};
@@ -21,7 +21,7 @@ impl Model {
             // A voter with a live leader ignores candidates.
             Message::Vote(_) if hears_leader && self.leader != Some(from) => return,
             _ => {
-                (self.term, self.vote, self.preferred.0) = (term, None, NodeSet::EMPTY);
+                (self.term, self.vote, self.preferred) = (term, None, Default::default());
                 self.become_follower(now, None);
             }
         }

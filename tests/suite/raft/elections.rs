@@ -253,7 +253,7 @@ fn no_pre_vote_is_granted_for_a_term_that_has_begun() {
 #[test]
 fn a_late_pre_vote_starts_no_election_at_a_node_that_has_heard_its_leader_again() {
     let mut cluster = Cluster::with_leader(THREE);
-    cluster.play("wait 100; suspect 2; drop *; suspect 1; deliver request-pre-vote 1>2; propose 0 x; deliver 0>1");
+    cluster.play("suspect 2; drop *; suspect 1; deliver request-pre-vote 1>2; propose 0 x; deliver 0>1");
     assert_eq!(cluster.messages("pre-vote-granted").len(), 1);
     cluster.play("deliver pre-vote-granted");
     assert_eq!((cluster[1].status().role, cluster[1].status().term), (Role::Follower, Term(1)));
@@ -285,7 +285,7 @@ fn the_events_of_an_election_tell_its_steps() {
 #[test]
 fn of_two_nodes_that_ask_for_pre_votes_at_once_the_one_with_the_higher_id_gives_way() {
     let mut cluster = Cluster::with_leader(THREE);
-    cluster.play("wait 100; crash 0; suspect 1 2; deliver request-pre-vote");
+    cluster.play("crash 0; suspect 1 2; deliver request-pre-vote");
     assert_eq!([1, 2].map(|id| cluster[id].status().role), [Role::PreCandidate, Role::Follower]);
     cluster.settle();
     assert_eq!((cluster.leader(), cluster[1].status().term), (Some(1), Term(2)));

@@ -11,8 +11,7 @@ use crate::wire::with_byte;
 /// Makes node 1 a candidate with the pre-vote of node 2. Its requests do not arrive. Returns the
 /// one to node 2.
 fn campaign(cluster: &mut Cluster) -> Vec<u8> {
-    // Node 2 has reserved its last pre-vote for one heartbeat interval.
-    cluster.play("wait 100; suspect 2; drop *; suspect 1; deliver request-pre-vote; deliver pre-vote-granted");
+    cluster.play("suspect 2; drop *; suspect 1; deliver request-pre-vote; deliver pre-vote-granted");
     let request = cluster.message("request-vote 1>2");
     cluster.play("drop *");
     request
