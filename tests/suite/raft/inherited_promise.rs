@@ -2,6 +2,7 @@
 //! timeout, and the old one has promised the long one.
 
 use quoring_core::{Instant, Planted};
+use quoring_tests::disk::Disk;
 use quoring_tests::{Cluster, Id, InFlight, Settings, THREE, assert_finds, ms, set};
 
 const LONG: Settings = Settings { lease_drift: Some(0), election_timeout: ms(5000), ..THREE };
@@ -11,14 +12,19 @@ fn is_lease_request(message: &InFlight) -> bool {
     message.is("confirm-leadership")
 }
 
-/// Returns a cluster in which node 0 has a long lease that the `free` nodes have not granted, and
-/// the end of that lease. Nodes that start from now on have the short timeout.
-fn with_long_lease(settings: Settings, free: &[Id]) -> (Cluster, Instant) {
-    let mut cluster = Cluster::with_leader(settings);
+/// Gives the leader, node 0, a long lease that the `free` nodes have not granted, and returns its
+/// end. Nodes that start from now on have the short timeout.
+fn take_long_lease(cluster: &mut Cluster, free: &[Id]) -> Instant {
     cluster.run_losing(12_000, |message| free.contains(&message.to) && is_lease_request(message));
     (cluster.settings.election_timeout, cluster.settings.heartbeat_interval) = (ms(200), ms(20));
     let end = cluster[0].lease_end();
     assert!(end > cluster.now + ms(4000), "node 0 has a long lease");
+    end
+}
+
+fn with_long_lease(settings: Settings, free: &[Id]) -> (Cluster, Instant) {
+    let mut cluster = Cluster::with_leader(settings);
+    let end = take_long_lease(&mut cluster, free);
     (cluster, end)
 }
 
@@ -59,6 +65,36 @@ fn a_board_that_has_asked_all_keeps_waiting_after_a_restart() {
     assert_finds(Planted::ForgetOldPromise, "lease", |planted| {
         replace_follower(Settings { planted, ..HELD }, "cut 0; restart 2");
     });
+}
+
+#[test]
+fn a_spare_from_the_factory_waits_for_the_lease_of_the_leader() {
+    for settings in [LONG, HELD] {
+        assert_finds(Planted::ForgetOldPromise, "lease", |planted| {
+            let mut cluster = Cluster::new(Settings { planted, ..settings });
+            (0..3).for_each(|id| cluster[id].disk = Disk::from_the_factory(settings.voters));
+            cluster.play("start; elect 0; settle");
+            let end = take_long_lease(&mut cluster, &[1]);
+            cluster.replace(2, Disk::from_the_factory(settings.voters));
+            cluster.run_losing(2000, is_lease_request);
+            cluster.play("cut 0");
+            assert_no_lease_before(end, &mut cluster, &[1, 2]);
+        });
+    }
+}
+
+/// The witness promises nothing, and would elect a board that has asked all.
+#[test]
+fn a_board_beside_a_witness_waits_for_the_lease_of_the_leader() {
+    let replace_partner = |settings| {
+        let (mut cluster, end) = with_long_lease(Settings { witness: Some(2), ..settings }, &[]);
+        cluster.play("replace 1");
+        cluster.run_losing(1500, is_lease_request);
+        cluster.play("cut 0");
+        assert_no_lease_before(end, &mut cluster, &[1]);
+    };
+    replace_partner(LONG);
+    assert_finds(Planted::ForgetOldPromise, "lease", |planted| replace_partner(Settings { planted, ..HELD }));
 }
 
 /// The timer of the old leader still runs, and only node 2 knows for how long.
