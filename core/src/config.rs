@@ -143,7 +143,7 @@ pub enum ConfigError {
 impl Config {
     /// How long a store may erase in the background, however short the election timeout is. A
     /// leader waits for that: its heartbeats continue meanwhile, and an election would wait for
-    /// erases, too.
+    /// erases, too. Beside a witness and without leases, its first long stall causes a failover.
     pub const LONGEST_ERASE: Duration = Duration::from_millis(2000);
 
     /// [`lease_drift`](Self::lease_drift) must be below this.

@@ -162,7 +162,7 @@ pub enum StepDownReason {
     /// being removed, has failed to reach a successor.
     NoQuorum,
     /// The leader's store has written nothing for an election timeout and at least 2 s, and a peer
-    /// has more durable entries.
+    /// has more durable entries. Beside a witness and without leases, one timeout can suffice.
     StoreStalled,
     /// The no-op entry of the new term did not fit into the log.
     LogFull,

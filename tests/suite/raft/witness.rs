@@ -3,7 +3,7 @@
 use quoring_core::wire::{Message, WitnessRequest};
 use quoring_core::{Event, MembersError, Wait, Witness};
 use quoring_tests::disk::Disk;
-use quoring_tests::{Cluster, Settings, THREE, members, node};
+use quoring_tests::{Cluster, Settings, THREE, members, ms, node};
 
 use crate::elections::candidacy;
 use crate::wire::with_byte;
@@ -283,4 +283,32 @@ fn a_leader_whose_store_hangs_does_not_bind_the_witness() {
     let mut cluster = pair("hold disk 0; propose 0 x; run 6000");
     assert_eq!(cluster.leader(), Some(1));
     cluster.play("release disk 0; work");
+}
+
+/// Each stall outlasts the election timeout, but may be an erase.
+const STALL: &str = "run 500; hold disk 0; propose 0 x; run 1000";
+const QUICK: Settings = Settings { election_timeout: ms(300), heartbeat_interval: ms(30), ..THREE };
+
+#[test]
+fn a_stalled_leader_fails_over_early_only_if_no_output_is_lost_and_a_follower_can_win() {
+    for (lease_drift, fault, leader) in
+        [(None, "", 1), (Some(0), "", 0), (None, "cut 2;", 0), (None, "hold disk 1;", 0)]
+    {
+        let mut cluster = pair_with(Settings { lease_drift, ..QUICK }, &format!("{fault} {STALL}"));
+        assert_eq!(cluster.leader(), Some(leader), "{lease_drift:?}, {fault}{cluster}");
+        cluster.play("release disk; heal; run 2000; work");
+    }
+}
+
+#[test]
+fn long_erases_cost_at_most_one_failover_after_each_start() {
+    let mut cluster = pair_with(QUICK, STALL);
+    for (restart, leader) in [("", 0), ("restart 0;", 1)] {
+        cluster.play(&format!("release disk; run 2000; {restart} run 2000"));
+        if cluster.leader() == Some(1) {
+            cluster.play("transfer 1 to 0");
+        }
+        cluster.play(STALL);
+        assert_eq!(cluster.leader(), Some(leader), "{cluster}");
+    }
 }

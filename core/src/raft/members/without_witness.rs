@@ -1,7 +1,7 @@
 //! Stubs for `witness_use.rs` and `rejoin/witness_response.rs` without the feature `witness`. They
 //! do nothing, so the other rules call them unconditionally.
 
-use crate::base::types::NodeId;
+use crate::base::types::{Duration, NodeId};
 use crate::raft::Raft;
 use crate::wire::{Message, VoteRequest};
 
@@ -41,6 +41,10 @@ impl Raft<'_> {
     pub(crate) const fn count_for_adoption(&mut self, _peer: NodeId) {}
 
     pub(crate) const fn tick_witness(&mut self) {}
+
+    pub(crate) const fn claim_early_failover(&mut self, _stalled: Duration) -> bool {
+        false
+    }
 
     pub(crate) const fn request_for_witness(&mut self, _to: NodeId) -> Option<Message<'static>> {
         None

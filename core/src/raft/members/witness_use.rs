@@ -4,7 +4,7 @@
 use crate::base::capabilities::Capabilities;
 use crate::base::node_set::NodeSet;
 use crate::base::nonce;
-use crate::base::types::{LogIndex, NodeId};
+use crate::base::types::{Duration, LogIndex, NodeId};
 use crate::config::Config;
 use crate::planted::Planted;
 use crate::raft::Raft;
@@ -35,6 +35,8 @@ pub(crate) struct WitnessUse {
     confirmed: NodeSet,
     /// The node that the next vote request names as its sponsor, if that node has voted.
     sponsor: Option<NodeId>,
+    /// Whether this node has stepped down early for a stalled store since it started.
+    has_failed_over_early: bool,
 }
 
 impl WitnessUse {
@@ -58,9 +60,9 @@ impl WitnessUse {
 impl Raft<'_> {
     /// Starts the term of a leader, which may have led the last one, too.
     pub(crate) fn reset_witness_use(&mut self) {
-        let WitnessUse { renewal_index, sponsor, .. } = self.state.witness;
-        self.state.witness =
-            WitnessUse { renewal_index: renewal_index.min(self.last()), sponsor, ..WitnessUse::default() };
+        let WitnessUse { renewal_index, sponsor, has_failed_over_early, .. } = self.state.witness;
+        let renewal_index = renewal_index.min(self.last());
+        self.state.witness = WitnessUse { renewal_index, sponsor, has_failed_over_early, ..WitnessUse::default() };
     }
 
     /// Returns the nodes that this candidate may name as its sponsor.
@@ -150,6 +152,28 @@ impl Raft<'_> {
             || self.is_lease_late()
             || self.is_round_late()
             || !self.has_quorum_without_witness(&|peer| peer.mode != ReplicationMode::Snapshot)
+    }
+
+    /// Returns whether this leader steps down now, although its store has `stalled` for no longer
+    /// than an erase may take. It does if commits need its log, the witness could elect a follower,
+    /// and there is no output that a failover would drop.
+    ///
+    /// A store that recovers may have been erasing, and will do so again. So a node does this only
+    /// once after each start.
+    pub(crate) fn claim_early_failover(&mut self, stalled: Duration) -> bool {
+        let (timeout, durable) = (self.config.election_timeout, self.state.durable);
+        let can_elect = |peer: &Progress| {
+            let is_witness = Some(peer.node) == self.config.witness();
+            let is_able = if is_witness { peer.mode == ReplicationMode::Replicate } else { peer.matched > durable };
+            is_able && self.now - peer.received_at <= timeout
+        };
+        stalled > timeout
+            && self.config.witness().is_some()
+            && self.config.lease_drift.is_none()
+            && self.committed() <= durable
+            && !self.has_witness_vote()
+            && self.members().is_quorum(self.nodes_where(can_elect, false))
+            && !core::mem::replace(&mut self.state.witness.has_failed_over_early, true)
     }
 
     /// Returns whether a round has lacked its quorum for half an election timeout. A node with a

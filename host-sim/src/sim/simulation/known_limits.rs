@@ -93,6 +93,11 @@ struct Tenure {
     has_lapsed: bool,
 }
 
+/// Returns the end of a cause, if it has lasted long enough into the wait to explain a delay.
+fn if_noticeable(wait: Wait, end: Micros) -> Option<Micros> {
+    (end >= wait.since + NOTICEABLE).then_some(end)
+}
+
 impl Simulation {
     /// Returns the known limit that allows an overdue wait to last until `now`. None allows a gap
     /// of an active node in the core, whose bound is 0.
@@ -104,17 +109,16 @@ impl Simulation {
     /// Returns the deadline that a limit gives to a wait, if it applies.
     fn deadline(&self, limit: KnownLimit, wait: Wait, waiter: Waiter) -> Option<Micros> {
         let (evidence, bound) = (&self.liveness.evidence, wait.guarantee.bound);
-        let if_noticeable = |at: Micros| (at >= wait.since + NOTICEABLE).then_some(at);
         let end_of_cause = match (limit, waiter) {
             (KnownLimit::WitnessVote, _) => Some(evidence.witness_vote_at).filter(|&at| wait.is_overdue(at)),
             (KnownLimit::BusyApplication, _) => {
                 let busy_time = self.busy_time(wait.since, waiter);
                 return (busy_time >= NOTICEABLE).then_some(wait.since + bound + busy_time);
             }
-            (KnownLimit::SlowLeader, Waiter::Client(_)) => if_noticeable(evidence.slow_leader.1),
-            (KnownLimit::SlowFollower, Waiter::Client(_)) => if_noticeable(evidence.slow_follower_at),
+            (KnownLimit::SlowLeader, Waiter::Client(_)) => if_noticeable(wait, evidence.slow_leader.1),
+            (KnownLimit::SlowFollower, Waiter::Client(_)) => if_noticeable(wait, evidence.slow_follower_at),
             (KnownLimit::LossyLeader, _) => self.end_of_lossy_leader(wait),
-            (KnownLimit::RepeatedLapses, Waiter::Output) => if_noticeable(evidence.paused_at),
+            (KnownLimit::RepeatedLapses, Waiter::Output) => if_noticeable(wait, evidence.paused_at),
             (KnownLimit::SecondFailure, _) => self.last_second_failure(wait),
             _ => None,
         };
@@ -144,12 +148,11 @@ impl Simulation {
     /// candidate, or as the winner.
     fn last_second_failure(&self, wait: Wait) -> Option<Micros> {
         let evidence = &self.liveness.evidence;
-        let in_election = evidence.missing_vote_at.max(evidence.lossy_candidate_at);
+        let in_election = if_noticeable(wait, evidence.missing_vote_at.max(evidence.lossy_candidate_at));
         let as_winner = |(tenure, at): (Tenure, Micros)| {
             let is_successor = tenure.since > wait.since && !tenure.is_self_elected;
             is_successor.then_some(at.min(tenure.since + wait.guarantee.bound / 2))
         };
-        let in_election = (in_election >= wait.since + NOTICEABLE).then_some(in_election);
         [evidence.lossy_leader, evidence.slow_leader, evidence.crashed]
             .into_iter()
             .filter_map(as_winner)
@@ -191,7 +194,7 @@ impl Simulation {
             let node = usize::from(id.get());
             self.note_tenure(node, term);
             let may_erase = self.stalled_since(node).is_some_and(|since| now <= since + Config::LONGEST_ERASE.0);
-            if may_erase || self.world.chips[node].borrow().slow_until > before {
+            if may_erase && !self.must_fail_over_early(node) || self.world.chips[node].borrow().slow_until > before {
                 self.liveness.evidence.slow_leader = (self.liveness.evidence.tenure, now);
             }
             if self.world.slots[node].is_log_half_full.get() && self.keeps_snapshot_for_follower(&leader) {
@@ -199,6 +202,12 @@ impl Simulation {
             }
         }
         self.note_lossy_leader(before);
+    }
+
+    /// Whether a leader must not wait for a stall, because the witness can replace it at no cost.
+    fn must_fail_over_early(&self, node: usize) -> bool {
+        let has_witness = self.world.witness.is_some_and(|witness| self.liveness.core.contains(id_of(witness)));
+        has_witness && self.plan.lease_drift.is_none() && !self.has_recovered_from_stall(node)
     }
 
     fn note_busy_applications(&mut self, before: Micros) {

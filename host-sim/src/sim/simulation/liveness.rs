@@ -46,6 +46,8 @@ struct WatchedNode {
     due: (u64, Micros),
     /// Since when its store stalls.
     stalled_since: Option<Micros>,
+    /// When its last stall ended.
+    stall_ended_at: Option<Micros>,
     /// When it last had power.
     ran_at: Micros,
 }
@@ -144,7 +146,10 @@ impl Simulation {
                 self.liveness.nodes[node].ran_at = now;
             }
             let is_stalled = world.chips[node].borrow().is_hanging(before);
-            let stalled_since = &mut self.liveness.nodes[node].stalled_since;
+            let WatchedNode { stalled_since, stall_ended_at, .. } = &mut self.liveness.nodes[node];
+            if !is_stalled && stalled_since.is_some() {
+                *stall_ended_at = Some(before);
+            }
             *stalled_since = stalled_since.or(Some(now)).filter(|_| is_stalled);
             let is_erasing = stalled_since.is_some_and(|since| now <= since + LONGEST_ERASE);
             let is_behind = !self.is_caught_up(node);
@@ -216,6 +221,11 @@ impl Simulation {
     /// Returns since when the store of a node stalls.
     pub(super) fn stalled_since(&self, node: usize) -> Option<Micros> {
         self.liveness.nodes[node].stalled_since
+    }
+
+    /// Returns whether a stall of the node's store has ended since the node started.
+    pub(super) fn has_recovered_from_stall(&self, node: usize) -> bool {
+        self.liveness.nodes[node].stall_ended_at > Some(self.slots[node].started_at)
     }
 
     /// Returns when a node last had power.
@@ -292,9 +302,9 @@ impl Simulation {
         if !wait.is_overdue(now_without_losses) {
             return Some(wait);
         }
-        let what = format!("{waiter} for {} us; the core {core} guarantees {bound} us", now - since);
+        let what = format_args!("{waiter} for {} us; the core {core} guarantees {bound} us", now - since);
         let Some(limit) = self.classify(wait, waiter, now_without_losses) else {
-            self.stuck(&what);
+            self.stuck(&what.to_string());
             return None;
         };
         if !wait.is_classified {
