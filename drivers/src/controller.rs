@@ -12,6 +12,20 @@
 //! | on an STM32 | a [`Controller`], with a board from `stm32_board!` |
 //! | on another chip | a [`Controller`], with your own [`Board`] |
 //!
+//! | the product needs | use |
+//! |---|---|
+//! | several loads, or a minimum off time | [`Pin`] |
+//! | several deadlines | `Settings::with_timers`, with the feature `time` |
+//! | an integrator, an alive counter or a multiplexed output | [`Output::live`] |
+//! | a new value on the bus at once | [`Output::on_change`] |
+//! | a single frame, such as an NMT start | [`Output::once`] |
+//! | J1939 identifiers, or multiplexed inputs | [`Input::with_mask`], [`Input::with_page`] |
+//! | a keypad that repeats its frame | [`Settings::with_repeat_filter`] |
+//! | a display or another task | [`Handle`] |
+//!
+//! Remote frames and messages of several frames, such as those of the J1939 transport protocol or
+//! ISO-TP, are not supported.
+//!
 //! A program pays for each of these options only if it uses it:
 //!
 //! | option | in the [`Settings`] | in the firmware | feature |
@@ -25,8 +39,10 @@ mod binding;
 mod board;
 mod commands;
 mod cycle;
+mod filters;
 mod flash;
 mod frame_data;
+mod handle;
 mod hardware;
 mod inputs;
 #[cfg(feature = "sealed")]
@@ -36,6 +52,7 @@ mod listener;
 mod memory;
 mod node;
 mod outputs;
+mod pins;
 mod report;
 mod run;
 mod second_bus;
@@ -44,19 +61,28 @@ mod settings;
 mod setup_error;
 #[doc(hidden)]
 pub mod stm32;
+#[cfg(feature = "time")]
+mod timers;
 #[cfg(feature = "witness")]
 mod witness;
 
-pub use self::board::{Board, IdFilter};
+pub use self::board::Board;
 pub use self::commands::CommandInput;
 pub use self::cycle::Cycle;
+pub use self::filters::{IdFilter, IdMask};
 pub use self::flash::FlashFailed;
 pub use self::frame_data::LongFrameMemory;
+pub use self::handle::{Handle, View};
 pub use self::inputs::Input;
+#[cfg(feature = "testing")]
+pub(crate) use self::inputs::Page;
 #[cfg(feature = "sealed")]
 pub use self::key::KeyMemory;
 pub use self::memory::Memory;
 pub use self::outputs::Output;
+#[cfg(feature = "testing")]
+pub(crate) use self::pins::PINS;
+pub use self::pins::Pin;
 pub use self::report::{Reason, Report, Warning};
 pub use self::run::Controller;
 pub use self::second_bus::SecondBusMemory;
@@ -65,6 +91,7 @@ pub use self::settings::Settings;
 pub use self::setup_error::SetupError;
 #[cfg(feature = "witness")]
 pub use self::witness::{WitnessController, WitnessMemory};
+pub use crate::engine::controller::EXTENDED;
 pub use crate::engine::timing::FlashTiming;
 #[doc(no_inline)]
 pub use crate::transport::can::CanConfig;

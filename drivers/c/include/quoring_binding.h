@@ -94,7 +94,7 @@ typedef struct {
     quoring_warning_t warning;
     uint8_t pressed; /* the button that a service tool has pressed */
     bool hides_lease; /* `control` must see that the pin has gone off */
-    uint64_t memory[54];
+    uint64_t memory[58];
 } quoring_binding_t;
 
 typedef struct {

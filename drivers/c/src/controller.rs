@@ -7,7 +7,7 @@ pub mod service;
 use quoring::parts::Late;
 use quoring::parts::controller::{
     self as engine, Binding, ControllerState, CycleSettings, CycleWarning, ErrorCode, FrameAddress, MissingInputUse,
-    ReservedIds, ServiceReason,
+    PinState, ReservedIds, ServiceReason,
 };
 use quoring::plain::Request;
 use quoring::{ClusterId, Config, Duration, Instant, NodeId, NodeSet};
@@ -24,7 +24,7 @@ use crate::node::STOPPED;
 use crate::settings::set_timeouts;
 
 /// The size of `memory` in `quoring_binding_t`.
-const MEMORY: usize = 432;
+const MEMORY: usize = 464;
 
 /// `quoring_reason_t`
 #[repr(C)]
@@ -65,6 +65,7 @@ pub struct Private {
     /// Only [`add_queue`] names this code.
     forward_commands: Option<fn(&mut CBinding)>,
     queue: Option<&'static RawQueue>,
+    pin: PinState,
     state: Late<ControllerState>,
 }
 
@@ -96,6 +97,7 @@ impl CBinding {
             election_timeout: node.election_timeout,
             heartbeat_interval: node.heartbeat_interval,
             release: Duration(self.board().ok_or(Code::E_ARGUMENT)?.release_us.into()),
+            drift_ppm: config.lease_drift_ppm,
             declared_margin: declared_margin_us.run().map(|micros| Duration(micros.into())),
             reserved: self.reserved_ids(&config),
             has_wear: config.flash.overwrites == 0,
@@ -185,7 +187,7 @@ pub fn unfit(raw: Kept<RawBinding>) -> Result<(), Code> {
 }
 
 pub fn drive_pin(raw: Kept<RawBinding>, until: u64) -> Result<(), Code> {
-    CBinding::new(raw).map(|mut binding| engine::request_pin(&mut binding, Instant(until)))
+    CBinding::new(raw).map(|mut binding| engine::request_pin(&mut binding, 0, Instant(until)))
 }
 
 pub fn send(raw: Kept<RawBinding>, bus: u8, frame: In<RawCanFrame>, flags: u8, end: u64) -> Result<(), Code> {

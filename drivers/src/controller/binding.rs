@@ -12,7 +12,7 @@ use super::node::{BoardLog, BoardNode};
 use super::{Board, Controller, Cycle, FD_DATA, Reason};
 use crate::engine::controller::{
     self as engine, Binding, ControllerState, Dialect, EVENT_WARNING, ErrorCode, MissingInputUse, OutgoingFrame,
-    OutputFacts, PortMargin, QueuedFrame, SubmitRight,
+    OutputFacts, PinFacts, PinState, PortMargin, QueuedFrame, SubmitRight,
 };
 use crate::plain::PlainNode;
 use crate::transport::can::NotSent;
@@ -92,8 +92,12 @@ where
         (result, PortMargin::default())
     }
 
-    fn drive_until(&mut self, end: Instant) -> PortMargin {
-        self.controller.hardware.borrow_mut().board.drive_until(end);
+    fn drive_until(&mut self, pin: u8, end: Instant) -> PortMargin {
+        let board = &mut self.controller.hardware.borrow_mut().board;
+        match pin {
+            0 => board.drive_until(end),
+            _ => _ = board.drive_pin_until(pin, end),
+        }
         PortMargin::default()
     }
 
@@ -128,17 +132,32 @@ where
         self.controller.has_backlog
     }
 
-    fn for_each_output(&mut self, mut visit: impl FnMut(&mut Self, &OutputFacts<'_>, &mut Instant)) {
+    fn for_each_output(&mut self, mut visit: impl FnMut(&mut Self, &OutputFacts<'_>, &mut Instant) -> bool) {
         // `visit` needs the whole binding.
         let slots = core::mem::take(&mut self.controller.outputs);
         let data = core::mem::take(&mut self.controller.output_data);
         for (row, (output, slot)) in self.controller.settings.outputs.iter().zip(&mut *slots).enumerate() {
             let frame = OutgoingFrame { address: output.address, is_fd: false, data: data.row(row, output.size) };
-            let facts = OutputFacts { frame, period: output.period, is_set: slot.is_set, loses_data: false };
-            visit(self, &facts, &mut slot.due);
+            let (period, change_interval) = (output.period, output.change_interval.filter(|_| !slot.is_sent));
+            let facts = OutputFacts { frame, period, change_interval, is_set: slot.is_set, loses_data: false };
+            if visit(self, &facts, &mut slot.due) {
+                slot.is_sent = true;
+                if let Some(input) = output.live_input() {
+                    self.controller.listener.borrow_mut().hear_own(input, frame.data);
+                }
+            }
         }
         self.controller.outputs = slots;
         self.controller.output_data = data;
+    }
+
+    fn for_each_pin(&mut self, mut visit: impl FnMut(&mut Self, &PinFacts, &mut PinState)) {
+        let states = core::mem::take(&mut self.controller.pins);
+        for (pin, state) in self.controller.settings.pins.iter().zip(&mut *states) {
+            let facts = pin.facts(self.controller.settings.release);
+            visit(self, &facts, state);
+        }
+        self.controller.pins = states;
     }
 
     fn offer_commands(
@@ -183,8 +202,7 @@ where
 
     fn control(&mut self, now: Instant) -> bool {
         let Some(control) = self.control.take() else { return false };
-        let (pin_end, has_submitted) = self.controller.run_product(now, control);
-        engine::request_pin(self, pin_end);
+        let has_submitted = self.controller.run_product(now, control);
         if self.controller.failure.is_some() {
             engine::report_failure(self);
         }
@@ -221,16 +239,13 @@ fn is_in_new_machine<B: Board>(node: &BoardNode<'_, B>) -> bool {
 impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGES: usize>
     Controller<'_, S, B, BYTES, FRAME, PAGES>
 {
-    /// Calls `control`. Returns until when it wants the pin on, and whether it made a request.
-    fn run_product(&mut self, now: Instant, control: impl FnOnce(&mut Cycle<'_, S>)) -> (Instant, bool) {
-        let Some(node) = &mut self.node else { return (Instant(0), false) };
+    /// Calls `control`. Returns whether it made a request.
+    fn run_product(&mut self, now: Instant, control: impl FnOnce(&mut Cycle<'_, S>)) -> bool {
+        let Some(node) = &mut self.node else { return false };
         self.submissions.collect(|request| node.result(request).map_err(Error::of_request));
-        self.outputs.iter_mut().for_each(|slot| slot.is_set = false);
+        self.outputs.iter_mut().for_each(|slot| slot.is_sent &= core::mem::take(&mut slot.is_set));
         #[cfg(feature = "time")]
-        let deadline = match node.check_time() != Err(crate::TimeError::SwitchedOff) {
-            true => node.update_local_timer(&mut self.timer, self.replica.next_deadline()),
-            false => Instant(0),
-        };
+        self.timers.update(node, &*self.replica, self.settings.timers);
         let listener = &mut *self.listener.borrow_mut();
         let mut has_submitted = false;
         let submit_right = self.engine.submit_right(node.raft().role());
@@ -239,10 +254,15 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             now,
             status: node.status(),
             holds_lease: node.output_lease().holds(now) && !self.engine.hides_lease(),
+            lease_end: node.output_lease().end(),
             submit_right,
             missing_input_use: Cell::new(self.missing_input_use),
             #[cfg(feature = "time")]
-            deadline,
+            deadline: self.replica.next_deadline().and_then(|it| self.timers.end_of(it)).unwrap_or_default(),
+            #[cfg(feature = "time")]
+            timers: &self.timers,
+            #[cfg(feature = "time")]
+            time: node.raft().cluster_time(now),
             input_slots: listener.inputs,
             input_data: &listener.data,
             outputs: self.settings.outputs,
@@ -255,7 +275,8 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
                 self.replica.submit_within(node, command, within).inspect(|_| has_submitted = true)
             },
             send: &mut |frame, end| self.hardware.borrow_mut().send_until(frame, end).map(|sent| sent.is_ok()),
-            pin_end: Instant(0),
+            pins: self.settings.pins,
+            pin_states: self.pins,
             failure: Cell::new(None),
         };
         control(&mut cycle);
@@ -263,8 +284,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         // A product may keep the data for a later cycle, as in a filter.
         self.missing_input_use =
             if submit_right == SubmitRight::Full { MissingInputUse::default() } else { cycle.missing_input_use.get() };
-        let pin_end = cycle.pin_end;
         listener.inputs.iter_mut().for_each(|slot| slot.count = 0);
-        (pin_end, has_submitted)
+        has_submitted
     }
 }

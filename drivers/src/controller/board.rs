@@ -3,11 +3,14 @@
 use quoring_core::{Duration, Instant};
 use quoring_ports::{Clock, Medium};
 
-use super::FlashTiming;
-use crate::transport::can::{CanConfig, CanFrame, CanPort, Id, NotSent};
+use super::{FlashTiming, IdFilter, IdMask};
+use crate::transport::can::{CanConfig, CanFrame, CanPort, NotSent};
 
 /// The error of a board with one CAN controller.
 pub const NO_SECOND_CAN: &str = "the board has no second CAN controller: add `second_can` to `stm32_board!`, or implement `Board::start_second_can`";
+
+const NO_MASKS: &str =
+    "an input has a mask, but the board takes only ranges of identifiers: implement `Board::start_can_with_commands`";
 
 /// The hardware of one board. Implement it only for a chip that
 /// [`stm32_board!`](crate::stm32_board) does not support: see [Board
@@ -82,7 +85,9 @@ pub trait Board {
     /// Starts the CAN controller of the bus with this `number`, 0 or 1. By default, it passes all
     /// filters to [`start_can`](Self::start_can) or [`start_second_can`](Self::start_second_can).
     ///
-    /// Implement it if an erase stalls the chip, and the CAN controller has two receive FIFOs. Give
+    /// Implement it for [an input with a mask](super::Input::with_mask), which is not a range.
+    ///
+    /// Also implement it if an erase stalls the chip, and the CAN controller has two receive FIFOs. Give
     /// one to the frames that match `commands`, so that other frames cannot crowd out a STOP. If it
     /// overruns, keep the newest frame.
     ///
@@ -96,11 +101,17 @@ pub trait Board {
         &mut self,
         number: u8,
         bus: CanConfig,
-        commands: &mut dyn Iterator<Item = IdFilter>,
-        others: &mut dyn Iterator<Item = IdFilter>,
+        commands: &mut dyn Iterator<Item = IdMask>,
+        others: &mut dyn Iterator<Item = IdMask>,
     ) -> Result<Self::Port, &'static str> {
-        let filters = &mut others.chain(commands);
-        if number == 0 { self.start_can(bus, filters) } else { self.start_second_can(bus, filters) }
+        let mut has_mask = false;
+        let filters = &mut others.chain(commands).filter_map(|filter| {
+            let range = filter.as_range();
+            has_mask |= range.is_none();
+            range
+        });
+        let port = if number == 0 { self.start_can(bus, filters) } else { self.start_second_can(bus, filters) };
+        if has_mask { Err(NO_MASKS) } else { port }
     }
 
     /// Returns whether the CAN controller or its driver has lost a frame of a command input since
@@ -109,11 +120,18 @@ pub trait Board {
         false
     }
 
-    /// Keeps the output pin on until `end`, or switches it off if that has passed. A hardware timer
+    /// Keeps output pin 0 on until `end`, or switches it off if that has passed. A hardware timer
     /// must switch it off, even if the program hangs.
     fn drive_until(&mut self, end: Instant);
 
-    /// Returns the maximum time by which a frame is withdrawn, or the pin goes off, before its
+    /// Does the same for a further [pin](super::Pin), numbered from 1. Returns whether the board
+    /// has that pin; by default, it has none.
+    fn drive_pin_until(&mut self, number: u8, end: Instant) -> bool {
+        let _ = (number, end);
+        false
+    }
+
+    /// Returns the maximum time by which a frame is withdrawn, or a pin goes off, before its
     /// `end`. With two buses, it is the larger of their margins.
     fn margin(&self) -> Duration;
 
@@ -128,20 +146,4 @@ pub trait Board {
 
     /// Resets the chip, after an erase or a rescue.
     fn reset(&mut self);
-}
-
-/// A range of CAN identifiers that a board must receive.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct IdFilter {
-    /// The first identifier.
-    pub first: Id,
-    /// The number of identifiers.
-    pub count: u8,
-}
-
-#[cfg(feature = "defmt")]
-impl defmt::Format for IdFilter {
-    fn format(&self, f: defmt::Formatter<'_>) {
-        defmt::write!(f, "{=u8} from {=u32:x}", self.count, crate::transport::can::raw_id(self.first).0);
-    }
 }

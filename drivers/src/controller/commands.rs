@@ -51,6 +51,13 @@ impl<C> CommandInput<C> {
         self
     }
 
+    /// Compares only these bits of the identifier: see [`Input::with_mask`].
+    #[must_use]
+    pub const fn with_mask(mut self, mask: u32) -> Self {
+        self.input = self.input.with_mask(mask);
+        self
+    }
+
     /// Uses the extended frame format even for an identifier up to 0x7FF.
     #[must_use]
     pub const fn extended(mut self) -> Self {

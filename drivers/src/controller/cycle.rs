@@ -3,14 +3,18 @@
 use core::cell::Cell;
 use core::fmt;
 
+#[cfg(feature = "time")]
+use quoring_core::Timestamp;
 use quoring_core::{Duration, Instant, Refused, Status};
 
 use super::commands::Submissions;
 use super::frame_data::DataRows;
 use super::inputs::{InputKind, InputSlot};
 use super::outputs::OutputSlot;
-use super::{CLASSIC_DATA, Input, Output, Reason};
-use crate::engine::controller::{CycleSettings, FrameAddress, MissingInputUse, OutgoingFrame, SubmitRight};
+#[cfg(feature = "time")]
+use super::timers::Timers;
+use super::{CLASSIC_DATA, Input, Output, Pin, Reason};
+use crate::engine::controller::{CycleSettings, FrameAddress, MissingInputUse, OutgoingFrame, PinState, SubmitRight};
 use crate::plain::Request;
 use crate::typed::{Error, Replica, TypedState};
 
@@ -24,16 +28,21 @@ type SendFrame<'c> = &'c mut dyn FnMut(&OutgoingFrame<'_>, Instant) -> Option<bo
 ///
 /// Your function is called on every board whose node has started, even after a halt, at least every
 /// 20 ms. It must not block. The outputs take effect only on the active board. **Set them in every
-/// cycle:** otherwise the pin goes off and the frames stop.
+/// cycle:** otherwise the pins go off and the frames stop.
 pub struct Cycle<'c, S: TypedState> {
     pub(super) state: &'c S,
     pub(super) now: Instant,
     pub(super) status: Status,
     pub(super) holds_lease: bool,
+    pub(super) lease_end: Instant,
     pub(super) submit_right: SubmitRight,
     pub(super) missing_input_use: Cell<MissingInputUse>,
     #[cfg(feature = "time")]
     pub(super) deadline: Instant,
+    #[cfg(feature = "time")]
+    pub(super) timers: &'c Timers<'c>,
+    #[cfg(feature = "time")]
+    pub(super) time: Option<Timestamp>,
     pub(super) input_slots: &'c [InputSlot],
     pub(super) input_data: &'c DataRows<'c>,
     pub(super) outputs: &'c [Output],
@@ -44,7 +53,8 @@ pub struct Cycle<'c, S: TypedState> {
     pub(super) default_expiry: Duration,
     pub(super) submit: Submit<'c, S::Command>,
     pub(super) send: SendFrame<'c>,
-    pub(super) pin_end: Instant,
+    pub(super) pins: &'c [Pin],
+    pub(super) pin_states: &'c mut [PinState],
     /// Why the product has failed in this cycle. Reading an input can set it.
     pub(super) failure: Cell<Option<Reason>>,
 }
@@ -57,8 +67,8 @@ impl<'c, S: TypedState> Cycle<'c, S> {
 
     /// Returns whether this is the active board. At most one board is.
     ///
-    /// If the pin has gone off because the lease was late, this is `false` in at least one cycle
-    /// before the pin can go on again. So start a minimum off time whenever it is `false`.
+    /// If a pin has gone off because the lease was late, this is `false` in at least one cycle
+    /// before the pin can go on again.
     pub fn is_active(&self) -> bool {
         self.holds_lease && self.failure.get().is_none()
     }
@@ -68,15 +78,41 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         self.now
     }
 
+    /// Returns the cluster time, which is that of the state's timestamps; `None` until it has
+    /// started. Use it to show a remaining time, but not to end an output: it pauses while all
+    /// boards are off. It is an estimate, which can step back a little when the leader changes.
+    #[cfg(feature = "time")]
+    pub const fn time(&self) -> Option<Timestamp> {
+        self.time
+    }
+
     /// Returns the state's [`next_deadline`](TypedState::next_deadline) on this board's clock. Use
     /// it to switch an output off in time even if the other boards have failed.
     ///
     /// The interval starts when its command is committed, and [can end early](crate::guide::time)
     /// by about a tenth of the election timeout. The result is in the past if there is no deadline,
     /// or if this board has restarted since it was set, as it does in a rescue.
+    ///
+    /// **This suits only a state with one deadline.** Otherwise an old deadline that becomes the
+    /// next one would restart its output, so use [`deadline_of`](Self::deadline_of).
+    ///
+    /// Call it in each cycle, also on a standby. From the first call on, a board whose timer is
+    /// unknown yields to a board whose timer runs.
     #[cfg(feature = "time")]
     pub const fn deadline(&self) -> Instant {
+        self.timers.note_use();
         self.deadline
+    }
+
+    /// Like [`deadline`](Self::deadline), for one of several deadlines of the state.
+    /// [`Settings::with_timers`](super::Settings::with_timers) must list it.
+    #[cfg(feature = "time")]
+    pub fn deadline_of(&self, deadline: Option<Timestamp>) -> Instant {
+        let end = deadline.map_or(Some(Instant(0)), |it| self.timers.listed_end_of(it));
+        if end.is_none() {
+            self.fail(Reason::UnlistedTimer);
+        }
+        end.unwrap_or_default()
     }
 
     /// Returns the first 8 of an input's [`bytes`](Self::bytes), padded with zeros.
@@ -112,6 +148,12 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         self.slot(input)?.age
     }
 
+    /// Returns the identifier of an input's last frame, which can vary [with a
+    /// mask](Input::with_mask); `None` before the first frame.
+    pub fn id(&self, input: Input) -> Option<u32> {
+        self.slot(input).filter(|slot| slot.age.is_some()).map(|slot| slot.id)
+    }
+
     /// Returns how many frames of an input have arrived since the last cycle.
     pub fn count(&self, input: Input) -> u32 {
         self.slot(input).map_or(0, |slot| slot.count)
@@ -119,25 +161,60 @@ impl<'c, S: TypedState> Cycle<'c, S> {
 
     /// Sets the data of an output. Its length must match the output's size.
     pub fn set(&mut self, output: Output, data: &[u8]) {
-        match self.outputs.iter().zip(&mut *self.output_slots).enumerate().find(|(_, (listed, _))| **listed == output) {
-            None => self.fail(Reason::Unlisted(output.address.id)),
-            Some(_) if data.len() != output.size.into() => self.fail(Reason::OutputSize(output.address.id)),
-            Some((row, (_, slot))) => {
-                crate::plain::copy(data, self.output_data.row_mut(row));
-                slot.is_set = true;
-            }
+        let Some(row) = self.output_row(output, data.len(), output.is_repeated()) else { return };
+        let Some(slot) = self.output_slots.get_mut(row) else { return };
+        slot.is_set = true;
+        slot.is_sent &= self.output_data.row(row, output.size).iter().eq(data);
+        crate::plain::copy(data, self.output_data.row_mut(row));
+    }
+
+    /// Returns the data of the last frame of a [live](Output::live) output, from this board or
+    /// another one; `None` if there was none since this board has started. `N` is the output's size.
+    pub fn last_sent<const N: usize>(&self, output: Output) -> Option<[u8; N]> {
+        let input = output.live_input().filter(|_| output.is_repeated());
+        self.output_row(output, N, input.is_some())?;
+        self.age(input?)?;
+        self.bytes(input?).try_into().ok()
+    }
+
+    /// Sends one frame of an [`Output::once`], if this board is active. Returns whether the CAN
+    /// controller accepted it. Like any output, it is withdrawn if it cannot arrive within the
+    /// lease, so send it again if the device does not confirm it.
+    pub fn send_once(&mut self, output: Output, data: &[u8]) -> bool {
+        let frame = OutgoingFrame { address: output.address, is_fd: false, data };
+        self.output_row(output, data.len(), !output.is_repeated()).is_some()
+            && self.is_active()
+            && (self.send)(&frame, self.lease_end) == Some(true)
+    }
+
+    /// Keeps a pin on, as far as its [minimum off time](Pin::with_min_off) allows.
+    pub fn drive(&mut self, pin: Pin) {
+        self.drive_until(pin, Instant(u64::MAX));
+    }
+
+    /// Keeps a pin on, so that its load is off at `end`: a hardware timer switches the pin off
+    /// [the release time](Pin::with_release) earlier.
+    pub fn drive_until(&mut self, pin: Pin, end: Instant) {
+        if let Some(state) = self.pin_row(pin).and_then(|row| self.pin_states.get_mut(row)) {
+            state.request(end);
         }
     }
 
-    /// Keeps the output pin on.
+    /// Returns whether this board's pin is on at the start of this call, as for counting run hours.
+    pub fn is_on(&self, pin: Pin) -> bool {
+        self.pin_row(pin).and_then(|row| self.pin_states.get(row)).is_some_and(|state| state.is_on(self.now))
+    }
+
+    /// Like [`drive`](Self::drive), for the only pin, or the first one of the settings.
     pub const fn drive_pin(&mut self) {
         self.drive_pin_until(Instant(u64::MAX));
     }
 
-    /// Keeps the output pin on, so that its load is off at `end`: a hardware timer switches the pin
-    /// off [the release time](super::Settings::with_release) earlier.
+    /// Like [`drive_until`](Self::drive_until), for the only pin, or the first one of the settings.
     pub const fn drive_pin_until(&mut self, end: Instant) {
-        self.pin_end = end;
+        if let Some(state) = self.pin_states.first_mut() {
+            state.request(end);
+        }
     }
 
     /// Reports that one of your own checks has failed. The board is unhealthy until a cycle passes
@@ -179,6 +256,9 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// one. Returns whether the CAN controller accepted it. If it is still queued after `within`,
     /// all queued frames are withdrawn, so allow for a busy bus.
     ///
+    /// The frame ignores the lease, so for an actuator use [`send_once`](Self::send_once). For 29
+    /// bits, an identifier up to 0x7FF needs [`EXTENDED`](super::EXTENDED).
+    ///
     /// Give each board its own identifier. This sends a status twice a second:
     ///
     /// ```
@@ -210,7 +290,10 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     }
 
     fn send_to(&mut self, address: FrameAddress, data: &[u8], within: Duration) -> bool {
-        let is_free = !self.settings.reserved.contains(address) && self.outputs.iter().all(|it| it.address != address);
+        // The number of an extended output must not go out as a standard frame either.
+        let is_output =
+            |it: &Output| it.address == address || it.address == FrameAddress { is_extended: true, ..address };
+        let is_free = !self.settings.reserved.contains(address) && !self.outputs.iter().any(is_output);
         let end = self.now + within + self.settings.declared_margin.unwrap_or_default();
         let sent = is_free.then(|| (self.send)(&OutgoingFrame { address, is_fd: false, data }, end)).flatten();
         if sent.is_none() {
@@ -232,6 +315,26 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         let row = self.input_slots.iter().position(|slot| slot.input == input);
         if row.is_none() {
             self.fail(Reason::Unlisted(input.address.id));
+        }
+        row
+    }
+
+    /// Returns the row of an output, if its size is `size` and its kind `suits` the call.
+    fn output_row(&self, output: Output, size: usize, suits: bool) -> Option<usize> {
+        let reason = match self.outputs.iter().position(|listed| *listed == output) {
+            None => Reason::Unlisted,
+            Some(_) if !suits => Reason::OutputKind,
+            Some(_) if size != output.size.into() => Reason::OutputSize,
+            row => return row,
+        };
+        self.fail(reason(output.address.id));
+        None
+    }
+
+    fn pin_row(&self, pin: Pin) -> Option<usize> {
+        let row = self.pins.iter().position(|listed| *listed == pin);
+        if row.is_none() {
+            self.fail(Reason::UnlistedPin(pin.number));
         }
         row
     }

@@ -13,7 +13,7 @@ use super::hardware::{BoardBus, ClusterFrames, ClusterPort, Hardware};
 #[cfg(feature = "sealed")]
 use super::key::{Keys, Seal};
 use super::second_bus::{Join, SecondBus};
-use super::{Board, IdFilter, Settings, SetupError};
+use super::{Board, IdMask, Settings, SetupError};
 use crate::transport::can::{Can, CanBuffers, CanParts};
 #[cfg(feature = "sealed")]
 use crate::transport::redundant::BelowSeal;
@@ -85,12 +85,7 @@ impl<'a, B: Board, const PEERS: usize, const FRAME: usize> LinkMemory<'a, B, PEE
 
     /// Starts the CAN controllers. `filters` returns the identifiers of the command inputs on a
     /// bus, and the others to receive there.
-    pub(super) fn open<
-        S: TypedState,
-        const BYTES: usize,
-        C: Iterator<Item = IdFilter>,
-        F: Iterator<Item = IdFilter>,
-    >(
+    pub(super) fn open<S: TypedState, const BYTES: usize, C: Iterator<Item = IdMask>, F: Iterator<Item = IdMask>>(
         &'a mut self,
         mut board: B,
         settings: &Settings<S, BYTES, FRAME>,

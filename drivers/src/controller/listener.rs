@@ -6,7 +6,7 @@ use quoring_core::Instant;
 
 use super::frame_data::DataRows;
 use super::inputs::{InputKind, InputSlot};
-use super::{CLASSIC_DATA, FD_DATA};
+use super::{CLASSIC_DATA, FD_DATA, Input};
 use crate::engine::controller::{FrameAddress, ServiceInbox};
 use crate::transport::can::{CanFrame, raw_id};
 
@@ -30,8 +30,12 @@ impl Listener<'_> {
     pub(super) fn hear(&mut self, bus: u8, frame: &CanFrame) {
         let (id, is_extended) = raw_id(frame.id());
         let address = FrameAddress { id, is_extended, bus };
-        for (row, slot) in self.inputs.iter_mut().enumerate().filter(|(_, slot)| slot.input.address == address) {
-            if slot.hear(frame.data(), self.data.row_mut(row)) && slot.input.kind == InputKind::Command {
+        for (row, slot) in self.inputs.iter_mut().enumerate().filter(|(_, slot)| slot.input.accepts(address)) {
+            if slot.input.page.contains(frame.data())
+                && slot.hear(id, frame.data(), self.data.row_mut(row))
+                && slot.input.kind == InputKind::Command
+            {
+                let address = slot.input.address;
                 let limit = if usize::from(slot.input.size) > CLASSIC_DATA { FD_DATA } else { CLASSIC_DATA };
                 let data = frame.data().get(..limit).unwrap_or(frame.data());
                 let frame = ToolFrame { earliest: self.drained_at, address, size: data.len() as u8 };
@@ -44,6 +48,13 @@ impl Listener<'_> {
             self.inbox.hear(self.health.id, id, frame.data());
         }
     }
+
+    /// Stores a frame of this board's own live output, which a CAN controller does not receive.
+    pub(super) fn hear_own(&mut self, input: Input, data: &[u8]) {
+        if let Some((row, slot)) = self.inputs.iter_mut().enumerate().find(|(_, slot)| slot.input == input) {
+            slot.hear(input.address.id, data, self.data.row_mut(row));
+        }
+    }
 }
 
 /// A frame of a command input.
@@ -51,6 +62,7 @@ impl Listener<'_> {
 pub(super) struct ToolFrame {
     /// The frame arrived after this time.
     pub(super) earliest: Instant,
+    /// As its command input declares it.
     pub(super) address: FrameAddress,
     size: u8,
 }

@@ -58,6 +58,12 @@ pub enum Reason {
     /// It is a witness, and has stopped.
     #[cfg(feature = "witness")]
     Witness(crate::WitnessError<FlashFailed>),
+    /// The product uses the pin with this number, but the settings do not list it.
+    UnlistedPin(u8),
+    /// The product asks for the local end of a deadline that the settings do not list.
+    UnlistedTimer,
+    /// The product passes the output with this identifier to a method that does not suit it.
+    OutputKind(u32),
 }
 
 /// A misconfiguration or fault that does not stop a board. A `u32` is the identifier of a frame.
@@ -136,7 +142,7 @@ impl fmt::Display for Reason {
             Self::MissingInput(id) => write!(
                 f,
                 "the input {id:#x} is missing: check that device and its cable; if it answers only when commanded, \
-                 use `Input::monitored`"
+                 use `Input::monitored`, and if its identifier varies, `Input::with_mask`"
             ),
             Self::OwnCheck => f.write_str("a check of the product has failed on this board"),
             Self::Unlisted(id) => {
@@ -146,7 +152,14 @@ impl fmt::Display for Reason {
             Self::InvalidFrame(id) => write!(
                 f,
                 "`send` has refused the frame {id:#x}: it needs a bus of the settings, at most 8 bytes or 64 with CAN \
-                 FD, and an identifier that is neither reserved nor that of an output"
+                 FD, and an identifier that is neither reserved nor that of an output; remote frames are not supported"
+            ),
+            Self::UnlistedPin(number) => write!(f, "the product uses pin {number}: add it to `with_pins`"),
+            Self::UnlistedTimer => f.write_str("`deadline_of` needs a deadline of the state that `with_timers` lists"),
+            Self::OutputKind(id) => write!(
+                f,
+                "the output {id:#x} does not suit the call: `set` needs `Output::new`, `last_sent` also `Output::live`, \
+                 and `send_once` needs `Output::once`"
             ),
             Self::NoMachineId => f.write_str(
                 "the board is blank, and waits for the id of its machine: switch all boards on, and disconnect any \
@@ -180,7 +193,7 @@ impl fmt::Display for Warning {
                 write!(f, "the product's function has taken {} us of a 20 ms cycle: do not wait in it", time.0)
             }
             Self::ShortFrame(id, size) => {
-                write!(f, "the frames {id:#x} have only {size} bytes: lower that input's size")
+                write!(f, "the frames {id:#x} have only {size} bytes: lower that input's size, or use `with_page`")
             }
             Self::ShortTimeout(id, period) => {
                 write!(f, "the frames {id:#x} arrive every {} us: raise their timeout to three periods", period.0)

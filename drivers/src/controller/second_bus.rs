@@ -8,7 +8,7 @@ use quoring_ports::{Link, LinkReport};
 
 use super::hardware::{BoardBus, ClusterFrames, ClusterPort, Hardware};
 use super::link::{BoardLink, BusLink, LinkLayer};
-use super::{Board, IdFilter, SetupError};
+use super::{Board, IdMask, SetupError};
 use crate::transport::can::{CanBuffers, CanConfig};
 use crate::transport::redundant::{Redundant, RedundantError, Side};
 
@@ -38,8 +38,8 @@ pub(super) trait SecondBus<'a, B: Board> {
         board: &mut B,
         config: &Config,
         buses: [CanConfig; 2],
-        commands: &mut dyn Iterator<Item = IdFilter>,
-        others: &mut dyn Iterator<Item = IdFilter>,
+        commands: &mut dyn Iterator<Item = IdMask>,
+        others: &mut dyn Iterator<Item = IdMask>,
     ) -> Result<StartedBus<'a, B>, SetupError>;
 }
 
@@ -72,8 +72,8 @@ impl<'a, B: Board, const PEERS: usize, const FRAME: usize> SecondBus<'a, B> for 
         board: &mut B,
         config: &Config,
         [first, bus]: [CanConfig; 2],
-        commands: &mut dyn Iterator<Item = IdFilter>,
-        others: &mut dyn Iterator<Item = IdFilter>,
+        commands: &mut dyn Iterator<Item = IdMask>,
+        others: &mut dyn Iterator<Item = IdMask>,
     ) -> Result<StartedBus<'a, B>, SetupError> {
         self.links.buffers.check(config, bus).map_err(SetupError::SecondBus)?;
         for (side, bus) in [(Side::First, first), (Side::Second, bus)] {

@@ -1,21 +1,23 @@
 //! The settings of a product, which its firmware and its tests share.
 
+mod checks;
+
 use core::fmt;
 
 use quoring_core::{ClusterId, Config, ConfigError, Duration, NodeId, NodeSet};
 use quoring_ports::Medium;
 
-use super::{Board, CommandInput, FlashTiming, IdFilter, Input, Output, SetupError, data_limit};
-use crate::engine::controller::{
-    BOARDS, BoardTiming, CycleSettings, FrameAddress, HIGHEST_BUS_LOAD, ReservedIds, WarningKind, is_valid_health_id,
-};
+use super::SetupError;
+#[cfg(feature = "time")]
+use super::timers::DeadlineOf;
+use super::{Board, CommandInput, FlashTiming, IdFilter, IdMask, Input, Output, Pin};
+use crate::engine::controller::{BoardTiming, CycleSettings, FrameAddress, ReservedIds};
 use crate::transport::can::CanConfig;
 use crate::typed::TypedState;
 
 /// The service reserves this many identifiers below `health_id`, and as many from there on.
 const HEALTH_IDS: u32 = 16;
-/// The lowest CANopen bit rate. A lower value was probably meant as kbit/s.
-const LOWEST_BIT_RATE: u32 = 10_000;
+const ONE_PIN: &[Pin] = &[Pin::new(0)];
 
 type RepeatFilter<S> = fn(&S, &<S as TypedState>::Command) -> bool;
 
@@ -35,6 +37,9 @@ pub struct Settings<S: TypedState + 'static, const BYTES: usize = 64, const FRAM
     pub(crate) inputs: &'static [Input],
     pub(crate) outputs: &'static [Output],
     pub(crate) commands: &'static [CommandInput<S::Command>],
+    pub(crate) pins: &'static [Pin],
+    #[cfg(feature = "time")]
+    pub(super) timers: Option<&'static [DeadlineOf<S>]>,
     pub(super) is_repeat: Option<RepeatFilter<S>>,
     election_timeout: Option<Duration>,
     bus_load: u8,
@@ -62,6 +67,9 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
             inputs: &[],
             outputs: &[],
             commands: &[],
+            pins: ONE_PIN,
+            #[cfg(feature = "time")]
+            timers: None,
             is_repeat: None,
             election_timeout: None,
             bus_load: 50,
@@ -82,6 +90,49 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     #[must_use]
     pub const fn with_outputs(self, outputs: &'static [Output]) -> Self {
         Self { outputs, ..self }
+    }
+
+    /// Sets the output pins. By default, there is only pin 0.
+    #[must_use]
+    pub const fn with_pins(self, pins: &'static [Pin]) -> Self {
+        Self { pins, ..self }
+    }
+
+    /// Gives each deadline that ends an output a local timer of its own, for
+    /// [`Cycle::deadline_of`](super::Cycle::deadline_of). Each function returns one field of the
+    /// state, never the earlier of two. [`next_deadline`](TypedState::next_deadline) still returns
+    /// the earliest of all deadlines.
+    ///
+    /// A board that restarts treats these deadlines as passed until they change, and meanwhile
+    /// yields to other boards. So do not list a schedule, which only starts something.
+    ///
+    /// ```
+    /// # use quoring::controller::{CanConfig, Cycle, Pin, Settings};
+    /// # use quoring::Timestamp;
+    /// # const BUS: CanConfig = CanConfig::standard(0x680, 250_000);
+    /// # #[derive(Default, serde::Serialize, serde::Deserialize)]
+    /// struct Doser { valve_end: Option<Timestamp>, horn_end: Option<Timestamp> }
+    /// # impl quoring::typed::TypedState for Doser {
+    /// #     type Command = ();
+    /// #     type Reply = ();
+    /// #     fn apply(&mut self, _: ()) {}
+    /// # }
+    ///
+    /// const VALVE: Pin = Pin::new(0);
+    /// const HORN: Pin = Pin::new(1);
+    /// const SETTINGS: Settings<Doser> = Settings::<Doser>::new(3, BUS, 0x6C0)
+    ///     .with_pins(&[VALVE, HORN])
+    ///     .with_timers(&[|doser| doser.valve_end, |doser| doser.horn_end]);
+    ///
+    /// fn control(cycle: &mut Cycle<Doser>) {
+    ///     cycle.drive_until(VALVE, cycle.deadline_of(cycle.state().valve_end));
+    ///     cycle.drive_until(HORN, cycle.deadline_of(cycle.state().horn_end));
+    /// }
+    /// ```
+    #[cfg(feature = "time")]
+    #[must_use]
+    pub const fn with_timers(self, deadlines: &'static [fn(&S) -> Option<crate::Timestamp>]) -> Self {
+        Self { timers: Some(deadlines), ..self }
     }
 
     /// Sets the frames of a tool or a panel that become commands.
@@ -167,8 +218,9 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         Self { witness: Some(machine_id), ..self }
     }
 
-    /// Sets the release time: how long the load on the pin takes to turn off. The pin goes off this
-    /// much earlier, both at a deadline and before another board takes over.
+    /// Sets the release time: how long the load on a pin takes to turn off. The pin goes off this
+    /// much earlier, both at a deadline and before another board takes over. A [`Pin`] can have its
+    /// own.
     #[must_use]
     pub const fn with_release(self, release: Duration) -> Self {
         Self { release, ..self }
@@ -251,7 +303,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         };
         let mut config = Config::new(id, cluster, voters);
         fix(&mut config);
-        let Self { snapshot_pages, bus, bus_load, release, .. } = *self;
+        let (Self { snapshot_pages, bus, bus_load, .. }, release) = (*self, self.longest_release());
         #[cfg(feature = "sealed")]
         let has_key = self.key.is_some();
         #[cfg(not(feature = "sealed"))]
@@ -301,11 +353,16 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         CycleSettings {
             election_timeout,
             heartbeat_interval,
-            release: self.release,
+            release: self.longest_release(),
+            drift_ppm: self.drift_ppm,
             declared_margin: Some(board.margin()),
             has_wear: board.flash().geometry().erased.is_some(),
             reserved: self.reserved(),
         }
+    }
+
+    fn longest_release(&self) -> Duration {
+        self.pins.iter().map(|pin| pin.facts(self.release).release).fold(self.release, Duration::max)
     }
 
     fn buses(&self) -> impl Iterator<Item = (u8, CanConfig)> {
@@ -321,80 +378,37 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         reserved
     }
 
-    /// Returns the inputs, and then the command inputs.
+    /// Returns the inputs, those of the live outputs, and then the command inputs.
     pub(super) fn all_inputs(&self) -> impl Iterator<Item = Input> + Clone {
-        self.inputs.iter().copied().chain(self.commands.iter().map(CommandInput::as_input))
+        self.data_inputs().chain(self.command_inputs())
+    }
+
+    fn data_inputs(&self) -> impl Iterator<Item = Input> + Clone {
+        self.inputs.iter().copied().chain(self.outputs.iter().filter_map(Output::live_input))
+    }
+
+    fn command_inputs(&self) -> impl Iterator<Item = Input> + Clone {
+        self.commands.iter().map(CommandInput::as_input)
     }
 
     /// Returns the identifiers that a board must receive on a bus, besides those of the cluster
     /// and the command inputs.
-    pub(super) fn filters(&self, bus: u8) -> impl Iterator<Item = IdFilter> {
+    pub(super) fn filters(&self, bus: u8) -> impl Iterator<Item = IdMask> {
         // Each half is aligned, so that a hardware mask matches it exactly.
         let health = FrameAddress::of(self.health_id);
-        let service = [FrameAddress { id: health.id - HEALTH_IDS, ..health }, health];
-        let inputs = self.inputs.iter().filter(move |input| input.address.bus == bus).map(|input| (input.address, 1));
-        let ranges = service.into_iter().map(|first| (first, HEALTH_IDS as u8)).chain(inputs);
-        ranges.filter_map(|(first, count)| Some(IdFilter { first: first.can_id()?, count }))
+        let service = [FrameAddress { id: health.id - HEALTH_IDS, ..health }, health].into_iter();
+        let service = service.filter_map(|it| Some(IdFilter { first: it.can_id()?, count: HEALTH_IDS as u8 }.into()));
+        service.chain(filters_on(bus, self.data_inputs()))
     }
 
     /// Returns the identifiers of the command inputs on a bus.
-    pub(super) fn command_filters(&self, bus: u8) -> impl Iterator<Item = IdFilter> {
-        let addresses = self.commands.iter().map(|it| it.as_input().address).filter(move |it| it.bus == bus);
-        addresses.filter_map(|address| Some(IdFilter { first: address.can_id()?, count: 1 }))
+    pub(super) fn command_filters(&self, bus: u8) -> impl Iterator<Item = IdMask> {
+        filters_on(bus, self.command_inputs())
     }
+}
 
-    /// Checks the settings for a memory with this many `peers` and `slots`.
-    pub(super) fn check(&self, peers: usize, slots: usize) -> Result<(), SetupError> {
-        let require = |condition: bool, error: SetupError| if condition { Ok(()) } else { Err(error) };
-        require(self.boards > 0 && self.nodes() <= BOARDS.min(peers + 1), SetupError::Boards)?;
-        require(self.fixed_machine_id() != Some(0), SetupError::MachineId)?;
-        require(is_valid_health_id(FrameAddress::of(self.health_id)), SetupError::HealthId)?;
-        let reserved = self.reserved();
-        require(reserved.check_service().kind == WarningKind::NONE, SetupError::HealthId)?;
-        require(self.buses().all(|(_, bus)| bus.bit_rate() >= LOWEST_BIT_RATE), SetupError::BitRate)?;
-        // Such a value was probably meant as milliseconds. No cluster would keep a leader with it.
-        require(self.election_timeout.is_none_or(|timeout| timeout.0 > 5000), SetupError::ElectionTimeout)?;
-        require(self.bus_load <= HIGHEST_BUS_LOAD, SetupError::BusLoad)?;
-        require(self.all_inputs().count().max(self.outputs.len()) <= slots, SetupError::Slots)?;
-        let on_second_bus = self.commands.iter().filter(|source| source.as_input().address.bus != 0).count();
-        require(on_second_bus == 0 || on_second_bus == self.commands.len(), SetupError::CommandBuses)?;
-        if let Some(output) = self.outputs.iter().find(|output| output.period == Duration::ZERO) {
-            return Err(SetupError::Period(output.address.id));
-        }
-        self.check_frames(&reserved, self.inputs.iter().map(|input| (input.address, input.size)))?;
-        self.check_frames(
-            &reserved,
-            self.commands.iter().map(CommandInput::as_input).map(|input| (input.address, input.size)),
-        )?;
-        self.check_frames(&reserved, self.outputs.iter().map(|output| (output.address, output.size)))
-    }
-
-    /// Checks that no input or output has more than `limit` bytes.
-    pub(super) fn check_data_sizes(&self, limit: usize) -> Result<(), SetupError> {
-        let mut sizes = self.all_inputs().map(|input| input.size).chain(self.outputs.iter().map(|output| output.size));
-        if sizes.all(|size| usize::from(size) <= limit) { Ok(()) } else { Err(SetupError::LongFrameMemory) }
-    }
-
-    fn check_frames(
-        &self,
-        reserved: &ReservedIds,
-        mut frames: impl Iterator<Item = (FrameAddress, u8)> + Clone,
-    ) -> Result<(), SetupError> {
-        while let Some((address, size)) = frames.next() {
-            let bus =
-                if address.bus == 0 { self.bus } else { self.second_bus.ok_or(SetupError::NoSecondBus(address.id))? };
-            if usize::from(size) > data_limit(bus) || address.can_id().is_none() {
-                return Err(SetupError::Frame(address.id));
-            }
-            if reserved.contains(address) {
-                return Err(SetupError::Reserved(address.id));
-            }
-            if frames.clone().any(|(other, _)| other == address) {
-                return Err(SetupError::Duplicate(address.id));
-            }
-        }
-        Ok(())
-    }
+fn filters_on(bus: u8, inputs: impl Iterator<Item = Input>) -> impl Iterator<Item = IdMask> {
+    inputs.filter(move |input| input.address.bus == bus).filter_map(|input| input.filter())
 }
 
 impl<S: TypedState, const BYTES: usize, const FRAME: usize> Clone for Settings<S, BYTES, FRAME> {

@@ -26,7 +26,7 @@ pub enum SetupError {
     Duplicate(u32),
     /// The output with this identifier has the period 0.
     Period(u32),
-    /// There are more inputs or outputs than `SLOTS` of the [`Memory`](super::Memory).
+    /// There are more inputs, outputs or timers than `SLOTS` of the [`Memory`](super::Memory).
     Slots,
     /// The flash has fewer pages than this.
     FlashTooSmall(u32),
@@ -74,6 +74,10 @@ pub enum SetupError {
     /// The witness has not started.
     #[cfg(feature = "witness")]
     Witness(crate::WitnessError<super::FlashFailed>),
+    /// The settings list the pin with this number twice, or the board does not have it.
+    Pin(u8),
+    /// No frame can match the page of the input with this identifier.
+    Page(u32),
 }
 
 impl fmt::Display for SetupError {
@@ -88,12 +92,18 @@ impl fmt::Display for SetupError {
             Self::Reserved(id) => write!(
                 f,
                 "the identifier {id:#x} is reserved: the boards use 32 from the first one of the bus, and 32 around \
-                 `health_id`; move the frame or that range"
+                 `health_id`; move the frame or that range, or narrow its mask"
             ),
-            Self::Frame(id) => write!(f, "the frame {id:#x} may have at most 8 bytes, or 64 on a bus with CAN FD, and an identifier of 29 bits"),
-            Self::Duplicate(id) => write!(f, "the settings list the frame {id:#x} twice: remove one"),
+            Self::Frame(id) => write!(f, "the frame {id:#x} may have at most 8 bytes, or 64 on a bus with CAN FD, and an identifier of 29 bits; remote frames and messages of several frames are not supported"),
+            Self::Duplicate(id) => write!(f, "the settings list the frame {id:#x} twice: remove one, or use `with_page` for a multiplexed input"),
             Self::Period(id) => write!(f, "the output {id:#x} needs a period above 0"),
-            Self::Slots => f.write_str("there are too many inputs or outputs: raise `SLOTS` of `Memory`"),
+            Self::Pin(number) => write!(
+                f,
+                "pin {number} is listed twice, or the board lacks it: add it to `outputs` of `stm32_board!`, or \
+                 implement `Board::drive_pin_until`"
+            ),
+            Self::Page(id) => write!(f, "the page of the input {id:#x} needs a position below its size, and a value within its mask"),
+            Self::Slots => f.write_str("there are too many inputs, outputs or timers: raise `SLOTS` of `Memory`"),
             Self::FlashTooSmall(pages) => {
                 write!(f, "the flash for the log is too small: give it {pages} pages or more")
             }

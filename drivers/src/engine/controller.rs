@@ -11,7 +11,7 @@
 //! | `dialect` | the differences between Rust and C |
 //! | `checks`, `input` | whether the board is healthy, and when an input is missing |
 //! | `progress` | whether commands get into the log, and whether they wear it out |
-//! | `pin`, `outputs` | when the pin goes off, and when a frame is repeated |
+//! | `pin`, `outputs` | when a pin is on, and when a frame is sent |
 //! | `margin` | how much a product or port subtracts from the end of the lease |
 //! | `commands` | which submissions and which frames of a tool become commands |
 //! | `identifiers`, `warning` | which product misconfigurations are reported |
@@ -53,12 +53,12 @@ pub use self::cycle::{ControllerState, report_failure, step};
 pub use self::dialect::Dialect;
 pub use self::error_code::ErrorCode;
 pub use self::frames::{ServiceFrame, ServiceReason, is_valid_health_id};
-pub use self::identifiers::{FrameAddress, ReservedIds};
+pub use self::identifiers::{EXTENDED, FrameAddress, ReservedIds};
 pub use self::inbox::ServiceInbox;
 pub use self::input::{InputFacts, InputHistory};
 pub use self::margin::{LeaseReads, PortMargin};
 pub use self::outputs::{OutputFacts, send_for_product};
-pub use self::pin::request_pin;
+pub use self::pin::{PinFacts, PinState, request_pin};
 pub use self::service::{BoardService, ServiceSettings};
 #[cfg(feature = "can")]
 pub use self::timeouts::{BoardTiming, HIGHEST_BUS_LOAD};

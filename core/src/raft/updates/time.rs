@@ -84,6 +84,12 @@ impl Raft<'_> {
         self.state.changes.add(Changes::DEADLINE);
     }
 
+    /// Returns this node's estimate of the cluster time at `now`, once that runs.
+    #[doc(hidden)]
+    pub fn cluster_time(&self, now: Instant) -> Option<Timestamp> {
+        self.uses_time().then(|| self.state.clock.now(now))
+    }
+
     /// Sets [`Config::time_stamps`](crate::Config::time_stamps) while the node runs.
     #[doc(hidden)]
     pub const fn want_time_stamps(&mut self) {

@@ -3,7 +3,7 @@
 use quoring::parts::Late;
 use quoring::parts::controller::{
     Binding, ControllerState, Dialect, ErrorCode, FrameAddress, InputFacts, InputHistory, LeaseReads, OutgoingFrame,
-    OutputFacts, PortMargin, QueuedFrame,
+    OutputFacts, PinFacts, PinState, PortMargin, QueuedFrame,
 };
 use quoring::transport::redundant::Side;
 use quoring::{Cause, Duration, Instant, OutputLease};
@@ -71,7 +71,7 @@ impl Binding<'static> for CBinding {
         self.send_raw(bus, &raw, EXTENDED * u8::from(is_extended) + FD * u8::from(frame.is_fd), end)
     }
 
-    fn drive_until(&mut self, end: Instant) -> PortMargin {
+    fn drive_until(&mut self, _pin: u8, end: Instant) -> PortMargin {
         let Some(board) = self.board().filter(|board| board.has_pin()) else { return PortMargin::default() };
         self.call_port(end, || board.drive_until(end.0)).1
     }
@@ -89,7 +89,7 @@ impl Binding<'static> for CBinding {
         }
     }
 
-    fn for_each_output(&mut self, mut visit: impl FnMut(&mut Self, &OutputFacts<'_>, &mut Instant)) {
+    fn for_each_output(&mut self, mut visit: impl FnMut(&mut Self, &OutputFacts<'_>, &mut Instant) -> bool) {
         let Some(calls) = self.raw().calls else { return };
         let mut cursor = Cursor::START;
         while let Some(mut output) = calls.next_output.next(&mut cursor)
@@ -98,6 +98,7 @@ impl Binding<'static> for CBinding {
             let facts = OutputFacts {
                 frame: OutgoingFrame { address: output.frame.address(), is_fd: output.frame.flags & FD != 0, data },
                 period: Duration(output.period_us.into()),
+                change_interval: None,
                 // The product writes to a structure, which leaves no trace.
                 is_set: false,
                 loses_data: data.is_empty() && output.has_data != 0,
@@ -106,6 +107,13 @@ impl Binding<'static> for CBinding {
             visit(self, &facts, &mut due);
             *due_us = due.0;
         }
+    }
+
+    fn for_each_pin(&mut self, mut visit: impl FnMut(&mut Self, &PinFacts, &mut PinState)) {
+        let facts = PinFacts { number: 0, release: self.state().checks.settings.release, min_off: Duration::ZERO };
+        let mut state = self.raw().memory.pin;
+        visit(self, &facts, &mut state);
+        self.raw().memory.pin = state;
     }
 
     fn offer_commands(
@@ -198,6 +206,7 @@ impl CBinding {
                 timeout: unless_0(input.timeout_us),
                 is_monitored: input.is_monitored != 0,
                 is_command: history.is_err(),
+                live_period: None,
                 has_frame: input.has_frame != 0,
                 last_size: input.last_size.checked_sub(1),
             };

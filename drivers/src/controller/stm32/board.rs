@@ -77,8 +77,8 @@ macro_rules! __stm32_board_type {
                 &mut self,
                 controller: fdcan::Controller,
                 bus: $crate::transport::can::CanConfig,
-                commands: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
-                others: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
+                commands: &mut dyn Iterator<Item = $crate::controller::IdMask>,
+                others: &mut dyn Iterator<Item = $crate::controller::IdMask>,
                 latency: $crate::Duration,
             ) -> ::core::result::Result<&'static BoardPort, &'static str> {
                 let can = self.cans[controller as usize].take().ok_or($crate::controller::stm32::STARTED_TWICE)?;
@@ -113,7 +113,7 @@ macro_rules! __stm32_board_type {
                 bus: $crate::transport::can::CanConfig,
                 filters: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
             ) -> ::core::result::Result<Self::Port, &'static str> {
-                self.start_can_with_commands(0, bus, &mut ::core::iter::empty(), filters)
+                self.start_can_with_commands(0, bus, &mut ::core::iter::empty(), &mut filters.map(Into::into))
             }
 
             #[inline(always)] // So that a program with one bus links nothing for a second.
@@ -121,8 +121,8 @@ macro_rules! __stm32_board_type {
                 &mut self,
                 number: u8,
                 bus: $crate::transport::can::CanConfig,
-                commands: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
-                others: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
+                commands: &mut dyn Iterator<Item = $crate::controller::IdMask>,
+                others: &mut dyn Iterator<Item = $crate::controller::IdMask>,
             ) -> ::core::result::Result<Self::Port, &'static str> {
                 match number {
                     0 => self.start_port(fdcan::Controller::First, bus, commands, others, BoardTimer::LATENCY),
@@ -159,7 +159,7 @@ macro_rules! __stm32_board_type {
                     bus: $crate::transport::can::CanConfig,
                     filters: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
                 ) -> ::core::result::Result<Self::Port, &'static str> {
-                    self.start_can_with_commands(1, bus, &mut ::core::iter::empty(), filters)
+                    self.start_can_with_commands(1, bus, &mut ::core::iter::empty(), &mut filters.map(Into::into))
                 }
 
                 fn send_second_until(

@@ -1,11 +1,12 @@
 //! FDCAN setup: bit rates, filters and interrupts.
 
-use crate::controller::IdFilter;
+use crate::controller::{IdFilter, IdMask};
 use crate::transport::can::raw_id;
 
 /// Calls `set(slot, is_extended, id, mask)` for the hardware filters that accept these ranges.
 pub fn assign_filters(filters: &mut dyn Iterator<Item = IdFilter>, mut set: impl FnMut(u8, bool, u32, u32)) {
-    assign_fifos(&mut core::iter::empty(), filters, |slot, is_extended, id, mask, _| set(slot, is_extended, id, mask));
+    let masks = &mut filters.filter(|filter| filter.count > 0).map(IdMask::from);
+    assign_fifos(&mut core::iter::empty(), masks, |slot, is_extended, id, mask, _| set(slot, is_extended, id, mask));
 }
 
 /// Calls `set(slot, is_extended, id, mask, fifo)` for the hardware filters that put `commands` into
@@ -13,21 +14,18 @@ pub fn assign_filters(filters: &mut dyn Iterator<Item = IdFilter>, mut set: impl
 ///
 /// They are masks, because `embassy-stm32` 0.6 swaps the ends of a range filter. The cluster has
 /// slot 0. If there are too many commands, the last but one slot gets a mask that covers the rest.
-/// If there are too many other ranges, the last slot accepts all identifiers.
+/// If there are too many other filters, the last slot accepts all identifiers.
 pub fn assign_fifos(
-    commands: &mut dyn Iterator<Item = IdFilter>,
-    others: &mut dyn Iterator<Item = IdFilter>,
+    commands: &mut dyn Iterator<Item = IdMask>,
+    others: &mut dyn Iterator<Item = IdMask>,
     mut set: impl FnMut(u8, bool, u32, u32, u8),
 ) {
     // For each format, the last slot in use with its identifier and mask.
     let (mut standard, mut extended) = ((0, 0, 0), (0, 0, 0));
-    for (fifo, filters) in [(0, commands as &mut dyn Iterator<Item = IdFilter>), (1, others)] {
-        for filter in filters.filter(|filter| filter.count > 0) {
-            let (first, is_extended) = raw_id(filter.first);
-            let ((slot, id, mask), slots, all_bits) =
-                if is_extended { (&mut extended, 8, (1 << 29) - 1) } else { (&mut standard, 28, 0x7FF) };
-            let differing = first ^ (first + u32::from(filter.count) - 1);
-            let own_mask = all_bits & !((differing + 1).next_power_of_two() - 1);
+    for (fifo, filters) in [(0, commands as &mut dyn Iterator<Item = IdMask>), (1, others)] {
+        for filter in filters {
+            let ((first, is_extended), own_mask) = (raw_id(filter.id), filter.mask);
+            let ((slot, id, mask), slots) = if is_extended { (&mut extended, 8) } else { (&mut standard, 28) };
             if *slot < slots - 2 + fifo {
                 (*slot, *id, *mask) = (*slot + 1, first, own_mask);
             } else if fifo == 0 {
@@ -205,8 +203,8 @@ macro_rules! __stm32_can {
             can: ::embassy_stm32::can::CanConfigurator<'static>,
             controller: fdcan::Controller,
             bus: $crate::transport::can::CanConfig,
-            commands: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
-            others: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
+            commands: &mut dyn Iterator<Item = $crate::controller::IdMask>,
+            others: &mut dyn Iterator<Item = $crate::controller::IdMask>,
         ) -> ::core::result::Result<fdcan::Port<true>, &'static str> {
             use ::embassy_stm32::can::filter::{Action, Filter, FilterType};
 

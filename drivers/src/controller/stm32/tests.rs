@@ -4,7 +4,7 @@ use std::vec::Vec;
 
 use super::banks::*;
 use super::*;
-use crate::controller::{FlashTiming, IdFilter};
+use crate::controller::{FlashTiming, IdFilter, IdMask};
 use crate::transport::can::{ExtendedId, Id, StandardId};
 
 const G0: u8 = 0;
@@ -144,7 +144,7 @@ fn a_filter_accepts_its_whole_range_and_an_aligned_one_nothing_else() {
 
 #[test]
 fn commands_get_fifo_0_however_many_they_are_and_other_frames_fifo_1() {
-    let extended = |raw| IdFilter { first: Id::Extended(ExtendedId::new(raw).unwrap()), count: 1 };
+    let extended = |raw| IdMask { id: Id::Extended(ExtendedId::new(raw).unwrap()), mask: 0x1FFF_FFFF };
     for (commands, others) in (0..12).flat_map(|commands| (0..12).map(move |others| (commands, others))) {
         let (commands, others) = (0x100..0x100 + commands, 0x200..0x200 + others);
         let mut slots = [None; 8];

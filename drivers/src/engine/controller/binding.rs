@@ -14,6 +14,7 @@ use super::error_code::ErrorCode;
 use super::identifiers::FrameAddress;
 use super::margin::{LeaseReads, PortMargin};
 use super::outputs::OutputFacts;
+use super::pin::{PinFacts, PinState};
 use crate::plain::PlainNode;
 use crate::{Diagnosis, Health, LogTag, OutputLease};
 
@@ -79,8 +80,8 @@ pub trait Binding<'a>: Sized {
     /// [`BUSY`](ErrorCode::BUSY) if the CAN controller is full, and an error if the bus is absent.
     fn send_until(&mut self, frame: &OutgoingFrame<'_>, end: Instant) -> (ErrorCode, PortMargin);
 
-    /// Keeps the pin on until `end`.
-    fn drive_until(&mut self, end: Instant) -> PortMargin;
+    /// Keeps the pin with this number on until `end`.
+    fn drive_until(&mut self, pin: u8, end: Instant) -> PortMargin;
 
     /// Feeds the watchdog.
     fn feed_watchdog(&mut self);
@@ -97,8 +98,12 @@ pub trait Binding<'a>: Sized {
         false
     }
 
-    /// Calls `visit` with each output, and the time at which its next frame is due.
-    fn for_each_output(&mut self, visit: impl FnMut(&mut Self, &OutputFacts<'_>, &mut Instant));
+    /// Calls `visit` with each output, and the time at which its next frame is due. It returns
+    /// whether the port has taken the frame, which a live output then counts as received.
+    fn for_each_output(&mut self, visit: impl FnMut(&mut Self, &OutputFacts<'_>, &mut Instant) -> bool);
+
+    /// Calls `visit` with each pin.
+    fn for_each_pin(&mut self, visit: impl FnMut(&mut Self, &PinFacts, &mut PinState));
 
     /// Offers the queued frames of the command inputs to `take`, oldest first, each with its
     /// command. Removes them for as long as it returns `true`.
@@ -109,7 +114,7 @@ pub trait Binding<'a>: Sized {
     );
 
     /// Calls the product's control function. Its wishes reach the controller through
-    /// [`request_pin`](super::request_pin) and [`report_failure`](super::report_failure). Returns
+    /// [`PinState::request`] and [`report_failure`](super::report_failure). Returns
     /// whether it has made a request to the node.
     fn control(&mut self, now: Instant) -> bool;
 

@@ -22,6 +22,9 @@ const HOLDOFF_TIMEOUTS: u32 = 2;
 const COMMAND_BUS_TIMEOUTS: u32 = 2;
 /// A leader hands over within this many election timeouts after it has lost that bus.
 const JOB_TIMEOUTS: u32 = 5;
+/// A live value is stale after this many periods plus as many election timeouts, so no value goes
+/// stale in a failover.
+const LIVE_PERIODS: u32 = 3;
 
 pub(super) const NEVER: Instant = Instant(u64::MAX);
 
@@ -32,8 +35,10 @@ pub struct CycleSettings {
     pub election_timeout: Duration,
     /// The node's heartbeat interval.
     pub heartbeat_interval: Duration,
-    /// The time that the output pin takes to go off.
+    /// The longest time that the load of a pin takes to go off.
     pub release: Duration,
+    /// The worst error of the board's clock.
+    pub drift_ppm: u32,
     /// How long before the end of the lease the program ends the pin or withdraws a frame, if it
     /// declares that.
     pub declared_margin: Option<Duration>,
@@ -80,12 +85,16 @@ pub struct Checks {
     contact_at: Instant,
     /// Until when a command frame that no leader has appended outweighs a penalty.
     job_until: Instant,
+    /// When the node last knew no leader.
+    leaderless_at: Instant,
 
     // The results of this cycle's checks.
     warning: CycleWarning,
     /// The first check that has failed.
     missing: Option<ServiceReason>,
     lacks_input: bool,
+    /// Whether the board would make a live value jump, and may still receive it.
+    awaits_live_value: bool,
     /// When the first required input and the first monitored one will be missing.
     required_end: Instant,
     monitored_end: Instant,
@@ -96,7 +105,7 @@ impl Checks {
     pub(super) fn begin(&mut self, now: Instant) {
         (self.previous, self.now) = (self.now, now);
         (self.required_end, self.monitored_end) = (NEVER, NEVER);
-        (self.missing, self.lacks_input) = (None, false);
+        (self.missing, self.lacks_input, self.awaits_live_value) = (None, false, false);
         if now >= self.event_end {
             self.event = CycleWarning::default();
         }
@@ -106,6 +115,9 @@ impl Checks {
 
     /// Checks that commands get into the log, and not too fast.
     pub(super) fn check_log(&mut self, raft: &Raft<'_>) {
+        if raft.leader().is_none() {
+            self.leaderless_at = self.now;
+        }
         if self.progress.has_stopped(raft, self.now, self.command_expiry(None)) {
             self.miss(ServiceReason::Blocked);
         }
@@ -180,7 +192,18 @@ impl Checks {
             let cause = if mistake.kind <= WarningKind::SHORT_TIMEOUT { mistake.kind } else { WarningKind::NONE };
             self.miss(ServiceReason::Input { id: input.frame.id, bus: input.frame.bus, cause });
         }
-        history.age(self.now)
+        let age = history.age(self.now);
+        if let Some(period) = input.live_period {
+            self.check_live_value(period, age);
+        }
+        age
+    }
+
+    /// Lets a board that has started or returned rank last until it has a live value. It waits only
+    /// for some periods, because the active board need not be sending one.
+    fn check_live_value(&mut self, period: Duration, age: Option<Duration>) {
+        let is_stale = age.is_none_or(|age| age > (period + self.settings.election_timeout).times(LIVE_PERIODS));
+        self.awaits_live_value |= is_stale && self.now < self.leaderless_at + period.times(LIVE_PERIODS);
     }
 
     fn miss(&mut self, reason: ServiceReason) {
@@ -213,7 +236,10 @@ impl Checks {
             self.now >= self.monitored_end + Duration(timeout.0 / 2)
                 || without_commands > timeout.times(COMMAND_BUS_TIMEOUTS)
         } else {
-            self.now >= self.monitored_end || self.now < self.holdoff_until || without_commands > Duration::ZERO
+            self.now >= self.monitored_end
+                || self.now < self.holdoff_until
+                || without_commands > Duration::ZERO
+                || self.awaits_live_value
         };
         // The output goes off before the lease ends, but must stay on until the inputs time out.
         let end = (self.margin.known())

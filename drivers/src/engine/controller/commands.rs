@@ -50,6 +50,11 @@ impl Checks {
         wanted.unwrap_or(self.settings.election_timeout.max(SHORTEST_EXPIRY))
     }
 
+    /// Returns the same for a command of an operator, which outlasts a failover.
+    pub fn frame_expiry(&self, wanted: Option<Duration>) -> Duration {
+        wanted.unwrap_or(self.command_expiry(None).times(FRAME_TIMEOUTS))
+    }
+
     /// Reports that a frame has not become a command.
     pub fn drop_frame(&mut self, frame: FrameAddress) {
         self.note(frame.warning(WarningKind::DROPPED_COMMAND, 0));
@@ -194,7 +199,7 @@ impl FrameGate {
         if self.closed_cycles > 0 || is_repeat && !awaits_state {
             return true;
         }
-        let has_expired = queued.age > queued.expiry.unwrap_or(checks.command_expiry(None).times(FRAME_TIMEOUTS));
+        let has_expired = queued.age > checks.frame_expiry(queued.expiry);
         if !has_expired
             && !awaits_state
             && let Some(entry) = propose()

@@ -1,7 +1,7 @@
 //! The order of a control cycle.
 //!
 //! ```text
-//! checks -> health -> poll the node -> commands -> control -> output frames -> pin -> service
+//! checks -> health -> poll the node -> commands -> control -> output frames -> pins -> service
 //! ```
 //!
 //! The node gets the board's health before it is polled, so that no lease is extended while inputs
@@ -17,7 +17,7 @@ use super::error_code::ErrorCode;
 use super::frames::ServiceReason;
 use super::margin::WantedEnds;
 use super::outputs::{self, RecentEnds};
-use super::pin::{self, PinState};
+use super::pin;
 
 /// The state of a controller between two cycles.
 #[derive(Debug, Default)]
@@ -36,7 +36,8 @@ pub struct ControllerState {
     is_failing: bool,
     /// Whether the node leads, and has had all required inputs since its election.
     has_led_with_inputs: bool,
-    pub(super) pin: PinState,
+    /// Whether the last call of `control` was told that the board is not active, despite its lease.
+    pub(super) hides_lease: bool,
     pub(super) recent_ends: RecentEnds,
     pub(super) wanted_ends: WantedEnds,
     pub(super) gate: FrameGate,
@@ -82,7 +83,7 @@ impl ControllerState {
     /// Returns whether `control` must be told that the board is not active, although it holds the
     /// lease. `pin.rs` explains why.
     pub const fn hides_lease(&self) -> bool {
-        self.pin.hides_lease
+        self.hides_lease
     }
 
     /// Returns which commands the product may submit, if its node has this role.
@@ -119,7 +120,6 @@ pub fn step<'a, B: Binding<'a>>(binding: &mut B) -> Instant {
     let state = binding.state();
     state.now = begin;
     state.has_work = false;
-    state.pin.wanted_end = Instant(0);
     state.checks.begin(begin);
     binding.with_node(|node, state| state.checks.check_log(node.raft()));
     outputs::check(binding);

@@ -4,7 +4,10 @@ use super::warning::{CycleWarning, WarningKind};
 
 /// The cluster and the service each reserve this many consecutive identifiers.
 const RANGE: u32 = 32;
-const EXTENDED: u32 = 1 << 31;
+
+/// Marks a CAN identifier as extended, wherever one is passed as a number. An identifier up to
+/// 0x7FF needs it to get 29 bits: `cycle.send(EXTENDED | 0x205, ..)`.
+pub const EXTENDED: u32 = 1 << 31;
 
 /// The identifier of a frame, and its bus.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -18,9 +21,9 @@ pub struct FrameAddress {
 }
 
 impl FrameAddress {
-    /// Returns the address on the first bus, with 29 bits if the number needs them.
+    /// Returns the address on the first bus, with 29 bits if the number needs them or is marked.
     pub const fn of(id: u32) -> Self {
-        Self { id, is_extended: id > 0x7FF, bus: 0 }
+        Self { id: id & !EXTENDED, is_extended: id > 0x7FF, bus: 0 }
     }
 
     /// Returns the identifier for a CAN driver; `None` if the number is too large.
@@ -61,6 +64,13 @@ impl ReservedIds {
     /// Returns whether the cluster or the service reserves this identifier.
     pub fn contains(&self, frame: FrameAddress) -> bool {
         self.check(frame).kind != WarningKind::NONE
+    }
+
+    /// Returns whether one of the identifiers that equal `frame` in the bits of `mask` is reserved.
+    pub fn overlaps(&self, frame: FrameAddress, mask: u32) -> bool {
+        let ends = [self.cluster.get(usize::from(frame.bus)).copied().unwrap_or(0), self.service];
+        let mut keys = ends.into_iter().flat_map(|end| end.saturating_sub(RANGE)..end);
+        keys.any(|key| (key ^ frame.key()) & (mask | EXTENDED) == 0)
     }
 
     /// Returns who reserves the identifier of a product's frame.

@@ -22,6 +22,8 @@ pub struct InputFacts {
     pub is_monitored: bool,
     /// Whether it is a command input.
     pub is_command: bool,
+    /// The period of the live output whose frames it receives, if it is such an input.
+    pub live_period: Option<Duration>,
     /// Whether a frame has arrived since the last cycle.
     pub has_frame: bool,
     /// The size of the last frame with its identifier, even if that was ignored.

@@ -17,6 +17,8 @@ pub struct OutputFacts<'d> {
     pub frame: OutgoingFrame<'d>,
     /// The time between two frames.
     pub period: Duration,
+    /// The minimum time since the last frame, if the output is sent on a change and has one.
+    pub change_interval: Option<Duration>,
     /// Whether the product is known to have set the data in its last call.
     pub is_set: bool,
     /// Whether the product sets data, although the size is 0.
@@ -60,6 +62,7 @@ pub(super) fn check<'a>(binding: &mut impl Binding<'a>) {
     binding.for_each_output(|binding, output, _| {
         let has_bus_fault = binding.has_bus_fault(output.frame.address.bus);
         binding.state().checks.check_output(output, has_bus_fault);
+        false
     });
 }
 
@@ -68,7 +71,7 @@ pub(super) fn send_frames<'a, B: Binding<'a>>(binding: &mut B) -> Instant {
     let Some(lease) = binding.lease().filter(|lease| lease.holds(binding.now())) else { return NEVER };
     let state = binding.state();
     // The product has set its outputs for a standby. The next cycle follows at once.
-    if state.pin.hides_lease {
+    if state.hides_lease {
         return NEVER;
     }
     let now = state.now;
@@ -79,29 +82,39 @@ pub(super) fn send_frames<'a, B: Binding<'a>>(binding: &mut B) -> Instant {
         if follows_lapse {
             *due = now;
         }
-        if output.is_set || !B::DIALECT.stops_unset_outputs {
-            repeat(binding, &output.frame, now..lease.end(), output.period, due);
-            next = next.min(*due);
+        if !output.is_set && B::DIALECT.stops_unset_outputs {
+            return false;
         }
+        // The last frame left one period before `due`.
+        let mut earliest = due.saturating_sub(output.change_interval.map_or(Duration::ZERO, |it| output.period - it));
+        let result = repeat(binding, &output.frame, now..lease.end(), output.period, &mut earliest);
+        if result != ErrorCode::BUSY {
+            *due = earliest;
+        }
+        next = next.min(earliest);
+        result == ErrorCode::OK
     });
     if next > now { next } else { now + RETRY }
 }
 
 /// Sends a frame if it is `due` at the start of `valid`. It stays due while the port is full.
+/// The result is [`BUSY`](ErrorCode::BUSY) unless `due` has advanced.
 pub(super) fn repeat<'a>(
     binding: &mut impl Binding<'a>,
     frame: &OutgoingFrame<'_>,
     valid: core::ops::Range<Instant>,
     period: Duration,
     due: &mut Instant,
-) {
+) -> ErrorCode {
     if valid.start < *due {
-        return;
+        return ErrorCode::BUSY;
     }
     let sent = binding.send_until(frame, valid.end);
-    if outcome(binding, valid.end, sent) != ErrorCode::BUSY {
+    let result = outcome(binding, valid.end, sent);
+    if result != ErrorCode::BUSY {
         *due = valid.start + period;
     }
+    result
 }
 
 /// Returns the result of a frame with this `end`. If it has expired only because the lease did not

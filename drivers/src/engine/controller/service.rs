@@ -225,6 +225,6 @@ fn new_machine_id<'a>(binding: &mut impl ServiceBinding<'a>, now: Instant) -> u3
 
 fn stop<'a>(binding: &mut impl ServiceBinding<'a>) {
     binding.state().phase = NodePhase::Failed(ErrorCode::HALTED);
-    binding.drive_until(Instant(0));
+    binding.for_each_pin(|binding, pin, _| _ = binding.drive_until(pin.number, Instant(0)));
     binding.stop_node();
 }

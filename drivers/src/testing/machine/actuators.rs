@@ -5,19 +5,25 @@ use std::vec;
 use std::vec::Vec;
 
 use super::frames::HISTORY;
+use crate::controller::PINS;
 use crate::{Duration, Instant};
 
 const CLOCK_ADVICE: &str = "Check that each board has its own id, and that `with_drift_ppm` covers its clock";
 
 pub(super) struct Actuators {
-    /// The last pulse of each pin.
+    loads: [Load; PINS],
+    /// The board that was the last to become active.
+    successor: Option<usize>,
+}
+
+/// What the pins with one number drive together.
+struct Load {
+    /// The last pulse of each board.
     pulses: Vec<Option<PinPulse>>,
     /// The length of all earlier pulses.
     earlier: Duration,
     /// The time, the board and the new level of the edges that the test has not taken.
     edges: VecDeque<(Instant, usize, bool)>,
-    /// The board that was the last to become active.
-    successor: Option<usize>,
 }
 
 #[derive(Clone, Copy)]
@@ -31,39 +37,12 @@ struct PinPulse {
     has_ended: bool,
 }
 
-impl Actuators {
-    pub(super) fn new(boards: usize) -> Self {
-        Self { pulses: vec![None; boards], earlier: Duration::ZERO, edges: VecDeque::new(), successor: None }
-    }
-
-    /// Keeps the pin of a board on until `end`, or switches it off if that has passed.
-    pub(super) fn drive(&mut self, board: usize, now: Instant, end: Instant, release: Duration) {
-        match &mut self.pulses[board] {
-            Some(pulse) if now < pulse.off => pulse.off = end.max(now),
-            _ if end <= now => {}
-            _ => {
-                self.check_other_pins(board, now);
-                self.list_falling_edge(now);
-                self.list_edge(now, board, true);
-                if let Some(last) =
-                    self.pulses[board].replace(PinPulse { on: now, off: end, release, has_ended: false })
-                {
-                    self.earlier = Duration(self.earlier.0 + (last.off - last.on).0);
-                }
-            }
-        }
-    }
-
-    fn check_other_pins(&self, board: usize, now: Instant) {
-        for (other, pulse) in self.pulses.iter().enumerate().filter(|(other, _)| *other != board) {
-            let Some(PinPulse { off, release, .. }) = *pulse else { continue };
-            assert!(off <= now, "split brain: the pins of boards {other} and {board} are both on. {CLOCK_ADVICE}");
-            assert!(
-                off + release <= now,
-                "split brain: the pin of board {board} went on {} µs after that of board {other} went off, within the \
-                 release time. {CLOCK_ADVICE}",
-                (now - off).0
-            );
+impl Load {
+    fn begin_pulse(&mut self, board: usize, pulse: PinPulse) {
+        self.list_falling_edge(pulse.on);
+        self.list_edge(pulse.on, board, true);
+        if let Some(last) = self.pulses[board].replace(pulse) {
+            self.earlier = self.earlier + (last.off - last.on);
         }
     }
 
@@ -83,10 +62,44 @@ impl Actuators {
         }
         self.edges.push_back((time, board, is_on));
     }
+}
 
-    pub(super) fn take_edges(&mut self, now: Instant) -> Vec<(Instant, usize, bool)> {
-        self.list_falling_edge(now);
-        self.edges.drain(..).collect()
+impl Actuators {
+    pub(super) fn new(boards: usize) -> Self {
+        let load = |_| Load { pulses: vec![None; boards], earlier: Duration::ZERO, edges: VecDeque::new() };
+        Self { loads: std::array::from_fn(load), successor: None }
+    }
+
+    /// Keeps a pin of a board on until `end`, or switches it off if that has passed.
+    pub(super) fn drive(&mut self, board: usize, pin: usize, now: Instant, end: Instant, release: Duration) {
+        match &mut self.loads[pin].pulses[board] {
+            Some(pulse) if now < pulse.off => pulse.off = end.max(now),
+            _ if end <= now => {}
+            _ => {
+                self.check_other_boards(board, now);
+                self.loads[pin].begin_pulse(board, PinPulse { on: now, off: end, release, has_ended: false });
+            }
+        }
+    }
+
+    /// No load may be on from another board, even one on a different pin.
+    fn check_other_boards(&self, board: usize, now: Instant) {
+        let pulses = self.loads.iter().flat_map(|load| load.pulses.iter().enumerate());
+        for (other, pulse) in pulses.filter(|(other, _)| *other != board) {
+            let Some(PinPulse { off, release, .. }) = *pulse else { continue };
+            assert!(off <= now, "split brain: the pins of boards {other} and {board} are both on. {CLOCK_ADVICE}");
+            assert!(
+                off + release <= now,
+                "split brain: the pin of board {board} went on {} µs after that of board {other} went off, within the \
+                 release time. {CLOCK_ADVICE}",
+                (now - off).0
+            );
+        }
+    }
+
+    pub(super) fn take_edges(&mut self, pin: usize, now: Instant) -> Vec<(Instant, usize, bool)> {
+        self.loads[pin].list_falling_edge(now);
+        self.loads[pin].edges.drain(..).collect()
     }
 
     /// Notes that a board has become active.
@@ -110,12 +123,12 @@ impl Actuators {
         self.successor
     }
 
-    pub(super) fn is_pin_on(&self, now: Instant) -> bool {
-        self.pulses.iter().flatten().any(|pulse| now < pulse.off)
+    pub(super) fn is_on(&self, pin: usize, now: Instant) -> bool {
+        self.loads[pin].pulses.iter().flatten().any(|pulse| now < pulse.off)
     }
 
-    pub(super) fn pin_time(&self, now: Instant) -> Duration {
-        let last_pulses = self.pulses.iter().flatten().map(|pulse| (now.min(pulse.off) - pulse.on).0);
-        Duration(self.earlier.0 + last_pulses.sum::<u64>())
+    pub(super) fn on_time(&self, pin: usize, now: Instant) -> Duration {
+        let last_pulses = self.loads[pin].pulses.iter().flatten().map(|pulse| now.min(pulse.off) - pulse.on);
+        last_pulses.fold(self.loads[pin].earlier, |sum, pulse| sum + pulse)
     }
 }

@@ -9,7 +9,8 @@ use super::flash::ChipFlash;
 use super::peripherals::{Peripherals, WithdrawingPort};
 use super::port::ChipPort;
 use crate::clock::OnBoard;
-use crate::controller::{Board, Button, FlashTiming, IdFilter};
+use crate::controller::{Board, Button, FlashTiming, IdFilter, IdMask};
+use crate::engine::controller::FrameAddress;
 use crate::testing::can_bus::BusController;
 use crate::transport::can::{CanConfig, CanFrame, Id, NotSent, SharedPort, raw_id};
 use crate::{Duration, Instant};
@@ -37,8 +38,8 @@ impl VirtualBoard {
         &self,
         bus: usize,
         config: CanConfig,
-        commands: Vec<IdFilter>,
-        mut filters: Vec<IdFilter>,
+        commands: Vec<IdMask>,
+        mut filters: Vec<IdMask>,
     ) -> &'static WithdrawingPort {
         let Peripherals { cabinet, board, chip, can, .. } = &*self.parts;
         assert!(can[bus].get().is_none(), "the controller starts each bus once");
@@ -46,7 +47,9 @@ impl VirtualBoard {
         filters.extend(&commands);
         let controller = BusController::new(move |id| {
             let is_wanted = config.sender(id).is_some() || filters.iter().any(|filter| accepts(*filter, id));
-            is_wanted && !blocked.borrow().contains(&(bus, id))
+            let (id, is_extended) = raw_id(id);
+            let address = FrameAddress { id, is_extended, bus: bus as u8 };
+            is_wanted && !blocked.borrow().iter().any(|input| input.accepts(address))
         });
         let controller = controller.with_command_fifo(move |id| commands.iter().any(|filter| accepts(*filter, id)));
         let port = cabinet.cable(bus).attach(*board, controller);
@@ -65,9 +68,9 @@ impl VirtualBoard {
     }
 }
 
-fn accepts(filter: IdFilter, id: Id) -> bool {
-    let ((first, is_extended), (raw, has_29_bits)) = (raw_id(filter.first), raw_id(id));
-    is_extended == has_29_bits && raw.wrapping_sub(first) < filter.count.into()
+fn accepts(filter: IdMask, id: Id) -> bool {
+    let ((wanted, is_extended), (raw, has_29_bits)) = (raw_id(filter.id), raw_id(id));
+    is_extended == has_29_bits && (raw ^ wanted) & filter.mask == 0
 }
 
 impl Board for VirtualBoard {
@@ -96,15 +99,15 @@ impl Board for VirtualBoard {
         bus: CanConfig,
         filters: &mut dyn Iterator<Item = IdFilter>,
     ) -> Result<Self::Port, &'static str> {
-        Ok(self.start_port(0, bus, Vec::new(), filters.collect()))
+        Ok(self.start_port(0, bus, Vec::new(), filters.map(IdMask::from).collect()))
     }
 
     fn start_can_with_commands(
         &mut self,
         number: u8,
         bus: CanConfig,
-        commands: &mut dyn Iterator<Item = IdFilter>,
-        others: &mut dyn Iterator<Item = IdFilter>,
+        commands: &mut dyn Iterator<Item = IdMask>,
+        others: &mut dyn Iterator<Item = IdMask>,
     ) -> Result<Self::Port, &'static str> {
         Ok(self.start_port(number.into(), bus, commands.collect(), others.collect()))
     }
@@ -122,7 +125,7 @@ impl Board for VirtualBoard {
         bus: CanConfig,
         filters: &mut dyn Iterator<Item = IdFilter>,
     ) -> Result<Self::Port, &'static str> {
-        Ok(self.start_port(1, bus, Vec::new(), filters.collect()))
+        Ok(self.start_port(1, bus, Vec::new(), filters.map(IdMask::from).collect()))
     }
 
     fn send_second_until(&mut self, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
@@ -130,7 +133,12 @@ impl Board for VirtualBoard {
     }
 
     fn drive_until(&mut self, end: Instant) {
-        self.parts.chip.cause(Effect::Drive(self.parts.chip.machine_time(end)));
+        self.drive_pin_until(0, end);
+    }
+
+    fn drive_pin_until(&mut self, number: u8, end: Instant) -> bool {
+        self.parts.chip.cause(Effect::Drive(number.into(), self.parts.chip.machine_time(end)));
+        true
     }
 
     fn margin(&self) -> Duration {

@@ -1,5 +1,6 @@
 //! The parts of a machine that outlast a reset: the buses, the boards' slots, and the checks.
 
+use std::any::Any;
 use std::boxed::Box;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -9,7 +10,7 @@ use quoring_flash_log::mock::MockFlash;
 use quoring_ports::Medium;
 
 use super::actuators::Actuators;
-use super::cable::{BUSES, BusId, Cable};
+use super::cable::{BUSES, Cable};
 use super::chip::EXACT;
 use super::firmware::{BoardFirmware, Observed};
 use super::flash;
@@ -17,7 +18,7 @@ use super::frames::{FrameHistory, SentFrame};
 use super::incidents::Incidents;
 use super::ledger::Ledger;
 use super::senders::ProductSenders;
-use crate::controller::{Button, FlashTiming, Report, Settings, SetupError};
+use crate::controller::{Button, FlashTiming, Input, PINS, Report, Settings, SetupError};
 use crate::engine::controller::{BOARDS, ServiceFrame};
 use crate::testing::{Executor, Random, VirtualClock};
 use crate::transport::can::{CanFrame, raw_id};
@@ -56,8 +57,10 @@ pub(super) struct BoardSlot {
     pub(super) held: Cell<Option<Button>>,
     /// What a service tool has pressed since the last cycle.
     pub(super) pressed: Cell<Option<Button>>,
-    /// The identifiers that it does not receive.
-    pub(super) blocked: Rc<RefCell<Vec<BusId>>>,
+    /// The inputs that it does not receive.
+    pub(super) blocked: Rc<RefCell<Vec<Input>>>,
+    /// The `Handle` of its running program.
+    pub(super) handle: RefCell<Option<Rc<dyn Any>>>,
     /// Its task, while it has power.
     pub(super) task: Cell<Option<usize>>,
     /// Its last cycle since it has started. A witness has only the report.
@@ -125,13 +128,14 @@ impl Cabinet {
         slot.observed.set(None);
         slot.pressed.set(None);
         self.cables.iter().for_each(|cable| cable.detach(board));
-        self.drive(board, now, now);
+        slot.handle.take();
+        (0..PINS).for_each(|pin| self.drive(board, pin, now, now));
         self.ledger.borrow_mut().note_restart(board);
     }
 
-    /// Keeps the pin of a board on until `end`, or switches it off if that has passed.
-    pub(super) fn drive(&self, board: usize, now: Instant, end: Instant) {
-        self.actuators.borrow_mut().drive(board, now, end, self.slots[board].firmware.borrow().release);
+    /// Keeps a pin of a board on until `end`, or switches it off if that has passed.
+    pub(super) fn drive(&self, board: usize, pin: usize, now: Instant, end: Instant) {
+        self.actuators.borrow_mut().drive(board, pin, now, end, self.slots[board].firmware.borrow().releases[pin]);
     }
 
     #[track_caller]
@@ -176,6 +180,7 @@ impl BoardSlot {
             held: Cell::default(),
             pressed: Cell::default(),
             blocked: Rc::default(),
+            handle: RefCell::default(),
             task: Cell::default(),
             report: Cell::default(),
             observed: Cell::default(),

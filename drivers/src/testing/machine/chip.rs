@@ -19,8 +19,8 @@ pub(super) const EXACT: u64 = 1_000_000;
 pub(super) enum Effect {
     /// Puts a frame into a mailbox for this bus.
     Send(usize, CanFrame, Format),
-    /// Keeps the pin on until this time of the machine.
-    Drive(Instant),
+    /// Keeps the pin with this number on until this time of the machine.
+    Drive(usize, Instant),
     /// Tells the checks that the board is active.
     TakeOver,
     /// Blocks all interrupts until this time of the machine.

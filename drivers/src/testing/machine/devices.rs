@@ -7,14 +7,15 @@ use quoring_core::Role;
 
 use super::cabinet::Cabinet;
 use super::cable::bus_id;
-use super::sensors::SensorBehavior;
+use super::sensors::{SensorBehavior, SensorKey};
 use super::{Machine, SentFrame};
-use crate::controller::{Input, Output};
+use crate::controller::{EXTENDED, Input, Output, PINS, Pin};
 use crate::engine::controller::{FrameAddress, ServiceFrame, ServiceReason};
 use crate::{Clock, Duration, Health, Instant};
 
 impl<S> Machine<S> {
-    /// Lets a sensor send `data` once in each `period`.
+    /// Lets a sensor send `data` once in each `period`. Each [page](Input::with_page) has its own
+    /// sensor. For another identifier within a mask, pass an input with that identifier.
     #[track_caller]
     pub fn set_input(&self, input: Input, data: &[u8], period: Duration) {
         self.set_sensor(input, data, period, Rc::new(|| true));
@@ -30,17 +31,17 @@ impl<S> Machine<S> {
 
     /// Stops a sensor.
     pub fn silence_input(&self, input: Input) {
-        self.sensors.borrow_mut().silence(&self.executor, bus_id(input.address));
+        self.sensors.borrow_mut().silence(&self.executor, sensor_key(input));
     }
 
-    /// Blocks a sensor's frames for one board.
+    /// Blocks a sensor's frames for one board: all pages, and all identifiers within its mask.
     pub fn block_input(&self, board: usize, input: Input) {
-        self.slot(board).blocked.borrow_mut().push(bus_id(input.address));
+        self.slot(board).blocked.borrow_mut().push(input);
     }
 
     /// Undoes [`block_input`](Self::block_input).
     pub fn unblock_input(&self, board: usize, input: Input) {
-        self.slot(board).blocked.borrow_mut().retain(|id| *id != bus_id(input.address));
+        self.slot(board).blocked.borrow_mut().retain(|blocked| blocked.address != input.address);
     }
 
     /// Sends one frame, as a tool does. It arrives when the machine runs.
@@ -55,24 +56,38 @@ impl<S> Machine<S> {
         self.inject(FrameAddress { bus: 1, ..FrameAddress::of(id) }, data);
     }
 
-    /// Returns whether the pin of any board is on.
+    /// Returns whether this pin is on, on any board.
     #[must_use]
-    pub fn is_pin_on(&self) -> bool {
-        self.cabinet.actuators.borrow().is_pin_on(self.now())
+    #[track_caller]
+    pub fn is_on(&self, pin: Pin) -> bool {
+        self.cabinet.actuators.borrow().is_on(number_of(pin), self.now())
     }
 
-    /// Returns the total time for which the pins have been on.
+    /// Returns the total time for which this pin has been on, on any board.
+    #[must_use]
+    #[track_caller]
+    pub fn on_time(&self, pin: Pin) -> Duration {
+        self.cabinet.actuators.borrow().on_time(number_of(pin), self.now())
+    }
+
+    /// Like [`is_on`](Self::is_on), for pin 0.
+    #[must_use]
+    pub fn is_pin_on(&self) -> bool {
+        self.is_on(Pin::new(0))
+    }
+
+    /// Like [`on_time`](Self::on_time), for pin 0.
     #[must_use]
     pub fn pin_time(&self) -> Duration {
-        self.cabinet.actuators.borrow().pin_time(self.now())
+        self.on_time(Pin::new(0))
     }
 
     /// Returns the time, the board and the new level of each edge of a pin since the last call,
     /// oldest first. Only the last 10,000 are kept.
-    #[doc(hidden)]
     #[must_use]
-    pub fn take_pin_edges(&self) -> Vec<(Instant, usize, bool)> {
-        self.cabinet.actuators.borrow_mut().take_edges(self.now())
+    #[track_caller]
+    pub fn take_edges(&self, pin: Pin) -> Vec<(Instant, usize, bool)> {
+        self.cabinet.actuators.borrow_mut().take_edges(number_of(pin), self.now())
     }
 
     /// Returns the data of an output; `None` if no frame has arrived for three periods.
@@ -108,9 +123,10 @@ impl<S> Machine<S> {
 
     #[track_caller]
     fn set_sensor(&self, input: Input, data: &[u8], period: Duration, is_awake: Rc<dyn Fn() -> bool>) {
+        assert!(input.page.contains(data), "the data {data:?} is not on the page of that input");
         let cable = self.cabinet.cable(input.address.bus.into());
         let behavior = SensorBehavior { frame: cable.frame(input.address, data), period, is_awake };
-        self.sensors.borrow_mut().set(&self.executor, bus_id(input.address), cable.bus, behavior);
+        self.sensors.borrow_mut().set(&self.executor, sensor_key(input), cable.bus, behavior);
     }
 
     #[track_caller]
@@ -137,10 +153,21 @@ impl<S> Machine<S> {
     }
 
     fn list(&self, id: u32, is_recent: impl Fn(Instant) -> bool) -> Vec<SentFrame> {
-        let frames = self.cabinet.frames.borrow().list(id, is_recent);
+        let frames = self.cabinet.frames.borrow().list(id & !EXTENDED, is_recent);
         frames.iter().for_each(|frame| self.show(frame));
         frames
     }
+}
+
+#[track_caller]
+fn number_of(pin: Pin) -> usize {
+    assert!(usize::from(pin.number) < PINS, "there is no pin {}: the pins are 0 to {}", pin.number, PINS - 1);
+    pin.number.into()
+}
+
+#[track_caller]
+fn sensor_key(input: Input) -> SensorKey {
+    (bus_id(input.address), input.page)
 }
 
 /// Returns the last frame of an output, unless that is older than three periods.

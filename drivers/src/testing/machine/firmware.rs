@@ -18,7 +18,7 @@ use super::senders::ProductSender;
 use super::state_type::StateType;
 use super::witness;
 use crate::controller::{
-    Controller, Cycle, LongFrameMemory, Memory, Reason, Report, SecondBusMemory, Settings, SetupError,
+    Controller, Cycle, Handle, LongFrameMemory, Memory, PINS, Reason, Report, SecondBusMemory, Settings, SetupError,
 };
 use crate::engine::controller::BOARDS;
 use crate::typed::TypedState;
@@ -37,8 +37,8 @@ pub(super) struct BoardFirmware {
     program: Program,
     pub(super) state_type: StateType,
     pub(super) outputs: Vec<BusId>,
-    /// The time that the load on the pin takes to go off.
-    pub(super) release: Duration,
+    /// The time that the load on each pin takes to go off.
+    pub(super) releases: [Duration; PINS],
     pub(super) health_id: u32,
     pub(super) snapshot_pages: u16,
 }
@@ -63,7 +63,10 @@ impl BoardFirmware {
             }),
             state_type: StateType::of::<S>(),
             outputs: outputs.filter_map(|address| Some((address.bus.into(), address.can_id()?))).collect(),
-            release: settings.release,
+            releases: std::array::from_fn(|number| {
+                let pin = settings.pins.iter().find(|pin| usize::from(pin.number) == number);
+                pin.map_or(settings.release, |pin| pin.facts(settings.release).release)
+            }),
             health_id: settings.health_id,
             snapshot_pages: settings.snapshot_pages,
         })
@@ -113,6 +116,8 @@ async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
     let memory = if settings.key.is_some() { memory.with_key(&mut key) } else { memory };
     let mut controller =
         Controller::new(settings, VirtualBoard::new(&parts), memory).unwrap_or_else(|error| refuse(parts.board, error));
+    let handle = Rc::new(Handle::<S>::new());
+    slot.handle.replace(Some(Rc::clone(&handle) as _));
     let (mut state, mut active_term) = (Vec::new(), None);
     while !slot.is_hung.get() {
         #[cfg(feature = "sealed")]
@@ -132,6 +137,7 @@ async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
         if chip.is_stopped.get() {
             return parts.catch_up().await;
         }
+        let next = if controller.serve(&handle) { Instant(0) } else { next };
         let node = controller.node().map(|node| (node.status(), node.output_lease().end(), node.is_restoring()));
         let lease_end = node.map_or(Instant(0), |(_, end, _)| end);
         #[cfg(feature = "time")]

@@ -29,6 +29,12 @@ impl SentFrame {
         raw_id(self.frame.id()).0
     }
 
+    /// Returns whether its identifier has 29 bits.
+    #[must_use]
+    pub fn is_extended(&self) -> bool {
+        raw_id(self.frame.id()).1
+    }
+
     /// Returns its data.
     #[must_use]
     pub fn data(&self) -> &[u8] {

@@ -1,10 +1,12 @@
 //! Running a machine, and what an operator does at it.
 
+use embassy_futures::select::{Either, select};
 use quoring_core::{Members, NodeSet, Status};
 
 use super::Machine;
 use crate::Duration;
-use crate::controller::Button;
+use crate::controller::{Button, Handle};
+use crate::typed::TypedState;
 
 const SECOND: Duration = Duration::from_millis(1000);
 /// A button acts after a hold of 3 to 15 seconds, and a repair after 10 seconds without a leader.
@@ -15,6 +17,25 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// How long a test waits for a condition, and the time between two checks.
 const PATIENCE: Duration = SECOND.times(120);
 const STEP: Duration = Duration::from_millis(1);
+
+impl<S: TypedState + 'static> Machine<S> {
+    /// Runs until another task on a board has finished with that board's [`Handle`], and returns
+    /// its result: `machine.run_task(0, async |handle| handle.hand_over().await)`.
+    ///
+    /// # Panics
+    /// The board is off, is the witness, or has another state type. Or the task has not finished in
+    /// two minutes, as when the board resets meanwhile.
+    #[track_caller]
+    pub fn run_task<R>(&self, board: usize, task: impl AsyncFnOnce(&Handle<S>) -> R) -> R {
+        self.check_start();
+        let handle = self.slot(board).handle.borrow().clone().and_then(|handle| handle.downcast().ok());
+        let Some(handle) = handle else { panic!("board {board} runs no controller with this state:\n{self}") };
+        match self.executor.run(select(task(&handle), self.executor.sleep(PATIENCE))) {
+            Either::First(result) => result,
+            Either::Second(()) => panic!("the task has not finished in two minutes:\n{self}"),
+        }
+    }
+}
 
 impl<S> Machine<S> {
     /// Holds BEGIN on board 0 of a new machine, and runs until the machine is ready.

@@ -1,4 +1,4 @@
-//! The hardware that runs alongside a board's program: its pin, timer interrupt and watchdog.
+//! The hardware that runs alongside a board's program: its pins, timer interrupt and watchdog.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -94,7 +94,7 @@ impl Peripherals {
 
     fn perform(&self, now: Instant, effect: &Effect) {
         match effect {
-            Effect::Drive(end) => self.cabinet.drive(self.board, now, *end),
+            Effect::Drive(pin, end) => self.cabinet.drive(self.board, *pin, now, *end),
             Effect::TakeOver => self.cabinet.actuators.borrow_mut().take_over(self.board),
             Effect::Send(bus, frame, format) => {
                 let (_, port) = self.can[*bus].get().expect("only a port that has started sends");

@@ -6,12 +6,15 @@ use std::rc::Rc;
 
 use super::cable::BusId;
 use crate::Duration;
+use crate::controller::Page;
 use crate::testing::Executor;
 use crate::testing::can_bus::Bus;
 use crate::transport::can::CanFrame;
 
+pub(super) type SensorKey = (BusId, Page);
+
 #[derive(Default)]
-pub(super) struct Sensors(BTreeMap<BusId, Sensor>);
+pub(super) struct Sensors(BTreeMap<SensorKey, Sensor>);
 
 struct Sensor {
     behavior: Rc<RefCell<SensorBehavior>>,
@@ -28,7 +31,7 @@ pub(super) struct SensorBehavior {
 
 impl Sensors {
     /// Starts a sensor, or changes what it sends next.
-    pub(super) fn set(&mut self, executor: &Executor, id: BusId, bus: &'static Bus, behavior: SensorBehavior) {
+    pub(super) fn set(&mut self, executor: &Executor, id: SensorKey, bus: &'static Bus, behavior: SensorBehavior) {
         assert!(behavior.period > Duration::ZERO, "a sensor needs a period above 0");
         let start = || {
             let behavior = Rc::new(RefCell::new(behavior.clone()));
@@ -48,7 +51,7 @@ impl Sensors {
         sensor.behavior.replace(behavior);
     }
 
-    pub(super) fn silence(&mut self, executor: &Executor, id: BusId) {
+    pub(super) fn silence(&mut self, executor: &Executor, id: SensorKey) {
         self.0.remove(&id).into_iter().for_each(|sensor| executor.kill(sensor.task));
     }
 }

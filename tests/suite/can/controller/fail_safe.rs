@@ -48,7 +48,7 @@ fn a_product_can_keep_a_minimum_off_time_with_a_loose_plug() {
         machine.plug(active);
         machine.run_for(REST);
     }
-    let edges = machine.take_pin_edges();
+    let edges = machine.take_edges(quoring::controller::Pin::new(0));
     let rests = Vec::from_iter(edges.windows(2).filter(|pair| pair[1].2).map(|pair| pair[1].0 - pair[0].0));
     assert!(!rests.is_empty() && rests.iter().all(|rest| rest.0 >= REST.0 - 100), "{rests:?}");
 }
@@ -161,14 +161,14 @@ fn a_board_that_loses_the_bus_of_the_commands_hands_over_to_a_board_with_a_penal
 #[test]
 fn the_active_board_stays_if_all_boards_lose_the_bus_of_the_commands() {
     let (machine, _) = running_without_frames_on_first_bus();
-    _ = machine.take_pin_edges();
+    _ = machine.take_edges(quoring::controller::Pin::new(0));
     // The boards notice the repair in another order each time.
     for outage in 0..8 {
         machine.cut_bus(0);
         machine.run_for(Duration(TIMEOUT.times(4).0 + 13_000 * outage));
         machine.restore_bus(0);
         machine.run_for(TIMEOUT.times(3));
-        assert_eq!(machine.take_pin_edges(), []);
+        assert_eq!(machine.take_edges(quoring::controller::Pin::new(0)), []);
     }
 }
 

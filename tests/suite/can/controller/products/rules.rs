@@ -147,7 +147,7 @@ impl Bench {
     /// `control` sees every drop of its pin, so it can keep a minimum off time.
     fn check_rests(&mut self) {
         let rules = &mut self.rules;
-        for (time, board, is_on) in self.machine.take_pin_edges() {
+        for (time, board, is_on) in self.machine.take_edges(quoring::controller::Pin::new(0)) {
             if !is_on {
                 (rules.pin_off_at[board], rules.gap_start) = (Some(time), Some(time));
                 continue;

@@ -1,0 +1,106 @@
+//! One call at a time from other tasks to the controller, with the question `Q` and the answer `A`.
+//!
+//! ```text
+//!         caller           controller            controller            caller
+//! Idle ----------> Asked ------------> Busy ----------------> Done ----------> Idle
+//! ```
+//!
+//! A caller that is canceled leaves any of these. The next one waits until the mailbox is not busy,
+//! and then overwrites it, so it never gets the answer to another question.
+
+use core::cell::RefCell;
+use core::future::poll_fn;
+use core::mem::replace;
+use core::task::Poll;
+
+use embassy_sync::blocking_mutex::CriticalSectionMutex;
+use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
+use embassy_sync::mutex::Mutex;
+use embassy_sync::waitqueue::AtomicWaker;
+
+use crate::plain::Request;
+
+pub(super) struct Mailbox<Q, A> {
+    /// The caller holds it until it has the answer.
+    turn: Mutex<CriticalSectionRawMutex, ()>,
+    caller: AtomicWaker,
+    stage: CriticalSectionMutex<RefCell<Stage<Q, A>>>,
+}
+
+enum Stage<Q, A> {
+    Idle,
+    Asked(Q),
+    /// The controller has taken the question, and may have passed it to its node.
+    Busy(Option<Request>),
+    Done(A),
+}
+
+/// What the controller has done with a question.
+pub(super) enum Started<A> {
+    Pending(Request),
+    Done(A),
+}
+
+impl<T, E> From<Result<Request, E>> for Started<Result<T, E>> {
+    fn from(request: Result<Request, E>) -> Self {
+        request.map_or_else(|error| Self::Done(Err(error)), Self::Pending)
+    }
+}
+
+impl<Q, A> Mailbox<Q, A> {
+    pub(super) const fn new() -> Self {
+        let stage = CriticalSectionMutex::new(RefCell::new(Stage::Idle));
+        Self { turn: Mutex::new(()), caller: AtomicWaker::new(), stage }
+    }
+
+    pub(super) async fn call(&self, question: Q) -> A {
+        let _turn = self.turn.lock().await;
+        let mut question = Some(question);
+        poll_fn(|cx| {
+            self.caller.register(cx.waker());
+            self.with_stage(|stage| {
+                if matches!(stage, Stage::Busy(_)) {
+                    return Poll::Pending;
+                }
+                match question.take().map_or_else(|| replace(stage, Stage::Idle), Stage::Asked) {
+                    Stage::Done(answer) => return Poll::Ready(answer),
+                    other => *stage = other,
+                }
+                Poll::Pending
+            })
+        })
+        .await
+    }
+
+    /// Passes a waiting question to `start`, with interrupts on. Returns whether it is pending.
+    pub(super) fn start(&self, start: impl FnOnce(Q) -> Started<A>) -> bool {
+        let asked =
+            self.with_stage(|stage| matches!(stage, Stage::Asked(_)).then(|| replace(stage, Stage::Busy(None))));
+        let Some(Stage::Asked(question)) = asked else { return false };
+        match start(question) {
+            Started::Pending(request) => self.set(Stage::Busy(Some(request))),
+            Started::Done(answer) => {
+                self.set(Stage::Done(answer));
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Asks `result` for the answer to a pending question.
+    pub(super) fn finish(&self, result: impl FnOnce(Request) -> Poll<A>) {
+        let request = self.with_stage(|stage| if let Stage::Busy(request) = stage { *request } else { None });
+        if let Some(Poll::Ready(answer)) = request.map(result) {
+            self.set(Stage::Done(answer));
+        }
+    }
+
+    fn set(&self, new: Stage<Q, A>) {
+        self.with_stage(|stage| *stage = new);
+        self.caller.wake();
+    }
+
+    fn with_stage<R>(&self, access: impl FnOnce(&mut Stage<Q, A>) -> R) -> R {
+        self.stage.lock(|stage| access(&mut stage.borrow_mut()))
+    }
+}
