@@ -57,6 +57,12 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
         self.front.step_core(|raft| raft.ask_for_deadline_context());
     }
 
+    /// Estimates the cluster time at `now` for the C library; `None` until it has started.
+    #[doc(hidden)]
+    pub fn cluster_time(&self, now: Instant) -> Option<Timestamp> {
+        self.raft().cluster_time(now)
+    }
+
     /// Lets the C library's only timer influence which node becomes active.
     #[doc(hidden)]
     pub fn report_only_timer(&mut self, timer: &LocalTimer) {
