@@ -4,7 +4,7 @@
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __stm32_board_type {
-    ($family:ident, $has_separate_bank:expr $(, $second_can:ident)?) => {
+    ($family:ident, $has_separate_bank:expr, $further_pins:tt $(, $second_can:ident)?) => {
         #[derive(Clone, Copy, Debug)]
         struct Chip;
 
@@ -13,14 +13,14 @@ macro_rules! __stm32_board_type {
             const FLASH: $crate::controller::FlashTiming = Self::FAMILY.flash_timing($has_separate_bank);
 
             fn get(self, address: u32) -> u32 {
-                // SAFETY: only `Tim2` and `Stm32Flash` get a `Chip`. They read aligned registers,
-                // and the log, which `Stm32Flash::new` has found in the flash.
+                // SAFETY: only `Tim2`, `Tim3` and `Stm32Flash` get a `Chip`. They read aligned
+                // registers, and the log, which `Stm32Flash::new` has found in the flash.
                 unsafe { (address as *const u32).read_volatile() }
             }
 
             fn put(self, address: u32, value: u32) {
-                // SAFETY: they write only TIM2 and FLASH, which the board owns, and the log, which
-                // does not overlap the program.
+                // SAFETY: they write only the timers and FLASH, which the board owns, and the log,
+                // which does not overlap the program.
                 unsafe { (address as *mut u32).write_volatile(value) }
             }
 
@@ -36,6 +36,7 @@ macro_rules! __stm32_board_type {
 
         static TIMER_STATE: $crate::controller::stm32::Tim2State = $crate::controller::stm32::Tim2State::new();
         static TIMER: BoardTimer = BoardTimer::new(Chip, &TIMER_STATE);
+        $crate::__stm32_further_pins!(static $further_pins);
         static PORTS: [$crate::dependencies::embassy_sync::once_lock::OnceLock<BoardPort>; BUSES] =
             [const { $crate::dependencies::embassy_sync::once_lock::OnceLock::new() }; BUSES];
 
@@ -174,6 +175,8 @@ macro_rules! __stm32_board_type {
             fn drive_until(&mut self, end: $crate::Instant) {
                 TIMER.drive_until(end);
             }
+
+            $crate::__stm32_further_pins!(fn $further_pins);
 
             fn margin(&self) -> $crate::Duration {
                 margin_of(fdcan::Controller::First)$(.max(margin_of(fdcan::Controller::$second_can)))?

@@ -1,3 +1,4 @@
+mod pins;
 mod timed;
 
 use std::vec::Vec;
