@@ -96,8 +96,8 @@ pages! {
     }
     regulators: "Control loops", "control-loops.md" {
         listings! {
-            /// The part of the example `regulator` that runs on each board.
-            controller: "examples/regulator/controller.rs"
+            /// The product of the example `cold-room`, which runs on each board.
+            controller: "guide/listings/cold-room.txt"
         }
     }
     snapshots: "Snapshots", "snapshots.md"

@@ -11,11 +11,11 @@ mod event_loop;
 mod fairness;
 mod keys;
 mod load;
+mod loop_state;
 mod main_loop;
 mod on_tokio;
 mod outage;
 mod pointers;
-mod regulator;
 mod replacement;
 #[cfg(target_os = "linux")]
 mod socketcan;
