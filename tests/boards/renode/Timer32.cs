@@ -35,6 +35,9 @@ namespace Antmicro.Renode.Peripherals.Timers
         // How often it has gone low.
         public int Drops { get; private set; }
 
+        // When it has last changed, in microseconds.
+        public long LastEdge { get; private set; }
+
         // Whether that channel was ever high on two boards at once.
         public bool HasOverlapped => mostHighOutputs > 1;
 
@@ -89,6 +92,7 @@ namespace Antmicro.Renode.Peripherals.Timers
             IsHigh = level && (registers[Enable] & 0x30) == 0x10;
             if(IsHigh) highOutputs++;
             if(wasHigh && !IsHigh) Drops++;
+            if(wasHigh != IsHigh) LastEdge = (long)machine.ElapsedVirtualTime.TimeElapsed.TotalMicroseconds;
             Pin.Set(IsHigh);
             mostHighOutputs = System.Math.Max(mostHighOutputs, highOutputs);
         }

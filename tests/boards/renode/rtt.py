@@ -33,8 +33,14 @@ def read_frames(board: Board) -> list[bytes]:
 
 def arguments_of(board: Board, text: str) -> bytes:
     """Returns the arguments of the one message whose format contains `text`."""
+    [arguments] = all_arguments_of(board, text)
+    return arguments
+
+
+def all_arguments_of(board: Board, text: str) -> list[bytes]:
+    """Does the same for a message that is logged any number of times, oldest first."""
     symbols = subprocess.check_output(["arm-none-eabi-nm", board.program], text=True)
     [index] = re.findall(rf"^(\w+) . \{{.*{text}", symbols, re.MULTILINE)
-    [frame] = [frame for frame in read_frames(board) if frame.startswith(int(index, 16).to_bytes(2, "little"))]
+    frames = [frame for frame in read_frames(board) if frame.startswith(int(index, 16).to_bytes(2, "little"))]
     # The timestamp of Embassy has 8 bytes.
-    return frame[10 if '"defmt_timestamp"' in symbols else 2 :]
+    return [frame[10 if '"defmt_timestamp"' in symbols else 2 :] for frame in frames]
