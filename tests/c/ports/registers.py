@@ -97,7 +97,8 @@ def timer(chip: Chip) -> Table:
         "CR1_CEN": tim.bits("Cr1Core", "cen"),
         "EGR_UG": tim.bits("EgrCore", "ug"),
         "CCER_CC2E": tim.bits("Ccer1ch", "cce") << 4,
-    } | ({"TIM3_IRQ": chip.interrupt("TIM3")} if chip.family == "F1" else {})
+        "TIM3_IRQ": chip.interrupt("TIM3(?:_TIM4)?"),
+    }
 
 
 def flash(chip: Chip) -> Table:

@@ -214,6 +214,7 @@ int main(void)
     if (BUSES == 1) test_flash(); /* a second controller changes nothing there */
     if (BUSES == 1) test_crc();
     test_timer();
+    if (BUSES == 1) test_pins();
     for (handler = ONLY_PORT; handler <= PORT_THEN_HAL; handler++) {
         for (int bus = 0; bus < BUSES; bus++) {
             test_can(bus);

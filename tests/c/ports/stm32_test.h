@@ -74,6 +74,9 @@ bool is_flash_idle(uint32_t offset);
 /* TIM2 and TIM3. Each reading of TIM2's counter takes a microsecond. */
 extern uint64_t true_us;
 extern bool is_output_on;
+extern bool are_pins_on[4]; /* those of TIM3 */
+extern bool is_tim3_clock_off;
+extern uint32_t tim3_write_us; /* the stall before each write to TIM3 */
 extern bool has_timer_handler;
 extern bool are_interrupts_masked;
 bool is_timer_address(uint32_t address);
@@ -105,6 +108,7 @@ void test_crc(void);
 void test_can(int bus);
 void test_command_fifo(int bus);
 void test_timer(void);
+void test_pins(void);
 void test_withdrawal(int bus);
 void test_both_controllers(void);
 

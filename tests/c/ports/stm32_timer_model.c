@@ -12,12 +12,15 @@ enum { LOW_AT_MATCH = 2, LOW = 4, HIGH = 5 };
 
 uint64_t true_us;
 bool is_output_on;
+bool are_pins_on[4];
+bool is_tim3_clock_off;
+uint32_t tim3_write_us;
 bool has_timer_handler = true;
 bool are_interrupts_masked;
 
 static uint32_t registers[2 * TIM3];
 static uint32_t tick_us = 1, tick_phase;
-static uint32_t upper_prescaler;
+static uint32_t upper_prescaler, tim3_cycles;
 static uint64_t wrap_us; /* when TIM2 has last wrapped */
 static bool is_pending, is_in_handler;
 
@@ -68,12 +71,35 @@ static void count_wrap(void)
     wrap_us = 0;
 }
 
+/* Returns the 8 bits of CCMR1 or CCMR2 for a channel of TIM3, which counts from 0. */
+static uint32_t setup_of(uint32_t channel) { return registers[TIM3 + CCMR1 + 4 * (channel / 2)] >> 8 * (channel % 2) & 0xFF; }
+
+static void run_tim3_for_a_microsecond(void)
+{
+    uint32_t *tim3 = registers + TIM3;
+    if (!tim3[CR1] || tim3[SMCR] || (tim3_cycles += TIMER_HZ / SECOND) <= upper_prescaler) return;
+    tim3_cycles -= upper_prescaler + 1;
+    tim3[CNT] = tim3[CNT] == tim3[ARR] ? 0 : (tim3[CNT] + 1) & 0xFFFF;
+    for (uint32_t channel = 0; channel < 4; channel++) {
+        if (tim3[CNT] == tim3[CCR1 + 4 * channel] && setup_of(channel) == LOW_AT_MATCH << 4) are_pins_on[channel] = false;
+    }
+}
+
+static void update_pins(void)
+{
+    for (uint32_t channel = 0; channel < 4; channel++) {
+        bool is_enabled = (registers[TIM3 + CCER] >> 4 * channel & 15) == 1;
+        if (!is_enabled || setup_of(channel) != LOW_AT_MATCH << 4) are_pins_on[channel] = is_enabled && setup_of(channel) == HIGH << 4;
+    }
+}
+
 void timer_run(uint64_t us)
 {
     for (uint64_t end = true_us + us; true_us < end;) {
         count_wrap();
         true_us++;
         if (registers[CR1] && registers[SMCR] == 0 && ++tick_phase % tick_us == 0) tick();
+        if (FAMILY != F1) run_tim3_for_a_microsecond();
         timer_take_interrupt();
     }
 }
@@ -105,7 +131,8 @@ static void load_prescaler(void)
 void timer_put(uint32_t address, uint32_t value)
 {
     uint32_t at = address - TIM2;
-    assert(FAMILY == F1 || at - TIM3 >= TIM3);
+    if (at >= TIM3 && is_tim3_clock_off) return;
+    if (at >= TIM3) timer_run(tim3_write_us);
     if (at == CCR3 && (registers[CCMR2] & OC3PE)) return; /* it waits in a buffer until the counter wraps */
     if (at == CCMR1 && (registers[CCER] & CC2E)) value = (value & ~CC2S) | (registers[CCMR1] & CC2S);
     if (at == SR) registers[at] &= value;
@@ -113,4 +140,5 @@ void timer_put(uint32_t address, uint32_t value)
     else if (at == TIM3 + EGR) upper_prescaler = registers[TIM3 + PSC];
     else registers[at] = value;
     if (at == CCMR1 && value >> 12 != LOW_AT_MATCH) is_output_on = value >> 12 == HIGH && !(value & CC2S);
+    update_pins();
 }

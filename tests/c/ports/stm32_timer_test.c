@@ -214,6 +214,7 @@ void test_timer(void)
     the_clock_neither_jumps_nor_loses_time_when_a_counter_wraps();
     the_output_ends_in_time_while_interrupts_are_off();
     a_missing_handler_of_the_timer_is_noticed();
+    assert(FAMILY == F1 || !get(TIM3)); /* the program may use it */
 }
 
 void test_withdrawal(int tested)

@@ -52,6 +52,23 @@ void quoring_stm32_wake(void);
  * floats after a reset, so pull it down. */
 void quoring_stm32_drive_until(uint64_t end_us);
 
+/* ---- Four more output pins, on TIM3 -------------------------------------------------------------
+ * They need no interrupt handler. The F1 has none of them, because its clock needs TIM3. The L41x
+ * to L44x have no TIM3.
+ */
+
+/* Starts TIM3 with all four channels low. First enable its clock, and call quoring_stm32_clock().
+ * Afterward, assign only the pins that you use. `timer_hz` and the errors are those of that
+ * function. On the F1, it returns QUORING_E_FEATURE. After an error, no pin goes on. */
+int quoring_stm32_pins(uint32_t timer_hz);
+
+/* Like quoring_stm32_drive_until(), for the pins of TIM3's channels 1 to 4, and for 6 s at most. A
+ * pin goes off up to 300 us early, and never late. Use one as `drive_until` of a quoring_pin_t. */
+void quoring_stm32_drive_pin1_until(uint64_t end_us);
+void quoring_stm32_drive_pin2_until(uint64_t end_us);
+void quoring_stm32_drive_pin3_until(uint64_t end_us);
+void quoring_stm32_drive_pin4_until(uint64_t end_us);
+
 /* ---- Flash ----------------------------------------------------------------------------------- */
 
 /* Fills `flash` for the pages from `address` on, which your linker script leaves free. If sectors

@@ -120,7 +120,9 @@ typedef enum {
     CAN_MEMORY_IS_TAKEN,
     OLD_REVISION,
     NO_LISTENER,
-    NO_FREE_FILTER
+    NO_FREE_FILTER,
+    NO_PIN_TIMER,
+    PIN_TIMER_IS_TAKEN
 } refusal_t;
 
 /* Each source defines these, because a program may compile only some of them. */

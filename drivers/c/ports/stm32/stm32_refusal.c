@@ -42,6 +42,14 @@ const char *quoring_stm32_refusal(void)
         return "start the bus of the command inputs with a listener before you add their filters";
     case NO_FREE_FILTER:
         return "the CAN controller has too few filters for the command inputs: let several commands share an identifier";
+    case NO_PIN_TIMER:
+#ifdef QUORING_STM32F1
+        return "the F1 has only one timed pin, because its clock needs TIM3";
+#else
+        return "the timer of the pins does not run: enable the clock of TIM3";
+#endif
+    case PIN_TIMER_IS_TAKEN:
+        return "warning: the port has stopped the tick of TIM3: give the HAL another time base";
     }
     return NULL;
 }
