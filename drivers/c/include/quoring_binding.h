@@ -21,7 +21,7 @@ typedef struct {
     uint8_t kind, bus;
 } quoring_warning_t;
 
-/* ---- The product's frames, as the callbacks describe them ------------------------------------ */
+/* ---- The product's frames and pins, as the callbacks describe them --------------------------- */
 
 typedef struct {
     uint64_t memory[3];
@@ -38,6 +38,7 @@ typedef struct {
     uint32_t timeout_us;
     uint8_t last_size; /* of its last frame, plus 1; 0 before the first frame */
     bool has_frame, is_monitored, has_overflowed;
+    bool is_live; /* it receives a live output, whose period is in `timeout_us` */
     quoring_input_history_t *history;
     uint64_t *age_us;
     bool *is_missing;
@@ -45,11 +46,26 @@ typedef struct {
 
 typedef struct {
     quoring_binding_frame_t frame;
-    uint32_t period_us;
-    bool has_data; /* a byte is not 0, even beyond `size` */
+    uint32_t period_us, min_interval_us;
+    bool has_changed; /* it is sent on a change, and differs from its last frame */
+    bool has_data;    /* a byte is not 0, even beyond `size` */
     const uint8_t *data;
     uint64_t *due_us;
 } quoring_binding_output_t;
+
+typedef struct {
+    uint64_t memory[4];
+} quoring_pin_state_t;
+
+typedef struct {
+    void (*drive_until)(uint64_t end_us); /* or NULL */
+    uint32_t release_us, min_off_us;
+    quoring_pin_state_t *state;
+} quoring_binding_pin_t;
+
+typedef struct {
+    uint64_t memory[4];
+} quoring_timer_state_t;
 
 /* The oldest frame in the queue of the command inputs. `size` is that of its command. */
 typedef struct {
@@ -69,6 +85,8 @@ typedef struct {
     bool (*control)(uint64_t now_us); /* returns whether it has made a request */
     void *(*next_input)(void *previous, quoring_binding_input_t *input);
     void *(*next_output)(void *previous, quoring_binding_output_t *output);
+    void *(*next_pin)(void *previous, quoring_binding_pin_t *pin); /* numbered from 0 */
+    void (*note_sent)(void *output); /* the port has taken its frame */
 } quoring_binding_calls_t;
 
 typedef struct {
@@ -94,7 +112,7 @@ typedef struct {
     quoring_warning_t warning;
     uint8_t pressed; /* the button that a service tool has pressed */
     bool hides_lease; /* `control` must see that the pin has gone off */
-    uint64_t memory[58];
+    uint64_t memory[54];
 } quoring_binding_t;
 
 typedef struct {
@@ -125,9 +143,17 @@ uint64_t quoring_binding_step(quoring_binding_t *binding);
 /* Stores a frame for the service, if it is one of its own. Interrupt-safe. */
 int quoring_binding_hear(quoring_binding_inbox_t *inbox, uint32_t health_id, const quoring_can_frame_t *frame);
 
+/* Returns whether the cluster or the service reserves an identifier that matches in these bits. */
+bool quoring_binding_overlaps(quoring_binding_t *binding, const quoring_binding_frame_t *frame, uint32_t mask);
+
+/* Follows one deadline of the state, and returns its end on this board's clock. */
+uint64_t quoring_binding_update_timer(quoring_t *node, quoring_timer_state_t *timer, uint64_t deadline_us);
+
+bool quoring_binding_is_pin_on(quoring_binding_t *binding, uint8_t pin);
+
 /* These implement the functions of quoring_controller.h with the same endings. */
 int quoring_binding_unfit(quoring_binding_t *binding);
-int quoring_binding_drive_pin(quoring_binding_t *binding, uint64_t until_us);
+int quoring_binding_drive_pin(quoring_binding_t *binding, uint8_t pin, uint64_t until_us);
 int quoring_binding_send(quoring_binding_t *binding, uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags,
                          uint64_t end_us);
 quoring_request_t quoring_binding_submit(quoring_binding_t *binding, const void *command, size_t size, uint32_t within_us);

@@ -36,8 +36,16 @@ int quoring_add_time(quoring_config_t *config, const quoring_time_t *time);
  * quoring_drive_end(). Do not call it from an interrupt.
  *
  * Call it in each cycle, also on a standby. From the first call on, a board that does not know its
- * local deadline yields the output to boards that do. */
+ * local deadline yields the output to boards that do.
+ *
+ * **It suits only a state with one deadline.** Otherwise an old deadline that becomes the earliest
+ * one restarts its output. The controller has a quoring_timer_t for each deadline. */
 uint64_t quoring_local_deadline(const quoring_t *node);
+
+/* Returns the cluster time at the board's time `now_us`; 0 until it has started, and in `apply`.
+ * Use it to show a remaining time, but not to end an output: it pauses while all boards are off. It
+ * is an estimate, which can step back a little when the leader changes. */
+uint64_t quoring_cluster_time(const quoring_t *node, uint64_t now_us);
 
 #ifdef __cplusplus
 }

@@ -7,7 +7,7 @@ pub mod service;
 use quoring::parts::Late;
 use quoring::parts::controller::{
     self as engine, Binding, ControllerState, CycleSettings, CycleWarning, ErrorCode, FrameAddress, MissingInputUse,
-    PinState, ReservedIds, ServiceReason,
+    ReservedIds, ServiceReason,
 };
 use quoring::plain::Request;
 use quoring::{ClusterId, Config, Duration, Instant, NodeId, NodeSet};
@@ -15,7 +15,7 @@ use quoring::{ClusterId, Config, Duration, Instant, NodeId, NodeSet};
 use self::service::AddedService;
 use crate::code::Code;
 use crate::config::{AddedLink, RawConfig};
-use crate::ffi::binding::{Callback, RawBoard, RawCalls, RawQueue};
+use crate::ffi::binding::{Callback, RawBoard, RawCalls, RawFrame, RawQueue};
 use crate::ffi::config::Extensible;
 use crate::ffi::{CallerState, EXTENDED, In, Kept, RawCanFrame, RawClock, Shared};
 use crate::functions;
@@ -24,7 +24,7 @@ use crate::node::STOPPED;
 use crate::settings::set_timeouts;
 
 /// The size of `memory` in `quoring_binding_t`.
-const MEMORY: usize = 464;
+const MEMORY: usize = 432;
 
 /// `quoring_reason_t`
 #[repr(C)]
@@ -65,7 +65,6 @@ pub struct Private {
     /// Only [`add_queue`] names this code.
     forward_commands: Option<fn(&mut CBinding)>,
     queue: Option<&'static RawQueue>,
-    pin: PinState,
     state: Late<ControllerState>,
 }
 
@@ -96,7 +95,7 @@ impl CBinding {
         let settings = CycleSettings {
             election_timeout: node.election_timeout,
             heartbeat_interval: node.heartbeat_interval,
-            release: Duration(self.board().ok_or(Code::E_ARGUMENT)?.release_us.into()),
+            release: Duration(self.pins().fold(0, |longest, pin| pin.release_us.max(longest)).into()),
             drift_ppm: config.lease_drift_ppm,
             declared_margin: declared_margin_us.run().map(|micros| Duration(micros.into())),
             reserved: self.reserved_ids(&config),
@@ -186,8 +185,20 @@ pub fn unfit(raw: Kept<RawBinding>) -> Result<(), Code> {
     Ok(())
 }
 
-pub fn drive_pin(raw: Kept<RawBinding>, until: u64) -> Result<(), Code> {
-    CBinding::new(raw).map(|mut binding| engine::request_pin(&mut binding, 0, Instant(until)))
+pub fn drive_pin(raw: Kept<RawBinding>, pin: u8, until: u64) -> Result<(), Code> {
+    CBinding::new(raw).map(|mut binding| engine::request_pin(&mut binding, pin, Instant(until)))
+}
+
+pub fn is_pin_on(raw: Kept<RawBinding>, pin: u8) -> bool {
+    let Ok(mut binding) = CBinding::new(raw) else { return false };
+    let now = binding.now();
+    binding.pins().nth(pin.into()).is_some_and(|mut pin| pin.state.get().is_ok_and(|state| state.is_on(now)))
+}
+
+pub fn overlaps(raw: Kept<RawBinding>, frame: In<RawFrame>, mask: u32) -> bool {
+    let (Ok(mut binding), Ok(frame)) = (CBinding::new(raw), frame.aligned()) else { return false };
+    let Ok(config) = binding.raw().config.read() else { return false };
+    binding.reserved_ids(&config).overlaps(address(frame.id, frame.flags, frame.bus), mask)
 }
 
 pub fn send(raw: Kept<RawBinding>, bus: u8, frame: In<RawCanFrame>, flags: u8, end: u64) -> Result<(), Code> {

@@ -16,7 +16,7 @@ use core::mem::MaybeUninit;
 use core::{ptr, slice};
 
 use quoring::Diagnosis;
-use quoring::parts::controller::InputHistory;
+use quoring::parts::controller::{InputHistory, PinState};
 
 pub use self::callbacks::Action;
 pub use self::crc::CrcFunction;
@@ -127,6 +127,7 @@ impl Kept<Diagnosis> {
 pub trait CallerState {}
 
 impl CallerState for InputHistory {}
+impl CallerState for PinState {}
 impl CallerState for u64 {}
 
 impl<T: CallerState> Kept<T> {

@@ -24,10 +24,15 @@ impl Timer {
     }
 
     pub fn deadline(&self, app: &RawApp) -> Option<Timestamp> {
-        match self.functions.deadline(app) {
-            // A state begins with zeros.
-            0 | NEVER => None,
-            time => Some(Timestamp(time)),
-        }
+        deadline_at(self.functions.deadline(app))
+    }
+}
+
+/// Returns the deadline for which a callback has returned this number.
+pub const fn deadline_at(time: u64) -> Option<Timestamp> {
+    match time {
+        // A state begins with zeros.
+        0 | NEVER => None,
+        time => Some(Timestamp(time)),
     }
 }

@@ -119,7 +119,10 @@ enum {
  *
  * `boot` only configures your product, and adds its inputs, outputs and service. `cluster` is 0
  * unless it sets that. A board counts as driving while its pin is on, or while it holds the lease
- * and an output has a byte that is not 0. */
+ * and an output has a byte that is not 0.
+ *
+ * `boot` may add up to 7 pins, and the simulator replaces their `drive_until`. Each of them counts
+ * as driving until its `release_us` has passed. */
 quoring_rig_t *quoring_rig_new_controllers(const quoring_rig_config_t *config, void (*control)(uint64_t now_us));
 
 /* Frees the simulator and its failure message, and restores the named variables' initial values. */
@@ -226,6 +229,10 @@ quoring_t *quoring_rig_node(quoring_rig_t *rig, uint8_t id);
 
 /* Returns the id of the board that drives the output now, or QUORING_NO_NODE. */
 uint8_t quoring_rig_driver(const quoring_rig_t *rig);
+
+/* The same for one pin that a controller has added, or with NULL for the pin of its board. */
+struct quoring_pin;
+uint8_t quoring_rig_pin_driver(quoring_rig_t *rig, const struct quoring_pin *pin);
 
 /* The same for the lease holder, even while it keeps the output off. */
 uint8_t quoring_rig_holder(const quoring_rig_t *rig);

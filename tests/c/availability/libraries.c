@@ -173,7 +173,12 @@ PASS_BINDING(uint64_t, quoring_binding_step, (quoring_binding_t *binding), bindi
 PASS_BINDING(int, quoring_binding_hear, (quoring_binding_inbox_t *inbox, uint32_t health_id, const quoring_can_frame_t *frame),
              inbox, health_id, frame)
 PASS_BINDING(int, quoring_binding_unfit, (quoring_binding_t *binding), binding)
-PASS_BINDING(int, quoring_binding_drive_pin, (quoring_binding_t *binding, uint64_t until_us), binding, until_us)
+PASS_BINDING(int, quoring_binding_drive_pin, (quoring_binding_t *binding, uint8_t pin, uint64_t until_us), binding, pin, until_us)
+PASS_BINDING(bool, quoring_binding_is_pin_on, (quoring_binding_t *binding, uint8_t pin), binding, pin)
+PASS_BINDING(bool, quoring_binding_overlaps, (quoring_binding_t *binding, const quoring_binding_frame_t *frame, uint32_t mask),
+             binding, frame, mask)
+PASS_BINDING(uint64_t, quoring_binding_update_timer, (quoring_t *node, quoring_timer_state_t *timer, uint64_t deadline_us),
+             node, timer, deadline_us)
 PASS_BINDING(int, quoring_binding_send,
              (quoring_binding_t *binding, uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us),
              binding, bus, frame, flags, end_us)

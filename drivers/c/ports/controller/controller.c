@@ -23,13 +23,39 @@ static int start_node(void)
 static bool call_control(uint64_t now_us)
 {
     qctl_collect_results();
+    if (qctl.timer_calls) qctl.timer_calls->update();
     qctl.has_request = false;
     qctl.control(now_us);
     qctl_clear_counts();
     return qctl.has_request;
 }
 
+static void *next_pin(void *previous, quoring_binding_pin_t *facts)
+{
+    quoring_pin_t *pin = previous ? ((quoring_pin_t *)previous)->own.next : &qctl.pin;
+    if (!pin) return NULL;
+    facts->drive_until = previous ? pin->drive_until : qctl_board()->drive_until;
+    facts->release_us = previous ? pin->release_us : qctl_board()->release_us;
+    facts->min_off_us = pin->min_off_us;
+    facts->state = &pin->own.state;
+    return pin;
+}
+
+static void note_sent(void *output)
+{
+    if (qctl.note_sent) qctl.note_sent(output);
+}
+
 /* ---- In `main` ------------------------------------------------------------------------------- */
+
+static int check_pins(void)
+{
+    for (const quoring_pin_t *pin = qctl.pin.own.next; pin; pin = pin->own.next) {
+        if (!pin->drive_until) return QUORING_E_CALLBACK;
+    }
+    bool has_pin = qctl_board()->drive_until || qctl.pin.own.next;
+    return has_pin && !qctl.binding.config->lease_drift_ppm ? QUORING_E_TIMEOUTS : QUORING_OK;
+}
 
 static int check_settings(quoring_config_t *config)
 {
@@ -37,15 +63,19 @@ static int check_settings(quoring_config_t *config)
     /* A configuration that has survived a reset has this hook already. */
     if (config->additions.idle != idle) qctl.earlier_idle = config->additions.idle;
     int result = quoring_add_hooks(config, &hooks);
+    if (qctl.mistake) result = QUORING_E_ARGUMENT;
     if (result == QUORING_OK) result = qctl_check_frames();
+    if (result == QUORING_OK) result = check_pins();
     if (result == QUORING_OK && qctl.queue) result = qctl.queue->check();
+    if (result == QUORING_OK && qctl.matcher) result = qctl.matcher->check();
+    if (result == QUORING_OK && qctl.timer_calls) result = qctl.timer_calls->check();
     return result;
 }
 
 int quoring_controller_open_with(int (*start)(quoring_t **, void *, size_t, const quoring_config_t *),
                                  const quoring_board_t *board, quoring_config_t *config, quoring_control_t *control)
 {
-    static const quoring_binding_calls_t calls = {start_node, call_control, qctl_next_input, qctl_next_output};
+    static const quoring_binding_calls_t calls = {start_node, call_control, qctl_next_input, qctl_next_output, next_pin, note_sent};
     if (!board || !config || !control || !config->now_us || qctl_board()) return QUORING_E_ARGUMENT;
     qctl.control = control;
     qctl.start = start;
@@ -78,7 +108,7 @@ bool quoring_controller_drives(void)
 void quoring_controller_drive_pin(uint64_t until_us)
 {
     qctl.uses_pin |= until_us != 0;
-    quoring_binding_drive_pin(&qctl.binding, until_us);
+    quoring_binding_drive_pin(&qctl.binding, 0, until_us);
 }
 
 void quoring_controller_unfit(void) { quoring_binding_unfit(&qctl.binding); }

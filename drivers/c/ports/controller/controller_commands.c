@@ -63,10 +63,17 @@ static int check_queue(void)
     return QUORING_OK;
 }
 
+static quoring_command_input_t *input_of(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags)
+{
+    for (quoring_command_input_t *input = qctl_queue.inputs; input; input = input->own.next) {
+        if (input->bus == bus && input->flags == flags && qctl_matches(qctl_match_of(input), input->id, frame)) return input;
+    }
+    return NULL;
+}
+
 static void queue_frame(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags)
 {
-    quoring_command_input_t *input = qctl_queue.inputs;
-    while (input && (input->id != frame->id || input->bus != bus || input->flags != flags)) input = input->own.next;
+    quoring_command_input_t *input = input_of(bus, frame, flags);
     if (!input) return;
     input->own.last_size = (uint8_t)(frame->size + 1);
     if (frame->size < input->size || input->size > QUORING_DATA_BYTES) return;
@@ -135,7 +142,7 @@ void quoring_add_repeat_filter(bool (*is_repeat)(const void *command, size_t siz
 
 void quoring_add_command_input(quoring_command_input_t *input)
 {
-    static const qctl_queue_calls_t calls = {check_queue, queue_frame};
+    static const qctl_receiver_t calls = {check_queue, queue_frame};
     static const quoring_binding_queue_t queue = {next_input, stamp, peek, pop};
     for (const quoring_command_input_t *other = qctl_queue.inputs; other; other = other->own.next) {
         if (other == input) return;
@@ -150,11 +157,23 @@ void quoring_add_command_input(quoring_command_input_t *input)
 /* The identifier of the lost frame is unknown. */
 static void note_overrun(void) { qctl_queue.overflowed = qctl_queue.inputs; }
 
+/* The pages of one identifier share a filter. */
+static bool is_last_with_its_id(const quoring_command_input_t *input)
+{
+    const quoring_command_input_t *other = input->own.next;
+    while (other && (other->id != input->id || other->flags != input->flags)) other = other->own.next;
+    return !other;
+}
+
 int quoring_add_command_fifo(int (*add_filter)(uint8_t bus, uint32_t id, uint8_t flags, void (*on_overrun)(void)))
 {
     int result = add_filter ? QUORING_OK : QUORING_E_CALLBACK;
+    /* Commands in two FIFOs would lose their order. */
+    for (const quoring_match_t *match = qctl.matches; match; match = match->own.next) {
+        if (match->own.is_command && match->id_mask) return QUORING_E_ARGUMENT;
+    }
     for (const quoring_command_input_t *input = qctl_queue.inputs; input && result == QUORING_OK; input = input->own.next) {
-        result = add_filter(input->bus, input->id, input->flags, note_overrun);
+        if (is_last_with_its_id(input)) result = add_filter(input->bus, input->id, input->flags, note_overrun);
     }
     return result;
 }

@@ -59,6 +59,7 @@ void qctl_write_warning(char *text, size_t size)
 /* The library's texts for these errors describe the node's settings. */
 static const char *wrong_setting(int error)
 {
+    if (qctl.mistake) return qctl.mistake;
     switch (error) {
     case QUORING_E_TOO_LARGE:
         return "`size` of an input or an output is above QUORING_DATA_BYTES, or above 8 without QUORING_CAN_FD";
@@ -66,7 +67,8 @@ static const char *wrong_setting(int error)
         return "`bus` of an input or an output must be 0 or 1, and the same for all command inputs. The service needs "
                "a `health_id` that is a multiple of 16 above 0, and no flag but QUORING_CAN_EXTENDED";
     case QUORING_E_CALLBACK:
-        return "the board needs `send_until` for the bus of each output, and for the service `send_until[0]` and `reset`";
+        return "the board needs `send_until` for the bus of each output, and for the service `send_until[0]` and `reset`. "
+               "A pin needs `drive_until`";
     case QUORING_E_TIMEOUTS:
         return "an output needs `period_us`, and an output or a pin needs `lease_drift_ppm`";
     case QUORING_E_NODES:

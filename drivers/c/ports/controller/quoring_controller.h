@@ -5,8 +5,8 @@
  * In CMake, link quoring::controller. For other build systems, the package's README describes how
  * to add it. A program has one controller. Only the two listeners may be called from an interrupt.
  *
- * Each input, output and command must be a static variable. Set the first fields of its structure,
- * and leave the others at zero.
+ * Each input, output, pin, timer and command must be a static variable, and so must the structures
+ * that you add with them. Set the first fields of each structure, and leave the others at zero.
  */
 #ifndef QUORING_CONTROLLER_H
 #define QUORING_CONTROLLER_H
@@ -53,7 +53,7 @@ typedef struct quoring_input {
         volatile uint32_t writes;
         volatile uint8_t data[QUORING_DATA_BYTES];
         volatile uint8_t last_size;
-        bool is_monitored;
+        volatile uint8_t traits;
         uint32_t taken;
         quoring_input_history_t history;
     } own;
@@ -87,6 +87,102 @@ void quoring_add_monitored_input(quoring_input_t *input);
 
 void quoring_add_output(quoring_output_t *output);
 
+/* Selects the frames of one input by an identifier mask, a page, or both. */
+typedef struct quoring_match {
+    /* The identifier bits to compare; 0 for all. For J1939, 0x03FFFFFF ignores the priority, and
+     * 0x03FFFF00 also the source address. It must not match the cluster's or the service's. */
+    uint32_t id_mask;
+    /* A page of a multiplexed frame: data[position] & mask == value. All 0 for any frame. */
+    uint8_t position, mask, value;
+
+    uint32_t received_id; /* of the frame in the input's `data`; not set for a command input */
+
+    struct {
+        struct quoring_match *next;
+        void *input;
+        bool is_command;
+        volatile uint32_t id;
+    } own;
+} quoring_match_t;
+
+/* Adds an input that receives the matching frames. Those of several senders overwrite each other.
+ * Give each page its own input and match, and so its own size and timeout. To monitor the input,
+ * also call quoring_add_monitored_input(). */
+void quoring_add_matching_input(quoring_input_t *input, quoring_match_t *match);
+
+/* Adds an output, and an input `last` that receives its last frame from any board, including this
+ * one. This function fills in `last`. Compute each frame from `last->data`: then an alive counter
+ * or an integrator advances once for each frame, and continues across a failover without a jump.
+ *
+ *     drive.data[1] = (last_drive.data[1] + 1) % 16;
+ *
+ * The value never goes to flash, so it is lost if all boards lose power. A board that has started
+ * or returned ranks last in a failover until it has received a frame, for up to three periods. A
+ * board that has missed frames continues from an older value, and a withdrawn frame leaves a step
+ * of two. */
+void quoring_add_live_output(quoring_output_t *output, quoring_input_t *last);
+
+typedef struct quoring_change {
+    uint32_t min_interval_us; /* between two frames */
+
+    struct {
+        struct quoring_change *next;
+        const quoring_output_t *output;
+        uint8_t sent[QUORING_DATA_BYTES];
+    } own;
+} quoring_change_t;
+
+/* Adds an output that is also sent as soon as its data changes. Of several changes within the
+ * minimum interval, only the newest is sent. The output may also be live, but a counter differs in
+ * every frame, and so is sent at the minimum interval. */
+void quoring_add_output_on_change(quoring_output_t *output, quoring_change_t *change);
+
+/* ---- Pins and timers -------------------------------------------------------------------------
+ * Add them before quoring_controller_open(). */
+
+/* An output pin besides that of quoring_board_t. Only the lease holder drives it, and a hardware
+ * timer switches it off with the lease, even if the program hangs. For a minimum off time on the
+ * board's pin, leave `drive_until` of the board NULL, and add that function as such a pin. */
+typedef struct quoring_pin {
+    void (*drive_until)(uint64_t end_us); /* such as quoring_stm32_drive_pin1_until() */
+    /* The load's turn-off time. Pass the longest one of all pins to quoring_derive_timeouts(). */
+    uint32_t release_us;
+    /* The load stays off for this long, whatever has switched it off: `control`, a late lease, a
+     * failover or a restart. A board cannot know when another one has last driven the load. So it
+     * also waits this long each time it gets the lease, even if the load was off. */
+    uint32_t min_off_us;
+
+    struct {
+        struct quoring_pin *next;
+        uint8_t number;
+        quoring_pin_state_t state;
+    } own;
+} quoring_pin_t;
+
+void quoring_add_pin(quoring_pin_t *pin);
+
+/* One of several deadlines of the state, on this board's clock. Give each timed output a timer, and
+ * do not call quoring_local_deadline(). The `deadline` of quoring_add_time() must still return the
+ * earliest one, so that `on_deadline` can remove it. */
+typedef struct quoring_timer {
+    /* Gets the context of `app`, and returns the deadline in cluster time; QUORING_NEVER or 0 for
+     * none. */
+    uint64_t (*deadline)(void *context);
+
+    /* Updated before each call of `control`, for quoring_pin_drive(). It is never late, and usually
+     * early by up to a heartbeat interval. It is 0 if there is no deadline, or if this board has
+     * restarted since it was set. Such a board yields to one whose timers run. */
+    uint64_t end_us;
+
+    struct {
+        struct quoring_timer *next;
+        quoring_timer_state_t state;
+    } own;
+} quoring_timer_t;
+
+/* It needs quoring_add_time(). For the time of the deadlines, see quoring_cluster_time(). */
+void quoring_add_timer(quoring_timer_t *timer);
+
 /* ---- Commands from a tool --------------------------------------------------------------------
  * The leader turns each frame of a command input into a command, even while no board is fit. Frames
  * take effect at most once, and in bus order. The next leader handles the frames that arrive during
@@ -115,6 +211,9 @@ typedef struct quoring_command_input {
 
 void quoring_add_command_input(quoring_command_input_t *input);
 
+/* Adds a command input that receives the matching frames. No frame may also match another one. */
+void quoring_add_matching_command_input(quoring_command_input_t *input, quoring_match_t *match);
+
 /* Lets the command inputs act only on a change. `is_repeat` gets the bytes that `apply` would get,
  * and returns whether the state already reflects them. Such a frame is ignored, and causes no wear.
  * Each change takes effect once, even across a failover or a blackout. Keep the key's position in
@@ -123,7 +222,8 @@ void quoring_add_repeat_filter(bool (*is_repeat)(const void *command, size_t siz
 
 /* Gives the command inputs a receive FIFO of their own, so that no other frames crowd out a STOP
  * while an erase stalls the chip. Call it after you have added all of them, with a function of the
- * port such as quoring_stm32_command_filter(). Returns that function's first error.
+ * port such as quoring_stm32_command_filter(). Returns that function's first error. The filters
+ * compare whole identifiers, so with an `id_mask` it adds none, and returns QUORING_E_ARGUMENT.
  *
  * A custom port keeps the newest frame in an overrun, and calls `on_overrun`. That causes
  * QUORING_WARNING_DROPPED_COMMAND for one of the command inputs. It must deliver the command frames
@@ -167,12 +267,20 @@ typedef void quoring_control_t(uint64_t now_us);
 
 /* Returns whether this board holds the lease. At most one does. If the pin has gone off because the
  * lease was late, this is false in at least one call of `control` before the pin can go on again.
- * So start a minimum off time whenever it is false. */
+ * For a minimum off time, use a quoring_pin_t. */
 bool quoring_controller_drives(void);
 
 /* Keeps the output pin on until this time, or with UINT64_MAX for as long as this board holds the
  * lease. The pin goes off after each call of `control` that does not call this. */
 void quoring_controller_drive_pin(uint64_t until_us);
+
+/* The same for a pin of quoring_add_pin(); any other pin stays off. During its minimum off time,
+ * keep calling it: the pin goes on when that time has passed. The load is off `release_us` after
+ * `until_us`. */
+void quoring_pin_drive(quoring_pin_t *pin, uint64_t until_us);
+
+/* Returns whether this board's pin is on, as for counting run hours. */
+bool quoring_pin_is_on(const quoring_pin_t *pin);
 
 /* Reports that one of your health checks has failed. The board is not fit until `control` returns
  * without calling this. */
@@ -207,7 +315,15 @@ bool quoring_controller_submit(quoring_command_t *command, const void *bytes, si
 bool quoring_controller_read(quoring_command_t *command);
 
 /* Sends a frame that needs no lease, such as the status for a panel. It is withdrawn (aborted) if
- * it cannot arrive by `end_us`. Returns QUORING_BUSY if the CAN controller has no space. */
+ * it cannot arrive by `end_us`. Returns QUORING_BUSY if the CAN controller has no space.
+ *
+ * It also sends a one-time frame that ends with the lease, such as an NMT start or an SDO write.
+ * Send that again if the device does not confirm it:
+ *
+ *     quoring_t *node = quoring_controller_node();
+ *     if (quoring_controller_drives())
+ *         result = quoring_controller_send(0, &frame, 0, quoring_drive_end(node));
+ */
 int quoring_controller_send(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
 
 /* Returns the node, for the functions of the other headers; NULL unless it has started. `apply` may
@@ -221,8 +337,8 @@ quoring_t *quoring_controller_node(void);
  * margin, the lease keeps its full length, and a lost input costs a gap of up to an election
  * timeout. That is so if the program:
  *
- *  - uses quoring_drive_end() other than by passing it unchanged to quoring_controller_drive_pin()
- *    or quoring_controller_send(), or also passes an earlier end to one of them;
+ *  - uses quoring_drive_end() other than by passing it unchanged to quoring_controller_drive_pin(),
+ *    quoring_pin_drive() or quoring_controller_send(), or also passes an earlier end to them;
  *  - asks quoring_may_drive() or quoring_drive_token() about a future time; or
  *  - has a `drive_until` or `send_until` that does not call a port of this package.
  *

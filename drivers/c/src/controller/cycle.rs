@@ -11,7 +11,7 @@ use quoring::{Cause, Duration, Instant, OutputLease};
 use super::{CBinding, address, unless_0};
 use crate::code::Code;
 use crate::devices::{BoardClock, Store};
-use crate::ffi::binding::{Cursor, NextFunction, RawBoard, RawFrame, RawInput};
+use crate::ffi::binding::{Cursor, NextFunction, RawBoard, RawFrame, RawInput, RawPin};
 use crate::ffi::{EXTENDED, FD, RawCanFrame};
 use crate::functions;
 use crate::link::AnyLink;
@@ -71,9 +71,9 @@ impl Binding<'static> for CBinding {
         self.send_raw(bus, &raw, EXTENDED * u8::from(is_extended) + FD * u8::from(frame.is_fd), end)
     }
 
-    fn drive_until(&mut self, _pin: u8, end: Instant) -> PortMargin {
-        let Some(board) = self.board().filter(|board| board.has_pin()) else { return PortMargin::default() };
-        self.call_port(end, || board.drive_until(end.0)).1
+    fn drive_until(&mut self, pin: u8, end: Instant) -> PortMargin {
+        let Some(pin) = self.pins().nth(pin.into()).filter(RawPin::is_present) else { return PortMargin::default() };
+        self.call_port(end, || pin.drive_until(end.0)).1
     }
 
     fn feed_watchdog(&mut self) {
@@ -98,22 +98,28 @@ impl Binding<'static> for CBinding {
             let facts = OutputFacts {
                 frame: OutgoingFrame { address: output.frame.address(), is_fd: output.frame.flags & FD != 0, data },
                 period: Duration(output.period_us.into()),
-                change_interval: None,
+                change_interval: (output.has_changed != 0).then_some(Duration(output.min_interval_us.into())),
                 // The product writes to a structure, which leaves no trace.
                 is_set: false,
                 loses_data: data.is_empty() && output.has_data != 0,
             };
             let mut due = Instant(*due_us);
-            visit(self, &facts, &mut due);
+            let is_sent = visit(self, &facts, &mut due);
             *due_us = due.0;
+            if is_sent {
+                calls.note_sent(cursor);
+            }
         }
     }
 
     fn for_each_pin(&mut self, mut visit: impl FnMut(&mut Self, &PinFacts, &mut PinState)) {
-        let facts = PinFacts { number: 0, release: self.state().checks.settings.release, min_off: Duration::ZERO };
-        let mut state = self.raw().memory.pin;
-        visit(self, &facts, &mut state);
-        self.raw().memory.pin = state;
+        for (number, mut pin) in (0..u8::MAX).zip(self.pins()) {
+            let (release, min_off) = (Duration(pin.release_us.into()), Duration(pin.min_off_us.into()));
+            // The port's callback may ask whether its pin is on, so `visit` gets a copy.
+            let Ok(mut state) = pin.state.get().copied() else { return };
+            visit(self, &PinFacts { number, release, min_off }, &mut state);
+            _ = pin.state.get().map(|place| *place = state);
+        }
     }
 
     fn offer_commands(
@@ -172,6 +178,12 @@ impl Binding<'static> for CBinding {
 }
 
 impl CBinding {
+    /// Returns the board's own pin, and then those that the product has added.
+    pub(super) fn pins(&mut self) -> impl Iterator<Item = RawPin> + use<> {
+        let (calls, mut cursor) = (self.raw().calls, Cursor::START);
+        core::iter::from_fn(move || calls?.next_pin.next(&mut cursor))
+    }
+
     pub(super) fn send_raw(
         &mut self,
         bus: u8,
@@ -200,13 +212,14 @@ impl CBinding {
         while let Some(mut input) = inputs.next(&mut cursor) {
             // A command input has no history, and no place for the results.
             let history = input.history.get();
+            let (time, is_live) = (unless_0(input.timeout_us), input.is_live != 0);
             let facts = InputFacts {
                 frame: input.frame.address(),
                 size: input.frame.size,
-                timeout: unless_0(input.timeout_us),
+                timeout: time.filter(|_| !is_live),
                 is_monitored: input.is_monitored != 0,
                 is_command: history.is_err(),
-                live_period: None,
+                live_period: time.filter(|_| is_live),
                 has_frame: input.has_frame != 0,
                 last_size: input.last_size.checked_sub(1),
             };

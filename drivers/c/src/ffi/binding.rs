@@ -3,13 +3,13 @@
 use core::ffi::c_void;
 use core::ptr;
 
-use quoring::parts::controller::InputHistory;
+use quoring::parts::controller::{InputHistory, PinState};
 
 use super::callbacks::call;
 use super::{Given, In, Kept, Out, RawCanFrame};
 use crate::code::Code;
 
-/// An input or an output in one of the caller's lists.
+/// An input, an output or a pin in one of the caller's lists.
 #[repr(transparent)]
 #[derive(Clone, Copy)]
 pub struct Cursor(*mut c_void);
@@ -38,6 +38,7 @@ pub struct RawInput {
     pub has_frame: u8,
     pub is_monitored: u8,
     pub has_overflowed: u8,
+    pub is_live: u8,
     pub history: Kept<InputHistory>,
     pub age_us: Out<u64>,
     pub is_missing: Out<bool>,
@@ -48,9 +49,30 @@ pub struct RawInput {
 pub struct RawOutput {
     pub frame: RawFrame,
     pub period_us: u32,
+    pub min_interval_us: u32,
+    pub has_changed: u8,
     pub has_data: u8,
     pub data: In<u8>,
     pub due_us: Kept<u64>,
+}
+
+/// `quoring_binding_pin_t`
+#[repr(C)]
+pub struct RawPin {
+    pub(super) drive_until: Option<unsafe extern "C" fn(u64)>,
+    pub release_us: u32,
+    pub min_off_us: u32,
+    pub state: Kept<PinState>,
+}
+
+impl RawPin {
+    pub const fn is_present(&self) -> bool {
+        self.drive_until.is_some()
+    }
+
+    pub fn drive_until(&self, end: u64) {
+        call!(self.drive_until, (end), ());
+    }
 }
 
 /// `quoring_binding_queued_t`
@@ -69,13 +91,14 @@ pub struct RawQueued {
 /// A structure of integers and raw pointers, which a callback fills in.
 pub trait Description: Sized {
     fn zeroed() -> Self {
-        // SAFETY: the three types below consist of integers and raw pointers.
+        // SAFETY: the types below consist of integers, raw pointers and optional functions.
         unsafe { core::mem::zeroed() }
     }
 }
 
 impl Description for RawInput {}
 impl Description for RawOutput {}
+impl Description for RawPin {}
 impl Description for RawQueued {}
 
 /// A function that walks one of the caller's lists.
@@ -98,6 +121,8 @@ pub struct RawCalls {
     pub(super) control: Option<unsafe extern "C" fn(u64) -> bool>,
     pub next_input: NextFunction<RawInput>,
     pub next_output: NextFunction<RawOutput>,
+    pub next_pin: NextFunction<RawPin>,
+    pub(super) note_sent: Option<unsafe extern "C" fn(Cursor)>,
 }
 
 impl RawCalls {
@@ -107,6 +132,10 @@ impl RawCalls {
 
     pub fn control(&self, now: u64) -> bool {
         call!(self.control, (now), false)
+    }
+
+    pub fn note_sent(&self, output: Cursor) {
+        call!(self.note_sent, (output), ());
     }
 }
 
@@ -159,7 +188,7 @@ pub struct RawBoard {
     pub(super) memory_size: usize,
     pub(super) send_until: [SendFunction; 2],
     pub(super) drive_until: Option<unsafe extern "C" fn(u64)>,
-    pub release_us: u32,
+    pub(super) release_us: u32,
     pub feed_watchdog: Callback,
     pub is_begin_pressed: Callback<bool>,
     pub is_erase_pressed: Callback<bool>,
@@ -178,13 +207,5 @@ impl RawBoard {
 
     pub fn send_until(&self, bus: u8, frame: &RawCanFrame, flags: u8, end: u64) -> Code {
         call!(self.send_until.get(usize::from(bus)).copied().flatten(), (frame, flags, end), Code::E_CALLBACK)
-    }
-
-    pub const fn has_pin(&self) -> bool {
-        self.drive_until.is_some()
-    }
-
-    pub fn drive_until(&self, end: u64) {
-        call!(self.drive_until, (end), ());
     }
 }

@@ -18,10 +18,15 @@ typedef struct {
     } kept[KEPT_COMMANDS];
 } command_fifo_t;
 
+/* The pins that a product may add. */
+enum { ADDED_PINS = 7 };
+
 /* What main.c has on a chip. The simulator gives each board its own copy. */
 static struct {
     quoring_board_t board;
-    uint64_t pin_end_us;
+    struct {
+        uint64_t end_us, load_end_us;
+    } pins[1 + ADDED_PINS];
     command_fifo_t fifo;
 } firmware;
 
@@ -60,6 +65,7 @@ static void hear_in_stall(uint8_t bus, const quoring_can_frame_t *frame, uint8_t
 {
     const board_t *board = qrig_entered();
     command_fifo_t *fifo = &firmware.fifo;
+    /* The port's filters compare only the identifier, so all pages get into the FIFO. */
     const quoring_command_input_t *input = qctl_queue.inputs;
     while (input && (input->id != frame->id || input->bus != bus || input->flags != flags)) input = input->own.next;
     if (!input || !fifo->on_overrun) return;
@@ -89,10 +95,32 @@ static int send_on_second(const quoring_can_frame_t *frame, uint8_t flags, uint6
     return quoring_rig_send_on(QUORING_SECOND_LINK, frame, flags, end_us);
 }
 
-static void drive_until(uint64_t end_us)
+static uint64_t clock_of(const board_t *board) { return qrig_clock_at(board, qrig_board_time(board)); }
+
+/* The load follows the pin after its release time. */
+static void set_pin(uint8_t number, uint64_t end_us)
 {
+    const quoring_pin_t *pin = &qctl.pin;
+    while (pin->own.number != number) pin = pin->own.next;
+    uint64_t now_us = clock_of(qrig_entered());
     quoring_controller_note_port_end(end_us, 0);
-    firmware.pin_end_us = end_us;
+    if (!pin->release_us) firmware.pins[number].load_end_us = end_us;
+    else if (now_us < later(end_us, firmware.pins[number].end_us)) firmware.pins[number].load_end_us = later(now_us, end_us) + pin->release_us;
+    firmware.pins[number].end_us = end_us;
+}
+
+/* The callback of a pin has no context. */
+#define DRIVE(number) static void drive_##number(uint64_t end_us) { set_pin(number, end_us); }
+DRIVE(0) DRIVE(1) DRIVE(2) DRIVE(3) DRIVE(4) DRIVE(5) DRIVE(6) DRIVE(7)
+
+static void install_pins(quoring_rig_t *rig)
+{
+    static void (*const drives[ADDED_PINS])(uint64_t) = {drive_1, drive_2, drive_3, drive_4, drive_5, drive_6, drive_7};
+    for (quoring_pin_t *pin = qctl.pin.own.next; pin; pin = pin->own.next) {
+        if (pin->own.number > ADDED_PINS) qrig_exit("the simulator supports at most 7 added pins.");
+        if (!qrig_is_named(rig, pin)) qrig_exit("all boards share a pin. Name it with QUORING_RIG_VARIABLE.");
+        pin->drive_until = drives[pin->own.number - 1];
+    }
 }
 
 static bool is_begin_pressed(void) { return qrig_entered()->buttons & QUORING_BEGIN; }
@@ -135,6 +163,9 @@ static void check_names(quoring_rig_t *rig)
     for (const quoring_command_input_t *input = qctl_queue.inputs; input; input = input->own.next) {
         require_name(rig, input, "a command input");
     }
+    for (const quoring_timer_t *timer = qctl.timers; timer; timer = timer->own.next) require_name(rig, timer, "a timer");
+    for (const quoring_match_t *match = qctl.matches; match; match = match->own.next) require_name(rig, match, "a match");
+    for (const quoring_change_t *change = qctl.changes; change; change = change->own.next) require_name(rig, change, "a change");
 }
 
 /* A product can work with such a mistake, so the run continues. A process prints each kind once. */
@@ -173,12 +204,13 @@ static void open_controller(board_t *board)
         .memory = board->memory,
         .memory_size = board->memory_size,
         .send_until = {wires[0].can ? send_on_first : NULL, wires[1].can && qrig_has_second_link(board) ? send_on_second : NULL},
-        .drive_until = board->config.lease_drift_ppm ? drive_until : NULL,
+        .drive_until = board->config.lease_drift_ppm ? drive_0 : NULL,
         .is_begin_pressed = is_begin_pressed,
         .is_erase_pressed = is_erase_pressed,
         .reset = reset,
     };
     check_names(board->rig);
+    install_pins(board->rig);
     if (qctl_board()) qrig_fail(board->rig, "`boot` must not call quoring_controller_open(), because the simulator does.");
     quoring_add_command_fifo(add_command_filter);
     quoring_controller_open_with(start, &firmware.board, &board->config, control);
@@ -211,7 +243,10 @@ static void run_cycle(board_t *board)
     if (!qrig_inspect(board)) return;
     check_cycle(board);
     uint64_t output_end = board->node && has_active_output() ? qrig_lease_end(board) : 0;
-    qrig_end_turn(board, later(firmware.pin_end_us, output_end), next_clock);
+    for (const quoring_pin_t *pin = &qctl.pin; pin; pin = pin->own.next) {
+        output_end = later(output_end, firmware.pins[pin->own.number].load_end_us);
+    }
+    qrig_end_turn(board, output_end, next_clock);
 }
 
 /* ---- What a test calls ----------------------------------------------------------------------- */
@@ -232,6 +267,21 @@ quoring_rig_t *quoring_rig_new_controllers(const quoring_rig_config_t *config, v
     QUORING_RIG_VARIABLE(rig, qctl_service);
     QUORING_RIG_VARIABLE(rig, firmware);
     return rig;
+}
+
+uint8_t quoring_rig_pin_driver(quoring_rig_t *rig, const struct quoring_pin *pin)
+{
+    board_t *entered = qrig_entered();
+    uint8_t driver = QUORING_NO_NODE;
+    if (!entered) return driver;
+    EACH_BOARD(board, rig) {
+        if (!board->is_on) continue;
+        qrig_enter(board);
+        if (pin && !pin->own.number) continue;
+        if (qrig_clock_at(board, rig->now) < firmware.pins[pin ? pin->own.number : 0].end_us) driver = board->id;
+    }
+    qrig_enter(entered);
+    return driver;
 }
 
 void quoring_rig_buttons(quoring_rig_t *rig, uint8_t id, uint8_t buttons)

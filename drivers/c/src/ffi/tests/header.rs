@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::mem::offset_of;
 use std::process::Command;
 
-use quoring::parts::controller::{CycleWarning, InputHistory, ServiceInbox};
+use quoring::parts::controller::{CycleWarning, InputHistory, PinState, ServiceInbox};
 use quoring::transport::redundant::LinkStatus;
 use quoring::{Cause, Diagnosis, Trouble};
 
 use crate::additions::digests::{NO_DIGESTS, RawDigests};
+use crate::additions::time::TimerState;
 use crate::additions::versions::RawVersions;
 use crate::application::RawEntry;
 use crate::code::Code;
@@ -16,7 +17,7 @@ use crate::config::{OneLink, RawAdditions, RawConfig};
 use crate::controller::service::MEMORY;
 use crate::controller::{RawBinding, RawReason};
 use crate::counters::RawCounter;
-use crate::ffi::binding::{RawBoard, RawCalls, RawFrame, RawInput, RawOutput, RawQueue, RawQueued};
+use crate::ffi::binding::{RawBoard, RawCalls, RawFrame, RawInput, RawOutput, RawPin, RawQueue, RawQueued};
 use crate::ffi::config::Addition;
 use crate::ffi::{
     CrcFunction, EXTENDED, FD, NO_READ_BACK, RawApp, RawCan, RawCanFrame, RawFlash, RawHooks, RawLink, RawRs485,
@@ -122,6 +123,8 @@ fn conditions_of_controller() -> Vec<String> {
         format!("sizeof(quoring_binding_service_t) == {MEMORY}"),
         format!("sizeof(quoring_binding_inbox_t) >= {}", size_of::<ServiceInbox>()),
         format!("sizeof(quoring_input_history_t) >= {}", size_of::<InputHistory>()),
+        format!("sizeof(quoring_pin_state_t) >= {}", size_of::<PinState>()),
+        format!("sizeof(quoring_timer_state_t) >= {}", size_of::<TimerState>()),
     ];
     layout!(all, RawFlashTiming, quoring_flash_timing_t: write_us, erase_us, erases_in_background);
     layout!(all, RawReason, quoring_reason_t: id, error, kind, bus, cause);
@@ -130,11 +133,13 @@ fn conditions_of_controller() -> Vec<String> {
         ignored_reads, port_margin_us, port_end_us, reason, warning, pressed, hides_lease, memory);
     layout!(all, RawFrame, quoring_binding_frame_t: id, size, flags, bus);
     layout!(all, RawInput, quoring_binding_input_t: frame, timeout_us, last_size, has_frame, is_monitored,
-        has_overflowed, history, age_us, is_missing);
-    layout!(all, RawOutput, quoring_binding_output_t: frame, period_us, has_data, data, due_us);
+        has_overflowed, is_live, history, age_us, is_missing);
+    layout!(all, RawOutput, quoring_binding_output_t: frame, period_us, min_interval_us, has_changed, has_data, data,
+        due_us);
+    layout!(all, RawPin, quoring_binding_pin_t: drive_until, release_us, min_off_us, state);
     layout!(all, RawQueued, quoring_binding_queued_t: frame, within_us, age_us, queued, capacity, has_filter, is_repeat,
         command);
-    layout!(all, RawCalls, quoring_binding_calls_t: start, control, next_input, next_output);
+    layout!(all, RawCalls, quoring_binding_calls_t: start, control, next_input, next_output, next_pin, note_sent);
     layout!(all, RawQueue, quoring_binding_queue_t: next_input, stamp, peek, pop);
     layout!(all, RawBoard, quoring_board_t: memory, memory_size, send_until, drive_until, release_us, feed_watchdog,
         is_begin_pressed, is_erase_pressed, reset);
