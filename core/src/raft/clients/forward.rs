@@ -98,7 +98,7 @@ impl<'a> Raft<'a> {
     /// # Errors
     /// [`Refused::Busy`] if the forwarder is full or not open yet; [`Refused::NoLeader`] if it is
     /// closed; [`Refused::TooLarge`].
-    pub fn forward<'c, I>(&mut self, now: Instant, kind: Kind, requests: I) -> Result<u32, Refused>
+    pub fn forward<'c, I>(&mut self, now: Instant, kind: Kind, mut requests: I) -> Result<u32, Refused>
     where
         I: Iterator<Item = (RequestId, &'c [u8])> + Clone,
     {
@@ -127,12 +127,11 @@ impl<'a> Raft<'a> {
             forwarder.heard_at = now;
         }
         let first = forwarder.next;
-        let mut left = requests.clone().count();
-        for (request, command) in requests {
-            left -= 1;
+        while let Some((request, command)) = requests.next() {
+            let has_more = requests.clone().next().is_some();
             let rest = self.forward_buffer.get_mut(forwarder.end..).expected().unwrap_or_default();
             // They fit: their sizes were checked above.
-            let size = Item::encode(kind, left > 0, &request.encode(), command, rest).expected().unwrap_or(0);
+            let size = Item::encode(kind, has_more, &request.encode(), command, rest).expected().unwrap_or(0);
             forwarder.end += size;
             forwarder.next = forwarder.next.wrapping_add(1);
         }
