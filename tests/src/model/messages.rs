@@ -50,7 +50,10 @@ impl Model {
             Message::SnapshotResponse(response) => _ = self.responding(now, from, response.pipeline, is_ignored),
             Message::ConfirmLeadership(confirm) if self.accept_leader(now, from) => {
                 self.confirm = self.confirm.max(Some(confirm.round));
-                self.lock_out(if self.has_leases { now + self.timeout } else { Instant(0) });
+                if self.has_leases {
+                    self.heard_at = now;
+                    self.lock_out(now + self.timeout);
+                }
             }
             // Thesis 3.10: a follower with the whole log of the leader starts an election at once.
             Message::TimeoutNow(request) => {

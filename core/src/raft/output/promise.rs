@@ -84,6 +84,9 @@ impl Raft<'_> {
         // since its start.
         if self.state.hard.is_voter || length > before {
             self.lock_votes(self.now + length);
+            // The election timeout starts with the lock. Otherwise the timeouts of several nodes
+            // would expire while locked, and all would campaign at the end of the lock.
+            self.hear_leader();
         }
     }
 

@@ -59,6 +59,16 @@ fn a_restored_promise_is_shortened_only_when_it_has_run_out() {
     }
 }
 
+/// Otherwise all followers whose timeouts expire during the lock would campaign at its end.
+#[test]
+fn the_random_part_of_the_election_timeout_follows_the_promise() {
+    let raft = start_as(with_leases(), stored(0)).0;
+    let (asked, timeout) = (raft.asked_promise(), raft.poll_timeout().unwrap() - Instant(0));
+    raft.at(NOW).give_promise(asked);
+    assert_eq!(raft.poll_timeout(), Some(NOW + timeout));
+    assert!(NOW + timeout > raft.votes_locked_until());
+}
+
 #[test]
 fn a_recovering_node_waits_once_for_a_longer_promise_that_the_old_board_may_have_given() {
     let raft = start_as(with_leases(), Recovered::default()).0;
