@@ -98,16 +98,20 @@ impl<'a> Raft<'a> {
     /// # Errors
     /// [`Refused::Busy`] if the forwarder is full or not open yet; [`Refused::NoLeader`] if it is
     /// closed; [`Refused::TooLarge`].
-    pub fn forward<'c, I>(&mut self, now: Instant, kind: Kind, mut requests: I) -> Result<u32, Refused>
+    pub fn forward<'c, I>(&mut self, now: Instant, kind: Kind, requests: I) -> Result<u32, Refused>
     where
         I: Iterator<Item = (RequestId, &'c [u8])> + Clone,
     {
         self.now = now;
         let Some(leader) = self.state.leader else { return Err(Refused::NoLeader) };
         let (longest, limit) = (self.request_limit(), self.batch_limit());
-        let sizes = requests.clone().map(|(_, command)| Item::size(RequestId::SIZE, command.len()));
-        let size = sizes.fold(0, usize::saturating_add);
         let lengths = requests.clone().map(|(_, command)| command.len());
+        // On a slice, `fold` and `count` would link the runtime's division on a Cortex-M0.
+        let (mut size, mut left) = (0_usize, 0);
+        for length in lengths.clone() {
+            size = size.saturating_add(Item::size(RequestId::SIZE, length));
+            left += 1;
+        }
         if size > limit || lengths.clone().any(|length| length > longest) || !self.fits_batch(lengths) {
             return Err(Refused::TooLarge { limit: longest.min(limit) });
         }
@@ -127,11 +131,11 @@ impl<'a> Raft<'a> {
             forwarder.heard_at = now;
         }
         let first = forwarder.next;
-        while let Some((request, command)) = requests.next() {
-            let has_more = requests.clone().next().is_some();
+        for (request, command) in requests {
+            left -= 1;
             let rest = self.forward_buffer.get_mut(forwarder.end..).expected().unwrap_or_default();
             // They fit: their sizes were checked above.
-            let size = Item::encode(kind, has_more, &request.encode(), command, rest).expected().unwrap_or(0);
+            let size = Item::encode(kind, left > 0, &request.encode(), command, rest).expected().unwrap_or(0);
             forwarder.end += size;
             forwarder.next = forwarder.next.wrapping_add(1);
         }
