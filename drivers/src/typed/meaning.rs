@@ -19,6 +19,9 @@ pub(super) enum Part {
     Field { start: usize, name: u32, value: u32 },
     /// A variant of any enum, whose index is at byte `start`. `path` is the hash of both names.
     Variant { start: usize, path: u32, index: u32 },
+    /// A `u64`, such as that of a timestamp.
+    #[cfg(all(feature = "controller", feature = "time"))]
+    Wide(u64),
 }
 
 /// The summary of a value.
@@ -47,6 +50,16 @@ pub(super) fn walk(value: &impl Serialize, visit: &mut dyn FnMut(Part)) -> Optio
 #[cfg(feature = "versions")]
 pub(crate) fn hash(value: &impl Serialize) -> Option<u32> {
     walk(value, &mut |_| {}).map(|meaning| meaning.whole)
+}
+
+/// Calls `visit` with each `u64` in a value, which includes all timestamps.
+#[cfg(all(feature = "controller", feature = "time"))]
+pub(crate) fn for_each_u64(value: &impl Serialize, visit: &mut dyn FnMut(u64)) {
+    walk(value, &mut |part| {
+        if let Part::Wide(number) = part {
+            visit(number);
+        }
+    });
 }
 
 /// Returns whether an outermost field starts at this byte of the value's encoding.
@@ -222,7 +235,6 @@ impl<'w, 'v> Serializer for &'w mut Walk<'v> {
         serialize_u8(u8) => walk.fixed(Encoding::U8, value.into(), 1),
         serialize_i8(i8) => walk.fixed(Encoding::I8, value.cast_unsigned().into(), 1),
         serialize_u16(u16) | serialize_u32(u32) => walk.varint(Encoding::Unsigned, value.into()),
-        serialize_u64(u64) => walk.varint(Encoding::Unsigned, value),
         serialize_i16(i16) | serialize_i32(i32) => walk.varint(Encoding::Signed, zigzag(value.into())),
         serialize_i64(i64) => walk.varint(Encoding::Signed, zigzag(value)),
         serialize_u128(u128) => walk.wide_varint(Encoding::Unsigned, value),
@@ -233,6 +245,12 @@ impl<'w, 'v> Serializer for &'w mut Walk<'v> {
 
     fn is_human_readable(&self) -> bool {
         false
+    }
+
+    fn serialize_u64(self, value: u64) -> Result<u32> {
+        #[cfg(all(feature = "controller", feature = "time"))]
+        (self.visit)(Part::Wide(value));
+        Ok(self.varint(Encoding::Unsigned, value))
     }
 
     fn serialize_char(self, value: char) -> Result<u32> {
