@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::vec::Vec;
 
 use super::cable::BusId;
-use crate::Instant;
 use crate::transport::can::{CanFrame, raw_id};
+use crate::{Duration, Instant};
 
 /// How many frames of one identifier, or edges of the pins, a machine keeps.
 pub(super) const HISTORY: usize = 10_000;
@@ -44,11 +44,17 @@ impl SentFrame {
 
 /// The last frames of each identifier, oldest first.
 #[derive(Default)]
-pub(super) struct FrameHistory(BTreeMap<BusId, VecDeque<SentFrame>>);
+pub(super) struct FrameHistory {
+    frames: BTreeMap<BusId, VecDeque<SentFrame>>,
+    /// When the machine last returned to the test.
+    pub(super) paused_at: Instant,
+}
 
 impl FrameHistory {
-    pub(super) fn add(&mut self, sent: SentFrame) {
-        let frames = self.0.entry((sent.bus, sent.frame.id())).or_default();
+    pub(super) fn add(&mut self, mut sent: SentFrame) {
+        // A test that keeps asking for the frames after its last pause must not miss one.
+        sent.time = sent.time.max(self.paused_at + Duration(1));
+        let frames = self.frames.entry((sent.bus, sent.frame.id())).or_default();
         if frames.len() == HISTORY {
             frames.pop_front();
         }
@@ -56,12 +62,12 @@ impl FrameHistory {
     }
 
     pub(super) fn last(&self, id: BusId) -> Option<SentFrame> {
-        self.0.get(&id)?.back().copied()
+        self.frames.get(&id)?.back().copied()
     }
 
     /// Returns the recent frames with an identifier, of both formats and on both buses.
     pub(super) fn list(&self, id: u32, is_recent: impl Fn(Instant) -> bool) -> Vec<SentFrame> {
-        let histories = self.0.iter().filter(|((_, other), _)| raw_id(*other).0 == id);
+        let histories = self.frames.iter().filter(|((_, other), _)| raw_id(*other).0 == id);
         let recent = histories.flat_map(|(_, frames)| frames.range(frames.partition_point(|it| !is_recent(it.time))..));
         let mut frames = Vec::from_iter(recent.copied());
         frames.sort_by_key(|frame| frame.time);

@@ -30,7 +30,7 @@ impl<S: TypedState + 'static> Machine<S> {
         self.check_start();
         let handle = self.slot(board).handle.borrow().clone().and_then(|handle| handle.downcast().ok());
         let Some(handle) = handle else { panic!("board {board} runs no controller with this state:\n{self}") };
-        match self.executor.run(select(task(&handle), self.executor.sleep(PATIENCE))) {
+        match self.resume(select(task(&handle), self.executor.sleep(PATIENCE))) {
             Either::First(result) => result,
             Either::Second(()) => panic!("the task has not finished in two minutes:\n{self}"),
         }
@@ -60,7 +60,7 @@ impl<S> Machine<S> {
         let end = self.now() + time;
         // The executor limits a single wait.
         while self.now() < end {
-            self.executor.run(self.executor.sleep(PATIENCE.min(end - self.now())));
+            self.resume(self.executor.sleep(PATIENCE.min(end - self.now())));
         }
     }
 
@@ -139,5 +139,12 @@ impl<S> Machine<S> {
             self.run_for(STEP);
         }
         self.now() - start
+    }
+
+    /// Runs the machine until `main` has finished.
+    fn resume<T>(&self, main: impl Future<Output = T>) -> T {
+        let result = self.executor.run(main);
+        self.cabinet.frames.borrow_mut().paused_at = self.now();
+        result
     }
 }
