@@ -138,8 +138,14 @@ where
         let data = core::mem::take(&mut self.controller.output_data);
         for (row, (output, slot)) in self.controller.settings.outputs.iter().zip(&mut *slots).enumerate() {
             let frame = OutgoingFrame { address: output.address, is_fd: false, data: data.row(row, output.size) };
-            let (period, change_interval) = (output.period, output.change_interval.filter(|_| !slot.is_sent));
-            let facts = OutputFacts { frame, period, change_interval, is_set: slot.is_set, loses_data: false };
+            let facts = OutputFacts {
+                frame,
+                period: output.period,
+                min_interval: output.change_interval.unwrap_or_default(),
+                has_changed: output.change_interval.is_some() && !slot.is_sent,
+                is_set: slot.is_set,
+                loses_data: false,
+            };
             if visit(self, &facts, &mut slot.due) {
                 slot.is_sent = true;
                 if let Some(input) = output.live_input() {
@@ -256,7 +262,6 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             holds_lease: node.output_lease().holds(now) && !self.engine.hides_lease(),
             lease_end: node.output_lease().end(),
             submit_right,
-            missing_input_use: Cell::new(self.missing_input_use),
             #[cfg(feature = "time")]
             deadline: self.replica.next_deadline().and_then(|it| self.timers.end_of(it)).unwrap_or_default(),
             #[cfg(feature = "time")]
@@ -281,10 +286,13 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         };
         control(&mut cycle);
         self.failure = cycle.failure.get();
-        // A product may keep the data for a later cycle, as in a filter.
-        self.missing_input_use =
-            if submit_right == SubmitRight::Full { MissingInputUse::default() } else { cycle.missing_input_use.get() };
-        listener.inputs.iter_mut().for_each(|slot| slot.count = 0);
+        for slot in &mut *listener.inputs {
+            slot.count = 0;
+            // A product may keep the data for a later cycle, as in a filter.
+            if submit_right == SubmitRight::Full {
+                slot.missing_use.set(MissingInputUse::default());
+            }
+        }
         has_submitted
     }
 }

@@ -85,11 +85,12 @@ pub trait Board {
     /// Starts the CAN controller of the bus with this `number`, 0 or 1. By default, it passes all
     /// filters to [`start_can`](Self::start_can) or [`start_second_can`](Self::start_second_can).
     ///
-    /// Implement it for [an input with a mask](super::Input::with_mask), which is not a range.
+    /// Implement it for [an input with a mask](super::Input::with_mask), which is not a range,
+    /// unless the board ignores the filters and receives all frames.
     ///
-    /// Also implement it if an erase stalls the chip, and the CAN controller has two receive FIFOs. Give
-    /// one to the frames that match `commands`, so that other frames cannot crowd out a STOP. If it
-    /// overruns, keep the newest frame.
+    /// Also implement it if an erase stalls the chip, and the CAN controller has two receive FIFOs.
+    /// Give one to the frames that match `commands`, so that other frames cannot crowd out a STOP.
+    /// If it overruns, keep the newest frame.
     ///
     /// The port must return the command frames in bus order, and **each one before any frame that
     /// followed it on the bus**. Otherwise a command can take effect twice. So read the other FIFO

@@ -13,7 +13,7 @@ use super::inputs::{InputKind, InputSlot};
 use super::outputs::OutputSlot;
 #[cfg(feature = "time")]
 use super::timers::Timers;
-use super::{CLASSIC_DATA, Input, Output, Pin, Reason};
+use super::{CLASSIC_DATA, EXTENDED, Input, Output, Pin, Reason};
 use crate::engine::controller::{CycleSettings, FrameAddress, MissingInputUse, OutgoingFrame, PinState, SubmitRight};
 use crate::plain::Request;
 use crate::typed::{Error, Replica, TypedState};
@@ -36,7 +36,6 @@ pub struct Cycle<'c, S: TypedState> {
     pub(super) holds_lease: bool,
     pub(super) lease_end: Instant,
     pub(super) submit_right: SubmitRight,
-    pub(super) missing_input_use: Cell<MissingInputUse>,
     #[cfg(feature = "time")]
     pub(super) deadline: Instant,
     #[cfg(feature = "time")]
@@ -93,8 +92,10 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// by about a tenth of the election timeout. The result is in the past if there is no deadline,
     /// or if this board has restarted since it was set, as it does in a rescue.
     ///
-    /// **This suits only a state with one deadline.** Otherwise an old deadline that becomes the
-    /// next one would restart its output, so use [`deadline_of`](Self::deadline_of).
+    /// **With several deadlines, use [`deadline_of`](Self::deadline_of)**, because the next one may
+    /// be that of another output. An old deadline that becomes the next one keeps its original end
+    /// only if the state stores it as a [`Timestamp`], has fewer future timestamps than `SLOTS` of
+    /// the [`Memory`](super::Memory), and keeps its [`TYPE_CHECKS`](TypedState::TYPE_CHECKS).
     ///
     /// Call it in each cycle, also on a standby. From the first call on, a board whose timer is
     /// unknown yields to a board whose timer runs.
@@ -125,8 +126,8 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// Returns the data of an input's last frame, with the input's size. It is all zeros before the
     /// first frame.
     pub fn bytes(&self, input: Input) -> &'c [u8] {
-        if self.lacks(input) {
-            self.missing_input_use.update(|used| MissingInputUse { has_read: true, ..used });
+        if let Some(used) = self.use_of_missing(input) {
+            used.update(|used| MissingInputUse { has_read: true, ..used });
         }
         match self.row(input) {
             Some(row) => self.input_data.row(row, input.size),
@@ -142,16 +143,18 @@ impl<'c, S: TypedState> Cycle<'c, S> {
 
     /// Returns the age of an input's last frame, overestimated by up to one cycle.
     pub fn age(&self, input: Input) -> Option<Duration> {
-        if self.lacks(input) {
-            self.missing_input_use.update(|used| MissingInputUse { has_asked: true, ..used });
+        if let Some(used) = self.use_of_missing(input) {
+            used.update(|used| MissingInputUse { has_asked: true, ..used });
         }
         self.slot(input)?.age
     }
 
     /// Returns the identifier of an input's last frame, which can vary [with a
-    /// mask](Input::with_mask); `None` before the first frame.
+    /// mask](Input::with_mask); `None` before the first frame. An extended identifier up to 0x7FF
+    /// includes [`EXTENDED`], so a reply to it has the same format.
     pub fn id(&self, input: Input) -> Option<u32> {
-        self.slot(input).filter(|slot| slot.age.is_some()).map(|slot| slot.id)
+        let id = self.slot(input).filter(|slot| slot.age.is_some())?.id;
+        Some(if FrameAddress::of(id).is_extended == input.address.is_extended { id } else { EXTENDED | id })
     }
 
     /// Returns how many frames of an input have arrived since the last cycle.
@@ -169,9 +172,9 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     }
 
     /// Returns the data of the last frame of a [live](Output::live) output, from this board or
-    /// another one; `None` if there was none since this board has started. `N` is the output's size.
+    /// another one; `None` if there was none since this board's start. `N` is the output's size.
     pub fn last_sent<const N: usize>(&self, output: Output) -> Option<[u8; N]> {
-        let input = output.live_input().filter(|_| output.is_repeated());
+        let input = output.live_input();
         self.output_row(output, N, input.is_some())?;
         self.age(input?)?;
         self.bytes(input?).try_into().ok()
@@ -230,7 +233,7 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// A standby that misses a required input must have no effect on the output. So once your
     /// function has used that input there, its commands expire at once. A leader can still record
     /// the fault. But if it has been elected without the input, it must not read the stale data
-    /// without asking [`is_missing`](Self::is_missing).
+    /// without asking [`is_missing`](Self::is_missing) for that input.
     ///
     /// The command expires unless a leader accepts it within an election timeout, or 200 ms if that
     /// is longer. All boards run your function, so submit a step such as "add 1" only while
@@ -241,7 +244,7 @@ impl<'c, S: TypedState> Cycle<'c, S> {
 
     /// Like [`submit`](Self::submit), with a custom expiry time.
     pub fn submit_within(&mut self, command: S::Command, time: Duration) -> bool {
-        let may_submit = self.submit_right.allows(self.missing_input_use.get());
+        let may_submit = self.input_slots.iter().all(|slot| self.submit_right.allows(slot.missing_use.get()));
         let submit = || if may_submit { (self.submit)(&command, time) } else { Err(Error::Refused(Refused::Expired)) };
         self.submissions.submit(&command, submit)
     }
@@ -257,7 +260,7 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// all queued frames are withdrawn, so allow for a busy bus.
     ///
     /// The frame ignores the lease, so for an actuator use [`send_once`](Self::send_once). For 29
-    /// bits, an identifier up to 0x7FF needs [`EXTENDED`](super::EXTENDED).
+    /// bits, an identifier up to 0x7FF needs [`EXTENDED`].
     ///
     /// Give each board its own identifier. This sends a status twice a second:
     ///
@@ -302,9 +305,10 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         sent == Some(true)
     }
 
-    /// Returns whether this is a required input that is missing.
-    fn lacks(&self, input: Input) -> bool {
-        input.kind == InputKind::Required && self.slot(input).is_some_and(|slot| slot.history.is_missing())
+    /// Returns what the product has done with a required input, if that is missing.
+    fn use_of_missing(&self, input: Input) -> Option<&Cell<MissingInputUse>> {
+        let slot = self.slot(input).filter(|slot| input.kind == InputKind::Required && slot.history.is_missing())?;
+        Some(&slot.missing_use)
     }
 
     fn slot(&self, input: Input) -> Option<&InputSlot> {

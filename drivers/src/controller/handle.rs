@@ -7,7 +7,7 @@ use core::fmt;
 use quoring_core::{Refused, Response};
 use quoring_ports::Clock;
 
-use self::mailbox::{Mailbox, Started};
+use self::mailbox::{CallMailbox, CallStart};
 use super::{Board, Controller, Report};
 use crate::plain::RequestError;
 use crate::typed::{Error, Replica, TypedState};
@@ -36,9 +36,9 @@ use crate::typed::{Error, Replica, TypedState};
 /// waits while the controller does not run. Calls of the same method take turns.
 pub struct Handle<S: TypedState> {
     /// The request is `S::clone`, so that only this method needs `Clone`.
-    view: Mailbox<fn(&S) -> S, View<S>>,
-    command: Mailbox<S::Command, Result<Response, Error>>,
-    handover: Mailbox<(), Result<(), RequestError>>,
+    view: CallMailbox<fn(&S) -> S, View<S>>,
+    command: CallMailbox<S::Command, Result<Response, Error>>,
+    handover: CallMailbox<(), Result<(), RequestError>>,
 }
 
 /// A board at the end of one cycle.
@@ -58,7 +58,7 @@ impl<S: TypedState> Handle<S> {
     /// Creates a handle for one controller.
     #[must_use]
     pub const fn new() -> Self {
-        Self { view: Mailbox::new(), command: Mailbox::new(), handover: Mailbox::new() }
+        Self { view: CallMailbox::new(), command: CallMailbox::new(), handover: CallMailbox::new() }
     }
 
     /// Returns the state and the report, also while the board is blank or has halted. Cancel-safe.
@@ -100,14 +100,14 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             let holds_lease = self.node.as_ref().is_some_and(|node| node.output_lease().holds(self.clock.now()));
             let report = self.report();
             let is_active = holds_lease && report.reason.is_none();
-            Started::Done(View { state: clone(self.state()), report, is_active })
+            CallStart::Done(View { state: clone(self.state()), report, is_active })
         };
         handle.view.start(view);
 
         let stopped = if self.engine.error().is_some() { Refused::Halted } else { Refused::NoLeader };
         let Some(node) = &mut self.node else {
-            handle.command.start(|_| Started::Done(Err(stopped.into())));
-            handle.handover.start(|()| Started::Done(Err(RequestError::Refused(stopped))));
+            handle.command.start(|_| CallStart::Done(Err(stopped.into())));
+            handle.handover.start(|()| CallStart::Done(Err(RequestError::Refused(stopped))));
             return false;
         };
         handle.command.finish(|request| node.result(request).map_err(Error::of_request));

@@ -1,9 +1,11 @@
 //! The frames that a product reads.
 
+use core::cell::Cell;
+
 use quoring_core::Duration;
 
 use super::filters::{IdMask, all_bits};
-use crate::engine::controller::{Checks, FrameAddress, InputFacts, InputHistory};
+use crate::engine::controller::{Checks, FrameAddress, InputFacts, InputHistory, MissingInputUse};
 
 /// A periodic CAN frame that the product reads, such as that of a sensor.
 ///
@@ -91,7 +93,8 @@ impl Input {
     ///
     /// ```
     /// # use quoring::{Duration, controller::Input};
-    /// const CELLS: Input = Input::required(0x1A0, 8, Duration::from_secs(3)).with_page(0, 0xFF, 1);
+    /// const TIMEOUT: Duration = Duration::from_secs(3);
+    /// const CELLS: Input = Input::required(0x1A0, 8, TIMEOUT).with_page(0, 0xFF, 1);
     /// const ALARM: Input = Input::optional(0x1A0, 3).with_page(0, 0xFF, 9);
     /// ```
     #[must_use]
@@ -137,7 +140,6 @@ impl Input {
 }
 
 /// What a board has received of an input.
-#[derive(Clone, Copy)]
 pub(super) struct InputSlot {
     pub(super) input: Input,
     /// The age as of the last check.
@@ -149,13 +151,15 @@ pub(super) struct InputSlot {
     pub(super) history: InputHistory,
     /// Whether a frame has arrived since the last check.
     pub(super) is_unchecked: bool,
+    /// Asking for one missing input does not excuse reading another one.
+    pub(super) missing_use: Cell<MissingInputUse>,
     last_size: Option<u8>,
 }
 
 impl InputSlot {
     pub(super) fn new(input: Input) -> Self {
-        let history = InputHistory::default();
-        Self { input, age: None, count: 0, id: 0, history, is_unchecked: false, last_size: None }
+        let (history, missing_use) = (InputHistory::default(), Cell::default());
+        Self { input, age: None, count: 0, id: 0, history, is_unchecked: false, missing_use, last_size: None }
     }
 
     /// Stores the data of a frame in `row`. Returns `false` if the frame is too short.

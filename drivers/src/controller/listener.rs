@@ -20,6 +20,8 @@ pub(super) struct Listener<'a> {
     pub(super) tool_frames: ToolFrames<'a>,
     /// A frame for which `tool_frames` had no space.
     pub(super) overflow: Option<FrameAddress>,
+    /// The identifier, size and time of the last frame that was too short for its input.
+    pub(super) short_frame: Option<(u32, u8, Instant)>,
     pub(super) health: FrameAddress,
     pub(super) inbox: &'a ServiceInbox,
     /// The start of the last cycle in which the ports were emptied.
@@ -31,10 +33,15 @@ impl Listener<'_> {
         let (id, is_extended) = raw_id(frame.id());
         let address = FrameAddress { id, is_extended, bus };
         for (row, slot) in self.inputs.iter_mut().enumerate().filter(|(_, slot)| slot.input.accepts(address)) {
-            if slot.input.page.contains(frame.data())
-                && slot.hear(id, frame.data(), self.data.row_mut(row))
-                && slot.input.kind == InputKind::Command
-            {
+            if !slot.input.page.contains(frame.data()) {
+                continue;
+            }
+            if !slot.hear(id, frame.data(), self.data.row_mut(row)) {
+                // The size of a command input is a filter.
+                if slot.input.kind != InputKind::Command {
+                    self.short_frame = Some((slot.input.address.id, frame.data().len() as u8, self.drained_at));
+                }
+            } else if slot.input.kind == InputKind::Command {
                 let address = slot.input.address;
                 let limit = if usize::from(slot.input.size) > CLASSIC_DATA { FD_DATA } else { CLASSIC_DATA };
                 let data = frame.data().get(..limit).unwrap_or(frame.data());

@@ -96,7 +96,8 @@ impl Output {
     /// Returns the input that receives the frames of a live output.
     pub(super) fn live_input(&self) -> Option<Input> {
         let input = Input::optional(0, self.size);
-        self.is_live.then_some(Input { address: self.address, kind: InputKind::Live, timeout: self.period, ..input })
+        let input = Input { address: self.address, kind: InputKind::Live, timeout: self.period, ..input };
+        (self.is_live && self.is_repeated()).then_some(input)
     }
 }
 

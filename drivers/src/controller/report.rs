@@ -73,7 +73,7 @@ pub enum Reason {
 pub enum Warning {
     /// The control function took this long, which is more than a cycle.
     SlowControl(Duration),
-    /// The frames of an input have only this many bytes.
+    /// An input ignores frames that have only this many bytes.
     ShortFrame(u32, u8),
     /// The frames of an input arrive at this interval, which exceeds their timeout.
     ShortTimeout(u32, Duration),

@@ -25,7 +25,7 @@ fn now() -> Instant {
     Instant(MICROSECONDS.load(Relaxed))
 }
 
-/// The state is a cycle number and a value that differs between boards. A command is the next state.
+/// The state is a cycle number and a value that differs between boards. A command replaces it.
 struct Board {
     node: PlainNode<'static, Store, Link, Uptime>,
     fram: MockSpiChip,

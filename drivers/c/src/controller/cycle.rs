@@ -98,7 +98,8 @@ impl Binding<'static> for CBinding {
             let facts = OutputFacts {
                 frame: OutgoingFrame { address: output.frame.address(), is_fd: output.frame.flags & FD != 0, data },
                 period: Duration(output.period_us.into()),
-                change_interval: (output.has_changed != 0).then_some(Duration(output.min_interval_us.into())),
+                min_interval: Duration(output.min_interval_us.into()),
+                has_changed: output.has_changed != 0,
                 // The product writes to a structure, which leaves no trace.
                 is_set: false,
                 loses_data: data.is_empty() && output.has_data != 0,

@@ -20,14 +20,14 @@ use embassy_sync::waitqueue::AtomicWaker;
 
 use crate::plain::Request;
 
-pub(super) struct Mailbox<Q, A> {
+pub(super) struct CallMailbox<Q, A> {
     /// The caller holds it until it has the answer.
     turn: Mutex<CriticalSectionRawMutex, ()>,
     caller: AtomicWaker,
-    stage: CriticalSectionMutex<RefCell<Stage<Q, A>>>,
+    stage: CriticalSectionMutex<RefCell<CallStage<Q, A>>>,
 }
 
-enum Stage<Q, A> {
+enum CallStage<Q, A> {
     Idle,
     Asked(Q),
     /// The controller has taken the question, and may have passed it to its node.
@@ -36,20 +36,20 @@ enum Stage<Q, A> {
 }
 
 /// What the controller has done with a question.
-pub(super) enum Started<A> {
+pub(super) enum CallStart<A> {
     Pending(Request),
     Done(A),
 }
 
-impl<T, E> From<Result<Request, E>> for Started<Result<T, E>> {
+impl<T, E> From<Result<Request, E>> for CallStart<Result<T, E>> {
     fn from(request: Result<Request, E>) -> Self {
         request.map_or_else(|error| Self::Done(Err(error)), Self::Pending)
     }
 }
 
-impl<Q, A> Mailbox<Q, A> {
+impl<Q, A> CallMailbox<Q, A> {
     pub(super) const fn new() -> Self {
-        let stage = CriticalSectionMutex::new(RefCell::new(Stage::Idle));
+        let stage = CriticalSectionMutex::new(RefCell::new(CallStage::Idle));
         Self { turn: Mutex::new(()), caller: AtomicWaker::new(), stage }
     }
 
@@ -59,11 +59,11 @@ impl<Q, A> Mailbox<Q, A> {
         poll_fn(|cx| {
             self.caller.register(cx.waker());
             self.with_stage(|stage| {
-                if matches!(stage, Stage::Busy(_)) {
+                if matches!(stage, CallStage::Busy(_)) {
                     return Poll::Pending;
                 }
-                match question.take().map_or_else(|| replace(stage, Stage::Idle), Stage::Asked) {
-                    Stage::Done(answer) => return Poll::Ready(answer),
+                match question.take().map_or_else(|| replace(stage, CallStage::Idle), CallStage::Asked) {
+                    CallStage::Done(answer) => return Poll::Ready(answer),
                     other => *stage = other,
                 }
                 Poll::Pending
@@ -73,14 +73,14 @@ impl<Q, A> Mailbox<Q, A> {
     }
 
     /// Passes a waiting question to `start`, with interrupts on. Returns whether it is pending.
-    pub(super) fn start(&self, start: impl FnOnce(Q) -> Started<A>) -> bool {
-        let asked =
-            self.with_stage(|stage| matches!(stage, Stage::Asked(_)).then(|| replace(stage, Stage::Busy(None))));
-        let Some(Stage::Asked(question)) = asked else { return false };
+    pub(super) fn start(&self, start: impl FnOnce(Q) -> CallStart<A>) -> bool {
+        let asked = self
+            .with_stage(|stage| matches!(stage, CallStage::Asked(_)).then(|| replace(stage, CallStage::Busy(None))));
+        let Some(CallStage::Asked(question)) = asked else { return false };
         match start(question) {
-            Started::Pending(request) => self.set(Stage::Busy(Some(request))),
-            Started::Done(answer) => {
-                self.set(Stage::Done(answer));
+            CallStart::Pending(request) => self.set(CallStage::Busy(Some(request))),
+            CallStart::Done(answer) => {
+                self.set(CallStage::Done(answer));
                 return false;
             }
         }
@@ -89,18 +89,18 @@ impl<Q, A> Mailbox<Q, A> {
 
     /// Asks `result` for the answer to a pending question.
     pub(super) fn finish(&self, result: impl FnOnce(Request) -> Poll<A>) {
-        let request = self.with_stage(|stage| if let Stage::Busy(request) = stage { *request } else { None });
+        let request = self.with_stage(|stage| if let CallStage::Busy(request) = stage { *request } else { None });
         if let Some(Poll::Ready(answer)) = request.map(result) {
-            self.set(Stage::Done(answer));
+            self.set(CallStage::Done(answer));
         }
     }
 
-    fn set(&self, new: Stage<Q, A>) {
+    fn set(&self, new: CallStage<Q, A>) {
         self.with_stage(|stage| *stage = new);
         self.caller.wake();
     }
 
-    fn with_stage<R>(&self, access: impl FnOnce(&mut Stage<Q, A>) -> R) -> R {
+    fn with_stage<R>(&self, access: impl FnOnce(&mut CallStage<Q, A>) -> R) -> R {
         self.stage.lock(|stage| access(&mut stage.borrow_mut()))
     }
 }

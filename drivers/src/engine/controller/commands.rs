@@ -76,7 +76,7 @@ pub enum SubmitRight {
     WithoutInput,
 }
 
-/// What a product has done with the required inputs since one went missing.
+/// What a product has done with a required input, or with all of them, since it went missing.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct MissingInputUse {
     /// Whether it has read the data of a missing input.

@@ -17,8 +17,10 @@ pub struct OutputFacts<'d> {
     pub frame: OutgoingFrame<'d>,
     /// The time between two frames.
     pub period: Duration,
-    /// The minimum time since the last frame, if the output is sent on a change and has one.
-    pub change_interval: Option<Duration>,
+    /// The minimum time between two frames, if the output is sent on a change; otherwise 0.
+    pub min_interval: Duration,
+    /// Whether the output is sent on a change, and has one.
+    pub has_changed: bool,
     /// Whether the product is known to have set the data in its last call.
     pub is_set: bool,
     /// Whether the product sets data, although the size is 0.
@@ -27,21 +29,25 @@ pub struct OutputFacts<'d> {
 
 /// The last two ends of the lease with which frames were passed to the port, the older one first.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct RecentEnds([Instant; 2]);
+pub(super) struct RecentEnds {
+    ends: [Instant; 2],
+    /// The frames before this time may have been withdrawn.
+    lapse: Instant,
+}
 
 impl RecentEnds {
     /// Notes the lease's `end`. Returns whether it is new, and the port may have withdrawn frames
-    /// since the last one, as it does with those that end by `expired`.
+    /// since the last one, as it does with those that end within `margin`.
     ///
     /// The first renewal after a frame can stem from an earlier round. Only the second one shows
     /// that the bus has worked since, so the older end counts.
-    fn follows_lapse(&mut self, end: Instant, expired: Instant) -> bool {
-        let [older, newer] = self.0;
+    fn follows_lapse(&mut self, end: Instant, now: Instant, margin: Duration) -> bool {
+        let [older, newer] = self.ends;
         if end == newer {
             return false;
         }
-        let has_lapsed = older.min(newer) <= expired;
-        self.0 = [if has_lapsed { end } else { newer }, end];
+        let has_lapsed = older.min(newer) <= now + margin;
+        *self = if has_lapsed { Self { ends: [end, end], lapse: now } } else { Self { ends: [newer, end], ..*self } };
         has_lapsed
     }
 }
@@ -75,18 +81,21 @@ pub(super) fn send_frames<'a, B: Binding<'a>>(binding: &mut B) -> Instant {
         return NEVER;
     }
     let now = state.now;
-    let follows_lapse = state.recent_ends.follows_lapse(lease.end(), now + state.checks.lease_margin());
+    let follows_lapse = state.recent_ends.follows_lapse(lease.end(), now, state.checks.lease_margin());
+    let lapse = state.recent_ends.lapse;
     let mut next = NEVER;
     binding.for_each_output(|binding, output, due| {
         // A frame that was refused or withdrawn must not cost a whole period.
-        if follows_lapse {
+        if follows_lapse && output.min_interval == Duration::ZERO {
             *due = now;
         }
         if !output.is_set && B::DIALECT.stops_unset_outputs {
             return false;
         }
-        // The last frame left one period before `due`.
-        let mut earliest = due.saturating_sub(output.change_interval.map_or(Duration::ZERO, |it| output.period - it));
+        // The last frame left one period before `due`. Its repetition keeps the minimum interval.
+        let is_urgent =
+            output.has_changed || output.min_interval > Duration::ZERO && due.saturating_sub(output.period) < lapse;
+        let mut earliest = if is_urgent { due.saturating_sub(output.period - output.min_interval) } else { *due };
         let result = repeat(binding, &output.frame, now..lease.end(), output.period, &mut earliest);
         if result != ErrorCode::BUSY {
             *due = earliest;

@@ -121,7 +121,12 @@ fn set_timer<'a>(
     now: Instant,
     end: Instant,
 ) -> Instant {
-    let mut end = if state.must_rest(pin, &binding.state().checks.settings, now) { Instant(0) } else { end };
+    let must_rest = state.must_rest(pin, &binding.state().checks.settings, now);
+    // The pin may be on or off, so its timer must not be set again, but it can run to its end.
+    if must_rest && state.is_on(now) && state.off <= end {
+        return state.off;
+    }
+    let mut end = if must_rest { Instant(0) } else { end };
     let mut margin = binding.drive_until(pin.number, end);
     let set_at = binding.now();
     // After a stall in that call, the pin may have gone off and on again.

@@ -17,7 +17,7 @@ const MILLISECOND: Duration = Duration::from_millis(1);
 const CHANNELS: &[u8] = &[2, 0, 3, 1];
 
 #[derive(Default)]
-struct Model {
+struct PinModel {
     /// Each access takes a microsecond.
     now: Instant,
     /// After this many accesses, the processor stalls for this long.
@@ -38,7 +38,7 @@ struct Model {
     drops: [Vec<Instant>; 4],
 }
 
-impl Model {
+impl PinModel {
     fn pass(&mut self, time: Duration) {
         for _ in 0..time.0 {
             self.now.0 += 1;
@@ -85,9 +85,9 @@ impl Model {
 }
 
 #[derive(Clone, Copy)]
-struct Timers(&'static RefCell<Model>);
+struct PinTimers(&'static RefCell<PinModel>);
 
-impl Stm32Chip for Timers {
+impl Stm32Chip for PinTimers {
     const FAMILY: Stm32Family = Stm32Family::G4;
     const FLASH: FlashTiming = Self::FAMILY.flash_timing(false);
 
@@ -124,16 +124,16 @@ impl Stm32Chip for Timers {
 }
 
 struct Bench {
-    model: &'static RefCell<Model>,
-    clock: Tim2<Timers>,
-    pins: Tim3<Timers>,
+    model: &'static RefCell<PinModel>,
+    clock: Tim2<PinTimers>,
+    pins: Tim3<PinTimers>,
 }
 
 impl Bench {
     fn new(channels: &'static [u8]) -> Self {
         let model = &*Box::leak(Box::default());
-        let clock = Tim2::new(Timers(model), Box::leak(Box::new(Tim2State::new())));
-        let pins = Tim3::new(Timers(model), clock, channels);
+        let clock = Tim2::new(PinTimers(model), Box::leak(Box::new(Tim2State::new())));
+        let pins = Tim3::new(PinTimers(model), clock, channels);
         pins.start(MEGAHERTZ * 1_000_000);
         Self { model, clock, pins }
     }
