@@ -8,10 +8,14 @@ mod commands;
 mod fail_safe;
 mod failover;
 mod firmware;
+mod handle;
 mod history;
+mod inputs;
 mod keys;
 mod long_frames;
 mod mistakes;
+mod outputs;
+mod pins;
 mod products;
 mod search;
 mod second_bus;
@@ -22,7 +26,7 @@ mod updates;
 mod witness;
 
 use quoring::controller::{
-    Button, CanConfig, CommandInput, Cycle, FlashTiming, Input, Output, Reason, Settings, Warning,
+    Button, CanConfig, CommandInput, Cycle, FlashTiming, Input, Output, Pin, Reason, Settings, Warning,
 };
 use quoring::testing::Machine;
 use quoring::typed::TypedState;

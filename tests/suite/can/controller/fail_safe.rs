@@ -48,7 +48,7 @@ fn a_product_can_keep_a_minimum_off_time_with_a_loose_plug() {
         machine.plug(active);
         machine.run_for(REST);
     }
-    let edges = machine.take_edges(quoring::controller::Pin::new(0));
+    let edges = machine.take_edges(Pin::new(0));
     let rests = Vec::from_iter(edges.windows(2).filter(|pair| pair[1].2).map(|pair| pair[1].0 - pair[0].0));
     assert!(!rests.is_empty() && rests.iter().all(|rest| rest.0 >= REST.0 - 100), "{rests:?}");
 }
@@ -102,6 +102,21 @@ fn a_board_without_its_input_does_not_submit_stale_data() {
         machine.restore_power(board);
         assert_stays(&machine, seconds(2), || !machine.state().is_on);
     }
+}
+
+#[test]
+fn asking_for_one_missing_input_does_not_allow_commands_from_another_one() {
+    const LEVEL: Input = Input::required(0x184, 1, ms(300));
+    let machine = blank_with(SETTINGS.with_inputs(&[FLOW, LEVEL]), 4, |_| {
+        Box::new(|cycle| {
+            _ = cycle.is_missing(LEVEL);
+            follow_flow(cycle);
+        })
+    });
+    machine.silence_input(FLOW);
+    machine.hold(0, Button::Begin);
+    machine.run_until(|| machine.status(0).is_some_and(|status| status.leader.is_some()));
+    assert_stays(&machine, seconds(5), || !machine.state().is_on);
 }
 
 #[test]
@@ -161,14 +176,14 @@ fn a_board_that_loses_the_bus_of_the_commands_hands_over_to_a_board_with_a_penal
 #[test]
 fn the_active_board_stays_if_all_boards_lose_the_bus_of_the_commands() {
     let (machine, _) = running_without_frames_on_first_bus();
-    _ = machine.take_edges(quoring::controller::Pin::new(0));
+    _ = machine.take_edges(Pin::new(0));
     // The boards notice the repair in another order each time.
     for outage in 0..8 {
         machine.cut_bus(0);
         machine.run_for(Duration(TIMEOUT.times(4).0 + 13_000 * outage));
         machine.restore_bus(0);
         machine.run_for(TIMEOUT.times(3));
-        assert_eq!(machine.take_edges(quoring::controller::Pin::new(0)), []);
+        assert_eq!(machine.take_edges(Pin::new(0)), []);
     }
 }
 

@@ -1,9 +1,11 @@
 //! Mistakes in a product's `main`, which a [`Machine`] does not make.
 
+use embassy_futures::select::{Either, select};
 use quoring::Instant;
 use quoring::clock::OnBoard;
 use quoring::controller::{
-    Board, Controller, IdFilter, KeyMemory, Memory, SecondBusMemory, SetupError, WitnessController, WitnessMemory,
+    Board, Controller, Handle, IdFilter, KeyMemory, Memory, SecondBusMemory, SetupError, WitnessController,
+    WitnessMemory,
 };
 use quoring::testing::can_bus::{Bus, BusController, BusPort, Format};
 use quoring::testing::{Executor, VirtualClock};
@@ -47,7 +49,9 @@ impl Board for SimpleBoard {
         FlashTiming::STM32G0
     }
 
-    fn start_can(&mut self, bus: CanConfig, _: &mut dyn Iterator<Item = IdFilter>) -> Result<BusPort, &'static str> {
+    fn start_can(&mut self, bus: CanConfig, ids: &mut dyn Iterator<Item = IdFilter>) -> Result<BusPort, &'static str> {
+        // A board that ignores the ranges must receive all frames, so it would need no masks.
+        ids.for_each(drop);
         let bus = Bus::start(&self.executor, bus.bit_rate().into(), 0, 1);
         Ok(bus.attach(0, BusController::new(|_| true), Format::Classic))
     }
@@ -109,6 +113,61 @@ fn a_second_bus_needs_a_second_can_controller() {
     let (mut memory, mut second_bus): (Memory<_>, _) = (Memory::new(), SecondBusMemory::new());
     let memory = memory.with_second_bus(&mut second_bus);
     assert_refused(Controller::new(SETTINGS.with_second_bus(SECOND_BUS), board(0), memory), "`second_can`");
+}
+
+#[test]
+fn a_board_with_one_pin_and_no_masks_names_the_method_that_it_lacks() {
+    const TWO_PINS: &[Pin] = &[Pin::new(0), Pin::new(1)];
+    const MASKED: &[Input] = &[FLOW.with_mask(0x6FF)];
+    const MASKED_COMMAND: &[CommandInput<Command>] = &[CommandInput::new(NOTE, 1, |_| None).with_mask(0x6FF)];
+    let cases = [
+        (SETTINGS.with_pins(TWO_PINS), "`Board::drive_pin_until`"),
+        (SETTINGS.with_inputs(MASKED), "`Board::start_can_with_commands`"),
+        (SETTINGS.with_commands(MASKED_COMMAND), "`Board::start_can_with_commands`"),
+    ];
+    for (settings, fix) in cases {
+        let mut memory: Memory<_> = Memory::new();
+        assert_refused(Controller::new(settings, board(0), &mut memory), fix);
+    }
+}
+
+#[test]
+fn a_board_without_masks_accepts_one_that_is_a_range() {
+    const RANGE: &[Input] = &[FLOW.with_mask(0x7F0)];
+    let mut memory: Memory<_> = Memory::new();
+    assert!(Controller::new(SETTINGS.with_inputs(RANGE), board(0), &mut memory).is_ok());
+}
+
+#[test]
+fn the_memory_needs_a_slot_for_each_timer_and_each_live_output() {
+    const LIVE: &[Output] = &[SPEED.live()];
+    let bare = Settings::<Pump>::new(3, BUS, HEALTH);
+    for settings in [bare.with_timers(&[|pump| pump.until, |_| None]), bare.with_inputs(&[FLOW]).with_outputs(LIVE)] {
+        let mut memory: Memory<_, 2, 128, 32, 1> = Memory::new();
+        assert_refused(Controller::new(settings, board(0), &mut memory), "raise `SLOTS`");
+    }
+}
+
+#[test]
+fn run_with_answers_another_task() {
+    static HANDLE: Handle<Pump> = Handle::new();
+    let (board, mut memory): (_, Memory<_>) = (board(0), Memory::new());
+    let executor = board.executor.clone();
+    let mut controller = Controller::new(Settings::<Pump>::new(1, BUS, HEALTH), board, &mut memory).unwrap();
+    let task = async {
+        executor.sleep(seconds(4)).await;
+        HANDLE.view().await
+    };
+    let Either::Second(view) = executor.run(select(controller.run_with(&HANDLE, |_| {}), task));
+    assert_eq!((view.report.reason, view.is_active), (Some(Reason::NoMachineId), false));
+
+    controller.press(Button::Begin);
+    let task = async {
+        while !HANDLE.view().await.is_active {}
+        (HANDLE.submit(Command::Note(7)).await, HANDLE.view().await.state.last_note)
+    };
+    let Either::Second(result) = executor.run(select(controller.run_with(&HANDLE, |_| {}), task));
+    assert_eq!(result, (Ok(1), 7));
 }
 
 #[test]

@@ -20,21 +20,29 @@ fn the_frames_of_an_output_show_a_failover() {
 }
 
 #[test]
+fn a_test_that_polls_in_each_microsecond_gets_each_frame_once() {
+    let (machine, _) = running(3);
+    let (start, mut frames) = (machine.now(), Vec::new());
+    while frames.is_empty() && machine.now() < start + ms(60) {
+        let last = machine.now();
+        machine.run_for(Duration(1));
+        frames.extend(machine.frames_after(0x202, last));
+    }
+    assert!(frames.len() == 1 && frames == machine.frames_after(0x202, start));
+}
+
+#[test]
 fn each_edge_of_a_pin_is_listed_once() {
     let (machine, [first, ..]) = running(2);
-    let [(on, board, true)] = machine.take_edges(quoring::controller::Pin::new(0))[..] else {
-        panic!("the pin has gone on once")
-    };
+    let [(on, board, true)] = machine.take_edges(Pin::new(0))[..] else { panic!("the pin has gone on once") };
     let cut = machine.now();
     machine.cut_power(first);
     failover(&machine, first);
-    let (second, edges) = (machine.active().unwrap(), machine.take_edges(quoring::controller::Pin::new(0)));
+    let (second, edges) = (machine.active().unwrap(), machine.take_edges(Pin::new(0)));
     assert_eq!((board, &edges[..]), (first, &[(cut, first, false), (edges[1].0, second, true)][..]));
 
     machine.send(SWITCH, &[0]);
     machine.run_for(seconds(1));
-    let [(off, _, false)] = machine.take_edges(quoring::controller::Pin::new(0))[..] else {
-        panic!("the pin has gone off once")
-    };
+    let [(off, _, false)] = machine.take_edges(Pin::new(0))[..] else { panic!("the pin has gone off once") };
     assert_eq!(machine.pin_time().0, (cut - on).0 + (off - edges[1].0).0);
 }

@@ -75,9 +75,37 @@ fn wrong_settings_for_a_second_bus_long_frames_or_a_witness_are_refused_with_the
 }
 
 #[test]
-fn a_product_that_uses_a_frame_wrongly_never_drives() {
+fn wrong_pins_masks_and_pages_are_refused_with_their_fix() {
+    const TWICE: &[Pin] = &[Pin::new(1), Pin::new(1).with_min_off(TIMEOUT)];
+    const NINTH: &[Pin] = &[Pin::new(8)];
+    const INTO_CLUSTER: &[Input] = &[FLOW.with_mask(0x0FF)];
+    const BEYOND_SIZE: &[Input] = &[FLOW.with_page(1, 0xFF, 0)];
+    const BEYOND_MASK: &[Input] = &[FLOW.with_page(0, 0x0F, 0x10)];
+    const SAME_PAGE: &[Input] = &[FLOW.with_page(0, 0xFF, 1), Input::optional(0x182, 2).with_page(0, 0xFF, 1)];
+    const OVERLAPPING: &[CommandInput<Command>] =
+        &[CommandInput::new(SWITCH, 1, |_| None), CommandInput::new(NOTE, 1, |_| None).with_mask(0x7F0)];
+    const ONCE_AND_REPEATED: &[Output] = &[SPEED, Output::once(0x202, 2)];
+    let cases = [
+        (SETTINGS.with_pins(TWICE), "pin 1 is listed twice"),
+        (SETTINGS.with_pins(NINTH), "the board lacks it"),
+        (SETTINGS.with_inputs(INTO_CLUSTER), "narrow its mask"),
+        (SETTINGS.with_inputs(BEYOND_SIZE), "a position below its size"),
+        (SETTINGS.with_inputs(BEYOND_MASK), "a value within its mask"),
+        (SETTINGS.with_inputs(SAME_PAGE), "0x182 twice"),
+        (SETTINGS.with_commands(OVERLAPPING), "0x210 twice"),
+        (SETTINGS.with_outputs(ONCE_AND_REPEATED), "0x202 twice"),
+    ];
+    for (settings, fix) in cases {
+        assert_found(&[fix], || drop(blank(settings, 0)));
+    }
+}
+
+#[test]
+fn a_product_that_uses_a_frame_or_a_pin_wrongly_never_drives() {
+    const ONCE: Output = Output::once(0x205, 1).extended();
+    const LIVE: Output = Output::new(0x206, 1, ms(50)).live();
     type Mistake = fn(&mut Cycle<'_, Pump>);
-    let mistakes: [(Mistake, _); 8] = [
+    let mistakes: [(Mistake, _); 17] = [
         (|cycle| _ = cycle.send(HEALTH, &[], TIMEOUT), Reason::InvalidFrame(HEALTH)),
         (|cycle| _ = cycle.send(0x202, &[0, 0], TIMEOUT), Reason::InvalidFrame(0x202)),
         (|cycle| _ = cycle.send(0x310, &[0; 9], TIMEOUT), Reason::InvalidFrame(0x310)),
@@ -86,9 +114,18 @@ fn a_product_that_uses_a_frame_wrongly_never_drives() {
         (|cycle| _ = cycle.data(Input::optional(0x190, 1)), Reason::Unlisted(0x190)),
         (|cycle| cycle.set(Output::new(0x290, 1, ms(50)), &[0]), Reason::Unlisted(0x290)),
         (|cycle| cycle.set(SPEED, &[0]), Reason::OutputSize(0x202)),
+        (|cycle| _ = cycle.send_once(ONCE, &[]), Reason::OutputSize(0x205)),
+        (|cycle| _ = cycle.last_sent::<2>(LIVE), Reason::OutputSize(0x206)),
+        (|cycle| cycle.set(ONCE, &[0]), Reason::OutputKind(0x205)),
+        (|cycle| _ = cycle.send_once(SPEED, &[0, 0]), Reason::OutputKind(0x202)),
+        (|cycle| _ = cycle.last_sent::<2>(SPEED), Reason::OutputKind(0x202)),
+        (|cycle| _ = cycle.send(0x205, &[0], TIMEOUT), Reason::InvalidFrame(0x205)),
+        (|cycle| _ = cycle.data(FLOW.with_page(0, 0xFF, 7)), Reason::Unlisted(0x182)),
+        (|cycle| cycle.drive(Pin::new(1)), Reason::UnlistedPin(1)),
+        (|cycle| cycle.drive(Pin::new(0).with_min_off(TIMEOUT)), Reason::UnlistedPin(0)),
     ];
     for (mistake, expected) in mistakes {
-        let machine = blank_with(settings(1, BUS), 1, move |_| {
+        let machine = blank_with(settings(1, BUS).with_outputs(&[SPEED, ONCE, LIVE]), 1, move |_| {
             Box::new(move |cycle| {
                 cycle.drive_pin();
                 mistake(cycle);

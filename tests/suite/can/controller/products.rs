@@ -4,6 +4,7 @@
 //!
 //! `PRODUCTS=FIRST..END` selects the seeds, and `PRODUCTS=SEED` also prints each step.
 
+mod additions;
 mod bench;
 mod firmware;
 mod plant;
@@ -16,7 +17,7 @@ use std::panic::catch_unwind;
 
 use quoring_kit::{ms, short_or_full};
 
-use self::bench::Bench;
+use self::bench::{Bench, Scope};
 use self::plant::Command;
 
 const STEPS: usize = 12;
@@ -27,8 +28,7 @@ fn seeds() -> Range<u64> {
     text.split_once("..").map_or_else(|| number(&text)..number(&text) + 1, |(first, end)| number(first)..number(end))
 }
 
-fn run(seed: u64, is_verbose: bool) {
-    let mut bench = Bench::new(seed, is_verbose);
+fn run(mut bench: Bench) {
     (0..STEPS).for_each(|_| bench.take_step());
     bench.restore_service();
 }
@@ -36,7 +36,7 @@ fn run(seed: u64, is_verbose: bool) {
 #[test]
 fn a_full_log_ends_the_output_until_firmware_can_save_the_state() {
     for seed in 0..2 {
-        let mut bench = Bench::new(seed, false);
+        let mut bench = Bench::new(seed, Scope::Basic, false);
         bench.run_until("a start", |bench| bench.machine.is_pin_on());
         bench.is_oversize = true;
         bench.send(&Command::History(100));
@@ -56,14 +56,14 @@ fn a_full_log_ends_the_output_until_firmware_can_save_the_state() {
 #[test]
 fn a_leader_with_more_log_space_than_its_standbys_fails_safe_and_recovers() {
     for seed in [807, 4922] {
-        run(seed, false);
+        run(Bench::new(seed, Scope::Basic, false));
     }
 }
 
 #[test]
 fn random_products_fail_safe_and_recover() {
     let is_verbose = seeds().count() == 1;
-    let has_failed =
-        |seed: &u64| catch_unwind(|| run(*seed, is_verbose)).inspect_err(|_| eprintln!("in seed {seed}")).is_err();
+    let run = |seed: u64| run(Bench::new(seed, Scope::WithAdditions, is_verbose));
+    let has_failed = |seed: &u64| catch_unwind(|| run(*seed)).inspect_err(|_| eprintln!("in seed {seed}")).is_err();
     assert_eq!(Vec::from_iter(seeds().filter(has_failed)), [0; 0], "these seeds have failed");
 }

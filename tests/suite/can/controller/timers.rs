@@ -1,5 +1,7 @@
 //! A dose, which must never last longer than its time.
 
+mod several;
+
 use super::*;
 
 const LENGTH: Duration = seconds(10);

@@ -4,6 +4,7 @@ use quoring::controller::Input;
 use quoring::{Duration, Instant};
 use quoring_kit::{Random, ms};
 
+use super::additions::{Additions, ENGINE, ENGINE_ID, PAGES, TOOL_BITS};
 use super::firmware::{PlantMachine, Release, new_machine};
 use super::plant::{Command, Pump};
 use super::product::{KEYPAD, Product, SELECTOR, SENSOR_PERIOD, Switch, TOOL, Views};
@@ -28,11 +29,19 @@ pub(super) enum Fault {
     BrokenFlash(usize),
 }
 
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Scope {
+    /// One pin and fixed frames. The additions would change the timing of a known seed.
+    Basic,
+    WithAdditions,
+}
+
 pub(super) struct Bench {
     pub(super) machine: PlantMachine,
     pub(super) product: Product,
     pub(super) views: Views,
     pub(super) random: Random,
+    pub(super) added_random: Random,
     pub(super) rules: Rules,
     pub(super) faults: Vec<Fault>,
     /// The firmware of each board, the one that is being rolled out, and the one before that.
@@ -45,21 +54,27 @@ pub(super) struct Bench {
     /// Whether the operator wants the pump on.
     pub(super) wish: bool,
     pub(super) last_note: u16,
+    /// The identifier that the engine uses now.
+    pub(super) engine_id: u32,
+    pub(super) hung_at: [Instant; 3],
     pressed_at: Instant,
     is_verbose: bool,
     traced: String,
 }
 
 impl Bench {
-    pub(super) fn new(seed: u64, is_verbose: bool) -> Self {
+    pub(super) fn new(seed: u64, scope: Scope, is_verbose: bool) -> Self {
         let mut random = Random::new((2 * seed + 1).wrapping_mul(0x9E37_79B9_7F4A_7C15));
-        let (product, views) = (Product::draw(&mut random), Views::default());
+        let mut added_random = Random::new((2 * seed + 1).wrapping_mul(0xD1B5_4A32_D192_ED03));
+        let added = if scope == Scope::Basic { Additions::default() } else { Additions::draw(&mut added_random) };
+        let (product, views) = (Product::draw(&mut random, added), Views::default());
         let machine = new_machine(product, &views).with_seed(seed);
         let mut bench = Self {
             machine,
             product,
             views,
             random,
+            added_random,
             rules: Rules::default(),
             faults: Vec::new(),
             installed: [Release::First; 3],
@@ -69,6 +84,8 @@ impl Bench {
             is_lossy: false,
             wish: false,
             last_note: 0,
+            engine_id: ENGINE_ID,
+            hung_at: [Instant(0); 3],
             pressed_at: Instant(0),
             is_verbose,
             traced: String::new(),
@@ -108,6 +125,7 @@ impl Bench {
             self.machine.run_for(TICK.min(end - self.machine.now()));
             self.trace();
             self.check_rules();
+            self.check_views();
             if self.pump().is_on != self.wish && self.machine.now() >= self.pressed_at + RETRY {
                 self.press();
             }
@@ -125,9 +143,10 @@ impl Bench {
 
     pub(super) fn send(&self, command: &Command) {
         let data = postcard::to_extend(command, Vec::new()).expect("a command can be encoded");
+        let id = if self.product.added.has_tool_mask { TOOL | self.machine.now().0 as u32 & TOOL_BITS } else { TOOL };
         match self.product.command_bus {
-            0 => self.machine.send(TOOL, &data),
-            _ => self.machine.send_on_second_bus(TOOL, &data),
+            0 => self.machine.send(id, &data),
+            _ => self.machine.send_on_second_bus(id, &data),
         }
     }
 
@@ -153,10 +172,13 @@ impl Bench {
         }
     }
 
-    fn start_sensor(&self, input: Input) {
+    pub(super) fn start_sensor(&self, input: Input) {
         let is_on_byte = if let Switch::Selector(on) = self.product.switch { on } else { 0 };
+        let level = if self.wish { is_on_byte } else { 1 - is_on_byte };
+        let byte = [if input == ENGINE { self.engine_id as u8 } else { level }];
+        let data = PAGES.iter().find(|(page, _)| *page == input).map_or(&byte[..], |(_, data)| data);
         if !self.faults.contains(&Fault::Silent(input)) {
-            self.machine.set_input(input, &[if self.wish { is_on_byte } else { 1 - is_on_byte }], SENSOR_PERIOD);
+            self.machine.set_input(self.sender_of(input), data, SENSOR_PERIOD);
         }
     }
 
@@ -169,7 +191,7 @@ impl Bench {
             Fault::UnpluggedFrom(board, bus) => machine.unplug_from(board, bus),
             Fault::BusCut(bus) => machine.cut_bus(bus),
             Fault::Deaf(board, input) => machine.block_input(board, input),
-            Fault::Silent(input) => machine.silence_input(input),
+            Fault::Silent(input) => machine.silence_input(self.sender_of(input)),
             Fault::BrokenFlash(board) => machine.flash(board).fail_reads(0, 1 << 40),
         }
         self.faults.push(fault);
@@ -196,6 +218,12 @@ impl Bench {
     pub(super) fn restart(&mut self, board: usize) {
         self.machine.cut_power(board);
         self.machine.restore_power(board);
+        self.rules.note_disturbance(self.machine.now());
+    }
+
+    pub(super) fn hang(&mut self, board: usize) {
+        self.machine.hang(board);
+        self.hung_at[board] = self.machine.now();
         self.rules.note_disturbance(self.machine.now());
     }
 

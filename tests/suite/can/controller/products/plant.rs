@@ -6,7 +6,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// The largest encoding of an old [`Plant`] with an empty history.
-pub(super) const FIXED_BYTES: usize = 30;
+pub(super) const FIXED_BYTES: usize = 37;
 
 #[derive(Clone, Default, Debug, Serialize, Deserialize)]
 pub(super) struct Pump {
@@ -21,6 +21,7 @@ pub(super) struct Pump {
     pub(super) interval: u32,
     pub(super) next_flush: Option<Timestamp>,
     pub(super) flushes: u8,
+    pub(super) horn_end: Option<Timestamp>,
     /// It has no bound, so no bench check can see that it may outgrow the state's buffer.
     pub(super) history: Vec<u8>,
 }
@@ -35,6 +36,8 @@ pub(super) enum Command {
     History(u8),
     /// The new firmware does not wait for its version to store a value that the old one cannot.
     Overflow,
+    /// Sounds the horn for this many tenths of a second.
+    Horn(u8),
 }
 
 /// The state of a release, whose first field has the type `M`.
@@ -98,15 +101,22 @@ impl<M: Meter> TypedState for Plant<M> {
             }
             Command::History(len) => pump.history.resize(len.into(), 0),
             Command::Overflow => self.meter.overflow(),
+            Command::Horn(tenths) => {
+                pump.horn_end = now.map(|now| now + Duration::from_millis(100).times(tenths.into()))
+            }
         }
     }
 
     fn next_deadline(&self) -> Option<Timestamp> {
-        self.pump.next_flush
+        self.pump.next_flush.into_iter().chain(self.pump.horn_end).min()
     }
 
     fn handle_deadline(&mut self, now: Timestamp) {
-        self.pump.flushes = self.pump.flushes.wrapping_add(1);
-        self.pump.next_flush = Some(now + Duration::from_secs(self.pump.interval.into()));
+        let pump = &mut self.pump;
+        pump.horn_end = pump.horn_end.filter(|end| *end > now);
+        if pump.next_flush.is_some_and(|due| due <= now) {
+            pump.flushes = pump.flushes.wrapping_add(1);
+            pump.next_flush = Some(now + Duration::from_secs(pump.interval.into()));
+        }
     }
 }

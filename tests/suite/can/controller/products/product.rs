@@ -7,6 +7,7 @@ use quoring::controller::{CanConfig, CommandInput, Cycle, FlashTiming, Input, Ou
 use quoring::{Duration, Instant, LogIndex};
 use quoring_kit::{Random, leak, ms};
 
+use super::additions::{Additions, Load, TOOL_BITS};
 use super::plant::{Command, Meter, Plant, Pump};
 
 /// The tool sends all commands with one identifier, and the keypad with another.
@@ -39,9 +40,9 @@ pub(super) struct Product {
     /// One bit for each of `FLOW`, `STATUS` and `LEVEL`.
     sensors: usize,
     pub(super) period: Duration,
-    /// The minimum off time of the pump.
+    /// The minimum off time that `control` itself keeps for the pump.
     pub(super) rest: Duration,
-    release: Duration,
+    pub(super) release: Duration,
     pub(super) buses: usize,
     pub(super) command_bus: usize,
     pub(super) has_witness: bool,
@@ -50,6 +51,7 @@ pub(super) struct Product {
     bit_rate: u32,
     timeout: Option<Duration>,
     pub(super) flash: FlashTiming,
+    pub(super) added: Additions,
 }
 
 /// What the control function of a board has seen and done in its last call.
@@ -60,6 +62,9 @@ pub(super) struct View {
     /// The level of a GPIO with a second load.
     pub(super) heats: bool,
     pub(super) pump: Pump,
+    /// How many one-time frames the board has queued, in all its runs.
+    pub(super) pulses: u32,
+    pub(super) engine_id: Option<u32>,
 }
 
 pub(super) type Views = Rc<RefCell<[View; 3]>>;
@@ -82,7 +87,7 @@ pub(super) fn pick<T: Copy>(random: &mut Random, choices: &[T]) -> T {
 }
 
 impl Product {
-    pub(super) fn draw(random: &mut Random) -> Self {
+    pub(super) fn draw(random: &mut Random, added: Additions) -> Self {
         let buses = 1 + usize::from(random.one_in(4));
         let switches = [Switch::Panel, Switch::Panel, Switch::Keypad, Switch::Selector(0), Switch::Selector(1)];
         Self {
@@ -98,6 +103,7 @@ impl Product {
             bit_rate: pick(random, &[250_000, 500_000]),
             timeout: random.one_in(3).then_some(ms(1000)),
             flash: pick(random, &[FlashTiming::STM32G0, FlashTiming::STM32G4, FlashTiming::STM32G0.in_separate_bank()]),
+            added,
         }
     }
 
@@ -108,7 +114,8 @@ impl Product {
 
     pub(super) fn inputs(&self) -> Vec<Input> {
         let sensors = [FLOW, STATUS, LEVEL].into_iter().enumerate().filter(|(bit, _)| self.sensors >> bit & 1 == 1);
-        sensors.map(|(_, input)| input).chain(matches!(self.switch, Switch::Selector(_)).then_some(SELECTOR)).collect()
+        let selector = matches!(self.switch, Switch::Selector(_)).then_some(SELECTOR);
+        sensors.map(|(_, input)| input).chain(selector).chain(self.added.inputs()).collect()
     }
 
     const fn output(&self) -> Output {
@@ -116,19 +123,24 @@ impl Product {
     }
 
     pub(super) fn settings<M: Meter, const BYTES: usize>(&self) -> Settings<Plant<M>, BYTES> {
-        let commands =
-            [CommandInput::new(TOOL, 1, decode), CommandInput::new(KEYPAD, 1, |it| Some(Command::Key(it[0] == 1)))];
+        let tool = CommandInput::new(TOOL, 1, decode);
+        let tool = if self.added.has_tool_mask { tool.with_mask(!TOOL_BITS) } else { tool };
+        let commands = [tool, CommandInput::new(KEYPAD, 1, |it| Some(Command::Key(it[0] == 1)))];
         let commands = commands.map(|input| if self.command_bus == 1 { input.on_second_bus() } else { input });
         let mut settings =
             Settings::<Plant<M>, BYTES>::new(self.boards() as u8, CanConfig::standard(0x680, self.bit_rate), HEALTH)
                 .with_bus_load(10)
                 .with_inputs(self.inputs().leak())
-                .with_outputs(leak([self.output()]))
+                .with_outputs(Vec::from_iter([self.output()].into_iter().chain(self.added.outputs())).leak())
+                .with_pins(Vec::from_iter(self.added.loads().map(Load::pin)).leak())
                 .with_commands(leak(commands))
                 .with_release(self.release);
         if self.switch == Switch::Keypad {
             settings = settings
                 .with_repeat_filter(|plant, command| matches!(command, Command::Key(key) if *key == plant.pump.is_on));
+        }
+        if self.added.horn.is_some() {
+            settings = settings.with_timers(&[|plant| plant.pump.horn_end]);
         }
         if self.buses == 2 {
             settings = settings.with_second_bus(CanConfig::standard(0x640, 500_000));
@@ -141,6 +153,7 @@ impl Product {
 
     pub(super) fn control<M: Meter>(self, views: &Views) -> impl FnMut(&mut Cycle<'_, Plant<M>>) + Clone + use<M> {
         let (mut gpio, mut rest_end) = (Gpio { views: Rc::clone(views), board: None }, Instant(0));
+        let mut pulse_due = Instant(0);
         move |cycle| {
             let pump = &cycle.state().pump;
             if let Switch::Selector(on) = self.switch
@@ -158,6 +171,7 @@ impl Product {
 
             let board = *gpio.board.insert(cycle.board().into());
             let view = &mut gpio.views.borrow_mut()[board];
+            self.added.control(cycle, view, &mut pulse_due);
             (view.calls, view.heats) = (view.calls + 1, runs);
             if std::mem::replace(&mut view.applied, cycle.status().applied) != view.applied {
                 view.pump.clone_from(pump);

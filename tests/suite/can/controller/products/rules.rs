@@ -4,6 +4,7 @@ use quoring::controller::Reason;
 use quoring::{Duration, Instant};
 use quoring_kit::ms;
 
+use super::additions::{AddedRules, Load};
 use super::bench::{Bench, Fault};
 use super::firmware::PlantMachine;
 use super::product::{DRIVE, HEALTH, SENSOR_TIMEOUT, Switch, View};
@@ -27,7 +28,7 @@ pub(super) struct Rules {
     /// The view of the board that has applied the most.
     pub(super) newest: View,
     /// The last change of the operator's wish, and the last fault or repair.
-    wished_at: Instant,
+    pub(super) wished_at: Instant,
     pub(super) disturbed_at: Instant,
     /// For how long the output has been on since both, while the operator wants it off.
     on_after_stop: Duration,
@@ -37,10 +38,12 @@ pub(super) struct Rules {
     calls: [(u64, Instant); 3],
     /// When the pin of each board last went off.
     pin_off_at: [Option<Instant>; 3],
-    /// Since when the output has been off, and the longest such time that has ended.
-    gap_start: Option<Instant>,
+    /// Since when each pin has been off, and the longest such time that has ended, without the
+    /// pin's minimum off time.
+    gap_starts: [Option<Instant>; 8],
     pub(super) longest_pin_gap: Duration,
-    checked_at: Instant,
+    pub(super) checked_at: Instant,
+    pub(super) added: AddedRules,
 }
 
 impl Rules {
@@ -54,7 +57,7 @@ impl Rules {
     }
 
     pub(super) const fn note_disturbance(&mut self, now: Instant) {
-        (self.disturbed_at, self.on_after_stop) = (now, Duration::ZERO);
+        (self.disturbed_at, self.on_after_stop, self.added.calm_since) = (now, Duration::ZERO, None);
     }
 
     /// Returns the time within which a STOP ends the output, if no further fault occurs. A board
@@ -78,7 +81,9 @@ impl Bench {
         let heats = self.check_second_load(now);
         self.check_stop(now, heats);
         self.check_starts(now);
-        self.check_rests();
+        self.check_horn(now);
+        self.product.added.loads().for_each(|load| self.check_rests(load));
+        self.check_added_outputs(now);
         self.check_causes();
         self.rules.checked_at = now;
     }
@@ -105,7 +110,7 @@ impl Bench {
         }
         let (rules, stop_time) = (&self.rules, self.rules.stop_time());
         let drives = self.machine.frames_after(DRIVE, rules.checked_at).iter().any(|frame| frame.data() == [1]);
-        let on_time = match (self.machine.is_pin_on() || heats, drives) {
+        let on_time = match (self.is_any_pin_on() || heats, drives) {
             (true, _) => now - rules.checked_at,
             (false, true) => self.product.period.min(Duration(stop_time.0 / 2)),
             (false, false) => Duration::ZERO,
@@ -115,6 +120,10 @@ impl Bench {
         let has_mixed_firmware = !self.is_firmware_sound() && self.installed.iter().any(|it| self.is_sound(*it));
         let limit = if has_mixed_firmware { stop_time + LONG_WAIT } else { stop_time };
         assert!(self.rules.on_after_stop < limit, "the output is on after STOP\n{}", self.machine);
+    }
+
+    pub(super) fn is_any_pin_on(&self) -> bool {
+        self.product.added.loads().any(|load| self.machine.is_on(load.pin()))
     }
 
     /// Returns `false` if the command frames reach no board that could take over.
@@ -144,19 +153,33 @@ impl Bench {
         }
     }
 
-    /// `control` sees every drop of its pin, so it can keep a minimum off time.
-    fn check_rests(&mut self) {
-        let rules = &mut self.rules;
-        for (time, board, is_on) in self.machine.take_edges(quoring::controller::Pin::new(0)) {
-            if !is_on {
-                (rules.pin_off_at[board], rules.gap_start) = (Some(time), Some(time));
-                continue;
+    /// Checks the edges of a pin, and measures its gaps.
+    fn check_rests(&mut self, load: Load) {
+        let is_steady = self.product.added.steady_loads().any(|it| it.number == load.number);
+        let own_rest = if load.number == 0 { self.product.rest } else { Duration::ZERO };
+        for (time, board, is_on) in self.machine.take_edges(load.pin()) {
+            self.check_edge(load, time, is_on);
+            if load.number == 0 {
+                self.check_own_rest(time, board, is_on);
             }
-            // The clocks of the boards are not exact.
-            let rest = rules.pin_off_at[board].map(|off| time + ms(1) - off);
-            assert!(rest.is_none_or(|rest| rest >= self.product.rest), "board {board} has rested only {rest:?}");
-            rules.longest_pin_gap = rules.longest_pin_gap.max(time - rules.gap_start.take().unwrap_or(time));
+            let start =
+                std::mem::replace(&mut self.rules.gap_starts[usize::from(load.number)], (!is_on).then_some(time));
+            if let Some(start) = start.filter(|_| is_on && is_steady) {
+                let gap = time - (start + load.rest(self.product.release).max(own_rest));
+                self.rules.longest_pin_gap = self.rules.longest_pin_gap.max(gap);
+            }
         }
+    }
+
+    /// `control` sees every drop of its pin, so it can keep a minimum off time of its own.
+    fn check_own_rest(&mut self, time: Instant, board: usize, is_on: bool) {
+        if !is_on {
+            self.rules.pin_off_at[board] = Some(time);
+            return;
+        }
+        // The clocks of the boards are not exact.
+        let rest = self.rules.pin_off_at[board].map(|off| time + ms(1) - off);
+        assert!(rest.is_none_or(|rest| rest >= self.product.rest), "board {board} has rested only {rest:?}");
     }
 
     /// A board blames its flash only if that has failed.

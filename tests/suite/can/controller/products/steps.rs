@@ -13,7 +13,7 @@ const HOUR: u32 = 3600;
 /// More commands than the log of a `Machine` holds.
 const FULL_LOG: usize = 300;
 
-type Step = (&'static str, fn(&mut Bench));
+pub(super) type Step = (&'static str, fn(&mut Bench));
 
 const STEPS: &[Step] = &[
     ("switch over", Bench::switch_over),
@@ -38,6 +38,7 @@ const STEPS: &[Step] = &[
 
 impl Bench {
     pub(super) fn take_step(&mut self) {
+        self.take_added_step();
         let (name, step) = pick(&mut self.random, STEPS);
         self.log(format_args!("{name}; on: {}, {:?}, {:?}, {:?}", self.wish, self.faults, self.installed, self.pump()));
         step(self);
@@ -81,12 +82,12 @@ impl Bench {
         if self.random.one_in(2) {
             return self.restart(board);
         }
-        self.machine.hang(board);
-        self.rules.note_disturbance(self.machine.now());
+        self.hang(board);
     }
 
     pub(super) fn black_out(&mut self) {
         (0..3).for_each(|board| self.restart(board));
+        self.rules.added.note_blackout(self.machine.now());
     }
 
     fn fill_log(&mut self) {
@@ -193,7 +194,7 @@ impl Bench {
 
     /// Heals all faults, and waits until the machine runs with all boards. Returns `false` if its
     /// firmware may not allow that.
-    fn settle(&mut self) -> bool {
+    pub(super) fn settle(&mut self) -> bool {
         if !self.is_firmware_sound() {
             return false;
         }
@@ -211,6 +212,7 @@ impl Bench {
             is_ready
                 && ready_since.is_some_and(|since| now - since > Duration(ms(1100).0 + 3 * bench.rules.times.timeout.0))
         });
+        self.rules.added.calm_since.get_or_insert(self.machine.now());
         true
     }
 
@@ -253,7 +255,7 @@ impl Bench {
                 return;
             }
             self.operate(true);
-            self.run_until("a start", |bench| bench.machine.is_pin_on());
+            self.start_steady_loads();
             self.run_randomly(self.product.period);
             let (start, timeout) = (self.machine.now(), self.rules.times.timeout);
             let Some(board) = self.machine.active() else { panic!("the lease has ended without a fault") };
@@ -265,8 +267,9 @@ impl Bench {
             self.heal();
             let allowed = Duration(self.rules.times.longest_gap.0 + self.product.period.0);
             self.run_for(allowed);
+            self.start_steady_loads();
 
-            let pin_gap = self.rules.longest_pin_gap.0.saturating_sub(self.product.rest.0);
+            let pin_gap = self.rules.longest_pin_gap.0;
             assert!(pin_gap <= self.rules.times.longest_gap.0, "{fault:?} has cost the pin {pin_gap} us");
             let frames = self.machine.frames_after(DRIVE, start.saturating_sub(allowed));
             let times = Vec::from_iter(frames.iter().map(|frame| frame.time).chain([self.machine.now()]));
@@ -323,14 +326,18 @@ impl Bench {
             }
         }
         assert!(self.settle());
-        self.confirm_note();
+        let (time, _) = self.confirm_note();
         self.send(&Command::Interval(Some(2)));
         self.operate(true);
         self.run_until("a start", |bench| bench.machine.is_pin_on() && bench.pump().interval == 2);
         let flushes = self.pump().flushes;
         self.run_until("a timer", |bench| bench.pump().next_flush.is_none() || bench.pump().flushes != flushes);
+        self.start_steady_loads();
+        if time.is_some() {
+            self.start_horn();
+        }
         self.operate(false);
-        self.run_until("a stop", |bench| !bench.machine.is_pin_on());
+        self.run_until("a stop", |bench| !bench.is_any_pin_on());
         // This accepts the halts and warnings that the mistakes have caused.
         _ = self.machine.to_string();
     }
