@@ -1,13 +1,12 @@
 //! `quoring_time.h` in a library without the feature.
 
+pub use core::convert::Infallible as TimerState;
+
 use crate::code::Code;
 use crate::config::Kind;
 use crate::ffi::config::{Addition, Extensible};
 use crate::ffi::{In, Kept, RawTime};
 use crate::handle::NodeHandle;
-
-/// `quoring_timer_state_t`
-pub enum TimerState {}
 
 pub fn add(config: Extensible, _: In<Addition<RawTime>>) -> Result<(), Code> {
     config.extend(Kind::Time, |_| Err(Code::E_FEATURE))
