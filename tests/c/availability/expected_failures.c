@@ -8,7 +8,6 @@
 #define TWO_MARGINAL_BOARDS "two boards keep failing and returning"
 
 static const expected_failure_t EXPECTED_FAILURES[] = {
-    {499, 'C', DEAF_LEADER},
     {558, 'C', DEAF_LEADER_WITH_WITNESS},
     {754, 'B', DEAF_LEADER},
     {807, 'C', DEAF_LEADER},
