@@ -101,6 +101,9 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// unknown yields to a board whose timer runs.
     #[cfg(feature = "time")]
     pub const fn deadline(&self) -> Instant {
+        if self.timers.is_listed() {
+            self.fail(Reason::UnlistedTimer);
+        }
         self.timers.note_use();
         self.deadline
     }
@@ -182,7 +185,8 @@ impl<'c, S: TypedState> Cycle<'c, S> {
 
     /// Sends one frame of an [`Output::once`], if this board is active. Returns whether the CAN
     /// controller accepted it. Like any output, it is withdrawn if it cannot arrive within the
-    /// lease, so send it again if the device does not confirm it.
+    /// lease, so send it again if the device does not confirm it. Each call sends a frame, and a
+    /// cycle can be shorter than a millisecond, so wait between two tries.
     pub fn send_once(&mut self, output: Output, data: &[u8]) -> bool {
         let frame = OutgoingFrame { address: output.address, is_fd: false, data };
         self.output_row(output, data.len(), !output.is_repeated()).is_some()
@@ -236,8 +240,12 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// without asking [`is_missing`](Self::is_missing) for that input.
     ///
     /// The command expires unless a leader accepts it within an election timeout, or 200 ms if that
-    /// is longer. All boards run your function, so submit a step such as "add 1" only while
-    /// [active](Self::is_active). For a key, use a [`CommandInput`](super::CommandInput) instead.
+    /// is longer. **A failover can outlast that**, so keep submitting until the state shows the
+    /// effect. For an event that a device sends only once, such as a key press or an alarm, use a
+    /// [`CommandInput`](super::CommandInput) instead.
+    ///
+    /// All boards run your function, so submit a step such as "add 1" only while
+    /// [active](Self::is_active).
     pub fn submit(&mut self, command: S::Command) -> bool {
         self.submit_within(command, self.default_expiry)
     }
@@ -343,8 +351,10 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         row
     }
 
-    fn fail(&self, reason: Reason) {
-        self.failure.set(self.failure.get().or(Some(reason)));
+    const fn fail(&self, reason: Reason) {
+        if self.failure.get().is_none() {
+            _ = self.failure.replace(Some(reason));
+        }
     }
 }
 

@@ -82,7 +82,9 @@ impl<S: TypedState> Handle<S> {
     }
 
     /// Hands the outputs over to the best standby, as before maintenance. The gap is much shorter
-    /// than that of a failover. If you cancel the call, the handover may still happen.
+    /// than that of a failover, but a pin still waits for
+    /// [its minimum off time](super::Pin::with_min_off). If you cancel the call, the handover may
+    /// still happen.
     ///
     /// # Errors
     /// This board is not the leader, or no standby is ready.

@@ -12,6 +12,9 @@ use crate::engine::controller::{Checks, FrameAddress, InputFacts, InputHistory, 
 /// An identifier above 0x7FF has 29 bits. `size` is the number of bytes that the product needs, up
 /// to 8, or 64 [with CAN FD](super::Memory::with_long_frames): a shorter frame is ignored. Give a
 /// `timeout` at least three periods of the frame.
+///
+/// An input keeps only its newest frame. For an event that must not be lost, such as an alarm that
+/// is sent once, add a [`CommandInput`](super::CommandInput). It may have the same identifier.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Input {
     pub(crate) address: FrameAddress,
@@ -95,7 +98,7 @@ impl Input {
     /// # use quoring::{Duration, controller::Input};
     /// const TIMEOUT: Duration = Duration::from_secs(3);
     /// const CELLS: Input = Input::required(0x1A0, 8, TIMEOUT).with_page(0, 0xFF, 1);
-    /// const ALARM: Input = Input::optional(0x1A0, 3).with_page(0, 0xFF, 9);
+    /// const TEMPERATURES: Input = Input::optional(0x1A0, 3).with_page(0, 0xFF, 2);
     /// ```
     #[must_use]
     pub const fn with_page(self, position: u8, mask: u8, value: u8) -> Self {

@@ -68,8 +68,9 @@ impl Output {
     /// failover until it has received one, for up to three periods. A board that has missed frames
     /// continues from an older value, and a frame that is withdrawn leaves a step of two.
     ///
-    /// A counter differs in every frame, so [`on_change`](Self::on_change) would send it at the
-    /// minimum interval.
+    /// The value does not advance while no board is active, so a total such as a charge or run time
+    /// misses each gap. A counter differs in every frame, so [`on_change`](Self::on_change) would
+    /// send it at the minimum interval.
     #[must_use]
     pub const fn live(self) -> Self {
         Self { is_live: true, ..self }

@@ -18,6 +18,30 @@ pub(crate) const PINS: usize = 8;
 ///     .with_min_off(Duration::from_secs(180));
 /// const HEATER: Pin = Pin::new(1);
 /// ```
+///
+/// # Start sequences
+/// **Each failover or handover switches all pins off.** So a sequence such as precharge, then main
+/// contactor, must run again on the next board. Do not keep its progress in the replicated state.
+/// Derive it from [`Cycle::is_on`](super::Cycle::is_on):
+///
+/// ```
+/// # use quoring::{Duration, Instant, controller::{Cycle, Pin}, typed::TypedState};
+/// const PRECHARGE: Pin = Pin::new(0);
+/// const MAIN: Pin = Pin::new(1).with_min_off(Duration::from_secs(5));
+///
+/// /// `start` is a local variable of the firmware. Call this in each cycle.
+/// fn connect<S: TypedState>(cycle: &mut Cycle<S>, is_wanted: bool, start: &mut Instant) {
+///     if !cycle.is_on(PRECHARGE) {
+///         *start = cycle.now();
+///     }
+///     if is_wanted && !cycle.is_on(MAIN) {
+///         cycle.drive(PRECHARGE);
+///     }
+///     if is_wanted && (cycle.is_on(MAIN) || cycle.now() >= *start + Duration::from_secs(2)) {
+///         cycle.drive(MAIN);
+///     }
+/// }
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Pin {
     pub(crate) number: u8,

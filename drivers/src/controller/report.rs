@@ -60,7 +60,8 @@ pub enum Reason {
     Witness(crate::WitnessError<FlashFailed>),
     /// The product uses the pin with this number, but the settings do not list it.
     UnlistedPin(u8),
-    /// The product asks for the local end of a deadline that the settings do not list.
+    /// The product asks for the local end of a deadline that the settings do not list. Or they list
+    /// deadlines, but the product does not name one.
     UnlistedTimer,
     /// The product passes the output with this identifier to a method that does not suit it.
     OutputKind(u32),
@@ -155,7 +156,10 @@ impl fmt::Display for Reason {
                  FD, and an identifier that is neither reserved nor that of an output; remote frames are not supported"
             ),
             Self::UnlistedPin(number) => write!(f, "the product uses pin {number}: add it to `with_pins`"),
-            Self::UnlistedTimer => f.write_str("`deadline_of` needs a deadline of the state that `with_timers` lists"),
+            Self::UnlistedTimer => f.write_str(
+                "list each deadline that ends an output in `with_timers`, and pass it to `deadline_of` instead of \
+                 calling `deadline`",
+            ),
             Self::OutputKind(id) => write!(
                 f,
                 "the output {id:#x} does not suit the call: `set` needs `Output::new`, `last_sent` also `Output::live`, \

@@ -80,7 +80,8 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         }
     }
 
-    /// Sets the frames that the product reads.
+    /// Sets the frames that the product reads. With command inputs and live outputs, there may be
+    /// eight, unless the firmware raises `SLOTS` of its [`Memory`](super::Memory).
     #[must_use]
     pub const fn with_inputs(self, inputs: &'static [Input]) -> Self {
         Self { inputs, ..self }

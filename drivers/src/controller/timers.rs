@@ -97,6 +97,11 @@ impl<'a> Timers<'a> {
         self.end_of(deadline).filter(|_| self.is_listed)
     }
 
+    /// Returns whether the settings list the deadlines.
+    pub(super) const fn is_listed(&self) -> bool {
+        self.is_listed
+    }
+
     /// Notes that the product reads a timer.
     pub(super) const fn note_use(&self) {
         _ = self.is_used.replace(true);

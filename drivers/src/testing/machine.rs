@@ -78,7 +78,8 @@ use crate::typed::TypedState;
 ///
 /// Boards are numbered from 0. Time passes only in methods that say "runs", and tests are
 /// deterministic. Each board has a watchdog of 1 s, and by default the flash of an STM32G0, whose
-/// erase stalls it for 40 ms.
+/// erase stalls it for 40 ms. Set `opt-level = 1` or more in `[profile.test]`, because unoptimized
+/// tests are very slow.
 ///
 /// The machine has the second bus, the key and the witness that the settings name. The witness is
 /// the last board, and takes the same faults as the others.
@@ -92,7 +93,7 @@ use crate::typed::TypedState;
 /// Dropping the machine fails the test if a board has halted or has had a
 /// [state warning](crate::controller::Warning::State) that the test has not looked at, with
 /// [`report`](Self::report) or by printing the machine. So does a warning of the command rate that
-/// has lasted ten minutes.
+/// has lasted ten minutes, and a pin, timer or kind of output that the settings do not list.
 pub struct Machine<S> {
     executor: Executor,
     cabinet: Rc<Cabinet>,

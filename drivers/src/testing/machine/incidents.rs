@@ -40,6 +40,8 @@ struct Incident {
 enum IncidentCause {
     /// The node has halted, or has not started.
     Stop(Reason),
+    /// The control function does not match the settings, perhaps only while a timer runs.
+    Misuse(Reason),
     State(UpdateError),
     /// The command rate wears out the flash.
     Wear,
@@ -47,11 +49,12 @@ enum IncidentCause {
 
 impl IncidentCause {
     fn all_of(report: &Report) -> impl Iterator<Item = Self> {
-        let stop = report.reason.filter(|reason| {
-            matches!(
-                reason,
-                Reason::Flash | Reason::Setup(_) | Reason::Start(_) | Reason::Halted(_) | Reason::Witness(_)
-            )
+        let reason = report.reason.and_then(|reason| match reason {
+            Reason::Flash | Reason::Setup(_) | Reason::Start(_) | Reason::Halted(_) | Reason::Witness(_) => {
+                Some(Self::Stop(reason))
+            }
+            Reason::UnlistedPin(_) | Reason::UnlistedTimer | Reason::OutputKind(_) => Some(Self::Misuse(reason)),
+            _ => None,
         });
         let warning = match report.warning {
             // A newer snapshot is no mistake.
@@ -62,14 +65,15 @@ impl IncidentCause {
             Some(Warning::CommandRate(_)) => Some(Self::Wear),
             _ => None,
         };
-        stop.map(Self::Stop).into_iter().chain(warning)
+        reason.into_iter().chain(warning)
     }
 
     /// Returns whether only the firmware can be the cause, whatever happens to the flash.
     const fn is_in_firmware(self) -> bool {
         matches!(
             self,
-            Self::State(_)
+            Self::Misuse(_)
+                | Self::State(_)
                 | Self::Wear
                 | Self::Stop(
                     Reason::Setup(_)
@@ -162,6 +166,7 @@ impl Incidents {
             let seconds = time.0 as f64 / 1e6;
             match cause {
                 IncidentCause::Stop(reason) => format!("board {board} halted at {seconds:.3} s: {reason}\n"),
+                IncidentCause::Misuse(reason) => format!("board {board} was unhealthy at {seconds:.3} s: {reason}\n"),
                 IncidentCause::State(error) => format!("board {board} warned at {seconds:.3} s: {error}\n"),
                 IncidentCause::Wear => format!(
                     "board {board} warned at {seconds:.3} s: for ten minutes, commands or timers have been wearing out \

@@ -121,3 +121,38 @@ fn drive_pin_means_the_first_pin_of_the_settings() {
     machine.run_for(ms(50));
     assert_eq!(PINS.map(|pin| machine.is_on(pin)), [false, false, true]);
 }
+
+/// The recipe in the documentation of `Pin`.
+#[test]
+fn a_precharge_precedes_each_closing_of_the_main_contactor() {
+    const PRECHARGE: Pin = Pin::new(0);
+    const MAIN: Pin = Pin::new(1).with_min_off(MIN_OFF);
+    let machine = blank_with(SETTINGS.with_pins(&[PRECHARGE, MAIN]), 1, |_| {
+        let mut start = Instant(0);
+        Box::new(move |cycle| {
+            if !cycle.is_on(PRECHARGE) {
+                start = cycle.now();
+            }
+            if !cycle.is_on(MAIN) {
+                cycle.drive(PRECHARGE);
+            }
+            if cycle.is_on(MAIN) || cycle.now() >= start + seconds(2) {
+                cycle.drive(MAIN);
+            }
+        })
+    });
+    machine.commission();
+    let faults: [fn(&Machine<Pump>, usize); 3] = [Machine::cut_power, Machine::hang, Machine::unplug];
+    for fault in faults.into_iter().cycle().take(6) {
+        machine.run_until(|| machine.is_on(MAIN));
+        machine.run_for(ms(100));
+        let active = machine.active().unwrap();
+        let (closed, ..) = machine.take_edges(MAIN).pop().unwrap();
+        let [.., (on, board, true), (off, _, false)] = machine.take_edges(PRECHARGE)[..] else { panic!("{machine}") };
+        assert!(board == active && on + ms(1990) <= closed && closed <= off, "{on:?} {closed:?} {off:?}");
+        fault(&machine, active);
+        machine.run_until(|| !machine.is_on(MAIN));
+        machine.restore_power(active);
+        machine.plug(active);
+    }
+}

@@ -196,11 +196,21 @@ fn a_schedule_does_not_keep_a_blind_board_active() {
 fn a_deadline_that_the_settings_do_not_list_drives_nothing() {
     let schedule: fn(&mut Cycle<'_, Room>) =
         |cycle| cycle.drive_pin_until(cycle.deadline_of(cycle.state().next_defrost));
-    for (settings, control) in [(TIMED, schedule), (UNTIMED, drive_both)] {
+    let unnamed: fn(&mut Cycle<'_, Room>) = |cycle| cycle.drive_pin_until(cycle.deadline());
+    for (settings, control) in [(TIMED, schedule), (TIMED, unnamed), (UNTIMED, drive_both)] {
         let machine = dosing_with(settings, [5, 5], move || Box::new(control));
         assert_eq!(machine.report(0).unwrap().reason, Some(Reason::UnlistedTimer));
         assert_eq!(machine.on_time(VALVE), Duration::ZERO);
     }
+}
+
+#[test]
+fn a_test_fails_on_an_unlisted_timer_that_has_run_out() {
+    assert_found(&["in `with_timers`"], || {
+        let machine = dosing_with(UNTIMED, [2, 0], || Box::new(drive_both));
+        machine.run_for(seconds(5));
+        assert_eq!(machine.report(0).unwrap().reason, None);
+    });
 }
 
 #[test]
