@@ -179,6 +179,27 @@ static void each_matching_frame_becomes_one_command(void)
     CHECK(ram.presses[0] == 1 && ram.presses[1] == 2);
 }
 
+/* Key 1 acts only once. */
+static bool is_second_press(const void *command, size_t size) { return size == 2 && *(const uint8_t *)command == 2 && ram.presses[1]; }
+
+static void filter_repeats(void) { quoring_add_repeat_filter(is_second_press); }
+
+static void an_idle_keypad_does_not_push_out_waiting_commands(void)
+{
+    variation = filter_repeats;
+    uint8_t active = start(1);
+    for (int frame = 0; frame < 60; frame++) {
+        if (frame == 10) power(active, false);
+        if (frame == 12 || frame == 20) queue((quoring_can_frame_t){KEYS_ID, 1, {0}}), queue((quoring_can_frame_t){KEYS_ID, 1, {0}});
+        queue((quoring_can_frame_t){KEYS_ID, 1, {1}});
+        advance(20 * MS);
+    }
+    advance(SECOND);
+    quoring_rig_node(rig, quoring_rig_holder(rig));
+    CHECK(ram.presses[0] == 4 && ram.presses[1] == 1);
+    variation = NULL;
+}
+
 static unsigned filters;
 
 static int count_filter(uint8_t bus, uint32_t id, uint8_t flags, void (*on_overrun)(void))
@@ -277,6 +298,7 @@ int main(void)
     a_mask_accepts_any_priority_and_sender_but_no_other_group();
     pages_of_different_lengths_arrive_back_to_back();
     each_matching_frame_becomes_one_command();
+    an_idle_keypad_does_not_push_out_waiting_commands();
     the_command_fifo_takes_pages_but_refuses_a_mask();
     for (uint64_t seed = 1; seed <= 4; seed++) a_counter_advances_once_for_each_frame_and_continues_across_failovers(seed);
     a_change_is_sent_at_once_but_not_within_the_minimum_interval();

@@ -179,11 +179,14 @@ where
         };
         let buffer = &mut [0; FD_DATA];
         // Frames that the product ignores must not push out a command that waits for a leader.
+        let mut has_kept = false;
         for _ in 0..queue.frames.len() {
             let Some((frame, data)) = queue.front(buffer) else { break };
             queue.pop();
-            if decode(frame, data).is_some() {
-                queue.push(frame, data);
+            let Some((command, _)) = decode(frame, data) else { continue };
+            let is_copy = has_kept && queue.ends_with(frame, data);
+            if !(is_copy && settings.is_repeat.is_some_and(|is_repeat| is_repeat(replica, &command))) {
+                has_kept |= queue.push(frame, data);
             }
         }
         while let Some((frame, data)) = queue.front(buffer)

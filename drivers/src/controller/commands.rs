@@ -19,6 +19,9 @@ pub(super) const IN_FLIGHT: usize = 4;
 /// lost in a failover, so have the tool check the effect. Each command wears the flash. So for a
 /// keypad that repeats its frame, add [a filter](super::Settings::with_repeat_filter), and use an
 /// [`Input`] for a sensor.
+///
+/// Only the newest 12 frames of all command inputs wait for a leader. A new active board can drive
+/// for a few milliseconds before they take effect.
 pub struct CommandInput<C> {
     input: Input,
     pub(super) decode: fn(&[u8]) -> Option<C>,

@@ -13,8 +13,9 @@ use crate::engine::controller::{Checks, FrameAddress, InputFacts, InputHistory, 
 /// to 8, or 64 [with CAN FD](super::Memory::with_long_frames): a shorter frame is ignored. Give a
 /// `timeout` at least three periods of the frame.
 ///
-/// An input keeps only its newest frame. For an event that must not be lost, such as an alarm that
-/// is sent once, add a [`CommandInput`](super::CommandInput). It may have the same identifier.
+/// An input keeps only its newest frame. For an event, add a [`CommandInput`](super::CommandInput),
+/// which may have the same identifier. For an alarm that must never be lost, also latch it on each
+/// board: keep the pins off, and submit its command until the state shows it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Input {
     pub(crate) address: FrameAddress,

@@ -98,6 +98,12 @@ impl ToolFrames<'_> {
         Some((frame, data))
     }
 
+    /// Returns whether the newest frame has this command input and this data.
+    pub(super) fn ends_with(&self, frame: ToolFrame, data: &[u8]) -> bool {
+        self.frames.back().is_some_and(|newest| (newest.address, newest.size) == (frame.address, frame.size))
+            && data.iter().rev().zip(self.data.iter().rev()).all(|(byte, other)| byte == other)
+    }
+
     /// Removes the oldest frame.
     pub(super) fn pop(&mut self) {
         let size = self.frames.pop_front().map_or(0, |frame| frame.size);

@@ -11,6 +11,9 @@ const ONCE: Duration = Duration(u64::MAX);
 /// A periodic CAN frame for an actuator. Only the active board sends it, and a frame that would
 /// arrive after a failover is withdrawn. The actuator must enter its safe state when the frames
 /// stop.
+///
+/// Unless the log is in a separate flash bank, an erase can delay a frame, by up to 40 ms on an
+/// STM32G0.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Output {
     pub(crate) address: FrameAddress,

@@ -70,7 +70,8 @@ impl Pin {
     /// the pin goes on when the time has passed.
     ///
     /// A board cannot know when another one has last driven the load. So it also waits this long
-    /// each time it becomes active, even if the load was off.
+    /// each time it becomes active, even if the load was off. A deadline runs meanwhile, so start a
+    /// timed run, such as cranking, only once [`is_on`](super::Cycle::is_on) is true.
     #[must_use]
     pub const fn with_min_off(self, min_off: Duration) -> Self {
         Self { min_off, ..self }

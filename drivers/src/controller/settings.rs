@@ -54,6 +54,8 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     ///
     /// The boards reserve two ranges of 32 CAN identifiers: the one that starts at the first
     /// identifier of `bus`, and `health_id - 16..health_id + 16`. `health_id` is a multiple of 16.
+    ///
+    /// On a J1939 bus, 11-bit identifiers for both ranges cannot collide with any parameter group.
     #[must_use]
     pub const fn new(boards: u8, bus: CanConfig, health_id: u32) -> Self {
         Self {

@@ -69,7 +69,9 @@ pub trait TypedState: Serialize + DeserializeOwned {
         0
     }
 
-    /// Returns the earliest deadline in the state, for [a timer](crate::guide::time).
+    /// Returns the earliest deadline in the state, for [a timer](crate::guide::time). Set a deadline
+    /// in [`apply_with_context`](Self::apply_with_context): add a duration to the result of
+    /// [`context.time()`](crate::CommandContext::time).
     #[cfg(feature = "time")]
     fn next_deadline(&self) -> Option<Timestamp> {
         None

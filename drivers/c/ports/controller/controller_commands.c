@@ -126,12 +126,46 @@ static bool peek(quoring_binding_queued_t *oldest)
 
 static void pop(void) { qctl_queue.forwarded++; }
 
+static bool repeats_predecessor(uint32_t number)
+{
+    const qctl_queued_t *queued = &qctl_queue.frames[number % QUORING_QUEUED_FRAMES];
+    const qctl_queued_t *before = &qctl_queue.frames[(number - 1) % QUORING_QUEUED_FRAMES];
+    const quoring_command_input_t *input = queued->input;
+    if (input != before->input) return false;
+    uint8_t command[sizeof queued->command], size = (uint8_t)(input->size + (input->tag != 0));
+    for (uint8_t at = 0; at < size; at++) {
+        command[at] = queued->command[at];
+        if (command[at] != before->command[at]) return false;
+    }
+    return qctl_queue.is_repeat(command, size);
+}
+
+/* The repeats of an idle keypad must not push out a command that waits for a leader. The other
+ * frames move toward the newest one, so the interrupt's part of the queue is not touched. */
+static void remove_repeats(void)
+{
+    uint32_t oldest = qctl_queue.forwarded, kept = qctl_queue.stamped;
+    for (uint32_t number = kept; number-- != oldest;) {
+        if (number != oldest && repeats_predecessor(number)) continue;
+        if (--kept == number) continue;
+        qctl_queued_t *to = &qctl_queue.frames[kept % QUORING_QUEUED_FRAMES];
+        const qctl_queued_t *from = &qctl_queue.frames[number % QUORING_QUEUED_FRAMES];
+        to->input = from->input;
+        to->heard_us = from->heard_us;
+        for (size_t at = 0; at < sizeof to->command; at++) to->command[at] = from->command[at];
+    }
+    qctl_queue.forwarded = kept;
+}
+
 static void filter(quoring_binding_queued_t *oldest)
 {
     quoring_status_t status;
     oldest->has_filter = true;
-    oldest->is_repeat = quoring_status(qctl.binding.node, &status) == QUORING_OK && !status.is_restoring &&
-                        qctl_queue.is_repeat(oldest->command, oldest->frame.size);
+    oldest->is_repeat = false;
+    if (quoring_status(qctl.binding.node, &status) != QUORING_OK || status.is_restoring) return;
+    oldest->is_repeat = qctl_queue.is_repeat(oldest->command, oldest->frame.size);
+    remove_repeats();
+    oldest->queued = qctl_queue.stamped - qctl_queue.forwarded;
 }
 
 void quoring_add_repeat_filter(bool (*is_repeat)(const void *command, size_t size))

@@ -22,6 +22,10 @@
 //! command was lost, or repeat one after a restart. So the product's filter compares it with the
 //! state, once all earlier frames are applied.
 //!
+//! Until then, the repeats of an idle keypad would fill the queue behind a waiting command, and
+//! push it out. So a binding removes a frame that equals its predecessor in the queue, if the
+//! filter already finds it in the state.
+//!
 //! # Floods
 //! The log absorbs a burst of frames. But a flood would keep it so far ahead of the state that each
 //! command of the product expires, even a STOP. So frames yield to a command in flight. And once

@@ -223,6 +223,23 @@ fn each_change_of_a_repeated_frame_takes_effect_once() {
 }
 
 #[test]
+fn an_idle_keypad_does_not_push_out_commands_that_wait_for_a_failover() {
+    let settings =
+        SETTINGS.with_repeat_filter(|pump, command| matches!(command, Command::Note(note) if *note == pump.last_note));
+    for seed in 0..4 {
+        let machine = blank(settings, seed);
+        machine.commission();
+        machine.set_input(KEYPAD, &[1, 0], ms(20));
+        let [active, ..] = switch_on(&machine);
+        machine.run_for(seconds(1));
+        machine.cut_power(active);
+        machine.send(SWITCH, &[0]);
+        machine.run_for(seconds(4));
+        assert!(!machine.state().is_on && machine.state().notes == 1, "{machine}");
+    }
+}
+
+#[test]
 fn a_lasting_high_command_rate_is_a_warning_but_a_burst_is_not() {
     let machine = commissioned(8);
     let warns = |board: usize| matches!(warning(&machine, board), Some(Warning::CommandRate(60..)));
