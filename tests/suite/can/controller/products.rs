@@ -15,10 +15,13 @@ mod steps;
 use std::ops::Range;
 use std::panic::catch_unwind;
 
+use quoring::Role;
 use quoring_kit::{ms, short_or_full};
 
 use self::bench::{Bench, Scope};
+use self::firmware::Release;
 use self::plant::Command;
+use self::steps::FULL_LOG;
 
 const STEPS: usize = 12;
 
@@ -52,12 +55,36 @@ fn a_full_log_ends_the_output_until_firmware_can_save_the_state() {
     }
 }
 
-/// In these runs, the standbys' logs fill up before the leader's during a lossy migration.
+/// Returns a machine whose trial firmware stores a lossy value after this many notes, and has then
+/// filled its logs.
+fn overflow_after(seed: u64, notes: usize) -> Bench {
+    let mut bench = Bench::new(seed, Scope::Basic, false);
+    bench.target = Release::Trial;
+    (0..3).for_each(|board| bench.install(board));
+    assert!(bench.settle());
+    bench.send_notes(notes);
+    bench.is_lossy = true;
+    bench.send(&Command::Overflow);
+    bench.send_notes(FULL_LOG);
+    bench
+}
+
+/// The standbys' logs fill up first only if the leader alone has saved a snapshot just before the
+/// lossy value. That depends on the timing, so the test searches for such runs.
 #[test]
 fn a_leader_with_more_log_space_than_its_standbys_fails_safe_and_recovers() {
-    for seed in [807, 4922] {
-        run(Bench::new(seed, Scope::Basic, false));
-    }
+    let is_leader_ahead = |bench: &Bench| {
+        let mut nodes = Vec::from_iter((0..3).filter_map(|board| bench.machine.status(board)));
+        nodes.sort_by_key(|node| node.snapshot);
+        // This accepts the warnings about the lossy value.
+        _ = bench.machine.to_string();
+        let [_, older, newest] = &nodes[..] else { return false };
+        newest.role == Role::Leader && newest.snapshot.0 > older.snapshot.0 + 50
+    };
+    let runs = (0..40).flat_map(|seed| [160, 240].map(|notes| (seed, notes)));
+    let found = runs.map(|(seed, notes)| overflow_after(seed, notes)).filter(is_leader_ahead);
+    let count = short_or_full(1, 3);
+    assert_eq!(found.take(count).map(|mut bench| bench.restore_service()).count(), count);
 }
 
 #[test]

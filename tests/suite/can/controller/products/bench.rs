@@ -31,7 +31,7 @@ pub(super) enum Fault {
 
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Scope {
-    /// One pin and fixed frames. The additions would change the timing of a known seed.
+    /// One pin and fixed frames, for the tests of one rule.
     Basic,
     WithAdditions,
 }

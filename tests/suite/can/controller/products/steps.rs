@@ -11,7 +11,7 @@ use super::product::{DRIVE, pick};
 
 const HOUR: u32 = 3600;
 /// More commands than the log of a `Machine` holds.
-const FULL_LOG: usize = 300;
+pub(super) const FULL_LOG: usize = 300;
 
 pub(super) type Step = (&'static str, fn(&mut Bench));
 
@@ -95,7 +95,7 @@ impl Bench {
         self.send_notes(count);
     }
 
-    fn send_notes(&mut self, count: usize) {
+    pub(super) fn send_notes(&mut self, count: usize) {
         for _ in 0..count {
             self.send_note();
             self.run_for(ms(25));
