@@ -143,7 +143,7 @@ fn a_product_gets_one_result_for_each_command_that_it_submits() {
     let submit = |board: usize, count: u16| {
         let wanted = client.borrow().wanted + count;
         client.replace_with(|old| Client { board, wanted, submitted: old.submitted, results: Vec::new() });
-        machine.run_until(|| client.borrow().results.len() == count.into());
+        machine.run_until(|| client.borrow().results.len() == usize::from(count));
         machine.run_for(ms(100));
         client.borrow().results.clone()
     };

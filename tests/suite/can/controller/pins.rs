@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 
+use quoring::Instant;
 use quoring_kit::leak;
 
 use super::*;
