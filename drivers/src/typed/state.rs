@@ -69,8 +69,8 @@ pub trait TypedState: Serialize + DeserializeOwned {
         0
     }
 
-    /// Returns the earliest deadline in the state, for [a timer](crate::guide::time). Set a deadline
-    /// in [`apply_with_context`](Self::apply_with_context): add a duration to the result of
+    /// Returns the earliest deadline in the state, for [a timer](crate::guide::time). Set one in
+    /// [`apply_with_context`](Self::apply_with_context): add a duration to the result of
     /// [`context.time()`](crate::CommandContext::time).
     #[cfg(feature = "time")]
     fn next_deadline(&self) -> Option<Timestamp> {

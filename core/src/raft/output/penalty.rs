@@ -60,7 +60,15 @@ impl Raft<'_> {
     /// usual.
     #[doc(hidden)]
     pub const fn set_degraded(&mut self, is_degraded: bool) {
+        if is_degraded != self.is_degraded() {
+            self.state.changes.add(Changes::DEADLINE);
+        }
         self.state.output.penalty.has_job = if is_degraded { Some(false) } else { None };
+    }
+
+    /// Returns whether this node can drive the output, but prefers another one to do so.
+    pub(super) const fn is_degraded(&self) -> bool {
+        self.config.lease_drift.is_some() && matches!(self.state.output.penalty.has_job, Some(false))
     }
 
     /// Records a lapse: this leader's lease or fitness deadline has expired.

@@ -125,9 +125,9 @@ impl Raft<'_> {
     /// Returns the minimum delay that this follower adds to its election timeout, so that better
     /// nodes ask for votes first.
     ///
-    /// A node that is behind, has a penalty or lacks its timer adds the maximum random jitter. So
-    /// the failover time bound holds after any history. A node that is not fit waits longer still.
-    /// It must still be able to win: it alone may have the newest log, or no node may be fit.
+    /// A node that is behind or degraded, has a penalty or lacks its timer adds the maximum random
+    /// jitter. So the failover time bound holds after any history. A node that is not fit waits
+    /// longer. It must still be able to win: it alone may have the newest log, or none may be fit.
     pub(crate) fn campaign_delay(&self) -> Duration {
         if self.has_fault(Planted::CampaignLate) && self.state.output.fitness.is_behind() {
             return self.config.election_timeout.times(3);
@@ -135,7 +135,11 @@ impl Raft<'_> {
         let longest_random = self.config.election_jitter();
         if !self.can_drive() {
             longest_random.times(2)
-        } else if self.state.output.fitness.is_behind() || self.has_penalty() || self.lacks_timer() {
+        } else if self.state.output.fitness.is_behind()
+            || self.has_penalty()
+            || self.is_degraded()
+            || self.lacks_timer()
+        {
             longest_random
         } else {
             Duration::ZERO

@@ -10,6 +10,7 @@ use super::*;
 
 const COUNTER: u32 = 0x203;
 const FAST: Output = Output::new(COUNTER, 2, ms(20)).live();
+const SLOW: Output = Output::new(COUNTER, 2, seconds(3)).live();
 const DISPLAY: Output = Output::new(0x204, 1, seconds(1)).on_change(ms(200));
 const ENABLE: Output = Output::once(0x205, 1);
 
@@ -62,6 +63,22 @@ fn a_live_counter_continues_after_each_fault_of_the_active_board() {
         assert_eq!(machine.status(active).unwrap().last, last, "it stays out of the log");
         fault(&machine, active);
         assert_continues(&machine, active);
+    }
+}
+
+#[test]
+fn a_restarted_standby_ranks_last_until_it_has_the_live_value() {
+    for seed in 0..6 {
+        let (machine, [active, one, other]) = counting(SLOW, seed);
+        let (restarted, informed) = if seed % 2 == 0 { (one, other) } else { (other, one) };
+        let start = machine.now();
+        machine.run_until(|| !counts(&machine, start).is_empty());
+        restart(&machine, restarted);
+        // Its other reasons to rank last end before the next frame.
+        machine.run_for(ms(2900));
+        machine.cut_power(active);
+        assert_continues(&machine, active);
+        assert_eq!(machine.active(), Some(informed));
     }
 }
 
