@@ -196,7 +196,11 @@ fn a_schedule_does_not_keep_a_blind_board_active() {
 fn a_deadline_that_the_settings_do_not_list_drives_nothing() {
     let schedule: fn(&mut Cycle<'_, Room>) =
         |cycle| cycle.drive_pin_until(cycle.deadline_of(cycle.state().next_defrost));
-    let unnamed: fn(&mut Cycle<'_, Room>) = |cycle| cycle.drive_pin_until(cycle.deadline());
+    let unnamed: fn(&mut Cycle<'_, Room>) = |cycle| {
+        if cycle.state().valve_end.is_some() {
+            cycle.drive_pin_until(cycle.deadline());
+        }
+    };
     for (settings, control) in [(TIMED, schedule), (TIMED, unnamed), (UNTIMED, drive_both)] {
         let machine = dosing_with(settings, [5, 5], move || Box::new(control));
         assert_eq!(machine.report(0).unwrap().reason, Some(Reason::UnlistedTimer));
