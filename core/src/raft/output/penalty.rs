@@ -51,6 +51,7 @@ impl Raft<'_> {
     /// the node reports a penalty exactly while it has no job, and then hands over to a node that
     /// has one.
     pub fn set_has_job(&mut self, has_job: bool) {
+        self.state.changes.add(Changes::DEADLINE);
         self.state.output.penalty.has_job = Some(has_job);
         self.use_fitness();
     }
