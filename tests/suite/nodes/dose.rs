@@ -131,6 +131,21 @@ fn a_restarted_standby_never_gets_the_lease_before_one_whose_timer_runs() {
 }
 
 #[test]
+fn a_standby_with_a_penalty_and_its_timer_wins_a_failover_against_a_restarted_one() {
+    on_machines(None, |machine, [penalized, first, second]| {
+        machine.dose(60);
+        penalized.set_fit_until(Instant(0));
+        until(|| has_lease(first) || has_lease(second));
+        penalized.set_fit_until(Instant(u64::MAX));
+        let (active, restarted) = if has_lease(first) { (first, second) } else { (second, first) };
+        restart(restarted);
+        active.kill();
+        until(|| has_lease(restarted) || has_lease(penalized));
+        assert!(machine.pumps(penalized));
+    });
+}
+
+#[test]
 fn a_restarted_standby_that_wins_with_the_newest_log_hands_over() {
     on_machines(None, |machine, [active, restarted, standby]| {
         machine.dose(60);

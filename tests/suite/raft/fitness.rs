@@ -1,6 +1,6 @@
 //! A node whose control loop or application has failed leaves the output to another one.
 
-use quoring_core::{Duration, Instant, TransferError, Wait};
+use quoring_core::{Duration, Instant, Role, TransferError, Wait};
 use quoring_tests::{Cluster, Id, Settings, THREE, ms, node, set};
 
 use crate::handover::{LEASED, driven, drops, output_gap};
@@ -310,4 +310,16 @@ fn a_new_leader_whose_application_is_busy_passes_the_output_on() {
     cluster.play("hold application 1; transfer 0 to 1");
     assert!(output_gap(&mut cluster, 3000) <= LEASED.heartbeat_interval.times(2));
     assert_eq!(active_node(&cluster), Some(2), "{:#?}", cluster.lines);
+}
+
+#[test]
+fn a_new_leader_whose_store_hangs_hands_over_after_an_election_timeout() {
+    let mut cluster = driven(LEASED);
+    cluster.play("hold disk 2; hold disk 0; transfer 0 to 1");
+    while cluster[1].status().role != Role::Candidate {
+        cluster.run(1);
+    }
+    cluster.play("run 1; hold disk 1; release disk 0; release disk 2");
+    assert!(output_gap(&mut cluster, 1500) <= LEASED.election_timeout + LEASED.heartbeat_interval.times(2));
+    assert_eq!((active_node(&cluster), cluster[2].status().term.0), (Some(2), 3), "{:#?}", cluster.lines);
 }

@@ -42,8 +42,7 @@ impl Raft<'_> {
 
     /// Returns the node that gets an offer now, if any.
     fn successor_for_offer(&mut self) -> Option<NodeId> {
-        let output = &self.state.output;
-        let cannot_drive = !self.can_drive() || output.lease.awaits_application() && output.fitness.is_behind();
+        let cannot_drive = !self.can_drive() || self.is_takeover_stalled();
         let is_due = self.state.role == Role::Leader
             && (cannot_drive || self.prefers_node_without_penalty() || self.seeks_timer());
         if !is_due || !self.state.leading.can_transfer(self.now) {
@@ -67,6 +66,14 @@ impl Raft<'_> {
             is_preferred && (self.can_release_to(successor) || self.config.lease_drift.is_none())
         };
         is_better.then_some(successor)
+    }
+
+    /// Returns whether this new leader has not applied its first entry because its application is
+    /// behind, or because its own store has not written it within an election timeout.
+    fn is_takeover_stalled(&self) -> bool {
+        let output = &self.state.output;
+        output.lease.awaits_application()
+            && (output.fitness.is_behind() || self.committed() > self.state.durable && self.has_led_for(1))
     }
 }
 
@@ -125,9 +132,11 @@ impl Raft<'_> {
     /// Returns the minimum delay that this follower adds to its election timeout, so that better
     /// nodes ask for votes first.
     ///
-    /// A node that is behind or degraded, has a penalty or lacks its timer adds the maximum random
-    /// jitter. So the failover time bound holds after any history. A node that is not fit waits
-    /// longer. It must still be able to win: it alone may have the newest log, or none may be fit.
+    /// A node that is behind or degraded, or has a penalty, adds the maximum random jitter. So the
+    /// failover time bound holds after any history. One that lacks its timer would have to hand
+    /// over again, so it adds a heartbeat interval more. The bound allows that time for a voter
+    /// that still hears the leader, and by then none does. A node that is not fit waits longer
+    /// still. It must be able to win: it alone may have the newest log, or none may be fit.
     pub(crate) fn campaign_delay(&self) -> Duration {
         if self.has_fault(Planted::CampaignLate) && self.state.output.fitness.is_behind() {
             return self.config.election_timeout.times(3);
@@ -135,11 +144,9 @@ impl Raft<'_> {
         let longest_random = self.config.election_jitter();
         if !self.can_drive() {
             longest_random.times(2)
-        } else if self.state.output.fitness.is_behind()
-            || self.has_penalty()
-            || self.is_degraded()
-            || self.lacks_timer()
-        {
+        } else if self.lacks_timer() {
+            longest_random + self.config.heartbeat_interval
+        } else if self.state.output.fitness.is_behind() || self.has_penalty() || self.is_degraded() {
             longest_random
         } else {
             Duration::ZERO
