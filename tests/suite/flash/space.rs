@@ -356,3 +356,28 @@ fn no_append_waits_for_an_erase_after_maintenance() {
     let erases = log.medium().counters().erases;
     assert!(erases > 50 && calls <= 2 * erases, "{erases} erases in {calls} calls");
 }
+
+/// A rolling update hands the output to a board soon after its start, wherever its log ends.
+#[test]
+fn a_start_erases_nothing_but_the_next_page_is_erased_before_it_is_needed() {
+    let geometry = Geometry { page: 2048, ..NOR };
+    let erases = |log: &MockLog| log.medium().counters().erases;
+    let maintain = |log: &mut MockLog| while log.needs_maintenance() && now(log.maintain()).unwrap() {};
+    let (mut running, mut late_erases) = (fresh(geometry), 0);
+    let per_page = u64::from(running.wear_estimate().batches_per_page(16));
+    for last in 1..=per_page {
+        append(&mut running, &entry(1, last, &[]));
+        let mut log = restarted(running.medium());
+        replay(&mut log).unwrap();
+        let at_start = erases(&log);
+        maintain(&mut log);
+        assert_eq!(erases(&log), at_start, "a start after entry {last}");
+        for index in last + 1..=last + per_page {
+            let before = erases(&log);
+            now(log.append(&entry(1, index, &[]))).unwrap();
+            late_erases += erases(&log) - before;
+            maintain(&mut log);
+        }
+    }
+    assert!(late_erases <= per_page / 10, "an append has waited after {late_erases} of {per_page} starts");
+}

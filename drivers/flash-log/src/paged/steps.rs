@@ -87,7 +87,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         }
         self.find_log(log)?;
         self.erase_from = match self.pages.newest() {
-            Some(_) => EraseFrom::at(self.tail + self.io.format.page() / 2),
+            Some(_) => EraseFrom::after((self.tail + self.io.format.page()) / 2),
             // A new log has its first page erased at once, but only at its very first start.
             None if has_new_mark => EraseFrom::at(0),
             None => EraseFrom::NEVER,
