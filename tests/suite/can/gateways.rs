@@ -94,6 +94,24 @@ fn an_idle_cluster_is_as_fast_again_soon_after_the_losses() {
     assert!(after_losses < usual * 5 / 4, "{after_losses} us instead of {usual}");
 }
 
+/// An erase loses frames too, and a renewal can wait behind the retransmissions.
+#[test]
+fn losses_do_not_slow_down_a_cluster_whose_lease_needs_its_share() {
+    let time_of_commands = |lost| {
+        let bench = Setup { bit_rate: 250_000, timeout: Some(400), ..CLASSIC.with_lease() }.start();
+        let leader = bench.leader();
+        bench.bus.wires().noise.lost = lost;
+        leader.commit_numbers(0..100);
+        bench.bus.wires().noise.lost = 0;
+        sleep(ms(400));
+        let begin = now();
+        leader.commit_numbers(100..120);
+        (now() - begin).0
+    };
+    let (usual, after_losses) = (time_of_commands(0), time_of_commands(50));
+    assert!(after_losses < usual * 5 / 4, "{after_losses} us instead of {usual}");
+}
+
 #[test]
 fn a_controller_that_reorders_bursts_gets_no_more() {
     let bench = CLASSIC.start();

@@ -6,7 +6,7 @@ use super::config::CanConfig;
 use crate::transport::can::CanError;
 
 /// The share of a cluster that configures none.
-const DEFAULT: u32 = 25;
+pub(super) const DEFAULT: u32 = 25;
 
 /// The largest share that a cluster takes unless it is told to. It still leaves gaps.
 pub(super) const LARGEST_DEFAULT: u8 = 90;
