@@ -93,7 +93,7 @@ impl Raft<'_> {
         let Lease { end, is_carried_over, .. } = self.state.output.lease;
         let has_promises = is_carried_over || self.voters_without_promise().is_empty();
         let length = self.lease_length().filter(|_| end > Instant(0) && has_promises);
-        let reserve = length.map(|length| Duration(length.0.saturating_sub(self.config.heartbeat_interval.0)));
+        let reserve = length.map(|length| length - self.config.heartbeat_interval);
         reserve.is_some_and(|reserve| (end - self.now).times(3) <= reserve.times(2))
     }
 

@@ -24,7 +24,6 @@ pub(super) struct Corrections {
 
 /// The value that one bit of the medium should have.
 #[derive(Clone, Copy, Debug)]
-#[repr(C, packed)]
 struct Correction {
     at: u32,
     /// In that byte, the only 1 is a bit to set, or else the only 0 is a bit to clear.
@@ -32,7 +31,7 @@ struct Correction {
 }
 
 impl Correction {
-    /// No byte has this offset. If all five bytes were equal, a chip would link `memset` for them.
+    /// No byte has this offset. If both fields were all ones, a chip would link `memset` for them.
     const NONE: Self = Self { at: u32::MAX, mask: 0 };
 
     const fn is_in(self, offsets: &Range<u32>) -> bool {
