@@ -5,26 +5,10 @@
 use quoring_core::{Duration, Instant};
 use quoring_ports::Clock;
 
+use super::tim::{ARR, CCER, CCER_CC1E, CCMR1, CCR1, CNT, CR1, CR1_CEN, EGR, EGR_UG, HIGH, LOW, LOW_AT_MATCH, PSC};
 use super::{Stm32Chip, Tim2};
 
 const TIM3: u32 = 0x4000_0400;
-const CR1: u32 = TIM3;
-const EGR: u32 = TIM3 + 0x14;
-const CCMR1: u32 = TIM3 + 0x18;
-const CCER: u32 = TIM3 + 0x20;
-const CNT: u32 = TIM3 + 0x24;
-const PSC: u32 = TIM3 + 0x28;
-const ARR: u32 = TIM3 + 0x2C;
-const CCR1: u32 = TIM3 + 0x34;
-
-const CR1_CEN: u32 = 1;
-const EGR_UG: u32 = 1;
-const CCER_CC1E: u32 = 1;
-
-// The modes in a channel's byte of CCMR1 or CCMR2. They leave the preload of the compare value off.
-const LOW_AT_MATCH: u32 = 2 << 4;
-const LOW: u32 = 4 << 4;
-const HIGH: u32 = 5 << 4;
 
 const TICK_MICROS: u32 = 100;
 
@@ -67,12 +51,12 @@ impl<C: Stm32Chip> Tim3<C> {
         let chip = self.chip;
         for &channel in self.channels {
             self.set_mode(channel.into(), LOW);
-            chip.put(CCER, chip.get(CCER) | CCER_CC1E << (4 * channel));
+            chip.put(TIM3 + CCER, chip.get(TIM3 + CCER) | CCER_CC1E << (4 * channel));
         }
-        chip.put(PSC, hertz / (1_000_000 / TICK_MICROS) - 1);
-        chip.put(ARR, u16::MAX.into());
-        chip.put(EGR, EGR_UG); // loads the prescaler
-        chip.put(CR1, CR1_CEN);
+        chip.put(TIM3 + PSC, hertz / (1_000_000 / TICK_MICROS) - 1);
+        chip.put(TIM3 + ARR, u16::MAX.into());
+        chip.put(TIM3 + EGR, EGR_UG); // loads the prescaler
+        chip.put(TIM3 + CR1, CR1_CEN);
     }
 
     /// Keeps a pin on until `end`, but for at most 6 s. The timer then switches it off without the
@@ -86,7 +70,7 @@ impl<C: Stm32Chip> Tim3<C> {
             if now + SHORTEST_DRIVE < end {
                 // The output may change only at the end of the matching tick.
                 let ticks = (end.0 - now.0) as u32 / TICK_MICROS - 1;
-                self.chip.put(CCR1 + 4 * channel, count.wrapping_add(ticks as u16).into());
+                self.chip.put(TIM3 + CCR1 + 4 * channel, count.wrapping_add(ticks as u16).into());
                 self.set_mode(channel, HIGH);
                 self.set_mode(channel, LOW_AT_MATCH);
             }
@@ -102,8 +86,8 @@ impl<C: Stm32Chip> Tim3<C> {
     fn read(self) -> (u16, Instant) {
         // An erase can stall the processor between the readings.
         loop {
-            let (count, now) = (self.chip.get(CNT) as u16, self.clock.now());
-            if (self.chip.get(CNT) as u16).wrapping_sub(count) <= SKEW {
+            let (count, now) = (self.chip.get(TIM3 + CNT) as u16, self.clock.now());
+            if (self.chip.get(TIM3 + CNT) as u16).wrapping_sub(count) <= SKEW {
                 return (count, now);
             }
         }
@@ -111,7 +95,7 @@ impl<C: Stm32Chip> Tim3<C> {
 
     /// Rewrites the other channel of the register with its own mode, which has no effect.
     fn set_mode(self, channel: u32, mode: u32) {
-        let (register, shift) = (CCMR1 + 4 * (channel / 2), 8 * (channel % 2));
+        let (register, shift) = (TIM3 + CCMR1 + 4 * (channel / 2), 8 * (channel % 2));
         self.chip.put(register, self.chip.get(register) & !(0xFF << shift) | mode << shift);
     }
 }
