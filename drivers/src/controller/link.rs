@@ -84,13 +84,13 @@ impl<'a, B: Board, const PEERS: usize, const FRAME: usize> LinkMemory<'a, B, PEE
     };
 
     /// Starts the CAN controllers. `filters` returns the identifiers of the command inputs on a
-    /// bus, and the others to receive there.
-    pub(super) fn open<S: TypedState, const BYTES: usize, C: Iterator<Item = IdMask>, F: Iterator<Item = IdMask>>(
+    /// bus, or with `false` the others to receive there.
+    pub(super) fn open<S: TypedState, const BYTES: usize, F: Iterator<Item = IdMask>>(
         &'a mut self,
         mut board: B,
         settings: &Settings<S, BYTES, FRAME>,
         config: &Config,
-        filters: impl Fn(u8) -> (C, F),
+        filters: impl Fn(u8, bool) -> F,
     ) -> Result<LinkParts<'a, B>, SetupError> {
         #[cfg(feature = "sealed")]
         let seal = match settings.key {
@@ -104,10 +104,10 @@ impl<'a, B: Board, const PEERS: usize, const FRAME: usize> LinkMemory<'a, B, PEE
             None => None,
         };
         self.buffers.check(config, settings.bus).map_err(SetupError::Bus)?;
-        let (commands, others) = &mut filters(0);
+        let (commands, others) = &mut (filters(0, true), filters(0, false));
         let port = board.start_can_with_commands(0, settings.bus, commands, others).map_err(SetupError::Board)?;
         let second = second.map(|(memory, bus)| {
-            let (commands, others) = &mut filters(1);
+            let (commands, others) = &mut (filters(1, true), filters(1, false));
             memory.start(&mut board, config, [settings.bus, bus], commands, others)
         });
         let (second, join) = second.transpose()?.unzip();

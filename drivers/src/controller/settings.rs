@@ -8,9 +8,10 @@ use quoring_core::{ClusterId, Config, ConfigError, Duration, NodeId, NodeSet};
 use quoring_ports::Medium;
 
 use super::SetupError;
+use super::inputs::InputKind;
 #[cfg(feature = "time")]
 use super::timers::DeadlineOf;
-use super::{Board, CommandInput, FlashTiming, IdFilter, IdMask, Input, Output, Pin};
+use super::{Board, CommandInput, FlashTiming, IdMask, Input, Output, Pin};
 use crate::engine::controller::{BoardTiming, CycleSettings, FrameAddress, ReservedIds};
 use crate::transport::can::CanConfig;
 use crate::typed::TypedState;
@@ -382,36 +383,29 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     }
 
     /// Returns the inputs, those of the live outputs, and then the command inputs.
-    pub(super) fn all_inputs(&self) -> impl Iterator<Item = Input> + Clone {
-        self.data_inputs().chain(self.command_inputs())
+    pub(super) fn all_inputs(&self) -> impl Iterator<Item = Input> {
+        let live = self.outputs.iter().filter_map(Output::live_input);
+        opaque(self.inputs.iter().copied().chain(live).chain(self.commands.iter().map(CommandInput::as_input)))
     }
 
-    fn data_inputs(&self) -> impl Iterator<Item = Input> + Clone {
-        self.inputs.iter().copied().chain(self.outputs.iter().filter_map(Output::live_input))
-    }
-
-    fn command_inputs(&self) -> impl Iterator<Item = Input> + Clone {
-        self.commands.iter().map(CommandInput::as_input)
-    }
-
-    /// Returns the identifiers that a board must receive on a bus, besides those of the cluster
-    /// and the command inputs.
-    pub(super) fn filters(&self, bus: u8) -> impl Iterator<Item = IdMask> {
+    /// Returns the identifiers of the command inputs on a bus, or else all others that a board must
+    /// receive there, besides those of the cluster.
+    pub(super) fn filters(&self, bus: u8, are_commands: bool) -> impl Iterator<Item = IdMask> {
         // Each half is aligned, so that a hardware mask matches it exactly.
         let health = FrameAddress::of(self.health_id);
-        let service = [FrameAddress { id: health.id - HEALTH_IDS, ..health }, health].into_iter();
-        let service = service.filter_map(|it| Some(IdFilter { first: it.can_id()?, count: HEALTH_IDS as u8 }.into()));
-        service.chain(filters_on(bus, self.data_inputs()))
-    }
-
-    /// Returns the identifiers of the command inputs on a bus.
-    pub(super) fn command_filters(&self, bus: u8) -> impl Iterator<Item = IdMask> {
-        filters_on(bus, self.command_inputs())
+        let service = [health.id - HEALTH_IDS, health.id].map(|id| Input {
+            address: FrameAddress { id, bus, ..health },
+            ..Input::optional(0, 0).with_mask(!(HEALTH_IDS - 1))
+        });
+        let is_wanted =
+            move |input: &Input| (input.address.bus, input.kind == InputKind::Command) == (bus, are_commands);
+        opaque(service.into_iter().chain(self.all_inputs()).filter(is_wanted).filter_map(|input| input.filter()))
     }
 }
 
-fn filters_on(bus: u8, inputs: impl Iterator<Item = Input>) -> impl Iterator<Item = IdMask> {
-    inputs.filter(move |input| input.address.bus == bus).filter_map(|input| input.filter())
+/// Hides all methods of an iterator but `next`. Their specialized versions take much flash.
+fn opaque<T>(mut items: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
+    core::iter::from_fn(move || items.next())
 }
 
 impl<S: TypedState, const BYTES: usize, const FRAME: usize> Clone for Settings<S, BYTES, FRAME> {

@@ -59,7 +59,7 @@ impl<'a, B: Board> WitnessController<'a, B> {
         let clock = board.clock();
         let (mut config, _) = settings.config(id, board.flash_timing(), 0).map_err(SetupError::Config)?;
         config.seed = clock.seed();
-        let parts = memory.0.open(board, &settings, &config, |_| (core::iter::empty(), core::iter::empty()))?;
+        let parts = memory.0.open(board, &settings, &config, |_, _| core::iter::empty())?;
         let hardware = parts.hardware;
         let witness = PlainWitness::start(&config, LogFlash(hardware), parts.connect(&config)?, clock.clone());
         Ok(Self { hardware, clock, witness: witness.map_err(SetupError::Witness)?, error: None })

@@ -4,7 +4,7 @@ use quoring_core::{Duration, Instant};
 
 use super::Settings;
 use crate::controller::pins::PINS;
-use crate::controller::{Board, Input, Output, Pin, SetupError, data_limit};
+use crate::controller::{Board, CommandInput, Input, Output, Pin, SetupError, data_limit};
 use crate::engine::controller::{BOARDS, FrameAddress, HIGHEST_BUS_LOAD, ReservedIds, WarningKind, is_valid_health_id};
 use crate::typed::TypedState;
 
@@ -32,10 +32,10 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         }
         #[cfg(feature = "time")]
         require(self.timers.map_or(0, <[_]>::len) <= slots, SetupError::Slots)?;
-        self.check_frames(&reserved, self.inputs.iter().copied())?;
-        self.check_frames(&reserved, self.command_inputs())?;
+        self.check_frames(&reserved, &|row| self.inputs.get(row).copied())?;
+        self.check_frames(&reserved, &|row| self.commands.get(row).map(CommandInput::as_input))?;
         let as_input = |output: &Output| Input { address: output.address, ..Input::optional(0, output.size) };
-        self.check_frames(&reserved, self.outputs.iter().map(as_input))
+        self.check_frames(&reserved, &|row| self.outputs.get(row).map(as_input))
     }
 
     /// Checks that the board has each pin, and switches it off.
@@ -56,12 +56,13 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         if sizes.all(|size| usize::from(size) <= limit) { Ok(()) } else { Err(SetupError::LongFrameMemory) }
     }
 
+    /// Checks a list of frames, which `frame_at` returns by their position.
     fn check_frames(
         &self,
         reserved: &ReservedIds,
-        mut frames: impl Iterator<Item = Input> + Clone,
+        frame_at: &dyn Fn(usize) -> Option<Input>,
     ) -> Result<(), SetupError> {
-        while let Some(frame @ Input { address, size, mask, .. }) = frames.next() {
+        for (row, frame @ Input { address, size, mask, .. }) in (0..).map_while(frame_at).enumerate() {
             let bus =
                 if address.bus == 0 { self.bus } else { self.second_bus.ok_or(SetupError::NoSecondBus(address.id))? };
             if usize::from(size) > data_limit(bus) || address.can_id().is_none() {
@@ -73,7 +74,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
             if !frame.has_valid_page() {
                 return Err(SetupError::Page(address.id));
             }
-            if frames.clone().any(|other| frame.conflicts_with(&other)) {
+            if (row + 1..).map_while(frame_at).any(|other| frame.conflicts_with(&other)) {
                 return Err(SetupError::Duplicate(address.id));
             }
         }
