@@ -125,8 +125,12 @@ impl Additions {
         if let Some(fan) = self.fan.filter(|_| pump.is_on) {
             cycle.drive(fan.pin());
         }
-        if let Some((horn, _)) = self.horn.filter(|_| pump.is_on) {
-            cycle.drive_until(horn.pin(), cycle.deadline_of(pump.horn_end));
+        if let Some((horn, _)) = self.horn {
+            let end = cycle.deadline_of(pump.horn_end);
+            view.horn_left = end - cycle.now();
+            if pump.is_on {
+                cycle.drive_until(horn.pin(), end);
+            }
         }
         if let Some(output) = self.counter_output() {
             let count = cycle.last_sent(output).map_or(0, |last| u32::from_le_bytes(last) + 1);

@@ -65,6 +65,8 @@ pub(super) struct View {
     /// How many one-time frames the board has queued, in all its runs.
     pub(super) pulses: u32,
     pub(super) engine_id: Option<u32>,
+    /// The time left on the board's timer for the horn.
+    pub(super) horn_left: Duration,
 }
 
 pub(super) type Views = Rc<RefCell<[View; 3]>>;

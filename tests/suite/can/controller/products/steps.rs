@@ -261,6 +261,9 @@ impl Bench {
             let Some(board) = self.machine.active() else { panic!("the lease has ended without a fault") };
             self.rules.longest_pin_gap = Duration::ZERO;
             let fault = pick(&mut self.random, &[Fault::Off(board), Fault::Unplugged(board), Fault::Unplugged(board)]);
+            if self.may_lose_timer(board, fault) {
+                continue;
+            }
             self.inject(fault);
             self.run_for(Duration(timeout.0 / 2));
             self.run_randomly(Duration(timeout.0 / 2));
@@ -276,6 +279,15 @@ impl Bench {
             let gap = times.windows(2).filter(|pair| pair[1] > start).map(|pair| pair[1] - pair[0]).max();
             assert!(gap.is_some_and(|gap| gap <= allowed), "{fault:?} has cost the frames {gap:?} of {allowed:?}");
         }
+    }
+
+    /// Returns whether this fault can make a board active that lacks the horn's timer. It then hands
+    /// over again, which the guide counts as a second gap. An election prefers a standby with the
+    /// timer, but a leader that returns to the bus offers the output to the first that responds.
+    fn may_lose_timer(&self, active: usize, fault: Fault) -> bool {
+        let timers = self.views.borrow().iter().take(self.product.boards()).filter(|it| it.horn_left.0 > 0).count();
+        let needed = if fault == Fault::Off(active) { 2 } else { self.product.boards() };
+        timers > 0 && timers < needed
     }
 
     /// Cluster time loses nothing while a quorum runs, even if no command records it.

@@ -27,6 +27,8 @@ pub(crate) struct AddedRules {
     /// When the last command for the horn was sent, and whether a blackout has followed.
     pub(super) horn_sent_at: Instant,
     is_horn_void: bool,
+    /// Since when only a standby's timer for the horn has been running.
+    early_end_since: Option<Instant>,
     last_count: Option<SentFrame>,
     last_display: Option<SentFrame>,
     /// Since when the active board has had a note that the display lacks.
@@ -82,9 +84,23 @@ impl Bench {
             // A clock can be 200 ppm slow.
             self.rules.added.horn = (self.pump().horn_end, now + Duration(u64::from(tenths) * 100_020));
         }
+        self.expect_timer_handover(now);
         if self.machine.is_on(load.pin()) {
             assert!(!self.rules.added.is_horn_void, "the horn is on after a blackout\n{}", self.machine);
             self.check_horn_at(now);
+        }
+    }
+
+    /// A fault can leave the active board with a timer that ends early. If a standby's timer runs
+    /// for an election timeout longer, a handover follows, long after that fault.
+    fn expect_timer_handover(&mut self, now: Instant) {
+        let left = self.views.borrow().each_ref().map(|view| view.horn_left);
+        let is_early = self.machine.active().is_some_and(|board| left[board] == Duration::ZERO)
+            && left.iter().any(|left| *left > Duration::ZERO);
+        let rules = &mut self.rules.added;
+        rules.early_end_since = rules.early_end_since.or(Some(now)).filter(|_| is_early);
+        if rules.early_end_since.is_some_and(|since| now + CYCLE >= since + self.rules.times.timeout) {
+            rules.calm_since = None;
         }
     }
 
