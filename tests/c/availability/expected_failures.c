@@ -10,7 +10,6 @@
 static const expected_failure_t EXPECTED_FAILURES[] = {
     {558, 'C', DEAF_LEADER_WITH_WITNESS},
     {754, 'B', DEAF_LEADER},
-    {807, 'C', DEAF_LEADER},
     {834, 'D', TWO_MARGINAL_BOARDS},
 };
 
