@@ -281,9 +281,9 @@ impl Bench {
         }
     }
 
-    /// Returns whether this fault can make a board active that lacks the horn's timer. It then hands
-    /// over again, which the guide counts as a second gap. An election prefers a standby with the
-    /// timer, but a leader that returns to the bus offers the output to the first that responds.
+    /// Returns whether this fault can make a board active that lacks the horn's timer. It then
+    /// hands over again, which the guide counts as a second gap. An election prefers a standby with
+    /// the timer, but a leader that returns to the bus offers the output to the first to respond.
     fn may_lose_timer(&self, active: usize, fault: Fault) -> bool {
         let timers = self.views.borrow().iter().take(self.product.boards()).filter(|it| it.horn_left.0 > 0).count();
         let needed = if fault == Fault::Off(active) { 2 } else { self.product.boards() };
