@@ -8,7 +8,7 @@ use super::types::NodeId;
 /// A set of nodes: one bit for each of the 32 ids.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
-#[cfg_attr(feature = "recording", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "typed", derive(serde::Serialize, serde::Deserialize))]
 pub struct NodeSet(u32);
 
 impl fmt::Debug for NodeSet {

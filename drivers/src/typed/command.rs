@@ -6,7 +6,7 @@ use serde::de::DeserializeOwned;
 
 use super::codec::{self, Padding, Unencodable};
 use super::{Error, TypedState, meaning};
-use crate::{Admit, CommandContext, RESPONSE_LIMIT, Rejection, Response};
+use crate::{Admit, CommandContext, RESPONSE_LIMIT, Refused, Rejection, Response};
 
 /// The code with which a node rejects bytes that are not a valid command.
 pub(super) const UNKNOWN: Rejection = Rejection(u8::MAX);
@@ -66,6 +66,18 @@ pub(super) fn encode_into<'b, S: TypedState>(command: &S::Command, buffer: &'b m
         Err(Unencodable::Undecodable) => Err(Error::UnknownCommand),
         Err(Unencodable::Altered) => Err(Error::CommandAltered),
     }
+}
+
+/// Encodes a command of at most `BYTES` bytes into the `space` that a node has for one.
+pub(super) fn encode_for_node<'b, S: TypedState, const BYTES: usize>(
+    command: &S::Command,
+    space: &'b mut [u8],
+) -> Result<&'b [u8], Error> {
+    let limit = space.len().min(BYTES);
+    encode_into::<S>(command, space.get_mut(..limit).unwrap_or_default()).map_err(|error| match error {
+        Error::CommandTooLong { limit } if limit < BYTES => Error::Refused(Refused::TooLarge { limit }),
+        _ => error,
+    })
 }
 
 pub(super) fn encode<S: TypedState, const BYTES: usize>(command: &S::Command) -> Result<Vec<u8, BYTES>, Error> {

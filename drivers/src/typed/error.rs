@@ -17,7 +17,7 @@ pub enum Error {
     Lost(Lost),
     /// No effect, because the stream is closed. Open another one.
     Closed(CloseReason),
-    /// No effect: the command is longer than `BYTES` of the replica.
+    /// No effect: the command is longer than `BYTES` of the replica, or than its `COMMAND`.
     CommandTooLong {
         /// That number of bytes.
         limit: usize,
@@ -75,9 +75,10 @@ impl fmt::Display for Error {
             Self::Refused(refused) => refused.fmt(f),
             Self::Lost(lost) => lost.fmt(f),
             Self::Closed(closed) => closed.fmt(f),
-            Self::CommandTooLong { limit } => {
-                write!(f, "the command was not sent, because it has more than {limit} bytes; raise BYTES of the replica")
-            }
+            Self::CommandTooLong { limit } => write!(
+                f,
+                "the command was not sent, because it has more than {limit} bytes; raise BYTES of the replica, or its COMMAND"
+            ),
             Self::CommandTooNew { version } => write!(
                 f,
                 "the command needs version {version}; send it again when all nodes run with that \

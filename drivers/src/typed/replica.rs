@@ -11,6 +11,7 @@ use crate::DigestWriter;
 #[cfg(feature = "time")]
 use crate::Timestamp;
 use crate::engine::applier::TypedContext;
+use crate::engine::clients::Deadline;
 use crate::plain::{
     Link, PlainEntry, PlainNode, PolledStore, Request, RestoreOutcome, SnapshotContext, StateMachine, StateRefused,
 };
@@ -89,9 +90,7 @@ impl<S: TypedState, const BYTES: usize> Replica<S, BYTES> {
         node: &mut PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
         command: &S::Command,
     ) -> Result<Request, Error> {
-        #[cfg(feature = "versions")]
-        command::check_version::<S>(command, node.command_version())?;
-        Ok(node.submit(command::encode_into::<S>(command, &mut [0; BYTES])?)?)
+        Self::add_command(node, command, None)
     }
 
     /// Sends a command that expires, as [`PlainNode::submit_within`] does.
@@ -104,9 +103,19 @@ impl<S: TypedState, const BYTES: usize> Replica<S, BYTES> {
         command: &S::Command,
         within: Duration,
     ) -> Result<Request, Error> {
+        let deadline = node.deadline_after(within);
+        Self::add_command(node, command, Some(deadline))
+    }
+
+    /// Encodes a command straight into the node's memory, so that it needs no buffer on the stack.
+    fn add_command(
+        node: &mut PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
+        command: &S::Command,
+        deadline: Option<Deadline>,
+    ) -> Result<Request, Error> {
         #[cfg(feature = "versions")]
         command::check_version::<S>(command, node.command_version())?;
-        Ok(node.submit_within(command::encode_into::<S>(command, &mut [0; BYTES])?, within)?)
+        node.write_command(deadline, |space| command::encode_for_node::<S, BYTES>(command, space).map(<[u8]>::len))
     }
 
     /// Returns the reply to a command, which then ends.
@@ -132,13 +141,14 @@ impl<S: TypedState, const BYTES: usize> Replica<S, BYTES> {
     /// Returns the bytes of a command, if all members of this node's cluster know its version.
     #[cfg(feature = "controller")]
     #[cfg_attr(not(feature = "versions"), expect(unused_variables))]
-    pub(crate) fn encode_for(
+    pub(crate) fn encode_for<'b>(
         node: &PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
         command: &S::Command,
-    ) -> Result<heapless::Vec<u8, BYTES>, Error> {
+        space: &'b mut [u8],
+    ) -> Result<&'b [u8], Error> {
         #[cfg(feature = "versions")]
         command::check_version::<S>(command, node.command_version())?;
-        Self::encode(command)
+        command::encode_for_node::<S, BYTES>(command, space)
     }
 
     /// Decodes the fingerprint's probes as a node does, for a test whose nodes save no fingerprint.
