@@ -20,6 +20,8 @@ use embassy_futures::select::{Either, select};
 
 use self::jobs::Jobs;
 use self::locked::Locked;
+#[cfg(feature = "typed")]
+pub(crate) use self::thread::FRAME;
 pub use self::thread::ServicePlatform;
 use crate::clock::system::SystemClock;
 use crate::store::file::FileSize;
@@ -75,7 +77,7 @@ struct Running<A> {
     node: Node<'static, ServicePlatform>,
     clock: SystemClock,
     application: Mutex<A>,
-    session: async_lock::Mutex<Option<Session<'static, ServicePlatform>>>,
+    session: async_lock::Mutex<Session<'static, ServicePlatform>>,
     jobs: Jobs,
     /// Why the node has stopped.
     failure: OnceCell<String>,
@@ -99,7 +101,8 @@ impl<A: Application + Send> Service<A> {
     /// # Errors
     /// See [`ProposeError`].
     pub async fn propose(&self, command: &[u8]) -> Result<Response, ProposeError> {
-        self.unless_stopped(self.propose_in_session(command)).await.unwrap_or(Err(Lost::Halted.into()))
+        let propose = async { self.0.session.lock().await.propose(command).await };
+        self.unless_stopped(propose).await.unwrap_or(Err(Lost::Halted.into()))
     }
 
     /// Calls `look` with a state that reflects every command that completed before this call, on
@@ -162,27 +165,6 @@ impl<A: Application + Send> Service<A> {
     /// Returns the node, for its status, its events, more sessions or a membership change.
     pub const fn node(&self) -> Node<'static, ServicePlatform> {
         self.0.node
-    }
-
-    async fn propose_in_session(&self, command: &[u8]) -> Result<Response, ProposeError> {
-        let node = self.0.node;
-        let mut open = self.0.session.lock().await;
-        loop {
-            let session = match &mut *open {
-                Some(session) => session,
-                None => open.insert(node.session().await?),
-            };
-            let snapshot = node.status().snapshot;
-            let outcome = session.propose(command).await;
-            if outcome != Err(Lost::SessionExpired.into()) {
-                return outcome;
-            }
-            *open = None;
-            // A snapshot from the leader may cover both the command and the end of the session.
-            if node.status().snapshot != snapshot {
-                return outcome;
-            }
-        }
     }
 
     /// Polls `job` only while this node holds the lease with this fencing token.

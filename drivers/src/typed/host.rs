@@ -2,7 +2,7 @@
 
 use super::{Error, Replica, TypedState, command};
 #[cfg(feature = "service")]
-use crate::service::Service;
+use crate::service::{FRAME, Service};
 #[cfg(feature = "testing")]
 use crate::testing::Cluster;
 
@@ -18,8 +18,9 @@ impl<S: TypedState + Send, const BYTES: usize> Service<Replica<S, BYTES>> {
             self.read(|_| ()).await.map_err(|_| crate::Refused::Halted)?;
         }
         command::check_version::<S>(command, self.node().command_version())?;
-        let bytes = command::encode::<S, BYTES>(command)?;
-        command::decode_reply::<S>(&self.propose(&bytes).await?)
+        let mut frame = [0; FRAME];
+        let space = frame.get_mut(..self.node().shared.with(|state| state.raft.request_limit())).unwrap_or_default();
+        command::decode_reply::<S>(&self.propose(command::encode_for_node::<S, BYTES>(command, space)?).await?)
     }
 }
 

@@ -40,7 +40,7 @@ use crate::engine::health::waits_for;
 /// # cluster.leader();
 /// let node = cluster.node(0); // the leader or a follower
 /// cluster.run(async {
-///     let mut session = node.session().await?;
+///     let mut session = node.auto_session();
 ///     let response = session.propose(b"open").await?; // takes effect once, on all nodes
 ///     assert_eq!(*response, *b"done");
 ///
@@ -59,8 +59,20 @@ pub struct Node<'a, P: Platform> {
 
 /// # Everyday methods
 impl<'a, P: Platform> Node<'a, P> {
-    /// Opens a session, whose commands take effect exactly once, from any node. Waits while there
-    /// is no leader, and while it would evict a protected session.
+    /// Returns a session, whose commands take effect exactly once, from any node. Give each task
+    /// its own, and keep it, because opening one costs a log entry.
+    ///
+    /// It opens itself at its first command. If other sessions have evicted it, it opens itself
+    /// again and retries the command, as a polled node does. A command fails with
+    /// [`Lost::SessionExpired`](crate::Lost::SessionExpired) only if this node cannot tell whether
+    /// it took effect, as after a snapshot from the leader. The next command works again.
+    pub const fn auto_session(&self) -> Session<'a, P> {
+        Session::automatic(self.shared)
+    }
+
+    /// Opens a session with a fixed id, which a client can [resume](Self::resume_session). Unlike
+    /// an [`auto_session`](Self::auto_session), it cannot be used after it has expired. Waits while
+    /// there is no leader, and while it would evict a protected session.
     ///
     /// # Errors
     /// See [`ProposeError`].

@@ -2,11 +2,11 @@
 //! 6.3).
 
 use core::fmt;
-use core::pin::Pin;
+use core::pin::{Pin, pin};
 use core::task::{Context, Poll};
 
 use embassy_futures::select::{Either, select};
-use quoring_core::{Instant, Planted, Refused, Response};
+use quoring_core::{Instant, Lost, Planted, Refused, Response};
 use quoring_ports::Clock;
 use quoring_ring::Expected;
 
@@ -24,24 +24,26 @@ use crate::engine::has_fault;
 ///
 /// A session sends one command at a time. The cluster keeps a limited number of sessions: a new one
 /// evicts the least recently used session if there is no free slot.
+///
+/// [`Node::auto_session`](crate::Node::auto_session) returns a session that reopens itself then.
+/// One from [`Node::session`](crate::Node::session) keeps its id, and fails with
+/// [`Lost::SessionExpired`].
 pub struct Session<'a, P: Platform> {
     shared: &'a Shared<'a, P>,
     client: ResumableSession,
+    /// Whether it opens itself, at first and after it has expired.
+    is_automatic: bool,
 }
 
 impl<'a, P: Platform> Session<'a, P> {
+    pub(crate) const fn automatic(shared: &'a Shared<'a, P>) -> Self {
+        Self { shared, client: ResumableSession::CLOSED, is_automatic: true }
+    }
+
     pub(crate) async fn open(shared: &'a Shared<'a, P>) -> Result<Self, ProposeError> {
-        if shared.sessions == 0 {
-            return Err(Refused::Unsupported.into());
-        }
-        ReadBarrier::recovered(shared).await?;
-        #[cfg(feature = "session-guard")]
-        let _turn = OpenTurn::take(shared).await?;
-        let mut opened = Self { shared, client: ResumableSession::CLOSED };
-        opened.client.session.begin_opening(shared.sessions);
-        let slot = shared.with(|state| take_slot(state, &mut opened.client))?;
-        PendingRequest::new(&mut opened, slot, Command::NONE).await?;
-        Ok(opened)
+        let mut session = Self { shared, client: ResumableSession::CLOSED, is_automatic: false };
+        session.request_opening().await?;
+        Ok(session)
     }
 
     #[cfg(feature = "typed")]
@@ -50,12 +52,13 @@ impl<'a, P: Platform> Session<'a, P> {
     }
 
     pub(crate) const fn resume(shared: &'a Shared<'a, P>, id: SessionId, next: u32) -> Self {
-        Self { shared, client: ResumableSession::resume(id, next) }
+        Self { shared, client: ResumableSession::resume(id, next), is_automatic: false }
     }
 
     /// Returns the id of the session. Store it together with
     /// [`next_sequence`](Self::next_sequence) to [resume](crate::Node::resume_session) the session
-    /// on another node or after a restart.
+    /// on another node or after a restart. That needs a session from
+    /// [`Node::session`](crate::Node::session), because an automatic one changes its id.
     pub const fn id(&self) -> SessionId {
         self.client.session.id()
     }
@@ -88,8 +91,16 @@ impl<'a, P: Platform> Session<'a, P> {
     /// # Errors
     /// See [`ProposeError`].
     pub async fn propose(&mut self, command: &[u8]) -> Result<Response, ProposeError> {
-        let slot = self.begin_command(command)?;
-        PendingRequest::new(self, slot, Command { bytes: command, deadline: None }).await
+        loop {
+            if self.must_open(command)? {
+                self.reopen().await?;
+            }
+            let slot = self.begin_command(command)?;
+            let outcome = PendingRequest::new(self, slot, Command { bytes: command, deadline: None }).await;
+            if !self.must_retry(&outcome) {
+                return outcome;
+            }
+        }
     }
 
     /// Like [`propose`](Self::propose), but a leader accepts the command before `deadline` on this
@@ -103,14 +114,22 @@ impl<'a, P: Platform> Session<'a, P> {
     /// [`Refused::Expired`]: the command will never take effect. [`Refused::Unsupported`]: the
     /// leader has Quoring 0.1.0 or 0.1.1. For the others, see [`ProposeError`].
     pub async fn propose_before(&mut self, command: &[u8], deadline: Instant) -> Result<Response, ProposeError> {
-        let slot = self.begin_command(command)?;
-        let clock = self.shared.clock;
-        let deadline = Deadline::new(deadline);
-        let mut request = PendingRequest::new(self, slot, Command { bytes: command, deadline: Some(&deadline) });
-        // The timer only makes sure that there is a poll at the deadline.
-        match select(&mut request, clock.sleep_until(deadline.time)).await {
-            Either::First(outcome) => outcome,
-            Either::Second(()) => request.await,
+        let (clock, deadline) = (self.shared.clock, Deadline::new(deadline));
+        loop {
+            if self.must_open(command)? {
+                self.reopen_unless(clock.sleep_until(deadline.time), Refused::Expired).await?;
+            }
+            let slot = self.begin_command(command)?;
+            let mut request = PendingRequest::new(self, slot, Command { bytes: command, deadline: Some(&deadline) });
+            // The timer only makes sure that there is a poll at the deadline.
+            let outcome = match select(&mut request, clock.sleep_until(deadline.time)).await {
+                Either::First(outcome) => outcome,
+                Either::Second(()) => (&mut request).await,
+            };
+            drop(request);
+            if !self.must_retry(&outcome) {
+                return outcome;
+            }
         }
     }
 
@@ -122,15 +141,77 @@ impl<'a, P: Platform> Session<'a, P> {
     /// [`Refused::Canceled`]: the command will never take effect. For the others, see
     /// [`ProposeError`].
     pub async fn propose_unless(&mut self, command: &[u8], cancel: impl Future) -> Result<Response, ProposeError> {
-        let slot = self.begin_command(command)?;
-        let mut request = PendingRequest::new(self, slot, Command { bytes: command, deadline: None });
-        if let Either::Second(outcome) = select(cancel, &mut request).await {
-            return outcome;
+        let mut cancel = pin!(cancel);
+        loop {
+            if self.must_open(command)? {
+                self.reopen_unless(&mut cancel, Refused::Canceled).await?;
+            }
+            let slot = self.begin_command(command)?;
+            let mut request = PendingRequest::new(self, slot, Command { bytes: command, deadline: None });
+            let Either::Second(outcome) = select(&mut cancel, &mut request).await else {
+                let outcome = match request.client.withdraw() {
+                    Some(error) => Err(error),
+                    None => (&mut request).await,
+                };
+                drop(request);
+                return if self.must_retry(&outcome) { Err(Refused::Canceled.into()) } else { outcome };
+            };
+            drop(request);
+            if !self.must_retry(&outcome) {
+                return outcome;
+            }
         }
-        match request.client.withdraw() {
-            Some(error) => Err(error),
-            None => request.await,
+    }
+
+    /// Sends the request that opens this session, and waits until it is applied.
+    async fn request_opening(&mut self) -> Result<(), ProposeError> {
+        let shared = self.shared;
+        if shared.sessions == 0 {
+            return Err(Refused::Unsupported.into());
         }
+        ReadBarrier::recovered(shared).await?;
+        #[cfg(feature = "session-guard")]
+        let _turn = OpenTurn::take(shared).await?;
+        self.client.session.begin_opening(shared.sessions);
+        let slot = shared.with(|state| take_slot(state, &mut self.client))?;
+        PendingRequest::new(self, slot, Command::NONE).await.map(drop)
+    }
+
+    /// Returns whether this automatic session is closed. A command that is too large is refused
+    /// first, because opening waits for a quorum.
+    fn must_open(&self, command: &[u8]) -> Result<bool, Refused> {
+        if self.client.session.is_open() {
+            return Ok(false);
+        }
+        self.shared.with(|state| ResumableSession::check_size(&state.raft, command)).map(|()| true)
+    }
+
+    /// Opens this automatic session. Each error is a refusal, because the command was not sent.
+    async fn reopen(&mut self) -> Result<(), Refused> {
+        loop {
+            match self.request_opening().await {
+                Ok(()) => return Ok(()),
+                Err(ProposeError::Refused(refused)) => return Err(refused),
+                Err(ProposeError::Lost(Lost::Halted)) => return Err(Refused::Halted),
+                Err(ProposeError::Lost(_)) => {}
+            }
+        }
+    }
+
+    /// Like [`reopen`](Self::reopen), but fails for this reason when `stop` completes.
+    async fn reopen_unless(&mut self, stop: impl Future, reason: Refused) -> Result<(), Refused> {
+        match select(stop, self.reopen()).await {
+            Either::First(_) => Err(reason),
+            Either::Second(opened) => opened,
+        }
+    }
+
+    /// Closes an automatic session that has expired. Returns whether its command has had no effect
+    /// for certain.
+    fn must_retry(&mut self, outcome: &Result<Response, ProposeError>) -> bool {
+        matches!(outcome, Err(ProposeError::Lost(Lost::SessionExpired)))
+            && self.is_automatic
+            && self.client.session.renew()
     }
 
     /// Numbers a command, and returns the slot in which its client waits.
@@ -166,7 +247,7 @@ struct PendingRequest<'r, 'a, P: Platform> {
 }
 
 impl<'r, 'a, P: Platform> PendingRequest<'r, 'a, P> {
-    const fn new(Session { shared, client }: &'r mut Session<'a, P>, slot: usize, command: Command<'r>) -> Self {
+    const fn new(Session { shared, client, .. }: &'r mut Session<'a, P>, slot: usize, command: Command<'r>) -> Self {
         Self { waiter: Waiter { shared, slot }, client, command, restores: 0 }
     }
 }
@@ -180,13 +261,14 @@ impl<P: Platform> Future for PendingRequest<'_, '_, P> {
         waiter.register(cx);
         let now = waiter.shared.now();
         waiter.shared.step(|state| {
+            // Before the outcome, which may come from that snapshot.
+            if core::mem::replace(restores, state.restores) != state.restores {
+                client.session.handle_restored();
+            }
             if let Some(outcome) = state.waiter_table.outcome(waiter.slot)
                 && let Some(result) = client.handle_outcome(&state.raft, outcome)
             {
                 return Poll::Ready(result);
-            }
-            if core::mem::replace(restores, state.restores) != state.restores {
-                client.session.handle_restored();
             }
             client.poll(&mut state.raft, now, *command)?;
             state.wait_for_session(waiter.slot, &client.session);

@@ -62,15 +62,18 @@ impl ResumableSession {
         Self { session: ClientSession::open(id, next), repeat: Repeat::Expected(None) }
     }
 
+    /// Refuses a command that is too large for any log of the cluster.
+    pub(crate) fn check_size(raft: &Core<'_>, command: &[u8]) -> Result<(), Refused> {
+        let limit = raft.request_limit();
+        if command.len() > limit { Err(Refused::TooLarge { limit }) } else { Ok(()) }
+    }
+
     /// Begins the next command of an open session, and gives up the one before.
     ///
     /// # Errors
     /// The command is too large for any log of the cluster, or the session has no more numbers.
     pub(crate) fn begin_command(&mut self, raft: &Core<'_>, command: &[u8]) -> Result<(), ProposeError> {
-        let limit = raft.request_limit();
-        if command.len() > limit {
-            return Err(Refused::TooLarge { limit }.into());
-        }
+        Self::check_size(raft, command)?;
         self.session.begin_command()?;
         let Repeat::Expected(expected) = mem::replace(&mut self.repeat, Repeat::None) else { return Ok(()) };
         let checksum = continue_crc32c(raft.config().crc, 0, command);
