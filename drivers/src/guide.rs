@@ -62,6 +62,8 @@ pages! {
             pub mod pico2 {}
         }
     }
+    raft_node: "A Raft node on UDP", "raft-node.md"
+    core_and_ring: "The core and the ring", "core-and-ring.md"
     executor: "Rust with Embassy", "rust-with-embassy.md"
     main_loop: "Rust in a main loop", "rust-in-a-main-loop.md"
     links: "Transports", "transports.md" {

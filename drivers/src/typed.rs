@@ -57,6 +57,16 @@
 //! string, use `heapless` 0.9 with its feature `serde`: a `Vec<u32, 8>` takes up to 1 + 8 × 5
 //! bytes.
 //!
+//! A [`SharedReplica`] also has the parameter `COMMAND`, the maximum encoded size of a command,
+//! which defaults to `BYTES`. **Set it if the state is large.** Besides the state itself, a replica
+//! needs this RAM:
+//!
+//! | buffer | size | location |
+//! |---|---|---|
+//! | snapshot | `BYTES`, plus up to 400 | the replica |
+//! | command of a `SharedReplica` | `COMMAND` | each future that sends a command |
+//! | command of a [`Replica`] | none | `submit` encodes it into the node's memory |
+//!
 //! Only a command must fit into `FRAME`, plus 80 bytes. The state must fit into the flash for one
 //! snapshot, plus 950 bytes. Saving and restoring need [four times its size in
 //! stack](crate::guide::snapshots).
@@ -65,6 +75,14 @@
 //!   [`Error`].
 //! - A longer state is not saved. The node reports that and continues, until its log is full. Send
 //!   commands that shrink the state, or install firmware with a higher `BYTES`.
+//!
+//! # Quoring's own types
+//!
+//! A state, command or reply may contain [`NodeId`](crate::NodeId), [`NodeSet`](crate::NodeSet),
+//! [`ClusterId`](crate::ClusterId), [`Term`](crate::status::Term),
+//! [`LogIndex`](crate::status::LogIndex), [`EntryId`](crate::status::EntryId),
+//! [`Duration`](crate::Duration) and `Timestamp`. It cannot contain an `Instant`, which has a
+//! meaning only on one board.
 //!
 //! # Determinism
 //!

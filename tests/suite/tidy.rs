@@ -1,5 +1,5 @@
 //! Checks the form of all sources: narrow comments, one type for each name, the layers of the C
-//! library, the tutorial's code, and no ids of requirements in public documentation.
+//! library, the guide's listings, and no ids of requirements in public documentation.
 //!
 //! `ONLY=core/src cargo test --test tidy` looks at one folder.
 
@@ -50,15 +50,51 @@ fn report(wrong: impl IntoIterator<Item = impl ToString>, what: &str) {
     assert!(wrong.is_empty(), "{} {what}:\n{}", wrong.len(), wrong.join("\n"));
 }
 
-/// A doc test cannot build its three crates, so the repository has them as examples.
+/// A page must also read as plain Markdown, so it has copies in place of mdBook's includes.
+/// `REWRITE=1` updates them.
 #[test]
-fn the_tutorial_shows_the_code_that_is_built() {
-    for file in
-        ["doser/src/lib.rs", "doser/tests/machine.rs", "doser/tests/day.rs", "chips/stm32g474/examples/doser.rs"]
-    {
-        let code = read(&format!("drivers/examples/{file}"));
-        assert!(read("drivers/guide/rust-tutorial.md").contains(&code), "copy {file} to the page");
+fn listings_are_copies_of_their_sources() {
+    let mut stale = Vec::new();
+    for name in files("drivers/guide/").into_iter().filter(|name| name.ends_with(".md")) {
+        let (page, fresh) = (read(&name), with_fresh_listings(&read(&name)));
+        if page != fresh && std::env::var_os("REWRITE").is_some() {
+            fs::write(format!("../../{name}"), fresh).unwrap();
+        } else if page != fresh {
+            stale.push(name);
+        }
     }
+    report(stale, "pages have stale listings; run `REWRITE=1 cargo test --test tidy`");
+}
+
+/// Fills each code block that follows a line `<!-- listing: PATH -->` or `<!-- listing: PATH#ANCHOR
+/// -->`.
+fn with_fresh_listings(page: &str) -> String {
+    let (mut fresh, mut lines) = (String::new(), page.split_inclusive('\n'));
+    while let Some(line) = lines.next() {
+        fresh += line;
+        let Some(source) = line.trim_end().strip_prefix("<!-- listing: ").and_then(|it| it.strip_suffix(" -->")) else {
+            continue;
+        };
+        fresh += lines.next().filter(|fence| fence.starts_with("```")).expect(source);
+        fresh += &listing(source);
+        fresh += lines.find(|line| line.starts_with("```")).expect(source);
+    }
+    fresh
+}
+
+/// Returns a whole file, or its lines from `ANCHOR: NAME` to `ANCHOR_END: NAME`, unindented.
+fn listing(source: &str) -> String {
+    let (path, anchor) = source.split_once('#').unwrap_or((source, ""));
+    let text = read(path);
+    let mut lines = Vec::from_iter(text.lines());
+    if !anchor.is_empty() {
+        let find = |mark| lines.iter().position(|line| line.ends_with(&format!("{mark}: {anchor}"))).expect(source);
+        lines = lines[find("ANCHOR")..find("ANCHOR_END")].to_vec();
+    }
+    lines.retain(|line| !line.trim_start().starts_with("// ANCHOR"));
+    let indents = lines.iter().filter(|line| !line.is_empty()).map(|line| line.len() - line.trim_start().len());
+    let indent = indents.min().expect(source);
+    lines.iter().map(|line| format!("{}\n", line.get(indent..).unwrap_or_default())).collect()
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Whole nodes, with all tasks of the drivers, on one thread and in virtual time.
 
 mod application;
+mod auto_sessions;
 mod client_outcomes;
 mod clocks;
 mod commission;

@@ -2,11 +2,13 @@
 
 mod board;
 mod changes;
+mod command_memory;
 mod conversions;
 mod format;
 mod kept_deadlines;
 mod long_timers;
 mod migration;
+mod own_types;
 mod probes;
 mod round_trip;
 mod short_commands;

@@ -6,7 +6,7 @@ use core::pin::{Pin, pin};
 use core::task::{Context, Poll};
 
 use embassy_futures::select::{Either, select};
-use quoring_core::{Instant, Lost, Planted, Refused, Response};
+use quoring_core::{Duration, Instant, Lost, Planted, Refused, Response};
 use quoring_ports::Clock;
 use quoring_ring::Expected;
 
@@ -18,6 +18,10 @@ use crate::asynchronous::shared::session_guard::OpenTurn;
 use crate::asynchronous::shared::{Shared, State};
 use crate::engine::clients::{ClientSession, Command, Deadline, ProposeError, ResumableSession, SessionId};
 use crate::engine::has_fault;
+
+/// The unit of an automatic session's exponential backoff, which ends at about 2.5 s.
+const BACKOFF_SLOT_MS: u32 = 10;
+const MAX_DOUBLINGS: u8 = 8;
 
 /// A client session. The cluster stores the sequence number and response of the last command, so a
 /// retried command does not take effect twice.
@@ -33,15 +37,17 @@ pub struct Session<'a, P: Platform> {
     client: ResumableSession,
     /// Whether it opens itself, at first and after it has expired.
     is_automatic: bool,
+    /// How many of its commands in a row have found it expired.
+    expiries: u8,
 }
 
 impl<'a, P: Platform> Session<'a, P> {
     pub(crate) const fn automatic(shared: &'a Shared<'a, P>) -> Self {
-        Self { shared, client: ResumableSession::CLOSED, is_automatic: true }
+        Self { shared, client: ResumableSession::CLOSED, is_automatic: true, expiries: 0 }
     }
 
     pub(crate) async fn open(shared: &'a Shared<'a, P>) -> Result<Self, ProposeError> {
-        let mut session = Self { shared, client: ResumableSession::CLOSED, is_automatic: false };
+        let mut session = Self { shared, client: ResumableSession::CLOSED, is_automatic: false, expiries: 0 };
         session.request_opening().await?;
         Ok(session)
     }
@@ -52,7 +58,7 @@ impl<'a, P: Platform> Session<'a, P> {
     }
 
     pub(crate) const fn resume(shared: &'a Shared<'a, P>, id: SessionId, next: u32) -> Self {
-        Self { shared, client: ResumableSession::resume(id, next), is_automatic: false }
+        Self { shared, client: ResumableSession::resume(id, next), is_automatic: false, expiries: 0 }
     }
 
     /// Returns the id of the session. Store it together with
@@ -188,6 +194,9 @@ impl<'a, P: Platform> Session<'a, P> {
 
     /// Opens this automatic session. Each error is a refusal, because the command was not sent.
     async fn reopen(&mut self) -> Result<(), Refused> {
+        if self.expiries > 1 {
+            self.shared.clock.sleep_until(self.shared.now() + self.backoff()).await;
+        }
         loop {
             match self.request_opening().await {
                 Ok(()) => return Ok(()),
@@ -196,6 +205,14 @@ impl<'a, P: Platform> Session<'a, P> {
                 Err(ProposeError::Lost(_)) => {}
             }
         }
+    }
+
+    /// Returns the pause for a session that keeps expiring. Many more clients than sessions would
+    /// otherwise evict each other before their commands arrive, and wear out the flash.
+    fn backoff(&self) -> Duration {
+        // The index that opened the last session differs for each client, and serves as jitter.
+        let slots = self.id().opened % (1 << self.expiries.min(MAX_DOUBLINGS));
+        Duration::from_millis(u64::from(slots * BACKOFF_SLOT_MS))
     }
 
     /// Like [`reopen`](Self::reopen), but fails for this reason when `stop` completes.
@@ -209,9 +226,9 @@ impl<'a, P: Platform> Session<'a, P> {
     /// Closes an automatic session that has expired. Returns whether its command has had no effect
     /// for certain.
     fn must_retry(&mut self, outcome: &Result<Response, ProposeError>) -> bool {
-        matches!(outcome, Err(ProposeError::Lost(Lost::SessionExpired)))
-            && self.is_automatic
-            && self.client.session.renew()
+        let has_expired = self.is_automatic && matches!(outcome, Err(ProposeError::Lost(Lost::SessionExpired)));
+        self.expiries = if has_expired { self.expiries.saturating_add(1) } else { 0 };
+        has_expired && self.client.session.renew()
     }
 
     /// Numbers a command, and returns the slot in which its client waits.
