@@ -6,8 +6,8 @@ use super::Membership;
 use crate::base::members::Members;
 use crate::base::types::EntryId;
 
-/// The description of a snapshot. Its bytes are the session table and the application state; see
-/// `drivers/SNAPSHOT.md`.
+/// The description of a snapshot. The engine defines its bytes, which must include the
+/// [generations](crate::Raft::generations_at). `drivers/SNAPSHOT.md` describes those of `quoring`.
 ///
 /// Snapshots with equal descriptions have equal bytes, whichever node made them. A new leader can
 /// therefore continue a transfer that another one started.

@@ -24,7 +24,8 @@ impl Raft<'_> {
         if space.fits_half_full_log(largest, ring) { Ok(()) } else { Err(ConfigError::LogTooSmall) }
     }
 
-    /// Handles the capacity that the store reports after each write.
+    /// Handles the capacity that the store reports at startup, and after each write or purge. Until
+    /// the first call, the log counts as unlimited.
     pub fn handle_capacity(&mut self, capacity: &Capacity) {
         let ring = self.ring.capacity();
         let before = self.state.store.control;
