@@ -92,8 +92,8 @@ fn rust_nodes() -> Result<Table> {
         ("polled node on CAN, Cortex-M0: RAM", small(ram)?),
         ("async node on Ethernet, Cortex-M3: flash", rust("image: all flash")?),
         ("async node on Ethernet, Cortex-M3: RAM", rust(ram)?),
-        ("`quoring-core` with a minimal engine, Cortex-M0: flash", small("the core alone: all flash, on a Cortex-M0")?),
-        ("`quoring-core` with a minimal engine, Cortex-M3: flash", small("the core alone: all flash, on a Cortex-M3")?),
+        ("`quoring-core` with an engine, Cortex-M0: flash", small("the core alone: all flash, on a Cortex-M0")?),
+        ("`quoring-core` with an engine, Cortex-M3: flash", small("the core alone: all flash, on a Cortex-M3")?),
         ("witness on a serial line, Cortex-M0: flash", rust("the witness itself, on a Cortex-M0: all flash")?),
         ("witness on a serial line, Cortex-M0: RAM", rust(&format!("the witness itself: {ram}"))?),
     ]))

@@ -41,7 +41,7 @@ impl Firmware {
     /// The same node with a link of its own in the place of CAN.
     pub const OWN_LINK: Self = Self::SMALL.with("own-link");
 
-    /// The core and the ring with the smallest driver, built in the same way.
+    /// The core and the ring with the example engine, built in the same way.
     pub const CORE_ALONE: Self = Self { binary: "core-alone", ..Self::SMALL };
 
     /// A program that prints the stack and the RAM of a large typed state, built in the same way.
