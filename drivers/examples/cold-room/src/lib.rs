@@ -9,7 +9,8 @@ pub const DEFROST_PERIOD: Duration = Duration::from_secs(6 * 3600);
 pub const LONGEST_DEFROST: Duration = Duration::from_secs(20 * 60);
 /// The time between the compressor and the heater. It must exceed the compressor's release time.
 pub const PAUSE: Duration = Duration::from_secs(2);
-pub const MIN_OFF: Duration = Duration::from_secs(if cfg!(feature = "short-min-off") { 2 } else { 180 });
+pub const MIN_OFF: Duration =
+    Duration::from_secs(if cfg!(feature = "short-min-off") { 2 } else { 180 });
 
 /// The state, which all boards keep in flash.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -70,7 +71,8 @@ impl TypedState for Room {
     }
 
     fn handle_deadline(&mut self, now: Timestamp) {
-        let has_expired = |deadline: &mut Option<Timestamp>| deadline.take_if(|it| *it <= now).is_some();
+        let has_expired =
+            |deadline: &mut Option<Timestamp>| deadline.take_if(|it| *it <= now).is_some();
         has_expired(&mut self.heater_end);
         if has_expired(&mut self.heater_start) {
             self.heater_end = Some(now + LONGEST_DEFROST);
@@ -81,9 +83,12 @@ impl TypedState for Room {
     }
 }
 
-pub const COMPRESSOR: Pin = Pin::new(0).with_release(Duration::from_millis(50)).with_min_off(MIN_OFF);
+// ANCHOR: pins
+pub const COMPRESSOR: Pin =
+    Pin::new(0).with_release(Duration::from_millis(50)).with_min_off(MIN_OFF);
 /// A solid-state relay, which needs up to half a mains period.
 pub const HEATER: Pin = Pin::new(1).with_release(Duration::from_millis(10));
+// ANCHOR_END: pins
 
 /// Both sensors send an `i16` in tenths of a degree.
 pub const AIR: Input = Input::required(0x181, 2, Duration::from_millis(1500));
@@ -94,22 +99,24 @@ pub const FAN: Output = Output::new(0x201, 1, Duration::from_millis(200));
 pub const INTEGRAL: Output = Output::new(0x281, 4, Duration::from_millis(200)).live();
 pub const RUN_SECONDS: Output = Output::new(0x282, 4, Duration::from_secs(1)).live();
 /// The panel's lamps: compressor, defrost and door.
-pub const LAMPS: Output = Output::new(0x290, 3, Duration::from_secs(1)).on_change(Duration::from_millis(50));
+pub const LAMPS: Output =
+    Output::new(0x290, 3, Duration::from_secs(1)).on_change(Duration::from_millis(50));
 
 pub const PANEL: u32 = 0x210;
 
-pub const SETTINGS: Settings<Room> = Settings::<Room>::new(3, CanConfig::standard(0x680, 500_000), 0x6C0)
-    .with_bus_load(10)
-    .with_pins(&[COMPRESSOR, HEATER])
-    .with_timers(&[|room| room.heater_end]) // the other two deadlines end no output
-    .with_inputs(&[AIR, COIL])
-    .with_outputs(&[FAN, INTEGRAL, RUN_SECONDS, LAMPS])
-    .with_commands(&[CommandInput::new(PANEL, 1, |data| match *data {
-        [0, ..] => Some(Command::SwitchOff),
-        [1, set_point, ..] => Some(Command::Cool { set_point: set_point.cast_signed() }),
-        [2, ..] => Some(Command::StartDefrost),
-        _ => None,
-    })]);
+pub const SETTINGS: Settings<Room> =
+    Settings::<Room>::new(3, CanConfig::standard(0x680, 500_000), 0x6C0)
+        .with_bus_load(10)
+        .with_pins(&[COMPRESSOR, HEATER])
+        .with_timers(&[|room| room.heater_end]) // the other two deadlines end no output
+        .with_inputs(&[AIR, COIL])
+        .with_outputs(&[FAN, INTEGRAL, RUN_SECONDS, LAMPS])
+        .with_commands(&[CommandInput::new(PANEL, 1, |data| match *data {
+            [0, ..] => Some(Command::SwitchOff),
+            [1, set_point, ..] => Some(Command::Cool { set_point: set_point.cast_signed() }),
+            [2, ..] => Some(Command::StartDefrost),
+            _ => None,
+        })]);
 
 /// The door switch, which is wired to all boards.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -124,11 +131,13 @@ pub fn control(cycle: &mut Cycle<Room>, door: Door) {
     let set_point = room.set_point.filter(|_| !room.is_defrosting());
     let error = set_point.map(|set_point| temperature(cycle, AIR) - f32::from(set_point));
 
+    // ANCHOR: drive
     let threshold = if cycle.is_on(COMPRESSOR) { -1.0 } else { 1.0 };
     if error.is_some_and(|error| error > threshold) && !cycle.is_on(HEATER) {
         cycle.drive(COMPRESSOR);
     }
     cycle.drive_until(HEATER, cycle.deadline_of(room.heater_end));
+    // ANCHOR_END: drive
     // Without the coil sensor, only the timer ends a defrost.
     if cycle.is_on(HEATER) && !cycle.is_missing(COIL) && temperature(cycle, COIL) > 8.0 {
         cycle.submit(Command::EndDefrost);
@@ -136,7 +145,10 @@ pub fn control(cycle: &mut Cycle<Room>, door: Door) {
 
     regulate_fan(cycle, error.filter(|_| door == Door::Closed));
     count_run_time(cycle);
-    cycle.set(LAMPS, &[cycle.is_on(COMPRESSOR), room.is_defrosting(), door == Door::Open].map(u8::from));
+    cycle.set(
+        LAMPS,
+        &[cycle.is_on(COMPRESSOR), room.is_defrosting(), door == Door::Open].map(u8::from),
+    );
 }
 
 /// A PI controller. Without an `error`, the fan stops and the integral holds.

@@ -1,4 +1,4 @@
-//! A dosing pump. It runs for the time that a service tool requests, even across a failover.
+//! A dosing pump. It runs for the time that a tool requests, even across a failover.
 #![no_std]
 
 use quoring::controller::{CanConfig, CommandInput, Cycle, Input, Output, Settings};
@@ -6,7 +6,7 @@ use quoring::{CommandContext, Duration, Timestamp, typed::TypedState};
 use serde::{Deserialize, Serialize};
 
 /// The state, which all boards keep in flash.
-#[derive(Clone, Default, Serialize, Deserialize)]
+#[derive(Clone, Default, Debug, Serialize, Deserialize)]
 pub struct Doser {
     pub doses: u32,
     pub until: Option<Timestamp>,
@@ -22,13 +22,15 @@ impl TypedState for Doser {
     type Command = Command;
     type Reply = ();
 
+    // ANCHOR: timer
     fn apply_with_context(&mut self, command: Command, context: CommandContext) {
         // In the first second of a new cluster, `time()` can fail, and the dose is ignored.
-        self.until = match (command, context.time()) {
-            (Command::Dose { seconds: seconds @ 1.. }, Ok(now)) => Some(now + Duration::from_secs(seconds.into())),
-            _ => None,
-        };
-        self.doses = self.doses.wrapping_add(self.until.is_some().into());
+        if let (Command::Dose { seconds: seconds @ 1.. }, Ok(now)) = (command, context.time()) {
+            self.until = Some(now + Duration::from_secs(seconds.into()));
+            self.doses = self.doses.wrapping_add(1);
+        } else {
+            self.until = None;
+        }
     }
 
     fn next_deadline(&self) -> Option<Timestamp> {
@@ -38,6 +40,7 @@ impl TypedState for Doser {
     fn handle_deadline(&mut self, _now: Timestamp) {
         self.until = None;
     }
+    // ANCHOR_END: timer
 }
 
 pub const FLOW: Input = Input::required(0x182, 1, Duration::from_millis(300));
@@ -52,9 +55,11 @@ pub const SETTINGS: Settings<Doser> = Settings::new(3, CanConfig::standard(0x680
 
 /// Runs on every board, but only the active one drives the valve's pin and the pump.
 pub fn control(cycle: &mut Cycle<Doser>) {
+    // ANCHOR: outputs
     let is_dosing = cycle.now() < cycle.deadline();
     cycle.drive_pin_until(cycle.deadline());
     cycle.set(PUMP, &[is_dosing.into()]);
+    // ANCHOR_END: outputs
     if cycle.is_active() && is_dosing && cycle.data(FLOW)[0] > 200 {
         cycle.submit(Command::Stop); // a burst hose
     }

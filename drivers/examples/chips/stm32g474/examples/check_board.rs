@@ -11,7 +11,8 @@ use {defmt_rtt as _, panic_probe as _};
 fn main() -> ! {
     let mut config = quoring::stm32_config!(crystal: 24 MHz);
     let (prediv, mul, divr) = (PllPreDiv::DIV3, PllMul::MUL36, Some(PllRDiv::DIV2));
-    config.rcc.pll = Some(Pll { source: PllSource::HSE, prediv, mul, divp: None, divq: None, divr });
+    config.rcc.pll =
+        Some(Pll { source: PllSource::HSE, prediv, mul, divp: None, divq: None, divr });
     config.rcc.sys = Sysclk::PLL1_R;
     let p = embassy_stm32::init(config);
     let board = quoring::stm32_board!(p, {

@@ -14,7 +14,8 @@ static ROOM: Handle<Room> = Handle::new();
 async fn main(spawner: embassy_executor::Spawner) {
     let mut config = quoring::stm32_config!(crystal: 24 MHz);
     let (prediv, mul, divr) = (PllPreDiv::DIV3, PllMul::MUL36, Some(PllRDiv::DIV2)); // 144 MHz
-    config.rcc.pll = Some(Pll { source: PllSource::HSE, prediv, mul, divp: None, divq: None, divr });
+    config.rcc.pll =
+        Some(Pll { source: PllSource::HSE, prediv, mul, divp: None, divq: None, divr });
     config.rcc.sys = Sysclk::PLL1_R;
     let p = embassy_stm32::init(config);
     let board = quoring::stm32_board!(p, {
@@ -35,7 +36,8 @@ async fn main(spawner: embassy_executor::Spawner) {
     let mut memory: Memory<_> = Memory::new();
     match &mut Controller::new(cold_room::SETTINGS, board, &mut memory) {
         Ok(controller) => {
-            let [timeout, gap] = [controller.election_timeout(), controller.longest_gap()].map(|time| time.0);
+            let [timeout, gap] =
+                [controller.election_timeout(), controller.longest_gap()].map(|time| time.0);
             defmt::info!("election timeout {=u64} us, longest gap {=u64} us", timeout, gap);
             controller.run_with(&ROOM, |cycle| cold_room::control(cycle, door())).await
         }
@@ -51,7 +53,12 @@ async fn display() {
         let view = ROOM.view().await; // waits for the next cycle
         let line = (view.is_active, view.state.is_defrosting(), view.state.set_point);
         if shown.replace(line) != Some(line) {
-            defmt::info!("active: {=bool}, defrosting: {=bool}, set point: {}", line.0, line.1, line.2);
+            defmt::info!(
+                "active: {=bool}, defrosting: {=bool}, set point: {}",
+                line.0,
+                line.1,
+                line.2
+            );
         }
     }
 }

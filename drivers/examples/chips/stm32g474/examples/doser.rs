@@ -11,7 +11,8 @@ async fn main(_spawner: embassy_executor::Spawner) {
     // Short timeouts mean frequent heartbeats, which need a faster clock than the crystal's.
     let mut config = quoring::stm32_config!(crystal: 24 MHz);
     let (prediv, mul, divr) = (PllPreDiv::DIV3, PllMul::MUL36, Some(PllRDiv::DIV2)); // 144 MHz
-    config.rcc.pll = Some(Pll { source: PllSource::HSE, prediv, mul, divp: None, divq: None, divr });
+    config.rcc.pll =
+        Some(Pll { source: PllSource::HSE, prediv, mul, divp: None, divq: None, divr });
     config.rcc.sys = Sysclk::PLL1_R;
     let p = embassy_stm32::init(config);
     let board = quoring::stm32_board!(p, {
@@ -28,7 +29,8 @@ async fn main(_spawner: embassy_executor::Spawner) {
     let mut memory: Memory<_> = Memory::new();
     match &mut Controller::new(doser::SETTINGS, board, &mut memory) {
         Ok(controller) => {
-            let [timeout, gap] = [controller.election_timeout(), controller.longest_gap()].map(|time| time.0);
+            let [timeout, gap] =
+                [controller.election_timeout(), controller.longest_gap()].map(|time| time.0);
             defmt::info!("election timeout {=u64} us, longest gap {=u64} us", timeout, gap);
             controller.run(doser::control).await
         }

@@ -8,7 +8,8 @@ use embassy_stm32::rcc::{Pll, PllMul, PllPreDiv, PllRDiv, PllSource, Sysclk};
 use embassy_stm32::{bind_interrupts, peripherals, rng};
 use quoring::Duration;
 use quoring::controller::{
-    Board, CanConfig, CommandInput, Controller, Memory, SecondBusMemory, Settings, WitnessController, WitnessMemory,
+    Board, CanConfig, CommandInput, Controller, Memory, SecondBusMemory, Settings,
+    WitnessController, WitnessMemory,
 };
 use {defmt_rtt as _, panic_probe as _};
 
@@ -33,7 +34,8 @@ const SETTINGS: Settings<Doser> = Settings::new(BOARDS, BUS, 0x6C0)
 async fn main(_spawner: embassy_executor::Spawner) {
     let mut config = quoring::stm32_config!(crystal: 24 MHz);
     let (prediv, mul, divr) = (PllPreDiv::DIV3, PllMul::MUL36, Some(PllRDiv::DIV2)); // 144 MHz
-    config.rcc.pll = Some(Pll { source: PllSource::HSE, prediv, mul, divp: None, divq: None, divr });
+    config.rcc.pll =
+        Some(Pll { source: PllSource::HSE, prediv, mul, divp: None, divq: None, divr });
     config.rcc.sys = Sysclk::PLL1_R;
     let p = embassy_stm32::init(config);
     let board = quoring::stm32_board!(p, {
@@ -52,7 +54,8 @@ async fn main(_spawner: embassy_executor::Spawner) {
     let mut bus_memory = SecondBusMemory::new();
     if board.id() == BOARDS {
         let mut memory: WitnessMemory<_> = WitnessMemory::new();
-        match &mut WitnessController::new(SETTINGS, board, memory.with_second_bus(&mut bus_memory)) {
+        match &mut WitnessController::new(SETTINGS, board, memory.with_second_bus(&mut bus_memory))
+        {
             Ok(witness) => witness.run().await,
             Err(error) => defmt::panic!("{}", error),
         }

@@ -1,0 +1,111 @@
+//! The updates that the guide describes: a trial, its rollback, and a migration.
+#![allow(unreachable_pub, reason = "each module stands for a product's library")]
+
+mod migrated;
+mod v1;
+
+use doser as v0;
+// ANCHOR: update
+use quoring::controller::{Cycle, Settings};
+use quoring::{Duration, testing::Machine, typed::TypedState};
+
+/// Installs firmware on one board after the other.
+fn roll_out<S: TypedState + Default + 'static>(
+    machine: &Machine<v0::Doser>,
+    settings: Settings<S>,
+    control: fn(&mut Cycle<S>),
+) {
+    for board in 0..3 {
+        machine.install(board, settings, control);
+        machine.run_until_ready();
+    }
+    machine.run_for(Duration::from_secs(1)); // the version rises shortly after the last board
+}
+
+fn dose(machine: &Machine<v0::Doser>, seconds: u8) {
+    machine.send(0x210, &[seconds]);
+    machine.run_for(Duration::from_secs(10));
+}
+
+#[test]
+fn a_trial_can_be_rolled_back_and_the_final_firmware_adds_up_the_seconds() {
+    let machine = Machine::new(v0::SETTINGS, v0::control);
+    machine.set_input(v0::FLOW, &[10], Duration::from_millis(100));
+    machine.commission();
+    dose(&machine, 2);
+
+    roll_out(&machine, v1::TRIAL, v1::control);
+    dose(&machine, 3);
+    assert_eq!(machine.state_as::<v1::Doser>().total_seconds, 0); // the version is frozen
+
+    roll_out(&machine, v0::SETTINGS, v0::control); // the rollback
+    assert_eq!(machine.state().doses, 2);
+
+    roll_out(&machine, v1::FINAL, v1::control);
+    machine.replace(0); // the spare gets the firmware of the board that it replaces
+    machine.run_until_ready();
+    dose(&machine, 4);
+    let doser = machine.state_as::<v1::Doser>();
+    assert_eq!((doser.doses, doser.total_seconds), (3, 4));
+}
+// ANCHOR_END: update
+
+fn commissioned() -> Machine<v0::Doser> {
+    let machine = Machine::new(v0::SETTINGS, v0::control);
+    machine.set_input(v0::FLOW, &[10], Duration::from_millis(100));
+    machine.commission();
+    machine
+}
+
+#[test]
+fn a_board_that_is_rolled_back_too_far_halts_and_keeps_its_log() {
+    use quoring::{Halt, controller::Reason};
+
+    let machine = commissioned();
+    roll_out(&machine, v1::FINAL, v1::control);
+    dose(&machine, 4);
+    machine.install(1, v0::SETTINGS, v0::control);
+    machine.run_for(Duration::from_secs(5));
+    let reason = machine.report(1).and_then(|report| report.reason);
+    assert!(matches!(reason, Some(Reason::Halted(Halt::Firmware { .. }))), "{reason:?}");
+
+    machine.install(1, v1::FINAL, v1::control);
+    machine.run_until_ready();
+    machine.send(0x211, &[]);
+    machine.run_until(|| machine.state_as::<v1::Doser>().total_seconds == 0);
+}
+
+#[test]
+fn a_migration_can_be_rolled_back_until_the_version_rises() {
+    let machine = commissioned();
+    let stop_a_dose = || [60, 0].map(|seconds| dose(&machine, seconds));
+    roll_out(&machine, migrated::TRIAL, migrated::control);
+    stop_a_dose();
+    roll_out(&machine, v0::SETTINGS, v0::control);
+    assert_eq!(machine.state().doses, 1);
+
+    roll_out(&machine, migrated::FINAL, migrated::control);
+    stop_a_dose();
+    let counts = machine.state_as::<migrated::Doser>().counts;
+    assert_eq!((counts.doses, counts.stops), (2, 1));
+}
+
+#[test]
+fn the_migration_survives_random_faults() {
+    // ANCHOR: check
+    use quoring::{testing::check_typed_update, typed::Replica};
+
+    let command = |random: u64| match random % 4 {
+        0 => v0::Command::Stop,
+        _ => v0::Command::Dose { seconds: (random >> 8) as u8 },
+    };
+    check_typed_update(
+        Replica::<_, 64>::new(v0::Doser::default()),
+        Replica::<_, 64>::new(migrated::Doser::default()),
+        1,       // the new command version
+        command, // makes an old command from a random number
+        command, // makes a new one
+        1..=3,   // seeds
+    );
+    // ANCHOR_END: check
+}
