@@ -17,7 +17,7 @@ use quoring::mutex::NoopRawMutex;
 use quoring::transport::embassy_udp::{Buffers, EmbassyUdp, Error};
 use quoring::{Bootstrap, Config, DEFAULT_CRC32C, NodeId, NodeSet, Platform, Resources, Role, Transport};
 use quoring_kit::ethernet::{Chip, agree_on_segment};
-use quoring_kit::{Boxed, CLUSTER, Store, clock, executor, leak, log, node_id, reset_time, short_or_full};
+use quoring_kit::{Boxed, CLUSTER, Random, Store, clock, executor, leak, log, node_id, reset_time, short_or_full};
 
 const PORT: u16 = 8184;
 /// The largest UDP payload in an Ethernet packet.
@@ -186,6 +186,68 @@ fn messages_wait_while_the_queue_is_full() {
         }
     };
     wired(boards, select(join(sends, receives), carry));
+}
+
+/// Node 0 and its five peers. Each stack runs only when the test polls it, so no time matters.
+struct Star {
+    boards: [Board; 6],
+    transports: [EmbassyUdp<'static, 5>; 6],
+}
+
+impl Star {
+    fn new() -> Self {
+        let boards = [0, 1, 2, 3, 4, 5].map(ip);
+        Self { transports: boards.each_ref().map(Board::udp), boards }
+    }
+
+    /// Carries a message from a peer to the network chip of node 0.
+    fn send(&mut self, peer: usize, message: &[u8]) {
+        block_on(self.transports[peer].send(node_id(0), message)).unwrap();
+        _ = poll_once(self.boards[peer].runner.run());
+        self.boards[0].chip.deliver(&self.boards[peer].chip.take_sent().unwrap());
+    }
+
+    /// Lets the stack of node 0 run, and then receives up to `limit` messages.
+    fn receive(&mut self, limit: usize) -> Vec<Vec<u8>> {
+        _ = poll_once(self.boards[0].runner.run());
+        let waiting = std::iter::from_fn(|| block_on(futures_lite::future::poll_once(next(&self.transports[0]))));
+        waiting.take(limit).collect()
+    }
+}
+
+#[test]
+fn bursts_from_all_peers_at_once_arrive() {
+    let mut star = Star::new();
+    for (burst, len) in [(1, 40), (1, FRAME), (DEPTH, 40), (DEPTH, FRAME - 1), (DEPTH, FRAME)] {
+        let senders = (1..=5).flat_map(|peer| vec![peer; burst]).collect::<Vec<u8>>();
+        for &peer in &senders {
+            star.send(peer.into(), &vec![peer; len]);
+        }
+        let heard = star.receive(usize::MAX).iter().map(|message| message[0]).collect::<Vec<_>>();
+        assert_eq!(heard, senders, "{burst} messages of {len} bytes from each peer");
+    }
+}
+
+/// Partial reads and mixed sizes make the stack's ring wrap around, which wastes space.
+#[test]
+fn each_overflow_is_counted_as_a_backlog_and_short_bursts_are_not() {
+    let (mut star, mut random, mut overflows) = (Star::new(), Random::new(1), 0);
+    for _ in 0..300 {
+        let (before, mut sent, mut received) = (star.transports[0].backlogs(), 0, 0);
+        for _ in 0..=random.below(3) {
+            for _ in 0..random.below(6 * DEPTH) {
+                star.send(1 + random.below(5), &vec![7; [40, FRAME - 100, FRAME, FRAME][random.below(4)]]);
+                sent += 1;
+            }
+            received += star.receive(random.below(2 * DEPTH)).len();
+        }
+        received += star.receive(usize::MAX).len();
+        let backlogs = star.transports[0].backlogs() - before;
+        assert!(received == sent || backlogs > 0, "only {received} of {sent} messages arrived");
+        assert!(sent >= 5 * DEPTH || backlogs == 0, "{sent} messages do not fill the queue");
+        overflows += usize::from(received < sent);
+    }
+    assert!(overflows > 30, "only {overflows} overflows were tested");
 }
 
 #[test]
