@@ -44,7 +44,7 @@ pages! {
                 /// A node on the STM32G474, with CAN FD.
                 stm32g474: "guide/listings/stm32g474.txt"
 
-                /// A node on the STM32H743, with Ethernet.
+                /// A node on the STM32H743, with UDP on Ethernet.
                 stm32h743: "guide/listings/stm32h743.txt"
 
                 /// A node on the STM32H743, with CAN FD.

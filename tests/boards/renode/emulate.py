@@ -42,6 +42,7 @@ class Example:
     log: range
     pages: Pages
     frame: int
+    has_byte_state: bool = True
 
 
 STM32H743 = Example(
@@ -57,7 +58,7 @@ STM32H743 = Example(
     unique_id=0x1FF1_E800,
     log=range(0x0810_0000, 0x0820_0000),
     pages=Pages(128 << 10, word=32, log=4, snapshot=2, writes_in_order=False),
-    frame=1024,
+    frame=256,
 )
 NRF52840 = Example(
     script="nrf52840.resc",
@@ -75,9 +76,9 @@ NRF52840 = Example(
     frame=256,
 )
 EXAMPLES = {
-    "stm32h743": STM32H743,
+    "stm32h743": replace(STM32H743, frame=512, has_byte_state=False),
     # A controller does not hear its own frames.
-    "stm32h743-can": replace(STM32H743, create_link='CreateCANHub "link" loopback=false', port="fdcan1", frame=256),
+    "stm32h743-can": replace(STM32H743, create_link='CreateCANHub "link" loopback=false', port="fdcan1"),
     "nrf52840": NRF52840,
 }
 
@@ -256,7 +257,8 @@ def main() -> None:
     if is_long:
         tests += [each_of_many_commands_takes_effect_once, a_blank_board_gets_the_state]
     tests.append(the_state_survives_a_power_cut_of_all_boards)
-    if is_long:
+    # `fill_logs` writes commands and snapshots that a typed state cannot decode.
+    if is_long and EXAMPLES[program.name].has_byte_state:
         tests.append(all_boards_start_with_full_logs)
     with start_renode() as monitor:
         cluster = Cluster(monitor, program)

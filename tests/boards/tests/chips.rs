@@ -19,7 +19,7 @@ fn an_example_is_one_short_file_and_needs_no_private_crate() {
         assert!(lines <= LINES, "{name} has {lines} lines");
         let manifest = fs::read_to_string(example.join("Cargo.toml")).unwrap();
         // These crates stand for the user's own product.
-        let is_product = |line: &str| line.starts_with("doser = ") || line.starts_with("cold-room = ");
+        let is_product = |line: &str| ["doser = ", "cold-room = ", "table = "].iter().any(|it| line.starts_with(it));
         let private: Vec<_> = manifest.lines().filter(|line| line.contains("path =") && !is_product(line)).collect();
         assert!(matches!(private[..], [line] if line.starts_with("quoring = ")), "{name} depends on {private:?}");
     }
