@@ -10,7 +10,7 @@ use quoring::transport::embassy_udp::{Buffers, EmbassyUdp};
 use quoring::transport::sealed::{Sealed, SipMac};
 use quoring::typed::{Error, SharedReplica, TypedState};
 use quoring::{ClusterId, Committed, Config, LogStore, Node, NodeId, NodeSet, Platform};
-use quoring::{Resources, Runner, Session, StartError, resources};
+use quoring::{Runner, Session, StartError, resources};
 use serde::{Deserialize, Serialize};
 
 /// The state, of which each node has a copy.
@@ -62,17 +62,10 @@ impl<S: LogStore + 'static> Platform for Drivers<S> {
     type Clock = OnBoard<EmbassyClock>;
 }
 
-/// The memory of a node and its transport.
-pub struct Memory<S: LogStore + 'static> {
-    node: resources!(Drivers<S>, nodes: PEERS + 1, frame: FRAME, clients: 8, sessions: 8),
-    udp: Buffers<FRAME, DEPTH, PEERS>,
-}
-
-impl<S: LogStore> Default for Memory<S> {
-    fn default() -> Self {
-        Self { node: Resources::new(), udp: Buffers::new() }
-    }
-}
+/// The memory of a node, and of its transport. Create each in a `StaticCell`, with `init_with`.
+pub type Memory<S> =
+    resources!(Drivers<S>, nodes: PEERS + 1, frame: FRAME, clients: 8, sessions: 8);
+pub type Queues = Buffers<FRAME, DEPTH, PEERS>;
 
 fn address(id: NodeId) -> Ipv4Address {
     Ipv4Address::new(192, 168, 7, 10 + id.get())
@@ -102,6 +95,7 @@ pub async fn start<S: LogStore>(
     store: S,
     clock: OnBoard<EmbassyClock>,
     memory: &'static mut Memory<S>,
+    queues: &'static mut Queues,
 ) -> Result<Started<S>, StartError<S::Error>> {
     let mut others = NodeSet::first(PEERS as u32 + 1).without(config.id).iter();
     let peers = core::array::from_fn(|_| {
@@ -109,9 +103,9 @@ pub async fn start<S: LogStore>(
         let exists = config.voters.union(config.spares).contains(peer);
         (peer, (address(peer), if exists { PORT } else { 0 }).into()) // port 0 gets no datagrams
     });
-    let udp = EmbassyUdp::new(stack, PORT, peers, &mut memory.udp).expect("the port is not 0");
+    let udp = EmbassyUdp::new(stack, PORT, peers, queues).expect("the port is not 0");
     let link = Sealed::new(udp, clock, &config, SipMac, key).expect("key and sizes are valid");
-    quoring::new(config, store, link, clock, &mut memory.node).await
+    quoring::new(config, store, link, clock, memory).await
 }
 
 /// The access of one task to the table, from any node.

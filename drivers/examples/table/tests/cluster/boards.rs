@@ -12,7 +12,7 @@ use quoring::dependencies::embassy_sync::channel::Channel;
 use quoring::dependencies::embedded_storage::nor_flash::*;
 use quoring::{ClusterId, Duration, NodeId, mutex::NoopRawMutex};
 use quoring::{store::nor::NorLog, testing::Executor};
-use table::{Client, FRAME, Handle, Replica, SOCKETS, Table};
+use table::{Client, FRAME, Handle, Memory, Queues, Replica, SOCKETS, Table};
 
 const CLUSTER: ClusterId = ClusterId(1);
 const KEY: [u8; 16] = *b"only for testing";
@@ -64,7 +64,8 @@ impl Hub {
         let config = table::config(id, CLUSTER, boards);
         let store = Store::open(self.flash[usize::from(number)].clone(), CLUSTER, id).unwrap();
         let clock = OnBoard::new(EmbassyClock, &[1 + number], random);
-        let started = table::start(config, KEY, stack, store, clock, leak(Default::default()));
+        let (memory, queues) = (leak(Memory::new()), leak(Queues::new()));
+        let started = table::start(config, KEY, stack, store, clock, memory, queues);
         let (node, committed, runner) = started.await.unwrap();
         let replica = &*leak(Replica::new(Table::default()));
 
