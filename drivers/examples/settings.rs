@@ -1,5 +1,5 @@
 //! Settings that three machines share, and a job that runs on one of them, on `tokio`. The chapter
-//! "A node inside tokio" of the guide says how to run it.
+//! "Tokio service" in the guide says how to run it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -32,7 +32,8 @@ impl Application for Settings {
 
 async fn report(service: Service<Settings>) -> Result<()> {
     loop {
-        println!("the job runs here, with {:?}", service.read(|settings| settings.0.clone()).await?);
+        let settings = service.read(|settings| settings.0.clone()).await?;
+        println!("the job runs here, with {settings:?}");
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
 }
@@ -40,17 +41,21 @@ async fn report(service: Service<Settings>) -> Result<()> {
 #[tokio::main]
 async fn main() -> Result<()> {
     let arguments = Vec::from_iter(std::env::args().skip(1));
-    let [id, addresses, changes @ ..] = &arguments[..] else { bail!("usage: ID ADDRESSES [NAME=VALUE]...") };
+    let [id, addresses, changes @ ..] = &arguments[..] else {
+        bail!("usage: ID ADDRESSES [NAME=VALUE]...");
+    };
     let id = NodeId::new(id.parse()?).context("no such id")?;
     let addresses: Vec<_> = addresses.split(',').map(str::parse).collect::<Result<_, _>>()?;
-    let key = std::fs::read("secret").context("secret")?[..].try_into().context("a secret has 16 bytes")?;
-    let service =
-        Service::start(ServiceConfig::new(id, &addresses, format!("log-{id}"), key), Settings::default()).await?;
+    let secret = std::fs::read("secret").context("secret")?;
+    let key = secret[..].try_into().context("a secret has 16 bytes")?;
+    let config = ServiceConfig::new(id, &addresses, format!("log-{id}"), key);
+    let service = Service::start(config, Settings::default()).await?;
     for change in changes {
         println!("{change}: {}", service.propose(change.as_bytes()).await?.escape_ascii());
     }
+    let job = tokio::spawn(async move { service.run_exclusively(|_| report(service)).await? });
     tokio::select! {
-        ended = tokio::spawn(async move { service.run_exclusively(|_| report(service)).await? }) => ended??,
+        ended = job => ended??,
         _ = tokio::signal::ctrl_c() => service.hand_over().await,
     }
     Ok(())

@@ -14,8 +14,8 @@ use crate::engine::applier::{StoredFingerprint, TypedContext};
 
 /// A replicated state machine: the application's state, and how commands change it.
 ///
-/// [`Committed::update`] keeps it up to date. [`testing::Cluster`](crate::guide::testing) and the
-/// simulator test the same type on a host.
+/// [`Committed::update`] keeps it up to date. [`testing::Cluster`](crate::guide::node_testing) and
+/// the simulator test the same type on a host.
 ///
 /// It must be deterministic: the same commands must produce the same state and responses on every
 /// node. Do not read clocks, sensors or random numbers here; put such values into the commands. For

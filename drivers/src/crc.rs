@@ -94,6 +94,7 @@ macro_rules! stm32_crc32c {
 
         // Only an even polynomial is an error.
         if let Ok(settings) = Config::new(InputReverseConfig::Byte, true, PolySize::Width32, 0, 0x1EDC_6F41) {
+            #[allow(clippy::forget_non_drop, reason = "a later HAL may switch the unit off in `drop`")]
             ::core::mem::forget(Crc::new($unit, settings));
         }
         $crate::checked_crc32c::<$crate::Crc32c>(crc32c)

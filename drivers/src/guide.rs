@@ -29,7 +29,7 @@ macro_rules! listings {
 
 pages! {
     concepts: "Concepts", "concepts.md"
-    first_steps: "Quick start", "quick-start.md"
+    first_steps: "A cluster on your computer", "quick-start.md"
     integration: "Rust tutorial", "rust-tutorial.md"
     board: "Board bring-up", "board-bring-up.md" {
         /// Example programs for chips. Each is a cargo project in `drivers/examples/chips`.
@@ -86,10 +86,12 @@ pages! {
     }
     failover: "Failover time", "failover-time.md"
     takeover: "Lease and handover", "lease-and-handover.md"
+    node_outputs: "Outputs on a bare node", "outputs-on-a-bare-node.md"
     can: "CAN bus", "can-bus.md"
     devices: "Actuators and panels", "actuators-and-panels.md"
     two_links: "Redundant links", "redundant-links.md"
     flash: "Flash storage", "flash-storage.md"
+    flash_drivers: "Flash drivers", "flash-drivers.md"
     clients: "Commands and reads", "commands-and-reads.md"
     time: "Time and timers", "time-and-timers.md" {
         listings! {
@@ -97,6 +99,7 @@ pages! {
             valve: "examples/valve/valve.rs"
         }
     }
+    cluster_time: "Cluster time", "cluster-time.md"
     regulators: "Control loops", "control-loops.md" {
         listings! {
             /// The product of the example `cold-room`, which runs on each board.
@@ -106,12 +109,15 @@ pages! {
     snapshots: "Snapshots", "snapshots.md"
     typed_updates: "Changing a typed state", "changing-a-typed-state.md"
     members: "Membership", "membership.md"
+    witness: "Two nodes and a witness", "witness.md"
     security: "Security", "security.md"
     tuning: "Tuning", "tuning.md"
-    testing: "Testing in Rust", "testing-in-rust.md"
+    testing: "Testing a controller", "testing-in-rust.md"
+    node_testing: "Testing a bare node", "testing-a-bare-node.md"
     c_testing: "Testing in C", "testing-in-c.md"
     technician: "Commissioning and repair", "commissioning-and-repair.md"
     operations: "Operations", "operations.md"
+    node_operations: "Operating a bare node", "operating-a-bare-node.md"
     firmware_updates: "Firmware updates", "firmware-updates.md"
     updating: "Updating Quoring", "updating-quoring.md"
     diagnosis: "Diagnostics", "diagnostics.md"

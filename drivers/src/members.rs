@@ -1,7 +1,7 @@
 //! Membership changes, leadership transfer and firmware checks.
 //!
-//! [Membership](crate::guide::members) shows how to add, remove and replace nodes, and how to use a
-//! witness.
+//! [Membership](crate::guide::members) shows how to add and remove nodes. There is also a page on
+//! [the witness](crate::guide::witness).
 
 #[cfg(feature = "witness")]
 pub use quoring_core::WitnessVote;

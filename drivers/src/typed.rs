@@ -105,7 +105,7 @@
 //! or a restored node differs from the others. `check_typed` finds that.
 //!
 //! **A command's conversions must not panic on any value.** Each node decodes and encodes made-up
-//! commands for its [fingerprint](crate::guide::typed_updates). Reject an invalid value with
+//! commands for its [fingerprint](crate::guide::snapshots). Reject an invalid value with
 //! `#[serde(try_from)]` instead of asserting in `From`. A host test with `check_typed`,
 //! `testing::Cluster` or `testing::Machine` shows such a panic.
 //!

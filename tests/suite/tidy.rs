@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-/// The widest comment.
+/// The widest comment or listing.
 const COLUMNS: usize = 100;
 
 /// Reads a file, given its path from the root of the repository.
@@ -64,6 +64,22 @@ fn listings_are_copies_of_their_sources() {
         }
     }
     report(stale, "pages have stale listings; run `REWRITE=1 cargo test --test tidy`");
+}
+
+/// The byte diagrams in `formats` are wider, and scroll.
+#[test]
+fn listings_fit_the_pages_of_the_guide() {
+    let mut wrong = Vec::new();
+    for name in files("drivers/guide/").into_iter().filter(|name| name.ends_with(".md")) {
+        let mut is_code = false;
+        for (number, line) in (1..).zip(read(&name).lines()) {
+            is_code ^= line.trim_start().starts_with("```");
+            if is_code && line.chars().count() > COLUMNS {
+                wrong.push(format!("{name}:{number}"));
+            }
+        }
+    }
+    report(wrong, "lines of listings are too wide");
 }
 
 /// Fills each code block that follows a line `<!-- listing: PATH -->` or `<!-- listing: PATH#ANCHOR

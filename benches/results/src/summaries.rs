@@ -128,7 +128,7 @@ fn c_memory() -> Result<Table> {
         ("stack of `quoring_start` with a key", c("with a key: deepest stack of `quoring_start`")?),
         ("flash of a node, library without `QUORING_KEY` and `QUORING_MEMBERS`", node("without")?),
         ("flash that the controller adds to a node", controller - node("with")?),
-        ("flash that the service adds to the controller", service - controller),
+        ("flash that `quoring_add_service` adds to the controller", service - controller),
         ("flash of the example `pump`, STM32G0B1", c("the example `pump`, on an STM32G0B1: all flash")?),
         ("flash of a witness on CAN with its drivers, STM32F407", c("the witness of `battery`: all flash")?),
         ("flash of the actuator's guard, Cortex-M0", c("the guard, on a Cortex-M0: all flash")?),

@@ -8,7 +8,7 @@ use crate::store::medium::Medium;
 use crate::transport::Transport;
 
 /// A witness: a voter that stores its last vote and nothing else.
-/// [Membership](crate::guide::members) explains when to use one.
+/// [Two nodes and a witness](crate::guide::witness) explains when to use one.
 ///
 /// It needs no clock, no application and no [`Resources`](crate::Resources). Its medium needs two
 /// pages, which are written only when a node fails or comes back.

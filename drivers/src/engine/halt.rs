@@ -10,7 +10,7 @@ use quoring_ports::{Defect, LogStore};
 ///
 /// If the store failed, restart the node when the medium works again, or start it with a blank
 /// medium: it then recovers its log from the other nodes. Never start a node from a copy of an
-/// earlier state. [Operations](crate::guide::operations) describes the procedures.
+/// earlier state. [The guide](crate::guide::node_operations) describes the procedures.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]

@@ -6,7 +6,7 @@ use quoring_ring::Reader;
 use crate::engine::{Common, Core};
 
 /// A handle for the output lease: the right to drive the outputs. It prevents split brain: at most
-/// one node holds it at any instant. [Lease and handover](crate::guide::takeover) shows an example.
+/// one node holds it at any instant. [The guide](crate::guide::node_outputs) shows an example.
 ///
 /// The leader holds the lease while a quorum has promised to elect no other leader, and after its
 /// application has applied all commands of earlier leaders. The lease requires

@@ -29,10 +29,11 @@ use super::{Common, Core, Flag, Halt};
 pub enum StartError<E> {
     /// The configuration is invalid, or does not fit the resources or the store. Correct it.
     Config(ConfigError),
-    /// The store could not read its log. [Operations](crate::guide::operations) describes the fix.
-    Store(E),
-    /// The log in the store is inconsistent. [Operations](crate::guide::operations) describes the
+    /// The store could not read its log. [The guide](crate::guide::node_operations) describes the
     /// fix.
+    Store(E),
+    /// The log in the store is inconsistent. [The guide](crate::guide::node_operations) describes
+    /// the fix.
     Recovery(RecoveryError),
 }
 

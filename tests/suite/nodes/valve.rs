@@ -1,4 +1,4 @@
-//! The valve of "Time and timers" in the guide: the cluster timer and the local timer.
+//! The example `valve`: the cluster timer and the local timer.
 
 #[path = "../../../drivers/examples/valve/valve.rs"]
 mod example;

@@ -12,9 +12,9 @@ impl<P: Platform> Committed<'_, P> {
     /// each step with the earliest deadline in your state: then all nodes set the same timer, also
     /// after a restart. Needs [`Config::time_stamps`](crate::Config::time_stamps).
     ///
-    /// A time in the past fires as the next step, up to [a limit](crate::guide::time) for each
-    /// entry. After a restore, it fires before the next entry. If cluster time is not running, the
-    /// node reports [`Event::TimerWithoutTime`](crate::Event::TimerWithoutTime).
+    /// A time in the past fires as the next step, up to [a limit](crate::guide::cluster_time) for
+    /// each entry. After a restore, it fires before the next entry. If cluster time is not running,
+    /// the node reports [`Event::TimerWithoutTime`](crate::Event::TimerWithoutTime).
     pub fn set_timer(&mut self, at: Option<Timestamp>) {
         self.applier.set_timer(&mut self.shared, at);
     }

@@ -31,7 +31,7 @@ use crate::engine::health::waits_for;
 
 /// The handle for clients of a running node. It is `Copy`: give one to every task that needs it.
 ///
-/// [`new`](crate::new) returns it. Here it comes from a [test cluster](crate::guide::testing):
+/// [`new`](crate::new) returns it. Here it comes from a [test cluster](crate::guide::node_testing):
 ///
 /// ```
 /// # use quoring::state::ByteState;

@@ -22,8 +22,8 @@ pub enum UpdateError {
     #[cfg(feature = "time")]
     Time(TimeError),
     /// [`handle_deadline`](crate::Application::handle_deadline) has not removed the deadline or
-    /// moved it to a later time. The node calls it again, up to [a limit](crate::guide::time) for
-    /// each entry, and continues to apply commands.
+    /// moved it to a later time. The node calls it again, up to [a
+    /// limit](crate::guide::cluster_time) for each entry, and continues to apply commands.
     #[cfg(feature = "time")]
     DeadlineKept,
 }
