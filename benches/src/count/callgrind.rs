@@ -28,7 +28,10 @@ impl Counts {
         let mut valgrind = Command::new("valgrind");
         valgrind.args(["--quiet", "--tool=callgrind", "--compress-strings=no", "--callgrind-out-file=/dev/stderr"]);
         valgrind.arg(current_exe()?.with_file_name("").join(program)).args(arguments.split_whitespace());
-        let output = valgrind.env("GLIBC_TUNABLES", TUNABLES).output().context("valgrind does not start")?;
+        let output = valgrind
+            .env("GLIBC_TUNABLES", TUNABLES)
+            .output()
+            .context("valgrind does not start: install it, or run .ci/setup")?;
         let profile = String::from_utf8_lossy(&output.stderr);
         let message = profile.split("# callgrind format").next().unwrap_or_default();
         ensure!(output.status.success(), "`{program} {arguments}` has failed: {message}");

@@ -1,10 +1,7 @@
-//! `raftbare`, which replicates only log positions. The application encodes its messages, sends the
+//! `noraft`, which replicates only log positions. The application encodes its messages, sends the
 //! commands along with them, and stores them.
 
-use raftbare::{
-    Action, ClusterConfig, LogEntries, LogEntry, LogIndex, LogPosition, Message, MessageHeader, MessageSeqNo,
-    Node as Raft, NodeId, Term,
-};
+use noraft::{Action, ClusterConfig, LogEntries, LogEntry, LogIndex, LogPosition, Message, Node as Raft, NodeId, Term};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::{Applied, Cluster, Command, NODES};
@@ -12,12 +9,12 @@ use crate::codec::pass;
 use crate::log::Log;
 
 /// Three nodes and the messages in flight between them.
-pub(crate) struct Raftbare<const BYTES: usize> {
-    nodes: [RaftbareNode<BYTES>; NODES],
+pub(crate) struct Noraft<const BYTES: usize> {
+    nodes: [NoraftNode<BYTES>; NODES],
     link: Vec<Envelope<BYTES>>,
 }
 
-struct RaftbareNode<const BYTES: usize> {
+struct NoraftNode<const BYTES: usize> {
     raft: Raft,
     peers: [NodeId; NODES - 1],
     /// The command of each index, or `None` for entries of the crate itself.
@@ -36,7 +33,6 @@ struct Frame<const BYTES: usize> {
     kind: FrameKind,
     from: u64,
     term: u64,
-    number: u64,
     /// The position before the entries, or the last one: term and index.
     position: (u64, u64),
     /// The commit index, or 1 for a vote.
@@ -59,12 +55,12 @@ enum FrameEntry<const BYTES: usize> {
     Voters(Vec<u64>),
 }
 
-impl<const BYTES: usize> Raftbare<BYTES> {
+impl<const BYTES: usize> Noraft<BYTES> {
     /// Returns a cluster whose first node is the leader.
     pub(crate) fn new() -> Self {
         let ids = [0, 1, 2].map(NodeId::new);
         let [a, b, c] = ids;
-        let nodes = [RaftbareNode::new(a, [b, c]), RaftbareNode::new(b, [a, c]), RaftbareNode::new(c, [a, b])];
+        let nodes = [NoraftNode::new(a, [b, c]), NoraftNode::new(b, [a, c]), NoraftNode::new(c, [a, b])];
         let mut cluster = Self { nodes, link: Vec::new() };
         let created = cluster.nodes[0].raft.create_cluster(&ids);
         while cluster.nodes[0].raft.get_commit_status(created).is_in_progress() {
@@ -75,7 +71,7 @@ impl<const BYTES: usize> Raftbare<BYTES> {
     }
 }
 
-impl<const BYTES: usize> RaftbareNode<BYTES> {
+impl<const BYTES: usize> NoraftNode<BYTES> {
     fn new(id: NodeId, peers: [NodeId; NODES - 1]) -> Self {
         let mut log = Log::default();
         log.first = 1;
@@ -89,7 +85,7 @@ impl<const BYTES: usize> RaftbareNode<BYTES> {
             Message::AppendEntriesCall { entries, .. } => Some(bounds(entries)),
             _ => None,
         };
-        self.raft.handle_message(message);
+        self.raft.handle_message(&message).expect("a peer's message");
         let Some((first, _)) = sent else { return };
         if let Some(entries) = self.raft.actions_mut().append_log_entries.take() {
             let (from, to) = bounds(&entries);
@@ -132,8 +128,8 @@ impl<const BYTES: usize> RaftbareNode<BYTES> {
             Message::AppendEntriesCall { entries, .. } => self.entries(entries),
             _ => Vec::new(),
         };
-        let (from, term, number) = (message.from().get(), message.term().get(), message.seqno().get());
-        Frame { kind, from, term, number, position: (position.term.get(), position.index.get()), value, entries }
+        let (from, term) = (message.from().get(), message.term().get());
+        Frame { kind, from, term, position: (position.term.get(), position.index.get()), value, entries }
     }
 
     /// Returns entries with their commands.
@@ -162,12 +158,11 @@ impl<const BYTES: usize> RaftbareNode<BYTES> {
 impl<const BYTES: usize> Frame<BYTES> {
     /// Returns the message of the crate, and the commands of its entries.
     fn decode(self) -> (Message, Vec<Option<Command<BYTES>>>) {
-        let (from, term, seqno) = (NodeId::new(self.from), Term::new(self.term), MessageSeqNo::new(self.number));
-        let header = MessageHeader { from, term, seqno };
+        let (from, term) = (NodeId::new(self.from), Term::new(self.term));
         let position = LogPosition { term: Term::new(self.position.0), index: LogIndex::new(self.position.1) };
         let message = match self.kind {
-            FrameKind::VoteCall => Message::RequestVoteCall { header, last_position: position },
-            FrameKind::VoteReply => Message::RequestVoteReply { header, vote_granted: self.value == 1 },
+            FrameKind::VoteCall => Message::RequestVoteCall { from, term, last_position: position },
+            FrameKind::VoteReply => Message::RequestVoteReply { from, term, vote_granted: self.value == 1 },
             FrameKind::AppendCall => {
                 let entries = self.entries.iter().map(|entry| match entry {
                     FrameEntry::Command(_) => LogEntry::Command,
@@ -178,9 +173,9 @@ impl<const BYTES: usize> Frame<BYTES> {
                     }),
                 });
                 let entries = LogEntries::from_iter(position, entries);
-                Message::AppendEntriesCall { header, commit_index: LogIndex::new(self.value), entries }
+                Message::AppendEntriesCall { from, term, commit_index: LogIndex::new(self.value), entries }
             }
-            FrameKind::AppendReply => Message::AppendEntriesReply { header, last_position: position },
+            FrameKind::AppendReply => Message::AppendEntriesReply { from, term, last_position: position },
         };
         let command = |entry| match entry {
             FrameEntry::Command(command) => Some(command),
@@ -195,7 +190,7 @@ fn bounds(entries: &LogEntries) -> (u64, u64) {
     (entries.prev_position().index.get() + 1, entries.last_position().index.get() + 1)
 }
 
-impl<const BYTES: usize> Cluster<BYTES> for Raftbare<BYTES> {
+impl<const BYTES: usize> Cluster<BYTES> for Noraft<BYTES> {
     fn propose(&mut self, commands: &[Command<BYTES>]) {
         let [leader, ..] = &mut self.nodes;
         for command in commands {
