@@ -1,8 +1,9 @@
 //! The generated tables in `benches/reports`. Each is between `<!-- name -->` and `<!-- /name -->`.
 //!
-//! The README and the guide have tables that are generated from these. Each `--write` regenerates
-//! them, and so does `cargo run -p quoring-results`, which measures nothing.
+//! The README and the guide have tables and a chart that are generated from these. Each `--write`
+//! regenerates them, and so does `cargo run -p quoring-results`, which measures nothing.
 
+mod chart;
 mod summaries;
 
 use std::fs;

@@ -1,4 +1,4 @@
-//! Regenerates the tables of the README and the guide from the reports, without measuring.
+//! Regenerates the tables and the chart of the README and the guide, without measuring.
 
 fn main() -> anyhow::Result<()> {
     quoring_results::write_summaries()

@@ -6,10 +6,11 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
-use crate::{ROOT, cells, figure, number, read, read_page, render, report_with, row, split};
+use crate::{ROOT, cells, chart, figure, number, read, read_page, render, report_with, row, split};
 
 const README: &str = "README.md";
 const GUIDE: &str = "drivers/guide/sizes-and-times.md";
+const CHART: &str = "benches/reports/comparison.svg";
 
 /// The tables that the guide shows as they are in their reports.
 const COPIES: [&str; 8] = [
@@ -28,7 +29,7 @@ const IDLE_BUS: &str = "500 kbit/s, idle | C, separate bank";
 
 type Table = Vec<Vec<String>>;
 
-/// Regenerates the tables from the reports.
+/// Regenerates the tables and the chart from the reports.
 pub fn write_summaries() -> Result<()> {
     for (page, text) in stale_pages()? {
         fs::write(Path::new(ROOT).join(page), text).context(page)?;
@@ -36,7 +37,7 @@ pub fn write_summaries() -> Result<()> {
     Ok(())
 }
 
-/// Returns each page whose tables differ from the reports, with the text that it should have.
+/// Returns each page or chart that differs from the reports, with the text that it should have.
 fn stale_pages() -> Result<Vec<(&'static str, String)>> {
     let mut stale = Vec::new();
     for (page, tables) in [(README, vec![("size and speed", render(&headlines()?))]), (GUIDE, guide()?)] {
@@ -47,6 +48,10 @@ fn stale_pages() -> Result<Vec<(&'static str, String)>> {
             new = before + &table + &after;
         }
         stale.extend((new != old).then_some((page, new)));
+    }
+    let chart = chart::comparison()?;
+    if !read_page(&Path::new(ROOT).join(CHART)).is_ok_and(|old| old == chart) {
+        stale.push((CHART, chart));
     }
     Ok(stale)
 }
@@ -157,7 +162,7 @@ fn speed() -> Result<Table> {
         row("Rust leader: instructions that authentication adds", [hundreds(added_by_authentication(leader)?)]),
         row("C leader: instructions per command", [hundreds(c("instructions per command, leader: median")?)]),
         row("C follower: instructions per command", [hundreds(c("instructions per command, follower: median")?)]),
-        row("x86-64: instructions of the core, relative to willemt/raft", [ratios("Quoring: core, as", "willemt")?]),
+        row("x86-64: instructions of the core, relative to raft-rs", [ratios("Quoring: core, as", "raft-rs")?]),
         row("x86-64: instructions of a node, relative to openraft", [ratios("Quoring: whole nodes", "openraft")?]),
         row("Linux: time from killing the leader to the next write", [format!("{:.1} s", on_linux / 1000.0)]),
     ])
@@ -229,11 +234,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_generated_tables_are_those_of_the_reports() {
+    fn the_generated_tables_and_the_chart_are_those_of_the_reports() {
         let pages = Vec::from_iter(stale_pages().unwrap().into_iter().map(|(page, _)| page));
-        assert!(
-            pages.is_empty(),
-            "tables in {pages:?} differ from benches/reports: run `cargo run -p quoring-results`"
-        );
+        assert!(pages.is_empty(), "{pages:?} differ from benches/reports: run `cargo run -p quoring-results`");
     }
 }
