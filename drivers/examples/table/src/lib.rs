@@ -46,7 +46,10 @@ const BYTES: usize = 1 + ROWS * (3 + 5); // the encoded table: its length, keys 
 const COMMAND: usize = 1 + 3 + 5; // an encoded `Set`
 pub const FRAME: usize = 512; // the largest message
 const DEPTH: usize = 2; // queued messages per peer and direction
-const PEERS: usize = 3; // two other voters, and a spare slot
+const FOUNDERS: u32 = 3; // the voters of a new cluster
+pub const PEERS: usize = 3; // two other voters, and a spare slot
+const SESSIONS: usize = 8; // writing tasks on all nodes
+pub const SNAPSHOT: usize = BYTES + 550 + 57 * SESSIONS; // the flash for each of two snapshots
 pub const SOCKETS: usize = 1 + PEERS;
 const PORT: u16 = 7000;
 
@@ -64,7 +67,7 @@ impl<S: LogStore + 'static> Platform for Drivers<S> {
 
 /// The memory of a node, and of its transport. Create each in a `StaticCell`, with `init_with`.
 pub type Memory<S> =
-    resources!(Drivers<S>, nodes: PEERS + 1, frame: FRAME, clients: 8, sessions: 8);
+    resources!(Drivers<S>, nodes: PEERS + 1, frame: FRAME, clients: 8, sessions: SESSIONS);
 pub type Queues = Buffers<FRAME, DEPTH, PEERS>;
 
 fn address(id: NodeId) -> Ipv4Address {
@@ -77,9 +80,9 @@ pub fn network(id: NodeId) -> embassy_net::Config {
     embassy_net::Config::ipv4_static(StaticConfigV4 { address, gateway: None, dns_servers })
 }
 
-/// Returns the configuration of a node if `boards` boards exist. The first three found the cluster.
+/// Returns the configuration of a node if `boards` boards exist.
 pub fn config(id: NodeId, cluster: ClusterId, boards: u32) -> Config {
-    let mut config = Config::new(id, cluster, NodeSet::first(3));
+    let mut config = Config::new(id, cluster, NodeSet::first(FOUNDERS));
     config.spares = NodeSet::first(boards).difference(config.voters);
     config
 }

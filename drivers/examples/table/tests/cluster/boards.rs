@@ -12,25 +12,26 @@ use quoring::dependencies::embassy_sync::channel::Channel;
 use quoring::dependencies::embedded_storage::nor_flash::*;
 use quoring::{ClusterId, Duration, NodeId, mutex::NoopRawMutex};
 use quoring::{store::nor::NorLog, testing::Executor};
-use table::{Client, FRAME, Handle, Memory, Queues, Replica, SOCKETS, Table};
+use table::{Client, FRAME, Handle, Memory, PEERS, Queues, Replica, SNAPSHOT, SOCKETS, Table};
 
 const CLUSTER: ClusterId = ClusterId(1);
 const KEY: [u8; 16] = *b"only for testing";
 
-pub type Store = NorLog<Flash, 8, 4, FRAME>;
+const LOG_PAGES: usize = 8;
+pub type Store = NorLog<Flash, LOG_PAGES, 4, FRAME>;
 
 /// What outlasts a power loss.
 pub struct Hub {
     pub executor: Executor,
-    ports: [Channel<NoopRawMutex, Vec<u8>, 16>; 4],
-    flash: [Flash; 4],
+    ports: [Channel<NoopRawMutex, Vec<u8>, 16>; PEERS + 1],
+    flash: [Flash; PEERS + 1],
 }
 
 /// A running board. Dropping it cuts its power.
 pub struct Board {
     pub node: Handle<Store>,
     pub replica: &'static Replica,
-    tasks: [usize; 2],
+    tasks: Vec<usize>,
     hub: &'static Hub,
 }
 
@@ -41,7 +42,7 @@ fn leak<T>(value: T) -> &'static mut T {
 impl Hub {
     /// Call it once per process, because the time of Embassy is global.
     pub fn start() -> &'static Self {
-        let ports = [const { Channel::new() }; 4];
+        let ports = [const { Channel::new() }; PEERS + 1];
         let hub = &*leak(Self { executor: Executor::default(), ports, flash: Default::default() });
         hub.executor.spawn(async {
             loop {
@@ -88,17 +89,23 @@ impl Hub {
                 rx.rx_done(packet.len());
             }
         };
-        let network = self.executor.spawn(async move { network.run().await });
-        let task = self.executor.spawn(async move {
+        let mut board = Board { node, replica, tasks: Vec::new(), hub: self };
+        board.spawn(async move { network.run().await });
+        board.spawn(async move {
             let follow = replica.follow(committed, |_| {}, |error| panic!("{error}"));
             let run = async { panic!("{}", runner.run().await) };
             join4(send, receive, run, follow).await;
         });
-        Board { node, replica, tasks: [network, task], hub: self }
+        board
     }
 }
 
 impl Board {
+    /// Runs a task until this board loses power.
+    pub fn spawn(&mut self, task: impl Future<Output = ()> + 'static) {
+        self.tasks.push(self.hub.executor.spawn(task));
+    }
+
     pub fn client(&self) -> Client<Store> {
         Client::new(self.node, self.replica)
     }
@@ -110,13 +117,14 @@ impl Drop for Board {
     }
 }
 
-/// Ten pages of flash: eight for the log, and one for each of two snapshots.
+/// The flash for the log and two snapshots.
 #[derive(Clone)]
 pub struct Flash(Rc<RefCell<Vec<u8>>>);
 
 impl Default for Flash {
     fn default() -> Self {
-        Self(Rc::new(vec![0xFF; 10 * Self::ERASE_SIZE].into()))
+        let pages = LOG_PAGES + 2 * SNAPSHOT.div_ceil(Self::ERASE_SIZE);
+        Self(Rc::new(vec![0xFF; pages * Self::ERASE_SIZE].into()))
     }
 }
 
