@@ -13,33 +13,48 @@
 //!
 //! [`check`] tests your own application in the same way.
 //!
-//! | module | contents |
-//! |---|---|
-//! | `sim` | the simulator: nodes, clients, faults and checkers |
-//! | `dump`, `image` | memory dumps of a board, and the log in them |
-//! | `log_memory` | flash logs whose sizes are chosen at run time |
-//! | `recording` | replay of board recordings |
-//! | `pictures` | timelines, flash maps and Perfetto traces |
-//! | `watch` | analysis of CAN bus logs |
-//! | `key_value` | the store behind `quoring serve` |
-//! | `duration` | parsing of durations |
-//! | `cli` | the command `quoring` |
+//! The default feature `tools` adds the command line and all that only it needs. A firmware's tests
+//! build faster with `default-features = false`, which leaves out the public items `cli`,
+//! `key_value`, `repeat` and `Repetition`.
+//!
+//! | module | contents | feature |
+//! |---|---|---|
+//! | `sim` | the simulator: nodes, clients, faults and checkers | |
+//! | `log_memory` | flash logs whose sizes are chosen at run time | |
+//! | `pictures` | timelines, flash maps and Perfetto traces | |
+//! | `cli` | the command `quoring` | `tools` |
+//! | `dump`, `image` | memory dumps of a board, and the log in them | `tools` |
+//! | `recording` | replay of board recordings | `tools` |
+//! | `watch` | analysis of CAN bus logs | `tools` |
+//! | `key_value` | the store behind `quoring serve` | `tools` |
+//! | `duration` | parsing of durations | `tools` |
+
+// The simulator has a few parts that only the tools call. The default build finds unused code.
+#![cfg_attr(not(feature = "tools"), allow(dead_code, unused_imports))]
 
 #[macro_use]
 mod macros;
 
+#[cfg(feature = "tools")]
 pub mod cli;
+#[cfg(feature = "tools")]
 mod dump;
+#[cfg(feature = "tools")]
 mod duration;
+#[cfg(feature = "tools")]
 mod image;
+#[cfg(feature = "tools")]
 pub mod key_value;
 mod log_memory;
 mod pictures;
+#[cfg(feature = "tools")]
 mod recording;
 mod sim;
+#[cfg(feature = "tools")]
 mod watch;
 
 pub use pictures::{Happening, NodeRole, NodeState, Purpose, RunEvent, SentFrame};
+#[cfg(feature = "tools")]
 pub use recording::{Repetition, repeat};
 pub use sim::{
     Action, Checker, Counts, Fault, FaultSet, FrontEnds, FurtherFault, KnownLimit, LivenessCounts, NodeOutcome,
