@@ -120,6 +120,8 @@
 //! `Config::admit`. A node that finds a command of newer firmware in its log never skips it, but
 //! halts with [`Halt::UnknownCommand`](crate::Halt::UnknownCommand).
 
+// The encoding is in `codec`, `command`, `snapshot` and `stored`. The fingerprint consists of the
+// hashes from `meaning`, `shape` and `probe`, and `engine/trailer.rs` hides it from Quoring 0.1.4.
 mod codec;
 mod command;
 mod error;

@@ -1,5 +1,5 @@
 //! `quoring_binding.h`: connects the engine's controller with the structures and callbacks of a C
-//! program.
+//! program. The other half of this binding is the C source in `ports/controller`.
 
 mod cycle;
 pub mod service;

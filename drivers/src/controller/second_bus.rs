@@ -1,4 +1,4 @@
-//! A second CAN bus, which carries the cluster's and the service's frames as well.
+//! A second CAN bus, which carries the cluster's frames and the maintenance frames as well.
 
 use core::cell::RefCell;
 use core::fmt;

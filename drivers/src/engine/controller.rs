@@ -1,4 +1,4 @@
-//! The hot-standby controller: its cycle, its service and its repairs, for both languages.
+//! The hot-standby controller: its cycle, maintenance and repairs, for both languages.
 //!
 //! It runs above a [polled node](crate::plain), and reaches the board and the product through a
 //! [`Binding`]. `quoring::controller` is the binding for Rust, and the module `controller` of the C
@@ -16,10 +16,10 @@
 //! | `commands` | which submissions and which frames of a tool become commands |
 //! | `identifiers`, `warning` | which product misconfigurations are reported |
 //! | `timeouts` | the election timeout that suits the flash and the bus |
-//! | `service` | the service's part of a cycle, and the repairs |
+//! | `service` | the maintenance part of a cycle, and the repairs |
 //! | `service_rules`, `buttons` | what the buttons do, and which machine a spare joins |
 //! | `machine_id` | which machine a board belongs to, in its flash |
-//! | `frames`, `inbox` | the service's CAN frames, and those received since the last cycle |
+//! | `frames`, `inbox` | the maintenance frames, and those received since the last cycle |
 //! | `error_code`, `error_text` | the number of an error in such a frame, and its text |
 
 mod binding;

@@ -1,4 +1,4 @@
-//! The trailer of a typed state's snapshot, which holds its fingerprint.
+//! The trailer of a typed state's snapshot, which contains its fingerprint.
 //!
 //! Quoring 0.1.4 refuses a snapshot unless only zeros follow the state. So a leader sends zeros in
 //! place of the trailer, and its content in reserved bytes of the messages, which 0.1.4 ignores.

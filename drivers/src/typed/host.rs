@@ -1,4 +1,4 @@
-//! Typed commands for a service and for a test cluster.
+//! Typed commands for a `Service` and for a test cluster.
 
 use super::{Error, Replica, TypedState, command};
 #[cfg(feature = "service")]

@@ -1,4 +1,4 @@
-//! A typed state that has one owner: a main loop, a service or a test.
+//! A typed state that has one owner: a main loop, a `Service` or a test.
 
 use core::fmt;
 use core::ops::Deref;

@@ -8,7 +8,7 @@
 //! | `clock`, `chip`, `bus`, `store` | the devices below the drivers; links are part of the world |
 //! | `application`, `snapshots` | the application |
 //! | `subject` | a user's application, which runs beside it |
-//! | `inbox`, `requests`, `sessions`, `streams` | the service for clients |
+//! | `inbox`, `requests`, `sessions`, `streams` | the handling of client requests |
 //! | `plain` | a polled node: a main loop in place of the tasks, with the same devices |
 //! | `witness` | a node that is a witness, with the same devices |
 

@@ -1,4 +1,4 @@
-//! The service of a C program. Only [`add`] links it.
+//! The maintenance part of a C program. Only [`add`] links it.
 
 use quoring::parts::Late;
 use quoring::parts::controller::{

@@ -1,4 +1,4 @@
-//! The structures of the headers that hold functions of the caller.
+//! The structures of the headers that contain functions of the caller.
 
 use core::ffi::c_void;
 

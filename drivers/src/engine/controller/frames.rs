@@ -1,4 +1,5 @@
-//! The status frames that boards send. `LINKS.md` describes their bytes.
+//! The status frames that boards send. `LINKS.md` describes their bytes, and `quoring watch`
+//! decodes them with this module.
 
 use quoring_core::NodeId;
 

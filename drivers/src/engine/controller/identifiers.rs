@@ -1,4 +1,4 @@
-//! The CAN identifiers that the cluster and the service reserve.
+//! The CAN identifiers that the cluster and the maintenance part reserve.
 
 use super::warning::{CycleWarning, WarningKind};
 

@@ -1,4 +1,4 @@
-//! The service frames that a board has received since its last cycle.
+//! The maintenance frames that a board has received since its last cycle.
 
 use core::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use core::sync::atomic::{AtomicBool, AtomicU32};

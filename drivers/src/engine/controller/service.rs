@@ -1,5 +1,5 @@
-//! The service's part of a cycle: it sends the status frames, and carries out what `service_rules`
-//! decides about the machine id, commissioning and repairs.
+//! The maintenance part of a cycle: it sends the status frames, and carries out what
+//! `service_rules` decides about the machine id, commissioning and repairs.
 
 use quoring_core::{Duration, Instant, Members, NodeId, NodeSet, Role};
 use quoring_ports::{Clock, Link, PolledStore};

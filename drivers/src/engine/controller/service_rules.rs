@@ -1,4 +1,4 @@
-//! The service's decisions: joining or commissioning a machine, rescuing it, and erasing a board.
+//! Maintenance decisions: joining or commissioning a machine, rescuing it, and erasing a board.
 
 use quoring_core::{Duration, Instant, NodeId, NodeSet, Wait};
 

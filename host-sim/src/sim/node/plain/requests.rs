@@ -1,4 +1,4 @@
-//! The service of a polled node for clients: submissions, reads and the operator's requests.
+//! How a polled node serves its clients: submissions, reads and the operator's requests.
 
 use std::task::Poll;
 
