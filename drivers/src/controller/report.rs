@@ -202,7 +202,10 @@ impl fmt::Display for Warning {
             Self::ShortTimeout(id, period) => {
                 write!(f, "the frames {id:#x} arrive every {} us: raise their timeout to three periods", period.0)
             }
-            Self::DroppedCommand(id) => write!(f, "a command frame {id:#x} has expired or was refused: repeat it"),
+            Self::DroppedCommand(id) => write!(
+                f,
+                "a command frame {id:#x} has expired or was refused: repeat it, unless it needs a newer command version"
+            ),
             Self::SilentDevice(id) => {
                 write!(f, "the monitored input {id:#x} is missing: check that device and its cable")
             }

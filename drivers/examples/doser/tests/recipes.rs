@@ -30,13 +30,13 @@ async fn prepare_restart(handle: &Handle<Doser>) -> bool {
 }
 // ANCHOR_END: handover
 
-// ANCHOR: ready
-/// On the active board, returns whether all other boards are there and up to date.
-async fn is_cluster_ready(handle: &Handle<Doser>) -> bool {
+// ANCHOR: redundant
+/// On the active board, returns whether all other boards are healthy and up to date.
+async fn is_fully_redundant(handle: &Handle<Doser>) -> bool {
     let view = handle.view().await;
     view.is_active && view.report.wait.is_none()
 }
-// ANCHOR_END: ready
+// ANCHOR_END: redundant
 
 /// Returns a running machine, and each board's valve supply.
 fn commissioned() -> (Machine<Doser>, &'static [Cell<bool>; 3]) {
@@ -73,17 +73,17 @@ fn a_failed_check_moves_the_dose_and_a_silent_pump_ends_it() {
 #[test]
 fn each_board_restarts_without_a_failover() {
     let (machine, _) = commissioned();
-    let is_ready = || machine.run_task(machine.active().unwrap(), is_cluster_ready);
+    let is_redundant = || machine.run_task(machine.active().unwrap(), is_fully_redundant);
     for _ in 0..3 {
         let board = machine.active().unwrap();
-        assert!(is_ready());
+        assert!(is_redundant());
         assert!(machine.run_task(board, prepare_restart));
         let successor = machine.active().filter(|active| *active != board);
         assert!(machine.run_task(board, prepare_restart), "it is a standby now");
 
         machine.cut_power(board);
         machine.run_for(Duration::from_secs(1));
-        assert!(successor.is_some() && machine.active() == successor && !is_ready());
+        assert!(successor.is_some() && machine.active() == successor && !is_redundant());
         machine.restore_power(board);
         machine.run_for(Duration::from_secs(20));
     }

@@ -1,6 +1,5 @@
 //! The parts of a machine that outlast a reset: the buses, the boards' slots, and the checks.
 
-use std::any::Any;
 use std::boxed::Box;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -12,7 +11,7 @@ use quoring_ports::Medium;
 use super::actuators::Actuators;
 use super::cable::{BUSES, Cable};
 use super::chip::EXACT;
-use super::firmware::{BoardFirmware, Observed};
+use super::firmware::{AnyHandle, BoardFirmware, Observed};
 use super::flash;
 use super::frames::{FrameHistory, SentFrame};
 use super::incidents::Incidents;
@@ -60,7 +59,7 @@ pub(super) struct BoardSlot {
     /// The inputs that it does not receive.
     pub(super) blocked: Rc<RefCell<Vec<Input>>>,
     /// The `Handle` of its running program.
-    pub(super) handle: RefCell<Option<Rc<dyn Any>>>,
+    pub(super) handle: RefCell<Option<Rc<dyn AnyHandle>>>,
     /// Its task, while it has power.
     pub(super) task: Cell<Option<usize>>,
     /// Its last cycle since it has started. A witness has only the report.

@@ -1,5 +1,6 @@
 //! The program of a board, from power-on to power loss.
 
+use std::any::Any;
 use std::boxed::Box;
 use std::future::pending;
 use std::pin::Pin;
@@ -21,6 +22,7 @@ use crate::controller::{
     Controller, Cycle, Handle, LongFrameMemory, Memory, PINS, Reason, Report, SecondBusMemory, Settings, SetupError,
 };
 use crate::engine::controller::BOARDS;
+use crate::plain::RequestError;
 use crate::typed::TypedState;
 use crate::{Duration, Instant};
 
@@ -31,6 +33,17 @@ pub(super) const PEERS: usize = BOARDS - 1;
 
 /// A product's `main`, which returns at a reset or a power loss.
 type Program = Box<dyn Fn(Rc<Peripherals>) -> Pin<Box<dyn Future<Output = ()>>>>;
+
+/// The [`Handle`] of a program with any state type.
+pub(super) trait AnyHandle: Any {
+    fn hand_over(&self) -> Pin<Box<dyn Future<Output = Result<(), RequestError>> + '_>>;
+}
+
+impl<S: TypedState + 'static> AnyHandle for Handle<S> {
+    fn hand_over(&self) -> Pin<Box<dyn Future<Output = Result<(), RequestError>> + '_>> {
+        Box::pin(Self::hand_over(self))
+    }
+}
 
 /// A program, and what the machine needs to know of its settings.
 pub(super) struct BoardFirmware {

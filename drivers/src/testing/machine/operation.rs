@@ -1,5 +1,8 @@
 //! Running a machine, and what an operator does at it.
 
+use std::any::Any;
+use std::rc::Rc;
+
 use embassy_futures::select::{Either, select};
 use quoring_core::{Members, NodeSet, Status};
 
@@ -20,7 +23,7 @@ const STEP: Duration = Duration::from_millis(1);
 
 impl<S: TypedState + 'static> Machine<S> {
     /// Runs until another task on a board has finished with that board's [`Handle`], and returns
-    /// its result: `machine.run_task(0, async |handle| handle.hand_over().await)`.
+    /// its result: `machine.run_task(0, async |handle| handle.view().await)`.
     ///
     /// # Panics
     /// The board is off, is the witness, or has another state type. Or the task has not finished in
@@ -28,12 +31,10 @@ impl<S: TypedState + 'static> Machine<S> {
     #[track_caller]
     pub fn run_task<R>(&self, board: usize, task: impl AsyncFnOnce(&Handle<S>) -> R) -> R {
         self.check_start();
-        let handle = self.slot(board).handle.borrow().clone().and_then(|handle| handle.downcast().ok());
+        let handle =
+            self.slot(board).handle.borrow().clone().and_then(|handle| (handle as Rc<dyn Any>).downcast().ok());
         let Some(handle) = handle else { panic!("board {board} runs no controller with this state:\n{self}") };
-        match self.resume(select(task(&handle), self.executor.sleep(PATIENCE))) {
-            Either::First(result) => result,
-            Either::Second(()) => panic!("the task has not finished in two minutes:\n{self}"),
-        }
+        self.finish_task(task(&handle))
     }
 }
 
@@ -53,6 +54,20 @@ impl<S> Machine<S> {
         self.run_for(Duration(NO_LEADER.0 + 2 * self.election_timeout().0));
         self.hold(survivor, Button::Begin);
         self.run_until_ready();
+    }
+
+    /// Runs until a board has [handed over](Handle::hand_over), whatever its state type.
+    ///
+    /// # Panics
+    /// The board is not the leader, or no standby takes over.
+    #[track_caller]
+    pub fn hand_over(&self, board: usize) {
+        self.check_start();
+        let handle = self.slot(board).handle.borrow().clone();
+        let Some(handle) = handle else { panic!("board {board} runs no controller:\n{self}") };
+        if let Err(error) = self.finish_task(handle.hand_over()) {
+            panic!("board {board} has not handed over: {error}\n{self}");
+        }
     }
 
     /// Runs for a time.
@@ -139,6 +154,14 @@ impl<S> Machine<S> {
             self.run_for(STEP);
         }
         self.now() - start
+    }
+
+    #[track_caller]
+    fn finish_task<R>(&self, task: impl Future<Output = R>) -> R {
+        match self.resume(select(task, self.executor.sleep(PATIENCE))) {
+            Either::First(result) => result,
+            Either::Second(()) => panic!("the task has not finished in two minutes:\n{self}"),
+        }
     }
 
     /// Runs the machine until `main` has finished.

@@ -9,17 +9,27 @@ use doser as v0;
 use quoring::controller::{Cycle, Settings};
 use quoring::{Duration, testing::Machine, typed::TypedState};
 
-/// Installs firmware on one board after the other.
+/// Updates the standbys, and then the active board.
 fn roll_out<S: TypedState + Default + 'static>(
     machine: &Machine<v0::Doser>,
     settings: Settings<S>,
     control: fn(&mut Cycle<S>),
 ) {
-    for board in 0..3 {
+    let first = machine.active().unwrap();
+    for board in [1, 2, 0].map(|offset| (first + offset) % 3) {
+        if machine.active() == Some(board) {
+            machine.hand_over(board);
+        }
         machine.install(board, settings, control);
-        machine.run_until_ready();
+        run_until_redundant(machine);
     }
-    machine.run_for(Duration::from_secs(1)); // the version rises shortly after the last board
+}
+
+fn run_until_redundant(machine: &Machine<v0::Doser>) {
+    machine.run_until_ready();
+    machine.run_for(Duration::from_secs(1)); // the active board notices changes late
+    let report = || machine.report(machine.active()?);
+    machine.run_until(|| report().is_some_and(|report| report.wait.is_none()));
 }
 
 fn dose(machine: &Machine<v0::Doser>, seconds: u8) {
@@ -43,7 +53,7 @@ fn a_trial_can_be_rolled_back_and_the_final_firmware_adds_up_the_seconds() {
 
     roll_out(&machine, v1::FINAL, v1::control);
     machine.replace(0); // the spare gets the firmware of the board that it replaces
-    machine.run_until_ready();
+    run_until_redundant(&machine);
     dose(&machine, 4);
     let doser = machine.state_as::<v1::Doser>();
     assert_eq!((doser.doses, doser.total_seconds), (3, 4));
@@ -73,6 +83,26 @@ fn a_board_that_is_rolled_back_too_far_halts_and_keeps_its_log() {
     machine.run_until_ready();
     machine.send(0x211, &[]);
     machine.run_until(|| machine.state_as::<v1::Doser>().total_seconds == 0);
+}
+
+#[test]
+fn a_rolling_update_has_no_failover() {
+    let machine = commissioned();
+    let start = machine.now();
+    roll_out(&machine, v1::TRIAL, v1::control);
+    roll_out(&machine, v0::SETTINGS, v0::control);
+    let frames = machine.frames_after(0x202, start);
+    let pauses = frames.windows(2).map(|pair| pair[1].time - pair[0].time);
+    assert!(pauses.max().unwrap() < machine.election_timeout());
+}
+
+#[test]
+fn a_rolling_update_ends_a_running_dose() {
+    let machine = commissioned();
+    dose(&machine, 200);
+    assert!(machine.is_pin_on());
+    roll_out(&machine, v0::SETTINGS, v0::control);
+    assert!(!machine.is_pin_on() && machine.state().until.is_some());
 }
 
 #[test]

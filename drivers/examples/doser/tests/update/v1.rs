@@ -55,17 +55,17 @@ impl TypedState for Doser {
 }
 // ANCHOR_END: state
 
+// ANCHOR: settings
 const BASE: Settings<Doser> = Settings::new(3, CanConfig::standard(0x680, 500_000), 0x6C0)
     .with_bus_load(10)
     .with_inputs(&[FLOW])
     .with_outputs(&[PUMP])
     .with_commands(&[
         CommandInput::new(0x210, 1, |data| Some(Command::Dose { seconds: data[0] })),
-        CommandInput::new(0x211, 0, |_| Some(Command::ClearTotal)),
+        CommandInput::new(0x211, 0, |_| Some(Command::ClearTotal)), // new in version 1
     ])
     .with_release(Duration::from_millis(5));
 
-// ANCHOR: settings
 /// Knows version 1, but freezes the cluster at version 0, so that the old firmware can return.
 pub const TRIAL: Settings<Doser> = BASE.with_config(|config| {
     config.command_version = 1;
