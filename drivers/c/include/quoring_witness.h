@@ -1,5 +1,5 @@
 /* Two nodes and a witness: a voter without a log, for a small third board. The cluster survives the
- * loss of any one of the three. The guide's membership.md explains when to use one. */
+ * loss of any one of the three. The guide's witness.md explains when to use one. */
 #ifndef QUORING_WITNESS_H
 #define QUORING_WITNESS_H
 
