@@ -183,10 +183,10 @@ impl<'a, P: Platform> Session<'a, P> {
         PendingRequest::new(self, slot, Command::NONE).await.map(drop)
     }
 
-    /// Returns whether this automatic session is closed. A command that is too large is refused
-    /// first, because opening waits for a quorum.
+    /// Returns whether this is an automatic session that is closed, or has used all its numbers. A
+    /// command that is too large is refused first, because opening waits for a quorum.
     fn must_open(&self, command: &[u8]) -> Result<bool, Refused> {
-        if self.client.session.is_open() {
+        if !self.is_automatic || self.client.session.can_send() {
             return Ok(false);
         }
         self.shared.with(|state| ResumableSession::check_size(&state.raft, command)).map(|()| true)
@@ -194,6 +194,7 @@ impl<'a, P: Platform> Session<'a, P> {
 
     /// Opens this automatic session. Each error is a refusal, because the command was not sent.
     async fn reopen(&mut self) -> Result<(), Refused> {
+        self.client.session.renew();
         if self.expiries > 1 {
             self.shared.clock.sleep_until(self.shared.now() + self.backoff()).await;
         }
@@ -307,5 +308,30 @@ impl State<'_> {
 impl<P: Platform> fmt::Debug for Session<'_, P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Session").field("id", &self.id()).field("next", &self.next_sequence()).finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quoring_core::RequestId;
+
+    use super::ResumableSession;
+    use crate::state::ByteState;
+    use crate::testing::Cluster;
+
+    #[test]
+    fn an_automatic_session_reopens_when_it_has_used_all_its_numbers() {
+        let cluster = Cluster::<3>::new(ByteState::new([0], |count, _| {
+            count[0] += 1;
+            (&*count).into()
+        }));
+        let mut session = cluster.node(0).auto_session();
+        cluster.run(session.propose(b"first")).unwrap();
+        let id = session.id();
+        session.client = ResumableSession::resume(id, RequestId::PROBE.sequence - 1);
+        assert_eq!(*cluster.run(session.propose(b"last")).unwrap(), [2]);
+        assert_eq!(session.id(), id);
+        assert_eq!(*cluster.run(session.propose(b"next")).unwrap(), [3]);
+        assert_ne!(session.id(), id);
     }
 }
