@@ -104,6 +104,13 @@ static const char *failure_of(mistake_t made, uint64_t seed)
     rig = quoring_rig_new_controllers(&config, control);
     QUORING_RIG_VARIABLE(rig, ram);
     quoring_rig_run(rig, 60 * SECOND, QUORING_FAULT_POWER);
+    /* This mistake shows only if one board restores a snapshot that the others have not restored.
+     * Random faults may never cause that, so wait for a new snapshot, and restart a board. */
+    if (made == DEADLINE_WRITES_OUTSIDE) {
+        quoring_rig_run(rig, 40 * SECOND, 0);
+        quoring_rig_power(rig, 0, true, QUORING_OLD_FIRMWARE);
+        quoring_rig_run(rig, 10 * SECOND, 0);
+    }
     return quoring_rig_finish(rig);
 }
 
