@@ -4,11 +4,9 @@
 
 /* These are rows of the table in "Slow failover or frequent gaps". */
 #define DEAF_LEADER "a board that misses or destroys most frames leads"
-#define DEAF_LEADER_WITH_WITNESS "a board that misses most frames has the vote of the witness"
 #define TWO_MARGINAL_BOARDS "two boards keep failing and returning"
 
 static const expected_failure_t EXPECTED_FAILURES[] = {
-    {558, 'C', DEAF_LEADER_WITH_WITNESS},
     {754, 'B', DEAF_LEADER},
     {834, 'D', TWO_MARGINAL_BOARDS},
 };
