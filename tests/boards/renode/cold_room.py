@@ -10,7 +10,7 @@ Build the program with the feature `cold-room/short-min-off`. All times are thos
 import struct
 import sys
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import rtt
@@ -67,7 +67,8 @@ def display(board: Board) -> tuple[bool, bool]:
 class Room:
     def __init__(self, monitor: Monitor, program: Path) -> None:
         self.monitor = monitor
-        self.boards = connect_boards(monitor, [(DOSER.chips["g474re"], program)] * 3)
+        chip = replace(DOSER.chips["g474re"], id_pins=(("B", 4), ("B", 5)))
+        self.boards = connect_boards(monitor, [(chip, program)] * 3)
         self.boards[0].add_devices("ColdRoomDevices")
         monitor.ask(f'include "{HERE / "PinTimer.cs"}"')
         for board in self.boards:
