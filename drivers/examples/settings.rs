@@ -1,6 +1,7 @@
 //! Settings that three machines share, and a job that runs on one of them, on `tokio`. The chapter
 //! "Tokio service" in the guide says how to run it.
 
+// ANCHOR: program
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -68,3 +69,4 @@ fn a_setting_outlasts_its_leader() {
     cluster.kill(cluster.leader());
     assert_eq!(cluster.state().0["interval"], "5");
 }
+// ANCHOR_END: program

@@ -45,6 +45,11 @@ fn sources() -> impl Iterator<Item = (String, String)> {
     texts().filter(|(name, _)| name.ends_with(".rs") && name.contains("/src/"))
 }
 
+/// Returns the pages of the guide: path and content.
+fn guide_pages() -> impl Iterator<Item = (String, String)> {
+    files("drivers/guide/").into_iter().filter(|name| name.ends_with(".md")).map(|name| (name.clone(), read(&name)))
+}
+
 fn report(wrong: impl IntoIterator<Item = impl ToString>, what: &str) {
     let wrong = Vec::from_iter(wrong.into_iter().map(|place| place.to_string()));
     assert!(wrong.is_empty(), "{} {what}:\n{}", wrong.len(), wrong.join("\n"));
@@ -55,8 +60,8 @@ fn report(wrong: impl IntoIterator<Item = impl ToString>, what: &str) {
 #[test]
 fn listings_are_copies_of_their_sources() {
     let mut stale = Vec::new();
-    for name in files("drivers/guide/").into_iter().filter(|name| name.ends_with(".md")) {
-        let (page, fresh) = (read(&name), with_fresh_listings(&read(&name)));
+    for (name, page) in guide_pages() {
+        let fresh = with_fresh_listings(&page);
         if page != fresh && std::env::var_os("REWRITE").is_some() {
             fs::write(format!("../../{name}"), fresh).unwrap();
         } else if page != fresh {
@@ -70,9 +75,9 @@ fn listings_are_copies_of_their_sources() {
 #[test]
 fn listings_fit_the_pages_of_the_guide() {
     let mut wrong = Vec::new();
-    for name in files("drivers/guide/").into_iter().filter(|name| name.ends_with(".md")) {
+    for (name, page) in guide_pages() {
         let mut is_code = false;
-        for (number, line) in (1..).zip(read(&name).lines()) {
+        for (number, line) in (1..).zip(page.lines()) {
             is_code ^= line.trim_start().starts_with("```");
             if is_code && line.chars().count() > COLUMNS {
                 wrong.push(format!("{name}:{number}"));

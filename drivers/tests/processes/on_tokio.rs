@@ -331,9 +331,3 @@ fn the_job_of_the_example_goes_on_with_its_settings_after_a_crash() {
         nodes.remove(await_some("the job", || nodes.iter().position(|(lines, _)| lines.try_recv() == report)));
     }
 }
-
-#[test]
-fn the_guide_shows_the_example() {
-    let (_, code) = include_str!("../../examples/settings.rs").split_once("\n\n").unwrap();
-    assert!(include_str!("../../guide/tokio-service.md").contains(code));
-}

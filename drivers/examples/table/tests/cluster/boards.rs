@@ -9,7 +9,9 @@ use embassy_net_driver_channel as chip;
 use embassy_time::MockDriver;
 use quoring::clock::{OnBoard, embassy::EmbassyClock};
 use quoring::dependencies::embassy_sync::channel::Channel;
-use quoring::dependencies::embedded_storage::nor_flash::*;
+use quoring::dependencies::embedded_storage::nor_flash::{
+    ErrorType, NorFlash, NorFlashErrorKind, ReadNorFlash,
+};
 use quoring::{ClusterId, Duration, NodeId, mutex::NoopRawMutex};
 use quoring::{store::nor::NorLog, testing::Executor};
 use table::{Client, FRAME, Handle, Memory, PEERS, Queues, Replica, SNAPSHOT, SOCKETS, Table};
