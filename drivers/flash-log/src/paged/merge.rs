@@ -44,6 +44,15 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         !self.can_open() && self.merge_gains() >= least_gain || self.has_less_free_than(ELECTION)
     }
 
+    /// Returns whether less than a quarter of the log would be free after the largest record.
+    ///
+    /// Until then, neighbors are not merged ahead of need. That takes three erases in a row, which
+    /// can outlast a lease, and the next snapshot usually frees the older page without them.
+    pub(super) fn is_almost_full(&self) -> bool {
+        let quarter = self.pages.usable().saturating_sub(1) as u32 * self.page_capacity / 4;
+        self.has_less_free_than(quarter + 2 * ELECTION + self.io.largest_record())
+    }
+
     /// Returns whether the lack of space hinders an election, or may make the node refuse the next
     /// entry of its leader. If dead records fill the pages, it could save no snapshot either, and
     /// only a merge would free space.

@@ -105,6 +105,22 @@ fn a_page_is_erased_once_each_time_that_it_is_filled() {
     }
 }
 
+/// A merge would erase all three pages in a row.
+#[test]
+fn three_pages_need_no_merge_if_the_purge_follows_soon() {
+    const KEPT: u64 = 10;
+    let geometry = Geometry { word: 4, page: PAGE as u32, pages: 3, erased: Some(0xFF), ordered: true };
+    let mut log = MockLog::new(MockFlash::new(geometry), owner(), Layout { log_pages: 3, snapshot_pages: 0 }).unwrap();
+    scan(&mut log).unwrap();
+    for index in 1..=4 * BATCHES {
+        let erases = log.medium().counters().erases;
+        append(&mut log, &entry(1, index, &[1; 16]));
+        log.purge(LogIndex(index.saturating_sub(KEPT)));
+        while log.needs_maintenance() && now(log.maintain()).unwrap() {}
+        assert!(index == 1 || log.medium().counters().erases - erases <= 1, "entry {index}");
+    }
+}
+
 #[test]
 fn a_batch_takes_one_sync_unless_it_begins_a_page() {
     /// For the erase, for the header, and for the rest of a batch that was split.
