@@ -259,12 +259,14 @@ static void switch_over(fault_t *fault)
     set_faults();
 }
 
-/* Half of the faults start on the active node. */
+/* Half of the faults start on the active node. The witness is the last choice whichever node is
+ * active, so that a fault hits it with all library versions or with none. */
 static void choose_victim(fault_t *fault)
 {
     bool hits_active_node = fault == last_cut || qrig_draw(&fault->stream, 2);
     unsigned steps = hits_active_node ? 0 : 1 + qrig_draw(&fault->stream, machine.boards - 1u);
-    fault->victim = (uint8_t)((machine.last_active + steps) % machine.boards);
+    unsigned nodes = machine.boards - machine.has_witness;
+    fault->victim = (uint8_t)(steps == nodes ? WITNESS : (machine.last_active + steps) % nodes);
     if (KIND[fault->kind].reach != OF_A_MARGINAL_BOARD) return;
     quoring_rig_expect_faults(machine.rig, fault->victim, KIND[fault->kind].rig_fault);
 }
