@@ -89,6 +89,7 @@ void hear_in_actuator(void *context, const quoring_can_frame_t *frame, uint8_t f
 /* Returns a simulator with the variables and devices of the firmware. */
 quoring_rig_t *new_rig(quoring_rig_config_t *config);
 void boot_firmware(uint8_t id, quoring_config_t *config);
+void spend_in_apply(uint64_t us);
 /* Runs the simulator until calm_start_us(). Returns NULL, or the failure that has stopped it. */
 const char *start_machine(void);
 void print_firmware(void);

@@ -17,6 +17,8 @@ void boot_firmware(uint8_t id, quoring_config_t *config)
     config->size = offsetof(quoring_config_t, crc32c); /* where it ends in the releases */
 }
 
+void spend_in_apply(uint64_t us) { quoring_rig_spend(us); }
+
 static void drive(quoring_t *node)
 {
     uint64_t now = quoring_rig_time_us(machine.rig);

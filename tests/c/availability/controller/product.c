@@ -71,8 +71,6 @@ static uint64_t draw_status_interval(void)
     uint64_t jitter_us = qrig_draw(&device.stream, timeout_us / 5);
     if (jitters && machine.is_input_late) return timeout_us + jitter_us;
     if (jitters && machine.is_input_slow) return timeout_us - scaled(DEVICE_CYCLE_US) - jitter_us;
-    /* A simulated board misses frames during a slow `apply`, so they must not keep step with the
-     * commands. */
     return (timeout_us - jitter_us) / FRAMES_PER_TIMEOUT;
 }
 
