@@ -158,8 +158,8 @@ pub enum Event {
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum StepDownReason {
-    /// No quorum has responded for an election timeout. Or a leader that has lost the output, or is
-    /// being removed, has failed to reach a successor.
+    /// No quorum has responded for an election timeout, or too late to restore a lost lease. Or a
+    /// leader that has lost the output, or is being removed, has failed to reach a successor.
     NoQuorum,
     /// The leader's store has written nothing for an election timeout and at least 2 s, and a peer
     /// has more durable entries. Beside a witness and without leases, one timeout can suffice.

@@ -1,7 +1,7 @@
 //! A leader hands the output over without a gap.
 
 use quoring_core::{Duration, Instant, Planted, Refused, TransferError};
-use quoring_tests::{Cluster, Settings, THREE, assert_finds, ms, node, set};
+use quoring_tests::{Cluster, Id, Settings, THREE, assert_finds, ms, node, set};
 
 use crate::output_lease::assert_next_lease_after;
 
@@ -22,6 +22,12 @@ pub(crate) fn output_gap(cluster: &mut Cluster, millis: u64) -> Duration {
         cluster.running().all(|node| node.lease_end() <= cluster.now)
     });
     ms(gaps.count() as u64)
+}
+
+/// Returns a node's response to an earlier round, as a lagging second link delivers it.
+pub(crate) fn old_confirmation(cluster: &Cluster, from: Id) -> Vec<u8> {
+    let mut sent = cluster.sent.iter().filter(|message| message.is("leadership-confirmed") && message.from == from);
+    sent.nth_back(2).expect("a confirmation").bytes.clone()
 }
 
 /// Returns how often node 0 has lost the output lease.

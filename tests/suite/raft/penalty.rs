@@ -5,7 +5,8 @@ use quoring_core::Role;
 use quoring_tests::{Cluster, Id, ms, node};
 
 use crate::fitness::{FIT, UNFIT, active_node, set_fit_until, waits_for};
-use crate::handover::{LEASED, driven, drops, output_gap};
+use crate::handover::{LEASED, driven, drops, old_confirmation, output_gap};
+use crate::renewal::PAIR;
 
 /// Returns a cluster whose programs set their fitness, and in which node 0 drives.
 fn with_control_loops() -> Cluster {
@@ -153,6 +154,45 @@ fn a_leader_that_has_lost_the_output_needs_no_acknowledgment_for_its_offer() {
     set_fit_until(&mut cluster, &[0], deadline);
     cluster.play("run 999; propose 0 x; run 200 losing *>0");
     assert_eq!(active_node(&cluster), Some(1));
+}
+
+#[test]
+fn a_leader_that_reaches_the_witness_but_not_its_successor_takes_the_output_back() {
+    let mut cluster = driven(PAIR);
+    set_fit_until(&mut cluster, &[0, 1], FIT);
+    cluster.run(200);
+    let deadline = cluster.now + ms(1000);
+    set_fit_until(&mut cluster, &[0], deadline);
+    cluster.play("run 999; cut 1; run 100");
+    set_fit_until(&mut cluster, &[0], FIT);
+    assert_eq!(cluster.call(0, |raft, _| raft.transfer_target()), Some(node(1)));
+    let gap = output_gap(&mut cluster, 5000);
+    assert!(gap <= PAIR.election_timeout + PAIR.heartbeat_interval.times(5), "{gap:?}");
+    assert_eq!(active_node(&cluster), Some(0));
+}
+
+#[test]
+fn a_leader_that_gets_only_late_responses_steps_down() {
+    let mut cluster = driven(LEASED);
+    let late = old_confirmation(&cluster, 2);
+    cluster.play("cut *>0");
+    for _ in 0..15 {
+        cluster.run(100);
+        cluster.receive(0, &late);
+    }
+    assert!(!cluster[0].is_leader(), "{cluster}");
+}
+
+/// No other leader could be elected before the new board has caught up.
+#[test]
+fn a_leader_without_a_lease_stays_for_a_recovering_node() {
+    for settings in [LEASED, LEASED.without_generations()] {
+        let mut cluster = driven(settings);
+        cluster.play("replace 1; run 2500 losing 0>1 append; crash 2; run 3000 losing 0>1 append");
+        assert!(cluster[0].is_leader(), "{cluster}");
+        cluster.run(2000);
+        assert!(active_node(&cluster).is_some(), "{cluster}");
+    }
 }
 
 #[test]

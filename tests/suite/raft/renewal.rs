@@ -5,7 +5,7 @@ use quoring_tests::timed::TimedCluster;
 use quoring_tests::{Cluster, Settings, assert_finds, ms};
 
 use crate::fitness::{FIT, UNFIT, active_node, set_fit_until};
-use crate::handover::{LEASED, driven, drops, output_gap};
+use crate::handover::{LEASED, driven, drops, old_confirmation, output_gap};
 use crate::output_lease::assert_next_lease_after;
 
 pub(crate) const PAIR: Settings = Settings { witness: Some(2), ..LEASED };
@@ -34,6 +34,17 @@ fn a_standby_that_keeps_resetting_costs_no_gap() {
         assert_eq!((active_node(&cluster), drops(&mut cluster)), (Some(0), 0));
         cluster.play("run 1500; crash 0; run 3000");
         assert_eq!(active_node(&cluster), Some(1), "the leader no longer needed the witness");
+    }
+}
+
+#[test]
+fn a_successor_that_dies_in_the_plan_costs_no_gap_although_its_old_responses_arrive() {
+    let mut cluster = driven(PAIR);
+    let late = old_confirmation(&cluster, 1);
+    cluster.play("transfer 0 to 1; crash 1");
+    for _ in 0..30 {
+        cluster.receive(0, &late);
+        assert_eq!(output_gap(&mut cluster, 100), ms(0));
     }
 }
 

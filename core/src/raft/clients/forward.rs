@@ -218,7 +218,7 @@ impl<'a> Raft<'a> {
         // The leader may still be alive but unable to receive from this node: give up after two
         // election timeouts. If the leader is dead, the election timeout ends first.
         let timeout = self.config.election_timeout.times(2);
-        if self.state.read_rounds.is_in_progress() && self.state.read_rounds.age(self.now) > timeout {
+        if self.state.read_rounds.waiting_time(self.now) > timeout {
             self.cancel_read_rounds();
         } else if self.state.read_rounds.is_in_progress() {
             self.schedule(leader, Pending::READ_INDEX);

@@ -179,8 +179,7 @@ impl Raft<'_> {
     /// Returns whether a round has lacked its quorum for half an election timeout. A node with a
     /// lossy link may acknowledge entries and still miss every round, so there is no first lease.
     fn is_round_late(&self) -> bool {
-        let rounds = &self.state.read_rounds;
-        rounds.is_in_progress() && rounds.age(self.now).times(2) >= self.config.election_timeout
+        self.state.read_rounds.waiting_time(self.now).times(2) >= self.config.election_timeout
     }
 
     /// Returns whether enough nodes are back to elect this leader without the witness.

@@ -52,9 +52,9 @@ impl ReadRounds {
         self.started_at
     }
 
-    /// Returns the time since the current round started.
-    pub(crate) fn age(&self, now: Instant) -> Duration {
-        now - self.started_at
+    /// Returns for how long the round in progress has lacked its quorum; 0 if there is none.
+    pub(crate) fn waiting_time(&self, now: Instant) -> Duration {
+        if self.in_progress { now - self.started_at } else { Duration::ZERO }
     }
 
     /// Returns whether this round has completed.
