@@ -2,7 +2,7 @@
 
 use quoring_core::{Planted, Role};
 use quoring_tests::timed::TimedCluster;
-use quoring_tests::{Cluster, Settings, assert_finds, ms};
+use quoring_tests::{Cluster, Settings, assert_finds, ms, set};
 
 use crate::fitness::{FIT, UNFIT, active_node, set_fit_until};
 use crate::handover::{LEASED, driven, drops, old_confirmation, output_gap};
@@ -68,6 +68,25 @@ fn a_standby_that_dies_in_the_renewal_costs_no_gap() {
         cluster.play(&format!("{last_steps} crash 1"));
         assert_eq!(output_gap(&mut cluster, 3000), ms(0), "{last_steps}");
     }
+}
+
+/// With five voters, the witness stands in for only one of the two missing acknowledgments.
+#[test]
+fn a_lost_acknowledgment_in_a_slow_renewal_costs_one_heartbeat_interval() {
+    let mut cluster = driven(Settings { voters: set(&[0, 1, 2, 3, 4]), witness: Some(4), ..LEASED });
+    cluster.play("crash 2 3; run 3000; start 2");
+    while cluster[0].is_leader() {
+        cluster.play("run 1 losing 2>0 vote-granted");
+    }
+    let end = cluster[0].lease_end();
+    cluster.play("run 290 losing 2>0 vote-granted; hold disk 1 2");
+    while !cluster[0].is_leader() {
+        cluster.run(1);
+    }
+    cluster.play("run 5; release disk 1; run 5 losing 1>0 append-ok");
+    assert_eq!(cluster[0].lease_end(), end);
+    cluster.run(110);
+    assert!(cluster[0].lease_end() > end, "{cluster}");
 }
 
 /// A forwarder reports its capabilities, but no promise. That must not pass for a short promise.

@@ -122,6 +122,11 @@ impl Raft<'_> {
             self.state.witness.responses = 0;
         }
         self.ask_witness_if_needed(witness);
+        // A renewed term has no lease before its first commit. Only a heartbeat reveals a lost
+        // acknowledgment, so none is skipped while the old lease runs out.
+        if self.is_lease_late() && self.committed() < self.state.leading.first_index() {
+            self.schedule_all(self.members().electorate().without(witness), Pending::HEARTBEAT);
+        }
         let is_needless = self.has_witness_vote() && self.can_do_without(witness);
         let steady_ticks = if is_needless { self.state.witness.steady_ticks.saturating_add(1) } else { 0 };
         self.state.witness.steady_ticks = steady_ticks;
