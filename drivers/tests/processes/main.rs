@@ -34,7 +34,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use quoring_kit::{Ended, assert_contains, leak, node_id, shared, short_or_full};
+use quoring_kit::{Ended, assert_contains, free_ports, leak, node_id, shared, short_or_full};
 
 use crate::client::{Client, Link, MockNode, Process, example, lines_of, run};
 use crate::cluster::{Cluster, QUICK};
@@ -81,18 +81,6 @@ fn copy_log(original: &Path, copy: &Path) {
     for file in fs::read_dir(original).unwrap().map(Result::unwrap) {
         fs::copy(file.path(), copy.join(file.file_name())).unwrap();
     }
-}
-
-/// Returns four free ports. They are below the range for outgoing connections, so that they stay
-/// free while a node is stopped.
-fn free_ports() -> [u16; 4] {
-    static NEXT: Mutex<Option<u16>> = Mutex::new(None);
-    let mut next = NEXT.lock().unwrap();
-    let start = next.unwrap_or(10_000 + (std::process::id() % 20_000) as u16);
-    let mut free = (start..).filter(|&at| TcpListener::bind(local(at)).is_ok() && UdpSocket::bind(local(at)).is_ok());
-    let ports = [0; 4].map(|_| free.next().unwrap());
-    *next = Some(ports[3] + 1);
-    ports
 }
 
 fn local(port: u16) -> String {

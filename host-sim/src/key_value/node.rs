@@ -21,7 +21,7 @@ use super::names::PeerNames;
 use super::operator::Console;
 use super::options::NodeOptions;
 use super::service::Service;
-use super::start::{explain_start, open_key, open_log, open_tcp, open_udp, own_address};
+use super::start::{check_tcp, explain_start, open_key, open_log, open_tcp, open_udp, own_address};
 use super::{control, listener, messages, refusals, status, stop};
 
 /// The platform of a node: a host with a file system and UDP.
@@ -63,8 +63,8 @@ fn try_run(options: NodeOptions) -> Result<Infallible, Box<dyn Error>> {
     let event_loop = EventLoop::new().map_err(|error| format!("node {id} cannot start: {error}"))?;
     let own = own_address(&options)?;
     let udp = open_udp(&event_loop, &options, own)?;
-    // The port is only tried. While the node reads its log, clients must move to another node.
-    drop(open_tcp(&event_loop, &options, own)?);
+    // The node listens only after it has read its log, so that clients use another node meanwhile.
+    check_tcp(&options, own)?;
     let ClusterKey { cluster, secret, other, .. } = open_key(&options)?;
     let (store, size) = open_log(&options, cluster)?;
     // With several commands, the node has work while its disk syncs.

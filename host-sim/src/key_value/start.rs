@@ -10,6 +10,7 @@ use quoring::event_loop::{EventLoop, LoopUdp, TcpListener};
 use quoring::store::file::{Error, FileLog, FileSize};
 use quoring::store::paged::Owner;
 use quoring::{ClusterId, DEFAULT_CRC32C, LogIndex, LogStore, Recovery, StartError, Term};
+use socket2::{Domain, Socket, Type};
 
 use super::addresses::{Address, check_route, check_zone, rank};
 use super::key::ClusterKey;
@@ -79,6 +80,18 @@ pub(crate) fn open_udp(
         check_route(own, peer).map_err(Refusal)?;
     }
     Ok(LoopUdp::bind(event_loop, own, &[]).map_err(|error| explain_bind(options, own, "UDP", &error))?)
+}
+
+/// Checks that the port for clients is free. It does not listen, because closing a listening socket
+/// resets the clients that have just connected.
+pub(crate) fn check_tcp(options: &NodeOptions, own: SocketAddr) -> Result<(), String> {
+    let bind = || {
+        let socket = Socket::new(Domain::for_address(own), Type::STREAM, None)?;
+        // As for the listener. On Windows, this option would take the port from another program.
+        socket.set_reuse_address(cfg!(unix))?;
+        socket.bind(&own.into())
+    };
+    bind().map_err(|error| explain_bind(options, own, "TCP", &error))
 }
 
 /// Opens the socket for clients.

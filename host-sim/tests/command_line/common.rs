@@ -1,7 +1,6 @@
 //! What several tests of the command line need: the process, its folder, and logs to show to it.
 
 use std::fs;
-use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -11,7 +10,7 @@ use quoring::store::medium::Geometry;
 use quoring::store::mock::MockFlash;
 use quoring::store::paged::{Layout, Owner, PagedLog, Slices};
 use quoring_core::{Bootstrap, ClusterId, EntryId, LogIndex, Members, NodeSet, Recovered, Recovery, Snapshot, Term};
-use quoring_kit::{Ended, assert_contains, node_id};
+use quoring_kit::{Ended, assert_contains, free_ports, node_id};
 use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind, Memory};
 use serde_json::Value;
 
@@ -120,15 +119,7 @@ pub(crate) fn wait_for_locks(folder: &Path) {
 
 /// Returns three addresses whose ports are free for both UDP and TCP.
 pub(crate) fn addresses() -> Vec<String> {
-    let mut sockets = Vec::new();
-    while sockets.len() < 3 {
-        let tcp = TcpListener::bind("127.0.0.1:0").unwrap();
-        sockets.extend(UdpSocket::bind(tcp.local_addr().unwrap()).ok().map(|udp| (tcp, udp)));
-    }
-    let addresses = Vec::from_iter(sockets.into_iter().map(|(tcp, _)| tcp.local_addr().unwrap().to_string()));
-    // A process that another test is starting keeps these sockets open for a moment.
-    let is_taken = addresses.iter().any(|address| TcpStream::connect(address).is_ok());
-    if is_taken { self::addresses() } else { addresses }
+    free_ports().map(|port| format!("127.0.0.1:{port}"))[..3].into()
 }
 
 /// A log whose record limit is not in its type, so that it is compiled once.

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
-use std::net::UdpSocket;
+use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::process::Stdio;
 
 use quoring_kit::Ended;
@@ -86,4 +86,30 @@ fn a_start_that_only_an_operator_can_mend_has_its_own_exit_code_on_request() {
     }
     let _taken = UdpSocket::bind(&address).unwrap();
     assert_eq!(start("--sysexits"), 2, "the port may become free");
+}
+
+#[test]
+fn a_starting_node_answers_the_first_connection_that_it_accepts() {
+    for address in (0..7).flat_map(|_| addresses()) {
+        let mut node = command(&format!("serve 0 --peers {address} --dir data"));
+        let mut node = node.stdin(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+        let client = loop {
+            assert_eq!(node.try_wait().unwrap(), None);
+            if let Ok(client) = TcpStream::connect(&address) {
+                break client;
+            }
+        };
+        let mut reply = String::new();
+        let asked = writeln!(&client, "version").and_then(|()| BufReader::new(&client).read_line(&mut reply));
+        node.kill().and_then(|()| node.wait()).unwrap();
+        assert!(reply.starts_with("ok "), "{asked:?}: {reply}");
+    }
+}
+
+#[test]
+fn a_taken_tcp_port_is_reported_before_the_log_is_created() {
+    let address = addresses().remove(0);
+    let _taken = TcpListener::bind(&address).unwrap();
+    quoring(format!("serve 0 --peers {address} --dir data")).refused("(TCP)");
+    assert!(!path("data/node-0").exists());
 }

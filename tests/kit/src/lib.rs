@@ -56,7 +56,7 @@ pub use links::{
 };
 pub use main_loop::{MainLoop, Plain, Round};
 pub use member::{Member, Slot, Steps, TestPlatform, chip, node_id, sized};
-pub use process::{Ended, assert_contains};
+pub use process::{Ended, assert_contains, free_ports};
 pub use processor::Processor;
 pub use published::{BY_CHANCE, STEADY, assert_figures_published, assert_published};
 pub use quoring::testing::{Client, Executor, Random, VirtualClock};
