@@ -20,9 +20,11 @@ function(add_firmware name main board port)
   endif()
 endfunction()
 
-# Only the small library fits into 128 KiB, and only the full one has the witness.
+# Only the small library fits into 128 KiB, with link-time optimization of the C code. Only the full
+# one has the witness.
 if(CMAKE_CROSSCOMPILING AND (QUORING_SMALL OR QUORING_TARGET MATCHES "-small$"))
   add_firmware(stm32g0b1 node.c stm32g0b1 stm32g0)
+  set_property(TARGET stm32g0b1 PROPERTY INTERPROCEDURAL_OPTIMIZATION ON)
   add_firmware(stm32h743 node.c stm32h743 stm32h7)
 elseif(CMAKE_CROSSCOMPILING)
   add_firmware(stm32h743 node.c stm32h743 stm32h7)

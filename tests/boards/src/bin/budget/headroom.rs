@@ -58,13 +58,13 @@ const PROGRAMS: &[Program] = &[
         extent: Extent::All,
     },
     Program {
-        name: "`battery` of 0.1.2, STM32G0B1",
+        name: "`battery` of 0.1.2, STM32G0B1, with `-flto`",
         space: BELOW_SMALL_LOG,
         link: || released_battery(RELEASE_0_1_2),
         extent: Extent::Shared,
     },
     Program {
-        name: "`battery` of 0.1.3, STM32G0B1",
+        name: "`battery` of 0.1.3, STM32G0B1, with `-flto`",
         space: BELOW_SMALL_LOG,
         link: || released_battery(RELEASE_0_1_3),
         extent: Extent::Shared,
@@ -76,7 +76,7 @@ const PROGRAMS: &[Program] = &[
         extent: Extent::Shared,
     },
     Program {
-        name: "`battery` of 0.1.4, STM32G0B1",
+        name: "`battery` of 0.1.4, STM32G0B1, with `-flto`",
         space: BELOW_SMALL_LOG,
         link: || released_battery(RELEASE_0_1_4),
         extent: Extent::Shared,
@@ -95,7 +95,7 @@ const PROGRAMS: &[Program] = &[
     },
     // It is also today's `battery`.
     Program {
-        name: "`battery` of 0.1.5, STM32G0B1",
+        name: "`battery` of 0.1.5, STM32G0B1, with `-flto`",
         space: BELOW_SMALL_LOG,
         link: || released_battery(RELEASE_0_1_5),
         extent: Extent::Shared,
@@ -236,6 +236,9 @@ fn keep_member(manifest: &Path, member: &str) -> Result<()> {
 
 fn released_battery(commit: &str) -> Result<u64> {
     let example = released_example(commit, "battery")?;
+    let firmware = "add_firmware(stm32g0b1 node.c stm32g0b1 stm32g0)";
+    let setting = "set_property(TARGET stm32g0b1 PROPERTY INTERPROCEDURAL_OPTIMIZATION ON)";
+    replace(&example.join("CMakeLists.txt"), firmware, &format!("{firmware}\n{setting}"))?;
     link_example(&example, &format!("battery/{commit}"), "thumbv6m-none-eabi-small", "stm32g0b1")
 }
 
