@@ -1,14 +1,15 @@
 //! A witness, node 2, stands in without a gap when the standby dies, returns or keeps resetting.
 
-use quoring_core::{Planted, Role};
+use quoring_core::{NodeSet, Planted, Role};
 use quoring_tests::timed::TimedCluster;
-use quoring_tests::{Cluster, Settings, assert_finds, ms, set};
+use quoring_tests::{Cluster, Settings, assert_finds, ms};
 
 use crate::fitness::{FIT, UNFIT, active_node, set_fit_until};
 use crate::handover::{LEASED, driven, drops, old_confirmation, output_gap};
 use crate::output_lease::assert_next_lease_after;
 
 pub(crate) const PAIR: Settings = Settings { witness: Some(2), ..LEASED };
+const FIVE: Settings = Settings { voters: NodeSet::first(5), witness: Some(4), ..LEASED };
 
 /// Returns a pair whose leader has just asked the standby for its vote in a renewal.
 fn renewing() -> Cluster {
@@ -73,7 +74,7 @@ fn a_standby_that_dies_in_the_renewal_costs_no_gap() {
 /// With five voters, the witness stands in for only one of the two missing acknowledgments.
 #[test]
 fn a_lost_acknowledgment_in_a_slow_renewal_costs_one_heartbeat_interval() {
-    let mut cluster = driven(Settings { voters: set(&[0, 1, 2, 3, 4]), witness: Some(4), ..LEASED });
+    let mut cluster = driven(FIVE);
     cluster.play("crash 2 3; run 3000; start 2");
     while cluster[0].is_leader() {
         cluster.play("run 1 losing 2>0 vote-granted");
@@ -87,6 +88,21 @@ fn a_lost_acknowledgment_in_a_slow_renewal_costs_one_heartbeat_interval() {
     assert_eq!(cluster[0].lease_end(), end);
     cluster.run(110);
     assert!(cluster[0].lease_end() > end, "{cluster}");
+}
+
+#[test]
+fn a_leader_renews_a_term_in_which_the_witness_has_voted_for_the_loser() {
+    let mut cluster = driven(FIVE);
+    // Node 0 does not learn that its transfer has succeeded, and campaigns in the same term.
+    cluster.play("transfer 0 at-once to 1; cut *>0");
+    while !cluster[1].is_leader() {
+        cluster.run(1);
+    }
+    let term = cluster[1].status().term;
+    cluster.play("run 3000");
+    assert_eq!(cluster[0].status().term, term, "{cluster}");
+    cluster.play("crash 0 2");
+    assert_eq!(output_gap(&mut cluster, 3000), ms(0));
 }
 
 /// A forwarder reports its capabilities, but no promise. That must not pass for a short promise.

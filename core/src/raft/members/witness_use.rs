@@ -29,6 +29,8 @@ pub(crate) struct WitnessUse {
     responses: u8,
     /// Whether the leader has asked the witness for its vote in this term.
     has_asked: bool,
+    /// Whether a losing candidate has got the witness's vote in this term.
+    is_vote_taken: bool,
     /// For how many ticks in a row the leader has not needed the vote that it has.
     steady_ticks: u32,
     /// The peers that have confirmed this leader since it started to adopt a blank witness.
@@ -132,7 +134,8 @@ impl Raft<'_> {
         self.state.witness.steady_ticks = steady_ticks;
         // An election over a bad link would cost the output, which is safe in this term.
         let is_steady = self.config.lease_drift.is_none() || interval.times(steady_ticks) >= timeout;
-        let is_due = is_needless && is_steady && self.can_renew_term();
+        // Only a new term makes the witness available again if its vote is taken.
+        let is_due = (is_needless && is_steady || self.state.witness.is_vote_taken) && self.can_renew_term();
         self.tick_renewal(is_due);
     }
 
@@ -312,7 +315,8 @@ impl Raft<'_> {
                 }
             }
             Some(node) if (node, mark.voted_generation, response.term) == own => self.count_witness_vote(from),
-            Some(_) => {
+            Some(node) => {
+                self.state.witness.is_vote_taken |= node != self.config.id && response.term == self.state.hard.term;
                 self.state.witness.responses = self.state.witness.responses.saturating_add(1);
                 self.ask_witness_if_needed(from);
             }
