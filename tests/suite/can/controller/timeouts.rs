@@ -238,7 +238,8 @@ fn a_command_frame_outlasts_a_failover_that_takes_several_short_timeouts() {
 fn retransmissions_after_erases_do_not_delay_the_lease_renewal() {
     let plain = derived(3, BUS).with_release(ms(80));
     for settings in [plain, plain.with_election_timeout(TIMEOUT), plain.with_key(KEY)] {
-        for seed in 0..short_or_full(2, 20) {
+        // With the key, seed 10 queues a follower's confirmation behind responses in full.
+        for seed in (0..20).filter(|seed| short_or_full([0, 1, 10].contains(seed), true)) {
             let (machine, _) = running_with(settings, seed);
             for note in 0..1000u16 {
                 machine.send(NOTE, &note.to_le_bytes());

@@ -82,6 +82,7 @@ impl CanLink<'_> {
         let bytes = self.waiting_bytes(index, 0).unwrap_or_default();
         let checksum = (self.sums.crc)(0, repeated_part(self.unseal(bytes).message));
         self.pace.is_urgent = is_urgent(bytes);
+        self.pace.is_urgent |= self.hurries_for_round(now);
         if self.shorten(now, index, scratch).is_none() {
             self.send_unchanged(index);
         }
