@@ -5,8 +5,8 @@ use std::vec::Vec;
 use quoring_ring::{Kind, Records};
 
 use super::recover::Recovering;
-use crate::raft::tests::{NOW, follower, follower_with_flusher, id, start, start_with};
-use crate::wire::{Mark, Recover};
+use crate::raft::tests::{NOW, append, encoded, follower, follower_with_flusher, id, poll, start, start_with};
+use crate::wire::{Mark, Message, Recover};
 use crate::{Duration, EntryId, LogIndex, Members, NodeSet, Raft, Recovered, Recovery, Term, Wait};
 
 /// Returns node 1 of three with a blank medium.
@@ -105,6 +105,23 @@ fn a_silent_cluster_is_asked_again_and_then_forgotten() {
     raft.at(NOW).note_log(id(2), &voter(1, 1));
     assert!(raft.at(NOW + timeout.times(11)).forget_silent_cluster());
     assert_eq!(raft.state.envelope.bootstrap_id, 1, "a voter stays");
+}
+
+#[test]
+fn a_voter_with_an_empty_log_stops_asking_while_it_follows_a_running_cluster() {
+    let asks = |raft: &mut Raft<'_>| {
+        raft.at(NOW).retry_recovery_requests();
+        poll(raft, 2).is_some()
+    };
+    let raft = start().0;
+    raft.start_recovery_requests();
+    let heartbeat = encoded(raft, 1, &Message::Append(append(0, &[])), &[]);
+    assert!(raft.handle_message(NOW, &heartbeat).is_ok());
+    assert!(asks(raft), "it has heard of no log yet");
+    raft.at(NOW).note_log(id(1), &voter(1, 2));
+    assert!(!asks(raft));
+    raft.set_leader(None);
+    assert!(asks(raft), "the cluster may have another bootstrap id by now");
 }
 
 /// An even bootstrap id is that of a rescued cluster, in which entry 1 may not be committed. A
