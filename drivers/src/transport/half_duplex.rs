@@ -139,7 +139,9 @@ impl<M: RawMutex, C, D> HalfDuplex<M, C, D> {
         // One more, because some writers report the last byte as sent when the chip has it.
         let characters = u32::try_from(len).unwrap_or(u32::MAX).saturating_add(1);
         let end = now + Duration(u64::from(characters) * u64::from(self.character));
-        self.occupy(end);
+        // The receiver reads the last byte up to a slot later, and counts its turn from then. The
+        // next frame of this node must not collide with the response.
+        self.occupy(end + Duration(self.slot.into()));
         self.update(|line| line.is_addressed = false);
         end
     }

@@ -141,6 +141,28 @@ fn echoes_and_frames_for_other_nodes_are_ignored() {
 }
 
 #[test]
+fn the_next_frame_of_a_sender_does_not_collide_with_the_response() {
+    let bus = bus(115_200).start(2);
+    let [sender, responder] = [0, 1].map(|id| &*leak(listening(bus, id)));
+    executor().spawn(async move {
+        loop {
+            sender.receive(&mut [0; 60]).await.unwrap();
+        }
+    });
+    executor().spawn(async move {
+        loop {
+            responder.receive(&mut [0; 60]).await.unwrap();
+            responder.send(node_id(0), &[0; 20]).await.unwrap();
+        }
+    });
+    // The delay until the last byte is read depends on the length.
+    for len in (20..24).cycle().take(1000) {
+        sender.send(node_id(1), &vec![1; len]).wait().unwrap();
+    }
+    assert_eq!(bus.collided.get(), 0);
+}
+
+#[test]
 fn a_dropped_send_frees_the_line() {
     let bus = bus(115_200).start(2);
     let lines = [0, 1].map(|id| listening(bus, id));
