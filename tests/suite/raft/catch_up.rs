@@ -82,6 +82,22 @@ fn clients_are_slowed_down_until_a_follower_has_caught_up() {
     }
 }
 
+#[test]
+fn progress_counts_from_the_snapshot_that_the_follower_has_installed() {
+    let mut load = Load::new(20_000);
+    while load.cluster[2].status().snapshot.0 == 0 || load.cluster[2].status().last == load.cluster[2].status().snapshot
+    {
+        load.round(|_| false);
+    }
+    // The application had begun the next snapshot before the transfer. Nothing is purged yet.
+    load.cluster.play("save 0 20000 bytes");
+    load.longest_pause = 0;
+    while load.cluster[2].status().last < load.cluster[0].status().snapshot {
+        load.round(|_| false);
+    }
+    assert!(load.longest_pause <= 12, "the clients waited for {} rounds", load.longest_pause);
+}
+
 /// The entries after the snapshot alone take longer than the leader waits without progress.
 #[test]
 fn the_entries_that_a_board_without_a_seat_stores_count_as_progress() {

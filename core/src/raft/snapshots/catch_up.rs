@@ -73,7 +73,7 @@ impl Raft<'_> {
                 ReplicationMode::Snapshot => {
                     (half, snapshot.length.saturating_sub(peer.snapshot_offset), snapshot.length)
                 }
-                _ => (0, last.since(peer.commit_limit), last.since(snapshot.last.index)),
+                _ => (0, last.since(peer.commit_limit), last.since(peer.snapshot_index)),
             };
             let (share, _) = divide(half.wrapping_mul(left), all);
             most = most.max(later + share.min(half));
