@@ -234,9 +234,11 @@ impl Model {
         self.successor = Some((to, self.successor.map_or(now + self.timeout, |(_, deadline)| deadline)));
     }
 
-    /// Follows the offer of a leader whose lease has run out. The model does not know when that is.
+    /// Follows the offer of a leader whose lease has run out, or whose disk lacks committed
+    /// entries. The model does not know when that is due.
     pub(crate) fn follow_offer(&mut self, now: Instant, to: Option<NodeId>) {
-        let is_new = |to: &NodeId| self.has_leases && self.successor.is_none_or(|(successor, _)| successor != *to);
+        let may_offer = self.has_leases || self.committed > self.durable();
+        let is_new = |to: &NodeId| may_offer && self.successor.is_none_or(|(successor, _)| successor != *to);
         if let Some(to) = to.filter(is_new) {
             self.transfer(now, to);
         }
@@ -244,10 +246,10 @@ impl Model {
 
     /// Handles a deadline. It may also be a retry: of a candidate's request for votes, or of a
     /// follower's request to its leader. The core says so by its status, and by whether it `asks`
-    /// for pre-votes. `transfers` tells whether it is still handing over.
-    pub(crate) fn time_out(&mut self, now: Instant, core: &Status, asks: bool, transfers: bool) {
+    /// for pre-votes. `target` is its successor, if it is still handing over.
+    pub(crate) fn time_out(&mut self, now: Instant, core: &Status, asks: bool, target: Option<NodeId>) {
         match self.role {
-            Role::Leader => self.leader_tick(now, transfers, core.role),
+            Role::Leader => self.leader_tick(now, target, core.role),
             Role::Follower if core.leader.is_some() => {}
             role if role == Role::Follower || asks || core.role == Role::Follower => self.election_timeout(now),
             _ => {}
@@ -268,7 +270,7 @@ impl Model {
     /// Steps down if no quorum has responded for an election timeout, or if the disk has stalled
     /// while a peer's has not. Ends a transfer that has timed out. What follows that depends on
     /// whether the lease has run out, which the core shows by its new `role`.
-    fn leader_tick(&mut self, now: Instant, transfers: bool, role: Role) {
+    fn leader_tick(&mut self, now: Instant, target: Option<NodeId>, role: Role) {
         if self.durable.len() != self.flush_seen.0 || self.written.is_empty() {
             self.flush_seen = (self.durable.len(), now);
         }
@@ -278,8 +280,17 @@ impl Model {
         if now - self.flush_seen.1 > self.timeout.max(Config::LONGEST_ERASE) && is_slower || !self.is_quorum(heard) {
             return self.step_down(now);
         }
+        // Responses may be too late to restore an expired lease. The model has no rounds to tell.
+        let has_lapsed = self.has_leases && now >= self.lockout_end + self.interval;
+        if has_lapsed && role == Role::Follower {
+            return self.step_down(now);
+        }
+        // A tick that offers the output to another node does not check the deadline.
+        if target.is_some() && target != self.successor.map(|(successor, _)| successor) {
+            return;
+        }
         // A transfer may first wait for the end of a lease.
-        let delay = if self.has_leases && transfers { self.timeout } else { Duration::ZERO };
+        let delay = if self.has_leases && target.is_some() { self.timeout } else { Duration::ZERO };
         let has_failed = self.successor.take_if(|(_, deadline)| now >= *deadline + delay).is_some();
         // Without a new term, this server would get no lease any more.
         if has_failed && self.has_leases && self.vote_is_durable() {

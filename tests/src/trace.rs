@@ -216,7 +216,7 @@ impl TracePlayer {
             Verb::TimeOut => {
                 cluster.time_out(id);
                 let asks = cluster.events.iter().any(|event| matches!(event, Event::PreVoteStarted { .. }));
-                let transfers = cluster[id].raft().transfer_target().is_some();
+                let target = cluster[id].raft().transfer_target();
                 // A follower that finds its application behind lets the others ask first.
                 let next_timeout = cluster.clock(id) + cluster[id].raft().config().election_timeout;
                 let is_follower = cluster[id].status().role == Role::Follower;
@@ -226,7 +226,7 @@ impl TracePlayer {
                 let is_delayed = is_follower && is_early && (status.leader.is_some() || status.durable >= status.last);
                 model
                     .filter(|_| !is_delayed)
-                    .for_each(|model| model.time_out(cluster.clock(id), &cluster[id].status(), asks, transfers));
+                    .for_each(|model| model.time_out(cluster.clock(id), &cluster[id].status(), asks, target));
             }
             Verb::Propose | Verb::ProposeAtLeader => {
                 let command = vec![number as u8 % 64; size % 64];

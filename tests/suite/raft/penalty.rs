@@ -236,6 +236,17 @@ fn only_a_leader_that_was_the_last_resort_pauses_before_it_hands_over() {
 }
 
 #[test]
+fn stalls_of_the_last_resort_do_not_lengthen_its_pause() {
+    let mut cluster = with_penalties();
+    assert_eq!([(); 2].map(|()| fail_active_node(&mut cluster)), [0, 1]);
+    set_fit_until(&mut cluster, &[1], UNFIT);
+    // Two of three heartbeat ticks are missed.
+    (0..7).for_each(|_| cluster.play("wait 290; run 10"));
+    cluster.run(300);
+    assert!(active_node(&cluster).is_some(), "{cluster}");
+}
+
+#[test]
 fn a_node_with_a_penalty_lets_a_clean_one_win() {
     for phase in 0..20 {
         let mut cluster = driven(LEASED);
