@@ -17,6 +17,8 @@ use crate::report::event::{Role, count};
 pub(super) struct Lease {
     /// The nodes whose last confirmation in this term promised enough for a lease.
     voters: NodeSet,
+    /// The nodes that have confirmed a round in this term.
+    responders: NodeSet,
     /// Whether the output lease waits for the application to apply the first entry of the term.
     awaits_application: bool,
     /// Whether the lease is from the term before a renewal. It then serves the output only.
@@ -30,6 +32,11 @@ pub(super) struct Lease {
 impl Lease {
     pub(super) const fn voters(&self) -> NodeSet {
         self.voters
+    }
+
+    /// Returns the nodes whose last confirmation in this term promised too little.
+    pub(super) const fn short_promises(&self) -> NodeSet {
+        self.responders.difference(self.voters)
     }
 
     pub(super) const fn awaits_application(&self) -> bool {
@@ -88,10 +95,9 @@ impl Raft<'_> {
     }
 
     /// Returns whether the lease is late: a third of the time from the due extension to its end has
-    /// passed. It is never late for lack of promises, but those of a renewed term are yet to come.
+    /// passed. It is never late because of short promises.
     pub(crate) fn is_lease_late(&self) -> bool {
-        let Lease { end, is_carried_over, .. } = self.state.output.lease;
-        let has_promises = is_carried_over || self.voters_without_promise().is_empty();
+        let (end, has_promises) = (self.state.output.lease.end, self.voters_without_promise().is_empty());
         let length = self.lease_length().filter(|_| end > Instant(0) && has_promises);
         let reserve = length.map(|length| length - self.config.heartbeat_interval);
         reserve.is_some_and(|reserve| (end - self.now).times(3) <= reserve.times(2))
@@ -107,6 +113,7 @@ impl Raft<'_> {
     /// until `outputs_from`.
     pub(super) fn begin_lease(&mut self, outputs_from: Instant) {
         self.state.output.lease.voters = NodeSet::EMPTY.with(self.config.id);
+        self.state.output.lease.responders = NodeSet::EMPTY;
         if self.is_renewing_term() {
             return;
         }
@@ -124,6 +131,7 @@ impl Raft<'_> {
     /// Records the promise of a peer, in microseconds. A lease is as long as this leader's election
     /// timeout, so a shorter promise does not support it.
     pub(crate) fn note_promise(&mut self, peer: NodeId, promise: u32) {
+        self.state.output.lease.responders.insert(peer);
         self.state.output.lease.voters.set(peer, Duration(promise.into()) >= self.config.election_timeout);
     }
 

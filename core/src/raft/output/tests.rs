@@ -42,7 +42,10 @@ fn a_lease_is_not_late_before_it_was_granted_or_for_want_of_promises() {
     assert!(!raft.is_lease_late());
     let end = grant_lease(raft).lease_end().unwrap();
     assert!(raft.at(end).is_lease_late());
+    // A peer that forwards commands reports its capabilities, but no promise.
     raft.peers[1].capabilities = Some(Capabilities::ALL);
+    assert_eq!((raft.voters_without_promise(), raft.is_lease_late()), (NodeSet::EMPTY, true));
+    raft.note_promise(id(2), raft.asked_promise() - 1);
     assert_eq!((raft.voters_without_promise(), raft.is_lease_late()), (NodeSet::EMPTY.with(id(2)), false));
     raft.config.lease_drift = None;
     assert_eq!(raft.voters_without_promise(), NodeSet::EMPTY);
