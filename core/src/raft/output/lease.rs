@@ -17,8 +17,6 @@ use crate::report::event::{Role, count};
 pub(super) struct Lease {
     /// The nodes whose last confirmation in this term promised enough for a lease.
     voters: NodeSet,
-    /// The nodes that have confirmed a round in this term.
-    responders: NodeSet,
     /// Whether the output lease waits for the application to apply the first entry of the term.
     awaits_application: bool,
     /// Whether the lease is from the term before a renewal. It then serves the output only.
@@ -32,11 +30,6 @@ pub(super) struct Lease {
 impl Lease {
     pub(super) const fn voters(&self) -> NodeSet {
         self.voters
-    }
-
-    /// Returns the nodes whose last confirmation in this term promised too little.
-    pub(super) const fn short_promises(&self) -> NodeSet {
-        self.responders.difference(self.voters)
     }
 
     pub(super) const fn awaits_application(&self) -> bool {
@@ -113,7 +106,6 @@ impl Raft<'_> {
     /// until `outputs_from`.
     pub(super) fn begin_lease(&mut self, outputs_from: Instant) {
         self.state.output.lease.voters = NodeSet::EMPTY.with(self.config.id);
-        self.state.output.lease.responders = NodeSet::EMPTY;
         if self.is_renewing_term() {
             return;
         }
@@ -131,8 +123,10 @@ impl Raft<'_> {
     /// Records the promise of a peer, in microseconds. A lease is as long as this leader's election
     /// timeout, so a shorter promise does not support it.
     pub(crate) fn note_promise(&mut self, peer: NodeId, promise: u32) {
-        self.state.output.lease.responders.insert(peer);
         self.state.output.lease.voters.set(peer, Duration(promise.into()) >= self.config.election_timeout);
+        if let Some(peer) = self.peer(peer) {
+            peer.has_confirmed = true;
+        }
     }
 
     /// Extends the lease if the nodes that have confirmed a round have promised enough.
