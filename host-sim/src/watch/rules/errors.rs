@@ -129,7 +129,9 @@ impl BusErrors {
         // Any errors hit the first frame after a pause most. That is the leader's, or follows it.
         let &(leader, first) = nodes.iter().max_by_key(|(_, it)| it.requests)?;
         let tops_all = nodes.iter().all(|(id, it)| *id == most_hit || most.share() > CLOSE * it.share());
-        let is_clear = tops_all && (leader == most_hit || most.share() > CONTRAST * first.share());
+        // A prompt response often overtakes the leader's repeat after one error, but not after two.
+        let stands_out = tops_all || leader == most_hit && most.exceeds(CONTRAST * CONTRAST, next);
+        let is_clear = stands_out && (leader == most_hit || most.share() > CONTRAST * first.share());
         let is_hopeless = most.share() > CLOSE * SHARE_OF_RECEIVER && most.share() > CONTRAST * least.share();
         if most.exceeds(CONTRAST, next) && is_clear || is_hopeless {
             return Some(Symptom::BadSender.of(most_hit));

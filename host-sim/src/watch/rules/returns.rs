@@ -77,8 +77,11 @@ impl Returns {
         let has_empty_place = attendance.has_empty_place(journal);
         for id in all_nodes() {
             let node = &mut self.nodes[id];
-            if node.pending.is_some_and(|pending| journal.has_passed(1, pending.time)) {
-                node.conclude(id, None, journal);
+            if let Some(pending) = node.pending.filter(|pending| journal.has_passed(1, pending.time)) {
+                // After a bus-off, a node continues at once. After a restart with a key, its
+                // handshakes may delay its first message beyond a timeout.
+                let has_restarted = pending.has_joined && !attendance.nodes[id].is_silent;
+                node.conclude(id, has_restarted.then_some(Symptom::Restarts), journal);
             }
             // Two boards with one id leave another id unused. Each gives way, and joins again.
             let is_recent = |signs: Series| signs.is_within(2 * NORMAL * journal.timeout, journal);
