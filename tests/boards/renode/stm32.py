@@ -60,11 +60,14 @@ STM32H743 = Chip(
 # more of the chip.
 NUCLEO_H743 = replace(
     STM32H743,
+    can="inbox",
     corrections=(
         *(line.replace("{ IRQ", "{ hertz: 60000000; IRQ") for line in STM32H743.corrections),
         'sysbus Tag <0x58024800 4> "PWR_CR1: the backup domain is open" 0x100',
         # A real FDCAN clears the requests to send in TXBAR when it has taken them.
         'sysbus SetHookAfterPeripheralRead sysbus.fdcan1 "if offset == 0xD0: value = 0"',
+        f'include "{HERE / "FdcanInbox.cs"}"',
+        'machine LoadPlatformDescriptionFromString "inbox: CAN.FdcanInbox @ sysbus { controller: fdcan1 }"',
         # A real RCC keeps the source of a running PLL, which Embassy overwrites.
         (
             'sysbus SetHookBeforePeripheralWrite sysbus.rcc "if offset == 0x28 and self.ReadDoubleWord(0) >> 24 & 1: '
