@@ -148,15 +148,24 @@ def each_failover_is_within_the_logged_bound(doser: Doser) -> None:
     assert min(gaps) > 0 and max(gaps) <= longest_gap
 
 
+def run_to_next_frame_for_the_pump(doser: Doser) -> None:
+    frames = doser.devices("Frames")
+    run_until(doser, lambda: doser.devices("Frames") != frames, 2 * PERIOD)
+
+
 def unplug_with_a_frame_for_the_pump(doser: Doser, board: Board) -> None:
-    """The plug must come out just before that frame, or heartbeats fill the mailboxes."""
-    for _ in range(50):
+    """The plug must come out just before that frame, or heartbeats fill the mailboxes. The attempts
+    are far apart, because a plug that opens every few heartbeats causes a failover.
+    """
+    for early in (0.002, 0.003, 0.004, 0.005) * 3:
+        run_to_next_frame_for_the_pump(doser)
+        doser.monitor.run(PERIOD - early)
         board.plug(0, is_in=False)
         doser.monitor.run(0.004)
         if BOOLEANS[board.ask(f"can IsWaiting {PUMP}")]:
             return
         board.plug(0, is_in=True)
-        doser.monitor.run(0.014)
+        assert doser.active() is board
     raise AssertionError("no frame for the pump waits")
 
 
