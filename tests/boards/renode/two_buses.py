@@ -76,6 +76,11 @@ def repair(doser: Doser, board: Board, bus: int) -> None:
     doser.dose(DOSE)
 
 
+def the_pump_gets_its_frames_on_time(doser: Doser) -> None:
+    """An overloaded processor stretches the period, and delays commands."""
+    assert doser.frames_in(20 * PERIOD, "Frames") >= 19
+
+
 def the_dose_survives_a_cut_of_the_second_bus_and_then_a_failover(doser: Doser) -> None:
     doser.dose(DOSE)
     cut_without_gap(doser, doser.boards, SECOND_BUS)
@@ -117,11 +122,12 @@ def print_peak_stack(boards: list[Board]) -> None:
 
 
 def run_doser(monitor: Monitor, program: Path) -> None:
-    doser = Doser(monitor, [(STM32G0B1_WITH_TWO_BUSES, program)] * 3, G0B1_FAILOVER)
+    doser = Doser(monitor, [(with_pll(STM32G0B1_WITH_TWO_BUSES, megahertz=64), program)] * 3, G0B1_FAILOVER)
     for board in doser.boards:
         paint_stack(board)
     doser.run(
         a_new_machine_waits_for_commissioning_and_then_doses,
+        the_pump_gets_its_frames_on_time,
         the_dose_survives_a_cut_of_the_second_bus_and_then_a_failover,
         a_board_behind_a_cut_of_the_first_bus_votes_but_does_not_dose,
         nobody_doses_without_the_first_bus_and_the_dose_resumes_after_its_repair,

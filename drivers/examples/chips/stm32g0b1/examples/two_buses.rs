@@ -2,6 +2,7 @@
 #![no_std]
 #![no_main]
 
+use embassy_stm32::rcc::{Pll, PllMul, PllPreDiv, PllRDiv, PllSource, Sysclk};
 use quoring::controller::{CanConfig, Controller, KeyMemory, Memory, SecondBusMemory, Settings};
 use {defmt_rtt as _, panic_probe as _};
 
@@ -11,7 +12,12 @@ const SETTINGS: Settings<doser::Doser> = doser::SETTINGS
 
 #[embassy_executor::main]
 async fn main(_spawner: embassy_executor::Spawner) {
-    let p = embassy_stm32::init(quoring::stm32_config!(crystal: 16 MHz));
+    // At the crystal's 16 MHz, a key and two buses overload the processor, and outputs are late.
+    let mut config = quoring::stm32_config!(crystal: 16 MHz);
+    let (prediv, mul, divr) = (PllPreDiv::DIV2, PllMul::MUL16, Some(PllRDiv::DIV2)); // 64 MHz
+    config.rcc.pll = Some(Pll { source: PllSource::HSE, prediv, mul, divp: None, divq: None, divr });
+    config.rcc.sys = Sysclk::PLL1_R;
+    let p = embassy_stm32::init(config);
     let board = quoring::stm32_board!(p, {
         family: G0,
         can: FDCAN1 { rx: PA11, tx: PA12 },
