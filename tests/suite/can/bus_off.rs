@@ -4,7 +4,7 @@ use quoring::Transport;
 use quoring::transport::can::BusState;
 use quoring_kit::{Drive, ms, reset_time, sleep};
 
-use crate::pair::{End, Ends, PAIR, Queues, append, confirm};
+use crate::pair::{End, Ends, PAIR, Queues, append, confirm, response};
 
 /// Sets the state of a controller, and lets its transport see it.
 fn set_state(end: &End, state: BusState) {
@@ -138,4 +138,24 @@ fn a_controller_that_takes_no_frames_shows_in_the_status_until_it_does() {
     node.controls().space = None;
     node.send(&[]);
     assert!(!node.status().is_blocked);
+}
+
+#[test]
+fn frames_that_are_missed_in_bus_offs_never_end_the_short_tags() {
+    let ends = Ends::running(PAIR.sealed());
+    let [leader, follower] = [&ends.ends[0], &ends.ends[1]];
+    for last in 9..49 {
+        set_state(follower, BusState::Off);
+        leader.send(&[append(1, 1, last, last, &[b"missed"])]);
+        set_state(follower, BusState::Active);
+        let heartbeat = [append(1, 1, last + 1, last, &[])];
+        assert!(ends.carry(0, &heartbeat).concat().is_empty(), "the history is stale");
+        // Without a history, one number in 16 looks like a repeat, which delays the hello.
+        for _ in 0..2 {
+            ends.carry(0, &heartbeat);
+            ends.check(1, &[response(1, 1, last + 1, 4096)]);
+        }
+        assert_eq!(ends.check(0, &heartbeat).len(), 1, "after entry {last}");
+    }
+    assert_eq!(follower.status().wrong_tags, 8);
 }

@@ -73,6 +73,10 @@ impl TagLimit {
         }
     }
 
+    pub(crate) fn is_half_used(&self, now: Instant) -> bool {
+        self.wrong >= WRONG_TAGS / 2 && now < self.end
+    }
+
     /// Returns whether no more short tags may be checked.
     pub(crate) fn is_reached(&self, now: Instant) -> bool {
         self.wrong >= WRONG_TAGS && now < self.end

@@ -19,6 +19,7 @@ use super::peer::CanPeer;
 use super::status::count;
 use super::{CanLink, HELLO_INTERVAL};
 use crate::transport::can::BusState;
+use crate::transport::can::codec::history::History;
 
 /// For how many received frames a node remembers that its controller was error passive or worse.
 const FRAMES_AFTER_ERRORS: u8 = 64;
@@ -38,6 +39,7 @@ impl CanLink<'_> {
             if before != bus {
                 count(&mut self.status.bus_offs);
                 self.id_watch.interrupt();
+                self.avoid_wrong_tags(now);
                 let start = if now < self.bus_off_series.end { self.bus_off_series.start } else { now };
                 self.bus_off_series = start..now + self.heartbeat;
             }
@@ -50,6 +52,16 @@ impl CanLink<'_> {
         if self.has_left_bus || bus == BusState::Failed {
             // Some drivers notice that the fault is over only when a frame gets through.
             self.ask_absent_peers(now, HELLO_INTERVAL);
+        }
+    }
+
+    /// Keeps bus-offs from using up the limit of wrong tags, after which a minute of messages in
+    /// full can overload the bus. The frames that this node now misses may leave its histories
+    /// stale, and without a history it checks no tag. Most histories survive a bus-off, so the node
+    /// keeps them while the limit is far.
+    fn avoid_wrong_tags(&mut self, now: Instant) {
+        if self.uses_tags() && self.tag_limit.is_half_used(now) {
+            self.peers.iter_mut().for_each(|peer| peer.received = History::EMPTY);
         }
     }
 
