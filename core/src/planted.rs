@@ -169,7 +169,7 @@ pub enum Planted {
     AdmitOwnEntries,
     /// Continues with a log that is too small for the longest command even after a purge.
     StayBusy,
-    /// Keeps the output after a lapse if it is fit again at the next heartbeat.
+    /// Keeps the output after a lapse if it is healthy again at the next heartbeat.
     StayAfterLapse,
     /// Never has a penalty, and hands over to the first of equal successors.
     ForgetLapses,

@@ -11,7 +11,7 @@ use super::members::CAN_CHANGE;
 ///  | sessions | command version | 0 | limits | handover | generations | time | members | clients |
 ///  +----------+-----------------+---+--------+----------+-------------+------+---------+---------+
 /// ```
-/// In its reports, a follower also sets bit 6 while it is not fit, and bit 7 while it has a
+/// In its reports, a follower also sets bit 6 while it is unhealthy, and bit 7 while it has a
 /// penalty. It clears bit 2 while it lacks its local timer, and bit 5 to request the deadline
 /// context.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -23,7 +23,7 @@ const FEATURES: u32 = 0xFF;
 /// Only with forwarded commands: the sender raises its client ids above those of earlier boards.
 /// From a leader, the bit is [`Capabilities::TIME_LIMITS`].
 const RAISES_IDS: u32 = 0x20;
-/// In a follower's report: it is not fit to drive outputs.
+/// In a follower's report: it is not healthy enough to drive outputs.
 const UNFIT: u32 = 0x40;
 /// In a configuration: the node prevents the cluster from using generations. It is never sent.
 const HOLDS_GENERATIONS: u32 = 0x40;
@@ -125,12 +125,12 @@ impl Capabilities {
         (Self(self.0 & !(HOLDS_GENERATIONS | Self::GENERATIONS.0)), self.0 & HOLDS_GENERATIONS != 0)
     }
 
-    /// Returns the set that a follower reports while it is not fit.
+    /// Returns the set that a follower reports while it is unhealthy.
     pub(crate) const fn of_unfit_node(self) -> Self {
         Self(self.0 | UNFIT)
     }
 
-    /// Returns whether the follower that has reported this set is not fit.
+    /// Returns whether the follower that has reported this set is unhealthy.
     pub(crate) const fn is_of_unfit_node(self) -> bool {
         self.0 & UNFIT != 0
     }

@@ -49,12 +49,12 @@
 //! - with a witness, no leader that runs an older version has a longer timeout than a later leader.
 //!
 //! # Choosing the next active node
-//! 1. A healthy (*fit*) active node stays active while its lease is extended, unless the program
+//! 1. A healthy active node stays active while its lease is extended, unless the program
 //!    requests a handover.
 //! 2. Only losing the output counts against a node. A leader gets a *penalty* when its lease or its
-//!    fitness deadline expires, which is called a *lapse*: `note_lapse`.
+//!    health deadline expires, which is called a *lapse*: `note_lapse`.
 //! 3. A leader that has just lost the output offers it to a *ready* node: one that has just
-//!    responded, is fit, and has applied its log: `offer_output`.
+//!    responded, is healthy, and has applied its log: `offer_output`.
 //! 4. A penalty only changes the order of successors and candidates. It delays an election by at
 //!    most a quarter of the election timeout: `campaign_delay`.
 //! 5. A node that lacks its local timer ranks below those whose timers run. As an exception to rule

@@ -89,8 +89,8 @@ impl core::error::Error for Refused {}
 pub enum TransferError {
     /// This node does not lead, or has stopped.
     Refused(Refused),
-    /// The peer does not exist, is not fit, or has not responded within an election timeout. Or it
-    /// lags, so that the output would be off for a while.
+    /// The peer does not exist, is unhealthy, or has not responded within an election timeout. Or
+    /// it lags, so that the output would be off for a while.
     NoSuccessor,
     /// The successor did not take over within an election timeout. This node still leads and
     /// accepts commands again. It refuses another transfer for one more election timeout. With the

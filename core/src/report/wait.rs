@@ -88,7 +88,7 @@ pub enum Wait {
     /// timeout if that is shorter.
     Application,
     /// These nodes cannot drive the output: their control loops have not reported that they are
-    /// fit, or their applications hang or are behind.
+    /// healthy, or their applications hang or are behind.
     Fitness {
         /// The nodes. A follower knows only of itself.
         unfit: NodeSet,

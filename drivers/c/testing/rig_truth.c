@@ -56,7 +56,7 @@ static bool has_spare_link(const truth_t *truth)
 static uint32_t faults_of_machine(quoring_rig_t *rig)
 {
     uint32_t faults = qrig_shared_faults(rig);
-    /* The firmware may need any device to be fit. */
+    /* The firmware's health checks may depend on any device. */
     for (uint8_t id = rig->config.nodes; id < rig->stations; id++) {
         if (qrig_own_faults(&rig->boards[id])) faults |= QUORING_FAULT_DEVICE;
     }

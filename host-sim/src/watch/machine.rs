@@ -104,7 +104,7 @@ fn gaps(observer: &Observer) -> Option<String> {
     })
 }
 
-/// Reports whether a majority and a fit board would remain after the failure of any board.
+/// Reports whether a majority and a healthy board would remain after the failure of any board.
 fn survival(observer: &Observer, active: NodeId) -> String {
     let followers = observer.leadership.followers(&observer.journal);
     let with = |condition: Condition| {

@@ -1,13 +1,13 @@
-//! Fitness: whether a node's application is healthy enough to drive outputs.
+//! Health (`Fitness`): whether a node's application works well enough to drive outputs.
 //!
-//! The control loop renews a deadline with `set_fit_until`. A node is *not fit* (unhealthy) after
+//! The control loop renews a deadline with `set_fit_until`. A node is *unhealthy* after
 //! that deadline, and while its application hangs. Its output lease then ends, but it still votes
 //! and stores entries.
 //!
 //! A node is *behind* until its application has replayed the log after a start, and while applying
 //! the committed entries takes more than a heartbeat interval, as when it saves a snapshot. It
-//! could not take over immediately, so it reports to its leader that it is not fit. An active node
-//! that is behind stays active.
+//! could not take over immediately, so it reports to its leader that it is unhealthy. An active
+//! node that is behind stays active.
 
 use crate::base::capabilities::Capabilities;
 use crate::base::types::{Duration, Instant, LogIndex};
@@ -19,7 +19,7 @@ use crate::report::event::Role;
 
 /// After this many election timeouts, a node reports that it waits for its application.
 const NORMAL_STALL: u32 = 3;
-/// With leases, a node is not fit after its application has applied nothing for this time, unless
+/// With leases, a node is unhealthy after its application has applied nothing for this time, unless
 /// the program sets another timeout. It is long, because saving a snapshot can take seconds.
 const APPLICATION_TIMEOUT: Duration = Duration::from_millis(10_000);
 
@@ -33,14 +33,14 @@ pub(super) struct Fitness {
     is_fit: bool,
     /// Whether the last check has found the application behind.
     is_behind: bool,
-    /// Whether the node uses leases, or the program has reported its fitness.
+    /// Whether the node uses leases, or the program has reported its health.
     is_used: bool,
     /// The low half of the last applied index at the last check.
     applied: u32,
     /// The time of the first check that found the application stalled with an entry to apply;
     /// `NEVER` if it has none.
     stalled_since: Instant,
-    /// For how long the application may stall before the node is no longer fit.
+    /// For how long the application may stall before the node becomes unhealthy.
     application_timeout: Duration,
     /// The application is behind unless it has applied this entry by `goal_deadline`.
     goal: LogIndex,
@@ -50,7 +50,7 @@ pub(super) struct Fitness {
 }
 
 impl Fitness {
-    /// Returns the fitness of a node that starts with a log up to `last`.
+    /// Returns the health of a node that starts with a log up to `last`.
     pub(super) const fn new(config: &Config, last: LogIndex) -> Self {
         Self {
             is_fit: true,
@@ -73,7 +73,7 @@ impl Fitness {
 impl Raft<'_> {
     /// Declares that the application can drive outputs until `deadline`, which replaces the
     /// previous deadline. The output lease ends by then at the latest, and a leader hands over to a
-    /// node that is fit.
+    /// node that is healthy.
     pub fn set_fit_until(&mut self, now: Instant, deadline: Instant) {
         self.now = now;
         self.state.output.fitness.until = deadline;
@@ -82,7 +82,7 @@ impl Raft<'_> {
         self.drive_or_offer();
     }
 
-    /// Marks this node as not fit while its application has had an entry to apply for longer than
+    /// Marks this node as unhealthy while its application has had an entry to apply for longer than
     /// `timeout`. With leases, the default is ten seconds.
     pub fn set_application_timeout(&mut self, timeout: Duration) {
         self.state.output.fitness.application_timeout = timeout;
@@ -102,19 +102,19 @@ impl Raft<'_> {
         self.state.output.fitness.until
     }
 
-    /// Returns whether the last check has found this node fit.
+    /// Returns whether the last check has found this node healthy.
     pub(crate) const fn can_drive(&self) -> bool {
         self.state.output.fitness.is_fit
     }
 
-    /// Notes that the program reports its fitness. Such a leader may have to hand over while
+    /// Notes that the program reports its health. Such a leader may have to hand over while
     /// active.
     pub(super) fn use_fitness(&mut self) {
         self.state.output.fitness.is_used = true;
         self.use_plans();
     }
 
-    /// Updates whether this node is fit, whether it is behind, and whether it has a penalty.
+    /// Updates whether this node is healthy, whether it is behind, and whether it has a penalty.
     #[inline(never)]
     pub(crate) fn check_fitness(&mut self) {
         let (now, applied, last) = (self.now, self.applied(), self.last());
@@ -145,13 +145,13 @@ impl Raft<'_> {
     }
 
     /// Returns whether a leader starts a round in each tick, to extend its lease or to learn which
-    /// peers are fit.
+    /// peers are healthy.
     #[inline(never)]
     pub(crate) fn needs_regular_rounds(&self) -> bool {
         self.state.output.fitness.is_used || self.peers.iter().any(Progress::is_unfit)
     }
 
-    /// Returns the capabilities that a follower reports, including its fitness and penalty bits.
+    /// Returns the capabilities that a follower reports, including its health and penalty bits.
     pub(crate) fn reported_capabilities(&self) -> Capabilities {
         let penalty = if self.reports_penalty() { Capabilities::PENALTY } else { Capabilities::NONE };
         let reported = self.with_timer(self.config.capabilities.with(penalty));
@@ -167,7 +167,7 @@ impl Raft<'_> {
 }
 
 impl Progress {
-    /// Returns whether the peer has reported to this leader that it is not fit.
+    /// Returns whether the peer has reported to this leader that it is unhealthy.
     pub(crate) fn is_unfit(&self) -> bool {
         self.capabilities.is_some_and(Capabilities::is_of_unfit_node)
     }

@@ -2,7 +2,7 @@
 //!
 //! A node *lacks its timer* while the state has a deadline, and its local timer for that deadline
 //! is unknown or has expired. This happens if it restarted, or received the command much later than
-//! the others. Such a node stays fit, because all nodes may lack their timers, and there may be
+//! the others. Such a node stays healthy, because all nodes may lack their timers, and there may be
 //! other outputs. It only ranks last among successors and candidates, and as a leader it offers the
 //! output.
 
@@ -86,8 +86,8 @@ impl Raft<'_> {
             && (!timer.is_successor || self.is_past_early_window())
     }
 
-    /// Returns whether `peer` should replace this leader, which is fit but seeks a timer or prefers
-    /// a node without a penalty.
+    /// Returns whether `peer` should replace this leader, which is healthy but seeks a timer or
+    /// prefers a node without a penalty.
     pub(super) fn is_better_active_node(&self, peer: &Progress) -> bool {
         if !self.has_timer(peer) {
             return peer.has_no_penalty() && self.lacks_timer() && self.prefers_node_without_penalty();

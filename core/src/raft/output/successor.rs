@@ -98,7 +98,7 @@ impl Raft<'_> {
     }
 
     /// Returns the peers that are *ready*: they have responded `within` this time, have reported
-    /// that they are fit, and do not lag.
+    /// that they are healthy, and do not lag.
     #[inline(never)]
     pub(super) fn ready_peers(&self, within: Duration) -> NodeSet {
         let is_fit = |peer: &Progress| peer.capabilities.is_some() && !peer.is_unfit();
@@ -118,7 +118,7 @@ impl Raft<'_> {
         wanted.map_or(self.config.peers(), |node| NodeSet::EMPTY.with(node))
     }
 
-    /// Returns whether a peer can take over: it is a fit voter, it is not the witness, and it
+    /// Returns whether a peer can take over: it is a healthy voter, it is not the witness, and it
     /// responds.
     fn can_succeed(&self, peer: &Progress) -> bool {
         self.has_responded(peer, self.config.election_timeout)
@@ -135,8 +135,8 @@ impl Raft<'_> {
     /// A node that is behind or degraded, or has a penalty, adds the maximum random jitter. So the
     /// failover time bound holds after any history. One that lacks its timer would have to hand
     /// over again, so it adds a heartbeat interval more. The bound allows that time for a voter
-    /// that still hears the leader, and by then none does. A node that is not fit waits longer
-    /// still. It must be able to win: it alone may have the newest log, or none may be fit.
+    /// that still hears the leader, and by then none does. An unhealthy node waits longer
+    /// still. It must be able to win: it alone may have the newest log, or none may be healthy.
     pub(crate) fn campaign_delay(&self) -> Duration {
         if self.has_fault(Planted::CampaignLate) && self.state.output.fitness.is_behind() {
             return self.config.election_timeout.times(3);

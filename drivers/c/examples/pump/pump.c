@@ -65,8 +65,8 @@ static void follow_level(uint8_t level)
 
 /* ---- The panel ------------------------------------------------------------------------------- */
 
-/* The leader sends it, not the lease holder, so that the panel works when no board is fit to
- * drive. */
+/* The leader sends it, not the lease holder, so that the panel works when no board is healthy
+ * enough to drive. */
 static void send_status(uint64_t now_us)
 {
     quoring_status_t status;

@@ -1,4 +1,4 @@
-"""Tells PlatformIO to link the library that fits the board, or else to compile `src/quoring.c`.
+"""Tells PlatformIO to link the library that matches the board, or else to compile `src/quoring.c`.
 With `custom_quoring_small = yes`, that is the small library. The script also adds the ports that
 the option `custom_quoring_ports` names.
 

@@ -27,7 +27,7 @@ extern "C" {
 #define QUORING_CYCLE_US 20000
 
 /* ---- Inputs and outputs ----------------------------------------------------------------------
- * Add them before quoring_controller_open(). A board is fit (healthy enough to drive) while it
+ * Add them before quoring_controller_open(). A board is healthy enough to drive while it
  * receives all inputs that have a timeout, can send on the buses of all outputs, and can get
  * commands applied.
  *
@@ -41,7 +41,7 @@ typedef struct quoring_input {
     uint8_t size;        /* shorter frames are ignored, and longer ones truncated */
     uint8_t flags;       /* as in quoring_can_t; 0 for a classic 11-bit frame */
     uint8_t bus;         /* 0, or 1 for the second bus */
-    uint32_t timeout_us; /* the board is not fit while the frame is older; 0 if optional */
+    uint32_t timeout_us; /* the board is unhealthy while the frame is older; 0 if optional */
 
     uint8_t data[QUORING_DATA_BYTES]; /* zeros until the first frame */
     uint32_t count;                   /* frames received since the last call of `control` */
@@ -80,9 +80,9 @@ typedef struct quoring_output {
 /* Give an input a timeout only if no output may run without it. */
 void quoring_add_input(quoring_input_t *input);
 
-/* Adds an input whose loss leaves the board fit, such as a drive's status. While it is missing, the
- * output moves to a board that receives all monitored inputs, if there is one. Check `is_missing`
- * before you use its data. */
+/* Adds an input whose loss leaves the board healthy, such as a drive's status. While it is missing,
+ * the output moves to a board that receives all monitored inputs, if there is one. Check
+ * `is_missing` before you use its data. */
 void quoring_add_monitored_input(quoring_input_t *input);
 
 void quoring_add_output(quoring_output_t *output);
@@ -184,12 +184,12 @@ typedef struct quoring_timer {
 void quoring_add_timer(quoring_timer_t *timer);
 
 /* ---- Commands from a tool --------------------------------------------------------------------
- * The leader turns each frame of a command input into a command, even while no board is fit. Frames
- * take effect at most once, and in bus order. The next leader handles the frames that arrive during
- * a failover. A frame is lost if the leader misses it or fails just then, so the tool must check
- * the effect. Each command wears the flash. So for a keypad that repeats its frame, add a filter,
- * and use a plain input for a sensor. Of two buses, a board that loses that of the command inputs
- * yields to a board that has it. */
+ * The leader turns each frame of a command input into a command, even while no board is healthy.
+ * Frames take effect at most once, and in bus order. The next leader handles the frames that arrive
+ * during a failover. A frame is lost if the leader misses it or fails just then, so the tool must
+ * check the effect. Each command wears the flash. So for a keypad that repeats its frame, add a
+ * filter, and use a plain input for a sensor. Of two buses, a board that loses that of the command
+ * inputs yields to a board that has it. */
 
 /* The queue length. While it is three quarters full of frames waiting for a leader, a new frame
  * replaces the oldest. To change it, define a power of two in all source files. */
@@ -282,7 +282,7 @@ void quoring_pin_drive(quoring_pin_t *pin, uint64_t until_us);
 /* Returns whether this board's pin is on, as for counting run hours. */
 bool quoring_pin_is_on(const quoring_pin_t *pin);
 
-/* Reports that one of your health checks has failed. The board is not fit until `control` returns
+/* Reports that one of your health checks has failed. The board is unhealthy until `control` returns
  * without calling this. */
 void quoring_controller_unfit(void);
 

@@ -352,7 +352,7 @@ impl<'a, P: Platform> Node<'a, P> {
         self.shared.step(|state| state.raft.commission(now))
     }
 
-    /// Declares this node healthy ("fit") to drive the outputs until `deadline` on its clock. Call
+    /// Declares this node healthy enough to drive the outputs until `deadline` on its clock. Call
     /// it on all nodes, in each control cycle whose checks pass. Each call replaces the previous
     /// deadline, so `Instant(0)` makes the node unhealthy at once. A node is healthy until the
     /// first call.

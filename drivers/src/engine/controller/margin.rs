@@ -13,7 +13,7 @@
 //! Only the C dialect observes margins. If the program declares one, only the margin that a port
 //! itself reports is added to it.
 //!
-//! A wrong guess cannot cause split brain. The margin only moves the fitness deadline, the core
+//! A wrong guess cannot cause split brain. The margin only moves the health deadline, the core
 //! never grants more than the quorum has promised, and a successor waits for the latest end that
 //! was ever published.
 

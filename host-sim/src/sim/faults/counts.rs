@@ -104,7 +104,7 @@ named_enum! {
         LoopResets = "loop_resets",
         /// A message waited for a slow link, or was lost in its queue.
         SlowFrames = "slow_frames",
-        /// A node's control loop temporarily reported it as unhealthy (not fit).
+        /// A node's control loop temporarily reported it as unhealthy.
         UnfitNodes = "unfit_nodes",
         /// A command expired before a leader had accepted it.
         ExpiredCommands = "expired_commands",
@@ -216,7 +216,7 @@ named_enum! {
         /// Never counted.
         #[deprecated(since = "0.1.6", note = "use `SecondFailure`")]
         LossySuccessor = "lossy_successor",
-        /// A leader that is not fit has failed early in several consecutive terms, and the fit
+        /// An unhealthy leader has failed early in several consecutive terms, and the healthy
         /// nodes have recently lost the output, too. It pauses, assuming a common-cause fault.
         RepeatedLapses = "repeated_lapses",
         /// Never counted.

@@ -39,7 +39,7 @@ pub(crate) enum Injection {
     ShortLink { span: Micros },
     /// The node is off the link for a while.
     Unplug { span: Micros },
-    /// The control loop temporarily reports the node as not fit.
+    /// The control loop temporarily reports the node as unhealthy.
     MakeUnfit { span: Micros },
     /// The leader is told to transfer leadership. If there is none, another node refuses.
     TransferLeadership { to: Option<usize> },

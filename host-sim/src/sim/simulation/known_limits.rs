@@ -21,7 +21,7 @@ const PENALTY: Micros = 60 * ELECTION_TIMEOUT.0;
 const STALL_TIMEOUTS: Micros = 4;
 /// A leader that commits nothing steps down after so many election timeouts, or the longest erase.
 const COMMIT_TIMEOUTS: Micros = 8;
-/// For so many election timeouts, a leader that is not fit may pause its handover.
+/// For so many election timeouts, an unhealthy leader may pause its handover.
 const BACKOFF_TIMEOUTS: Micros = 4;
 
 /// The subject of a wait: the output, or a client.
@@ -76,7 +76,7 @@ pub(super) struct Evidence {
     crashed: (Tenure, Micros),
     /// For each node, its early lapses in a row, and when it last led or seemed to have led.
     history: [(u32, Option<Micros>); NodeId::COUNT],
-    /// When a leader that is not fit last had a reason to pause its handover.
+    /// When an unhealthy leader last had a reason to pause its handover.
     paused_at: Micros,
 }
 

@@ -263,7 +263,7 @@ impl Simulation {
         let has_run = |id: NodeId| !health.has_settled(self.ran_at(id.get().into()), self.world.now());
         let prefers_other = self.world.preferred.is_some_and(|other| other != id && has_run(other));
         if is_asked || is_removed || !fit.contains(id) || prefers_other {
-            // A successor outside the core can fail, and each one that is not fit passes the output
+            // A successor outside the core can fail, and each unhealthy one passes the output
             // on.
             let has_only_healthy_successors = members.electorate().difference(*core).is_empty();
             let unfit = self.with_log(members.voters).difference(fit);

@@ -36,7 +36,7 @@ impl Simulation {
         world.slots[node].application.replace(Application::new(world.hardware.journal));
         world.reset_subject(node);
         world.slots[node].halt.set(None);
-        // A board with a control loop is not fit until its first cycle.
+        // A board with a control loop is unhealthy until its first cycle.
         world.slots[node].fit_until.set(world.has_control_loops.then_some(Instant(0)));
         let mut config = self.options.config(world.node_id(node), &world.hardware, &self.plan, &mut self.prng);
         let choice = config.seed;

@@ -28,7 +28,8 @@ impl Simulation {
         }
     }
 
-    /// Runs one cycle of each board: its defect may strike, and it reports until when it is fit.
+    /// Runs one cycle of each board: its defect may strike, and it reports until when it is
+    /// healthy.
     pub(super) fn run_control_cycle(&mut self) {
         let (world, now) = (Rc::clone(&self.world), self.world.now());
         for node in self.boards() {

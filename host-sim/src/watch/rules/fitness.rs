@@ -1,4 +1,4 @@
-//! Which boards are healthy (fit). Only their own frames report that, about once a second. A fault
+//! Which boards are healthy. Only their own frames report that, about once a second. A fault
 //! of a shared sensor or actuator may show on only one board at a time, so a board is blamed only
 //! if another one drives meanwhile.
 
@@ -36,13 +36,13 @@ pub(crate) struct BoardFitness {
     /// The reason that it has given last.
     reason: Option<Sighting<Reason>>,
     unfit_since: Option<Micros>,
-    /// The last period in which it was not fit.
+    /// The last period in which it was unhealthy.
     last_unfit: Option<Sighting<Option<Reason>>>,
     /// Since when it leads without the output.
     waits_since: Option<Micros>,
     /// Whether its last frame has said that it cannot drive.
     pub(super) denies_output: bool,
-    /// The times in which it was not fit while another board drove.
+    /// The times in which it was unhealthy while another board drove.
     signs: Series,
 }
 
@@ -145,7 +145,7 @@ impl Fitness {
         journal.find(Symptom::SomeUnfit(reason).of_bus(), since);
     }
 
-    /// Blames the boards that have not been fit since a time, in which another one has driven.
+    /// Blames the boards that have not been healthy since a time, in which another one has driven.
     fn blame_unfit_boards(&mut self, start: Micros, journal: &mut Journal) {
         for node in all_nodes() {
             let board = &mut self.nodes[node];

@@ -20,7 +20,7 @@ const TOGETHER: u64 = 30;
 #[derive(Default)]
 pub(crate) struct HealthReports {
     pub(crate) fitness: Fitness,
-    /// Whether a node has lost the output, or was not fit while it led.
+    /// Whether a node has lost the output, or was unhealthy while it led.
     pub(crate) has_lapses: bool,
     /// Whether a node has reported a fault that only a node with two links has.
     pub(crate) has_link_fault: bool,

@@ -78,7 +78,7 @@ impl Output {
         let is_witness = matches!(heard.gist, Gist::Witness { .. });
         if self.term_start.replace(leader.since) != Some(leader.since) {
             self.change_holder(is_witness, journal);
-            // Only a fit node becomes the successor.
+            // Only a healthy node becomes the successor.
             fitness.nodes[leader.id].denies_output &= !leader.is_successor;
         }
         let is_round = matches!(heard.gist, Gist::Response { round: Some(_), .. });

@@ -36,7 +36,7 @@ pub(crate) struct Candidate {
     listener: Box<CanListener>,
     followers: PerNode<Follower>,
     responders: NodeSet,
-    /// The exchanges, less the responses that fit no request.
+    /// The exchanges, less the responses that match no request.
     exchanges: usize,
     proved_at: Option<Micros>,
     /// The first times between two heartbeats without a round, and between two with one.
