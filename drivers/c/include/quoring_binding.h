@@ -110,7 +110,7 @@ typedef struct {
     uint64_t port_end_us;
     quoring_reason_t reason;
     quoring_warning_t warning;
-    uint8_t pressed; /* the button that a service tool has pressed */
+    uint8_t pressed; /* the button that a maintenance tool has pressed */
     bool hides_lease; /* `control` must see that the pin has gone off */
     uint64_t memory[54];
 } quoring_binding_t;
@@ -140,10 +140,10 @@ int quoring_binding_open(quoring_binding_t *binding, int error);
 /* Runs one cycle, and returns the time of the next one. */
 uint64_t quoring_binding_step(quoring_binding_t *binding);
 
-/* Stores a frame for the service, if it is one of its own. Interrupt-safe. */
+/* Stores a frame for the maintenance part, if it is one of its own. Interrupt-safe. */
 int quoring_binding_hear(quoring_binding_inbox_t *inbox, uint32_t health_id, const quoring_can_frame_t *frame);
 
-/* Returns whether the cluster or the service reserves an identifier that matches in these bits. */
+/* Returns whether the cluster or maintenance reserves an identifier that matches in these bits. */
 bool quoring_binding_overlaps(quoring_binding_t *binding, const quoring_binding_frame_t *frame, uint32_t mask);
 
 /* Follows one deadline of the state, and returns its end on this board's clock. */

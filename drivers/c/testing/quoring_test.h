@@ -117,7 +117,7 @@ enum {
  * The first run switches them on, and also reports invalid settings. The simulator exits the
  * program if memory runs out, or if a callback busy-waits.
  *
- * `boot` only configures your product, and adds its inputs, outputs and service. `cluster` is 0
+ * `boot` only configures your product, and adds its inputs, outputs and maintenance. `cluster` is 0
  * unless it sets that. A board counts as driving while its pin is on, or while it holds the lease
  * and an output has a byte that is not 0.
  *

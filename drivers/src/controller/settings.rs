@@ -16,7 +16,7 @@ use crate::engine::controller::{BoardTiming, CycleSettings, FrameAddress, Reserv
 use crate::transport::can::CanConfig;
 use crate::typed::TypedState;
 
-/// The service reserves this many identifiers below `health_id`, and as many from there on.
+/// Maintenance reserves this many identifiers below `health_id`, and as many from there on.
 const HEALTH_IDS: u32 = 16;
 const ONE_PIN: &[Pin] = &[Pin::new(0)];
 
@@ -200,7 +200,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     }
 
     /// Authenticates the messages between the boards with 16 random bytes that all of them have. It
-    /// does not protect the frames of the product or the service: see
+    /// does not protect the product's frames or the maintenance frames: see
     /// [Security](crate::guide::security). You can also call this at run time, with a key that the
     /// board has stored.
     ///

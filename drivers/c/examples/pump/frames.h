@@ -8,7 +8,7 @@ enum {
     DRIVE_ID = 0x202,        /* active node: one bit for each pump that runs */
     KEY_ID = 0x302,          /* panel: the key that was pressed */
     STATUS_ID = 0x310,       /* leader, plus its id: see STATUS_... */
-    HEALTH_ID = 0x330        /* for `quoring watch`. The service uses 0x320 to 0x33F */
+    HEALTH_ID = 0x330        /* for `quoring watch`. Maintenance uses 0x320 to 0x33F */
 };
 
 /* The keys of the panel. SWAP exchanges the duty pump and the standby pump. */

@@ -14,7 +14,7 @@
 #define QUORING_WEAK __attribute__((weak))
 
 /* A port defines this if its CAN driver needs polling to call the listener or to restart. The
- * controller's service calls it while no node runs. */
+ * controller's maintenance part calls it while no node runs. */
 void quoring_port_tend_bus(void);
 
 /* A program or custom port may define this: see "Margins" in quoring_controller.h. */

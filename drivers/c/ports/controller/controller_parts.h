@@ -31,7 +31,7 @@ typedef struct {
     bool has_request; /* since the start of `control` */
     bool uses_pin;
     uint8_t service_flags;
-    uint32_t health_id; /* 0 without the service */
+    uint32_t health_id; /* 0 without maintenance */
 
     quoring_control_t *control;
     int (*start)(quoring_t **, void *, size_t, const quoring_config_t *);

@@ -90,7 +90,7 @@ void quoring_add_output(quoring_output_t *output);
 /* Selects the frames of one input by an identifier mask, a page, or both. */
 typedef struct quoring_match {
     /* The identifier bits to compare; 0 for all. For J1939, 0x03FFFFFF ignores the priority, and
-     * 0x03FFFF00 also the source address. It must not match the cluster's or the service's. */
+     * 0x03FFFF00 also the source address. It must not match a cluster or maintenance identifier. */
     uint32_t id_mask;
     /* A page of a multiplexed frame: data[position] & mask == value. All 0 for any frame. */
     uint8_t position, mask, value;
@@ -230,7 +230,7 @@ void quoring_add_repeat_filter(bool (*is_repeat)(const void *command, size_t siz
  * in bus order, and each one before any frame that followed it on the bus. */
 int quoring_add_command_fifo(int (*add_filter)(uint8_t bus, uint32_t id, uint8_t flags, void (*on_overrun)(void)));
 
-/* ---- The service -----------------------------------------------------------------------------
+/* ---- Maintenance -----------------------------------------------------------------------------
  * It sends the health frame, and handles two buttons for commissioning and repair. A button acts
  * when it is released after 3 to 15 seconds, and only on a board that has had no leader for 10
  * seconds:
@@ -247,14 +247,14 @@ int quoring_add_command_fifo(int (*add_filter)(uint8_t bus, uint32_t id, uint8_t
  * If `cluster` is 0, each new machine gets its own id, and a blank spare learns it from the other
  * boards. The id occupies the last flash page, so give the node one more page. */
 
-/* `health_id` is a multiple of 16. The service uses the 16 identifiers from there up, and the 16
+/* `health_id` is a multiple of 16. Maintenance uses the 16 identifiers from there up, and the 16
  * below. `flags` is 0 or QUORING_CAN_EXTENDED. All nodes must be voters. With a witness, `cluster`
  * must be set and there is no rescue. Call it before quoring_controller_open(). */
 void quoring_add_service(uint32_t health_id, uint8_t flags);
 
 enum { QUORING_BEGIN = 1, QUORING_ERASE = 2 };
 
-/* Acts in the next cycle as if this button had been held, for a service tool in place of the
+/* Acts in the next cycle as if this button had been held, for a maintenance tool in place of the
  * buttons. Call it only on a person's direct request. */
 void quoring_controller_press(uint8_t button);
 
@@ -368,7 +368,7 @@ typedef struct {
      * watchdog before the first cycle, and feed it nowhere else. */
     void (*feed_watchdog)(void);
 
-    /* For the service. It resets the board after a repair. */
+    /* For maintenance, which resets the board after a repair. */
     bool (*is_begin_pressed)(void);
     bool (*is_erase_pressed)(void);
     void (*reset)(void);
@@ -407,14 +407,14 @@ enum {
 };
 
 /* Returns the reason as of the last cycle: its `kind`, and the fields named above. For an input,
- * `cause` is the QUORING_WARNING_... that explains it, if any. The service sends the reason too. */
+ * `cause` is the QUORING_WARNING_... that explains it, if any. Maintenance sends the reason too. */
 quoring_reason_t quoring_controller_reason(void);
 
 /* Mistakes and faults that do not stop the controller. The codes are stable. */
 enum {
     QUORING_WARNING_NONE,
-    QUORING_WARNING_CLUSTER_ID,      /* the product or service uses `id`, one of the cluster's */
-    QUORING_WARNING_SERVICE_ID,      /* the product uses `id`, one of the service's */
+    QUORING_WARNING_CLUSTER_ID,      /* a product or maintenance `id` is one of the cluster's */
+    QUORING_WARNING_SERVICE_ID,      /* the product uses `id`, a maintenance identifier */
     QUORING_WARNING_SLOW_CONTROL,    /* `control` has taken `value` microseconds, more than a cycle */
     QUORING_WARNING_SHORT_FRAME,     /* the frames of the input `id` have only `value` bytes */
     QUORING_WARNING_SHORT_TIMEOUT,   /* they arrive every `value` microseconds, after their timeout */

@@ -1,4 +1,4 @@
-/* Adds the library's service to the controller. */
+/* Adds the library's maintenance part to the controller. */
 #include "controller_parts.h"
 
 /* Only some ports define it: see common/quoring_port.h. */

@@ -1,4 +1,4 @@
-/* The service's receive listener. */
+/* The receive listener for maintenance frames. */
 #include "controller_parts.h"
 
 void qctl_hear_for_service(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags)

@@ -22,11 +22,11 @@ pub type ServiceMemory = Late<BoardService>;
 pub const MEMORY: usize = 320;
 const _: () = assert!(size_of::<ServiceMemory>() <= MEMORY, "enlarge it in the header, too");
 
-/// What [`add`] stores in a binding. It is all zeros without a service.
+/// What [`add`] stores in a binding. It is all zeros without maintenance.
 #[repr(C)]
 pub(super) struct AddedService {
     pub(super) code: Option<&'static ServiceCode>,
-    /// `None` also while the service runs.
+    /// `None` also while the maintenance part runs.
     memory: Option<&'static mut ServiceMemory>,
     inbox: Option<&'static ServiceInbox>,
     health_id: u32,
@@ -34,13 +34,13 @@ pub(super) struct AddedService {
 }
 
 impl AddedService {
-    /// Returns the identifier of board 0's health frame, if there is a service.
+    /// Returns the identifier of board 0's health frame, if there is a maintenance part.
     pub(super) fn health(&self) -> Option<FrameAddress> {
         self.code.map(|_| address(self.health_id, self.flags, 0))
     }
 }
 
-/// The functions through which a controller reaches its service.
+/// The functions through which a controller reaches its maintenance part.
 pub(super) struct ServiceCode {
     pub(super) open: fn(&mut CBinding) -> Result<(), Code>,
     pub(super) find_machine: fn(&mut CBinding),
@@ -65,7 +65,7 @@ pub fn hear(inbox: Option<&ServiceInbox>, health_id: u32, frame: In<RawCanFrame>
     inbox.ok_or(Code::E_ARGUMENT).map(|inbox| inbox.hear(health_id, frame.id, data))
 }
 
-/// Checks the settings, and creates the service.
+/// Checks the settings, and creates the maintenance part.
 fn open(binding: &mut CBinding) -> Result<(), Code> {
     let config = binding.raw().config.read()?;
     let board = binding.board().ok_or(Code::E_ARGUMENT)?;
@@ -97,7 +97,7 @@ fn serve(binding: &mut CBinding) {
 }
 
 fn with_service(binding: &mut CBinding, run: impl FnOnce(&mut BoardService, &mut CBinding)) {
-    // A program may add the service after it has opened the controller.
+    // A program may add the maintenance part after it has opened the controller.
     if matches!(binding.raw().memory.service.memory, Some(Late::Empty)) {
         _ = open(binding);
     }

@@ -342,8 +342,8 @@ impl<'a, P: Platform> Node<'a, P> {
     /// Commissions a new cluster with an empty state, if [`waits_for`](Self::waits_for) returns
     /// [`Wait::Commission`](crate::Wait::Commission) with the id of this node.
     ///
-    /// Call it only in response to a button or a service command. If power fails before the first
-    /// entry is stored, the nodes wait for another call.
+    /// Call it only in response to a button or a maintenance command. If power fails before the
+    /// first entry is stored, the nodes wait for another call.
     ///
     /// # Errors
     /// See [`CommissionError`]. The node does not remember the call.

@@ -22,7 +22,7 @@ use crate::{Diagnosis, Health, LogTag, OutputLease};
 pub type BoundNode<'a, B> =
     PlainNode<'a, <B as Binding<'a>>::Store, <B as Binding<'a>>::Link, <B as Binding<'a>>::Clock>;
 
-/// A frame of the product or the service.
+/// A frame of the product or the maintenance part.
 #[derive(Clone, Copy, Debug)]
 pub struct OutgoingFrame<'d> {
     /// Its identifier and bus.
@@ -128,17 +128,17 @@ pub trait Binding<'a>: Sized {
     // The parts that a program links only if it uses them
 
     /// Calls [`BoardService::find_machine`](super::BoardService::find_machine), if there is a
-    /// service.
+    /// maintenance part.
     fn find_machine(&mut self);
 
-    /// Calls [`BoardService::serve`](super::BoardService::serve), if there is a service.
+    /// Calls [`BoardService::serve`](super::BoardService::serve), if there is a maintenance part.
     fn serve(&mut self);
 
     /// Calls [`forward_commands`](super::forward_commands), if there are command inputs.
     fn forward_commands(&mut self);
 }
 
-/// What the service needs in addition.
+/// What the maintenance part needs in addition.
 pub trait ServiceBinding<'a>: Binding<'a> {
     /// The pages of the node's log. The page with the machine id follows them.
     type Flash: Medium;

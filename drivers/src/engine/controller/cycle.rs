@@ -25,7 +25,7 @@ pub struct ControllerState {
     /// The checks of the inputs and outputs, with the settings and the warning.
     pub checks: Checks,
     pub(super) phase: NodePhase,
-    /// Whether a new cluster forms only after BEGIN, as it does with the service.
+    /// Whether a new cluster forms only after BEGIN, as it does with maintenance.
     pub(super) needs_commission: bool,
     pub(super) now: Instant,
     /// Whether the next cycle has work at once.

@@ -15,7 +15,7 @@ const REASON: u32 = 24;
 
 const REASON_VERSION: u8 = 1;
 
-/// A frame of the service.
+/// A maintenance frame.
 #[derive(Clone, Copy, Debug)]
 pub enum ServiceFrame {
     /// A board, and the id of its machine; 0 if it has no log.
@@ -91,7 +91,7 @@ impl ServiceReason {
     }
 }
 
-/// Returns whether the service can use the identifiers around this one of board 0's health frame.
+/// Returns whether maintenance can use the identifiers around this one of board 0's health frame.
 pub const fn is_valid_health_id(health: FrameAddress) -> bool {
     let limit = if health.is_extended { 1 << 29 } else { 1 << 11 };
     health.id != 0 && health.id.is_multiple_of(HEALTH) && health.id < limit

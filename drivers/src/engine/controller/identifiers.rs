@@ -2,7 +2,7 @@
 
 use super::warning::{CycleWarning, WarningKind};
 
-/// The cluster and the service each reserve this many consecutive identifiers.
+/// The cluster and the maintenance part each reserve this many consecutive identifiers.
 const RANGE: u32 = 32;
 
 /// Marks a CAN identifier as extended, wherever one is passed as a number. An identifier up to
@@ -56,12 +56,12 @@ impl ReservedIds {
         }
     }
 
-    /// Reserves those of the service on all buses. `health` is the health frame of board 0.
+    /// Reserves those for maintenance on all buses. `health` is the health frame of board 0.
     pub const fn add_service(&mut self, health: FrameAddress) {
         self.service = health.key().wrapping_add(RANGE / 2);
     }
 
-    /// Returns whether the cluster or the service reserves this identifier.
+    /// Returns whether the cluster or the maintenance part reserves this identifier.
     pub fn contains(&self, frame: FrameAddress) -> bool {
         self.check(frame).kind != WarningKind::NONE
     }
@@ -84,7 +84,7 @@ impl ReservedIds {
         frame.warning(kind, 0)
     }
 
-    /// Returns the first identifier that the service shares with the cluster.
+    /// Returns the first identifier that the maintenance part shares with the cluster.
     pub(crate) fn check_service(&self) -> CycleWarning {
         let overlaps = |&(_, end): &(u8, u32)| end.min(self.service) != 0 && end.abs_diff(self.service) < RANGE;
         let Some((bus, end)) = (0..).zip(self.cluster).find(overlaps) else { return CycleWarning::default() };

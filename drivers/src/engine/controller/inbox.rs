@@ -17,7 +17,7 @@ pub struct ServiceInbox {
 }
 
 impl ServiceInbox {
-    /// Keeps what the service needs of a frame, which has the same identifier format as
+    /// Keeps what the maintenance part needs of a frame, which has the same identifier format as
     /// `health_id`.
     pub fn hear(&self, health_id: u32, id: u32, data: &[u8]) {
         if let Some((board, machine)) = ServiceFrame::decode_announcement(health_id, id, data)

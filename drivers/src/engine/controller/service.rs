@@ -16,10 +16,10 @@ use super::{BUSES, machine_id, outputs};
 use crate::Diagnosis;
 use crate::plain::{PlainNode, Request};
 
-/// The period of the service's frames.
+/// The period of the maintenance frames.
 const PERIOD: Duration = Duration::from_millis(1000);
 
-/// The settings of the service.
+/// The settings of the maintenance part.
 #[derive(Clone, Copy, Debug)]
 pub struct ServiceSettings {
     /// The identifier of board 0's health frame.
@@ -32,7 +32,7 @@ pub struct ServiceSettings {
     pub has_id_page: bool,
 }
 
-/// The state of a board's service.
+/// The state of a board's maintenance part.
 #[derive(Debug)]
 pub struct BoardService {
     settings: ServiceSettings,
@@ -82,8 +82,8 @@ impl BoardService {
         state.needs_commission = true;
     }
 
-    /// Runs the service's part of a cycle. `pressed` is the button that a service tool has pressed
-    /// since the last one, or 0.
+    /// Runs the maintenance part of a cycle. `pressed` is the button that a maintenance tool has
+    /// pressed since the last one, or 0.
     pub fn serve<'a>(&mut self, binding: &mut impl ServiceBinding<'a>, inbox: &ServiceInbox, pressed: u8) {
         if !binding.state().runs() {
             binding.tend_buses();

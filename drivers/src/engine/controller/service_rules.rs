@@ -50,7 +50,7 @@ pub(super) struct BoardFacts {
     pub(super) machine: u32,
     /// The buttons that are down: 1 for BEGIN, 2 for ERASE.
     pub(super) buttons: u8,
-    /// The button that a service tool has pressed, or 0.
+    /// The button that a maintenance tool has pressed, or 0.
     pub(super) pressed: u8,
     /// Whether its node has failed to start, or has halted.
     pub(super) has_error: bool,

@@ -10,7 +10,7 @@ impl WarningKind {
     pub const NONE: Self = Self(0);
     /// A frame has an identifier of the cluster.
     pub const CLUSTER_ID: Self = Self(1);
-    /// A frame has an identifier of the service.
+    /// A frame has a maintenance identifier.
     pub const SERVICE_ID: Self = Self(2);
     /// The product's `control` has taken longer than a cycle. The value is that time.
     pub const SLOW_CONTROL: Self = Self(3);

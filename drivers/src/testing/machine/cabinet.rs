@@ -54,7 +54,7 @@ pub(super) struct BoardSlot {
     pub(super) jumper: Cell<u8>,
     pub(super) is_hung: Cell<bool>,
     pub(super) held: Cell<Option<Button>>,
-    /// What a service tool has pressed since the last cycle.
+    /// What a maintenance tool has pressed since the last cycle.
     pub(super) pressed: Cell<Option<Button>>,
     /// The inputs that it does not receive.
     pub(super) blocked: Rc<RefCell<Vec<Input>>>,

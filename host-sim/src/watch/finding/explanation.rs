@@ -95,7 +95,8 @@ impl Symptom {
         is_about_bus || matches!(self, Unplugged | Pauses) || self.is_indirect()
     }
 
-    /// Returns whether it is expected while no board runs a node, and all send only service frames.
+    /// Returns whether it is expected while no board runs a node, and all send only maintenance
+    /// frames.
     pub(crate) const fn follows_from_no_nodes(self) -> bool {
         matches!(self, Self::ClusterSilent | Self::BusSilent | Self::Stands)
     }
