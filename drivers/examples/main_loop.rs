@@ -86,7 +86,7 @@ fn set_valve(controllers: &mut [Controller], position: u8) -> Result<(), Box<dyn
     }
 }
 
-/// Waits until a controller holds the output lease, and returns which one.
+/// Waits until a controller has the output lease, and returns which one.
 fn show_driver(controllers: &mut [Controller]) -> Result<usize, Box<dyn Error>> {
     loop {
         poll(controllers)?;

@@ -167,7 +167,7 @@ impl<A: Application + Send> Service<A> {
         self.0.node
     }
 
-    /// Polls `job` only while this node holds the lease with this fencing token.
+    /// Polls `job` only while this node has the lease with this fencing token.
     async fn while_holding<T>(&self, token: Term, job: impl Future<Output = T>) -> Option<T> {
         let mut job = pin!(job);
         while self.token() == Some(token) {

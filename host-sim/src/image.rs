@@ -229,7 +229,7 @@ impl PlacedLog {
     }
 
     /// Whether blank bytes are zeros. Two units of a page are often blank: the one after the two
-    /// headers, unless it holds the payload of a vote, and the last one.
+    /// headers, unless it contains the payload of a vote, and the last one.
     fn has_blank_zeros(&self) -> bool {
         let Placement { header, pages, .. } = &self.placement;
         let offsets = [2 * i64::from(header.word).max(64), i64::from(header.page) - 16];
@@ -237,7 +237,7 @@ impl PlacedLog {
             let units = pages.iter().flat_map(|page| offsets.map(|offset| page + offset));
             units.filter(|&unit| self.dump.read(unit, 16, 0xFF) == [blank; 16]).count()
         };
-        // Other pages can hold anything, so they decide only a tie.
+        // Other pages can contain anything, so they decide only a tie.
         let in_use = Vec::from_iter(pages.iter().copied().filter(|&page| self.dump.read(page, 3, 0) == b"QPL"));
         (count(&in_use, 0), count(pages, 0)) > (count(&in_use, 0xFF), count(pages, 0xFF))
     }

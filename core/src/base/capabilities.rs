@@ -176,7 +176,7 @@ impl Capabilities {
         Self(self.0 | HELD).with_command_version(version)
     }
 
-    /// Returns whether a node with this set holds the command version.
+    /// Returns whether a node with this set freezes the command version.
     #[cfg(feature = "versions")]
     #[doc(hidden)]
     pub const fn is_held(self) -> bool {

@@ -21,7 +21,7 @@ use crate::base::types::{ClusterId, Duration, EntryId, Fingerprint, LogIndex, Te
 
 /// The node state, built from the records of its log in the order in which they were written.
 ///
-/// A store calls [`snapshot`](Self::snapshot) if it holds one, then [`start`](Self::start) if the
+/// A store calls [`snapshot`](Self::snapshot) if it has one, then [`start`](Self::start) if the
 /// beginning of its log was purged, then [`record`](Self::record) for each record. The results help
 /// it to build its own index. [`Raft::open`](crate::Raft::open) then starts the node.
 #[derive(Debug)]

@@ -13,7 +13,7 @@
 //! # Why at most one node is active
 //! The names in parentheses are the matching conditions in `tests/proof/Lease.lean`.
 //!
-//! 1. A node drives the output only while it holds a lease. A quorum grants the lease by confirming
+//! 1. A node drives the output only while it has a lease. A quorum grants the lease by confirming
 //!    a round, and the lease runs from the start of the round: `extend_lease` (`granted`).
 //! 2. A node that confirms a round *promises* to grant no vote for an election timeout:
 //!    `give_promise` (`waits`). After a restart it waits for the full promise again:

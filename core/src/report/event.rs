@@ -324,7 +324,7 @@ pub struct Refusals {
     pub record: u32,
     /// Vote requests that were refused because a leader is alive (Raft thesis, section 4.2.3).
     pub disruptive: u32,
-    /// Snapshot chunks that were out of order, or of a snapshot that the store cannot hold.
+    /// Snapshot chunks that were out of order, or of a snapshot that the store cannot keep.
     pub chunk: u32,
     /// Appends that did not fit into the log, in whole or in part.
     pub ring_full: u32,

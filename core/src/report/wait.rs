@@ -79,7 +79,7 @@ pub enum Wait {
         /// One of the missing nodes.
         unlisted: NodeId,
     },
-    /// The last snapshot was larger than the store can hold, so the log is filling up. Commands can
+    /// The last snapshot was too large for the store, so the log is filling up. Commands can
     /// still make the state smaller. The wait ends with the next snapshot that fits.
     SmallerState,
     /// The medium failed to store the last snapshot. The wait ends with the next successful one.

@@ -17,7 +17,7 @@ extern "C" {
 typedef struct {
     quoring_option_t option;
     uint8_t known; /* the highest command version that this firmware supports */
-    uint8_t hold;  /* caps the cluster's version, so that a rollback stays possible; 0 for no hold.
+    uint8_t hold;  /* caps the cluster's version, so that a rollback stays possible; 0 for no cap.
                       It also acts like quoring_start_holding_generations() */
 } quoring_versions_t;
 

@@ -216,8 +216,8 @@ static bool check_blank(check_t *check)
     return false;
 }
 
-/* A chip that does not answer looks blank, and may hold a log. So the first write goes to the last
- * bytes, which a snapshot hardly reaches, and nothing else changes unless they read back. */
+/* A chip that does not answer looks blank, and may contain a log. So the first write goes to the
+ * last bytes, which a snapshot hardly reaches, and nothing else changes unless they read back. */
 static bool check_answers(check_t *check)
 {
     return fill(check, check->size - MAX_WORD, MAX_WORD, MAX_WORD, PATTERN, WRITE_FAILS);

@@ -12,8 +12,8 @@ extern "C" {
 /* Checks clock, flash and `link.receive` against the rules of quoring.h, while no node runs.
  * `shortest_erase_us` is half the data sheet's typical time; 0 for FRAM, files and emulators.
  *
- * It erases each page up to three times, and leaves the flash blank. If the flash holds anything,
- * such as a log, it changes nothing and returns QUORING_E_NOT_BLANK.
+ * It erases each page up to three times, and leaves the flash blank. If the flash contains
+ * anything, such as a log, it changes nothing and returns QUORING_E_NOT_BLANK.
  *
  * Returns QUORING_OK or an error. `text` receives the cause, truncated to `size` bytes; 256 are
  * enough. A processor fault in `read` or `write` points to an unaligned `bytes`.
@@ -23,7 +23,7 @@ extern "C" {
 int quoring_check_port(const quoring_config_t *config, uint32_t shortest_erase_us, char *text,
                        size_t size);
 
-/* Like quoring_check_port(), but first erases whatever the flash holds. Never leave it in a
+/* Like quoring_check_port(), but first erases whatever the flash contains. Never leave it in a
  * product. */
 int quoring_erase_and_check_port(const quoring_config_t *config, uint32_t shortest_erase_us,
                                  char *text, size_t size);

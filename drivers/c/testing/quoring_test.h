@@ -118,7 +118,7 @@ enum {
  * program if memory runs out, or if a callback busy-waits.
  *
  * `boot` only configures your product, and adds its inputs, outputs and maintenance. `cluster` is 0
- * unless it sets that. A board counts as driving while its pin is on, or while it holds the lease
+ * unless it sets that. A board counts as driving while its pin is on, or while it has the lease
  * and an output has a byte that is not 0.
  *
  * `boot` may add up to 7 pins, and the simulator replaces their `drive_until`. Each of them counts
@@ -297,13 +297,13 @@ void quoring_rig_put_in(quoring_rig_t *rig, uint8_t id, quoring_rig_spare_t *spa
 void quoring_rig_cut_in_flash(quoring_rig_t *rig, uint8_t id, unsigned count);
 
 /* ---- The availability checker ------------------------------------------------------------------
- * This test oracle knows all injected faults, and checks that the output lease is held whenever
+ * This test oracle knows all injected faults, and checks that a board has the output lease whenever
  * possible. A gap is a time without a lease holder. A board is healthy if it is running, connected
  * and caught up, has working sensors and devices, and is not marginal (has no recurring faults).
  * EMI bursts must be tolerated. So must one bad link of two, unless controllers have a device on
  * that link.
  *
- *  A. Two boards never hold the lease at once.
+ *  A. Two boards never have the lease at once.
  *  B. A lease holder has no gap if it and a majority have been healthy for two election timeouts.
  *     Only a preference, a request or a witness may cost a handover, of half a timeout.
  *  C. With a healthy board and a majority, a gap ends within the failover time, whatever happened

@@ -273,7 +273,7 @@ bool qrig_has_controller(const board_t *board);
 quoring_status_t qrig_status(board_t *board);
 /* Returns quoring_drive_end() of a board, and counts the read. */
 uint64_t qrig_lease_end(board_t *board);
-/* Returns the fencing token of a board; 0 unless it holds the lease. */
+/* Returns the fencing token of a board; 0 unless it has the lease. */
 uint32_t qrig_token(const board_t *board);
 /* Starts the node in the memory of the board, and returns the result. */
 int qrig_start_node(board_t *board);

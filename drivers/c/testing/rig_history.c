@@ -52,7 +52,7 @@ static bool agrees(bytes_t *first, const void *bytes, size_t size)
 
 /* ---- States ---------------------------------------------------------------------------------- */
 
-/* Returns the bytes that a snapshot would hold. They are valid until the next call. */
+/* Returns the bytes that a snapshot would contain. They are valid until the next call. */
 static bytes_t state_of(board_t *board)
 {
     const quoring_app_t *app = &board->app;

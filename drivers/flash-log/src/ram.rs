@@ -41,7 +41,7 @@ impl<const PAGE: usize, const PAGES: usize> Default for Ram<PAGE, PAGES> {
 impl<const PAGE: usize, const PAGES: usize> Medium for Ram<PAGE, PAGES> {
     type Error = OutOfBounds;
 
-    /// RAM holds what it is given.
+    /// RAM retains what it is given.
     fn wears_out(&self) -> bool {
         false
     }

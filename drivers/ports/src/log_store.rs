@@ -13,8 +13,8 @@ use crate::medium::Defect;
 /// `Record`. It is self-describing and position-independent. The store keeps records of three kinds
 /// in one order:
 ///
-/// - An *entry* with index `i` replaces everything that the log held from `i` on.
-/// - A *vote* has no index. It holds term, vote and incarnation, and sometimes a payload.
+/// - An *entry* with index `i` replaces everything that the log contained from `i` on.
+/// - A *vote* has no index. It contains term, vote and incarnation, and sometimes a payload.
 /// - A *reset* record invalidates all entries before it. The log continues after the entry that it
 ///   names.
 ///
@@ -35,7 +35,7 @@ use crate::medium::Defect;
 /// 8. **Two snapshots**: the newest finished snapshot stays whole while the next one is written,
 ///    even if that fails.
 /// 9. **Reserved space**: a vote or a reset record always fits, however many entries the store
-///    holds.
+///    contains.
 /// 10. **Payload of a vote**: the payload of the newest vote that has one survives purges and
 ///     resets. If the record itself is removed, `recover` passes the payload to
 ///     [`Recovery::removed_promise`] and [`Recovery::removed_commit`], before any later vote. If a
@@ -43,7 +43,7 @@ use crate::medium::Defect;
 ///     timeout was shortened, and a follower with a full log can stop the cluster. Only the commit
 ///     index may be forgotten at a reset.
 ///
-/// A store that never purges and holds no snapshots needs the first three methods only.
+/// A store that never purges and keeps no snapshots needs the first three methods only.
 // The futures need not be `Send`: each task runs where its executor is.
 #[allow(async_fn_in_trait)]
 pub trait LogStore {
@@ -55,7 +55,7 @@ pub trait LogStore {
     /// before everything else. It may be called again, also after appends.
     ///
     /// # Errors
-    /// The medium cannot be read, or holds something other than a log with a torn tail. The node
+    /// The medium cannot be read, or contains something other than a log with a torn tail. The node
     /// does not start; nothing was lost.
     async fn recover(&mut self, log: &mut Recovery) -> Result<(), Self::Error>;
 
@@ -112,7 +112,7 @@ pub trait LogStore {
     }
 
     /// The number of parts of the medium that the store has retired since startup, because they no
-    /// longer hold what is written to them. Replace the medium soon if it is above 0.
+    /// longer retain what is written to them. Replace the medium soon if it is above 0.
     fn worn_pages(&self) -> u16 {
         0
     }
@@ -154,7 +154,7 @@ pub trait LogStore {
         false
     }
 
-    /// Size in bytes of the largest snapshot; 0 if this store holds none.
+    /// Size in bytes of the largest snapshot; 0 if this store keeps none.
     fn snapshot_limit(&self) -> u64 {
         0
     }
@@ -245,10 +245,10 @@ impl<E> From<E> for SnapshotError<E> {
 /// Why an entry was not read from the store.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ReadError<E> {
-    /// The store does not hold this index (truncated since, or never written): ask the core again
-    /// what to do.
+    /// The store does not contain this index (truncated since, or never written): ask the core
+    /// again what to do.
     Missing,
-    /// The record has this many bytes, more than fit into the buffer. The buffer holds the first
+    /// The record has this many bytes, more than fit into the buffer. The buffer contains the first
     /// ones.
     TooSmall(usize),
     /// The medium failed.

@@ -52,7 +52,7 @@ pub trait Medium {
     /// Erases the page that begins at `offset`. Does nothing if the medium needs no erasing.
     ///
     /// # Errors
-    /// The medium failed; the page may hold anything.
+    /// The medium failed; the page may contain anything.
     async fn erase(&mut self, offset: u32) -> Result<(), Self::Error>;
 
     /// Waits until all written data is durable. Flash returns at once, a file calls `fdatasync`.
@@ -180,7 +180,7 @@ impl<M: Medium> Medium for WithoutReadBack<M> {
     }
 }
 
-/// Why a medium does not hold what was written to it.
+/// Why a medium does not contain what was written to it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]

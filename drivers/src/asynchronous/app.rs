@@ -62,7 +62,8 @@ pub enum Step<'s, 'a, P: Platform> {
     /// the node asks again later.
     Save(Save<'s, 'a, P>),
     /// Replace your state by this snapshot. This is the first step after a restart if the store
-    /// holds a snapshot. It also comes when this node was behind and the leader sent its snapshot.
+    /// contains a snapshot. It also comes when this node was behind and the leader sent its
+    /// snapshot.
     Restore(Restore<'s, 'a, P>),
     /// The timer set with `Committed::set_timer` has fired; the value is the current cluster time.
     /// All nodes get this step before the same entry. It never occurs without a timer.

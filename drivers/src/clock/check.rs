@@ -18,7 +18,7 @@ pub struct LostTime {
 /// Checks on a board that `clock` keeps running during `action`, which takes at least `shortest`.
 ///
 /// Before you rely on the [output lease](crate::guide::node_outputs), call it with the erase of a
-/// spare page that holds data, and with each sleep mode that you use. Let another timer end the
+/// spare page that contains data, and with each sleep mode that you use. Let another timer end the
 /// sleep.
 ///
 /// ```

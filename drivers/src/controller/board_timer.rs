@@ -35,7 +35,7 @@ const LONGEST_DRIVE: Duration = Duration(1 << 31);
 /// The timer calls these methods in a critical section. It also detects a compare value that the
 /// counter has already passed, so they only access the registers.
 pub trait TimerRegisters: Copy {
-    /// The longest time for which a flash erase holds up the interrupt; zero with FRAM.
+    /// The longest time for which a flash erase delays the interrupt; zero with FRAM.
     const STALL: Duration;
 
     /// Reads the counter.

@@ -36,7 +36,7 @@ const CLOCK_READS: u32 = 100_000;
 ///
 /// **Disconnect the loads**, because each pin goes on briefly. Unplug the CAN cables, but keep the
 /// transceivers, each with a terminating resistor. The check leaves the log's flash blank. If that
-/// holds data, it changes nothing until you hold ERASE for 3 seconds.
+/// contains data, it changes nothing until you hold ERASE for 3 seconds.
 #[derive(Clone, Copy, Debug)]
 pub struct BoardCheck {
     typical_erase: Duration,

@@ -251,8 +251,8 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         Self { drift_ppm, ..self }
     }
 
-    /// Sets the flash pages for each of the two snapshots; by default, 1. They must hold the state
-    /// and 1 KiB more. Later firmware cannot change this number.
+    /// Sets the flash pages for each of the two snapshots; by default, 1. They must have room for
+    /// the state and 1 KiB more. Later firmware cannot change this number.
     #[must_use]
     pub const fn with_snapshot_pages(self, snapshot_pages: u16) -> Self {
         Self { snapshot_pages, ..self }
@@ -342,7 +342,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         Ok((config, timing.node_timing(&config).longest_gap(&config)))
     }
 
-    /// Returns whether the firmware uses timestamps, but holds the command version for a trial.
+    /// Returns whether the firmware uses timestamps, but freezes the command version for a trial.
     #[cfg(feature = "time")]
     #[inline(never)]
     pub(super) fn postpones_time(&self) -> bool {

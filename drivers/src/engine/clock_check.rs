@@ -1,4 +1,4 @@
-//! Clock checks. If its clock goes backward or stalls, a node would miss its deadlines and hold its
+//! Clock checks. If its clock goes backward or stalls, a node would miss its deadlines and keep its
 //! lease for too long.
 
 use quoring_core::{Config, Duration, Instant};

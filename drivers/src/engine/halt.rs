@@ -33,7 +33,7 @@ pub enum Halt {
     /// leader has the medium of another cluster or a copy of an earlier state. Erase that medium
     /// and start its node again.
     CommittedConflict(LogIndex),
-    /// The medium is worn out: too many of its pages no longer hold what is written to them.
+    /// The medium is worn out: too many of its pages no longer retain what is written to them.
     /// Replace it, and start the node with the new one.
     WornOut,
     /// Another node has the same id and was started first. Give each node its own id, and start

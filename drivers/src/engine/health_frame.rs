@@ -30,7 +30,7 @@ pub struct Health {
     pub role: Role,
     /// Whether it is healthy enough to drive the output.
     pub is_fit: bool,
-    /// Whether it holds the lease, and so may drive the output now.
+    /// Whether it has the lease, and so may drive the output now.
     pub holds_lease: bool,
     /// Whether it is configured with the clock drift bound that a lease needs.
     pub uses_lease: bool,

@@ -9,9 +9,9 @@ use super::{FrontEnd, Halt, Halted};
 /// The reason why an entry was not read.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum LookupError {
-    /// The store does not hold the entry. That is correct if it was replaced or purged.
+    /// The store does not contain the entry. That is correct if it was replaced or purged.
     Missing,
-    /// The store holds the entry but cannot read it. The medium has failed.
+    /// The store contains the entry but cannot read it. The medium has failed.
     Failed,
 }
 

@@ -6,9 +6,9 @@ use quoring_ring::Reader;
 use crate::engine::{Common, Core};
 
 /// A handle for the output lease: the right to drive the outputs. It prevents split brain: at most
-/// one node holds it at any instant. [The guide](crate::guide::node_outputs) shows an example.
+/// one node has it at any instant. [The guide](crate::guide::node_outputs) shows an example.
 ///
-/// The leader holds the lease while a quorum has promised to elect no other leader, and after its
+/// The leader has the lease while a quorum has promised to elect no other leader, and after its
 /// application has applied all commands of earlier leaders. The lease requires
 /// [`Config::lease_drift`](crate::Config::lease_drift).
 ///
@@ -28,7 +28,7 @@ use crate::engine::{Common, Core};
 /// the output, write that time to the compare register of a timer that switches it off. An
 /// interrupt is not enough, because on many chips none can run during a flash erase.
 ///
-/// Two nodes can hold the lease at once if a clock stalls or drifts too much, or after an incorrect
+/// Two nodes can have the lease at once if a clock stalls or drifts too much, or after an incorrect
 /// repair. [Known limits](crate::guide::limits) lists all cases.
 #[derive(Clone, Copy, Debug)]
 pub struct OutputLease<'a> {
@@ -61,7 +61,7 @@ impl<'a> OutputLease<'a> {
     }
 
     /// Returns the fencing token, which increases with each new lease holder; `None` if this node
-    /// holds no lease. Send it with each command to an actuator that rejects tokens lower than the
+    /// has no lease. Send it with each command to an actuator that rejects tokens lower than the
     /// highest it has seen.
     #[must_use]
     pub fn token(&self, now: Instant) -> Option<Term> {

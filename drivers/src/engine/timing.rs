@@ -3,7 +3,7 @@
 
 use quoring_core::{Config, Duration, divide};
 
-/// The worst-case times of the flash that holds the log.
+/// The worst-case times of the flash that stores the log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub struct FlashTiming {

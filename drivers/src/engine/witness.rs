@@ -14,7 +14,7 @@ pub(crate) const BUFFER: usize = quoring_core::Witness::FRAME + crate::transport
 #[cfg(not(feature = "sealed"))]
 pub(crate) const BUFFER: usize = quoring_core::Witness::FRAME;
 
-/// The number of pages that hold the last vote.
+/// The number of pages that store the last vote.
 const PAGES: u32 = 2;
 
 /// How often a page is read before it counts as one without a vote.
@@ -64,7 +64,7 @@ pub enum WitnessError<E> {
     Medium(E),
     /// Another witness with this id started earlier. Stop one of them.
     DuplicateId,
-    /// The medium does not hold the vote that was written to it. The vote was not sent.
+    /// The medium does not contain the vote that was written to it. The vote was not sent.
     Defect(Defect),
     /// The clock of a [`PlainWitness`](crate::plain::PlainWitness) went back.
     Clock,
@@ -147,7 +147,7 @@ impl<M: Medium> Voter<M> {
         if self.medium.wears_out() { self.read_back(page, vote, had_other) } else { Ok(()) }
     }
 
-    /// Checks that `page` holds the vote, and that the other page has kept its own.
+    /// Checks that `page` contains the vote, and that the other page has kept its own.
     fn read_back(&mut self, page: u32, vote: WitnessRecord, had_other: bool) -> Result<(), WitnessError<M::Error>> {
         let Geometry { page: size, erased, .. } = self.medium.geometry();
         let mut bytes = [erased.unwrap_or(0); 32];

@@ -172,7 +172,7 @@ impl<'a> Parts<'a> {
 }
 
 impl Sizes {
-    /// Returns the size of the largest command, if the ring holds two messages or more.
+    /// Returns the size of the largest command, if the ring has room for two messages or more.
     pub const fn command_limit(&self) -> usize {
         let record = self.frame.saturating_sub(self.trailer + APPEND_HEADER) / ALIGN * ALIGN;
         record.saturating_sub(HEADER + RequestId::SIZE)

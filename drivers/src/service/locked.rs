@@ -1,4 +1,4 @@
-//! An application that other threads read. Snapshots pass through memory, so the lock is never held
+//! An application that other threads read. Snapshots pass through memory, so it is never locked
 //! while the disk works, and no reader sees half a restored state.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

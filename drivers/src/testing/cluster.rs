@@ -220,7 +220,7 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
         let started = block_on(crate::new(config, store, link, self.executor.clock(), memory));
         let (handle, mut committed, runner) = started.unwrap_or_else(|error| panic!("node {node}: {error}"));
 
-        // A copy, because others look at the state while `update` holds the application.
+        // A copy, because others look at the state while `update` has borrowed the application.
         let state = Rc::clone(&member.state);
         let mut application = (self.create)();
         state.replace(application.clone());

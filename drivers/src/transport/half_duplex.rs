@@ -57,7 +57,7 @@ pub struct HalfDuplex<M: RawMutex, C, D> {
     /// The duration of a slot in microseconds.
     slot: u32,
     pub(super) clock: C,
-    /// The pin. The task that sends holds the lock.
+    /// The pin. The task that sends has the lock.
     transmitter: Mutex<M, D>,
     line: blocking_mutex::Mutex<M, Cell<LineState>>,
 }

@@ -210,7 +210,7 @@ mod tests {
         assert!(network.endpoint(id(3)).is_none());
         assert_eq!(block_on(a.send(id(3), b"?")), Err(Error::UnknownPeer(id(3))));
         assert_eq!(block_on(a.send(id(1), &[0; 9])), Err(Error::TooLarge(9)));
-        // The mailbox holds two messages, and the buffer four bytes.
+        // The mailbox has room for two messages, and the buffer for four bytes.
         let cases: [(&[&str], &[&str]); 4] = [
             (&["one", ""], &["one", ""]),
             (&["x"], &["x"]),

@@ -170,7 +170,7 @@ impl<M: RawMutex, R: Read, W: Write, A: LineAccess> Transport for Serial<M, R, W
         let guard = self.access.begin(encoded_limit(message.len())).await;
         let mut writer = self.output.lock().await;
         loop {
-            // USB holds a full packet back until a shorter one follows. So if the frame has ended
+            // USB delays a full packet until a shorter one follows. So if the frame has ended
             // with a full chunk, one more delimiter is sent.
             let mut chunk = [DELIMITER; CHUNK];
             let len = fill(&mut chunk, &mut bytes).max(1);

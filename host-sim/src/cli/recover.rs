@@ -287,5 +287,5 @@ fn changed_copy(log: &PlacedLog, pages: &[(i64, &[u8])]) -> (Vec<u8>, String) {
     (bytes, advice.into())
 }
 
-/// The advice for a file that holds nothing but the log.
+/// The advice for a file that contains nothing but the log.
 const KEEP: &str = "and let the tool keep all other sectors.";

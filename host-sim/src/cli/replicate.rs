@@ -11,7 +11,7 @@ use crate::dump::read_file;
 use crate::sim::line_limit;
 use crate::{FaultSet, FrontEnds, Options, RingSize, Workload};
 
-/// The maximum file size and line count. Each simulated node holds a copy in memory.
+/// The maximum file size and line count. Each simulated node keeps a copy in memory.
 const TEXT_LIMIT: u64 = 64 << 20;
 const LINE_COUNT_LIMIT: usize = 1_000_000;
 

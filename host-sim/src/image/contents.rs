@@ -29,7 +29,7 @@ pub(crate) struct Contents {
     pub(super) snapshots: Vec<FoundSnapshot>,
     /// The generations at the end of the log, if they can be read.
     pub(super) generations: Option<Generations>,
-    /// What the image holds in place of a log, if it is that of a witness.
+    /// What the image contains in place of a log, if it is that of a witness.
     pub(super) witness: Option<FoundVote>,
     pub(crate) outcome: StartOutcome,
     pub(crate) notes: Vec<String>,
@@ -293,7 +293,7 @@ impl Page {
         self.records.iter().filter(|record| record.header.kind == Kind::Vote).count()
     }
 
-    /// Returns the index of the last entry so far. Records hold only the low half of their index.
+    /// Returns the index of the last entry so far. Records store only the low half of their index.
     fn last_index(&self) -> u64 {
         let before = self.header.map_or(0, |header| header.before.index.0);
         self.records.iter().rev().find_map(|record| record.index).unwrap_or(before)

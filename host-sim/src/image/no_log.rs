@@ -22,7 +22,8 @@ pub(super) struct FoundVote {
     pub(super) generation: u8,
 }
 
-/// Returns what a dump without pages holds from this address on, and what a node would do with it.
+/// Returns what a dump without pages contains from this address on, and what a node would do with
+/// it.
 pub(crate) fn contents_without_pages(dump: &Dump, headers: &Headers, start: i64) -> Contents {
     let before: usize = dump.within(dump.span().start..start).map(|(_, bytes)| bytes.len()).sum();
     let (bytes, format) = (&dump.bytes()[before..], dump.format);

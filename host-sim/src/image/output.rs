@@ -184,7 +184,7 @@ fn hex(bytes: &[u8], separator: &str) -> String {
 }
 
 fn hard_state(FoundRecord { header, .. }: &FoundRecord) -> Option<HardState> {
-    // Vote records hold the incarnation in place of an index.
+    // Vote records store the incarnation in place of an index.
     (header.kind == Kind::Vote).then(|| HardState::decode(Term(header.term), header.flags, header.index_low))
 }
 

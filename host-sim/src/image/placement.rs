@@ -31,7 +31,7 @@ pub(crate) enum Certainty {
     UsedPages,
     /// The first page. Free pages may lie elsewhere, if sectors have different sizes.
     FirstPage,
-    /// All pages: the user has named them, or the file holds nothing else.
+    /// All pages: the user has named them, or the file contains nothing else.
     AllPages,
 }
 

@@ -59,7 +59,7 @@ async fn restore_map(mut restore: Restore<'_, 'static, Host>) -> Result<(), Box<
     Ok(())
 }
 
-/// Locks the map. Do not hold the lock across an `await`.
+/// Locks the map. Do not keep it locked across an `await`.
 pub(crate) fn map() -> MutexGuard<'static, Map> {
     static MAP: Mutex<Map> = Mutex::new(Map::new());
     MAP.lock().expect("no thread has panicked")

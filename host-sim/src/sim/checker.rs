@@ -79,7 +79,7 @@ named_enum! {
         Watermarks = "watermarks",
         /// A snapshot covers only committed entries, and only covered entries are purged.
         Snapshots = "snapshots",
-        /// No leader is elected while an earlier one holds a lease, no two outputs are on (split
+        /// No leader is elected while an earlier one has a lease, no two outputs are on (split
         /// brain), and the fencing token increases.
         Leases = "leases",
         /// The clients' commands and reads are linearizable.
@@ -351,7 +351,8 @@ impl Checkers {
         self.report.check(Checker::Snapshots, snapshot::check_purge(&self.logs[node], start));
     }
 
-    /// The node has lost power. `found` is what its medium holds, `pending` what was being written.
+    /// The node has lost power. `found` is what its medium contains, `pending` what was being
+    /// written.
     pub(crate) fn on_power_loss(&mut self, node: usize, found: &ReplayedState, pending: &PendingWrite) -> CheckResult {
         let (durable, is_finished) = recovery::match_write(&self.logs[node], found, pending)?;
         if let Some(snapshot) = pending.snapshot.filter(|_| is_finished) {
@@ -377,7 +378,7 @@ impl Checkers {
         self.report.check(Checker::Contracts, require!(!has_written, "wrote to its medium during recovery"));
     }
 
-    /// The node has another medium, which holds this log.
+    /// The node has another medium, which contains this log.
     pub(crate) fn on_medium_replaced(&mut self, node: usize, log: DurableLog) {
         self.nodes[node].is_damaged = false;
         self.logs.on_medium_replaced(node, log);
@@ -467,7 +468,7 @@ impl Checkers {
         has_seat && !self.is_outdated(node, self.generation(node))
     }
 
-    /// Whether the medium of the node holds the committed entries up to this one.
+    /// Whether the medium of the node contains the committed entries up to this one.
     pub(crate) fn has_committed(&self, node: usize, index: u64) -> bool {
         self.logs[node].holds(index, self.commit.get(index))
     }

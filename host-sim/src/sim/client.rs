@@ -222,7 +222,7 @@ impl Client {
             self.close_stream();
             self.node = self.any_node();
         }
-        // A command that has to wait holds up all after it.
+        // A command that has to wait blocks all after it.
         let mut waiting = None;
         for position in 0..self.window.len() {
             match (self.window[position].state, self.kind) {

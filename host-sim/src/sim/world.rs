@@ -135,7 +135,7 @@ impl World {
         let (hardware, witness) = (Hardware::new(options, size.message), choose_witness(options));
         let state = Application::new(hardware.journal).digest();
         let longest = plan.longest_message(size.message).filter(|_| !matches!(options.workload, Workload::Lines(_)));
-        // A cluster starts only with all its nodes, unless the media hold the bootstrap record.
+        // A cluster starts only with all its nodes, unless the media contain the bootstrap record.
         let is_provisioned = plan.boards.is_provisioned || plan.late_start.is_some();
         let mut network = Network::new(slots, seed, plan.fair_links(), longest.unwrap_or(usize::MAX));
         if plan.boards.disturbs_bootstrap {

@@ -9,7 +9,7 @@
 //!                                                   <--   ForwardResponse(next)
 //! ```
 //!
-//! A forwarder passes a sequence of commands to one leader in one term. Its buffer holds the
+//! A forwarder passes a sequence of commands to one leader in one term. Its buffer contains the
 //! commands that the leader has not appended yet. To retry, the follower sends them again. The
 //! leader appends an item only after all items before it, so a prefix of the forwarded commands is
 //! committed. Each forwarder has its own client id, which identifies late messages of earlier ones.

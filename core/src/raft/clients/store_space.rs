@@ -1,4 +1,4 @@
-//! Use of the store's capacity. A vote must always fit, however many entries the log holds.
+//! Use of the store's capacity. A vote must always fit, however many entries the log contains.
 
 use quoring_ring::{HEADER, Kind, Position, Record, Records, UNIT};
 
@@ -73,7 +73,7 @@ impl Raft<'_> {
     /// no-op if that fits.
     pub(crate) fn free_in_store(&self) -> usize {
         if self.state.store.commands / 2 >= self.ring.capacity() {
-            // Normally the store has more free space than the ring can hold.
+            // Normally the store has more free space than the ring's capacity.
             return usize::MAX;
         }
         let unflushed = self.bytes_since(self.ring.flushed());

@@ -4,7 +4,7 @@
 //!
 //! Without this rule, a leader with new firmware would append commands that an old follower cannot
 //! apply. And without an entry, a new leader would not know what its predecessor had found out: a
-//! member that is silent for long would hold up the others after each election.
+//! member that is silent for long would block the others after each election.
 //!
 //! The entry cannot be undone, because a client may have built a command for the new version as
 //! soon as it is applied. So it relies only on recent reports: a member that had new firmware

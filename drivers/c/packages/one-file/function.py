@@ -1,6 +1,6 @@
 """Translates one function from WebAssembly to C. `prelude.h` defines the names that it uses.
 
-The operand stack holds C expressions without effects. Loads and calls are statements, which leave
+The operand stack stores C expressions without effects. Loads and calls are statements, which leave
 their results in variables, so they keep their order.
 """
 
@@ -100,7 +100,7 @@ class Function:
         return self.variables[-1]
 
     def evaluate(self, type: str, text: str) -> Value:
-        """Evaluates an expression now, and returns the variable that holds its value."""
+        """Evaluates an expression now, and returns the variable that stores its value."""
         variable = self.variable(type)
         self.lines.append(f"{variable.text} = {text};")
         return variable

@@ -1,4 +1,4 @@
-/* The node's task holds the mutex unless it sleeps. The mutex guards the node and the calls. */
+/* The node's task has the mutex unless it sleeps. The mutex guards the node and the calls. */
 #include "quoring_kernel.h"
 #include "quoring_port.h"
 

@@ -74,7 +74,7 @@ static void add_match(quoring_match_t *match, void *input, bool is_command)
 void quoring_add_matching_input(quoring_input_t *input, quoring_match_t *match)
 {
     input->own.traits |= QCTL_MATCHED;
-    /* If the input was added before, it may hold a frame of another page. */
+    /* If the input was added before, it may contain a frame of another page. */
     input->own.taken = input->own.writes & ~(uint32_t)1;
     input->own.last_size = 0;
     add_match(match, input, false);

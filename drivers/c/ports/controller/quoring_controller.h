@@ -265,12 +265,12 @@ void quoring_controller_press(uint8_t button);
 
 typedef void quoring_control_t(uint64_t now_us);
 
-/* Returns whether this board holds the lease. At most one does. If the pin has gone off because the
+/* Returns whether this board has the lease. At most one does. If the pin has gone off because the
  * lease was late, this is false in at least one call of `control` before the pin can go on again.
  * For a minimum off time, use a quoring_pin_t. */
 bool quoring_controller_drives(void);
 
-/* Keeps the output pin on until this time, or with UINT64_MAX for as long as this board holds the
+/* Keeps the output pin on until this time, or with UINT64_MAX for as long as this board has the
  * lease. The pin goes off after each call of `control` that does not call this. */
 void quoring_controller_drive_pin(uint64_t until_us);
 
@@ -290,7 +290,7 @@ void quoring_controller_unfit(void);
 typedef struct quoring_command {
     uint32_t within_us; /* a leader accepts it within this time, or never; 0 for the election timeout, but at least 200 ms */
 
-    bool has_ended; /* for one call of `control`; the next fields then hold the outcome */
+    bool has_ended; /* for one call of `control`; the next fields then contain the outcome */
     int result;     /* QUORING_OK, or why it had no effect; QUORING_E_UNKNOWN if unsure */
     uint8_t response[QUORING_RESPONSE_LIMIT];
     size_t response_size;

@@ -1,6 +1,6 @@
 /* Switches the output off in the cases where its timer cannot. A panic and esp_restart() reset the
- * processor, but not the pins, and a light sleep holds them. The linker's option `--wrap=f` leads
- * each call of `f` to `__wrap_f`, and gives the original the name `__real_f`.
+ * processor, but not the pins, and a light sleep keeps their levels. The linker's option `--wrap=f`
+ * leads each call of `f` to `__wrap_f`, and gives the original the name `__real_f`.
  *
  * A crash recorder has a `__wrap_f` too. The component renames it to `quoring_own_f` with a macro,
  * and it runs after the one here. If the macro has not reached it, it replaces the one here. */

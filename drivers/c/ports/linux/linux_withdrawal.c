@@ -154,7 +154,7 @@ static void help(helper_t *helper)
     }
 }
 
-/* It must hold none of the program's files, such as the lock of the log, and must survive the
+/* It must keep none of the program's files open, such as the lock of the log, and must survive the
  * signals that end the program. */
 static void detach(const helper_t *helper)
 {

@@ -1,6 +1,6 @@
 /* A node on Linux: a clock, a file for the log, and UDP or SocketCAN.
  *
- * Functions that return a string return NULL on success, or an error message. `errno` then holds
+ * Functions that return a string return NULL on success, or an error message. `errno` then contains
  * the system error. The structures belong to the port, and must live as long as the node. To shut
  * down, close their `fd`. */
 #ifndef QUORING_LINUX_H
@@ -74,7 +74,7 @@ const char *quoring_linux_withdrawal_open(quoring_linux_withdrawal_t *withdrawal
  * frames are lost. It does so even if the program hangs or is killed.
  *
  * Returns QUORING_BUSY if there is no space, QUORING_E_EXPIRED if it is too late already,
- * QUORING_E_TOO_LARGE if its format cannot hold it, and QUORING_E_BUS if the interface rejects
+ * QUORING_E_TOO_LARGE if it is too long for its format, and QUORING_E_BUS if the interface rejects
  * it. */
 int quoring_linux_can_send_until(const quoring_linux_withdrawal_t *withdrawal, const quoring_can_frame_t *frame,
                                  uint8_t flags, uint64_t end_us);

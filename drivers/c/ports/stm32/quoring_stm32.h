@@ -185,7 +185,7 @@ int quoring_stm32_command_filter(uint8_t bus, uint32_t id, uint8_t flags, void (
 
 /* Sends a frame of your own, from any task or interrupt. Frames leave in order, and the cluster
  * leaves one of the three mailboxes to you. Returns QUORING_BUSY if there is no space, and
- * QUORING_E_TOO_LARGE if its format cannot hold it.
+ * QUORING_E_TOO_LARGE if it is too long for its format.
  *
  * The frame stays pending through bus-off, and for as long as nobody acknowledges it, even for
  * hours. So do not drive an output with this function, but with quoring_stm32_can_send_until(). */

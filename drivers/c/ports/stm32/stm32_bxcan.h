@@ -22,7 +22,7 @@ enum { MODE = MCR_TXFP | MCR_RFLM | MCR_ABOM };
 
 static uint32_t registers_of(controller_t controller) { return IS_SECOND(controller) ? SECOND_CAN : CAN; }
 
-/* Returns an identifier as mailboxes and filters hold it. */
+/* Returns an identifier as mailboxes and filters store it. */
 static uint32_t encode(uint32_t id, uint8_t flags) { return flags & QUORING_CAN_EXTENDED ? id << 3 | ID_IDE : id << 21; }
 
 static void put_bits(uint32_t address, uint32_t mask, uint32_t bits) { put(address, (get(address) & ~mask) | bits); }

@@ -61,7 +61,7 @@ static inline void unmask_faults(void) { __asm__ volatile("cpsie f" ::: "memory"
 #endif
 #endif
 
-/* The bits of FLASH_ACR for the cache that holds data from flash. The F1 has none, and the H7
+/* The bits of FLASH_ACR for the cache that stores data from flash. The F1 has none, and the H7
  * has another one. */
 #if defined(QUORING_STM32G0)
 enum { CACHE_ENABLE = 1 << 9, CACHE_RESET = 1 << 11 };

@@ -36,7 +36,7 @@ static const uint8_t sizes[16] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 12, 16, 20, 24, 32,
 NOT_INLINED static uint32_t registers_of(controller_t controller) { return IS_SECOND(controller) ? SECOND_CAN : CAN; }
 static uint32_t memory_of(controller_t controller) { return IS_SECOND(controller) ? SECOND_RAM : RAM; }
 
-/* Returns an identifier as the memory holds it. */
+/* Returns an identifier as the memory stores it. */
 static uint32_t encode(uint32_t id, uint8_t flags) { return flags & QUORING_CAN_EXTENDED ? ELEMENT_XTD | id : id << 18; }
 
 static void lay_out_memory(controller_t controller)

@@ -50,7 +50,7 @@ int quoring_stm32_read(uint32_t address, void *bytes, size_t size)
 {
     mask_faults();
     uint32_t control = get(SCB_CCR);
-    /* The cache would show what the flash held before its last erase or write. */
+    /* The cache would show what the flash contained before its last erase or write. */
     if (control & CCR_DC) {
         uint32_t first = address - address % CACHE_LINE;
         for (uint32_t line = first; line < address + size; line += CACHE_LINE) put(SCB_DCIMVAC, line);

@@ -64,7 +64,8 @@ int quoring_zephyr_can_with_listener(quoring_can_t *can, quoring_zephyr_listener
  * does not stop, or if such a frame is pending at a fatal error, the port reboots at once.
  *
  * Returns QUORING_BUSY if there is no space, QUORING_E_EXPIRED if it is too late already,
- * QUORING_E_TOO_LARGE if its format cannot hold it, and QUORING_E_BUS if the driver refuses it. */
+ * QUORING_E_TOO_LARGE if it is too long for its format, and QUORING_E_BUS if the driver refuses
+ * it. */
 int quoring_zephyr_can_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
 
 /* With CONFIG_GPIO and `quoring-gpios`: makes that pin an inactive output. */

@@ -98,7 +98,7 @@ static void measure_gap(struct k_timer *timer)
 
 static K_TIMER_DEFINE(gap_timer, measure_gap, NULL);
 
-/* The longer margin holds only during erases. If it is longer than the lease, the output would
+/* The longer margin applies only during erases. If it is longer than the lease, the output would
  * otherwise stay off permanently. It includes 25 % extra, because erase times vary. */
 static void prepare_for_stall(void)
 {

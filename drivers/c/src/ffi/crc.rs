@@ -31,7 +31,7 @@ impl CrcFunction {
     /// Returns a function of Rust that calls this one, or one that is installed later.
     pub fn install(self) -> Crc32c {
         INSTALLED.store(self.0.map_or(ptr::null_mut(), |function| function as *mut ()), Relaxed);
-        // SAFETY: the variable holds null or a function of this type.
+        // SAFETY: the variable contains null or a function of this type.
         |sum, bytes| unsafe { mem::transmute::<*mut (), Self>(INSTALLED.load(Relaxed)) }.call(sum, bytes)
     }
 }

@@ -151,7 +151,7 @@ pub fn control(cycle: &mut Cycle<Room>, door: Door) {
     );
 }
 
-/// A PI controller. Without an `error`, the fan stops and the integral holds.
+/// A PI controller. Without an `error`, the fan stops and the integral keeps its value.
 fn regulate_fan(cycle: &mut Cycle<Room>, error: Option<f32>) {
     let last = cycle.last_sent(INTEGRAL).map_or(0.0, f32::from_le_bytes);
     let integral = (last + 0.02 * error.unwrap_or(0.0)).clamp(0.0, 100.0); // once for each frame

@@ -75,7 +75,7 @@ impl Folder {
         let (path, mut number) = (self.path.join("board"), [0; 4]);
         if is_there(&path)? {
             let file = NamedFile::open_read_only(path)?;
-            // After a power loss, a new file may be empty or hold zeros.
+            // After a power loss, a new file may be empty or contain zeros.
             if file.length()? >= number.len() as u64 {
                 file.read_at(0, &mut number)?;
             }

@@ -30,13 +30,13 @@ pub trait BackgroundErase: NorFlash {
     /// until that returns `true` or an error.
     ///
     /// # Errors
-    /// The flash failed; the page may hold anything.
+    /// The flash failed; the page may contain anything.
     fn begin_erase(&mut self, from: u32, to: u32) -> Result<(), Self::Error>;
 
     /// Returns whether the erase has ended. Flash that erases in slices does the next one here.
     ///
     /// # Errors
-    /// The flash failed; the page may hold anything.
+    /// The flash failed; the page may contain anything.
     fn is_erase_done(&mut self) -> Result<bool, Self::Error>;
 }
 

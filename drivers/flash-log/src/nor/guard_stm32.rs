@@ -146,7 +146,7 @@ macro_rules! guard_stm32_flash {
                 // SAFETY: the handles have no bytes, and cleaning the cache changes no value.
                 // Unlike `steal`, this leaves `Peripherals::take` to the program.
                 let mut handles: ::cortex_m::Peripherals = unsafe { ::core::mem::zeroed() };
-                // The cache would show what the flash held before its last erase or write.
+                // The cache would show what the flash contained before its last erase or write.
                 handles.SCB.clean_invalidate_dcache(&mut handles.CPUID);
             }
             // SAFETY: the register exists on each Cortex-M7, and no interrupt changes it.

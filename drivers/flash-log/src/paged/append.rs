@@ -57,7 +57,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
     }
 
     /// Counts the records of `batch` that the last operation has made durable. If the page does not
-    /// hold them, they must be written again.
+    /// contain them, they must be written again.
     pub(super) fn count_written(&mut self, batch: &[u8]) -> Result<(), Failure<M::Error>> {
         let end = self.progress.durable + self.progress.written;
         let piece = batch.get(self.progress.durable..end).unwrap_or_default();

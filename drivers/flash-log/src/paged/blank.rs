@@ -17,8 +17,8 @@ const CORRECTED_WORDS: RangeInclusive<u32> = 8..=32;
 impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD: usize, B: Buffers>
     PagedLog<M, MAX_PAGES, MAX_WORD, MAX_RECORD, B>
 {
-    /// Erases all pages of the log and its snapshots, whatever they hold. On media without erase,
-    /// it writes zeros. Call [`recover`](quoring_ports::LogStore::recover) afterwards.
+    /// Erases all pages of the log and its snapshots, whatever they contain. On media without
+    /// erase, it writes zeros. Call [`recover`](quoring_ports::LogStore::recover) afterwards.
     ///
     /// Use it for media that [`Error::NotBlank`] refuses, such as new FRAM chips. If it is
     /// interrupted, for example by a watchdog, call it again before the node starts: it continues
@@ -80,7 +80,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
             }
             state.done += 1;
         }
-        // What a worn page still holds must not look like other data.
+        // What a worn page still contains must not look like other data.
         state.blank.take().filter(|_| state.is_worn).map(|number| self.io.write_mark(number)).transpose()
     }
 
@@ -174,7 +174,7 @@ struct Formatting {
 /// The content of a medium without page headers.
 enum Survey {
     Blank,
-    /// One page holds a mark and nothing else.
+    /// One page contains a mark and nothing else.
     Marked,
     /// This page is the first one with other content.
     Foreign(u32),

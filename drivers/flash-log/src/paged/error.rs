@@ -36,9 +36,9 @@ pub enum Error<E> {
     },
     /// The log belongs to another node. Start that node here, or erase the medium.
     WrongOwner(Owner),
-    /// No log was found, and this page holds other data. Nothing was changed. If the medium had a
-    /// log, the driver may read it at wrong addresses. Otherwise give the log its own partition, or
-    /// erase this one with [`PagedLog::format`](super::PagedLog::format).
+    /// No log was found, and this page contains other data. Nothing was changed. If the medium had
+    /// a log, the driver may read it at wrong addresses. Otherwise give the log its own partition,
+    /// or erase this one with [`PagedLog::format`](super::PagedLog::format).
     NotBlank(u32),
     /// The medium does not return what was written to it. Nothing was erased. Check its power
     /// supply, its connection and its write protection, and start again.
@@ -84,7 +84,7 @@ pub enum Damage {
     Missing,
     /// The page before this one is missing, or a page exists twice.
     Order,
-    /// A batch holds a record that does not continue the log.
+    /// A batch contains a record that does not continue the log.
     Record(RecoveryError),
     /// An entry is not where it was written.
     Entry,

@@ -22,7 +22,7 @@ const SUM: usize = 60;
 pub enum Origin {
     /// The page before was full.
     Opened,
-    /// The page holds the live records of older pages. It is valid only with its first batch.
+    /// The page contains the live records of older pages. It is valid only with its first batch.
     Merged,
 }
 

@@ -10,11 +10,11 @@ use super::headers::PageHeader;
 #[repr(C)] // Small cores reach single bytes with short instructions only at the beginning.
 pub struct Page {
     pub(super) state: PageState,
-    /// The page holds a reset record.
+    /// The page contains a reset record.
     pub(super) has_reset: bool,
-    /// The page may hold an entry that replaced an earlier one on the same page.
+    /// The page may contain an entry that replaced an earlier one on the same page.
     pub(super) has_replacements: bool,
-    /// The page holds the remains of an interrupted write.
+    /// The page contains the remains of an interrupted write.
     pub(super) torn: bool,
     pub(super) health: Health,
     /// Entries were replaced since `live` was counted, so it may be too high.

@@ -148,7 +148,7 @@ impl<M: Medium, const MAX_PAGES: usize, const MAX_WORD: usize, const MAX_RECORD:
         Ok(())
     }
 
-    /// Drops merged pages that are not complete. Their sources still hold the records.
+    /// Drops merged pages that are not complete. Their sources still contain the records.
     fn drop_unfinished(&mut self) -> Result<(), Failure<M::Error>> {
         for number in 0..self.pages.len() {
             if self.pages.get(number).is(PageState::Live)

@@ -42,8 +42,8 @@ impl<S: SpiDevice, const PAGE: u32, const LOG_PAGES: usize, const FRAME: usize> 
 /// a smaller page makes that pause shorter: at 20 MHz, the bytes of 1 KiB take 0.4 ms. The driver
 /// keeps the first page for its checks.
 ///
-/// A new chip may hold anything: [format](PagedLog::format) it once. EEPROM, ReRAM and nvSRAM have
-/// the same commands, but do not store a byte at once. Do not use this driver for them.
+/// A new chip may contain anything: [format](PagedLog::format) it once. EEPROM, ReRAM and nvSRAM
+/// have the same commands, but do not store a byte at once. Do not use this driver for them.
 #[derive(Clone, Debug)]
 pub struct Fram<S, const PAGE: u32> {
     bus: Bus<S>,

@@ -88,7 +88,7 @@ impl<'s, 'a, P: Platform> Restore<'s, 'a, P> {
         Ok(())
     }
 
-    /// Stops the node with [`Halt::StateRefused`], because the snapshot holds no state that this
+    /// Stops the node with [`Halt::StateRefused`], because the snapshot contains no state that this
     /// firmware knows. The log stays intact, for firmware that does.
     pub fn refuse(self) {
         self.committed.current = Current::None;

@@ -21,7 +21,7 @@ use embassy_sync::waitqueue::AtomicWaker;
 use crate::plain::Request;
 
 pub(super) struct CallMailbox<Q, A> {
-    /// The caller holds it until it has the answer.
+    /// The caller keeps it locked until it has the answer.
     turn: Mutex<CriticalSectionRawMutex, ()>,
     caller: AtomicWaker,
     stage: CriticalSectionMutex<RefCell<CallStage<Q, A>>>,

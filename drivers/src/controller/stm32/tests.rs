@@ -122,7 +122,7 @@ fn only_a_shared_bank_adds_an_erase_to_the_latency_of_withdrawal() {
     assert_eq!(Tim2::<Fixed<H7, false>>::LATENCY.0, 3000);
 }
 
-/// Returns the slots as the hardware would hold them: whether extended, the id and the mask.
+/// Returns the slots as the hardware would store them: whether extended, the id and the mask.
 fn slots_for(filters: &[IdFilter]) -> Vec<(bool, u32, u32)> {
     let mut slots = std::collections::BTreeMap::new();
     assign_filters(&mut filters.iter().copied(), |slot, is_extended, id, mask| {

@@ -50,7 +50,7 @@ pub enum SaveError {
     /// `skip` only the last variants of an enum.
     #[cfg(feature = "typed")]
     Undecodable,
-    /// A typed state holds data that the previous type of its
+    /// A typed state contains data that the previous type of its
     /// [`MIGRATION`](crate::typed::TypedState::MIGRATION) cannot, so the node keeps its log.
     #[cfg(all(feature = "typed", feature = "versions"))]
     LossyMigration,
@@ -65,7 +65,7 @@ pub enum RestoreError {
     Superseded,
     /// The snapshot was not read to its end. Continue to read.
     Incomplete,
-    /// The application expected more bytes than the snapshot holds: another version saved it.
+    /// The application expected more bytes than the snapshot contains: another version saved it.
     TooShort,
     /// The node has stopped.
     Halted(Halt),

@@ -18,7 +18,7 @@ impl<'a> Applier<'a> {
             }
             (raft.holds_generations(), raft.last_index())
         });
-        // A node that holds back the generations must be able to roll back to 0.1.4, so it writes
+        // A node that freezes the generations must be able to roll back to 0.1.4, so it writes
         // fingerprints only once it has restored one.
         if !is_held && front.common().snapshot_limit > 0 {
             self.fingerprinting.start_at(last);

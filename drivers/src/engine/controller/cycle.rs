@@ -80,7 +80,7 @@ impl ControllerState {
         matches!(self.phase, NodePhase::Running)
     }
 
-    /// Returns whether `control` must be told that the board is not active, although it holds the
+    /// Returns whether `control` must be told that the board is not active, although it has the
     /// lease. `pin.rs` explains why.
     pub const fn hides_lease(&self) -> bool {
         self.hides_lease

@@ -32,7 +32,7 @@ const HOLD_TIMEOUTS: u32 = 2;
 pub struct LeaseReads {
     /// How often it has read the end.
     pub ends: u32,
-    /// How far into the future it has checked that the lease holds.
+    /// How far into the future it has checked that the lease lasts.
     pub lookahead: Duration,
 }
 

@@ -184,7 +184,7 @@ impl ServiceRules {
 
     fn may_erase(&self, board: &BoardFacts) -> bool {
         let heard = || board.boards.iter().filter_map(|other| self.announcement(board.now, other));
-        // If other boards are present, this one may hold the last copy of the log.
+        // If other boards are present, this one may have the last copy of the log.
         let hears_none = heard().next().is_none();
         if board.needs_other_firmware {
             // Its log is intact. The other boards may have halted for the same reason.

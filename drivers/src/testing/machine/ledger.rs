@@ -10,7 +10,7 @@ use quoring_core::{LogIndex, NodeSet, Role, Status, Term};
 use super::state_type::StateType;
 use crate::readable::Readable;
 
-/// More entries than the log of a board holds.
+/// More entries than fit into the log of a board.
 const LOG_ENTRIES: u64 = 2048;
 
 pub(super) struct Ledger {

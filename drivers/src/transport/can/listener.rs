@@ -1,7 +1,7 @@
 //! A passive decoder of a cluster's CAN frames, for `quoring watch`.
 //!
 //! A healthy cluster may never send a message in full, so a frame is classified by its head alone.
-//! A whole message adds details, but only if its check holds.
+//! A whole message adds details, but only if its check passes.
 
 use quoring_core::wire::{Envelope, Message};
 use quoring_core::{ClusterId, NodeId, NodeSet, Term};

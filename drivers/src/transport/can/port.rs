@@ -26,7 +26,7 @@ use crate::transport::copy;
 /// 3. **No errors**: the controller repeats a frame after a bus error. Frames may be lost or arrive
 ///    twice. After bus-off, the port or its controller starts the recovery. If that takes
 ///    long, the transport offers a frame now and then, which the port may drop or refuse.
-/// 4. **Never blocks**: the transport calls it while it holds its mutex.
+/// 4. **Never blocks**: the transport calls it with its mutex locked.
 pub trait CanPort {
     /// Whether frames with different identifiers leave in order, too. Set it to `false` if the
     /// controller sends the lowest identifier first. The node then uses only one identifier, and

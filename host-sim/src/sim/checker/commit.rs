@@ -81,7 +81,7 @@ impl CommitChecker {
         let (committed, term) = (status.committed.0, status.term.0);
         let (log, needs_witness) = find_on_quorum(committed, node, &status.members, logs)?;
         self.with_witness += if needs_witness { committed - self.last() } else { 0 };
-        // The entries before it are in all logs that hold it.
+        // The entries before it are in all logs that contain it.
         self.add_entries(log, committed, term);
         // A leader must commit earlier entries through one of its own term (Raft figure 8). With
         // two voters, it is enough that it has such an entry.
@@ -153,7 +153,7 @@ pub(super) fn is_quorum_with(members: &Members, seated: NodeSet, seatless: NodeS
 /// after a joint configuration, the new voters may commit the entries before the final one.
 ///
 /// Lost logs count, so an entry that nobody has committed can seem to be on a quorum, too. So
-/// the entry that `node` itself holds comes first.
+/// the entry that `node` itself has comes first.
 fn find_on_quorum<'l>(
     index: u64,
     node: usize,

@@ -61,7 +61,7 @@ impl ElectionChecker {
         require!(first == node, "became leader of term {term}, but node {first} is its leader")
     }
 
-    /// Checks a lease that holds for this time: meanwhile, no later term may have a leader.
+    /// Checks a lease that lasts for this time: meanwhile, no later term may have a leader.
     pub(crate) fn check_lease(&self, Term(term): Term, Duration(rest): Duration) -> CheckResult {
         let newest = self.newest_term();
         let is_safe = rest == 0 || term >= newest;

@@ -11,7 +11,7 @@ use crate::sim::node::{Command, Effect, Op, Query, Reply};
 #[derive(Default)]
 pub(crate) struct LinearizabilityChecker {
     /// The model, which shares no code with the application on the nodes: the results of each
-    /// query, by the index from which they hold.
+    /// query, by the index from which they apply.
     values: HashMap<Query, BTreeMap<u64, u64>>,
     lines: u64,
     /// The number of commands that took effect.

@@ -251,8 +251,8 @@ impl DurableLogs {
         (0..self.nodes).filter_map(move |node| Some((id_of(node), counted(node)?)))
     }
 
-    /// Returns the nodes whose counted logs hold this entry, and the witness if it acknowledges one
-    /// of these logs.
+    /// Returns the nodes whose counted logs contain this entry, and the witness if it acknowledges
+    /// one of these logs.
     pub(super) fn holders(&self, index: u64, entry: &EntryDigest) -> NodeSet {
         let nodes = self.counted().filter(|(_, log)| log.get(index) == Some(entry));
         let nodes: NodeSet = nodes.map(|(node, _)| node).collect();

@@ -13,7 +13,7 @@ use crate::sim::node::{DurableRecord, PendingWrite, ReplayResult, ReplayedState,
 /// The number of durable records of a batch, and whether a snapshot was finished.
 type Written = (usize, bool);
 
-/// Finds out how much of the last write the medium holds.
+/// Finds out how much of the last write the medium contains.
 pub(super) fn match_write(log: &DurableLog, found: &ReplayedState, pending: &PendingWrite) -> Result<Written, String> {
     let Err(difference) = compare(log, found) else { return Ok((0, false)) };
     if pending.snapshot.is_some() && compare(&with_snapshot(log, pending.snapshot), found).is_ok() {
@@ -58,8 +58,8 @@ pub(super) fn compare(log: &DurableLog, found: &ReplayedState) -> CheckResult {
     require!(newest == snapshot, "the newest snapshot is {newest:?}; recovery found {snapshot:?}")
 }
 
-/// Checks a node that has recovered after the loss of its log. It must hold all committed entries
-/// that it had acknowledged as a voter, unless a quorum without it holds them, and must not be able
+/// Checks a node that has recovered after the loss of its log. It must have all committed entries
+/// that it had acknowledged as a voter, unless a quorum without it has them, and must not be able
 /// to vote twice in a term.
 pub(super) fn check_rejoin(logs: &DurableLogs, node: usize, voted: (u32, u8), commit: &CommitChecker) -> CheckResult {
     let ((term, vote), own, Some(lost)) = (voted, id_of(node), logs.lost_log(node)) else { return Ok(()) };
@@ -93,7 +93,8 @@ pub(crate) enum Corruption {
 }
 
 impl DurableLog {
-    /// Bits have flipped on the medium with this log, which now holds `found`. Returns the effect.
+    /// Bits have flipped on the medium with this log, which now contains `found`. Returns the
+    /// effect.
     pub(crate) fn on_bit_rot(&mut self, found: &ReplayResult) -> Corruption {
         let Ok(found) = found else { return Corruption::Detected };
         let older = with_snapshot(self, found.snapshot);

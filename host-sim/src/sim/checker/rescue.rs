@@ -20,8 +20,8 @@ impl Checkers {
         !self.logs[node].is_voter && self.logs[node].end() < self.rescue_index
     }
 
-    /// The log of the survivor was continued with these voters, and its medium now holds `found`.
-    /// All other media are blank.
+    /// The log of the survivor was continued with these voters, and its medium now contains
+    /// `found`. All other media are blank.
     pub(crate) fn on_rescue(&mut self, survivor: usize, voters: NodeSet, found: &ReplayedState) -> CheckResult {
         let entry = *found.entries.last().ok_or("has no entry after the rescue")?;
         require!(entry.members == Some(Members::voters(voters)), "was rescued, but not with the voters {voters}")?;

@@ -60,7 +60,7 @@ pub(crate) struct CompletenessChecker {
     /// The last term in which the node was leader.
     term: Term,
     /// The check of the log that it was elected with. The log must be durable up to this position
-    /// of the ring first, and must hold the committed entries up to this index.
+    /// of the ring first, and must contain the committed entries up to this index.
     pub(super) unchecked: Option<(Position, u64)>,
 }
 

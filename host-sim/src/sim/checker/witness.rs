@@ -67,7 +67,7 @@ impl WitnessChecker {
         }
     }
 
-    /// Checks a message of the witness. `stored` is what its medium holds.
+    /// Checks a message of the witness. `stored` is what its medium contains.
     pub(crate) fn check_message(&mut self, decoded: &Frame<'_>, stored: [Option<WitnessRecord>; 2]) -> CheckResult {
         let (term, node) = match decoded.message {
             Message::VoteResponse(VoteResponse { term, granted: true }) => (term, decoded.to),

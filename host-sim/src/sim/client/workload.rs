@@ -39,8 +39,8 @@ impl Workload {
         }
     }
 
-    /// Returns an encoded command of at most `limit` bytes. `seen` holds the register values that
-    /// the client knows.
+    /// Returns an encoded command of at most `limit` bytes. `seen` contains the register values
+    /// that the client knows.
     pub(crate) fn command(&self, client: u8, sequence: u32, seen: &[u64], limit: usize, prng: &mut Prng) -> Rc<[u8]> {
         if let Self::Lines(lines) = self {
             return Command::proposal(client, sequence, Op::Line(&lines[sequence as usize])).into();

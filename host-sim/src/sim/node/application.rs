@@ -96,7 +96,7 @@ pub(crate) enum Op<'b> {
 pub(crate) struct Reply {
     pub(crate) client: u8,
     pub(crate) sequence: u32,
-    /// The index of the entry that held the command.
+    /// The index of the entry that contained the command.
     pub(crate) index: u64,
     pub(crate) effect: Effect,
 }

@@ -40,7 +40,7 @@ pub(crate) struct Chip {
     pub(crate) fails_next: bool,
     /// Whether an operation has failed and the node was told.
     pub(crate) has_failed: bool,
-    /// The number of flipped bits that the chip may still hold.
+    /// The number of flipped bits that the chip may still contain.
     pub(crate) flipped_bits: u32,
     /// The pages that wear out at their next erase, and those that have done so, one bit each.
     wearing_pages: u32,
@@ -76,7 +76,7 @@ pub(crate) enum ChipError {
     Flash(mock::Error),
 }
 
-/// A copy of what a chip holds, to be put back later.
+/// A copy of what a chip contains, to be put back later.
 pub(crate) struct ChipContents {
     flash: MockFlash,
     last_batches: Vec<Range<u32>>,
@@ -261,7 +261,7 @@ impl Chip {
         }
     }
 
-    /// Reads what the chip will hold after all queued operations.
+    /// Reads what the chip will contain after all queued operations.
     pub(super) fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), mock::Error> {
         self.reads += 1;
         self.flash.read(offset, bytes)?;

@@ -34,7 +34,7 @@ pub(crate) struct PendingWrite {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum DurableRecord<'b> {
-    /// An entry. It replaces everything that the log held from its index on.
+    /// An entry. It replaces everything that the log contained from its index on.
     Entry { index: u64, term: u32, kind: Kind, payload: &'b [u8] },
     /// A vote record: its flags name the candidate.
     Vote { term: u32, flags: u8, incarnation: u32 },

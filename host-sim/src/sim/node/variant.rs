@@ -62,7 +62,7 @@ impl Variant {
 }
 
 impl Options {
-    /// Returns whether the nodes hold the generations, as during an update. Blank boards then
+    /// Returns whether the nodes freeze the generations, as during an update. Blank boards then
     /// recover by asking all others, and only these rules can have the injected bugs of recovery.
     pub(crate) fn holds_generations(&self) -> bool {
         match self.core_plant() {

@@ -54,7 +54,7 @@ impl World {
     pub(crate) fn stored_votes(&self, node: usize) -> [Option<WitnessRecord>; 2] {
         let flash = &self.chips[node].borrow().flash;
         [0, flash.geometry().page].map(|offset| {
-            // A torn word may still hold its old bytes.
+            // A torn word may still contain its old bytes.
             let stored = flash.image()[offset as usize..].first_chunk()?;
             let is_readable = flash.is_readable(offset, stored.len());
             WitnessRecord::decode(stored, CLUSTER, DEFAULT_CRC32C).filter(|_| is_readable)

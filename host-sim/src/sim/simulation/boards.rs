@@ -147,7 +147,7 @@ impl Simulation {
     }
 
     /// Returns the leader and its term if it has a quorum without this node, and knows that the
-    /// node has acknowledged more than the backup holds.
+    /// node has acknowledged more than the backup contains.
     fn leader_with_proof(&self, node: usize) -> Option<(usize, u32)> {
         let (world, (_, log)) = (&self.world, self.slots[node].backup.as_ref()?);
         let (Status { id, term, members, .. }, followers) = self.leader_of(node)?;

@@ -126,7 +126,7 @@ impl Simulation {
         Some(end_of_cause? + bound.max(self.failover_bound()))
     }
 
-    /// Returns for how long applications have held up the waiter since this time.
+    /// Returns for how long applications have delayed the waiter since this time.
     fn busy_time(&self, since: Micros, waiter: Waiter) -> Micros {
         let holds_up =
             |busy: &&Busy| busy.blocks_all || matches!(waiter, Waiter::Client(id) if busy.nodes.contains(id));

@@ -178,7 +178,7 @@ impl Simulation {
         is_off || is_frozen || has_faulty_firmware || has_twin || lacks_log || has_faulty_device
     }
 
-    /// Whether the medium of the node holds the entries that were committed a moment ago.
+    /// Whether the medium of the node contains the entries that were committed a moment ago.
     fn is_caught_up(&mut self, node: usize) -> bool {
         let (checkers, now) = (self.world.checkers.borrow(), self.world.now());
         let (index, since) = &mut self.liveness.nodes[node].due;

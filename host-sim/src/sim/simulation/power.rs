@@ -82,7 +82,7 @@ impl Simulation {
         }
     }
 
-    /// Stops the node, and tells the checkers what its medium holds. Returns whether it was
+    /// Stops the node, and tells the checkers what its medium contains. Returns whether it was
     /// running.
     pub(super) fn switch_off(&mut self, node: usize) -> bool {
         let was_running = self.cut_power(node);

@@ -33,7 +33,7 @@ impl Simulation {
         }
     }
 
-    /// Whether the node is a member with a sound medium that holds all committed entries.
+    /// Whether the node is a member with a sound medium that contains all committed entries.
     fn can_survive(&self, node: usize) -> bool {
         let is_member = self.members_in_log(node).contains(id_of(node));
         let is_sound = !self.world.chips[node].borrow().is_failing();

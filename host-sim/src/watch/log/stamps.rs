@@ -128,7 +128,7 @@ impl Stamps {
         text
     }
 
-    /// Returns the first held frame, with its stamp corrected for [`JITTER`].
+    /// Returns the first waiting frame, with its stamp corrected for [`JITTER`].
     fn next_frame(&self) -> LoggedFrame {
         let frame = self.held[0];
         let stamps = self.held.iter().take(LOOKAHEAD).map(|it| it.time);

@@ -1,5 +1,5 @@
 //! The evidence that a block of identifiers is that of a cluster: a whole message whose checksum
-//! holds, or requests to which all their receivers respond.
+//! is correct, or requests to which all their receivers respond.
 
 use quoring::transport::can::{CanListener, Gist, Heard};
 use quoring::{NodeId, NodeSet};

@@ -15,7 +15,7 @@ const WAKE: u8 = 0xAB;
 const WRITE_EXTENDED_ADDRESS: u8 = 0xC5;
 const LEAVE_FOUR_BYTES: u8 = 0xE9;
 
-/// Spansion and ISSI, whose bank register also holds the width of the addresses.
+/// Spansion and ISSI, whose bank register also stores the width of the addresses.
 const MAKERS_WITH_BANK: [u8; 2] = [0x01, 0x9D];
 
 /// The most attempts to reach a chip that wakes. Even at 133 MHz, they take 120 µs. The driver does

@@ -110,7 +110,7 @@ impl CanLink<'_> {
             }
             match self.delayed_until(index).filter(|end| now < *end) {
                 Some(end) => pause = Pause::Until(end),
-                // A peer that misses frames may never get in step, and would hold the renewal up.
+                // A peer that misses frames may never get in step, and would delay the renewal.
                 None if self.pace.is_renewal_overdue(now) => return Ok(index),
                 None => return Ok(self.peer_to_go_before(index).unwrap_or(index)),
             }

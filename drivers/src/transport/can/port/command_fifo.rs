@@ -21,9 +21,9 @@ pub struct CommandFifo {
 impl CommandFifo {
     /// The state before the first frame.
     pub const EMPTY: Self = Self { queued: 0, has_lost: false };
-    /// How many frames each FIFO holds.
+    /// How many frames fit into each FIFO.
     pub const DEPTH: u8 = 3;
-    /// How many frames the driver's queue holds.
+    /// How many frames fit into the driver's queue.
     pub const QUEUE: u8 = 16 + Self::RESERVED;
     /// The part of the queue that only command frames may use.
     const RESERVED: u8 = 4;

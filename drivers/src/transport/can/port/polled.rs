@@ -111,7 +111,7 @@ impl<D> PolledPort<D> {
     /// Gives the controller no frame while `is_sending` says that another one waits in it.
     ///
     /// This is for controllers that change the order of frames with the same identifier, such as
-    /// the MCP2515. Without it, they lose a message whenever the bus holds up its frames.
+    /// the MCP2515. Without it, they lose a message whenever the bus delays its frames.
     ///
     /// With the crate `mcp25xx`, let `is_sending` return `txreq0()` of `read_status()`.
     #[must_use]
