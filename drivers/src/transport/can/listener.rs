@@ -319,7 +319,8 @@ fn read(bytes: &[u8]) -> Option<(Gist, MessageDetails)> {
 
 fn gist_of(message: &Message<'_>, receiver: NodeId) -> Gist {
     match message {
-        Message::Append(_) | Message::InstallSnapshot(_) => Gist::Request { round: None, commit: None },
+        Message::Append(append) => Gist::Request { round: None, commit: Some(append.commit.0 as u8) },
+        Message::InstallSnapshot(_) => Gist::Request { round: None, commit: None },
         Message::ConfirmLeadership(request) => Gist::Request { round: Some(request.round as u8), commit: None },
         Message::AppendResponse(_) | Message::AppendRefusal(_) | Message::SnapshotResponse(_) => {
             Gist::Response { round: None, matched: None }

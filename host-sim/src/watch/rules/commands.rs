@@ -25,7 +25,7 @@ impl Commands {
         self.last.replace(commit) != Some(commit)
     }
 
-    /// Returns `None` if the cluster sends only whole messages.
+    /// Returns `None` if no frame has shown a commit index, as with encryption.
     pub(crate) fn count(&self) -> Option<u64> {
         self.followers.0.iter().flatten().map(|(_, count)| *count).max()
     }

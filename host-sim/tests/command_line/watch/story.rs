@@ -3,7 +3,7 @@
 use quoring_kit::{Fault, assert_contains, ms, sleep};
 
 use super::inputs::power_cut;
-use super::machine::{CLASSIC, Product};
+use super::machine::{CLASSIC, Product, TAGS};
 use super::{findings, watch};
 use crate::common::{Expected, contains, quoring, read};
 
@@ -21,6 +21,12 @@ fn the_story_tells_a_failover_in_the_order_of_its_events() {
         rest = rest.split_once(words).unwrap_or_else(|| panic!("{words}: {output}")).1;
     }
     contains(&output, "The election timeout is 400 ms, as the leader has said.");
+}
+
+#[test]
+fn commits_are_seen_in_messages_that_are_sent_in_full() {
+    let in_full = Product { seals_in_full: true, timeout: ms(2000), ..TAGS };
+    contains(&watch(power_cut(in_full), "").text(1), "Commands and other entries: ");
 }
 
 #[test]
