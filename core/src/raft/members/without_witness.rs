@@ -32,6 +32,10 @@ impl Raft<'_> {
         false
     }
 
+    pub(crate) const fn is_switching_to_witness(&self) -> bool {
+        false
+    }
+
     pub(crate) const fn renew_with_promises(&mut self) {}
 
     pub(crate) const fn holds_round_for_renewal(&mut self) -> bool {

@@ -17,6 +17,9 @@ use crate::wire::{Mark, MarkedIndex, Message, Support, VoteRequest, WitnessReque
 /// How often a leader must hear the witness before it asks for its vote.
 const RESPONSES_BEFORE_VOTE: u8 = 2;
 
+/// For how many ticks a switch to the witness lasts after its vote. The first can come at once.
+const SWITCH_TICKS: u8 = 2;
+
 /// The state of a leader or a candidate about its witness.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct WitnessUse {
@@ -27,6 +30,8 @@ pub(crate) struct WitnessUse {
     paused_ticks: u8,
     /// How often the witness has responded without a long pause.
     responses: u8,
+    /// The remaining ticks of the switch to the witness.
+    switch_ticks: u8,
     /// Whether the leader has asked the witness for its vote in this term.
     has_asked: bool,
     /// Whether a losing candidate has got the witness's vote in this term.
@@ -54,6 +59,7 @@ impl WitnessUse {
         self.renewal_index = LogIndex::ZERO;
         self.paused_ticks = 1;
         self.responses = RESPONSES_BEFORE_VOTE;
+        self.switch_ticks = 0;
         self.has_asked = false;
         self.steady_ticks = 0;
     }
@@ -94,6 +100,7 @@ impl Raft<'_> {
     pub(crate) fn report_witness_vote(&mut self) {
         if self.has_witness_vote() {
             self.state.witness.renewal_index = self.last().max(self.state.leading.first_index());
+            self.state.witness.switch_ticks = SWITCH_TICKS;
             self.report(Event::ReliesOnWitness { term: self.state.hard.term });
         }
     }
@@ -101,6 +108,15 @@ impl Raft<'_> {
     /// Returns whether this leader accepts no commands, because it is about to renew its term.
     pub(crate) const fn pauses_for_renewal(&self) -> bool {
         self.state.witness.paused_ticks > 0
+    }
+
+    /// Returns whether this leader is switching to the witness, or may have to soon: from an
+    /// overdue round until the application has had time to extend its output.
+    pub(crate) fn is_switching_to_witness(&self) -> bool {
+        let is_overdue = self.state.read_rounds.waiting_time(self.now) >= self.config.heartbeat_interval;
+        self.config.witness().is_some()
+            && self.state.role == Role::Leader
+            && (is_overdue || self.state.witness.switch_ticks > 0)
     }
 
     /// Records that a peer follows this leader, for the adoption of a blank witness.
@@ -112,6 +128,7 @@ impl Raft<'_> {
     /// or makes the vote unnecessary.
     pub(crate) fn tick_witness(&mut self) {
         let now = self.now;
+        self.state.witness.switch_ticks = self.state.witness.switch_ticks.saturating_sub(1);
         let Some(witness) = self.config.witness_among(self.members().all()) else {
             return self.tick_renewal(false);
         };

@@ -144,6 +144,25 @@ fn the_output_stays_on_through_erases_snapshots_and_the_catch_up_of_a_standby() 
     }
 }
 
+/// The witness erases two pages for its vote, so the lease has no time for an erase of the leader.
+#[test]
+fn the_output_stays_on_when_the_leader_switches_to_the_witness_with_an_erase_due() {
+    let pair = shortest(2, FAST_BUS).with_witness(MACHINE_ID);
+    let with_frequent_snapshots = pair.with_config(|config| config.snapshot_after = 8);
+    for (settings, rounds) in [(pair, short_or_full(150, 1500)), (with_frequent_snapshots, short_or_full(50, 500))] {
+        let mut loaded = Loaded::new(settings, FlashTiming::STM32G0);
+        let [active, ..] = roles(&loaded.machine);
+        for _ in 0..rounds {
+            loaded.drive_through(4);
+            loaded.machine.cut_power(1 - active);
+            loaded.drive_through(12);
+            loaded.machine.restore_power(1 - active);
+            loaded.machine.run_for(loaded.machine.election_timeout().times(6));
+        }
+        assert!(loaded.erases(2) >= rounds as u64, "the witness has stood in");
+    }
+}
+
 #[test]
 fn a_failover_ends_within_the_longest_gap_wherever_it_meets_the_erases() {
     for (settings, flash) in [(shortest(3, FAST_BUS), SEPARATE_BANK), (shortest(3, FD_BUS), SEPARATE_BANK)] {
