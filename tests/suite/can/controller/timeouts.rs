@@ -160,6 +160,8 @@ fn the_output_stays_on_when_the_leader_switches_to_the_witness_with_an_erase_due
             loaded.machine.run_for(loaded.machine.election_timeout().times(6));
         }
         assert!(loaded.erases(2) >= rounds as u64, "the witness has stood in");
+        // The long run warns of flash wear, which a `Machine` accepts only once it is printed.
+        println!("{}", loaded.machine);
     }
 }
 
