@@ -45,7 +45,20 @@ pub(crate) const fn may_have_lost_log(number: u8) -> bool {
 
 /// Returns whether the node understands votes that name the log of the candidate.
 pub(crate) const fn understands_named_votes(number: u8) -> bool {
-    number > 0 && number.is_multiple_of(2)
+    number > 0 && !is_first_release(number)
+}
+
+/// Returns whether this is the number of a node with version 0.1.0.
+pub(crate) const fn is_first_release(number: u8) -> bool {
+    number & 1 == 1
+}
+
+/// Returns another number with the same flags.
+pub(crate) const fn next(number: u8) -> u8 {
+    match number.wrapping_add(0b100) {
+        0 => 0b100,
+        number => number,
+    }
 }
 
 #[cfg(test)]
@@ -60,5 +73,13 @@ mod tests {
             assert!(understands_named_votes(known) && understands_named_votes(unknown), "{random:x}");
         }
         assert!(!understands_named_votes(0) && !understands_named_votes(7));
+    }
+
+    #[test]
+    fn the_next_number_differs_only_in_its_random_bits() {
+        for number in 1..=u8::MAX {
+            let next = next(number);
+            assert!(next != number && next != 0 && next & 0b11 == number & 0b11, "{number:x}");
+        }
     }
 }

@@ -55,7 +55,11 @@ for node in range(3):
 # While one node has the old version, a replacement begins no generation.
 for node, program in [(0, new), (1, new), (0, old), (2, new)]:
     restart(node, program)
-    other = (node + 2) % 3
+    other, leader = (node + 2) % 3, cluster.leader()
+    # A 0.1.0 leader ignores the commands of 1 in 256 replacement boards with 0.1.0. Both sides are
+    # released code, so replace the leader instead.
+    if cluster.nodes[other].program == cluster.nodes[leader].program == old:
+        other = leader
     restart(other, cluster.nodes[other].program, blank=True)
 # Nor does the update of the last node, so it can still be taken back.
 for program in [new, old, new]:

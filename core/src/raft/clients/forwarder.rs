@@ -33,6 +33,8 @@ pub(crate) struct Forwarder {
     pub(super) send_number: u32,
     /// Whether several messages may be in flight.
     pub(super) pipelines: bool,
+    /// Whether this node has changed its instance number for a leader with version 0.1.0.
+    pub(super) has_changed_instance: bool,
     /// When the leader last responded, or when the oldest request without a response was sent.
     pub(super) heard_at: Instant,
     /// The number of client ids that this incarnation has assigned.
