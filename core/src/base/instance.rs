@@ -21,10 +21,7 @@ pub(crate) const fn of_known(random: u64) -> u8 {
 
 /// Returns the number of a node that must still ask.
 pub(crate) const fn of_unknown(random: u64) -> u8 {
-    match of_known(random) ^ ASKED {
-        0 => 0b100,
-        number => number,
-    }
+    nonzero(of_known(random) ^ ASKED)
 }
 
 /// Returns whether this is the number of a node that must still ask.
@@ -45,20 +42,22 @@ pub(crate) const fn may_have_lost_log(number: u8) -> bool {
 
 /// Returns whether the node understands votes that name the log of the candidate.
 pub(crate) const fn understands_named_votes(number: u8) -> bool {
-    number > 0 && !is_first_release(number)
+    number > 0 && !is_version_0_1_0(number)
 }
 
 /// Returns whether this is the number of a node with version 0.1.0.
-pub(crate) const fn is_first_release(number: u8) -> bool {
+pub(crate) const fn is_version_0_1_0(number: u8) -> bool {
     number & 1 == 1
 }
 
 /// Returns another number with the same flags.
 pub(crate) const fn next(number: u8) -> u8 {
-    match number.wrapping_add(0b100) {
-        0 => 0b100,
-        number => number,
-    }
+    nonzero(number.wrapping_add(0b100))
+}
+
+/// Replaces 0, which is reserved, by a number with the same flags.
+const fn nonzero(number: u8) -> u8 {
+    if number == 0 { 0b100 } else { number }
 }
 
 #[cfg(test)]

@@ -225,7 +225,7 @@ impl<'a> Raft<'a> {
             self.schedule(leader, Pending::READ_INDEX);
         }
         if self.awaits_forward_response() && self.now - self.state.forwarder.heard_at > timeout {
-            self.change_instance_for(leader);
+            self.change_instance_if_leader_is_0_1_0(leader);
             return self.close_forwarder(CloseReason::NoResponse);
         }
         match self.state.forwarder.state {
@@ -248,9 +248,9 @@ impl<'a> Raft<'a> {
     /// Works around a bug of version 0.1.0. Its leader ignores a replacement board that has a lower
     /// client id than the previous board, and happens to have the same instance number.
     ///
-    /// The number changes only once, because each change restarts the detection of duplicate ids.
-    fn change_instance_for(&mut self, leader: NodeId) {
-        let has_bug = self.peer(leader).is_some_and(|peer| instance::is_first_release(peer.instances.last()));
+    /// The number changes only once, because each change delays the detection of duplicate nodes.
+    fn change_instance_if_leader_is_0_1_0(&mut self, leader: NodeId) {
+        let has_bug = self.peer(leader).is_some_and(|peer| instance::is_version_0_1_0(peer.instances.last()));
         if has_bug && !self.state.forwarder.has_changed_instance {
             self.state.forwarder.has_changed_instance = true;
             self.state.envelope.instance = instance::next(self.state.envelope.instance);

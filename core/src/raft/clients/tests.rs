@@ -11,7 +11,8 @@ fn instances_under(leader_instance: u8) -> [u8; 3] {
     let raft = follower(2);
     raft.set_forward_buffer(vec![0; MESSAGE].leak(), true);
     raft.handle_new_instance(id(1), leader_instance);
-    let (first, mut now) = (raft.state.envelope.instance, NOW);
+    let first = raft.state.envelope.instance;
+    let mut now = NOW;
     let [second, third] = [(); 2].map(|()| {
         raft.open_forwarder(now).unwrap();
         now = now + raft.config.election_timeout.times(2) + Duration(1);
