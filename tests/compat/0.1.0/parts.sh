@@ -30,5 +30,5 @@ update() {
     build 0.1.0/programs
     build_old 0.1.0 0.1.0/programs service
     python3 "$RELEASE/update.py" "$WORK/old_service" "$BIN/service" "$WORK/update" $((PORT + 60))
-    python3 "$RELEASE/replace.py" "$WORK/old_service" "$BIN/service" "$WORK/replace" $((PORT + 70))
+    python3 "$RELEASE/replace.py" "$WORK/old_service" "$BIN/service" "$WORK/replace" $((PORT + 70)) 0.1.0
 }

@@ -1,7 +1,7 @@
-"""replace.py OLD NEW FOLDER PORT: replaces boards while a cluster is updated and taken back.
+"""replace.py OLD NEW FOLDER PORT VERSION: replaces boards during an update and a rollback.
 
 After the first new generation, the old version must stop and say why. OLD and NEW are
-`service`, built with either version.
+`service`, built with the release VERSION and with the working tree.
 """
 
 import shutil
@@ -12,7 +12,7 @@ from pathlib import Path
 
 from cluster import Cluster
 
-old, new, folder, port = sys.argv[1:]
+old, new, folder, port, version = sys.argv[1:]
 cluster = Cluster(Path(folder), int(port))
 total = 0
 
@@ -55,10 +55,11 @@ for node in range(3):
 # While one node has the old version, a replacement begins no generation.
 for node, program in [(0, new), (1, new), (0, old), (2, new)]:
     restart(node, program)
-    other, leader = (node + 2) % 3, cluster.leader()
+    other = (node + 2) % 3
+    leader = cluster.leader()
     # A 0.1.0 leader ignores the commands of 1 in 256 replacement boards with 0.1.0. Both sides are
     # released code, so replace the leader instead.
-    if cluster.nodes[other].program == cluster.nodes[leader].program == old:
+    if version == "0.1.0" and cluster.nodes[other].program == cluster.nodes[leader].program == old:
         other = leader
     restart(other, cluster.nodes[other].program, blank=True)
 # Nor does the update of the last node, so it can still be taken back.

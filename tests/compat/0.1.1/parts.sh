@@ -71,7 +71,7 @@ handover() {
 update_hosts() {
     build 0.1.0/programs
     build_old 0.1.1 0.1.0/programs service
-    python3 "$COMPAT/0.1.0/replace.py" "$WORK/old_service" "$BIN/service" "$WORK/replace" $((PORT + 70))
+    python3 "$COMPAT/0.1.0/replace.py" "$WORK/old_service" "$BIN/service" "$WORK/replace" $((PORT + 70)) 0.1.1
     for version in 0.1.0 0.1.1; do
         build_old $version 0.1.0/programs quoring
         python3 "$RELEASE/store.py" update "$WORK/$version" $((PORT + 80)) "$WORK/old_quoring" "$BIN/quoring"
