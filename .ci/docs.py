@@ -8,7 +8,7 @@ from pathlib import Path
 from urllib.parse import SplitResult, unquote, urlsplit
 
 ROOT = Path(__file__).resolve().parent.parent
-REFERENCE = ROOT / "target/oldest/doc"
+REFERENCE = ROOT / "target/plain/doc"
 BOOK = ROOT / "target/book"
 
 

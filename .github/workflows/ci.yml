@@ -12,7 +12,7 @@ permissions:
 
 env:
   # The published sizes are those of this version. `release.yml` names the same one.
-  RUST: 1.95.0
+  RUST: 1.100.1
 
 jobs:
   checks:
@@ -25,6 +25,9 @@ jobs:
           fetch-depth: 0
       # `.ci/setup` installs Lean, actionlint, mdBook and Renode with it.
       - uses: mamba-org/setup-micromamba@v3
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: rustup default "$RUST"
       - run: .ci/run
       - if: failure()

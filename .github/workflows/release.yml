@@ -12,7 +12,7 @@ permissions:
 
 env:
   # The version with which `ci.yml` has checked the code.
-  RUST: 1.95.0
+  RUST: 1.100.1
 
 defaults:
   run:

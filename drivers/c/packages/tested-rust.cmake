@@ -1,6 +1,6 @@
 # The small libraries use hidden options of LLVM, which its developers test less than the defaults.
 # So only the Rust versions that CI runs get them. `tests/c/packages/check` enforces this list.
-set(quoring_tested_rust 1.95.0)
+set(quoring_tested_rust 1.100.1)
 
 # Sets `result` to whether `rustc` is a tested compiler in the folder `crate`, and warns if not.
 function(quoring_check_rust result rustc crate)
