@@ -213,16 +213,18 @@ static void a_spare_replaces_a_voter(void)
 static void the_last_node_continues_after_the_loss_of_the_others(void)
 {
     static QUORING_MEMORY(memory, 3, 256, 8, 4);
+    uint32_t tag;
     int id;
     run_commands(new_cluster(11), 5);
     agreed_state();
+    tag = quoring_log_tag(boards[2].node);
     for (id = 0; id < 3; id++) power_off(&boards[id]);
     blank(&boards[0]);
     blank(&boards[1]);
-    EXPECT(quoring_continue_after_loss(memory, sizeof memory, &boards[0].config, 1, 99), QUORING_E_NO_LOG);
-    EXPECT(quoring_continue_after_loss(memory, sizeof memory, &boards[2].config, 7, 99), QUORING_E_REFUSED);
-    EXPECT(quoring_continue_after_loss(memory, sizeof memory, &boards[2].config, 12, 99), QUORING_E_REFUSED);
-    EXPECT(quoring_continue_after_loss(memory, sizeof memory, &boards[2].config, 4, 99), QUORING_OK);
+    EXPECT(quoring_continue_log(memory, sizeof memory, &boards[0].config, 1, 0), QUORING_E_NO_LOG);
+    EXPECT(quoring_continue_log(memory, sizeof memory, &boards[2].config, 7, tag), QUORING_E_REFUSED);
+    EXPECT(quoring_continue_log(memory, sizeof memory, &boards[2].config, 12, tag), QUORING_E_REFUSED);
+    EXPECT(quoring_continue_log(memory, sizeof memory, &boards[2].config, 4, tag), QUORING_OK);
     power_on_all();
     run_commands(&boards[2], 1);
     EXPECT(await_result(&boards[2], quoring_set_members(boards[2].node, 7, 0)), QUORING_OK);

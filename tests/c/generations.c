@@ -1,4 +1,4 @@
-/* Boards that are replaced: their generations, and holding the generations to allow a rollback. */
+/* Boards that are replaced: their generations and events. */
 #include <string.h>
 
 #include "world.h"
@@ -31,25 +31,18 @@ static quoring_event_t await_event(board_t *board, uint8_t exact_type)
     }
 }
 
-static void a_hold_puts_off_only_the_first_generation(void)
+static void each_replacement_advances_the_generation_of_its_id(void)
 {
-    board_t *holder = new_cluster(1), *other = other_than(holder);
-    run_commands(holder, 3);
-    holder->holds_generations = true;
-    restart(holder);
-    replace(other);
-    replace(holder);
-    CHECK(!status_of(holder).uses_generations && status_of(other).generation == 0);
+    board_t *first = new_cluster(1), *second = other_than(first);
+    run_commands(first, 3);
+    CHECK(!status_of(first).uses_generations && status_of(second).generation == 0);
 
-    holder->holds_generations = false;
-    restart(holder);
-    replace(other);
-    CHECK(status_of(holder).uses_generations && status_of(holder).generation == 0);
-    CHECK(status_of(other).generation == 1);
+    replace(second);
+    CHECK(status_of(first).uses_generations && status_of(first).generation == 0);
+    CHECK(status_of(second).generation == 1);
 
-    holder->holds_generations = true;
-    replace(holder);
-    CHECK(status_of(holder).generation == 1 && agreed_state().applied == 3);
+    replace(first);
+    CHECK(status_of(first).generation == 1 && agreed_state().applied == 3);
 }
 
 static void events_tell_of_the_new_board_and_of_the_old_one(void)
@@ -82,7 +75,7 @@ static void events_tell_of_the_new_board_and_of_the_old_one(void)
 
 int main(void)
 {
-    a_hold_puts_off_only_the_first_generation();
+    each_replacement_advances_the_generation_of_its_id();
     events_tell_of_the_new_board_and_of_the_old_one();
     return 0;
 }

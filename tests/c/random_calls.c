@@ -184,6 +184,7 @@ int main(void)
         uint8_t *state = calloc(100, 1);
         size_t size;
         void *memory;
+        uint32_t tag = 0;
         int start, i;
         world.random = world.seed;
         reads = 0;
@@ -194,10 +195,11 @@ int main(void)
         for (start = 0; start < 3; start++) {
             if (random_below(10) == 0) flash[random_below(8192)] ^= 4;
             if (random_below(10) == 0) quoring_format(OR_NULL(memory), size, OR_NULL(&config));
-            if (random_below(10) == 0) quoring_continue_after_loss(memory, size, &config, mostly(1), mostly(5));
+            if (random_below(10) == 0) quoring_continue_log(memory, size, &config, mostly(1), mostly(tag));
             if (quoring_start(&node, OR_NULL(memory), random_below(20) ? size : size / 2, OR_NULL(&config))) continue;
             started++;
             for (i = 0; i < 600; i++) call(OR_NULL(node));
+            tag = quoring_log_tag(node);
         }
         free(memory);
         free(state);

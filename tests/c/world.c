@@ -202,9 +202,6 @@ int power_on(board_t *board)
     board->clock_offset = -(int64_t)world.now;
     board->next_poll = 0;
     memset(&board->state, 0, sizeof board->state);
-    if (board->holds_generations) {
-        return quoring_start_holding_generations(&board->node, board->memory, size, &board->config);
-    }
     return quoring_start(&board->node, board->memory, size, &board->config);
 }
 

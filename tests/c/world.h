@@ -32,7 +32,6 @@ typedef struct {
 
 typedef struct board {
     quoring_config_t config;
-    bool holds_generations;
     quoring_t *node; /* NULL while it is off */
     void *memory;    /* of the exact size */
     state_t state;

@@ -17,8 +17,7 @@ extern "C" {
 typedef struct {
     quoring_option_t option;
     uint8_t known; /* the highest command version that this firmware supports */
-    uint8_t hold;  /* caps the cluster's version, so that a rollback stays possible; 0 for no cap.
-                      It also acts like quoring_start_holding_generations() */
+    uint8_t hold;  /* caps the cluster's version, so that a rollback stays possible; 0 for no cap */
 } quoring_versions_t;
 
 /* Firmware without this addition supports version 0. The cluster switches to a version at the first

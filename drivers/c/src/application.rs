@@ -3,7 +3,7 @@
 use core::cell::Cell;
 
 use quoring::plain::{PlainEntry, StateMachine, StateRefused};
-use quoring::{CommandContext, RESPONSE_LIMIT, Response};
+use quoring::state::{CommandContext, RESPONSE_LIMIT, Response};
 
 use crate::ffi::RawApp;
 use crate::node::Node;
@@ -83,7 +83,7 @@ impl StateMachine for &Application {
     }
 
     #[cfg(feature = "time")]
-    fn next_deadline(&self) -> Option<quoring::Timestamp> {
+    fn next_deadline(&self) -> Option<quoring::state::Timestamp> {
         self.timer.deadline(&self.raw)
     }
 
@@ -95,14 +95,14 @@ impl StateMachine for &Application {
     }
 
     #[cfg(feature = "digests")]
-    fn digest(&self, digest: &mut quoring::DigestWriter) {
+    fn digest(&self, digest: &mut quoring::state::DigestWriter) {
         add_state(self, digest);
     }
 }
 
 /// Adds a state to a digest without the zeros at its end, which later firmware may have appended.
 #[cfg(feature = "digests")]
-fn add_state(state: &impl StateMachine, digest: &mut quoring::DigestWriter) {
+fn add_state(state: &impl StateMachine, digest: &mut quoring::state::DigestWriter) {
     use quoring::plain::PIECE;
 
     let mut piece = [0; PIECE];

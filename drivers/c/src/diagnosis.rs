@@ -1,6 +1,7 @@
 //! `quoring_diagnosis.h`
 
-use quoring::{Cause, Diagnosis, NodeSet, Trouble};
+use quoring::NodeSet;
+use quoring::status::{Cause, Diagnosis, Trouble};
 
 use crate::code::Code;
 use crate::ffi::{Kept, Out};

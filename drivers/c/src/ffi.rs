@@ -15,8 +15,8 @@ mod tests;
 use core::mem::MaybeUninit;
 use core::{ptr, slice};
 
-use quoring::Diagnosis;
 use quoring::parts::controller::{InputHistory, PinState};
+use quoring::status::Diagnosis;
 
 pub use self::callbacks::Action;
 pub use self::crc::CrcFunction;

@@ -14,7 +14,7 @@ use core::task::Poll;
 
 use quoring::store::medium::Medium;
 use quoring::store::paged::SnapshotHeader;
-use quoring::{DEFAULT_CRC32C, LogStore};
+use quoring::store::{DEFAULT_CRC32C, LogStore};
 
 use crate::code::{Code, FlashFailed};
 use crate::devices::{Flash, Store};

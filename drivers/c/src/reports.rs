@@ -2,7 +2,9 @@
 
 use core::ffi::CStr;
 
-use quoring::{Event, Generations, NodeId, NodeSet, Role};
+use quoring::members::Generations;
+use quoring::status::Event;
+use quoring::{NodeId, NodeSet, Role};
 
 use crate::code::{Code, text};
 use crate::node::Node;

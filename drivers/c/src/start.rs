@@ -3,8 +3,8 @@
 use core::cell::Cell;
 use core::mem::MaybeUninit;
 
-use quoring::LogStore;
 use quoring::parts::Parts;
+use quoring::store::LogStore;
 use quoring::store::paged::{Layout, Owner, Slices};
 
 use crate::application::{Application, RawEntry};
@@ -36,7 +36,7 @@ pub fn start(settings: &Settings, arena: &mut Arena, new_link: NewLink) -> Resul
     };
     #[cfg(target_os = "linux")]
     if devices::is_file(&settings.raw.flash) {
-        let board = quoring::Clock::board(&settings.clock()?);
+        let board = quoring::clock::Clock::board(&settings.clock()?);
         crate::owner::claim(node.store_mut(), &settings.raw.flash, board)?;
     }
     node.store_mut().medium_mut().end_start();

@@ -2,7 +2,8 @@
 
 use core::cell::Cell;
 
-use quoring::{Instant, LocalTimer, Timestamp};
+use quoring::Instant;
+use quoring::state::{LocalTimer, Timestamp};
 
 use crate::ffi::{RawApp, TimerFunctions};
 

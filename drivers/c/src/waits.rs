@@ -4,7 +4,7 @@ use core::ffi::CStr;
 use core::fmt::{self, Write as _};
 
 use quoring::parts::Symptoms;
-use quoring::{Trouble, WaitReport};
+use quoring::status::{Trouble, WaitReport};
 
 use crate::code::{Code, text};
 use crate::ffi::Out;

@@ -83,14 +83,6 @@ int quoring_start(quoring_t **node, void *memory, size_t size, const quoring_con
     return result;
 }
 
-int quoring_start_holding_generations(quoring_t **node, void *memory, size_t size, const quoring_config_t *config)
-{
-    LOOK_UP(of_config(config), quoring_start_holding_generations);
-    int result = function(node, memory, size, config);
-    note_handle(config->id, *node);
-    return result;
-}
-
 int quoring_witness_start(quoring_witness_t **witness, void *memory, size_t size, const quoring_config_t *config)
 {
     LOOK_UP(of_config(config), quoring_witness_start);

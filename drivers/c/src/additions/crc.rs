@@ -1,6 +1,7 @@
 //! The caller's CRC function.
 
-use quoring::{Config, checked_crc32c};
+use quoring::Config;
+use quoring::store::checked_crc32c;
 
 use crate::code::{Code, require};
 use crate::config::{Kind, RawCrc};

@@ -1,7 +1,7 @@
 //! State comparison, from `quoring_updates.h`.
 
 #[cfg(feature = "digests")]
-use quoring::OnDifference;
+use quoring::state::OnDifference;
 
 use crate::code::{Code, require};
 use crate::config::Kind;

@@ -1,7 +1,8 @@
 //! `quoring_time.h`
 
+use quoring::Instant;
 use quoring::parts::Late;
-use quoring::{Instant, LocalTimer};
+use quoring::state::LocalTimer;
 
 use crate::application::{AfterPoll, Application};
 use crate::code::{Code, require};

@@ -38,7 +38,7 @@ pub const fn command_version(_: NodeHandle) -> Code {
 
 #[cfg(feature = "time")]
 pub fn check_firmware(node: NodeHandle, known: u8, features: u32) -> Result<Request, Code> {
-    use quoring::Capabilities;
+    use quoring::members::Capabilities;
 
     /// `QUORING_FIRMWARE_TIME`
     const TIME: u32 = 1;

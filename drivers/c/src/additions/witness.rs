@@ -3,9 +3,11 @@
 use core::cell::Cell;
 use core::mem::MaybeUninit;
 
+use quoring::clock::Clock;
+use quoring::members::WitnessError;
 use quoring::plain::PlainWitness;
 use quoring::store::medium::Defect;
-use quoring::{Clock, Config, NodeId, WitnessError};
+use quoring::{Config, NodeId};
 
 use crate::arena::Arena;
 use crate::code::{Code, FlashFailed, require};

@@ -5,8 +5,9 @@ use quoring::parts::controller::{
     Binding, ControllerState, Dialect, ErrorCode, FrameAddress, InputFacts, InputHistory, LeaseReads, OutgoingFrame,
     OutputFacts, PinFacts, PinState, PortMargin, QueuedFrame,
 };
+use quoring::status::Cause;
 use quoring::transport::redundant::Side;
-use quoring::{Cause, Duration, Instant, OutputLease};
+use quoring::{Duration, Instant, OutputLease};
 
 use super::{CBinding, address, unless_0};
 use crate::code::Code;

@@ -1,11 +1,14 @@
 //! The maintenance part of a C program. Only [`add`] links it.
 
+use quoring::clock::Clock;
 use quoring::parts::Late;
 use quoring::parts::controller::{
     BEGIN, BOARDS, BoardService, ERASE, ErrorCode, FrameAddress, ServiceBinding, ServiceInbox, ServiceSettings,
     is_valid_health_id,
 };
-use quoring::{Clock, Diagnosis, Health, LogTag, NodeId, NodeSet};
+use quoring::repair::LogTag;
+use quoring::status::{Diagnosis, Health};
+use quoring::{NodeId, NodeSet};
 
 use super::{CBinding, RawBinding, address};
 use crate::code::{Code, require};

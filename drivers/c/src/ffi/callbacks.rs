@@ -2,7 +2,7 @@
 
 use core::{ptr, slice};
 
-use quoring::RESPONSE_LIMIT;
+use quoring::state::RESPONSE_LIMIT;
 
 #[cfg(feature = "time")]
 use super::structures::TimerFunctions;

@@ -7,7 +7,7 @@ use core::sync::atomic::AtomicPtr;
 use core::sync::atomic::Ordering::Relaxed;
 use core::{mem, ptr};
 
-use quoring::Crc32c;
+use quoring::store::Crc32c;
 
 /// The function `crc32c` of `quoring_crc_t`.
 #[repr(transparent)]

@@ -258,9 +258,9 @@ static void change_leader_and_members(void)
 
 static void continue_alone(board_t *board)
 {
+    uint32_t voters = 1u << (board - boards), tag = quoring_log_tag(board->node);
     for (int id = 0; id < NODES; id++) boards[id].node = NULL;
-    uint32_t voters = 1u << (board - boards);
-    int result = quoring_continue_after_loss(board->memory, sizeof board->memory, configure(board), voters, 77);
+    int result = quoring_continue_log(board->memory, sizeof board->memory, configure(board), voters, tag);
 #ifdef SMALL
     CHECK(result == QUORING_E_REFUSED);
 #else

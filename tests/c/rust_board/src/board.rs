@@ -3,11 +3,11 @@
 use core::future::poll_fn;
 use core::task::{Context, Poll};
 
-use quoring::clock::OnBoard;
+use quoring::clock::{Clock, OnBoard};
 use quoring::controller::{Board, FlashTiming, IdFilter};
 use quoring::store::medium::{Geometry, Medium};
 use quoring::transport::can::{BusState, CanConfig, CanFrame, CanPort, Id, NotSent, StandardId};
-use quoring::{Clock, Duration, Instant};
+use quoring::{Duration, Instant};
 
 use crate::ffi::{self, BUSY, BoardConfig, OK, SimulatedFrame};
 

@@ -2,7 +2,7 @@
 
 use core::mem::ManuallyDrop;
 
-use quoring::Diagnosis;
+use quoring::status::Diagnosis;
 
 use crate::firmware::{BoardFirmware, BoardMemory, WitnessFirmware};
 

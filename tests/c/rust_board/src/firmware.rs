@@ -5,7 +5,8 @@ use quoring::controller::{
     SetupError, WitnessController, WitnessMemory,
 };
 use quoring::plain::Request;
-use quoring::{Diagnosis, Duration, Instant, NodeId, Role};
+use quoring::status::Diagnosis;
+use quoring::{Duration, Instant, NodeId, Role};
 
 use crate::board::SimulatedBoard;
 use crate::ffi::{self, BoardConfig, BoardView, BusConfig, FrameConfig, ProductCycle, ProductState, SimulatedStatus};

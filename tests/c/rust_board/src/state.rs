@@ -4,7 +4,7 @@
 
 use core::fmt;
 
-use quoring::CommandContext;
+use quoring::state::CommandContext;
 use quoring::typed::TypedState;
 use serde::de::{Error, SeqAccess, Visitor};
 use serde::ser::SerializeTuple;

@@ -5,8 +5,8 @@ use std::mem::offset_of;
 use std::process::Command;
 
 use quoring::parts::controller::{CycleWarning, InputHistory, PinState, ServiceInbox};
+use quoring::status::{Cause, Diagnosis, Trouble};
 use quoring::transport::redundant::LinkStatus;
-use quoring::{Cause, Diagnosis, Trouble};
 
 use crate::additions::digests::{NO_DIGESTS, RawDigests};
 use crate::additions::time::TimerState;
@@ -57,7 +57,7 @@ macro_rules! layout {
 fn conditions() -> Vec<String> {
     let mut all = vec![
         format!("QUORING_VERSION == {VERSION}"),
-        format!("QUORING_RESPONSE_LIMIT == {}", quoring::RESPONSE_LIMIT),
+        format!("QUORING_RESPONSE_LIMIT == {}", quoring::state::RESPONSE_LIMIT),
         format!("QUORING_NO_READ_BACK == {NO_READ_BACK}"),
         format!("QUORING_NO_NODE == {NO_NODE}"),
     ];

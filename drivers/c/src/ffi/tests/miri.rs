@@ -2,7 +2,8 @@
 
 use std::mem::MaybeUninit;
 
-use quoring::{DEFAULT_CRC32C, RESPONSE_LIMIT};
+use quoring::state::RESPONSE_LIMIT;
+use quoring::store::DEFAULT_CRC32C;
 
 use super::board::{Devices, config};
 use crate::code::Code;

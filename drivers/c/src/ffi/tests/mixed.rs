@@ -10,13 +10,14 @@ use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
 use embassy_futures::{block_on, join::join};
+use quoring::clock::Clock;
 use quoring::mutex::NoopRawMutex;
+use quoring::state::{ByteState, Response};
 use quoring::store::paged::{Layout, Owner, PagedLog};
 use quoring::store::ram::Ram;
+use quoring::transport::Transport;
 use quoring::transport::sealed::{Sealed, SipMac};
-use quoring::{
-    ByteState, Clock, ClusterId, Config, Instant, NodeId, NodeSet, Platform, Resources, Response, Role, Transport,
-};
+use quoring::{ClusterId, Config, Instant, NodeId, NodeSet, Platform, Resources, Role};
 
 use super::board::{Devices, config};
 use crate::code::Code;
@@ -97,7 +98,7 @@ fn run_both<T: Transport + 'static>(key: *const u8, transport: impl FnOnce(Port,
     };
 
     run_for_ten_seconds();
-    assert_eq!(node.command_limit(), limit + size_of::<quoring::RequestId>());
+    assert_eq!(node.command_limit(), limit + size_of::<quoring::client::RequestId>());
     let led_first = node.status().role == Role::Leader;
     quoring_submit(c_node, In([3; MESSAGE].as_ptr()), limit);
     run_for_ten_seconds();

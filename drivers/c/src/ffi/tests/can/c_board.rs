@@ -8,8 +8,9 @@ use std::ptr;
 use std::task::{Context, Poll, Waker};
 
 use embassy_futures::select::select;
+use quoring::Instant;
+use quoring::clock::Clock;
 use quoring::transport::can::{CanFrame, CanPort};
-use quoring::{Clock, Instant};
 use quoring_kit::can_bus::{Port, standard};
 use quoring_kit::{CLUSTER, clock, executor, leak, ms, now, until_every};
 
