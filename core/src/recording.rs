@@ -12,11 +12,12 @@
 mod calls;
 mod start;
 
+use core::convert::Infallible;
 use core::fmt;
 use core::ops::Deref;
 
 use heapless::Vec;
-use postcard::ser_flavors::Flavor;
+use postcard::ser_flavors::{BufferFull, Flavor};
 use quoring_ring::{Kind, Position, Writer};
 use serde::{Deserialize, Serialize};
 
@@ -299,10 +300,10 @@ pub(crate) fn record_rejection(config: &Config, command: &[u8], rejection: Rejec
 fn write(recorder: Option<&dyn Recorder>, kind: u8, content: &impl Serialize) {
     let Some(recorder) = recorder else { return };
     let content = (kind, content);
-    let Ok(length) = postcard::serialize_with_flavor(&content, postcard::ser_flavors::Size::default()) else { return };
+    let Ok(length) = postcard::serialized_size(&content) else { return };
     recorder.begin(length, kind == START);
     // The recorder takes all bytes.
-    let _ = postcard::serialize_with_flavor::<_, _, ()>(&content, Pieces { recorder, buffer: Vec::new() });
+    let _ = postcard::serialize_with_flavor(&content, Pieces { recorder, buffer: Vec::new() });
 }
 
 /// Passes encoded bytes to a recorder, several at a time.
@@ -313,16 +314,18 @@ struct Pieces<'r> {
 
 impl Flavor for Pieces<'_> {
     type Output = ();
+    type PushError = BufferFull;
+    type FinalizeError = Infallible;
 
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+    fn try_push(&mut self, byte: u8) -> Result<(), BufferFull> {
         if self.buffer.is_full() {
             self.recorder.write(&self.buffer);
             self.buffer.clear();
         }
-        self.buffer.push(byte).map_err(|_| postcard::Error::SerializeBufferFull)
+        self.buffer.push(byte).map_err(|_| BufferFull)
     }
 
-    fn finalize(self) -> postcard::Result<()> {
+    fn finalize(self) -> Result<(), Infallible> {
         self.recorder.write(&self.buffer);
         Ok(())
     }

@@ -13,7 +13,6 @@
 //!
 //! The command `quoring replay --recording` reads it from a dump of the RAM.
 
-use core::cell::RefCell;
 use core::fmt;
 
 use embassy_sync::blocking_mutex::CriticalSectionMutex;
@@ -35,7 +34,7 @@ pub use quoring_core::recording::Recorder;
 ///
 /// Numbers are little-endian, and each part has its length before it. `lost` counts the overwritten
 /// parts. `pinned` is the size of the start with its length.
-pub struct RamRecorder<const SIZE: usize>(CriticalSectionMutex<RefCell<RecorderMemory<SIZE>>>);
+pub struct RamRecorder<const SIZE: usize>(CriticalSectionMutex<RecorderMemory<SIZE>>);
 
 /// The memory of a recorder.
 #[repr(C)]
@@ -62,13 +61,12 @@ impl<const SIZE: usize> RamRecorder<SIZE> {
         // Zeros only, so a static takes no flash.
         let memory =
             RecorderMemory { magic: [0; 8], size: 0, lost: 0, pinned: 0, oldest: 0, used: 0, bytes: [0; SIZE] };
-        Self(CriticalSectionMutex::new(RefCell::new(memory)))
+        Self(CriticalSectionMutex::new(memory))
     }
 
     /// Passes the memory to `read`, in pieces: the same bytes that a dump of the RAM contains.
     pub fn dump(&self, mut read: impl FnMut(&[u8])) {
         self.0.lock(|memory| {
-            let memory = memory.borrow();
             read(&memory.magic);
             for number in [memory.size, memory.lost, memory.pinned, memory.oldest, memory.used] {
                 read(&number.to_le_bytes());
@@ -86,11 +84,11 @@ impl<const SIZE: usize> Default for RamRecorder<SIZE> {
 
 impl<const SIZE: usize> Recorder for RamRecorder<SIZE> {
     fn begin(&self, length: usize, is_start: bool) {
-        self.0.lock(|memory| memory.borrow_mut().begin(length, is_start));
+        self.0.lock(|memory| memory.begin(length, is_start));
     }
 
     fn write(&self, bytes: &[u8]) {
-        self.0.lock(|memory| memory.borrow_mut().push(bytes));
+        self.0.lock(|memory| memory.push(bytes));
     }
 }
 

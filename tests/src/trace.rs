@@ -163,7 +163,7 @@ impl TracePlayer {
                 Some(oldest.filter(|_| a % 2 == 0).map_or(choose(a / 2), |(_, id)| id))
             }
             Verb::TimeOut => {
-                let deadline = |id: Id| Some((cluster[id].deadline()?, id)).filter(|_| !self.stalled.contains(&id));
+                let deadline = |id: Id| (!self.stalled.contains(&id)).then_some((cluster[id].deadline()?, id));
                 let next =
                     if a % 4 == 0 { deadline(choose(a / 4)) } else { (0..count as Id).filter_map(deadline).min() };
                 next.map(|(_, id)| id)

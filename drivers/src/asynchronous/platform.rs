@@ -28,8 +28,8 @@ use crate::{Clock, LogStore, Transport};
 /// }
 /// ```
 pub trait Platform {
-    /// The mutex that guards the state of the node. Use `NoopRawMutex` or `ThreadModeRawMutex` if
-    /// all tasks run on one executor, else `CriticalSectionRawMutex`.
+    /// The mutex that guards the state of the node. Use `NoopRawMutex` if all tasks run on one
+    /// executor, else `CriticalSectionRawMutex` or [another mutex](crate::mutex).
     type Mutex: RawMutex;
     /// The storage of the log.
     type Store: LogStore;

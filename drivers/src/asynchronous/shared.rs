@@ -13,7 +13,6 @@ pub(crate) mod waiter_list;
 pub(crate) mod waiter_table;
 pub(crate) mod wake;
 
-use core::cell::RefCell;
 use core::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use embassy_sync::blocking_mutex::Mutex;
@@ -38,7 +37,7 @@ pub(crate) const NEVER: Instant = Instant(u64::MAX);
 
 /// The shared state of a node.
 pub(crate) struct Shared<'a, P: Platform> {
-    pub(crate) state: Mutex<P::Mutex, RefCell<State<'a>>>,
+    pub(crate) state: Mutex<P::Mutex, State<'a>>,
     pub(crate) common: Common<'a>,
     pub(crate) store: &'a StoreMutex<P::Mutex, P::Store>,
     pub(crate) transport: &'a P::Transport,
@@ -122,7 +121,7 @@ impl<'a, P: Platform> Shared<'a, P> {
     ) -> Self {
         let peers = raft.config().peers();
         Self {
-            state: Mutex::new(RefCell::new(State {
+            state: Mutex::new(State {
                 raft,
                 waiter_table,
                 ticker_deadline: NEVER,
@@ -140,7 +139,7 @@ impl<'a, P: Platform> Shared<'a, P> {
                 #[cfg(feature = "time")]
                 up_to_date_at: None,
                 halt: None,
-            })),
+            }),
             common,
             store: &devices.store,
             transport: &devices.transport,
@@ -170,11 +169,7 @@ impl<'a, P: Platform> Shared<'a, P> {
     /// Runs `access` under the lock. It must change nothing that a task watches; use
     /// [`step`](Self::step) for that.
     pub(crate) fn with<R>(&self, access: impl FnOnce(&mut State<'a>) -> R) -> R {
-        // `borrow_mut` would be a function call in a size-optimized build.
-        self.state.lock(|state| match state.try_borrow_mut() {
-            Ok(mut state) => access(&mut state),
-            Err(_) => called_under_lock(),
-        })
+        self.state.lock(access)
     }
 
     /// Gives the core one input, then wakes the tasks and clients that it affects.
@@ -298,7 +293,7 @@ impl<'a, P: Platform> Shared<'a, P> {
         // The doorbells are in the order of the peers.
         let mut rest = self.peers.bits();
         for doorbell in self.wakers.replicators {
-            let lowest = rest & rest.wrapping_neg();
+            let lowest = rest.isolate_lowest_one();
             if peers.bits() & lowest != 0 {
                 doorbell.notify();
             }
@@ -339,11 +334,4 @@ impl<'a, P: Platform> Shared<'a, P> {
         let others = [&log_writer.wake, &receiver.wake, &ticker.task.wake, committed, saver];
         others.into_iter().chain(replicators).for_each(Wake::notify);
     }
-}
-
-/// Panics. The many users of the lock share this code.
-#[cold]
-#[inline(never)]
-fn called_under_lock() -> ! {
-    panic!("the node was called under its own lock")
 }

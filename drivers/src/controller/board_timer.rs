@@ -4,7 +4,6 @@
 #[cfg(test)]
 mod tests;
 
-use core::cell::RefCell;
 use core::fmt;
 use core::future::poll_fn;
 use core::task::{Context, Poll};
@@ -59,7 +58,7 @@ pub trait TimerRegisters: Copy {
 }
 
 /// The state of a [`BoardTimer`], which the tasks share with its interrupt. Keep it in a static.
-pub struct TimerState(CriticalSectionMutex<RefCell<Counts>>);
+pub struct TimerState(CriticalSectionMutex<Counts>);
 
 struct Counts {
     /// The last reading. Its low half is that of the counter.
@@ -75,7 +74,7 @@ impl TimerState {
     #[expect(clippy::new_without_default, reason = "it is only for a static")]
     pub const fn new() -> Self {
         let counts = Counts { time: Instant(0), alarm: None, sleepers: MultiWakerRegistration::new() };
-        Self(CriticalSectionMutex::new(RefCell::new(counts)))
+        Self(CriticalSectionMutex::new(counts))
     }
 }
 
@@ -177,7 +176,7 @@ impl<R: TimerRegisters> BoardTimer<R> {
     }
 
     fn with<T>(self, access: impl FnOnce(&mut Counts) -> T) -> T {
-        self.state.0.lock(|counts| access(&mut counts.borrow_mut()))
+        self.state.0.lock(access)
     }
 }
 

@@ -5,7 +5,6 @@ mod copy;
 mod port;
 mod senders;
 
-use core::cell::RefCell;
 use core::fmt;
 use core::future::poll_fn;
 use core::task::{Context, Poll};
@@ -39,7 +38,7 @@ pub const ETHERTYPE: u16 = 0x88B5;
 /// If the driver has no space for a packet, the sender waits. The message is dropped if the link is
 /// down, if eight others wait already, or if there is no space for too long.
 pub struct Ethernet<M: RawMutex, D> {
-    port: Mutex<M, RefCell<Port<D>>>,
+    port: Mutex<M, Port<D>>,
     address_of: fn(NodeId) -> Address,
 }
 
@@ -69,9 +68,7 @@ impl<M: RawMutex, D: Driver> Ethernet<M, D> {
     /// See [`NotEthernet`].
     pub fn new(driver: D, address_of: fn(NodeId) -> Address) -> Result<Self, NotEthernet> {
         match driver.hardware_address() {
-            HardwareAddress::Ethernet(own) => {
-                Ok(Self { port: Mutex::new(RefCell::new(Port::new(driver, own))), address_of })
-            }
+            HardwareAddress::Ethernet(own) => Ok(Self { port: Mutex::new(Port::new(driver, own)), address_of }),
             other => Err(NotEthernet(other)),
         }
     }
@@ -79,7 +76,7 @@ impl<M: RawMutex, D: Driver> Ethernet<M, D> {
     /// Replaces the default [`ETHERTYPE`]. It must be 0x0600 or above, and the same on all nodes.
     #[must_use]
     pub fn with_ethertype(mut self, ethertype: u16) -> Self {
-        self.port.get_mut().get_mut().ethertype = ethertype.to_be_bytes();
+        self.port.get_mut().ethertype = ethertype.to_be_bytes();
         self
     }
 }
@@ -92,10 +89,14 @@ impl<M: RawMutex, D> Ethernet<M, D> {
 
     /// Runs `work` under the lock. Returns `None` if the driver itself called this function.
     fn with<R>(&self, work: impl FnOnce(&mut Port<D>, &mut DeferredWakers) -> R) -> Option<R> {
+        // `try_lock` of a `ThreadModeRawMutex` panics on reentry.
+        if self.port.is_locked() {
+            return None;
+        }
         let mut deferred = DeferredWakers::default();
-        let result = self.port.lock(|port| Some(work(&mut *port.try_borrow_mut().ok()?, &mut deferred)));
+        let result = self.port.lock(|port| work(port, &mut deferred));
         deferred.wake();
-        result
+        Some(result)
     }
 }
 

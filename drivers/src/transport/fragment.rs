@@ -5,7 +5,6 @@
 
 mod assembly;
 
-use core::cell::Cell;
 use core::fmt;
 
 use embassy_futures::yield_now;
@@ -88,9 +87,9 @@ pub struct Fragments<'b, M: RawMutex, T, const FRAGMENT: usize, const FRAME: usi
     link: T,
     own: NodeId,
     /// The number of the next message to each peer.
-    messages: blocking_mutex::Mutex<M, Cell<[u8; NODES]>>,
+    messages: blocking_mutex::Mutex<M, [u8; NODES]>,
     assemblies: Mutex<M, &'b mut Assemblies<FRAME, NODES>>,
-    dropped: blocking_mutex::Mutex<M, Cell<DropCounts>>,
+    dropped: blocking_mutex::Mutex<M, DropCounts>,
     crc: Crc32c,
 }
 
@@ -137,9 +136,9 @@ impl<'b, M: RawMutex, T: Transport, const FRAGMENT: usize, const FRAME: usize, c
         Self {
             link,
             own,
-            messages: blocking_mutex::Mutex::new(Cell::new([0; NODES])),
+            messages: blocking_mutex::Mutex::new([0; NODES]),
             assemblies: Mutex::new(assemblies),
-            dropped: blocking_mutex::Mutex::new(Cell::new(DropCounts { frames: 0, fragments: 0 })),
+            dropped: blocking_mutex::Mutex::new(DropCounts { frames: 0, fragments: 0 }),
             crc: DEFAULT_CRC32C,
         }
     }
@@ -154,17 +153,15 @@ impl<'b, M: RawMutex, T: Transport, const FRAGMENT: usize, const FRAME: usize, c
 
     /// Returns what was dropped since the start.
     pub fn dropped(&self) -> DropCounts {
-        self.dropped.lock(Cell::get)
+        self.dropped.lock(|dropped| *dropped)
     }
 
     /// Returns the number for the next message to `peer`.
     fn next_message(&self, peer: NodeId) -> Option<u8> {
-        self.messages.lock(|messages| {
-            let mut numbers = messages.get();
+        self.messages.lock(|numbers| {
             let next = numbers.get_mut(usize::from(peer.get()))?;
             let message = *next;
             *next = message.wrapping_add(1) % MESSAGES;
-            messages.set(numbers);
             Some(message)
         })
     }
@@ -193,11 +190,8 @@ impl<'b, M: RawMutex, T: Transport, const FRAGMENT: usize, const FRAME: usize, c
         }
         let messages = u32::from(added.is_superseded) + u32::from(added.is_complete && len.is_none());
         self.dropped.lock(|dropped| {
-            let counts = dropped.get();
-            dropped.set(DropCounts {
-                frames: counts.frames.wrapping_add(messages),
-                fragments: counts.fragments.wrapping_add(u32::from(added.is_refused)),
-            });
+            dropped.frames = dropped.frames.wrapping_add(messages);
+            dropped.fragments = dropped.fragments.wrapping_add(u32::from(added.is_refused));
         });
         len
     }
@@ -259,7 +253,7 @@ impl<M: RawMutex, T, const FRAGMENT: usize, const FRAME: usize, const NODES: usi
     for Fragments<'_, M, T, FRAGMENT, FRAME, NODES>
 {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Fragments").field("dropped", &self.dropped.lock(Cell::get)).finish_non_exhaustive()
+        f.debug_struct("Fragments").field("dropped", &self.dropped.lock(|dropped| *dropped)).finish_non_exhaustive()
     }
 }
 

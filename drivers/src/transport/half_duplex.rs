@@ -1,7 +1,6 @@
 //! Medium access for a serial line on which several nodes can hear each other and only one can send
 //! at a time, such as RS-485 on one pair of wires.
 
-use core::cell::Cell;
 use core::convert::Infallible;
 use core::fmt;
 
@@ -59,7 +58,7 @@ pub struct HalfDuplex<M: RawMutex, C, D> {
     pub(super) clock: C,
     /// The pin. The task that sends has the lock.
     transmitter: Mutex<M, D>,
-    line: blocking_mutex::Mutex<M, Cell<LineState>>,
+    line: blocking_mutex::Mutex<M, LineState>,
 }
 
 /// The state of the line, as this node sees it.
@@ -95,7 +94,7 @@ impl<M: RawMutex, C, D> HalfDuplex<M, C, D> {
             slot: SLOT * character + LATENCY,
             clock,
             transmitter: Mutex::new(transmitter),
-            line: blocking_mutex::Mutex::new(Cell::new(line)),
+            line: blocking_mutex::Mutex::new(line),
         }
     }
 
@@ -147,12 +146,7 @@ impl<M: RawMutex, C, D> HalfDuplex<M, C, D> {
     }
 
     fn update<T>(&self, change: impl FnOnce(&mut LineState) -> T) -> T {
-        self.line.lock(|cell| {
-            let mut line = cell.get();
-            let result = change(&mut line);
-            cell.set(line);
-            result
-        })
+        self.line.lock(change)
     }
 
     /// Notes that the line is busy until then.

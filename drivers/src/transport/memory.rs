@@ -1,6 +1,5 @@
 //! A transport between nodes in one process or firmware.
 
-use core::cell::RefCell;
 use core::fmt;
 use core::future::poll_fn;
 use core::task::{Poll, Waker};
@@ -113,19 +112,19 @@ impl<M: RawMutex, const FRAME: usize, const DEPTH: usize> MemoryTransport<'_, M,
 /// The messages on their way to one node.
 #[derive(Debug)]
 struct Mailbox<M: RawMutex, const FRAME: usize, const DEPTH: usize> {
-    queue: Mutex<M, RefCell<Queue<FRAME, DEPTH>>>,
+    queue: Mutex<M, Queue<FRAME, DEPTH>>,
 }
 
 impl<M: RawMutex, const FRAME: usize, const DEPTH: usize> Mailbox<M, FRAME, DEPTH> {
     const fn new() -> Self {
         let queue = Queue { messages: [[0; FRAME]; DEPTH], sizes: [0; DEPTH], first: 0, count: 0, receiver: None };
-        Self { queue: Mutex::new(RefCell::new(queue)) }
+        Self { queue: Mutex::new(queue) }
     }
 
     /// Runs `access`, then wakes the task that it returns. That is after the lock is released,
     /// because `wake` runs code of the executor.
     fn with<R>(&self, access: impl FnOnce(&mut Queue<FRAME, DEPTH>) -> (R, Option<Waker>)) -> R {
-        let (result, waker) = self.queue.lock(|queue| access(&mut queue.borrow_mut()));
+        let (result, waker) = self.queue.lock(access);
         waker.into_iter().for_each(Waker::wake);
         result
     }

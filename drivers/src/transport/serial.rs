@@ -6,7 +6,6 @@ mod lines;
 pub(super) mod plain;
 
 use core::borrow::BorrowMut;
-use core::cell::Cell;
 use core::fmt;
 use core::iter::once;
 
@@ -46,7 +45,7 @@ pub struct Serial<M: RawMutex, R, W, A = FullDuplex> {
     input: Mutex<M, LineInput<R>>,
     output: Mutex<M, W>,
     access: A,
-    dropped: blocking_mutex::Mutex<M, Cell<DroppedFrames>>,
+    dropped: blocking_mutex::Mutex<M, DroppedFrames>,
     crc: Crc32c,
 }
 
@@ -131,7 +130,7 @@ impl<M: RawMutex, R: Read, W: Write, A: LineAccess> Serial<M, R, W, A> {
             }),
             output: Mutex::new(writer),
             access,
-            dropped: blocking_mutex::Mutex::new(Cell::new(DroppedFrames { damaged: 0, too_long: 0 })),
+            dropped: blocking_mutex::Mutex::new(DroppedFrames { damaged: 0, too_long: 0 }),
             crc: DEFAULT_CRC32C,
         }
     }
@@ -146,15 +145,11 @@ impl<M: RawMutex, R: Read, W: Write, A: LineAccess> Serial<M, R, W, A> {
 
     /// Returns how many frames were dropped since the start.
     pub fn dropped(&self) -> DroppedFrames {
-        self.dropped.lock(Cell::get)
+        self.dropped.lock(|dropped| *dropped)
     }
 
     fn count(&self, fault: Fault) {
-        self.dropped.lock(|dropped| {
-            let mut counts = dropped.get();
-            fault.count(&mut counts);
-            dropped.set(counts);
-        });
+        self.dropped.lock(|dropped| fault.count(dropped));
     }
 }
 
@@ -367,7 +362,7 @@ impl<B: BorrowMut<[u8]>> Frame<B> {
 
 impl<M: RawMutex, R, W, A> fmt::Debug for Serial<M, R, W, A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Serial").field("dropped", &self.dropped.lock(Cell::get)).finish_non_exhaustive()
+        f.debug_struct("Serial").field("dropped", &self.dropped.lock(|dropped| *dropped)).finish_non_exhaustive()
     }
 }
 

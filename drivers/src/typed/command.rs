@@ -26,7 +26,7 @@ pub(super) enum ShortCommands {
 /// Decodes a value that takes all bytes. A rest would be a field that only newer firmware knows.
 fn decode_exactly<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     let mut read = 0;
-    codec::decode(bytes, Padding::NONE, &mut read).ok().filter(|_| read == bytes.len())
+    codec::decode(bytes, Padding::NONE, &mut read).filter(|_| read == bytes.len())
 }
 
 /// Decodes a command. Fields that were appended to it since it was sent are zero.
@@ -35,7 +35,7 @@ pub(super) fn decode<S: TypedState>(bytes: &[u8]) -> Option<S::Command> {
         return decode_exactly(bytes);
     }
     let mut read = 0;
-    let command = codec::decode(bytes, APPENDED, &mut read).ok()?;
+    let command = codec::decode(bytes, APPENDED, &mut read)?;
     let missing = read.checked_sub(bytes.len())?;
     (missing == 0 || lacks_whole_fields(&command, bytes, missing)).then_some(command)
 }

@@ -60,12 +60,12 @@ impl Prefix {
     fn decode<C: DeserializeOwned>(&self) -> Result<C, usize> {
         let bytes = self.bytes.get(..=self.last.into()).unwrap_or_default();
         let mut read = 0;
-        codec::decode(bytes, PADDING, &mut read).map_err(|_| read.saturating_sub(1))
+        codec::decode(bytes, PADDING, &mut read).ok_or_else(|| read.saturating_sub(1))
     }
 
     /// Returns the command with zeros from this position on, as an old command is padded.
     fn decode_up_to<C: DeserializeOwned>(&self, position: usize) -> Option<C> {
-        codec::decode(self.bytes.get(..position)?, APPENDED, &mut 0).ok()
+        codec::decode(self.bytes.get(..position)?, APPENDED, &mut 0)
     }
 
     /// Sets a byte, and returns whether a command gets past it.

@@ -50,10 +50,6 @@ pub(super) struct Serve {
     /// The election timeout, the same on all nodes: 300ms, 1.5s, or a number of milliseconds.
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = parse_timeout)]
     timeout: Duration,
-    /// Keep a rollback to Quoring 0.1.0 and 0.1.1 possible. Meanwhile, never start a node from a
-    /// folder that was replaced.
-    #[arg(long)]
-    hold_generations: bool,
     /// A file that differs on each machine, so that a copy of the log does not start elsewhere.
     /// Default: the board's serial number or /etc/machine-id. /dev/null disables the check.
     #[arg(long, value_name = "FILE")]
@@ -118,8 +114,8 @@ impl Serve {
         let Some(id) = self.id else { return cluster::run(addresses, &self) };
         let folder = folder_of(id, &self.dir);
         let key = NodeOptions::usual_key(&folder);
-        let Self { existing, timeout, hold_generations, machine_id, .. } = self;
-        let options = NodeOptions { id, addresses, folder, key, existing, timeout, hold_generations, machine_id };
+        let Self { existing, timeout, machine_id, .. } = self;
+        let options = NodeOptions { id, addresses, folder, key, existing, timeout, machine_id };
         match key_value::node::run(options).downcast::<Refusal>() {
             Ok(refusal) => Err((*refusal).into()),
             Err(error) => completed(Err(error)),

@@ -25,8 +25,6 @@ options of a node:
                             is missing, it is created. If left out: cluster.key beside the folder for the log
   --existing                fail if the folder has no log, for instance because its disk is not mounted
   --timeout TIME            the election timeout, such as 300ms, the same on all nodes; 1s if left out
-  --hold-generations        keep the way back to Quoring 0.1.0 and 0.1.1 open. Meanwhile, never start a node from a
-                            folder that was replaced
   --machine-id FILE         a file that differs on each machine, so that a copy of the log does not start elsewhere.
                             If left out: the board's serial number or /etc/machine-id. /dev/null switches this off
 
@@ -67,7 +65,6 @@ impl Arguments {
         let mut words = words.map_err(|word| format!("{} is not valid UTF-8", word.display()))?.into_iter();
         let (mut id, mut addresses, mut folder, mut key) = (None, None, None, None);
         let (mut existing, mut timeout, mut client) = (false, None, false);
-        let mut hold_generations = false;
         let mut machine_id = None;
         let (mut first, mut session, mut command) = (None, None, Vec::new());
         while let Some(option) = words.next() {
@@ -81,7 +78,6 @@ impl Arguments {
                 "--key" => key = Some(PathBuf::from(value()?)),
                 "--existing" => existing = true,
                 "--timeout" => timeout = Some(parse_timeout(&value()?)?),
-                "--hold-generations" => hold_generations = true,
                 "--machine-id" => machine_id = Some(PathBuf::from(value()?)),
                 "--control" => {
                     let folder = folder.ok_or("--dir must come before --control")?;
@@ -101,8 +97,8 @@ impl Arguments {
         }
         if client {
             let has_path = folder.is_some() || key.is_some() || machine_id.is_some();
-            if id.is_some() || has_path || existing || timeout.is_some() || hold_generations {
-                let options = "--hold-generations, --machine-id, --id, --dir, --key, --existing and --timeout";
+            if id.is_some() || has_path || existing || timeout.is_some() {
+                let options = "--machine-id, --id, --dir, --key, --existing and --timeout";
                 return Err(format!("{options} are options of a node, not of a client"));
             }
             let first = first.map_or(0, |node| usize::from(node.get()));
@@ -114,7 +110,7 @@ impl Arguments {
         let (id, folder) = (id.ok_or("--id is missing")?, folder.ok_or("--dir is missing")?);
         let key = key.unwrap_or_else(|| NodeOptions::usual_key(&folder));
         let timeout = timeout.unwrap_or(Duration::from_millis(1000));
-        Ok(Self::Node(NodeOptions { id, addresses, folder, key, existing, timeout, hold_generations, machine_id }))
+        Ok(Self::Node(NodeOptions { id, addresses, folder, key, existing, timeout, machine_id }))
     }
 }
 

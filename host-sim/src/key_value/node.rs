@@ -71,16 +71,13 @@ fn try_run(options: NodeOptions) -> Result<Infallible, Box<dyn Error>> {
     let store = store.with_sync_thread(|| Service::commands() > 1)?.with_error_report(|error| say!("{error}"));
     let clock = OnBoard::new(event_loop.clock(), &read_machine_id(&options, store.board()?)?, 0);
     let voters = NodeSet::first(options.addresses.len() as u32);
-    let mut config = Config {
+    let config = Config {
         election_timeout: timeout,
         heartbeat_interval: quoring::Duration(timeout.0 / 10),
         // As rarely as the log allows, because a snapshot takes several syncs.
         snapshot_after: (size.page * u32::from(size.log_pages) / 256).max(400),
         ..Config::new(id, cluster, voters)
     };
-    if options.hold_generations {
-        config.hold_generations();
-    }
     let transport = Sealed::new(UdpLink::new(udp, id), event_loop.clock(), &config, SipMac, secret)?;
     transport.set_keys(secret, other.as_ref().map(|(_, secret)| *secret))?;
     let memory = Box::leak(Box::new(Memory::new())); // in firmware, use a static

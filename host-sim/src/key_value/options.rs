@@ -16,7 +16,6 @@ pub(crate) struct NodeOptions {
     pub(crate) key: PathBuf,
     pub(crate) existing: bool,
     pub(crate) timeout: Duration,
-    pub(crate) hold_generations: bool,
     /// A file whose content no other machine has.
     pub(crate) machine_id: Option<PathBuf>,
 }

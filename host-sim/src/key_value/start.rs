@@ -24,7 +24,7 @@ use super::options::NodeOptions;
 const SIZE: FileSize = FileSize { page: PAGE, log_pages: 16, snapshot_pages: (Map::LIMIT as u32 / PAGE + 1) as u16 };
 const PAGE: u32 = 1 << 20;
 
-/// The sizes that older versions create. None of them opens a log with the size of a later one.
+/// The sizes of the logs that 0.1.0 and 0.1.1 have created.
 const SIZE_0_1_0: FileSize = FileSize { page: 8 << 10, log_pages: 8, snapshot_pages: 130 };
 const SIZE_0_1_1: FileSize = FileSize { page: 128 << 10, log_pages: 8, snapshot_pages: 9 };
 
@@ -127,9 +127,7 @@ pub(crate) fn open_key(options: &NodeOptions) -> Result<ClusterKey, StartFailure
 /// Opens the log, or creates it. Returns it with its size.
 pub(crate) fn open_log(options: &NodeOptions, cluster: ClusterId) -> Result<(FileLog<FRAME>, FileSize), StartFailure> {
     let open = if options.existing { FileLog::open_existing } else { FileLog::open };
-    // This option keeps a rollback to an older version possible.
-    let new_size = if options.hold_generations { SIZE_0_1_1 } else { SIZE };
-    with_any_size(new_size, |size| open(&options.folder, cluster, options.id, size)).map_err(|error| match error {
+    with_any_size(|size| open(&options.folder, cluster, options.id, size)).map_err(|error| match error {
         Error::Io(_) => format!("{error}; --dir must be a folder that this user can write to, with free space").into(),
         Error::Missing(_) if options.existing => format!("{error}; leave out --existing for that start").into(),
         Error::Missing(_) => error.into(),
@@ -147,10 +145,10 @@ pub(crate) fn explain_start(options: &NodeOptions, error: &StartError<Error>) ->
 }
 
 /// Opens a log with the size for new ones, or else with any that this program has created.
-fn with_any_size<L>(new_size: FileSize, open: impl Fn(FileSize) -> Result<L, Error>) -> Result<(L, FileSize), Error> {
-    match open(new_size) {
-        Err(Error::WrongSize { found: found @ (SIZE | SIZE_0_1_0 | SIZE_0_1_1), .. }) => Ok((open(found)?, found)),
-        opened => Ok((opened?, new_size)),
+fn with_any_size<L>(open: impl Fn(FileSize) -> Result<L, Error>) -> Result<(L, FileSize), Error> {
+    match open(SIZE) {
+        Err(Error::WrongSize { found: found @ (SIZE_0_1_0 | SIZE_0_1_1), .. }) => Ok((open(found)?, found)),
+        opened => Ok((opened?, SIZE)),
     }
 }
 
@@ -182,7 +180,7 @@ fn explain_owner(options: &NodeOptions, cluster: ClusterId, owner: Owner) -> Str
 
 /// Returns whether a log is readable, and has neither entries nor a snapshot nor a term.
 fn is_unused(folder: &Path, owner: Owner) -> bool {
-    let log = with_any_size(SIZE, |size| FileLog::<FRAME>::open_existing(folder, owner.cluster, owner.node, size));
+    let log = with_any_size(|size| FileLog::<FRAME>::open_existing(folder, owner.cluster, owner.node, size));
     let Ok((mut log, _)) = log else { return false };
     // The log is only read.
     log.defer_repairs();

@@ -228,7 +228,7 @@ impl Client {
             match (self.window[position].state, self.kind) {
                 (CommandState::Sent(_) | CommandState::Done, _) => {}
                 (CommandState::Waiting(from), _) if from > now => {
-                    waiting = Some(from).filter(|_| !self.is_opening());
+                    waiting = (!self.is_opening()).then_some(from);
                     break;
                 }
                 _ if position > 0 && self.window[position].out_of_order >= MAX_OUT_OF_ORDER => break,

@@ -48,11 +48,11 @@ fn a_cluster_in_one_terminal_reads_commands_from_windows_and_gets_a_new_key() {
 }
 
 #[test]
-fn a_replaced_node_gets_a_generation_unless_they_are_held() {
+fn a_replaced_node_gets_a_generation() {
     // Runs the cluster until these nodes have recovered, and a command is done.
-    let run = |options: &str, blank: &[u8]| {
+    let run = |blank: &[u8]| {
         let peers = addresses().join(",");
-        let mut cluster = command(&format!("serve --dev --timeout 300 --peers {peers} --dir data {options}"));
+        let mut cluster = command(&format!("serve --dev --timeout 300 --peers {peers} --dir data"));
         let mut cluster = cluster.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let lines = BufReader::new(cluster.stdout.as_mut().unwrap()).lines().map_while(Result::ok);
         let is_awaited = |line: &String| blank.iter().any(|id| *line == format!("node {id} has recovered"));
@@ -62,12 +62,10 @@ fn a_replaced_node_gets_a_generation_unless_they_are_held() {
         }
         assert!(cluster.wait_with_output().unwrap().status.success());
     };
-    run("--hold-generations", &[0, 1, 2]);
-    for (options, generations) in [("--hold-generations", json!([])), ("", json!([0, 1]))] {
-        fs::remove_dir_all(path("data/node-1")).unwrap();
-        run(options, &[1]);
-        assert_eq!(quoring("inspect data/node-1 --json").json(0)["state"]["generations"], generations);
-    }
+    run(&[0, 1, 2]);
+    fs::remove_dir_all(path("data/node-1")).unwrap();
+    run(&[1]);
+    assert_eq!(quoring("inspect data/node-1 --json").json(0)["state"]["generations"], json!([0, 1]));
 }
 
 #[test]

@@ -1,6 +1,5 @@
 //! The task that applies committed commands to the registers.
 
-use core::cell::RefCell;
 use core::fmt;
 
 use embassy_sync::blocking_mutex::Mutex;
@@ -11,7 +10,7 @@ use crate::registers::Registers;
 
 /// Registers that one task changes and others read. The mutex `M` protects them.
 pub struct Application<M: RawMutex> {
-    registers: Mutex<M, RefCell<Registers>>,
+    registers: Mutex<M, Registers>,
 }
 
 /// The reason why the application stopped.
@@ -27,12 +26,12 @@ impl<M: RawMutex> Application<M> {
     /// Creates registers that are all 0.
     #[expect(clippy::new_without_default, reason = "firmware needs a constant")]
     pub const fn new() -> Self {
-        Self { registers: Mutex::new(RefCell::new(Registers::new())) }
+        Self { registers: Mutex::new(Registers::new()) }
     }
 
     /// Calls `look` with the registers, and returns its result.
     pub fn with<R>(&self, look: impl FnOnce(&mut Registers) -> R) -> R {
-        self.registers.lock(|registers| look(&mut registers.borrow_mut()))
+        self.registers.lock(look)
     }
 
     /// Applies committed entries until the node halts. It responds to each entry with its index, in

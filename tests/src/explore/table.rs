@@ -290,7 +290,7 @@ impl Table {
     fn start_witness(&self, Board { id, number }: Board, restarts: u8) -> Witness {
         // A vote before the first term, so that the witness is not blank and prefers no node.
         let vote = WitnessVote { bootstrap_id: BOOTSTRAP_ID, term: Term::ZERO, node: node(id) };
-        let vote = Some(vote).filter(|_| restarts == 0 && self.settings.voters.contains(node(id)));
+        let vote = (restarts == 0 && self.settings.voters.contains(node(id))).then_some(vote);
         // All starts have different instance numbers, and all boards different challenges.
         let seed = 2 * u64::from(restarts) + 1 + (u64::from(number) << 16);
         let mut config = Config { seed, ..self.settings.config(id) };

@@ -256,7 +256,7 @@ fn opening_a_session_ends_when_the_session_expired_in_a_snapshot() {
     for is_full in [false, true] {
         let (cluster, [_, follower, _]) = small().sessions::<1>().elect();
         // So that the node has an incarnation and an open forwarder.
-        let mut stream = Some(follower.open_stream()).filter(|_| is_full);
+        let mut stream = is_full.then_some(follower.open_stream());
         let (opening, mut sent) = (expire_unseen(&cluster, follower.session()), Vec::new());
         if let Some(stream) = &mut stream {
             cluster.links.lose(|message| matches!(message, Message::Forward(_)));

@@ -16,7 +16,7 @@ pub(crate) struct TaskWaker<M: RawMutex> {
     #[cfg(feature = "std")]
     cell: atomic_waker::AtomicWaker,
     #[cfg(not(feature = "std"))]
-    cell: embassy_sync::waitqueue::GenericAtomicWaker<M>,
+    cell: embassy_sync::blocking_mutex::Mutex<M, Option<Waker>>,
     _mutex: core::marker::PhantomData<M>,
 }
 
@@ -68,12 +68,13 @@ impl<M: RawMutex> TaskWaker<M> {
             #[cfg(feature = "std")]
             cell: atomic_waker::AtomicWaker::new(),
             #[cfg(not(feature = "std"))]
-            cell: embassy_sync::waitqueue::GenericAtomicWaker::new(M::INIT),
+            cell: embassy_sync::blocking_mutex::Mutex::new(None),
             _mutex: core::marker::PhantomData,
         }
     }
 }
 
+#[cfg(feature = "std")]
 impl<M: RawMutex> WakerCell for TaskWaker<M> {
     fn register(&self, waker: &Waker) {
         self.cell.register(waker);
@@ -81,5 +82,22 @@ impl<M: RawMutex> WakerCell for TaskWaker<M> {
 
     fn wake(&self) {
         self.cell.wake();
+    }
+}
+
+#[cfg(not(feature = "std"))]
+impl<M: RawMutex> WakerCell for TaskWaker<M> {
+    fn register(&self, waker: &Waker) {
+        self.cell.lock(|cell| match cell {
+            Some(known) => known.clone_from(waker),
+            None => *cell = Some(waker.clone()),
+        });
+    }
+
+    fn wake(&self) {
+        // The mutex is not reentrant, so the executor's code runs after it is released.
+        if let Some(waker) = self.cell.lock(Option::take) {
+            waker.wake();
+        }
     }
 }

@@ -1,3 +1,4 @@
+use core::cell::RefCell;
 use core::pin::pin;
 use core::sync::atomic::{AtomicBool, Ordering};
 use core::task::Waker;

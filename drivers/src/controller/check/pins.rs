@@ -1,6 +1,5 @@
 //! Whether hardware switches an output pin off in time.
 
-use embassy_sync::blocking_mutex::CriticalSectionMutex;
 use quoring_core::{Duration, Instant};
 use quoring_ports::Clock;
 
@@ -47,7 +46,7 @@ fn measure(board: &mut impl Board, number: u8, is_on: impl Fn() -> bool) -> Resu
     is_on_after(pulse_end())?;
     let end = pulse_end() + margin + PULSE;
     is_on_after(end)?;
-    let early = end - CriticalSectionMutex::new(()).lock(|()| await_off(&clock, end, &is_on))?;
+    let early = end - critical_section::with(|_| await_off(&clock, end, &is_on))?;
     if early > margin {
         Err("it goes off earlier than `margin` allows: check the timer's prescaler")
     } else {

@@ -8,7 +8,6 @@
 //! A caller that is canceled leaves any of these. The next one waits until the mailbox is not busy,
 //! and then overwrites it, so it never gets the answer to another question.
 
-use core::cell::RefCell;
 use core::future::poll_fn;
 use core::mem::replace;
 use core::task::Poll;
@@ -16,15 +15,16 @@ use core::task::Poll;
 use embassy_sync::blocking_mutex::CriticalSectionMutex;
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
 use embassy_sync::mutex::Mutex;
-use embassy_sync::waitqueue::AtomicWaker;
+use embassy_sync::waitqueue::CriticalSectionWaker;
 
 use crate::plain::Request;
 
 pub(super) struct CallMailbox<Q, A> {
     /// The caller keeps it locked until it has the answer.
     turn: Mutex<CriticalSectionRawMutex, ()>,
-    caller: AtomicWaker,
-    stage: CriticalSectionMutex<RefCell<CallStage<Q, A>>>,
+    // A lock-free waker would spin in a caller whose interrupt has preempted `wake`.
+    caller: CriticalSectionWaker,
+    stage: CriticalSectionMutex<CallStage<Q, A>>,
 }
 
 enum CallStage<Q, A> {
@@ -49,8 +49,8 @@ impl<T, E> From<Result<Request, E>> for CallStart<Result<T, E>> {
 
 impl<Q, A> CallMailbox<Q, A> {
     pub(super) const fn new() -> Self {
-        let stage = CriticalSectionMutex::new(RefCell::new(CallStage::Idle));
-        Self { turn: Mutex::new(()), caller: AtomicWaker::new(), stage }
+        let stage = CriticalSectionMutex::new(CallStage::Idle);
+        Self { turn: Mutex::new(()), caller: CriticalSectionWaker::new(), stage }
     }
 
     pub(super) async fn call(&self, question: Q) -> A {
@@ -101,6 +101,6 @@ impl<Q, A> CallMailbox<Q, A> {
     }
 
     fn with_stage<R>(&self, access: impl FnOnce(&mut CallStage<Q, A>) -> R) -> R {
-        self.stage.lock(|stage| access(&mut stage.borrow_mut()))
+        self.stage.lock(access)
     }
 }

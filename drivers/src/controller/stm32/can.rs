@@ -114,18 +114,12 @@ macro_rules! __stm32_can_receiver {
             controller: fdcan::Controller,
             access: impl FnOnce(&mut $crate::transport::can::CommandFifo) -> R,
         ) -> R {
-            use ::core::cell::Cell;
             use $crate::dependencies::embassy_sync::blocking_mutex::CriticalSectionMutex;
             use $crate::transport::can::CommandFifo;
 
-            static FIFOS: CriticalSectionMutex<[Cell<CommandFifo>; BUSES]> =
-                CriticalSectionMutex::new([const { Cell::new(CommandFifo::EMPTY) }; BUSES]);
-            FIFOS.lock(|fifos| {
-                let mut fifo = fifos[controller as usize].get();
-                let result = access(&mut fifo);
-                fifos[controller as usize].set(fifo);
-                result
-            })
+            static FIFOS: CriticalSectionMutex<[CommandFifo; BUSES]> =
+                CriticalSectionMutex::new([CommandFifo::EMPTY; BUSES]);
+            FIFOS.lock(|fifos| access(&mut fifos[controller as usize]))
         }
 
         fn serve_can(controller: fdcan::Controller, driver: fn()) {

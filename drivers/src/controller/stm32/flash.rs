@@ -207,7 +207,7 @@ impl<C: Stm32Chip> NorFlash for Stm32Flash<C> {
     fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), Error> {
         nor_flash::check_write(self, offset, bytes.len())?;
         let mut address = self.log.start + offset;
-        for word in bytes.chunks_exact(Self::WRITE_SIZE) {
+        for word in bytes.chunks(Self::WRITE_SIZE) {
             self.begin(Self::REGISTERS.cr_write)?;
             for part in word.as_chunks().0 {
                 self.chip.put(address, u32::from_le_bytes(*part));

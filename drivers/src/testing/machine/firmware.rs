@@ -174,7 +174,7 @@ async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
             is_whole && !controller.node().is_some_and(|node| node.is_handling(deadline))
         };
         state.clear();
-        state = postcard::to_extend(controller.state(), state).expect("serde can encode the state");
+        postcard::to_extend(controller.state(), &mut state).expect("serde can encode the state");
         let report = controller.report();
         check(&parts, &report, &observed, is_whole.then_some(&state));
         slot.observed.set(Some(observed));

@@ -22,7 +22,7 @@ const LONGEST: usize = 1 << 16;
 pub(super) fn largest_encoding<T: Serialize + DeserializeOwned>() -> Option<usize> {
     let measure = |maker: &mut ValueMaker| {
         let value = T::deserialize(maker).ok()?;
-        postcard::serialize_with_flavor(&value, postcard::ser_flavors::Size::default()).ok()
+        postcard::serialized_size(&value).ok()
     };
     let mut search = SizeSearch { maker: ValueMaker::default(), measure };
     catch_unwind(AssertUnwindSafe(|| search.maximize(&[]))).ok().flatten().filter(|_| !search.maker.is_recursive)

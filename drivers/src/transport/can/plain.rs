@@ -71,6 +71,6 @@ impl<'b, M: RawMutex, P: CanPort, C: Clock> Can<'b, M, P, C> {
     }
 
     fn pump_mut(&mut self) -> &mut Pump<'b, P> {
-        self.pump.get_mut().get_mut()
+        self.pump.get_mut()
     }
 }

@@ -1,6 +1,5 @@
 //! Authenticated messages on CAN, with short tags. `LINKS.md` explains why they are safe.
 
-use core::cell::RefCell;
 use core::fmt;
 use core::future::poll_fn;
 use core::mem::MaybeUninit;
@@ -75,13 +74,13 @@ impl<'b, M: RawMutex, P: CanPort, C: Clock, const PEERS: usize, K: Mac> SealedCa
 /// Returns the tag that a message and its number must have in the session with its sender.
 #[cfg_attr(target_pointer_width = "32", inline(never))]
 pub(super) fn tag_of<const PEERS: usize>(
-    state: &Mutex<impl RawMutex, RefCell<SealedState<PEERS>>>,
+    state: &Mutex<impl RawMutex, SealedState<PEERS>>,
     mac: &impl Mac,
     message: &mut [u8],
 ) -> Option<[u8; 8]> {
     let &[.., from, _] = message.first_chunk::<8>()?;
     let from = NodeId::new(from)?;
-    let key = state.lock(|state| Some(state.borrow_mut().peer(from)?.session.as_ref()?.open_key))?;
+    let key = state.lock(|state| Some(state.peer(from)?.session.as_ref()?.open_key))?;
     Some(mac.seal(&key.0, message))
 }
 

@@ -54,7 +54,7 @@ impl<M: RawMutex, T: Link, C: Clock, const PEERS: usize, K: Cipher> Link for Sea
     }
 
     fn take_unlisted_node(&mut self) -> Option<NodeId> {
-        self.state.get_mut().get_mut().unlisted.take().or_else(|| self.link.take_unlisted_node())
+        self.state.get_mut().unlisted.take().or_else(|| self.link.take_unlisted_node())
     }
 
     fn report(&self) -> LinkReport {

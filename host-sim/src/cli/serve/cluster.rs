@@ -92,7 +92,6 @@ impl NodeProcess {
         command.args(["serve", &id.to_string(), "--peers", &peers]);
         command.args(["--timeout", &format!("{}us", options.timeout.0), "--dir"]).arg(&options.dir);
         command.args(options.existing.then_some("--existing"));
-        command.args(options.hold_generations.then_some("--hold-generations"));
         if let Some(file) = &options.machine_id {
             command.arg("--machine-id").arg(file);
         }

@@ -81,7 +81,7 @@ impl StandbyPlan {
         let boards = with_log.iter().cycle().skip(place).take(count).map(|&node| id_of(node)).collect();
         plan.disturbance = Disturbance::Marginal(boards, defect);
         plan.has_control_loops = defect.needs_control_loop() || prng.below(2) == 0;
-        plan.preferred = Some(first).filter(|_| count == 1 && prng.below(2) == 0);
+        plan.preferred = (count == 1 && prng.below(2) == 0).then_some(first);
         Some(plan)
     }
 

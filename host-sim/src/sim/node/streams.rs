@@ -108,7 +108,7 @@ impl<'a> ServedStream<'_, 'a> {
     async fn send(&mut self, request: Request, prng: &mut Prng) -> Result<(), CloseReason> {
         let batch = if prng.below(4) == 0 { prng.between(2, 3) as usize } else { 1 };
         self.items.sender.wait_for(|| self.items.free_places().nth(batch - 1)).await;
-        let second = Some(&request).filter(|_| batch > 1).and_then(|first| self.next_of_batch(first));
+        let second = (batch > 1).then_some(&request).and_then(|first| self.next_of_batch(first));
         let third = second.as_ref().filter(|_| batch > 2).and_then(|second| self.next_of_batch(second));
         match (second, third) {
             (None, _) => self.send_all([request], prng).await,

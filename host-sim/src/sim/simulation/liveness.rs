@@ -283,7 +283,7 @@ impl Simulation {
         let is_over = matches!(self.phase, Phase::Healing(_)) && self.clients.are_done();
         // A failover, and as long again for the client to open a session and to repeat its command.
         let guarantee = Guarantee { core, bound: 2 * self.liveness.bounds.failover };
-        let guarantee = Some(guarantee).filter(|_| !core.is_empty() && !is_over && self.plan.script.is_none());
+        let guarantee = (!core.is_empty() && !is_over && self.plan.script.is_none()).then_some(guarantee);
         let servers = self.with_log(core);
         if let Some((node, wait)) = self.liveness.probe.act(&self.world, servers, guarantee) {
             self.liveness.probe.wait = self.check_wait(wait, Waiter::Client(id_of(node)));

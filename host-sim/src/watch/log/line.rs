@@ -70,7 +70,7 @@ fn compact_frame(id: Identifier, text: &[u8]) -> Option<(Identifier, Payload)> {
         // A length code above 8 follows an underscore.
         [digits @ .., b'_', _] | digits => (Payload::Classic, digits),
     };
-    frame(id, kind, digits.len().div_ceil(2), digits.chunks_exact(2))
+    frame(id, kind, digits.len().div_ceil(2), digits.as_chunks::<2>().0.iter().map(|pair| &pair[..]))
 }
 
 /// Parses a length in brackets, which has two digits for CAN FD, and the bytes.

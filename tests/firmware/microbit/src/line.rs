@@ -13,9 +13,9 @@
 
 use core::convert::Infallible;
 
-use embassy_sync::blocking_mutex::raw::ThreadModeRawMutex;
 use embassy_sync::pipe::Pipe;
 use embedded_io_async::{ErrorType, Read, Write};
+use mutex::raw_impls::single_core_thread_mode::ThreadModeRawMutex;
 use quoring::transport::serial::{Error, Serial};
 use quoring::{NodeId, Transport};
 use static_cell::StaticCell;

@@ -9,7 +9,7 @@
 use core::pin::pin;
 
 use embassy_futures::join::{join3, join5};
-use embassy_sync::blocking_mutex::raw::ThreadModeRawMutex;
+use mutex::raw_impls::single_core_thread_mode::ThreadModeRawMutex;
 use panic_halt as _;
 use quoring::store::nor::Nor;
 use quoring::store::paged::{Layout, Owner, PagedLog};

@@ -7,7 +7,7 @@ use core::iter::from_fn;
 use core::task::Poll;
 
 use critical_section::Mutex;
-use embassy_sync::waitqueue::AtomicWaker;
+use embassy_sync::waitqueue::CriticalSectionWaker;
 use embedded_io_async::{ErrorType, Read, Write};
 use heapless::Deque;
 
@@ -49,8 +49,8 @@ const DELIMITER: u8 = 0;
 
 static BUFFERS: Mutex<RefCell<Buffers>> =
     Mutex::new(RefCell::new(Buffers { received: Deque::new(), sending: Deque::new(), is_sending: false }));
-static READER: AtomicWaker = AtomicWaker::new();
-static WRITER: AtomicWaker = AtomicWaker::new();
+static READER: CriticalSectionWaker = CriticalSectionWaker::new();
+static WRITER: CriticalSectionWaker = CriticalSectionWaker::new();
 
 struct Buffers {
     received: Deque<u8, RECEIVED>,

@@ -4,7 +4,7 @@
 use core::task::Context;
 
 use embassy_net_driver::{Capabilities, Driver, HardwareAddress, LinkState, RxToken, TxToken};
-use embassy_sync::waitqueue::AtomicWaker;
+use embassy_sync::waitqueue::CriticalSectionWaker;
 use static_cell::ConstStaticCell;
 
 use crate::interrupts::Interrupt;
@@ -44,8 +44,8 @@ const _: () = assert!(LARGEST >= 14 + 576, "IPv4 needs packets of 576 bytes afte
 /// Bytes that a frame needs in the transmit FIFO, including its two commands.
 const SPACE_FOR_ONE: u32 = LARGEST as u32 + 8;
 
-static RECEIVER: AtomicWaker = AtomicWaker::new();
-static SENDER: AtomicWaker = AtomicWaker::new();
+static RECEIVER: CriticalSectionWaker = CriticalSectionWaker::new();
+static SENDER: CriticalSectionWaker = CriticalSectionWaker::new();
 
 /// The network chip.
 #[derive(Debug)]

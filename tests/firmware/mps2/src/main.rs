@@ -12,7 +12,7 @@ mod link;
 mod output;
 
 use embassy_executor::{SpawnError, SpawnToken, Spawner};
-use embassy_sync::blocking_mutex::raw::ThreadModeRawMutex;
+use mutex::raw_impls::single_core_thread_mode::ThreadModeRawMutex;
 use panic_halt as _;
 use quoring::clock::embassy::EmbassyClock;
 use quoring::store::nor::Nor;
@@ -25,7 +25,10 @@ use quoring::{
 };
 use quoring_mps2::{Board, Flash, Uart};
 use quoring_registers::{Application, Service, Text};
+#[cfg(not(feature = "udp"))]
 use static_cell::ConstStaticCell;
+#[cfg(feature = "udp")]
+use static_cell::StaticCell;
 
 /// The transport. Others may be able to send on the Ethernet, so all frames are authenticated.
 #[cfg(not(feature = "open"))]
@@ -57,8 +60,13 @@ const FRAME: usize = 224;
 const LAYOUT: Layout = Layout { log_pages: 8, snapshot_pages: 1 };
 
 /// The memory of the node: a ring of 2 KiB with up to 32 entries, 8 waiting clients and 8 sessions.
-static MEMORY: ConstStaticCell<Resources<'static, Mps2, 256, 32, PEERS, FRAME, 8, 8>> =
-    ConstStaticCell::new(Resources::new());
+type Memory = Resources<'static, Mps2, 256, 32, PEERS, FRAME, 8, 8>;
+
+#[cfg(not(feature = "udp"))]
+static MEMORY: ConstStaticCell<Memory> = ConstStaticCell::new(Resources::new());
+/// A `ConstStaticCell` needs a `Send` type, which the network stack is not.
+#[cfg(feature = "udp")]
+static MEMORY: StaticCell<Memory> = StaticCell::new();
 
 static REGISTERS: Application<ThreadModeRawMutex> = Application::new();
 
@@ -106,7 +114,11 @@ async fn start(spawner: Spawner) {
     let link = link::open(spawner, ethernet);
     #[cfg(not(feature = "open"))]
     let link = Sealed::new(link, EmbassyClock, &config, SipMac, identity.key).expect("the machine was set up");
-    match quoring::new(config, store, link, EmbassyClock, MEMORY.take()).await {
+    let memory = cfg_select! {
+        feature = "udp" => MEMORY.init_with(Resources::new),
+        _ => MEMORY.take(),
+    };
+    match quoring::new(config, store, link, EmbassyClock, memory).await {
         Ok((node, committed, runner)) => {
             let Tasks { log_writer, replicators, receiver, ticker } = runner.split();
             spawn(spawner, write_log(log_writer));

@@ -6,7 +6,7 @@ use core::task::Poll;
 
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
 use embassy_sync::pipe::Pipe;
-use embassy_sync::waitqueue::AtomicWaker;
+use embassy_sync::waitqueue::CriticalSectionWaker;
 use embedded_io_async::{ErrorType, Read, Write};
 
 use crate::interrupts::Interrupt;
@@ -37,7 +37,7 @@ const RECEIVED: u32 = 1 << 1;
 static INPUT: Pipe<CriticalSectionRawMutex, 128> = Pipe::new();
 
 /// The task that waits to send the next byte.
-static SENDER: AtomicWaker = AtomicWaker::new();
+static SENDER: CriticalSectionWaker = CriticalSectionWaker::new();
 
 /// The serial line, in both directions.
 #[derive(Debug)]

@@ -91,7 +91,7 @@ fn run(seed: u64, handlers: &[Handler]) -> Timed {
     let (mut random, mut boards) = (Random::new(seed), Vec::from(boards));
     for _ in 0..20 {
         let command = (handlers[random.below(handlers.len())], [-900, 0, 0, 30, 700][random.below(5)]);
-        boards[0].propose(&Some(command).filter(|_| random.below(3) > 0)).expect("the command is applied");
+        boards[0].propose(&(random.below(3) > 0).then_some(command)).expect("the command is applied");
         sleep(ms([0, 5, 400][random.below(3)]));
         if random.below(3) == 0 {
             let board = boards.remove(random.below(3));

@@ -1,7 +1,6 @@
 //! A port that the cluster shares with the program's own frames, which are withdrawn when they
 //! would arrive late.
 
-use core::cell::RefCell;
 use core::fmt;
 use core::task::{Context, Poll, Waker};
 
@@ -72,7 +71,7 @@ pub enum NotSent {
 /// }
 /// ```
 pub struct SharedPort<M: RawMutex, P, C> {
-    controller: Mutex<M, RefCell<PortState<P>>>,
+    controller: Mutex<M, PortState<P>>,
     clock: C,
     bus: CanConfig,
     /// How long before its end a frame is withdrawn.
@@ -100,13 +99,7 @@ impl<M: RawMutex, P: CanPort + Withdraw, C: Clock> SharedPort<M, P, C> {
         let longest_frame = bus.micros_of_frame(if bus.is_fd() { 64 } else { 8 });
         // Stuff bits make a frame longer than the estimate.
         let margin = Duration(latency.0.saturating_add(2 * u64::from(longest_frame)));
-        Self {
-            controller: Mutex::new(RefCell::new(PortState { port, end: None })),
-            clock,
-            bus,
-            margin,
-            listener: |_| {},
-        }
+        Self { controller: Mutex::new(PortState { port, end: None }), clock, bus, margin, listener: |_| {} }
     }
 
     /// Passes the frames of other devices to `listener`, as far as the controller's filters accept
@@ -165,7 +158,7 @@ impl<M: RawMutex, P: CanPort + Withdraw, C: Clock> SharedPort<M, P, C> {
 
 impl<M: RawMutex, P, C> SharedPort<M, P, C> {
     fn with<R>(&self, access: impl FnOnce(&mut PortState<P>) -> R) -> R {
-        self.controller.lock(|controller| access(&mut controller.borrow_mut()))
+        self.controller.lock(access)
     }
 }
 

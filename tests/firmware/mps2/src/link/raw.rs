@@ -1,7 +1,7 @@
 //! The link to the other nodes: raw Ethernet frames, without a network stack.
 
 use embassy_executor::Spawner;
-use embassy_sync::blocking_mutex::raw::ThreadModeRawMutex;
+use mutex::raw_impls::single_core_thread_mode::ThreadModeRawMutex;
 use quoring::NodeId;
 use quoring::transport::ethernet::Ethernet;
 use quoring_mps2::Lan9118;

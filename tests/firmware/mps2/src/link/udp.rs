@@ -4,22 +4,16 @@ use core::array;
 
 use embassy_executor::Spawner;
 use embassy_net::{Config, IpEndpoint, Ipv4Address, Ipv4Cidr, Runner, StackResources, StaticConfigV4};
-use embassy_sync::blocking_mutex::ThreadModeMutex;
 use embassy_time::Instant;
 use quoring::NodeId;
-use quoring::transport::Transport;
-use quoring::transport::embassy_udp::{Buffers, EmbassyUdp, Error};
+use quoring::transport::embassy_udp::{Buffers, EmbassyUdp};
 use quoring_mps2::Lan9118;
 use static_cell::StaticCell;
 
 use crate::{FRAME, PEERS, spawn};
 
-pub(crate) use self::UdpLink as Link;
-
-/// The transport of the node. The stack can be used only by tasks of one executor. The node's
-/// memory is a static, which interrupts could also access, so each call checks that it is in thread
-/// mode.
-pub(crate) struct UdpLink(ThreadModeMutex<EmbassyUdp<'static, PEERS>>);
+/// The transport of the node.
+pub(crate) type Link = EmbassyUdp<'static, PEERS>;
 
 const PORT: u16 = 8184;
 
@@ -28,7 +22,7 @@ const PORT: u16 = 8184;
 const DEPTH: usize = 8;
 
 /// Starts the network stack in a task of its own.
-pub(crate) fn open(spawner: Spawner, chip: Lan9118) -> UdpLink {
+pub(crate) fn open(spawner: Spawner, chip: Lan9118) -> Link {
     static STACK: StaticCell<StackResources<{ 1 + PEERS }>> = StaticCell::new();
     static BUFFERS: StaticCell<Buffers<FRAME, DEPTH, PEERS>> = StaticCell::new();
     let [.., id] = chip.address();
@@ -47,19 +41,7 @@ pub(crate) fn open(spawner: Spawner, chip: Lan9118) -> UdpLink {
         (NodeId::new(peer).expect("a cluster has 32 nodes at most"), IpEndpoint::new(address_of(peer).into(), PORT))
     });
     let udp = EmbassyUdp::new(stack, PORT, peers, BUFFERS.init_with(Buffers::new));
-    UdpLink(ThreadModeMutex::new(udp.expect("no other socket has the port")))
-}
-
-impl Transport for UdpLink {
-    type Error = Error;
-
-    async fn send(&self, peer: NodeId, frame: &[u8]) -> Result<(), Error> {
-        self.0.borrow().send(peer, frame).await
-    }
-
-    async fn receive(&self, buffer: &mut [u8]) -> Result<usize, Error> {
-        self.0.borrow().receive(buffer).await
-    }
+    udp.expect("no other socket has the port")
 }
 
 const fn address_of(id: u8) -> Ipv4Address {

@@ -142,7 +142,8 @@ impl Bench {
     }
 
     pub(super) fn send(&self, command: &Command) {
-        let data = postcard::to_extend(command, Vec::new()).expect("a command can be encoded");
+        let mut data = Vec::new();
+        postcard::to_extend(command, &mut data).expect("a command can be encoded");
         let id = if self.product.added.has_tool_mask { TOOL | self.machine.now().0 as u32 & TOOL_BITS } else { TOOL };
         match self.product.command_bus {
             0 => self.machine.send(id, &data),
