@@ -65,7 +65,7 @@ pub trait Application {
     /// replaces [`Config::admit`](crate::Config::admit). If the log contains an unknown command,
     /// the node halts with [`Halt::UnknownCommand`](crate::Halt::UnknownCommand).
     #[cfg(feature = "typed")]
-    fn known_commands(&self) -> Option<crate::Admit> {
+    fn known_commands(&self) -> Option<crate::members::Admit> {
         None
     }
 
@@ -80,7 +80,7 @@ pub trait Application {
     /// time. All nodes call this before the same entry.
     ///
     /// **It is not called while the node has no majority.** To switch an output off in any case,
-    /// add a [`LocalTimer`](crate::LocalTimer).
+    /// add a [`LocalTimer`](crate::state::LocalTimer).
     #[cfg(feature = "time")]
     fn handle_deadline(&mut self, now: Timestamp) {
         let _ = now;

@@ -35,7 +35,7 @@ pub fn checked_crc32c<F: Fn(u32, &[u8]) -> u32>(crc: F) -> Result<F, WrongCrc> {
     Ok(crc)
 }
 
-/// A function does not compute CRC-32C, as [`Crc32c`](crate::Crc32c) describes it.
+/// A function does not compute CRC-32C, as [`Crc32c`](crate::store::Crc32c) describes it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct WrongCrc;
@@ -97,7 +97,7 @@ macro_rules! stm32_crc32c {
             #[allow(clippy::forget_non_drop, reason = "a later HAL may switch the unit off in `drop`")]
             ::core::mem::forget(Crc::new($unit, settings));
         }
-        $crate::checked_crc32c::<$crate::Crc32c>(crc32c)
+        $crate::checked_crc32c::<$crate::store::Crc32c>(crc32c)
     }};
 }
 
@@ -106,7 +106,7 @@ mod tests {
     use core::cell::Cell;
 
     use super::*;
-    use crate::Crc32c;
+    use crate::store::Crc32c;
 
     const RIGHT: Crc32c = DEFAULT_CRC32C;
 

@@ -56,10 +56,6 @@ pages! {
                 /// A node on the ESP32-C6, with classic CAN.
                 esp32_c6_can: "guide/listings/esp32-c6-can.txt"
             }
-
-            // Releases up to 0.1.5 have this path.
-            #[doc(hidden)]
-            pub mod pico2 {}
         }
     }
     raft_node: "A Raft node on UDP", "raft-node.md"

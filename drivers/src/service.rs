@@ -23,10 +23,12 @@ use self::locked::Locked;
 #[cfg(feature = "typed")]
 pub(crate) use self::thread::FRAME;
 pub use self::thread::ServicePlatform;
+use crate::client::Lost;
 use crate::clock::system::SystemClock;
+use crate::status::Term;
 use crate::store::file::FileSize;
-use crate::{Application, Clock, ClusterId, Config, Duration, Lost, Node, NodeId, NodeSet, ProposeError};
-use crate::{Response, Session, Term};
+use crate::{Application, Clock, ClusterId, Config, Duration, Node, NodeId, NodeSet, ProposeError};
+use crate::{Response, Session};
 
 /// How often a service checks whether there is a leader, or whether it has the lease.
 const RETRY: Duration = Duration::from_millis(10);

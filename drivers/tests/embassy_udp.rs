@@ -14,8 +14,10 @@ use embassy_time::{Instant, Timer, with_timeout};
 use futures_lite::future::block_on;
 use quoring::clock::embassy::EmbassyClock;
 use quoring::mutex::NoopRawMutex;
+use quoring::repair::Bootstrap;
+use quoring::store::DEFAULT_CRC32C;
 use quoring::transport::embassy_udp::{Buffers, EmbassyUdp, Error};
-use quoring::{Bootstrap, Config, DEFAULT_CRC32C, NodeId, NodeSet, Platform, Resources, Role, Transport};
+use quoring::{Config, NodeId, NodeSet, Platform, Resources, Role, Transport};
 use quoring_kit::ethernet::{Chip, agree_on_segment};
 use quoring_kit::{Boxed, CLUSTER, Random, Store, clock, executor, leak, log, node_id, reset_time, short_or_full};
 

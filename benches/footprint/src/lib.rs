@@ -2,8 +2,9 @@
 #![no_std]
 
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
+use quoring::status::LogIndex;
 use quoring::store::ReadError;
-use quoring::{Clock, Instant, LogIndex, LogStore, NodeId, Platform, Resources, Transport};
+use quoring::{Clock, Instant, LogStore, NodeId, Platform, Resources, Transport};
 use static_cell::ConstStaticCell as Cell;
 
 /// The smallest useful node of three.
@@ -27,7 +28,7 @@ impl Platform for EmptyPlatform {
 impl LogStore for EmptyPlatform {
     type Error = ();
 
-    async fn recover(&mut self, _log: &mut quoring::Recovery) -> Result<(), ()> {
+    async fn recover(&mut self, _log: &mut quoring::store::Recovery) -> Result<(), ()> {
         Err(())
     }
 

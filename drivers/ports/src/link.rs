@@ -58,12 +58,6 @@ pub trait Link {
         None
     }
 
-    /// See [`Transport::take_link_loss`].
-    #[deprecated(since = "0.1.4", note = "no node calls it: tell of errors in `report`")]
-    fn take_link_loss(&mut self) -> bool {
-        false
-    }
-
     /// See [`Transport::report`].
     // A trait object would keep this method in each program.
     fn report(&self) -> LinkReport

@@ -76,12 +76,6 @@ pub trait Transport {
         None
     }
 
-    /// Has no effect. Other devices may cause all the errors that a node sees on its link.
-    #[deprecated(since = "0.1.4", note = "no node calls it: tell of errors in `report`")]
-    fn take_link_loss(&self) -> bool {
-        false
-    }
-
     /// Returns what the transport knows about its own faults, for the diagnosis of the node.
     fn report(&self) -> LinkReport {
         LinkReport::NONE

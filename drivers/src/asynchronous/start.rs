@@ -10,7 +10,8 @@ use crate::asynchronous::shared::session_guard::SessionGuard;
 use crate::asynchronous::shared::waiter_table::WaiterTable;
 use crate::asynchronous::shared::{Shared, snapshots};
 use crate::engine::start::{EngineMemory, LinkTraits, StartError, check_message_limit, start};
-use crate::{Committed, LogStore, LogWriter, Node, Platform, Receiver, Replicator, Runner, Tasks, Ticker, Transport};
+use crate::tasks::{LogWriter, Receiver, Replicator, Tasks, Ticker};
+use crate::{Committed, LogStore, Node, Platform, Runner, Transport};
 
 /// The three handles of a node: for clients, for the application, and for the executor.
 type Started<'a, P, const PEERS: usize> = (Node<'a, P>, Committed<'a, P>, Runner<'a, P, PEERS>);

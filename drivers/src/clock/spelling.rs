@@ -27,9 +27,10 @@ impl MachineId<'_> {
             return if owner == 0 { Vec::new() } else { self.0.into() };
         }
         let Some(text) = self.text() else { return self.0.into() };
-        // A new log uses a common encoding unchanged, so that version 0.1.2 can open it.
-        let fits = |spelling: &Vec<u8>| if owner == 0 { spelling == self.0 } else { number(spelling) == owner };
-        spellings(&text).find(fits).unwrap_or_else(|| text.as_bytes().into())
+        // An existing log may have been claimed with any spelling. A new one gets the bare text.
+        spellings(&text)
+            .find(|spelling| owner != 0 && number(spelling) == owner)
+            .unwrap_or_else(|| text.as_bytes().into())
     }
 
     /// Returns whether exactly these bytes have claimed a log with this owner.
@@ -82,9 +83,9 @@ mod tests {
     }
 
     #[test]
-    fn each_spelling_opens_a_log_that_another_one_has_claimed_unchanged() {
+    fn each_spelling_claims_a_new_log_alike_and_opens_a_log_of_any_other() {
         for first in SAME {
-            assert_eq!(MachineId(first).spelled_for(0), first);
+            assert_eq!(MachineId(first).spelled_for(0), b"ab");
             assert!(SAME.iter().all(|id| opens(id, number(first))), "{first:?}");
             assert!(!opens(b"\xEF\xBB\xBFac\0", number(first)));
         }

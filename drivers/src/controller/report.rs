@@ -57,7 +57,7 @@ pub enum Reason {
     Blocked,
     /// It is a witness, and has stopped.
     #[cfg(feature = "witness")]
-    Witness(crate::WitnessError<FlashFailed>),
+    Witness(crate::members::WitnessError<FlashFailed>),
     /// The product uses the pin with this number, but the settings do not list it.
     UnlistedPin(u8),
     /// The product asks for the local end of a deadline that the settings do not list. Or they list

@@ -73,7 +73,7 @@ pub enum SetupError {
     WitnessId,
     /// The witness has not started.
     #[cfg(feature = "witness")]
-    Witness(crate::WitnessError<super::FlashFailed>),
+    Witness(crate::members::WitnessError<super::FlashFailed>),
     /// The settings list the pin with this number twice, or the board does not have it.
     Pin(u8),
     /// No frame can match the page of the input with this identifier.
@@ -137,7 +137,7 @@ impl fmt::Display for SetupError {
                  `Controller` needs a lower id: check the firmware and the jumpers",
             ),
             #[cfg(feature = "witness")]
-            Self::Witness(crate::WitnessError::NoRandomness) => f.write_str(
+            Self::Witness(crate::members::WitnessError::NoRandomness) => f.write_str(
                 "the witness needs a new random number at each start: pass `seed` to `stm32_board!` or `OnBoard`",
             ),
             #[cfg(feature = "witness")]

@@ -7,8 +7,8 @@ use quoring_core::{Instant, LogIndex, Timestamp};
 
 use super::Board;
 use super::node::BoardNode;
+use crate::state::{LocalTimer, TimeError};
 use crate::typed::{TypedState, for_each_u64};
-use crate::{LocalTimer, TimeError};
 
 /// Returns one deadline of a state.
 pub(super) type DeadlineOf<S> = fn(&S) -> Option<Timestamp>;

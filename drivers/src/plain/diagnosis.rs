@@ -6,7 +6,7 @@ use quoring_ports::{Clock, Link, LinkReport, PolledStore};
 use super::PlainNode;
 use crate::engine::diagnosis::Symptoms;
 use crate::engine::health::NORMAL;
-use crate::{Diagnosis, Health};
+use crate::status::{Diagnosis, Health};
 
 impl<S: PolledStore, L: Link, C: Clock> PlainNode<'_, S, L, C> {
     /// See [`crate::Node::diagnose`]. It needs the type of the link, because a `dyn Link` makes no

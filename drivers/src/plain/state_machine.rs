@@ -79,7 +79,7 @@ pub trait StateMachine {
 
     /// See [`Application::known_commands`].
     #[cfg(feature = "typed")]
-    fn known_commands(&self) -> Option<crate::Admit> {
+    fn known_commands(&self) -> Option<crate::members::Admit> {
         None
     }
 

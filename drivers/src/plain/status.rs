@@ -6,9 +6,10 @@ use quoring_core::{Event, Generations, Instant, LogTag, Members, NodeId, PeerSta
 use quoring_ports::{Clock, Link, PolledStore};
 
 use super::PlainNode;
+use crate::Halt;
 use crate::engine::Core;
 use crate::engine::health::{WaitReport, WaitReports, tolerates_failure};
-use crate::{Halt, Watermarks};
+use crate::status::Watermarks;
 
 impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
     /// Returns the core, for the controller.
@@ -56,7 +57,7 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
     }
 
     /// Returns a line for your log if a wait lasts longer than usual, at the same times as
-    /// [`WaitWatch::next`](crate::WaitWatch::next). Call it after each poll, always with the same
+    /// [`WaitWatch::next`](crate::status::WaitWatch::next). Call it after each poll, always with the same
     /// `reports`.
     pub fn report_wait(&self, reports: &mut WaitReports) -> Option<WaitReport> {
         reports.poll(&self.front.common, &self.front.raft, self.front.clock.now())

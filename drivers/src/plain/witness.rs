@@ -7,9 +7,10 @@ use quoring_ports::{Clock, Link, Received, Sending};
 
 use super::block_on;
 use super::node::{BUSY_INTERVAL, MAX_ROUNDS, has_wrapped};
+use crate::WitnessEvent;
 use crate::engine::witness::{BUFFER, Reply, Voter, incarnation};
+use crate::members::WitnessError;
 use crate::store::medium::Medium;
-use crate::{WitnessError, WitnessEvent};
 
 /// The longest time between two polls, so that the program can feed its watchdog.
 const LONGEST_PAUSE: Duration = Duration::from_millis(100);

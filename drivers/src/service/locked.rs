@@ -29,7 +29,7 @@ impl<A: Application> Application for Locked<'_, A> {
     }
 
     #[cfg(feature = "typed")]
-    fn known_commands(&self) -> Option<crate::Admit> {
+    fn known_commands(&self) -> Option<crate::members::Admit> {
         self.lock().known_commands()
     }
 

@@ -2,7 +2,6 @@
 
 use std::boxed::Box;
 use std::cell::{Cell, RefCell};
-use std::marker::PhantomData;
 use std::rc::Rc;
 use std::vec::Vec;
 use std::{array, fmt};
@@ -15,9 +14,10 @@ use quoring_flash_log::{Layout, Medium, Owner, PagedLog};
 
 use super::flash::TestFlash;
 use super::{Executor, VirtualClock};
+use crate::client::SessionId;
 use crate::readable::Readable;
 use crate::transport::memory::{Error, MemoryNetwork, MemoryTransport};
-use crate::{Application, Node, Platform, Resources, SessionId, Transport};
+use crate::{Application, Node, Platform, Resources, Transport};
 
 /// The largest number of nodes in a test cluster.
 const MAX_NODES: usize = 7;
@@ -60,8 +60,6 @@ pub struct Cluster<const NODES: usize, A = ()> {
     /// The nodes whose links are cut.
     isolated: Rc<Cell<NodeSet>>,
     create: Box<dyn Fn() -> A>,
-    /// The released type has the auto traits of the application.
-    application: PhantomData<A>,
     configure: Box<dyn Fn(&mut Config)>,
     members: [Member<A>; NODES],
     /// The session of [`Cluster::propose`], and the number of its next command.
@@ -111,7 +109,6 @@ impl<const NODES: usize> Cluster<NODES> {
             isolated: Rc::default(),
             members: array::from_fn(member),
             create: Box::new(create),
-            application: PhantomData,
             configure: Box::new(configure),
             session: Cell::default(),
         };
@@ -293,9 +290,9 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
     #[cfg(feature = "time")]
     fn run_until_time_runs(&self) {
         let any_has = |error| (0..NODES).any(|node| self.node(node).check_time() == Err(error));
-        if !any_has(crate::TimeError::SwitchedOff) {
+        if !any_has(crate::state::TimeError::SwitchedOff) {
             self.run(async {
-                while any_has(crate::TimeError::NotRunning) {
+                while any_has(crate::state::TimeError::NotRunning) {
                     self.executor.sleep(Duration::from_millis(10)).await;
                 }
             });

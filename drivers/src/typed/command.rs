@@ -6,7 +6,10 @@ use serde::de::DeserializeOwned;
 
 use super::codec::{self, Padding, Unencodable};
 use super::{Error, TypedState, meaning};
-use crate::{Admit, CommandContext, RESPONSE_LIMIT, Refused, Rejection, Response};
+use crate::client::Rejection;
+use crate::members::Admit;
+use crate::state::RESPONSE_LIMIT;
+use crate::{CommandContext, Refused, Response};
 
 /// The code with which a node rejects bytes that are not a valid command.
 pub(super) const UNKNOWN: Rejection = Rejection(u8::MAX);

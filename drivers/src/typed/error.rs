@@ -2,8 +2,10 @@
 
 use core::fmt;
 
+use crate::client::{CloseReason, Lost};
 use crate::plain::RequestError;
-use crate::{CloseReason, Lost, ProposeError, RESPONSE_LIMIT, Refused};
+use crate::state::RESPONSE_LIMIT;
+use crate::{ProposeError, Refused};
 
 /// The reason why a command has no reply. Each variant documents whether the command has taken
 /// effect.

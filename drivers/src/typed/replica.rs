@@ -6,16 +6,18 @@ use core::task::Poll;
 
 use super::snapshot::{StateBytes, read_pieces};
 use super::{Error, TypedState, command};
-#[cfg(feature = "digests")]
-use crate::DigestWriter;
 #[cfg(feature = "time")]
 use crate::Timestamp;
 use crate::engine::applier::TypedContext;
 use crate::engine::clients::Deadline;
+use crate::members::Admit;
 use crate::plain::{
     Link, PlainEntry, PlainNode, PolledStore, Request, RestoreOutcome, SnapshotContext, StateMachine, StateRefused,
 };
-use crate::{Admit, Application, Clock, CommandContext, Duration, LogIndex, Response};
+#[cfg(feature = "digests")]
+use crate::state::DigestWriter;
+use crate::status::LogIndex;
+use crate::{Application, Clock, CommandContext, Duration, Response};
 use crate::{RestoreError, SaveError, StateReader, StateWriter};
 
 /// One node's copy of the state `S`, for a main loop, a `Service` or a test. The state and each

@@ -9,10 +9,9 @@ use std::{eprintln, thread, vec};
 use super::shape::Shape;
 use super::{Replica, TypedState, command, stored};
 use crate::engine::applier::TypedContext;
+use crate::members::Admit;
 use crate::testing::Cluster;
-use crate::{
-    Admit, Application, CommandContext, Duration, Response, RestoreError, SaveError, StateReader, StateWriter,
-};
+use crate::{Application, CommandContext, Duration, Response, RestoreError, SaveError, StateReader, StateWriter};
 
 const NODES: usize = 3;
 /// Longer than an election, and than the recovery of a blank node.

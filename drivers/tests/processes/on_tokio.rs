@@ -3,11 +3,12 @@
 use std::future::pending;
 use std::net::SocketAddr;
 
+use quoring::client::Lost;
 use quoring::clock::{OnBoard, system::SystemClock};
 use quoring::service::{Service, ServiceConfig};
 use quoring::store::file::{FileLog, FileSize};
 use quoring::typed::{self, Replica, TypedState};
-use quoring::{Application, ByteState, Lost, Response, RestoreError, SaveError, StateReader, StateWriter, Wait};
+use quoring::{Application, ByteState, Response, RestoreError, SaveError, StateReader, StateWriter, Wait};
 use quoring::{Clock, LogStore};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 

@@ -41,7 +41,7 @@ fn with_sessions(replies: &'static [&'static str]) -> MockNode {
         }
         _ => match *replies.next()? {
             "" => None,
-            "lost" => Some(format!("lost {}", quoring::Lost::SessionExpired)),
+            "lost" => Some(format!("lost {}", quoring::client::Lost::SessionExpired)),
             reply => Some(reply.into()),
         },
     })

@@ -4,10 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::{Acquire, Release};
 
 use futures_lite::future::{block_on, poll_once, zip};
+use quoring::client::CloseReason;
 use quoring::clock::system::SystemClock;
 use quoring::mutex::CriticalSectionRawMutex;
+use quoring::state::Step;
+use quoring::status::{Term, Watermarks};
 use quoring::transport::memory::{MemoryNetwork, MemoryTransport};
-use quoring::{CloseReason, Committed, Config, Node, NodeSet, Platform, Refused, Resources, Step, Term, Watermarks};
+use quoring::{Committed, Config, Node, NodeSet, Platform, Refused, Resources};
 use quoring_kit::{CLUSTER, Log, log, ms};
 
 use crate::*;
@@ -111,7 +114,7 @@ struct Watched {
 
 impl Watched {
     /// Reads the watermarks of node `id` until the test ends, and returns what it has applied.
-    fn watch(&self, id: usize, mut marks: Watermarks<'static>) -> quoring::LogIndex {
+    fn watch(&self, id: usize, mut marks: Watermarks<'static>) -> quoring::status::LogIndex {
         // The smaller one of each pair is read first.
         let mut read = || (marks.leading(), [marks.flushed(), marks.accepted()], [marks.applied(), marks.committed()]);
         let (mut before, mut led) = (read(), None);

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Result, ensure};
 use memchr::memmem;
-use quoring::DEFAULT_CRC32C;
+use quoring::store::DEFAULT_CRC32C;
 use quoring::store::paged::PageHeader;
 
 use super::{Dump, DumpFormat};

@@ -5,7 +5,8 @@ use std::error::Error;
 use std::sync::{Mutex, MutexGuard};
 
 use quoring::event_loop::EventLoop;
-use quoring::{Committed, Restore, RestoreError, Save, SaveError, StateReader, Step};
+use quoring::state::{Restore, Save, Step};
+use quoring::{Committed, RestoreError, SaveError, StateReader};
 
 use super::command::MapCommand;
 use super::map::Map;

@@ -4,7 +4,7 @@ use std::error::Error;
 use std::io::{self, Write};
 use std::mem;
 
-use quoring::Lost;
+use quoring::client::Lost;
 
 use super::addresses::{Address, check_zone};
 use super::command::MapCommand;

@@ -48,7 +48,7 @@ impl Map {
         self.pairs.get(key).map(String::as_str)
     }
 
-    /// Executes a command and returns the response, which has at most [`quoring::RESPONSE_LIMIT`]
+    /// Executes a command and returns the response, which has at most [`quoring::state::RESPONSE_LIMIT`]
     /// bytes.
     ///
     /// | command | response |

@@ -5,8 +5,9 @@ use std::sync::Mutex;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use quoring::Node;
+use quoring::status::Refusals;
 use quoring::transport::sealed::SealCounts;
-use quoring::{Node, Refusals};
 
 use super::node::Host;
 

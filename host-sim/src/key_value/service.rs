@@ -13,8 +13,10 @@ use embassy_futures::select::{Either, select};
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
 use embassy_sync::semaphore::{FairSemaphore, Semaphore};
 use futures_lite::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use quoring::client::{Lost, SessionId};
 use quoring::event_loop::{LoopClock, TcpStream};
-use quoring::{Clock, Duration, Lost, Members, MembersError, Node, ProposeError, Refused, Response, SessionId};
+use quoring::members::MembersError;
+use quoring::{Clock, Duration, Members, Node, ProposeError, Refused, Response};
 
 use super::applier::map;
 use super::command::{MapCommand, check_key};

@@ -7,9 +7,11 @@ use std::path::Path;
 
 use futures_lite::future::block_on;
 use quoring::event_loop::{EventLoop, LoopUdp, TcpListener};
+use quoring::status::{LogIndex, Term};
 use quoring::store::file::{Error, FileLog, FileSize};
 use quoring::store::paged::Owner;
-use quoring::{ClusterId, DEFAULT_CRC32C, LogIndex, LogStore, Recovery, StartError, Term};
+use quoring::store::{DEFAULT_CRC32C, Recovery};
+use quoring::{ClusterId, LogStore, StartError};
 use socket2::{Domain, Socket, Type};
 
 use super::addresses::{Address, check_route, check_zone, rank};

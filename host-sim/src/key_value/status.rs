@@ -4,7 +4,8 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use futures_lite::future::block_on;
-use quoring::{LogIndex, Node, NodeSet, PeerStatus, Role, Status, WaitReport};
+use quoring::status::{LogIndex, PeerStatus, WaitReport};
+use quoring::{Node, NodeSet, Role, Status};
 use serde_json::{Map, Value, json};
 
 use super::node::Host;

@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 use std::{process, thread};
 
 use futures_lite::future::block_on;
-use quoring::{Node, Refused, TransferError};
+use quoring::members::TransferError;
+use quoring::{Node, Refused};
 
 use super::messages;
 use super::node::Host;

@@ -6,8 +6,9 @@ use std::sync::{Arc, mpsc};
 use std::{env, fmt, fs, io};
 
 use embassy_futures::block_on;
+use quoring::status::LogIndex;
 use quoring::typed::{Replica, TypedState};
-use quoring::{Application, CommandContext, LogIndex, Timestamp, UpdateError};
+use quoring::{Application, CommandContext, Timestamp, UpdateError};
 
 use crate::pictures::RunPicture;
 use crate::sim::client::line_limit;

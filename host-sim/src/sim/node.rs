@@ -37,9 +37,10 @@ use std::task::Poll;
 
 use allocation_counter::measure;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
+use quoring::state::{Entry, Step};
+use quoring::status::{EntryId, Term};
 use quoring::{
-    CommandContext, Committed, Config, ConfigError, Entry, EntryId, Event, Halt, Instant, NodeId, Runner, StartError,
-    Status, Step, Term, Timestamp,
+    CommandContext, Committed, Config, ConfigError, Event, Halt, Instant, NodeId, Runner, StartError, Status, Timestamp,
 };
 
 pub(crate) use self::application::*;
@@ -129,7 +130,7 @@ fn spawn_drivers<'a, const PEERS: usize>(spec: &NodeSpec, runner: Runner<'a, Sim
     match spec.world.variant.scheduler {
         Scheduler::OneFuture => tasks.spawn("runner", runner.run()),
         Scheduler::SeparateTasks => {
-            let quoring::Tasks { log_writer, replicators, receiver, ticker } = runner.split();
+            let quoring::tasks::Tasks { log_writer, replicators, receiver, ticker } = runner.split();
             tasks.spawn("log writer", log_writer.run());
             tasks.spawn("receiver", receiver.run());
             tasks.spawn("ticker", ticker.run());

@@ -19,7 +19,9 @@ use std::fmt::Display;
 use std::rc::Rc;
 
 use allocation_counter::{AllocationInfo, opt_out};
-use quoring::{Bootstrap, ClusterId, Halt, Instant, NodeId, NodeSet, OutputLease, Status, Term};
+use quoring::repair::Bootstrap;
+use quoring::status::Term;
+use quoring::{ClusterId, Halt, Instant, NodeId, NodeSet, OutputLease, Status};
 
 pub(crate) use self::attacker::{Attacker, SimLink, unsealed};
 pub(crate) use self::hardware::{Hardware, LOG_PAGES};

@@ -3,7 +3,7 @@
 
 use std::fmt::Write;
 
-use quoring::Cause;
+use quoring::status::Cause;
 use quoring::transport::can::CanListener;
 
 use super::log::Identifier;

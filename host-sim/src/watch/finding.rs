@@ -2,7 +2,8 @@
 
 mod explanation;
 
-use quoring::{Cause, NodeId, NodeSet, Trouble};
+use quoring::status::{Cause, Trouble};
+use quoring::{NodeId, NodeSet};
 
 use super::log::{Identifier, InterfaceName};
 use super::service::{Reason, WarningKind, clause, reason_texts};

@@ -1,7 +1,8 @@
 //! The machine summary: which board is active, the output gaps, and whether the machine survives
 //! another failure.
 
-use quoring::{Cause, NodeId, NodeSet, Role};
+use quoring::status::Cause;
+use quoring::{NodeId, NodeSet, Role};
 
 use super::observer::Observer;
 use super::rules::{LongestPause, NORMAL, all_nodes};

@@ -2,8 +2,9 @@
 
 use std::fmt::{Display, Write};
 
+use quoring::NodeSet;
+use quoring::status::Health;
 use quoring::transport::can::{Gist, Heard};
-use quoring::{Health, NodeSet};
 
 use super::log::LoggedFrame;
 use super::service::{ServiceFrame, reason_texts};

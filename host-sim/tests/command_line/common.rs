@@ -50,6 +50,16 @@ pub(crate) fn quoring(arguments: impl AsRef<str>) -> Ended {
     Ended::run(&mut command(arguments.as_ref()), b"")
 }
 
+/// Runs `quoring recover` as a dry run, and then with `--force` and the tag that it has shown.
+/// Returns the result of the dry run if that fails.
+pub(crate) fn recover_with_tag(arguments: impl std::fmt::Display) -> Ended {
+    let plan = quoring(format!("recover {arguments}"));
+    match plan.output.lines().find_map(|line| line.strip_prefix("tag: ")) {
+        Some(tag) if plan.code == 0 => quoring(format!("recover {arguments} --force --tag {tag}")),
+        _ => plan,
+    }
+}
+
 /// What tests expect of `quoring`.
 pub(crate) trait Expected {
     /// Checks the exit code, and returns the output.

@@ -127,7 +127,7 @@ fn elf_object(bytes: &[u8]) -> Vec<u8> {
 /// Continues the log of node 2 in a file with this name. Returns its bytes and the output.
 fn recover(dump: impl AsRef<[u8]>, name: &str, options: &str) -> Result<(Vec<u8>, String), String> {
     write("dump", dump);
-    let ended = quoring(format!("recover dump --voters 2 --force --output {name} {options}"));
+    let ended = recover_with_tag(format!("dump --voters 2 --output {name} {options}"));
     let Ok(changed) = fs::read(path(name)) else { return Err(ended.refused("").messages) };
     fs::remove_file(path(name)).unwrap();
     Ok((changed, ended.text(0)))
@@ -308,7 +308,7 @@ fn a_folder_with_small_pages_is_read_and_continued_as_a_folder_or_as_its_file() 
         check_refused(&bytes[..5000], "", "the file ends at byte 5000");
         check_refused([&bytes[..8], &[3], &bytes[9..]].concat(), "", "format version 3, which a newer release");
         let (changed, _) = recover(&bytes, "new", "").unwrap();
-        quoring(format!("recover {page} --voters 2 --force")).text(0);
+        recover_with_tag(format!("{page} --voters 2")).text(0);
         assert_eq!(start(&mut open()).last, LogIndex(421));
         wait_for_locks(&folder);
         fs::write(&log, changed).unwrap();

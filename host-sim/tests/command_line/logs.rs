@@ -265,7 +265,7 @@ fn a_changed_image_is_a_valid_log_for_every_word_size_and_erased_value() {
                     save(&mut before, 60, b"state");
                 }
                 write("dump", before.medium().image());
-                quoring(format!("recover dump --voters 2 --force --output new {option}")).text(0);
+                recover_with_tag(format!("dump --voters 2 --output new {option}")).text(0);
                 assert!(read("dump") == before.medium().image(), "the input has changed");
                 let shown = quoring(format!("inspect new {option}")).text(0);
                 assert!(shown.ends_with("with voters 2, which continues after the loss of a majority\n"), "{shown}");
@@ -288,19 +288,20 @@ fn the_log_in_a_folder_is_shown_and_is_changed_there_unless_a_node_uses_it() {
     let medium = json!({ "page": 1 << 17, "offset": 4096, "erased": null });
     has(&inspect(&before, ""), json!({ "state": { "last": 30 }, "medium": medium }));
     check_result(&inspect(&before[..before.len() - 1], ""), false, "a node refuses to start: ");
-    quoring("recover node --voters 2 --force").refused("is in use by another process");
+    recover_with_tag("node --voters 2").refused("is in use by another process");
     drop(running);
     wait_for_locks(&path("node"));
     let plan = quoring("recover node --voters 2").text(0);
     assert!(plan.contains("Nothing was written") && plan.contains("may be alive: 0, 1"), "{plan}");
     assert!(read("node/log") == before);
+    quoring("recover node --voters 2 --force").refused("--force needs --tag");
     quoring("recover node --voters 2 --force --tag 0x1234").refused("It is another log");
     assert!(read("node/log") == before);
     let tag = plan.lines().find_map(|line| line.strip_prefix("tag: ")).unwrap();
     quoring(format!("recover node --voters 2 --force --tag {tag}")).text(0);
     let after = read("node/log");
-    for option in [format!("--tag {tag}"), String::new()] {
-        let text = quoring(format!("recover node --voters 2 --force {option}")).text(0);
+    for option in [format!("--force --tag {tag}"), String::new()] {
+        let text = quoring(format!("recover node --voters 2 {option}")).text(0);
         assert!(text.contains("continued before") && read("node/log") == after, "{text}");
     }
     check_continues(&mut open(), 30);
@@ -316,13 +317,13 @@ fn an_impossible_request_says_why_and_writes_nothing() {
         (&whole, "40", "node 40 is not a member"),
         (&whole, "0", "this is the log of node 2"),
         (&whole, "0,1,2", "at most one other voter"),
-        (&whole, "2 --force", "name a new file for the changed image"),
-        (&whole, "2 --force --output dump", "cannot write"),
-        (log.medium().image(), "2 --force --output new", "start node 2 once"),
-        (&[0xFF; 6 * 4096], "2 --force --output new", "there is no log to continue"),
+        (&whole, "2", "name a new file for the changed image"),
+        (&whole, "2 --output dump", "cannot write"),
+        (log.medium().image(), "2 --output new", "start node 2 once"),
+        (&[0xFF; 6 * 4096], "2 --output new", "there is no log to continue"),
     ] {
         write("dump", image);
-        quoring(format!("recover dump --voters {options}")).refused(reason);
+        recover_with_tag(format!("dump --voters {options}")).refused(reason);
         assert!(read("dump") == image && !path("new").exists(), "{options}");
     }
 }
@@ -335,7 +336,7 @@ fn a_node_goes_on_alone_with_a_changed_image_of_its_flash() {
     cluster.agree(20);
     cluster.kill();
     write("dump", survivor.store.image());
-    quoring("recover dump --voters 0 --erased none --force --output new").text(0);
+    recover_with_tag("dump --voters 0 --erased none --output new").text(0);
     survivor.store.set_image(&read("new"));
     survivor.reboot();
     assert_eq!((cluster.leader().id, survivor.poll_event()), (survivor.id, Some(Event::ContinuesAfterLoss)));

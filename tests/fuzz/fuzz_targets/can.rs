@@ -10,8 +10,9 @@ use embassy_futures::poll_once;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use libfuzzer_sys::arbitrary::{self, Arbitrary};
 use libfuzzer_sys::fuzz_target;
+use quoring::store::DEFAULT_CRC32C;
 use quoring::transport::can::{BusState, Can, CanBuffers, CanConfig, CanFrame, CanPort, StandardId};
-use quoring::{Clock, ClusterId, Config, DEFAULT_CRC32C, Duration, Instant, NodeId, NodeSet, Transport};
+use quoring::{Clock, ClusterId, Config, Duration, Instant, NodeId, NodeSet, Transport};
 
 /// What happens on the bus between two nodes.
 #[derive(Arbitrary, Debug)]

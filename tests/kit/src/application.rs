@@ -4,10 +4,11 @@ use std::cell::{Cell, RefCell};
 
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use embassy_sync::signal::Signal;
+use quoring::client::RequestId;
 use quoring::plain::{PlainEntry, StateMachine, StateRefused};
-use quoring::{
-    Halt, LogIndex, Platform, RequestId, Response, Restore, RestoreError, Save, SaveError, Step, Timestamp, UpdateError,
-};
+use quoring::state::{Restore, Save, Step};
+use quoring::status::LogIndex;
+use quoring::{Halt, Platform, Response, RestoreError, SaveError, Timestamp, UpdateError};
 
 use crate::{Member, Round, Steps, copy_piece};
 

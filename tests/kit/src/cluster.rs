@@ -3,7 +3,8 @@
 use std::ops::{Deref, Range};
 use std::pin::Pin;
 
-use quoring::{Config, Replicator, Runner, Tasks};
+use quoring::tasks::{Replicator, Tasks};
+use quoring::{Config, Runner};
 
 use crate::main_loop::{PlainMemory, plain_sized};
 use crate::member::{Memory, PEERS, sized};

@@ -2,13 +2,14 @@
 
 use std::cell::Cell;
 
+use quoring::members::{Capabilities, CommissionError, FirmwareError, Generations, MembersError, TransferError};
 use quoring::plain::RequestError;
+use quoring::repair::LogTag;
+use quoring::state::TimeError;
+use quoring::status::{Diagnosis, Health, Refusals};
 use quoring::transport::LinkReport;
-use quoring::{
-    Capabilities, CommissionError, Diagnosis, Duration, Event, FirmwareError, Generations, Halt, Health, Instant,
-    LogTag, Members, MembersError, Node,
-};
-use quoring::{NodeId, OutputLease, ProposeError, Refusals, Refused, Response, Status, TimeError, TransferError, Wait};
+use quoring::{Duration, Event, Halt, Instant, Members, Node};
+use quoring::{NodeId, OutputLease, ProposeError, Refused, Response, Status, Wait};
 
 use crate::{MainLoop, Slot, TestPlatform};
 

@@ -12,11 +12,15 @@ use embassy_futures::select::select;
 use embassy_futures::yield_now;
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use embassy_sync::signal::Signal;
+use quoring::client::Lost;
 use quoring::clock::OnBoard;
+use quoring::members::Admit;
 use quoring::plain::{self, PlainEntry, PlainNode, PlainResources, Request, RequestError};
 use quoring::plain::{SnapshotContext, StateMachine, StateRefused};
-use quoring::{Admit, SaveError, Timestamp, UpdateError};
-use quoring::{Clock, Config, DigestWriter, EntryId, Instant, Lost, ProposeError, Refused, Response};
+use quoring::state::DigestWriter;
+use quoring::status::EntryId;
+use quoring::{Clock, Config, Instant, ProposeError, Refused, Response};
+use quoring::{SaveError, Timestamp, UpdateError};
 
 use crate::member::PEERS;
 use crate::{BoardClock, NotStarted, Processor, Store, leak};

@@ -1,7 +1,7 @@
 //! The reports of long waits on either front end.
 
 use quoring::plain::WaitReports;
-use quoring::{WaitReport, WaitWatch};
+use quoring::status::{WaitReport, WaitWatch};
 
 use crate::front_end::Started;
 use crate::{MainLoop, Slot, TestPlatform};

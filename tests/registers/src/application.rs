@@ -4,7 +4,8 @@ use core::fmt;
 
 use embassy_sync::blocking_mutex::Mutex;
 use embassy_sync::blocking_mutex::raw::RawMutex;
-use quoring::{Committed, Halt, Platform, Restore, RestoreError, Save, SaveError, Step};
+use quoring::state::{Restore, Save, Step};
+use quoring::{Committed, Halt, Platform, RestoreError, SaveError};
 
 use crate::registers::Registers;
 
@@ -38,7 +39,7 @@ impl<M: RawMutex> Application<M> {
     /// 8 bytes, little-endian, and then calls `after_each`.
     pub async fn run<P: Platform>(&self, mut committed: Committed<'_, P>, after_each: fn()) -> StopReason {
         #[cfg(feature = "digests")]
-        committed.compare_states(100, quoring::OnDifference::Halt);
+        committed.compare_states(100, quoring::state::OnDifference::Halt);
         loop {
             let done = match committed.next().await {
                 Ok(Step::Apply(entry)) => {

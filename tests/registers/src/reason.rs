@@ -1,8 +1,9 @@
 //! Short reasons for errors: a word and a number. The full error texts would need another 8 kB of
 //! flash.
 
+use quoring::client::{Lost, Rejection};
 use quoring::store::paged;
-use quoring::{Halt, Lost, Refused, Rejection, StartError};
+use quoring::{Halt, Refused, StartError};
 
 /// The name of an error, and the number that it carries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -28,7 +28,8 @@
 use embassy_futures::select::{Either, select};
 use embassy_sync::blocking_mutex::raw::RawMutex;
 use embedded_io_async::{Read, Write};
-use quoring::{Clock, Duration, Lost, Node, NodeSet, Platform, ProposeError, Refused, Role};
+use quoring::client::Lost;
+use quoring::{Clock, Duration, Node, NodeSet, Platform, ProposeError, Refused, Role};
 
 use crate::application::Application;
 use crate::command::Command;
@@ -137,7 +138,7 @@ impl<P: Platform, M: RawMutex, C: Clock> Service<'_, P, M, C> {
             Request::Members(voters) => {
                 let members = quoring::Members::voters(NodeSet::from_bits(voters));
                 self.in_time(self.node.set_members(members)).await?.map_err(|error| match error {
-                    quoring::MembersError::Refused(refused) => Failure::Refused(refused),
+                    quoring::members::MembersError::Refused(refused) => Failure::Refused(refused),
                     _ => Failure::Bad("these members are not possible now"),
                 })?;
                 text.words(" members ").number(voters.into());
@@ -145,7 +146,7 @@ impl<P: Platform, M: RawMutex, C: Clock> Service<'_, P, M, C> {
             #[cfg(feature = "output")]
             Request::Transfer => {
                 self.in_time(self.node.transfer(None)).await?.map_err(|error| match error {
-                    quoring::TransferError::Refused(refused) => Failure::Refused(refused),
+                    quoring::members::TransferError::Refused(refused) => Failure::Refused(refused),
                     _ => Failure::Bad("no node can take over now"),
                 })?;
                 text.words(" done");

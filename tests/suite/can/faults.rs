@@ -1,6 +1,6 @@
 //! Clusters on a bus with faults: lost frames, restarts, broken transmitters.
 
-use quoring::{Cause, Diagnosis};
+use quoring::status::{Cause, Diagnosis};
 
 use crate::*;
 

@@ -3,7 +3,7 @@
 use std::cell::RefMut;
 
 use embassy_futures::poll_once;
-use quoring::DEFAULT_CRC32C;
+use quoring::store::DEFAULT_CRC32C;
 use quoring_ring::Kind;
 
 use crate::*;

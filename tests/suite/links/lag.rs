@@ -1,7 +1,8 @@
 //! Two links of which one lags. `tests/c/second_link.c` has whole clusters.
 
+use quoring::status::Cause;
+use quoring::store::DEFAULT_CRC32C;
 use quoring::transport::redundant::Side;
-use quoring::{Cause, DEFAULT_CRC32C};
 use quoring_ports::{Link, Received};
 
 use crate::redundant::{HEARTBEAT, Links, TIMEOUT, Wire, config, wire};

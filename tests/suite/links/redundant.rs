@@ -1,9 +1,10 @@
 //! The rules of two links as one, on links that do what the test says. `tests/c/two_links.c` has
 //! whole clusters.
 
+use quoring::Instant;
+use quoring::status::{Cause, Trouble};
 use quoring::transport::LinkReport;
 use quoring::transport::redundant::{Redundant, RedundantError, Side};
-use quoring::{Cause, Instant, Trouble};
 use quoring_ports::{Link, Received, Sending};
 
 use crate::*;

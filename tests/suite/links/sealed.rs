@@ -1,8 +1,10 @@
 //! Clusters on authenticated links, with an attacker who can record and send everything. And a
 //! running cluster that changes from unauthenticated to authenticated links and back.
 
+use quoring::ClusterId;
+use quoring::status::Term;
+use quoring::store::DEFAULT_CRC32C;
 use quoring::transport::sealed::{Ascon, Cipher, Mixed};
-use quoring::{ClusterId, DEFAULT_CRC32C, Term};
 use quoring_core::wire::{Envelope, Message, VoteResponse};
 
 use crate::*;

@@ -139,7 +139,7 @@ fn a_dropped_receive_loses_one_frame_at_most() {
 #[test]
 fn the_end_of_a_frame_is_not_received_as_a_frame() {
     let head = [0x01, 0xF8, 0xB4, 0x43, 0x94, 0];
-    assert_eq!(quoring::DEFAULT_CRC32C(0, &head), 0);
+    assert_eq!(quoring::store::DEFAULT_CRC32C(0, &head), 0);
     let bytes = written(&[&[&head[..], b"inner"].concat()]);
     (2..bytes.len() - 1).for_each(|cut| assert!(read_with_pause(&bytes, cut).0.is_empty(), "{cut}"));
 }
@@ -298,7 +298,7 @@ fn frames_that_wait_on_several_lines_arrive_once_and_in_order() {
 #[test]
 fn all_lines_use_the_function_for_checksums_that_they_are_given() {
     let (_, [node, first, second]) = triangle();
-    let node = node.with_crc(|sum, bytes| quoring::DEFAULT_CRC32C(sum, bytes) ^ 1);
+    let node = node.with_crc(|sum, bytes| quoring::store::DEFAULT_CRC32C(sum, bytes) ^ 1);
     send(&first, 0, b"with the usual checksum");
     send(&second, 0, b"with the usual checksum");
     assert_eq!(receive(&node, 256), None);

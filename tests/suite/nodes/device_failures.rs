@@ -4,7 +4,8 @@
 use std::cell::Cell;
 
 use embassy_futures::yield_now;
-use quoring::{Bootstrap, ByteState, Config, Halt, NodeSet, Response, StartError, Transport};
+use quoring::repair::continue_log;
+use quoring::{ByteState, Config, Halt, NodeSet, Response, StartError, Transport};
 use quoring_kit::{CLUSTER, Drive, Fault, Member, Round, Setup, Steps};
 use quoring_kit::{idle, leak, ms, on_both_front_ends, shared, sleep, until};
 
@@ -100,13 +101,11 @@ fn a_node_does_not_start_if_its_log_cannot_be_replayed() {
 fn a_survivor_does_not_continue_if_its_store_fails() {
     let cluster = Setup::new().start();
     cluster.commit(0..3);
+    let (node, tag) = (cluster[0], cluster[0].log_tag());
     cluster.kill();
-    let node = cluster[0];
     node.store.set_fault(Fault::Fails);
     let config = Config::new(node.id, CLUSTER, NodeSet::first(3));
-    let bootstrap = Bootstrap { id: 99, voters: NodeSet::first(1) };
-    #[allow(deprecated)]
-    let continued = quoring::continue_after_loss(&mut node.store.clone(), &config, &bootstrap).wait();
+    let continued = continue_log(&mut node.store.clone(), &config, tag, NodeSet::first(1)).wait();
     assert!(matches!(continued, Err(StartError::Store(_))), "{continued:?}");
 }
 

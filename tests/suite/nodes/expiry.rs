@@ -1,7 +1,8 @@
 //! Commands of a session that expire or are taken back. `late_messages.rs` has more, and
 //! `plain/search.rs` searches for faults in the rules that both front ends share.
 
-use quoring::{Clock, Lost, ProposeError, Refused};
+use quoring::client::Lost;
+use quoring::{Clock, ProposeError, Refused};
 use quoring_core::wire::Message;
 use quoring_kit::{Drive, Setup, clock, elect, idle, leak, ms, now, on_both_front_ends, response, sleep};
 

@@ -1,6 +1,8 @@
 //! Boards that get the first records of the log in the factory.
 
-use quoring::{Bootstrap, Config, Event, LogIndex, NodeSet};
+use quoring::repair::Bootstrap;
+use quoring::status::LogIndex;
+use quoring::{Config, Event, NodeSet};
 use quoring_core::wire::Message;
 use quoring_kit::{CLUSTER, Drive, Member, Nodes, Setup, ms, node_id, on_both_front_ends, response, sleep, until};
 

@@ -1,6 +1,7 @@
 //! Commands that expire, on a network that delays messages.
 
-use quoring::{Capabilities, Duration, Instant, Members, Refused};
+use quoring::members::Capabilities;
+use quoring::{Duration, Instant, Members, Refused};
 use quoring_kit::{Drive, Gateway, Nodes, Plug, Setup, leak, ms, now, on_both_front_ends, response};
 use quoring_kit::{sleep, until, until_every};
 

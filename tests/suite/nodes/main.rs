@@ -55,6 +55,13 @@ use std::task::Poll;
 
 use embassy_futures::poll_once;
 use embassy_futures::select::{Either, select};
+use quoring::client::*;
+use quoring::members::*;
+use quoring::repair::*;
+use quoring::state::*;
+use quoring::status::*;
+use quoring::store::{DEFAULT_CRC32C, Recovery};
+use quoring::tasks::*;
 use quoring::transport::sealed::SipMac;
 use quoring::*;
 use quoring_core::wire::Message;

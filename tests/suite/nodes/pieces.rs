@@ -4,7 +4,8 @@ use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::iter;
 
-use quoring::{Application, Event, Halt, OnDifference, Response, RestoreError, SaveError};
+use quoring::state::OnDifference;
+use quoring::{Application, Event, Halt, Response, RestoreError, SaveError};
 use quoring::{StateReader, StateWriter, UpdateError};
 use quoring_kit::{Drive, Member, Nodes, Setup, idle, ms, shared, sleep, until};
 

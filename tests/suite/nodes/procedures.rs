@@ -74,28 +74,6 @@ fn a_log_is_continued_once_and_no_other_log_is() {
     });
 }
 
-/// Snapshots have removed the entries of both repairs.
-#[test]
-#[allow(deprecated)]
-fn the_call_without_a_tag_changes_nothing_after_another_node_has_continued() {
-    on_both_front_ends(|| {
-        let cluster = Setup::small().start();
-        let call = |node: Member, id| {
-            continue_after_loss(&mut node.store.clone(), &config(node), &Bootstrap { id, voters: set(&[node]) }).wait()
-        };
-        for (survivor, id) in [(cluster[2], 99), (cluster[1], 0x1B55_0A38)] {
-            cluster.leader().commit_numbers(0..5);
-            sleep(ms(1000));
-            lose_majority(cluster, survivor, |_| assert_eq!(call(survivor, id), Ok(true)));
-            cluster.leader().commit_numbers(0..500);
-        }
-        cluster.kill();
-        let images = cluster.each(|node| node.store.image());
-        assert_eq!((call(cluster[2], 99), call(cluster[1], 0x1B55_0A38)), (Ok(false), Ok(true)));
-        assert!(cluster.each(|node| node.store.image()) == images);
-    });
-}
-
 /// The entries before the loss have the earlier bootstrap id. With 70 commands, the board gets a
 /// snapshot first.
 #[test]

@@ -4,10 +4,17 @@
 use crate::*;
 
 /// Lets a node that does not run continue the cluster with these voters.
-#[allow(deprecated)]
-fn survive(node: Member, id: u32, voters: &[Member]) -> Result<bool, NotStarted> {
+fn survive(node: Member, voters: &[Member]) -> Result<Repair, NotStarted> {
+    // The call for a blank log changes nothing, and returns the tag.
+    match continue_with(node, LogTag::NONE, voters)? {
+        Repair::OtherLog(tag) => continue_with(node, tag, voters),
+        other => Ok(other),
+    }
+}
+
+fn continue_with(node: Member, tag: LogTag, voters: &[Member]) -> Result<Repair, NotStarted> {
     let config = Config::new(node.id, CLUSTER, NodeSet::first(3));
-    continue_after_loss(&mut node.store.clone(), &config, &Bootstrap { id, voters: set(voters) }).wait()
+    continue_log(&mut node.store.clone(), &config, tag, set(voters)).wait()
 }
 
 /// Commits commands, and stops all nodes. Then the last one continues, with the voters from node
@@ -16,7 +23,7 @@ fn after_loss(commands: u64, first_voter: usize) -> (Nodes, [Member; 3]) {
     let cluster = Setup::small().start();
     cluster.commit(0..commands);
     cluster.kill();
-    assert_eq!(survive(cluster[2], 9, &cluster[first_voter..]), Ok(true));
+    assert_eq!(survive(cluster[2], &cluster[first_voter..]), Ok(Repair::Done));
     cluster[2].reboot();
     sleep(ms(10_000));
     (cluster, cluster.starting_at(0))
@@ -106,16 +113,22 @@ fn the_last_node_can_continue_with_a_blank_one_as_the_second_voter() {
 #[test]
 fn a_repeated_or_impossible_request_writes_nothing() {
     on_both_front_ends(|| {
-        let (cluster, [lost, _, survivor]) = after_loss(5, 2);
+        let cluster = Setup::small().start();
+        cluster.commit(0..5);
+        let (lost, survivor, tag) = (cluster[0], cluster[2], cluster[2].log_tag());
+        cluster.kill();
+        assert_eq!(continue_with(survivor, tag, &[survivor]), Ok(Repair::Done));
+        survivor.reboot();
+        sleep(ms(10_000));
         survivor.kill();
         let image = survivor.store.image();
-        assert_eq!(survive(survivor, 9, &[survivor]), Ok(true));
-        assert_eq!(survive(survivor, 7, &cluster), Ok(false), "a majority would be blank");
-        assert_eq!(survive(survivor, 7, &[lost]), Err(StartError::Config(ConfigError::UnknownId)));
+        assert_eq!(continue_with(survivor, tag, &[survivor]), Ok(Repair::DoneBefore));
+        assert_eq!(survive(survivor, &cluster), Ok(Repair::Impossible), "a majority would be blank");
+        assert_eq!(survive(survivor, &[lost]), Err(StartError::Config(ConfigError::UnknownId)));
         assert!(survivor.store.image() == image);
         lost.erase();
-        assert_eq!(survive(lost, 9, &[lost]), Ok(false), "there is no log to continue");
-        assert!(survive(survivor, 7, &[survivor]) == Ok(true) && survivor.store.image() != image, "another loss");
+        assert_eq!(survive(lost, &[lost]), Ok(Repair::Impossible), "there is no log to continue");
+        assert!(survive(survivor, &[survivor]) == Ok(Repair::Done) && survivor.store.image() != image, "another loss");
     });
 }
 
@@ -132,7 +145,7 @@ fn a_node_that_is_recovering_does_not_continue_the_cluster() {
         assert!(replaced.status().is_recovering);
         replaced.kill();
         let image = replaced.store.image();
-        assert_eq!(survive(replaced, 9, &[replaced]), Ok(false));
+        assert_eq!(survive(replaced, &[replaced]), Ok(Repair::Impossible));
         assert!(replaced.store.image() == image);
     });
 }
@@ -144,7 +157,7 @@ fn a_node_with_a_full_log_can_continue() {
     let (taken, survivor) = (cluster.fill_log(), cluster[2]);
     cluster.agree(taken as usize);
     cluster.kill();
-    assert_eq!(survive(survivor, 9, &[survivor]), Ok(true));
+    assert_eq!(survive(survivor, &[survivor]), Ok(Repair::Done));
     survivor.reboot();
     sleep(ms(20_000));
     survivor.commit_numbers(taken..taken + 50);

@@ -8,8 +8,10 @@ use std::task::{Context, Poll, Waker};
 
 use embassy_futures::{block_on, poll_once};
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
+use quoring::status::{LogIndex, Term};
+use quoring::tasks::Tasks;
 use quoring::transport::memory::{MemoryNetwork, MemoryTransport};
-use quoring::{Clock, Config, Halt, Instant, LogIndex, Node, Platform, Resources, Role, Tasks, Term, Transport};
+use quoring::{Clock, Config, Halt, Instant, Node, Platform, Resources, Role, Transport};
 use quoring_core::wire::{Append, AppendRefusal, Message, VoteResponse};
 use quoring_core::{Bootstrap, Fingerprint};
 use quoring_kit::{Fault, Store, VirtualClock, clock, leak, log, ms, reset_time, sleep};

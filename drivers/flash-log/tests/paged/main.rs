@@ -9,7 +9,6 @@ mod driver_errors;
 mod flash_tools;
 mod nor;
 mod power_cut;
-mod released_type;
 mod spi;
 mod starts;
 mod worn;

@@ -52,9 +52,9 @@ impl<P: Platform> Entry<'_, '_, P> {
     }
 
     /// Completes the entry, and sends `response` to the client if it waits on this node. A response
-    /// is truncated to [`RESPONSE_LIMIT`](crate::RESPONSE_LIMIT) bytes.
+    /// is truncated to [`RESPONSE_LIMIT`](crate::state::RESPONSE_LIMIT) bytes.
     pub fn respond(self, response: &[u8]) {
-        let cut = response.get(..response.len().min(crate::RESPONSE_LIMIT)).expected().unwrap_or_default();
+        let cut = response.get(..response.len().min(crate::state::RESPONSE_LIMIT)).expected().unwrap_or_default();
         self.committed.current = Current::None;
         self.committed.finish(&Response::new(cut).expected().unwrap_or(Response::EMPTY));
     }

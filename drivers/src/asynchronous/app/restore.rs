@@ -120,11 +120,6 @@ async fn read_piece<P: Platform>(
     restoring.handle_read(&mut shared, space, read)
 }
 
-impl<P: Platform> Drop for Restore<'_, '_, P> {
-    /// The released type implements `Drop`. The applier retries an unfinished restore by itself.
-    fn drop(&mut self) {}
-}
-
 impl<P: Platform> fmt::Debug for Restore<'_, '_, P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Restore").field(&self.restoring).finish()

@@ -4,7 +4,8 @@ use core::fmt;
 
 use crate::engine::diagnosis::Symptoms;
 use crate::engine::health::{WaitReport, WaitReports, tolerates_failure};
-use crate::{Clock, Diagnosis, Health, Node, Platform, Transport};
+use crate::status::{Diagnosis, Health};
+use crate::{Clock, Node, Platform, Transport};
 
 /// A handle that reports unusually long waits. It uses none of the node's memory.
 pub struct WaitWatch<'a, P: Platform> {

@@ -107,7 +107,7 @@ impl<'a, P: Platform> Replicator<'a, P> {
     }
 
     /// Counts a message that the link refused, for
-    /// [`PeerStatus::send_failures`](crate::PeerStatus::send_failures). The node repeats what was
+    /// [`PeerStatus::send_failures`](crate::status::PeerStatus::send_failures). The node repeats what was
     /// lost, whether it was counted or not.
     pub fn count_send_failure(&self) {
         if let Some((peer, _)) = self.peer {

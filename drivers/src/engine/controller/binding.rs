@@ -15,8 +15,10 @@ use super::identifiers::FrameAddress;
 use super::margin::{LeaseReads, PortMargin};
 use super::outputs::OutputFacts;
 use super::pin::{PinFacts, PinState};
+use crate::OutputLease;
 use crate::plain::PlainNode;
-use crate::{Diagnosis, Health, LogTag, OutputLease};
+use crate::repair::LogTag;
+use crate::status::{Diagnosis, Health};
 
 /// The node of the binding `B`.
 pub type BoundNode<'a, B> =
@@ -177,7 +179,7 @@ pub trait ServiceBinding<'a>: Binding<'a> {
     /// Drops the node, so that its log can be repaired.
     fn stop_node(&mut self);
 
-    /// Runs [`continue_log`](crate::continue_log) on the log of the stopped node.
+    /// Runs [`continue_log`](crate::repair::continue_log) on the log of the stopped node.
     fn continue_log(&mut self, tag: LogTag, voters: NodeSet);
 
     /// Erases the log. Returns whether that has worked.

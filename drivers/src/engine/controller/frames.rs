@@ -6,7 +6,7 @@ use quoring_core::NodeId;
 use super::BOARDS;
 use super::identifiers::FrameAddress;
 use super::warning::WarningKind;
-use crate::Health;
+use crate::status::Health;
 
 /// The first identifier of each kind, from 16 below that of the health frames. A board adds its id.
 const ANNOUNCEMENT: u32 = 0;

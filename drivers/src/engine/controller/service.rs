@@ -13,8 +13,8 @@ use super::identifiers::FrameAddress;
 use super::inbox::ServiceInbox;
 use super::service_rules::{BoardFacts, ButtonAction, NodeFacts, ServiceActions, ServiceRules};
 use super::{BUSES, machine_id, outputs};
-use crate::Diagnosis;
 use crate::plain::{PlainNode, Request};
+use crate::status::Diagnosis;
 
 /// The period of the maintenance frames.
 const PERIOD: Duration = Duration::from_millis(1000);

@@ -19,10 +19,11 @@ use super::ledger::Ledger;
 use super::senders::ProductSenders;
 use crate::controller::{Button, FlashTiming, Input, PINS, Report, Settings, SetupError};
 use crate::engine::controller::{BOARDS, ServiceFrame};
+use crate::status::Health;
 use crate::testing::{Executor, Random, VirtualClock};
 use crate::transport::can::{CanFrame, raw_id};
 use crate::typed::TypedState;
-use crate::{Clock, Health, Instant};
+use crate::{Clock, Instant};
 
 /// The error of an ordinary crystal, in ppm.
 const CRYSTAL_ERROR: u64 = 50;

@@ -11,7 +11,8 @@ use super::sensors::{SensorBehavior, SensorKey};
 use super::{Machine, SentFrame};
 use crate::controller::{EXTENDED, Input, Output, PINS, Pin};
 use crate::engine::controller::{FrameAddress, ServiceFrame, ServiceReason};
-use crate::{Clock, Duration, Health, Instant};
+use crate::status::Health;
+use crate::{Clock, Duration, Instant};
 
 impl<S> Machine<S> {
     /// Lets a sensor send `data` once in each `period`. Each [page](Input::with_page) has its own

@@ -9,8 +9,9 @@ use quoring_core::{Role, Status};
 use super::Machine;
 use super::cabinet::BoardSlot;
 use super::firmware::Observed;
+use crate::Duration;
 use crate::controller::Report;
-use crate::{Duration, Health};
+use crate::status::Health;
 
 impl<S> Machine<S> {
     /// Returns the active board.

@@ -155,7 +155,7 @@ async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
         let lease_end = node.map_or(Instant(0), |(_, end, _)| end);
         #[cfg(feature = "time")]
         let waits_for_time =
-            controller.node().is_some_and(|node| node.check_time() == Err(crate::TimeError::NotRunning));
+            controller.node().is_some_and(|node| node.check_time() == Err(crate::state::TimeError::NotRunning));
         #[cfg(not(feature = "time"))]
         let waits_for_time = false;
         let observed = Observed {

@@ -6,7 +6,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use quoring::{ClientId, RequestId, SessionId};
+use quoring::client::{ClientId, RequestId, SessionId};
 use quoring_ring::Kind;
 
 use super::{CheckResult, CommitChecker};

@@ -6,7 +6,8 @@
 
 // P4, P5
 
-use quoring::{Position, Role, Status, Term};
+use quoring::status::{Position, Term};
+use quoring::{Role, Status};
 
 use super::{CheckResult, CommitChecker, DurableLog};
 

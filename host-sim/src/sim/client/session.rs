@@ -11,7 +11,7 @@
 
 use std::rc::Rc;
 
-use quoring::SessionId;
+use quoring::client::SessionId;
 
 use super::{Client, Verdict};
 use crate::sim::faults::SECOND;

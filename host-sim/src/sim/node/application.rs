@@ -22,7 +22,8 @@
 //!
 //! Bit 3 of the operation marks a command in a new form, which old firmware does not know.
 
-use quoring::{Rejection, Timestamp};
+use quoring::Timestamp;
+use quoring::client::Rejection;
 
 pub(crate) const MAX_CLIENTS: usize = 8;
 pub(crate) const REGISTERS: usize = 4;

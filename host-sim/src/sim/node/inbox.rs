@@ -7,7 +7,9 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 
-use quoring::{Members, SessionId, Term};
+use quoring::Members;
+use quoring::client::SessionId;
+use quoring::status::Term;
 
 use super::{Command, Op, Query, Reply, Route};
 use crate::sim::client::REQUEST_TIMEOUT;

@@ -15,7 +15,8 @@ use embassy_futures::select::select;
 use embassy_futures::yield_now;
 use quoring::parts::{Parts, Sizes};
 use quoring::plain::{Link, PlainNode};
-use quoring::{Instant, OnDifference, UpdateError};
+use quoring::state::OnDifference;
+use quoring::{Instant, UpdateError};
 
 use self::requests::Requests;
 use self::state::State;

@@ -10,7 +10,9 @@ use std::pin::pin;
 use std::task::Poll;
 
 use embassy_futures::select::{Either, select};
-use quoring::{EntryId, Halt, Lost, NodeId, Proposal, ProposeError, Refused, Response, Role};
+use quoring::client::{Lost, Proposal};
+use quoring::status::EntryId;
+use quoring::{Halt, NodeId, ProposeError, Refused, Response, Role};
 
 use super::inbox::{Proviso, QueueKind, Request, RequestBody, RequestOutcome, SubmitMode};
 use super::sessions::{KeptSessions, send_in_new_session};
@@ -123,7 +125,7 @@ async fn execute<'a>(spec: &NodeSpec, node: SimNode<'a>, kept: &KeptSessions<'a>
             world.trace(id, "transfer", format_args!("to {to:?}: {result:?}"));
             match result.inspect(|_| world.count_action(Action::Transfers)) {
                 Ok(_) => RequestOutcome::Done,
-                Err(quoring::TransferError::Refused(Refused::Halted)) => RequestOutcome::Disconnected,
+                Err(quoring::members::TransferError::Refused(Refused::Halted)) => RequestOutcome::Disconnected,
                 Err(_) => RequestOutcome::Busy,
             }
         }
@@ -132,7 +134,7 @@ async fn execute<'a>(spec: &NodeSpec, node: SimNode<'a>, kept: &KeptSessions<'a>
             world.trace(id, "set members", format_args!("to {members}: {result:?}"));
             match result {
                 Ok(()) => RequestOutcome::Done,
-                Err(quoring::MembersError::Refused(error)) => world.refuse(id, error),
+                Err(quoring::members::MembersError::Refused(error)) => world.refuse(id, error),
                 Err(_) => RequestOutcome::Busy,
             }
         }

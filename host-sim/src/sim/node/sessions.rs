@@ -3,7 +3,8 @@
 
 use std::cell::RefCell;
 
-use quoring::{Duration, Instant, Lost, ProposeError, Refused, Session, SessionId};
+use quoring::client::{Lost, SessionId};
+use quoring::{Duration, Instant, ProposeError, Refused, Session};
 
 use super::{MAX_CLIENTS, NodeSpec, Proviso, Request, RequestBody, RequestOutcome, Sim, SimNode};
 use crate::sim::world::World;

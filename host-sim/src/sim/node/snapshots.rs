@@ -3,7 +3,8 @@
 
 use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use embassy_sync::channel::Channel;
-use quoring::{Halt, Restore, RestoreError, Save, SaveError};
+use quoring::state::{Restore, Save};
+use quoring::{Halt, RestoreError, SaveError};
 
 use super::{Application, NodeSpec, Sim};
 use crate::sim::prng::Prng;

@@ -7,9 +7,10 @@ use std::fmt;
 use std::rc::Rc;
 
 use embassy_futures::block_on;
+use quoring::repair::{LogTag, Repair};
 use quoring::store::medium::Defect;
-use quoring::store::{ReadError, paged};
-use quoring::{Capacity, Config, LogStore, LogTag, NodeSet, Repair, SnapshotError, StartError};
+use quoring::store::{Capacity, ReadError, SnapshotError, paged};
+use quoring::{Config, LogStore, NodeSet, StartError};
 use quoring_core::{Bootstrap, EntryId, HardState, LogIndex, Recovered, Recovery, Snapshot, Term};
 use quoring_ring::{Checksum, DEFAULT_CRC32C, Header, Kind, Record, Records, extend};
 
@@ -282,7 +283,7 @@ impl World {
         let tag = LogTag::of(&recovery.finish().map_err(StartError::Recovery)?, &config);
         self.trace(node, "rescue", format_args!("of the log {tag}"));
         self.chips[node].borrow_mut().is_appending = true;
-        let repair = block_on(quoring::continue_log(&mut log, &config, tag, voters));
+        let repair = block_on(quoring::repair::continue_log(&mut log, &config, tag, voters));
         self.chips[node].borrow_mut().is_appending = false;
         repair
     }

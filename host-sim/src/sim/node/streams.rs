@@ -7,7 +7,8 @@ use std::pin::Pin;
 use std::task::Poll;
 
 use embassy_futures::select::{Either, select};
-use quoring::{CloseReason, Halt, Refused, Role, SendError, Sent, Stream};
+use quoring::client::{CloseReason, SendError, Sent};
+use quoring::{Halt, Refused, Role, Stream};
 
 use super::{NodeSpec, QueueKind, Request, RequestBody, RequestOutcome, Sim, SimNode, SubmitMode, WaitingTask};
 use crate::sim::prng::Prng;
@@ -144,7 +145,7 @@ impl<'a> ServedStream<'_, 'a> {
         };
         if let Err(reason) = sent {
             for request in &requests {
-                world.lose_item(*node, &request.body, quoring::Lost::NotStored);
+                world.lose_item(*node, &request.body, quoring::client::Lost::NotStored);
                 let rejected =
                     if let CloseReason::Rejected(code) = reason { Some(Refused::Rejected(code)) } else { None };
                 let outcome = rejected.map_or(RequestOutcome::NotStored, |rejected| world.refuse(*node, rejected));

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use embassy_futures::block_on;
 use quoring::parts::Readable;
-use quoring::{Application, CommandContext, Duration, LogIndex, Response, Timestamp};
+use quoring::status::LogIndex;
+use quoring::{Application, CommandContext, Duration, Response, Timestamp};
 
 use crate::sim::faults::NEW;
 use crate::sim::world::World;

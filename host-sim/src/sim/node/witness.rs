@@ -6,8 +6,10 @@ use std::pin::pin;
 use std::task::Poll;
 
 use allocation_counter::measure;
+use quoring::members::{WitnessError, WitnessVote};
+use quoring::store::DEFAULT_CRC32C;
 use quoring::store::medium::Medium;
-use quoring::{DEFAULT_CRC32C, Halt, Witness, WitnessError, WitnessEvent, WitnessVote};
+use quoring::{Halt, Witness, WitnessEvent};
 use quoring_core::WitnessRecord;
 
 use super::{Bus, NodeSpec};

@@ -9,7 +9,8 @@
 
 use std::rc::Rc;
 
-use quoring::{Halt, NodeId, NodeSet, Role, Status, Term};
+use quoring::status::Term;
+use quoring::{Halt, NodeId, NodeSet, Role, Status};
 
 use super::{RETRY, Simulation};
 use crate::sim::faults::Injection;

@@ -3,7 +3,8 @@
 
 use std::fmt;
 
-use quoring::{Config, NodeId, NodeSet, Role, Status, Term};
+use quoring::status::Term;
+use quoring::{Config, NodeId, NodeSet, Role, Status};
 
 use super::Simulation;
 use crate::KnownLimit;

@@ -5,7 +5,8 @@
 //! "A majority loses its logs". All other boards are erased. Known limit: "A rescue creates a
 //! second cluster".
 
-use quoring::{NodeSet, Repair};
+use quoring::NodeSet;
+use quoring::repair::Repair;
 
 use super::Simulation;
 use crate::sim::node::id_of;

@@ -4,7 +4,7 @@
 //! all other boards have their logs until it knows that it is a spare. Spares are blank after a
 //! rescue, and while a late request of the first election could still get their vote.
 
-use quoring::DEFAULT_CRC32C;
+use quoring::store::DEFAULT_CRC32C;
 
 use super::Simulation;
 use crate::FurtherFault;

@@ -28,7 +28,7 @@ const HEADER: u32 = 64;
 const MIN_MESSAGES: u32 = 4;
 /// Size in bytes of the largest session table, which precedes the application's state in a
 /// snapshot.
-const SESSION_TABLE: usize = 3 + SESSIONS * (25 + quoring::RESPONSE_LIMIT);
+const SESSION_TABLE: usize = 3 + SESSIONS * (25 + quoring::state::RESPONSE_LIMIT);
 /// The largest number of pages in a log.
 pub(crate) const LOG_PAGES: u32 = 32;
 /// The fewest entries between two snapshots that a run is configured with.

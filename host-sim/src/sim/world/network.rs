@@ -6,7 +6,9 @@ use std::future::poll_fn;
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 
-use quoring::{ClusterId, DEFAULT_CRC32C, LogIndex, NodeId, NodeSet, Role, Term, Transport};
+use quoring::status::{LogIndex, Term};
+use quoring::store::DEFAULT_CRC32C;
+use quoring::{ClusterId, NodeId, NodeSet, Role, Transport};
 use quoring_core::wire::{Envelope, InstallSnapshot, Message};
 
 use super::{CLUSTER, Micros, SimEvent, Source, World, decode_message, uncounted, unsealed};

@@ -5,7 +5,9 @@ use std::fmt::{self, Display};
 use std::io::{self, Write};
 use std::sync::mpsc::Sender;
 
-use quoring::{ClusterId, DEFAULT_CRC32C, EntryId, Instant, Status};
+use quoring::status::EntryId;
+use quoring::store::DEFAULT_CRC32C;
+use quoring::{ClusterId, Instant, Status};
 use quoring_core::wire::{
     Append, AppendRefusal, AppendResponse, Envelope, Forward, ForwardResponse, Frame, FrameError, InstallSnapshot,
     Items, Message, ReadIndexRequest, Recover, SnapshotResponse, VoteRequest, VoteResponse,

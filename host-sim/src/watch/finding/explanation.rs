@@ -1,6 +1,6 @@
 //! Causal relations between findings, used to suppress consequential ones.
 
-use quoring::Cause;
+use quoring::status::Cause;
 
 use super::{Finding, Symptom};
 use crate::watch::service::Reason;

@@ -2,7 +2,8 @@
 //! of a shared sensor or actuator may show on only one board at a time, so a board is blamed only
 //! if another one drives meanwhile.
 
-use quoring::{Cause, Health, NodeId, NodeSet, Role};
+use quoring::status::{Cause, Health};
+use quoring::{NodeId, NodeSet, Role};
 
 use super::{NORMAL, PerNode, Returns, Series, all_nodes};
 use crate::sim::Micros;

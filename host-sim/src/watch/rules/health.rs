@@ -1,7 +1,8 @@
 //! The faults that nodes report in their health frames. Most result from a fault of another node or
 //! of the bus, so each is attributed to its possible cause.
 
-use quoring::{Cause, Health, NodeId, NodeSet, Role, Trouble};
+use quoring::status::{Cause, Health, Trouble};
+use quoring::{NodeId, NodeSet, Role};
 
 use super::{Fitness, NORMAL, PerNode, Series, all_nodes};
 use crate::sim::Micros;

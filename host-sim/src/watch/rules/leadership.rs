@@ -3,8 +3,9 @@
 //! A leader that relies on a witness sends no requests, but checks the witness. Such a check counts
 //! as a request.
 
+use quoring::status::Term;
 use quoring::transport::can::{Gist, Heard};
-use quoring::{NodeId, NodeSet, Term};
+use quoring::{NodeId, NodeSet};
 
 use super::{Attendance, NORMAL, PerNode};
 use crate::sim::Micros;

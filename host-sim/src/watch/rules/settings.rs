@@ -1,7 +1,8 @@
 //! Settings that all nodes must share, as far as the bus shows them. The minority is named.
 
+use quoring::NodeId;
+use quoring::status::Health;
 use quoring::transport::can::{Gist, Heard};
-use quoring::{Health, NodeId};
 
 use super::{Attendance, Leadership, NORMAL, PerNode, all_nodes};
 use crate::sim::Micros;

@@ -4,9 +4,10 @@ use std::cell::Cell;
 use std::task::{Context, Poll, Waker};
 
 use quoring::mutex::NoopRawMutex;
+use quoring::status::{Diagnosis, Health};
 use quoring::transport::can::{BusState, Can, CanBuffers, CanConfig, CanFrame, CanPort, Id, SealedCan};
 use quoring::transport::sealed::{Sealed, SipMac};
-use quoring::{ClusterId, Config, Diagnosis, Duration, Health, NodeSet};
+use quoring::{ClusterId, Config, Duration, NodeSet};
 use quoring_kit::can_bus::{Bus, Controller, Format, Port, extended, standard};
 use quoring_kit::{Boxed, CLUSTER, MIXED, Nodes, Setup, clock, executor, leak, ms, node_id, reset_time, shared};
 use quoring_kit::{sized, sleep};

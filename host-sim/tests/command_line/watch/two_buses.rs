@@ -5,10 +5,11 @@ use std::task::{Context, Poll};
 
 use quoring::mutex::NoopRawMutex;
 use quoring::plain::{Link, Received, Sending};
+use quoring::status::Diagnosis;
 use quoring::transport::can::{BusState, Can, CanBuffers, CanFrame, CanPort};
 use quoring::transport::redundant::{BelowSeal, Redundant, SealedRedundant};
 use quoring::transport::sealed::SipMac;
-use quoring::{Config, Diagnosis, Duration, NodeId};
+use quoring::{Config, Duration, NodeId};
 use quoring_kit::can_bus::{Bus, InterruptingPort, Port};
 use quoring_kit::{Member, Nodes, Setup, chip, clock, executor, leak, shared, sleep};
 

@@ -10,10 +10,11 @@ use embassy_futures::select::select3;
 use embassy_futures::{block_on, yield_now};
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
 use panic_halt as _;
+use quoring::state::Step;
 use quoring::store::paged::{Layout, Owner, PagedLog};
 use quoring::store::ram::Ram;
 use quoring::{
-    Clock, ClusterId, Committed, Config, Instant, Node, NodeId, NodeSet, Platform, Resources, Session, Step, Stream,
+    Clock, ClusterId, Committed, Config, Instant, Node, NodeId, NodeSet, Platform, Resources, Session, Stream,
     Transport,
 };
 use static_cell::ConstStaticCell;
@@ -137,7 +138,7 @@ async fn ask(node: Node<'static, Unknown>) {
     }
 }
 
-fn session_id() -> quoring::SessionId {
+fn session_id() -> quoring::client::SessionId {
     black_box("1-1").parse().expect("the id of a session")
 }
 

@@ -17,12 +17,10 @@ use panic_halt as _;
 use quoring::clock::embassy::EmbassyClock;
 use quoring::store::nor::Nor;
 use quoring::store::paged::{Layout, Owner, PagedLog};
+use quoring::tasks::{LogWriter, Receiver, Replicator, Tasks, Ticker};
 #[cfg(not(feature = "open"))]
 use quoring::transport::sealed::{Sealed, SipMac};
-use quoring::{
-    ClusterId, Committed, Config, Duration, LogWriter, NodeId, NodeSet, Platform, Receiver, Replicator, Resources,
-    Tasks, Ticker,
-};
+use quoring::{ClusterId, Committed, Config, Duration, NodeId, NodeSet, Platform, Resources};
 use quoring_mps2::{Board, Flash, Uart};
 use quoring_registers::{Application, Service, Text};
 #[cfg(not(feature = "udp"))]

@@ -3,7 +3,7 @@
 use core::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use embassy_time::Timer;
-use quoring::{Term, Watermarks};
+use quoring::status::{Term, Watermarks};
 use quoring_mps2::dual_timer::{self, Work};
 use static_cell::StaticCell;
 

@@ -4,7 +4,9 @@ use std::task::Poll;
 
 use embassy_futures::block_on;
 use quoring::plain::{PolledStore, Write, WriteError};
-use quoring::{Clock, Duration, Instant, LogIndex, LogStore, Recovery, Snapshot, SnapshotError};
+use quoring::status::LogIndex;
+use quoring::store::{Recovery, Snapshot, SnapshotError};
+use quoring::{Clock, Duration, Instant, LogStore};
 use quoring_flash_log::ReadError;
 
 use super::{Error, Fault, Store};

@@ -3,7 +3,8 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
-use quoring::{Capabilities, Config, Instant};
+use quoring::members::Capabilities;
+use quoring::{Config, Instant};
 
 use super::*;
 

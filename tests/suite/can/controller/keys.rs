@@ -1,6 +1,7 @@
 //! An authentication key, and its rotation.
 
-use quoring::{Cause, NodeSet, Trouble};
+use quoring::NodeSet;
+use quoring::status::{Cause, Trouble};
 
 use super::*;
 

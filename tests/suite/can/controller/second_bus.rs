@@ -1,6 +1,6 @@
 //! A second bus, and the loss of either one.
 
-use quoring::Cause;
+use quoring::status::Cause;
 
 use super::*;
 

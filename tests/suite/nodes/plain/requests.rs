@@ -3,12 +3,14 @@
 use std::cell::Cell;
 use std::task::Poll;
 
+use quoring::client::Lost;
+use quoring::members::MembersError;
 use quoring::mutex::CriticalSectionRawMutex;
 use quoring::plain::{PlainNode, RequestError, Uptime};
 use quoring::store::paged::PagedLog;
 use quoring::store::ram::Ram;
 use quoring::transport::memory::MemoryTransport;
-use quoring::{Halt, Instant, Lost, Members, MembersError, Refused, Response};
+use quoring::{Halt, Instant, Members, Refused, Response};
 use quoring_kit::{Member, Nodes, Setup, idle, ms, now, response, shared, sleep, until};
 
 use super::{REQUESTS, apply, plain, result, submit};

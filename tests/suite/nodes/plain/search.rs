@@ -5,11 +5,12 @@
 use std::collections::BTreeMap;
 use std::task::Poll;
 
+use quoring::members::Capabilities;
 use quoring::plain::{Request, RequestError};
 use quoring::store::medium::Geometry;
 use quoring::store::mock::MockFlash;
 use quoring::store::paged::{Layout, Owner};
-use quoring::{Capabilities, Config, Duration, Instant, Refused, Response};
+use quoring::{Config, Duration, Instant, Refused, Response};
 use quoring_kit::{CLUSTER, Log, Member, Plug, Random, ms, now, response, short_or_full, sleep};
 
 use super::plain;

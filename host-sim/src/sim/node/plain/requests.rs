@@ -2,8 +2,9 @@
 
 use std::task::Poll;
 
+use quoring::client::Lost;
 use quoring::plain::{self, RequestError};
-use quoring::{Duration, Lost, Refused, Response, Role, Status};
+use quoring::{Duration, Refused, Response, Role, Status};
 
 use super::SimPlainNode;
 use crate::Action;

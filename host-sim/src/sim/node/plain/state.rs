@@ -1,7 +1,10 @@
 //! The replicated application as the state machine of a polled node.
 
+use quoring::client::RequestId;
 use quoring::plain::{PlainEntry, SnapshotContext, StateMachine, StateRefused};
-use quoring::{DigestWriter, EntryId, RequestId, Response, Timestamp};
+use quoring::state::DigestWriter;
+use quoring::status::EntryId;
+use quoring::{Response, Timestamp};
 
 use crate::Fault;
 use crate::sim::node::NodeSpec;

@@ -4,9 +4,8 @@
 use std::task::{Poll, ready};
 
 use quoring::LogStore;
-use quoring::SnapshotError;
 use quoring::plain::{PolledStore, Write, WriteError};
-use quoring::store::ReadError;
+use quoring::store::{ReadError, SnapshotError};
 use quoring_core::{LogIndex, Recovery, Snapshot};
 
 use super::{Error, SimStore};

@@ -1,7 +1,8 @@
 //! The releases of a product's firmware.
 
+use quoring::Config;
+use quoring::members::Capabilities;
 use quoring::testing::Machine;
-use quoring::{Capabilities, Config};
 
 use super::plant::{OldMeter, Plant, WideMeter, WrongMeter};
 use super::product::{Product, Views};

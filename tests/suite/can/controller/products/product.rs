@@ -4,7 +4,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use quoring::controller::{CanConfig, CommandInput, Cycle, FlashTiming, Input, Output, Settings};
-use quoring::{Duration, Instant, LogIndex};
+use quoring::status::LogIndex;
+use quoring::{Duration, Instant};
 use quoring_kit::{Random, leak, ms};
 
 use super::additions::{Additions, Load, TOOL_BITS};
