@@ -108,7 +108,7 @@ static void trace_events(void)
     while (quoring_event(quoring_controller_node(), &event) == QUORING_OK) {
         if (!machine.is_tracing) continue;
         printf("(%017.6f) board %u: %s (%llu)\n", (double)qrig_board_time(qrig_entered()) / SECOND, qrig_entered()->id,
-               quoring_event_text(event.exact_type), (unsigned long long)event.number);
+               quoring_event_text(event.type), (unsigned long long)event.number);
     }
 }
 

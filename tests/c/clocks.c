@@ -37,7 +37,7 @@ static bool reports_its_clock(board_t *board)
 {
     quoring_event_t event;
     bool reports = false;
-    while (quoring_event(board->node, &event) == QUORING_OK) reports |= event.exact_type == QUORING_EVENT_CLOCK_STOOD;
+    while (quoring_event(board->node, &event) == QUORING_OK) reports |= event.type == QUORING_EVENT_CLOCK_STOOD;
     return reports;
 }
 

@@ -92,25 +92,11 @@ static void mistakes_in_the_addition_are_named(void)
     EXPECT(power_on(first), QUORING_OK);
 }
 
-static void a_configuration_of_an_earlier_version_ends_before_the_function(void)
-{
-    const quoring_hooks_t hooks = {.option.size = sizeof hooks};
-    new_world(1, 3);
-    first->config.size -= 2 * sizeof(void *);
-    first->config.crc32c = ignore_bytes;
-    first->config.crc_code = &hooks;
-    EXPECT(quoring_add_hooks(&first->config, &hooks), QUORING_OK);
-    EXPECT(power_on(first), QUORING_OK);
-    EXPECT(quoring_add_crc(&first->config, &crc), QUORING_E_VERSION);
-    CHECK(first->config.crc_code == &hooks);
-}
-
 int main(void)
 {
     a_node_with_a_unit_works_with_others_and_reads_its_earlier_log();
     a_wrong_function_is_refused_before_the_flash_is_touched();
     a_refused_function_does_not_reach_the_nodes_that_run();
     mistakes_in_the_addition_are_named();
-    a_configuration_of_an_earlier_version_ends_before_the_function();
     return 0;
 }

@@ -18,14 +18,13 @@ static void replace(board_t *board)
 }
 
 /* Runs until a board reports such an event. */
-static quoring_event_t await_event(board_t *board, uint8_t exact_type)
+static quoring_event_t await_event(board_t *board, uint8_t type)
 {
     uint64_t end = world.now + 60 * SECOND;
     quoring_event_t event;
     for (;; run(MS)) {
         while (quoring_event(board->node, &event) == QUORING_OK) {
-            CHECK(event.type == (event.exact_type > QUORING_EVENT_HALTED ? QUORING_EVENT_OTHER : event.exact_type));
-            if (event.exact_type == exact_type) return event;
+            if (event.type == type) return event;
         }
         CHECK(world.now < end);
     }

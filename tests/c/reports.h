@@ -26,7 +26,7 @@ static inline bool has_event(board_t *board, uint8_t type)
 {
     quoring_event_t event;
     while (quoring_event(board->node, &event) == QUORING_OK) {
-        if (event.exact_type == type) return true;
+        if (event.type == type) return true;
     }
     return false;
 }

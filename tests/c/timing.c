@@ -82,7 +82,7 @@ static void run_for(uint64_t us) { expect_no(quoring_rig_run(rig, us, 0)); }
 
 static void new_rig(quoring_rig_config_t config, uint32_t sensor_us)
 {
-    if (!config.size) config.size = sizeof config;
+    config.size = sizeof config;
     config.nodes = NODES;
     config.can = (quoring_can_t){.first_id = 0x680, .bit_rate = 500000, .keeps_order = true};
     config.erase_us = ERASE_US;
@@ -226,12 +226,13 @@ static void foreign_frames_come_in_bursts(void)
 
 /* ---- All of it together ---------------------------------------------------------------------- */
 
-static void the_configuration_of_0_1_4_has_none_of_it(void)
+static void a_shorter_configuration_is_refused(void)
 {
-    new_rig((quoring_rig_config_t){.size = offsetof(quoring_rig_config_t, configured), .erases_in_background = true, .foreign_load = 91}, SECOND);
-    erases = 0;
-    commission();
-    CHECK(erases == 0 && rig->boards[0].stall_end > 0);
+    quoring_rig_config_t config = {.size = offsetof(quoring_rig_config_t, configured), .nodes = 3, .boot = boot};
+    quoring_rig_free(rig);
+    rig = quoring_rig_new(&config);
+    const char *failure = quoring_rig_run(rig, SECOND, 0);
+    CHECK(failure && strstr(failure, "`size`"));
 }
 
 static void controllers_with_derived_timeouts_survive_all_faults(uint64_t seeds)
@@ -258,7 +259,7 @@ int main(void)
     only_a_blocking_erase_costs_frames();
     foreign_frames_take_their_share();
     foreign_frames_come_in_bursts();
-    the_configuration_of_0_1_4_has_none_of_it();
+    a_shorter_configuration_is_refused();
     controllers_with_derived_timeouts_survive_all_faults(getenv("QUORING_LONG") ? 30 : 1);
     quoring_rig_free(rig);
     return 0;

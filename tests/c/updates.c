@@ -105,7 +105,7 @@ static void the_comparison_can_be_switched_off(void)
     CHECK(*install(&world.boards[1], sizeof(state_t), 0, 0) == 0);
 }
 
-static void a_configuration_of_the_first_header_is_not_read_or_written_beyond_its_end(void)
+static void a_shorter_configuration_is_refused_and_not_accessed_beyond_its_end(void)
 {
     static QUORING_MEMORY(memory, 3, 256, 8, 4);
     const quoring_versions_t versions = {.option.size = sizeof versions};
@@ -115,7 +115,7 @@ static void a_configuration_of_the_first_header_is_not_read_or_written_beyond_it
     world.boards[0].config.size = size;
     void *config = memcpy(malloc(size), &world.boards[0].config, size);
     EXPECT(quoring_add_versions(config, &versions), QUORING_E_VERSION);
-    EXPECT(quoring_start(&node, memory, sizeof memory, config), QUORING_OK);
+    EXPECT(quoring_start(&node, memory, sizeof memory, config), QUORING_E_VERSION);
     free(config);
 }
 
@@ -127,6 +127,6 @@ int main(void)
     firmware_is_checked_before_it_is_installed();
     a_node_that_differs_halts_if_it_is_told_to();
     the_comparison_can_be_switched_off();
-    a_configuration_of_the_first_header_is_not_read_or_written_beyond_its_end();
+    a_shorter_configuration_is_refused_and_not_accessed_beyond_its_end();
     return 0;
 }

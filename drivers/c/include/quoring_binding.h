@@ -125,10 +125,6 @@ typedef struct {
 
 /* ---- The functions --------------------------------------------------------------------------- */
 
-/* Change this number in a release that changes a structure above. Sources of another version then
- * fail to link. */
-#define quoring_binding_open quoring_binding_open_abi1
-
 /* Each of these links its part of the library. */
 int quoring_binding_add_service(quoring_binding_t *binding, quoring_binding_service_t *service, quoring_binding_inbox_t *inbox,
                                 uint32_t health_id, uint8_t flags);

@@ -17,7 +17,7 @@ extern "C" {
 #endif
 
 /* To add to the memory of a node or a witness, on top of what each link needs. */
-#define QUORING_LINKS_BYTES 928
+#define QUORING_LINKS_BYTES 984
 
 /* The configuration has space for one link, so the functions below copy both links here. Make it
  * static: it must stay valid as long as the configuration is used. */

@@ -54,7 +54,6 @@ pub struct RawConfig {
 /// The fields `crc32c` and `crc_code`.
 #[repr(C)]
 pub struct RawCrc {
-    /// It means nothing without `code`: an earlier configuration may have its padding here.
     pub function: CrcFunction,
     pub code: Option<Tune<CrcFunction>>,
 }

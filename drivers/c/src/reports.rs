@@ -104,13 +104,8 @@ pub struct RawEvent {
     pub nodes: u32,
     pub kind: u8,
     pub node: u8,
-    pub exact_kind: u8,
-    pub reserved: [u8; 1],
+    pub reserved: [u8; 2],
 }
-
-/// The highest type of event in the header of version 0.1.1. Its programs may index a table with
-/// the type, so later ones are `QUORING_EVENT_OTHER` there.
-const LAST_RELEASED_KIND: u8 = 15;
 
 /// The text of each type of event, in the order of the header.
 pub const EVENT_TEXTS: [&CStr; 22] = [
@@ -141,7 +136,7 @@ pub const EVENT_TEXTS: [&CStr; 22] = [
 impl From<Event> for RawEvent {
     fn from(event: Event) -> Self {
         let none = NodeSet::EMPTY;
-        let (exact_kind, number, node, nodes) = match event {
+        let (kind, number, node, nodes) = match event {
             Event::BecameFollower { term, leader } => (1, term.0.into(), leader, none),
             Event::PreVoteStarted { term } => (2, term.0.into(), None, none),
             Event::ElectionStarted { term } => (3, term.0.into(), None, none),
@@ -168,14 +163,6 @@ impl From<Event> for RawEvent {
             Event::ReliesOnWitness { term } => (21, term.0.into(), None, none),
             _ => (0, 0, None, none),
         };
-        let kind = if exact_kind <= LAST_RELEASED_KIND { exact_kind } else { 0 };
-        Self {
-            number,
-            nodes: nodes.bits(),
-            kind,
-            node: node.map_or(NO_NODE, NodeId::get),
-            exact_kind,
-            reserved: [0; _],
-        }
+        Self { number, nodes: nodes.bits(), kind, node: node.map_or(NO_NODE, NodeId::get), reserved: [0; _] }
     }
 }

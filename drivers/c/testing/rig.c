@@ -6,18 +6,10 @@
 
 enum { HIGHEST_FOREIGN_LOAD = 90 };
 
-/* The configuration ends before `hear` in version 0.1.2, before the gateway in 0.1.3, and before
- * `configured` in 0.1.4. */
-static bool is_known_size(size_t size)
-{
-    return size == sizeof(quoring_rig_config_t) || size == offsetof(quoring_rig_config_t, hear) ||
-           size == offsetof(quoring_rig_config_t, second_gateway_us) || size == offsetof(quoring_rig_config_t, configured);
-}
-
 quoring_rig_t *quoring_rig_new(const quoring_rig_config_t *config)
 {
     quoring_rig_t *rig = memset(qrig_resize(NULL, sizeof *rig), 0, sizeof *rig);
-    if (!config || !is_known_size(config->size) || !config->boot) {
+    if (!config || config->size != sizeof *config || !config->boot) {
         qrig_fail(rig, "the simulator's configuration needs `size` and `boot`.");
         return rig;
     }
@@ -25,7 +17,7 @@ quoring_rig_t *quoring_rig_new(const quoring_rig_config_t *config)
         qrig_fail(rig, "the simulator needs 1 to 8 `nodes`.");
         return rig;
     }
-    memcpy(&rig->config, config, config->size);
+    rig->config = *config;
     if (rig->config.foreign_load > HIGHEST_FOREIGN_LOAD) qrig_fail(rig, "`foreign_load` must be at most 90 percent.");
     if (!config->erase_us) rig->config.erase_us = 20 * MS;
     if (!config->cycle_us) rig->config.cycle_us = 10 * MS;

@@ -143,8 +143,5 @@ int main(void)
     CHECK(unbounded == 0);
     CHECK(base <= QUORING_BASE_BYTES && peer <= QUORING_PEER_BYTES && key <= QUORING_KEY_BYTES);
     CHECK(session <= QUORING_SESSION_BYTES && parallel <= QUORING_PARALLEL_BYTES);
-    /* Objects that were built with the header of 0.1.1 have these numbers, and 32 bytes less for
-     * each of up to 32 requests. */
-    CHECK(base + 32 * 32 <= 5490 && peer <= 776 && key <= 1376 && session <= 66 && parallel <= 372);
     finish("done\n");
 }

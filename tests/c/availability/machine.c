@@ -104,7 +104,7 @@ void trace_events(uint8_t id, quoring_t *node)
     double seconds = (double)quoring_rig_time_us(machine.rig) / SECOND;
     quoring_event_t event;
     while (quoring_event(node, &event) == QUORING_OK) {
-        fprintf(machine.trace, "%8.3f  board %u: %s (%llu)\n", seconds, id, quoring_event_text(event.exact_type),
+        fprintf(machine.trace, "%8.3f  board %u: %s (%llu)\n", seconds, id, quoring_event_text(event.type),
                 (unsigned long long)event.number);
     }
 }

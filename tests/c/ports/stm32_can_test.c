@@ -206,10 +206,10 @@ static void a_handler_that_calls_only_the_hal_fails_the_bus_until_a_task_calls_t
     handler = before;
 }
 
-static void fdcan2_of_an_h7_in_the_ports_memory_gets_a_warning(void)
+static void fdcan2_of_an_h7_in_the_ports_memory_is_refused(void)
 {
     hal_give_memory_to_fdcan2(QUORING_STM32_CAN_WORDS - 1, 1);
-    assert(is_warning(start(), "MessageRAMOffset") && does_frame_return());
+    assert(is_refusal(start(), QUORING_E_BUS, "MessageRAMOffset"));
     hal_give_memory_to_fdcan2(QUORING_STM32_CAN_WORDS, 1);
     assert(start() == QUORING_OK && !quoring_stm32_refusal());
     hal_give_memory_to_fdcan2(0, 0);
@@ -247,6 +247,6 @@ void test_can(int tested)
     a_handler_may_check_the_flags_and_never_runs_without_one();
     a_frame_that_waits_while_interrupts_are_off_is_no_failure();
     if (HAS_FDCAN) a_handler_that_calls_only_the_hal_fails_the_bus_until_a_task_calls_the_port();
-    if (FAMILY == H7 && BUSES == 1) fdcan2_of_an_h7_in_the_ports_memory_gets_a_warning();
+    if (FAMILY == H7 && BUSES == 1) fdcan2_of_an_h7_in_the_ports_memory_is_refused();
     if (FAMILY == H7) two_controllers_on_revision_y_of_the_h743_get_a_warning();
 }

@@ -79,3 +79,5 @@ void hal_take_tick(uint32_t timer, bool is_taken)
     put(timer + DIER, is_taken);
     put(NVIC_ISER, 1u << (timer == TIM2 ? TIM2_INTERRUPT : TIM2_INTERRUPT + 1));
 }
+
+bool hal_has_tick(uint32_t timer) { return get(timer + DIER) == 1; }

@@ -78,7 +78,10 @@ void test_pins(void)
     no_pin_goes_on();
     hal_init_timer(TIM3);
     hal_take_tick(TIM3, true);
-    assert(is_warning(quoring_stm32_pins(TIMER_HZ), "tick of TIM3"));
+    assert(is_refusal(quoring_stm32_pins(TIMER_HZ), QUORING_E_CLOCK_STOOD, "time base") && hal_has_tick(TIM3));
+    no_pin_goes_on();
+    hal_take_tick(TIM3, false);
+    assert(quoring_stm32_pins(TIMER_HZ) == QUORING_OK);
     each_pin_ends_at_its_own_time_while_interrupts_are_off();
     no_pin_is_late_whose_end_is_near(0);
     no_pin_is_late_whose_end_is_near(150);

@@ -31,13 +31,19 @@ static const chip_t unsupported[] = {
 static const chip_t *tested_chip;
 static quoring_flash_t flash;
 
-bool is_refusal(int result, int error, const char *words) { return result == error && strstr(quoring_stm32_refusal(), words); }
-
-bool is_warning(int result, const char *words)
+static const char *take_refusal(void)
 {
     extern uint8_t quoring_stm32_last_refusal;
     const char *text = quoring_stm32_refusal();
     quoring_stm32_last_refusal = 0;
+    return text;
+}
+
+bool is_refusal(int result, int error, const char *words) { return result == error && strstr(take_refusal(), words); }
+
+bool is_warning(int result, const char *words)
+{
+    const char *text = take_refusal();
     return result == QUORING_OK && text && strstr(text, "warning") == text && strstr(text, words);
 }
 

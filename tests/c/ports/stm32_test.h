@@ -172,6 +172,7 @@ void hal_init_timer(uint32_t timer);
 void hal_start_can(int bus);
 void hal_give_memory_to_fdcan2(uint32_t first_word, uint32_t frames);
 void hal_take_tick(uint32_t timer, bool is_taken);
+bool hal_has_tick(uint32_t timer);
 
 /* Returns whether the port has refused with this error, and with these words in its sentence. */
 bool is_refusal(int result, int error, const char *words);

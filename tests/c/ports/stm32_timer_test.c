@@ -35,11 +35,12 @@ static int erase_with_stall(void *context, uint32_t offset)
     return QUORING_OK;
 }
 
-static void a_timer_that_ticks_for_the_hal_is_taken_over_with_a_warning(void)
+static void a_timer_that_ticks_for_the_hal_is_refused_and_keeps_its_tick(void)
 {
     for (uint32_t timer = TIM2; timer <= LAST_TIMER; timer += TIM3 - TIM2) {
         hal_take_tick(timer, true);
-        assert(is_warning(quoring_stm32_clock(&config, TIMER_HZ), "time base"));
+        assert(is_refusal(quoring_stm32_clock(&config, TIMER_HZ), QUORING_E_CLOCK_STOOD, "time base"));
+        assert(hal_has_tick(timer));
         hal_take_tick(timer, false);
         assert(quoring_stm32_clock(&config, TIMER_HZ) == QUORING_OK && !quoring_stm32_refusal());
     }
@@ -208,7 +209,7 @@ static void the_controller_keeps_its_format_after_a_withdrawal(void)
 void test_timer(void)
 {
     assert(is_refusal(quoring_stm32_clock(&config, TIMER_HZ + 1), QUORING_E_ARGUMENT, "megahertz"));
-    a_timer_that_ticks_for_the_hal_is_taken_over_with_a_warning();
+    a_timer_that_ticks_for_the_hal_is_refused_and_keeps_its_tick();
     for (uint32_t timer = TIM2; timer <= LAST_TIMER; timer += TIM3 - TIM2) hal_init_timer(timer);
     assert(quoring_stm32_clock(&config, TIMER_HZ) == QUORING_OK);
     the_clock_neither_jumps_nor_loses_time_when_a_counter_wraps();

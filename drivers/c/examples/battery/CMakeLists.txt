@@ -6,7 +6,7 @@ project(battery C)
 if(EXISTS "${PROJECT_SOURCE_DIR}/../../Cargo.toml")
   add_subdirectory(../.. quoring)
 else()
-  find_package(quoring 0.1 REQUIRED HINTS "${PROJECT_SOURCE_DIR}/../..")
+  find_package(quoring 0.2 REQUIRED HINTS "${PROJECT_SOURCE_DIR}/../..")
 endif()
 add_compile_options(-Wall -Wextra)
 
@@ -20,11 +20,9 @@ function(add_firmware name main board port)
   endif()
 endfunction()
 
-# Only the small library fits into 128 KiB, with link-time optimization of the C code. Only the full
-# one has the witness.
+# Only the small library fits into 128 KiB. Only the full one has the witness.
 if(CMAKE_CROSSCOMPILING AND (QUORING_SMALL OR QUORING_TARGET MATCHES "-small$"))
   add_firmware(stm32g0b1 node.c stm32g0b1 stm32g0)
-  set_property(TARGET stm32g0b1 PROPERTY INTERPROCEDURAL_OPTIMIZATION ON)
   add_firmware(stm32h743 node.c stm32h743 stm32h7)
 elseif(CMAKE_CROSSCOMPILING)
   add_firmware(stm32h743 node.c stm32h743 stm32h7)

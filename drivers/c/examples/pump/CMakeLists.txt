@@ -6,7 +6,7 @@ project(pump C)
 if(EXISTS "${PROJECT_SOURCE_DIR}/../../Cargo.toml")
   add_subdirectory(../.. quoring)
 else()
-  find_package(quoring 0.1 REQUIRED HINTS "${PROJECT_SOURCE_DIR}/../..")
+  find_package(quoring 0.2 REQUIRED HINTS "${PROJECT_SOURCE_DIR}/../..")
 endif()
 add_compile_options(-Wall -Wextra)
 

@@ -30,7 +30,7 @@ def read_declarations() -> list[tuple[str, str, list[str]]]:
     """Returns the functions of the headers: symbol, type of the result, and parameters."""
     names = re.findall(r'^#include "(.+)"', (HERE / "prelude.h").read_text(), re.MULTILINE)
     header = "".join((CRATE / "include" / name).read_text() for name in names)
-    symbols = dict(re.findall(r"^#define (quoring_\w+) (\w+_abi\d+)", header, re.MULTILINE))
+    symbols = dict(re.findall(r"^#define (quoring_\w+) (\1_[\d_]+)", header, re.MULTILINE))
     return [
         (symbols.get(name, name), result, split_parameters(parameters))
         for result, name, parameters in re.findall(r"^([a-z][\w ]* \*?)(quoring_\w+)\(([^;]*)\);", header, re.MULTILINE)

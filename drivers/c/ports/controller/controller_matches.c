@@ -1,5 +1,5 @@
-/* Inputs with an identifier mask or a page. Released objects fix the sizes of the inputs, so the
- * matches have a list of their own. */
+/* Inputs with an identifier mask or a page. The matches have a list of their own, so only a program
+ * that uses them pays for them. */
 #include "controller_parts.h"
 
 static quoring_binding_frame_t frame_of(const quoring_match_t *match)

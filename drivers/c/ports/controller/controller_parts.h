@@ -125,7 +125,4 @@ void qctl_collect_results(void);
 /* controller_text.c */
 void qctl_write_warning(char *text, size_t size);
 
-/* service_frames.c */
-qctl_listener_t qctl_hear_for_service;
-
 #endif

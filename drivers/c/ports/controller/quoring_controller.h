@@ -73,10 +73,6 @@ typedef struct quoring_output {
     } own;
 } quoring_output_t;
 
-/* The symbol contains the version of quoring_input_t, so linking an object with another one fails:
- * compile it again. */
-#define quoring_add_input quoring_add_input_abi2
-
 /* Give an input a timeout only if no output may run without it. */
 void quoring_add_input(quoring_input_t *input);
 

@@ -34,8 +34,8 @@ const char *quoring_stm32_refusal(void);
 
 /* Starts TIM2, and sets the clock and the chip id in `config`. `timer_hz` is the timer's input
  * clock: twice the APB clock if that is prescaled. Returns QUORING_E_ARGUMENT unless it is whole
- * megahertz, and QUORING_E_CLOCK_STOOD if the timer's clock is not enabled. If the timer is the HAL
- * time base, the HAL tick stops, HAL_Delay() hangs, and quoring_stm32_refusal() warns. */
+ * megahertz, and QUORING_E_CLOCK_STOOD if the timer's clock is not enabled or the timer is the HAL
+ * time base. */
 int quoring_stm32_clock(quoring_config_t *config, uint32_t timer_hz);
 
 /* Returns the time. Interrupt-safe. */
@@ -142,7 +142,7 @@ int quoring_stm32_crc(quoring_config_t *config);
 /* The H7's controllers share one message RAM, of which the port uses this many words. If the HAL
  * runs FDCAN2, use this number as its `MessageRAMOffset`. With two controllers, the port uses twice
  * as many. Up to revision Y, the H74x and H75x can read wrong data while both controllers run (ST's
- * ES0392). quoring_stm32_refusal() warns of that, and of overlapping memory. */
+ * ES0392). quoring_stm32_refusal() warns of that. */
 #define QUORING_STM32_CAN_WORDS 768
 
 /* Receives another device's frame, in interrupt context. `flags` are those of quoring_can_t. */
@@ -155,8 +155,8 @@ typedef void quoring_stm32_listener_t(const quoring_can_frame_t *frame, uint8_t 
  * filter bank 0, and the next ones for quoring_stm32_command_filter().
  *
  * Returns QUORING_E_BUS if the clock is not a multiple of a bit rate or is less than 8 times that
- * rate, if it cannot meet a sample point that you specified, or if the controller does not respond
- * or does not support CAN FD. */
+ * rate, if it cannot meet a sample point that you specified, if the controller does not respond
+ * or does not support CAN FD, or if the HAL has given FDCAN2 of an H7 some of the port's memory. */
 int quoring_stm32_can(quoring_can_t *can, uint32_t clock_hz, quoring_stm32_listener_t *listener);
 
 /* Call it in the handler of FDCAN1_IT0, or in those of CAN1_TX and CAN1_RX0 with equal priorities.

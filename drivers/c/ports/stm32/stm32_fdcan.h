@@ -104,15 +104,13 @@ static bool is_other_below(uint32_t end)
     return false;
 }
 
-/* The older revisions have an erratum for two controllers (ES0392), and STM32CubeMX gives both the
- * same memory unless it is told otherwise. Both are only warnings, because the program may never
- * use FDCAN2, or not at the same time. */
-static void check_sharing(controller_t controller)
+/* The older revisions have an erratum for two controllers (ES0392). It is only a warning, because
+ * the program may never run both at the same time. */
+static void check_revision(controller_t controller)
 {
     uint32_t id = get(DBGMCU_IDC);
     bool is_old = (id & 0xFFF) == H74X_H75X && id >> 16 <= REVISION_Y;
     if (is_old && (IS_SECOND(controller) || is_other_below(UINT32_MAX))) warn_of(OLD_REVISION);
-    if (is_other_below(4 * QUORING_STM32_CAN_WORDS)) warn_of(CAN_MEMORY_IS_TAKEN);
 }
 
 #endif
@@ -135,7 +133,9 @@ static refusal_t start_controller(controller_t controller, uint32_t clock_hz)
     uint32_t can = registers_of(controller);
     const quoring_can_t *bus = &driver_of(controller)->bus;
 #ifdef QUORING_STM32H7
-    check_sharing(controller);
+    /* STM32CubeMX gives both controllers the same memory unless it is told otherwise. */
+    if (is_other_below(4 * QUORING_STM32_CAN_WORDS)) return CAN_MEMORY_IS_TAKEN;
+    check_revision(controller);
 #endif
     timing_t bit = find_timing(clock_hz, bus->bit_rate, 256, SAMPLE_POINT, IS_SAMPLE_POINT_STATED);
     if (bit.prescaler == 0 || bit.prescaler > 512) return NO_BIT_TIMING;

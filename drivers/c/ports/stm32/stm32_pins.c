@@ -30,7 +30,8 @@ static bool is_started;
 int quoring_stm32_pins(uint32_t timer_hz)
 {
     if (timer_hz == 0 || timer_hz % MEGAHERTZ != 0) return refuse(ODD_TIMER_CLOCK, QUORING_E_ARGUMENT);
-    if (gives_tick(TIM3, TIM3_IRQ)) warn_of(PIN_TIMER_IS_TAKEN); /* the program may no longer need that tick */
+    is_started = false;
+    if (gives_tick(TIM3, TIM3_IRQ)) return refuse(PIN_TIMER_IS_TAKEN, QUORING_E_CLOCK_STOOD);
     clear_modes(TIM3);
     put(TIM3 + CCMR1, LOW | LOW >> FIRST_OF_PAIR);
     put(TIM3 + CCMR2, LOW | LOW >> FIRST_OF_PAIR);

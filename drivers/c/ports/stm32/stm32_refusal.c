@@ -11,7 +11,7 @@ const char *quoring_stm32_refusal(void)
     case TIMER_IS_OFF:
         return "the timer does not run: enable the clock of TIM2, and on the F1 that of TIM3";
     case TIMER_IS_TAKEN:
-        return "warning: the port has stopped the tick of TIM2, or on the F1 of TIM3: give the HAL another time base";
+        return "TIM2, or on the F1 TIM3, gives the HAL its tick: give the HAL another time base";
     case NO_TIMER_HANDLER:
         return "the handler of TIM2 must call quoring_stm32_timer_interrupt() whatever the flags say, and interrupts must be on";
     case NO_WHOLE_PAGES:
@@ -35,7 +35,7 @@ const char *quoring_stm32_refusal(void)
     case NO_CAN_FD:
         return "this chip has no CAN FD: leave out QUORING_CAN_FD";
     case CAN_MEMORY_IS_TAKEN:
-        return "warning: FDCAN2 uses the memory of FDCAN1: set its `MessageRAMOffset` to QUORING_STM32_CAN_WORDS";
+        return "FDCAN2 uses the memory of FDCAN1: set its `MessageRAMOffset` to QUORING_STM32_CAN_WORDS";
     case OLD_REVISION:
         return "warning: up to revision Y, this chip can read wrong data while both FDCAN run: use only one, or take revision V";
     case NO_LISTENER:
@@ -49,7 +49,7 @@ const char *quoring_stm32_refusal(void)
         return "the timer of the pins does not run: enable the clock of TIM3";
 #endif
     case PIN_TIMER_IS_TAKEN:
-        return "warning: the port has stopped the tick of TIM3: give the HAL another time base";
+        return "TIM3 gives the HAL its tick: give the HAL another time base";
     }
     return NULL;
 }

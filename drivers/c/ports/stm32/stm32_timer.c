@@ -69,7 +69,7 @@ int quoring_stm32_clock(quoring_config_t *config, uint32_t timer_hz)
     uint32_t megahertz = 0; /* counted, because a division costs a Cortex-M0 270 bytes of flash */
     for (; timer_hz >= MEGAHERTZ; timer_hz -= MEGAHERTZ) megahertz++;
     if (megahertz == 0 || timer_hz != 0) return refuse(ODD_TIMER_CLOCK, QUORING_E_ARGUMENT);
-    if (is_taken()) warn_of(TIMER_IS_TAKEN); /* the program may no longer need that tick */
+    if (is_taken()) return refuse(TIMER_IS_TAKEN, QUORING_E_CLOCK_STOOD);
     clear_modes(TIM2);
     put(TIM2 + CCMR1, LOW);
     put(TIM2 + CCER, CCER_CC2E);

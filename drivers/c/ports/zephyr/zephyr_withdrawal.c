@@ -44,9 +44,6 @@ static void stop_or_reboot(void)
     sys_reboot(SYS_REBOOT_COLD);
 }
 
-/* For a program that uses this file without zephyr_flash.c, as 0.1.4 allowed. */
-__attribute__((weak)) uint32_t quoring_zephyr_extra_stall_us(void) { return 0; }
-
 static bool is_due(uint64_t time_us) { return quoring_zephyr_now_us() + quoring_zephyr_extra_stall_us() >= time_us; }
 
 void quoring_zephyr_withdraw_if_due(void)

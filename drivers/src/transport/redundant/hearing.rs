@@ -18,7 +18,6 @@ pub(super) struct Times {
 
 /// The latest messages of one peer.
 #[derive(Clone, Copy)]
-#[repr(Rust, packed(4))] // Without padding, it fits the memory that released C headers declare.
 pub(super) struct Hearing {
     /// One election timeout after the latest message. From then on, the peer is silent.
     end: Instant,

@@ -29,7 +29,6 @@ const LONGEST_WAIT: u32 = 16;
 
 /// The lag of the links, for the messages of one peer.
 #[derive(Clone, Copy)]
-#[repr(Rust, packed(4))] // Without padding, it fits the memory that released C headers declare.
 pub(super) struct Lag {
     /// The position that one link has delivered, and the other one has not reached.
     mark: Option<Position>,

@@ -80,7 +80,7 @@ fn conditions() -> Vec<String> {
         halt, worn_pages, role, leader, is_recovering, is_restoring, tolerates_failure, uses_generations, generation,
         lease_drops);
     layout!(all, RawPeer, quoring_peer_t: silence_us, matched, send_failures, is_recovering, generation);
-    layout!(all, RawEvent, quoring_event_t: number, nodes, r#type = kind, node, exact_type = exact_kind);
+    layout!(all, RawEvent, quoring_event_t: number, nodes, r#type = kind, node);
     layout!(all, RawCounter, quoring_counter_t: count, name);
     all.extend(Cause::ALL.iter().map(|(cause, name)| format!("QUORING_CAUSE_{name} == {}", cause.0)));
     layout!(all, Trouble, quoring_trouble_t: nodes, cause);
@@ -186,7 +186,6 @@ fn names<'t>(text: &'t str, prefix: &str, suffix: &str) -> BTreeSet<&'t str> {
 #[cfg_attr(miri, ignore = "slow, and without `unsafe`")]
 fn the_library_has_all_functions_and_errors_of_the_header() {
     let exported = names(include_str!("../../exports.rs"), "quoring_", " =");
-    let exported: BTreeSet<_> = exported.iter().map(|name| name.trim_end_matches("_abi1")).collect();
     assert_eq!(names(HEADERS, "quoring_", "("), exported);
     assert_eq!(names(HEADERS, "QUORING_E_", " =").len() + ["OK", "BUSY"].len(), Code::ALL.len());
     assert_eq!(names(HEADERS, "QUORING_CAUSE_", " =").len(), Cause::ALL.len());
@@ -196,6 +195,15 @@ fn the_library_has_all_functions_and_errors_of_the_header() {
 fn the_version_is_that_of_the_package() {
     let parts = env!("CARGO_PKG_VERSION").split('.').map(|part| part.parse::<u32>().unwrap());
     assert_eq!(parts.fold(0, |version, part| version * 100 + part), VERSION);
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "slow, and without `unsafe`")]
+fn the_header_names_the_start_symbols_of_this_release() {
+    let release = env!("CARGO_PKG_VERSION").replace('.', "_");
+    for name in ["quoring_start", "quoring_start_without_key"] {
+        assert!(HEADERS.contains(&format!("#define {name} {name}_{release}\n")), "{name}");
+    }
 }
 
 /// `quoring_waits_for` promises that 256 bytes are enough.

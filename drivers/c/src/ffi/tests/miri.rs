@@ -8,8 +8,8 @@ use quoring::store::DEFAULT_CRC32C;
 use super::board::{Devices, config};
 use crate::code::Code;
 use crate::exports::{
-    quoring_add_crc, quoring_add_hooks, quoring_format, quoring_memory, quoring_poll, quoring_result,
-    quoring_start_abi1, quoring_status, quoring_submit,
+    quoring_add_crc, quoring_add_hooks, quoring_format, quoring_memory, quoring_poll, quoring_result, quoring_start,
+    quoring_status, quoring_submit,
 };
 use crate::ffi::config::{Addition, Extensible};
 use crate::ffi::{CrcFunction, Given, Handle, In, Out, RawHooks};
@@ -49,7 +49,7 @@ fn a_node_starts_twice_in_the_same_memory_and_keeps_its_state() {
     assert_eq!(quoring_format(Given(memory), size, In(&raw const config)), Code::OK);
     for expected in [[3, 6, 9], [12, 15, 18]] {
         devices.count.set(0);
-        assert_eq!(quoring_start_abi1(Out(&raw mut node), Given(memory), size, In(&raw const config)), Code::OK);
+        assert_eq!(quoring_start(Out(&raw mut node), Given(memory), size, In(&raw const config)), Code::OK);
         assert_eq!([(); 3].map(|()| add_three(node, &devices)), expected);
         let mut status = MaybeUninit::<RawStatus>::uninit();
         assert_eq!(quoring_status(node, Out(status.as_mut_ptr())), Code::OK);

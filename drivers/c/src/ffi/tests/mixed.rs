@@ -23,7 +23,7 @@ use super::board::{Devices, config};
 use crate::code::Code;
 use crate::config::RawConfig;
 use crate::exports::{
-    quoring_command_limit, quoring_memory, quoring_poll, quoring_start_abi1, quoring_submit, quoring_transfer,
+    quoring_command_limit, quoring_memory, quoring_poll, quoring_start, quoring_submit, quoring_transfer,
 };
 use crate::ffi::{Given, Handle, In, Out};
 
@@ -74,7 +74,7 @@ fn run_both<T: Transport + 'static>(key: *const u8, transport: impl FnOnce(Port,
     let (size, limit) = (quoring_memory(In(&raw const raw)), quoring_command_limit(In(&raw const raw)));
     let (mut memory, mut c_node) = (Box::<[u64]>::new_uninit_slice(size / 8), Handle::NONE);
     let memory = Given(memory.as_mut_ptr().cast());
-    assert_eq!(quoring_start_abi1(Out(&raw mut c_node), memory, size, In(&raw const raw)), Code::OK);
+    assert_eq!(quoring_start(Out(&raw mut c_node), memory, size, In(&raw const raw)), Code::OK);
 
     let port = Port(devices.now.clone(), devices.inboxes.clone());
     let config = Config::new(NodeId::new(1).unwrap(), ClusterId(0), NodeSet::first(2));

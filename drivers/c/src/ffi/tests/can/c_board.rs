@@ -53,7 +53,7 @@ impl CBoard {
                 .unwrap();
             executor().spawn(driver.run(move || exports::quoring_witness_poll(witness)))
         } else {
-            exports::quoring_start_abi1(Out(&raw mut node), memory, MEMORY, In(&raw const config)).check().unwrap();
+            exports::quoring_start(Out(&raw mut node), memory, MEMORY, In(&raw const config)).check().unwrap();
             executor().spawn(driver.run(move || exports::quoring_poll(node)))
         };
         Self { node, devices, driver, task }

@@ -1,2 +1,0 @@
-/* The library stores the machine id. This file remains for projects that list each source. */
-#include "controller_parts.h"
