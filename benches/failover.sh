@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Measures the failover of three controllers in virtual time, beside that of 0.1.4. The rows of the
-# tables run on all cores. `help` lists the names of the settings.
+# Measures the failover of three controllers in virtual time. The rows of the tables run on all
+# cores. `help` lists the names of the settings.
 # usage: benches/failover.sh [--write]                       all tables
 #        benches/failover.sh --all NAME=NUMBER...            the same, with other settings
-#        benches/failover.sh [0.1.4|rust] NAME=NUMBER...     one row
+#        benches/failover.sh [rust] NAME=NUMBER...           one row
 set -euo pipefail
 cd "$(dirname "$0")/.."
 program=target/c/availability/failover
@@ -24,16 +24,14 @@ build() { tests/c/check "$@" >/dev/null; }
 
 # Prints a line for each row: its name, a colon, and its command.
 list_rows() {
-    local bus name settings runs hours timeout
+    local bus name settings runs hours
     for bus in "${buses[@]}"; do
-        name=${bus%:*} settings=${bus#*:} runs=runs=100 hours='' timeout=400
+        name=${bus%:*} settings=${bus#*:} runs=runs=100 hours=''
         [ "$name" != "500 kbit/s, half full" ] || runs=runs=1000 hours=seconds=36000
-        [[ $name != 250* ]] || timeout=500
-        echo "$name | C, separate bank:$program-tested $settings $hours"
+        echo "$name | C, separate bank:$program $settings $hours"
         echo "$name | Rust, separate bank:$program-rust $settings $runs"
-        echo "$name | C, shared bank:$program-tested $settings runs=100 background=0"
-        echo "$name | 0.1.4:$program-0.1.4 $settings $runs $hours background=0 timeout=$timeout"
-        [ -z "$hours" ] || echo "$name | C, separate bank, idle timeouts:$program-tested $settings load=2 $hours"
+        echo "$name | C, shared bank:$program $settings runs=100 background=0"
+        [ -z "$hours" ] || echo "$name | C, separate bank, idle timeouts:$program $settings load=2 $hours"
     done
 }
 
@@ -74,7 +72,6 @@ case $mode in
         publish "handover phases" 5 500
         [ "$mode" != --write ] || cargo run --quiet -p quoring-results
         ;;
-    0.1.4) build build_failover && "$program-0.1.4" background=0 timeout=400 "${@:2}" ;;
     rust) build build_rust_failover && "$program-rust" "${@:2}" ;;
-    *) build build_failover && "$program-tested" "$@" ;;
+    *) build build_failover && "$program" "$@" ;;
 esac

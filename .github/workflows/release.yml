@@ -1,4 +1,4 @@
-# Makes the files of a release with `.ci/release`. For a tag such as v0.1.3, it attaches them to the
+# Makes the files of a release with `.ci/release`. For a tag such as v0.2.0, it attaches them to the
 # draft of a release, which you then publish.
 name: Release
 
@@ -26,9 +26,9 @@ jobs:
       - uses: actions/checkout@v7
       - run: |
           rustup default "$RUST"
-          rustup component add rust-src
-          rustup target add thumbv{6m,7m,8m.main}-none-eabi thumbv{7em,8m.main}-none-eabihf
-          rustup target add riscv32im{c,ac}-unknown-none-elf wasm32v1-none x86_64-unknown-linux-musl
+          .ci/targets thumbv{6m,7m,8m.main}-none-eabi thumbv{7em,8m.main}-none-eabihf
+          .ci/targets riscv32im{c,ac}-unknown-none-elf wasm32v1-none
+          rustup target add x86_64-unknown-linux-musl
           cargo install --locked mdbook@0.5.2
       - run: .ci/release packages files
       - uses: actions/upload-artifact@v7

@@ -1,5 +1,5 @@
-/* Three controllers with the flash of an STM32G474, a sensor and an actuator. With RELEASED, this
- * uses only the API of 0.1.4. With RUST_BOARDS, the boards run the Rust controller. */
+/* Three controllers with the flash of an STM32G474, a sensor and an actuator. With RUST_BOARDS, the
+ * boards run the Rust controller. */
 #include "failover.h"
 #include "quoring_controller.h"
 
@@ -83,13 +83,9 @@ static int count_erase(void *context, uint32_t offset)
 
 static void derive_timeouts(quoring_config_t *config)
 {
-#ifdef RELEASED
-    require(config->election_timeout_us != 0, "0.1.4 needs a `timeout`");
-#else
     const quoring_flash_timing_t timing = {options.rated_write, options.rated_erase, options.background};
     int result = quoring_derive_timeouts(config, &timing, (uint8_t)options.load, 0, &machine.longest_gap_us);
     require(result == QUORING_OK, quoring_text(result));
-#endif
 }
 
 static void configured(void *context, uint8_t id, quoring_config_t *config)

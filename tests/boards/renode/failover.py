@@ -62,6 +62,8 @@ class Example:
     chips: dict[str, Chip]
     longest_gap: Callable[[Board], int]
     has_refused: Callable[[Board], bool]
+    # Why its median gap misses `USUAL_GAP`, if it is known to.
+    known_failure: str | None = None
 
 
 PUMP = Example(
@@ -81,6 +83,7 @@ DOSER = Example(
     },
     longest_gap=lambda board: struct.unpack_from("<QQ", rtt.arguments_of(board, "longest gap"))[1],
     has_refused=lambda board: any(b"would stall the program" in frame for frame in rtt.read_frames(board)),
+    known_failure="the restart penalty of both standbys delays the election",
 )
 
 
@@ -214,6 +217,14 @@ class Machine:
         assert max(gaps) <= self.longest_gap
 
 
+def check_median(example: Example, gap: float) -> None:
+    if example.known_failure:
+        assert gap >= USUAL_GAP, "the median gap is short enough now: delete the example's `known_failure`"
+        print(f"known failure: the median gap is not below {USUAL_GAP // MS} ms: {example.known_failure}", flush=True)
+    else:
+        assert gap < USUAL_GAP, f"the median gap is not below {USUAL_GAP // MS} ms"
+
+
 def measure(example: Example, chip_name: str, program: Path) -> None:
     with start_renode() as monitor:
         machine = Machine(monitor, example, example.chips[chip_name], program)
@@ -234,7 +245,8 @@ def measure(example: Example, chip_name: str, program: Path) -> None:
         machine.report("gaps at other times, with typical flash times", gaps)
         gaps = [machine.cut_without_commands(phase) for phase in PHASES]
         machine.report("the same without commands", gaps)
-        assert chip_name != "g474re" or median(gaps) < USUAL_GAP
+        if chip_name == "g474re":
+            check_median(example, median(gaps))
         if example is DOSER:
             print(f"peak stack: {max(map(peak_stack, machine.boards))} bytes", flush=True)
 

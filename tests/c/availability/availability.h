@@ -2,7 +2,6 @@
 #ifndef AVAILABILITY_H
 #define AVAILABILITY_H
 
-#include "libraries.h"
 #include "quoring_test.h"
 
 #define NEVER UINT64_MAX
@@ -15,6 +14,17 @@ enum { BETWEEN_FRAMES_US = 100 * MS }; /* scaled */
 /* From this seed on, the chip is an STM32G4 with the log in a separate bank and derived timeouts.
  * Otherwise, such a seed draws what the seed that is lower by this number does. */
 enum { SEPARATE_BANK_SEEDS = 1000000 };
+
+/* ---- libraries.c ----------------------------------------------------------------------------- */
+
+typedef enum { TESTED, RELEASED, LIBRARIES } library_t;
+
+extern const char *const LIBRARY_NAMES[LIBRARIES];
+
+/* Names the folder with the file NAME.so of each library, which is loaded at its first use. */
+void find_libraries_in(const char *folder);
+/* Lets a board run this library. Call it before any other function for its start. */
+void use_library(uint8_t id, library_t library);
 
 /* ---- machine.c ------------------------------------------------------------------------------- */
 
@@ -51,7 +61,6 @@ typedef struct {
     uint32_t input_timeout_us;
     uint64_t commissioning_us; /* before the calm start */
     uint8_t rust_boards;       /* one bit for each */
-    bool is_adapted;           /* the Rust controller cannot run what the seed has drawn */
 
     /* What happens in a run. */
     quoring_rig_t *rig;
@@ -96,13 +105,13 @@ void print_firmware(void);
 
 /* ---- own_loop.c ------------------------------------------------------------------------------ */
 
-/* Lets some boards run releases, but not all. */
+/* Lets some boards run the last release, but not all. */
 void mix_libraries(uint64_t *stream);
-bool needs_more_than_0_1_2(void);
 
 /* ---- controller/product.c -------------------------------------------------------------------- */
 
-/* What the actuator sees of the output after the calm start. */
+/* What the actuator sees of the output after the calm start: the sums of all runs, for a timeout of
+ * 0.5 s. */
 typedef struct {
     unsigned gaps;
     uint64_t us;
@@ -113,7 +122,7 @@ extern downtime_t downtime;
 /* The controllers of a machine. The Rust controller always has the service, and only CAN links. So
  * except with C_BOARDS, each machine has the service, a second bus replaces a gateway, and a dying
  * board replaces a lagging gateway. */
-typedef enum { C_BOARDS, C_BOARDS_LIKE_RUST, RUST_BOARDS, MIXED_BOARDS } boards_t;
+typedef enum { C_BOARDS, RUST_BOARDS, MIXED_BOARDS } boards_t;
 
 extern boards_t boards;
 
@@ -150,23 +159,29 @@ const char *run_faults(void);
 
 enum { RULES = 8 };
 
-/* No expected failure may break these rules. Released versions keep them too, but may have longer
- * output gaps. */
+/* No expected failure may break these rules. */
 enum { GUARANTEES = RULE('A') | RULE('E') | RULE('G') | RULE('H') };
 
 /* Builds the machine that was drawn, and runs it through its faults. */
 quoring_rig_verdict_t run(uint64_t seed, FILE *trace);
 void print_run(uint64_t seed, const quoring_rig_verdict_t *verdict);
 
+/* ---- seeds.c --------------------------------------------------------------------------------- */
+
+/* Runs these seeds of a firmware, which is "own loop" or the name of the boards. Prints each run that
+ * breaks a rule, and a table. Returns whether all of them pass. */
+bool run_seeds(const char *firmware, void (*draw)(uint64_t seed), uint64_t first, uint64_t count, FILE *trace);
+
 /* ---- expected_failures.c --------------------------------------------------------------------- */
 
 typedef struct {
+    const char *firmware; /* as for run_seeds() */
     uint64_t seed;
-    char rule;         /* the only one that the run may break */
-    const char *limit; /* the known limit, in words */
+    char rule;            /* the only one that the run may break */
+    const char *limit;    /* the known limit, in words */
 } expected_failure_t;
 
 /* Returns NULL if the seed is expected to pass. */
-const expected_failure_t *expected_failure_of(uint64_t seed);
+const expected_failure_t *expected_failure_of(const char *firmware, uint64_t seed);
 
 #endif

@@ -1,15 +1,14 @@
-/* Lets each board run another version of the library in one process. Each version is a shared
- * object, and the functions here pass each call to the version of the board that it is for. */
+/* Lets each board run today's library or the last release, in one process. Each version is a shared
+ * object, and the functions here pass each call to the version of the board that it is for. The
+ * structures that this test uses have the same layout in both. */
 #include <dlfcn.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "availability.h"
-#include "quoring_binding.h"
-#include "quoring_time.h"
-#include "quoring_updates.h"
 #include "quoring_witness.h"
 
-const char *const LIBRARY_NAMES[LIBRARIES] = {"tested", "0.1.2", "0.1.3", "0.1.4", "0.1.5"};
+const char *const LIBRARY_NAMES[LIBRARIES] = {"tested", "0.1.6"};
 
 static const char *library_folder;
 static void *objects[LIBRARIES];
@@ -34,6 +33,7 @@ static void *find(library_t library, const char *name)
         snprintf(path, sizeof path, "%s/%s.so", library_folder, LIBRARY_NAMES[library]);
         objects[library] = found(dlopen(path, RTLD_LAZY | RTLD_LOCAL));
     }
+    if (library == RELEASED && strstr(name, "quoring_start_") == name) name = "quoring_start_abi1";
     return found(dlsym(objects[library], name));
 }
 
@@ -91,7 +91,6 @@ int quoring_witness_start(quoring_witness_t **witness, void *memory, size_t size
     return result;
 }
 
-PASS(TESTED, uint32_t, quoring_version, (void), )
 PASS(TESTED, const char *, quoring_text, (int result), result)
 PASS(TESTED, const char *, quoring_event_text, (uint8_t type), type)
 PASS(TESTED, uint32_t, quoring_crc32c, (uint32_t crc, const void *bytes, size_t size), crc, bytes, size)
@@ -131,48 +130,3 @@ PASS_BY_NODE(int, quoring_status, (quoring_t *node, quoring_status_t *status), n
 PASS_BY_NODE(int, quoring_waits_for, (quoring_t *node, char *text, size_t size), node, text, size)
 PASS_BY_NODE(int, quoring_event, (quoring_t *node, quoring_event_t *event), node, event)
 PASS_BY_NODE(int, quoring_health, (quoring_t *node, quoring_diagnosis_t *diagnosis, uint8_t *data), node, diagnosis, data)
-
-/* Only the update of a timer needs these. */
-PASS_BY_CONFIG(int, quoring_add_time, (quoring_config_t *config, const quoring_time_t *time), config, time)
-PASS_BY_CONFIG(int, quoring_add_versions, (quoring_config_t *config, const quoring_versions_t *versions), config, versions)
-PASS_BY_NODE(int, quoring_command_version, (quoring_t *node), node)
-PASS_BY_NODE(quoring_request_t, quoring_check_firmware, (quoring_t *node, uint8_t version, uint32_t features),
-             node, version, features)
-
-/* Only the pump needs these. */
-PASS_BY_CONFIG(int, quoring_add_hooks, (quoring_config_t *config, const quoring_hooks_t *hooks), config, hooks)
-PASS_BY_CONFIG(int, quoring_format, (void *memory, size_t size, const quoring_config_t *config), memory, size, config)
-PASS_BY_CONFIG(int, quoring_continue_log, (void *memory, size_t size, const quoring_config_t *config, uint32_t voters, uint32_t tag),
-               memory, size, config, voters, tag)
-PASS_BY_NODE(int, quoring_require_commission, (quoring_t *node), node)
-PASS_BY_NODE(int, quoring_commission, (quoring_t *node), node)
-PASS_BY_NODE(uint32_t, quoring_log_tag, (quoring_t *node), node)
-PASS_BY_NODE(quoring_request_t, quoring_read, (quoring_t *node), node)
-PASS_BY_NODE(quoring_request_t, quoring_submit_within, (quoring_t *node, const void *command, size_t size, uint32_t within_us),
-             node, command, size, within_us)
-PASS_BY_NODE(quoring_request_t, quoring_set_members, (quoring_t *node, uint32_t voters, uint32_t learners), node, voters, learners)
-PASS_BY_NODE(int, quoring_peer, (quoring_t *node, uint8_t id, quoring_peer_t *peer), node, id, peer)
-PASS_BY_NODE(int, quoring_link_status, (quoring_t *node, uint8_t link, quoring_link_status_t *status), node, link, status)
-
-#define PASS_BINDING(...) PASS(TESTED, __VA_ARGS__)
-PASS_BINDING(int, quoring_binding_add_service,
-             (quoring_binding_t *binding, quoring_binding_service_t *service, quoring_binding_inbox_t *inbox, uint32_t health_id,
-              uint8_t flags),
-             binding, service, inbox, health_id, flags)
-PASS_BINDING(int, quoring_binding_add_queue, (quoring_binding_t *binding, const quoring_binding_queue_t *queue), binding, queue)
-PASS_BINDING(int, quoring_binding_open, (quoring_binding_t *binding, int error), binding, error)
-PASS_BINDING(uint64_t, quoring_binding_step, (quoring_binding_t *binding), binding)
-PASS_BINDING(int, quoring_binding_hear, (quoring_binding_inbox_t *inbox, uint32_t health_id, const quoring_can_frame_t *frame),
-             inbox, health_id, frame)
-PASS_BINDING(int, quoring_binding_unfit, (quoring_binding_t *binding), binding)
-PASS_BINDING(int, quoring_binding_drive_pin, (quoring_binding_t *binding, uint8_t pin, uint64_t until_us), binding, pin, until_us)
-PASS_BINDING(bool, quoring_binding_is_pin_on, (quoring_binding_t *binding, uint8_t pin), binding, pin)
-PASS_BINDING(bool, quoring_binding_overlaps, (quoring_binding_t *binding, const quoring_binding_frame_t *frame, uint32_t mask),
-             binding, frame, mask)
-PASS_BINDING(uint64_t, quoring_binding_update_timer, (quoring_t *node, quoring_timer_state_t *timer, uint64_t deadline_us),
-             node, timer, deadline_us)
-PASS_BINDING(int, quoring_binding_send,
-             (quoring_binding_t *binding, uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us),
-             binding, bus, frame, flags, end_us)
-PASS_BINDING(quoring_request_t, quoring_binding_submit,
-             (quoring_binding_t *binding, const void *command, size_t size, uint32_t within_us), binding, command, size, within_us)

@@ -1,4 +1,4 @@
-/* Firmware with its own main loop, on today's library or that of a release. */
+/* Firmware with its own main loop, on today's library or that of the last release. */
 #include "availability.h"
 #include "rig_parts.h"
 
@@ -13,8 +13,8 @@ static uint64_t next_frame_us;
 
 void boot_firmware(uint8_t id, quoring_config_t *config)
 {
+    (void)config;
     use_library(id, machine.is_updated[id] ? TESTED : machine.libraries[id]);
-    config->size = offsetof(quoring_config_t, crc32c); /* where it ends in the releases */
 }
 
 void spend_in_apply(uint64_t us) { quoring_rig_spend(us); }
@@ -53,18 +53,12 @@ static uint64_t step(void *context, uint8_t id, quoring_t *node, uint64_t now_us
     return quoring_drive_end(node);
 }
 
-bool needs_more_than_0_1_2(void) { return machine.links != ONE_BUS || machine.preferred != QUORING_NO_NODE; }
-
 void mix_libraries(uint64_t *stream)
 {
     unsigned old_boards = 1 + qrig_draw(stream, (1u << machine.boards) - 2);
     machine.is_mixed = true;
     machine.sends_frames = true;
-    for (uint8_t id = 0; id < machine.boards; id++) {
-        if (!(old_boards >> id & 1)) continue;
-        library_t oldest = needs_more_than_0_1_2() ? RELEASE_0_1_3 : RELEASE_0_1_2;
-        machine.libraries[id] = (library_t)(oldest + qrig_draw(stream, LIBRARIES - oldest));
-    }
+    for (uint8_t id = 0; id < machine.boards; id++) machine.libraries[id] = old_boards >> id & 1 ? RELEASED : TESTED;
 }
 
 quoring_rig_t *new_rig(quoring_rig_config_t *config)

@@ -20,7 +20,6 @@ quoring_rig_verdict_t run(uint64_t seed, FILE *trace)
     quoring_rig_verdict_t verdict = quoring_rig_verdict(rig);
     if (stop && !(verdict.broken & (RULE('A') | RULE('E')))) verdict.broken |= RULE('H');
     if (machine.sends_frames && (machine.bad_frames || !machine.good_frames)) verdict.broken |= RULE('G');
-    if (machine.is_mixed) verdict.broken &= GUARANTEES;
     verdict.failure = stop;
     return verdict;
 }

@@ -1,5 +1,4 @@
-/* A product on the controller, and its device. It uses only the API of 0.1.5, so that it also
- * builds with that release. The product always wants its output on. */
+/* A product on the controller, and its device. The product always wants its output on. */
 #include <string.h>
 
 #include "../../rust_board/rust_board.h"
@@ -22,7 +21,7 @@ static struct {
     uint8_t id;
 } product;
 
-/* The jitter has its own stream of random numbers, so that both versions meet the same one. */
+/* The jitter has its own stream of random numbers, so that all controllers meet the same one. */
 static struct {
     uint64_t stream;
     uint64_t next_status_us;
@@ -91,7 +90,7 @@ static void sample_output(void)
 {
     bool is_off = quoring_rig_driver(machine.rig) == QUORING_NO_NODE;
     downtime.gaps += is_off && !device.is_output_off;
-    downtime.us += is_off ? scaled(DEVICE_CYCLE_US) : 0;
+    downtime.us += is_off ? DEVICE_CYCLE_US : 0;
     device.is_output_off = is_off;
 }
 
@@ -118,23 +117,17 @@ void draw_product(uint64_t seed)
 {
     uint64_t stream = draw_machine(seed);
     machine.has_pin = !machine.sends_frames || one_in(&stream, 2);
-    machine.has_service = !one_in(&stream, 4);
-    machine.is_adapted = boards != C_BOARDS && !machine.has_service;
-    machine.has_service |= machine.is_adapted;
+    machine.has_service = !one_in(&stream, 4) || boards != C_BOARDS;
     machine.commissioning_us = machine.has_service ? COMMISSIONING_US : 0;
     machine.input_timeout_us = (uint32_t)scaled(SHORTEST_INPUT_TIMEOUT_US) << qrig_draw(&stream, 3);
     draw_faults(&stream, KINDS);
-    if (boards != C_BOARDS && machine.links == BUS_AND_GATEWAY) {
-        machine.is_adapted = true;
-        replace_gateway();
-    }
+    if (boards != C_BOARDS && machine.links == BUS_AND_GATEWAY) replace_gateway();
     machine.rust_boards = draw_rust_boards(seed);
     machine.sets_fitness = false; /* the controller does */
     machine.has_own_inputs = has_fault(OWN_INPUT);
     machine.device_bus = machine.links == TWO_BUSES && one_in(&stream, 2);
     memset(&device, 0, sizeof device);
     device.stream = stream;
-    downtime = (downtime_t){0};
 }
 
 quoring_rig_t *new_rig(quoring_rig_config_t *config)

@@ -1,7 +1,7 @@
 //! Programs that must link for their chip, and the flash that they leave.
 //!
-//! A program of a release is linked as its users have it, with only Quoring replaced: the log on
-//! their boards cannot move. It may need one size setting, which the changelog and its row name.
+//! A program of the last release is linked as its users have it, with only Quoring replaced: the log
+//! on their boards cannot move.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,12 +13,8 @@ use quoring_results::{number, row};
 
 use crate::Extent;
 use crate::release::{self, LAST_VERSION, extract};
-use crate::release::{RELEASE_0_1_1, RELEASE_0_1_2, RELEASE_0_1_3, RELEASE_0_1_4, RELEASE_0_1_5};
 
 const KIB: u64 = 1024;
-
-/// The flash below the log of the example for the STM32G474.
-const STM32G474: u64 = 168 * KIB;
 
 /// The flash below a log of five pages in a chip with 128 KiB, such as the STM32G0B1.
 const BELOW_SMALL_LOG: u64 = 118 * KIB;
@@ -32,7 +28,6 @@ const SMALL_BOARD: u64 = SmallBoard::FLASH - SmallBoard::STORE;
 const C_EXAMPLES: &str = "drivers/c/examples";
 
 struct Program {
-    /// Its name, with its size setting if it needs one.
     name: &'static str,
     /// The bytes of flash below its log.
     space: u64,
@@ -44,74 +39,29 @@ struct Program {
 
 const PROGRAMS: &[Program] = &[
     Program {
-        name: "`stm32g474` of 0.1.1, without `print-defmt` of `panic-probe`",
-        space: STM32G474,
-        link: stm32g474_without_panic_texts,
-        extent: Extent::Shared,
-    },
-    // It builds the drivers of its chip once more, and is far from its limit. Later releases have
-    // the same program.
-    Program {
-        name: "`stm32g474` of 0.1.2",
-        space: STM32G474,
-        link: || Ok(chips::link(&released_chip(RELEASE_0_1_2, "stm32g474")?, "stm32g474")?.flash()),
-        extent: Extent::All,
-    },
-    Program {
-        name: "`battery` of 0.1.2, STM32G0B1, with `-flto`",
+        name: "`battery` of 0.1.6, STM32G0B1, with `-flto`",
         space: BELOW_SMALL_LOG,
-        link: || released_battery(RELEASE_0_1_2),
+        link: || link_battery(&released_example("battery")?, "battery/released"),
         extent: Extent::Shared,
     },
     Program {
-        name: "`battery` of 0.1.3, STM32G0B1, with `-flto`",
-        space: BELOW_SMALL_LOG,
-        link: || released_battery(RELEASE_0_1_3),
-        extent: Extent::Shared,
-    },
-    Program {
-        name: "`pump` of 0.1.3, STM32G0B1",
+        name: "`pump` of 0.1.6, STM32G0B1",
         space: BELOW_CONTROLLER_LOG,
-        link: || released_pump(RELEASE_0_1_3),
+        link: || link_pump(&released_example("pump")?, "pump/released"),
         extent: Extent::Shared,
     },
+    // It builds the drivers of its chip once more, and is far from its limit.
     Program {
-        name: "`battery` of 0.1.4, STM32G0B1, with `-flto`",
-        space: BELOW_SMALL_LOG,
-        link: || released_battery(RELEASE_0_1_4),
-        extent: Extent::Shared,
-    },
-    Program {
-        name: "`pump` of 0.1.4, STM32G0B1",
-        space: BELOW_CONTROLLER_LOG,
-        link: || released_pump(RELEASE_0_1_4),
-        extent: Extent::Shared,
-    },
-    Program {
-        name: "typed node on CAN of 0.1.4, Cortex-M0, with `TYPE_CHECKS` off",
-        space: SMALL_BOARD,
-        link: typed_node_without_checks,
-        extent: Extent::Shared,
-    },
-    // It is also today's `battery`.
-    Program {
-        name: "`battery` of 0.1.5, STM32G0B1, with `-flto`",
-        space: BELOW_SMALL_LOG,
-        link: || released_battery(RELEASE_0_1_5),
-        extent: Extent::Shared,
-    },
-    // This and the next are far from their limits, and each run of CI links their successors.
-    Program {
-        name: "`pump` of 0.1.5, STM32G0B1",
-        space: BELOW_CONTROLLER_LOG,
-        link: || released_pump(RELEASE_0_1_5),
-        extent: Extent::All,
-    },
-    Program {
-        name: "Rust tutorial of 0.1.5, STM32G0B1",
+        name: "Rust tutorial of 0.1.6, STM32G0B1",
         space: BELOW_CONTROLLER_LOG,
         link: released_tutorial,
         extent: Extent::All,
+    },
+    Program {
+        name: "`battery`, STM32G0B1",
+        space: BELOW_SMALL_LOG,
+        link: || link_battery(&setup::source(C_EXAMPLES).join("battery"), "battery/small"),
+        extent: Extent::Shared,
     },
     Program { name: "`pump`, STM32G0B1", space: BELOW_CONTROLLER_LOG, link: current_pump, extent: Extent::Shared },
     Program {
@@ -165,62 +115,21 @@ fn flash(image: &Path) -> Result<u64> {
     Ok(Image::open(image)?.sizes().flash())
 }
 
-/// The panic texts contain source paths, so with them the size depends on the checkout's path.
-fn stm32g474_without_panic_texts() -> Result<u64> {
-    let examples = released_chip(RELEASE_0_1_1, "stm32g474")?;
-    replace(&examples.join("stm32g474/Cargo.toml"), r#", features = ["print-defmt"]"#, "")?;
-    Ok(chips::link(&examples, "stm32g474")?.flash())
-}
-
-/// Links the node for 128 KiB of 0.1.4, with the typed state of `tank.rs` in place of its sum.
-fn typed_node_without_checks() -> Result<u64> {
-    let firmware = extract(RELEASE_0_1_4, "tests/firmware")?;
-    let workspace = firmware.join("Cargo.toml");
-    keep_member(&workspace, "small")?;
-    mark_version(&workspace, RELEASE_0_1_4)?;
-    for folder in ["drivers", "core", "ring"] {
-        redirect(&workspace, &format!("../../{folder}"), folder)?;
-    }
-    // That release's lock file lacks serde.
-    for file in ["Cargo.lock", "small/src/tank.rs"] {
-        fs::copy(setup::source("tests/firmware").join(file), firmware.join(file))?;
-    }
-
-    let manifest = firmware.join("small/Cargo.toml");
-    replace(&manifest, "quoring-small", "small")?;
-    fs::remove_dir_all(firmware.join("small/src/bin"))?;
-    let serde = r#"serde = { version = "1", default-features = false, features = ["derive"] }"#;
-    replace(&manifest, r#""nor"] }"#, &format!("\"nor\", \"typed\"] }}\n{serde}"))?;
-    let reply = "    type Reply = u32;";
-    replace(&firmware.join("small/src/tank.rs"), reply, &format!("{reply}\n    const TYPE_CHECKS: bool = false;"))?;
-    let main = firmware.join("small/src/main.rs");
-    replace(&main, "mod uart;", "mod tank;\nmod uart;")?;
-    replace(&main, "    run(node)", "    tank::run(node)")?;
-    Ok(chips::link(&firmware, "small")?.flash())
-}
-
 fn released_tutorial() -> Result<u64> {
     // The product inherits its dependencies from the root manifest.
-    let root = extract(RELEASE_0_1_5, "Cargo.toml")?;
-    extract(RELEASE_0_1_5, "drivers/examples/doser")?;
+    let root = extract("Cargo.toml")?;
+    extract("drivers/examples/doser")?;
     keep_member(&root, "drivers/examples/doser")?;
-    replace(&root, r#""drivers", version = "=0.1.5""#, &format!(r#""{}""#, setup::source("drivers").display()))?;
-    Ok(chips::link(&released_chip(RELEASE_0_1_5, "stm32g0b1")?, "stm32g0b1")?.flash())
-}
+    let drivers = format!(r#""{}""#, setup::source("drivers").display());
+    replace(&root, &format!(r#""drivers", version = "={LAST_VERSION}""#), &drivers)?;
 
-/// Returns a workspace in which this released Rust example builds with today's Quoring.
-fn released_chip(commit: &str, name: &str) -> Result<PathBuf> {
-    let examples = extract(commit, chips::EXAMPLES)?;
-    let manifest = examples.join(name).join("Cargo.toml");
+    let examples = extract(chips::EXAMPLES)?;
+    let manifest = examples.join("stm32g0b1/Cargo.toml");
     redirect(&manifest, "../../..", "drivers")?;
-    mark_version(&manifest, commit)?;
-    keep_member(&examples.join("Cargo.toml"), name)?;
-    Ok(examples)
-}
-
-/// Gives a package its own version. Otherwise cargo would reuse the build of another copy.
-fn mark_version(manifest: &Path, commit: &str) -> Result<()> {
-    replace(manifest, "\nversion = \"0.1.0\"", &format!("\nversion = \"0.1.0-at-{commit}\""))
+    // With the same version, cargo would reuse the build of today's example.
+    replace(&manifest, "\nversion = \"0.1.0\"", "\nversion = \"0.1.0-released\"")?;
+    keep_member(&examples.join("Cargo.toml"), "stm32g0b1")?;
+    Ok(chips::link(&examples, "stm32g0b1")?.flash())
 }
 
 /// Removes all other members from a workspace, because their relative paths lead nowhere here.
@@ -234,25 +143,21 @@ fn keep_member(manifest: &Path, member: &str) -> Result<()> {
     Ok(fs::write(manifest, text)?)
 }
 
-fn released_battery(commit: &str) -> Result<u64> {
-    let example = released_example(commit, "battery")?;
-    let firmware = "add_firmware(stm32g0b1 node.c stm32g0b1 stm32g0)";
-    let setting = "set_property(TARGET stm32g0b1 PROPERTY INTERPROCEDURAL_OPTIMIZATION ON)";
-    replace(&example.join("CMakeLists.txt"), firmware, &format!("{firmware}\n{setting}"))?;
-    link_example(&example, &format!("battery/{commit}"), "thumbv6m-none-eabi-small", "stm32g0b1")
+fn link_battery(example: &Path, name: &str) -> Result<u64> {
+    link_example(example, name, "thumbv6m-none-eabi-small", "stm32g0b1")
 }
 
-fn released_pump(commit: &str) -> Result<u64> {
-    link_example(&released_example(commit, "pump")?, &format!("pump/{commit}"), "thumbv6m-none-eabi", "stm32g0b1")
+fn link_pump(example: &Path, name: &str) -> Result<u64> {
+    link_example(example, name, "thumbv6m-none-eabi", "stm32g0b1")
 }
 
 pub(crate) fn current_pump() -> Result<u64> {
-    link_example(&setup::source(C_EXAMPLES).join("pump"), "pump/today", "thumbv6m-none-eabi", "stm32g0b1")
+    link_pump(&setup::source(C_EXAMPLES).join("pump"), "pump/today")
 }
 
 /// Returns the folder of a released example in C that builds with today's Quoring.
-fn released_example(commit: &str, name: &str) -> Result<PathBuf> {
-    let example = extract(commit, C_EXAMPLES)?.join(name);
+fn released_example(name: &str) -> Result<PathBuf> {
+    let example = extract(C_EXAMPLES)?.join(name);
     redirect(&example.join("CMakeLists.txt"), "${PROJECT_SOURCE_DIR}/../..", "drivers/c")?;
     redirect(&example.join("CMakeLists.txt"), "../..", "drivers/c")?;
     Ok(example)
