@@ -175,7 +175,7 @@ mod tests {
     fn the_emulator_ends_with_its_thread() -> Result<()> {
         setup::require(&[QEMU_ARM, "setpriv"])?;
         let start = || {
-            let image = setup::source("tests/boards/images/mps2-first.elf");
+            let image = setup::source("tests/boards/images/mps2-0.1.6.elf");
             let mut qemu = Qemu::start(QEMU_ARM, &image, &["-M mps2-an385", "-S"], &[])?;
             qemu.order("stop").map(|()| qemu)
         };

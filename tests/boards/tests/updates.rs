@@ -5,13 +5,13 @@ use crate::*;
 /// Writes before, between and after the updates.
 const WRITES: u64 = 20;
 
-// The first image knows neither versions nor the new form of commands. If one of its nodes got such
-// a command, its checksum would differ from then on.
+// The released image knows neither versions nor the new form of commands. If one of its nodes got
+// such a command, its checksum would differ from then on.
 #[test]
 #[ignore = "needs QEMU"]
 fn a_cluster_is_updated_board_by_board_and_then_uses_new_commands() -> Result<()> {
     let new = Firmware::MPS2.with("open,versions").for_test()?;
-    let mut cluster = Cluster::with_image(&source("tests/boards/images/mps2-first.elf"), 3, 0, 8)?;
+    let mut cluster = Cluster::with_image(&source("tests/boards/images/mps2-0.1.6.elf"), 3, 0, 8)?;
     cluster.run_until_acknowledged(WRITES)?;
     for node in 0..3 {
         // Sometimes the leader, which is cut off in the middle of its work.
