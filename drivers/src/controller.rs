@@ -73,7 +73,7 @@ pub use self::board_timer::{BoardTimer, TimerRegisters, TimerState};
 pub use self::check::BoardCheck;
 pub use self::commands::CommandInput;
 pub use self::cycle::Cycle;
-pub use self::filters::{IdFilter, IdMask};
+pub use self::filters::IdMask;
 pub use self::flash::FlashFailed;
 pub use self::frame_data::LongFrameMemory;
 pub use self::handle::{Handle, View};

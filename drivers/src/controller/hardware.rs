@@ -76,7 +76,7 @@ impl<'a, B: Board> Hardware<'a, B> {
             return None;
         }
         let frame = CanFrame::new(id, frame.data);
-        Some(if bus == 0 { self.board.send_until(&frame, end) } else { self.board.send_second_until(&frame, end) })
+        Some(self.board.send_until(bus, &frame, end))
     }
 
     /// Waits until `time`, or until a frame arrives. Other tasks run at least once. Cancel-safe.

@@ -105,7 +105,7 @@ impl<'a, B: Board, const PEERS: usize, const FRAME: usize> LinkMemory<'a, B, PEE
         };
         self.buffers.check(config, settings.bus).map_err(SetupError::Bus)?;
         let (commands, others) = &mut (filters(0, true), filters(0, false));
-        let port = board.start_can_with_commands(0, settings.bus, commands, others).map_err(SetupError::Board)?;
+        let port = board.start_can(0, settings.bus, commands, others).map_err(SetupError::Board)?;
         let second = second.map(|(memory, bus)| {
             let (commands, others) = &mut (filters(1, true), filters(1, false));
             memory.start(&mut board, config, [settings.bus, bus], commands, others)

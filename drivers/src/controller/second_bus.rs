@@ -81,7 +81,7 @@ impl<'a, B: Board, const PEERS: usize, const FRAME: usize> SecondBus<'a, B> for 
                 return Err(SetupError::TwoBuses(RedundantError::Timeouts(side)));
             }
         }
-        let port = board.start_can_with_commands(1, bus, commands, others).map_err(SetupError::Board)?;
+        let port = board.start_can(1, bus, commands, others).map_err(SetupError::Board)?;
         Ok((self.bus.fill(BoardBus::new(port, bus, &mut self.cluster_frames)), &mut self.links))
     }
 }

@@ -100,7 +100,7 @@ impl fmt::Display for SetupError {
             Self::Pin(number) => write!(
                 f,
                 "pin {number} is listed twice, or the board lacks it: add it to `outputs` of `stm32_board!`, or \
-                 implement `Board::drive_pin_until`"
+                 support it in `Board::drive_until`"
             ),
             Self::Page(id) => write!(f, "the page of the input {id:#x} needs a position below its size, and a value within its mask"),
             Self::Slots => f.write_str("there are too many inputs, outputs or timers: raise `SLOTS` of `Memory`"),

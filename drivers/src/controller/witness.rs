@@ -53,7 +53,7 @@ impl<'a, B: Board> WitnessController<'a, B> {
         mut board: B,
         memory: &'a mut WitnessMemory<'a, B, PEERS, FRAME>,
     ) -> Result<Self, SetupError> {
-        board.drive_until(Instant(0));
+        board.drive_until(0, Instant(0));
         settings.check(PEERS, usize::MAX)?;
         let id = settings.witness_id().filter(|id| id.get() == board.id()).ok_or(SetupError::WitnessId)?;
         let clock = board.clock();

@@ -31,18 +31,16 @@ pub(super) fn check(board: &mut impl Board, number: u8, bus: CanConfig, verdicts
 }
 
 fn count_withdrawn<B: Board>(board: &mut B, number: u8, bus: CanConfig) -> Result<usize, &'static str> {
-    let mut port = board.start_can_with_commands(number, bus, &mut iter::empty(), &mut iter::empty())?;
+    let mut port = board.start_can(number, bus, &mut iter::empty(), &mut iter::empty())?;
     let (clock, margin) = (board.clock(), board.margin());
     if margin < board.flash_timing().erase_stall() {
         return Err("an erase delays the withdrawal by more than `margin`: add it to the port's latency");
     }
     // If the cable is plugged in, no actuator and no other node acts on this frame.
     let frame = CanFrame::new(bus.last_id(board.id()).ok_or("the board's id or the bus settings are invalid")?, &[]);
-    let send = |board: &mut B, end: Instant| match number {
-        0 => board.send_until(&frame, end),
-        _ => board.send_second_until(&frame, end),
+    let fill = |board: &mut B, end: Instant| {
+        (0..MOST_FRAMES).take_while(|_| board.send_until(number, &frame, end).is_ok()).count()
     };
-    let fill = |board: &mut B, end: Instant| (0..MOST_FRAMES).take_while(|_| send(board, end).is_ok()).count();
     let next_end = || clock.now() + margin + FULL.times(3);
 
     let end = next_end();
@@ -54,7 +52,7 @@ fn count_withdrawn<B: Board>(board: &mut B, number: u8, bus: CanConfig) -> Resul
     if queued == 0 {
         return Err("the controller takes no frame: check its clock and its pins");
     }
-    match send(board, end) {
+    match board.send_until(number, &frame, end) {
         Ok(()) => return Err(FRAMES_LEAVE),
         Err(NotSent::Expired) => return Err("a frame expires earlier than `margin` allows"),
         Err(NotSent::Full) => hang(board, end - clock.now()),

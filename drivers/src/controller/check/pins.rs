@@ -14,7 +14,7 @@ const SETTLING: Duration = Duration::from_millis(1);
 
 pub(super) fn check(board: &mut impl Board, number: u8, is_on: fn(u8) -> bool, verdicts: &mut Verdicts<'_>) {
     let result = measure(board, number, || is_on(number));
-    drive_until(board, number, Instant(0));
+    board.drive_until(number, Instant(0));
     match result {
         Ok(Duration(early)) => verdicts.pass(
             format_args!("pin {number}"),
@@ -28,9 +28,9 @@ pub(super) fn check(board: &mut impl Board, number: u8, is_on: fn(u8) -> bool, v
 fn measure(board: &mut impl Board, number: u8, is_on: impl Fn() -> bool) -> Result<Duration, &'static str> {
     let (clock, margin) = (board.clock(), board.margin());
     let mut is_on_after = |end: Instant| {
-        let has_pin = drive_until(board, number, end);
+        let has_pin = board.drive_until(number, end);
         hang(board, SETTLING);
-        has_pin.then(&is_on).ok_or("the board lacks it: add it to `outputs`, or implement `drive_pin_until`")
+        has_pin.then(&is_on).ok_or("the board lacks it: add it to `outputs`, or support it in `drive_until`")
     };
     let pulse_end = || clock.now() + margin + PULSE;
     if is_on() {
@@ -64,12 +64,4 @@ fn await_off(clock: &impl Clock, end: Instant, is_on: impl Fn() -> bool) -> Resu
         now = next_tick(clock, now).ok_or("the clock stops while interrupts are off: read a hardware counter")?;
     }
     Ok(clock.now())
-}
-
-/// Returns whether the board has this pin.
-fn drive_until(board: &mut impl Board, number: u8, end: Instant) -> bool {
-    if number == 0 {
-        board.drive_until(end);
-    }
-    number == 0 || board.drive_pin_until(number, end)
 }

@@ -43,7 +43,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         let mut is_listed = [false; PINS];
         for &Pin { number, .. } in self.pins {
             let is_new = is_listed.get_mut(usize::from(number)).is_some_and(|it| !core::mem::replace(it, true));
-            if !is_new || number > 0 && !board.drive_pin_until(number, Instant(0)) {
+            if !is_new || !board.drive_until(number, Instant(0)) {
                 return Err(SetupError::Pin(number));
             }
         }

@@ -111,16 +111,8 @@ macro_rules! __stm32_board_type {
                 <Chip as $crate::controller::stm32::Stm32Chip>::FLASH
             }
 
-            fn start_can(
-                &mut self,
-                bus: $crate::transport::can::CanConfig,
-                filters: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
-            ) -> ::core::result::Result<Self::Port, &'static str> {
-                self.start_can_with_commands(0, bus, &mut ::core::iter::empty(), &mut filters.map(Into::into))
-            }
-
             #[inline(always)] // So that a program with one bus links nothing for a second.
-            fn start_can_with_commands(
+            fn start_can(
                 &mut self,
                 number: u8,
                 bus: $crate::transport::can::CanConfig,
@@ -145,9 +137,15 @@ macro_rules! __stm32_board_type {
 
             fn send_until(
                 &mut self,
+                number: u8,
                 frame: &$crate::transport::can::CanFrame,
                 end: $crate::Instant,
             ) -> ::core::result::Result<(), $crate::transport::can::NotSent> {
+                match number {
+                    0 => {}
+                    $(1 => return send_on(fdcan::Controller::$second_can, frame, end),)?
+                    _ => return Err($crate::transport::can::NotSent::Full),
+                }
                 // A withdrawal on the second bus can delay the next interrupt. That bus's margin
                 // includes this time, so it applies here too.
                 $(let end = end.saturating_sub($crate::Duration(
@@ -156,29 +154,13 @@ macro_rules! __stm32_board_type {
                 send_on(fdcan::Controller::First, frame, end)
             }
 
-            $(
-                fn start_second_can(
-                    &mut self,
-                    bus: $crate::transport::can::CanConfig,
-                    filters: &mut dyn Iterator<Item = $crate::controller::IdFilter>,
-                ) -> ::core::result::Result<Self::Port, &'static str> {
-                    self.start_can_with_commands(1, bus, &mut ::core::iter::empty(), &mut filters.map(Into::into))
+            fn drive_until(&mut self, number: u8, end: $crate::Instant) -> bool {
+                if number > 0 {
+                    return $crate::__stm32_further_pins!(drive $further_pins, number, end);
                 }
-
-                fn send_second_until(
-                    &mut self,
-                    frame: &$crate::transport::can::CanFrame,
-                    end: $crate::Instant,
-                ) -> ::core::result::Result<(), $crate::transport::can::NotSent> {
-                    send_on(fdcan::Controller::$second_can, frame, end)
-                }
-            )?
-
-            fn drive_until(&mut self, end: $crate::Instant) {
                 TIMER.drive_until(end);
+                true
             }
-
-            $crate::__stm32_further_pins!(fn $further_pins);
 
             fn margin(&self) -> $crate::Duration {
                 margin_of(fdcan::Controller::First)$(.max(margin_of(fdcan::Controller::$second_can)))?

@@ -1,13 +1,7 @@
 //! FDCAN setup: bit rates, filters and interrupts.
 
-use crate::controller::{IdFilter, IdMask};
+use crate::controller::IdMask;
 use crate::transport::can::raw_id;
-
-/// Calls `set(slot, is_extended, id, mask)` for the hardware filters that accept these ranges.
-pub fn assign_filters(filters: &mut dyn Iterator<Item = IdFilter>, mut set: impl FnMut(u8, bool, u32, u32)) {
-    let masks = &mut filters.filter(|filter| filter.count > 0).map(IdMask::from);
-    assign_fifos(&mut core::iter::empty(), masks, |slot, is_extended, id, mask, _| set(slot, is_extended, id, mask));
-}
 
 /// Calls `set(slot, is_extended, id, mask, fifo)` for the hardware filters that put `commands` into
 /// FIFO 0, and `others` into FIFO 1. The first slot that matches wins.

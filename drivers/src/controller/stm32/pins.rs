@@ -128,11 +128,11 @@ macro_rules! __stm32_start_pins {
     };
 }
 
-/// Defines `FURTHER_PINS` if there are any, or the method of the board that drives them.
+/// Defines `FURTHER_PINS` if there are any, or drives one of them.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __stm32_further_pins {
-    ($item:tt []) => {};
+    (static []) => {};
     (static [$($pin:ident)+]) => {
         static FURTHER_PINS: $crate::controller::stm32::Tim3<Chip> = {
             use ::embassy_stm32::peripherals;
@@ -144,9 +144,10 @@ macro_rules! __stm32_further_pins {
             $crate::controller::stm32::Tim3::new(Chip, TIMER, &[$(channel_of::<peripherals::$pin, _>()),+])
         };
     };
-    (fn [$($pin:ident)+]) => {
-        fn drive_pin_until(&mut self, number: u8, end: $crate::Instant) -> bool {
-            FURTHER_PINS.drive_until(number, end)
-        }
+    (drive [], $number:ident, $end:ident) => {
+        false
+    };
+    (drive [$($pin:ident)+], $number:ident, $end:ident) => {
+        FURTHER_PINS.drive_until($number, $end)
     };
 }

@@ -7,7 +7,7 @@ use std::vec::Vec;
 
 use super::banks::*;
 use super::*;
-use crate::controller::{FlashTiming, IdFilter, IdMask};
+use crate::controller::{FlashTiming, IdMask};
 use crate::transport::can::{ExtendedId, Id, StandardId};
 
 const G0: u8 = 0;
@@ -123,26 +123,25 @@ fn only_a_shared_bank_adds_an_erase_to_the_latency_of_withdrawal() {
 }
 
 /// Returns the slots as the hardware would store them: whether extended, the id and the mask.
-fn slots_for(filters: &[IdFilter]) -> Vec<(bool, u32, u32)> {
+fn slots_for(filters: &[IdMask]) -> Vec<(bool, u32, u32)> {
     let mut slots = std::collections::BTreeMap::new();
-    assign_filters(&mut filters.iter().copied(), |slot, is_extended, id, mask| {
+    assign_fifos(&mut core::iter::empty(), &mut filters.iter().copied(), |slot, is_extended, id, mask, _| {
         assert!((1..if is_extended { 8 } else { 28 }).contains(&slot));
         slots.insert((is_extended, slot), (is_extended, id, mask));
     });
     slots.into_values().collect()
 }
 
-fn standard(first: u16, count: u8) -> IdFilter {
-    IdFilter { first: Id::Standard(StandardId::new(first).unwrap()), count }
+fn standard(id: u16, mask: u32) -> IdMask {
+    IdMask { id: Id::Standard(StandardId::new(id).unwrap()), mask }
 }
 
 #[test]
-fn a_filter_accepts_its_whole_range_and_an_aligned_one_nothing_else() {
-    for (first, count) in (0..0x700).flat_map(|first| [1, 2, 3, 16, 255].map(|count| (first, count))) {
-        let [(false, id, mask)] = slots_for(&[standard(first, count)])[..] else { panic!("it takes one slot") };
-        assert!((0..count).all(|at| (id ^ (u32::from(first) + u32::from(at))) & mask == 0));
-    }
-    assert_eq!(slots_for(&[standard(0x182, 1), standard(0x6C0, 16)]), [(false, 0x182, 0x7FF), (false, 0x6C0, 0x7F0)]);
+fn each_filter_gets_a_slot_with_its_mask() {
+    assert_eq!(
+        slots_for(&[standard(0x182, 0x7FF), standard(0x6C0, 0x7F0)]),
+        [(false, 0x182, 0x7FF), (false, 0x6C0, 0x7F0)]
+    );
 }
 
 #[test]
@@ -165,9 +164,9 @@ fn commands_get_fifo_0_however_many_they_are_and_other_frames_fifo_1() {
 }
 
 #[test]
-fn with_too_many_ranges_the_last_slot_accepts_all() {
-    let extended = |raw| IdFilter { first: Id::Extended(ExtendedId::new(raw).unwrap()), count: 1 };
+fn with_too_many_filters_the_last_slot_accepts_all() {
+    let extended = |raw| IdMask { id: Id::Extended(ExtendedId::new(raw).unwrap()), mask: 0x1FFF_FFFF };
     assert_eq!(slots_for(&(1..=7).map(extended).collect::<Vec<_>>()).last(), Some(&(true, 7, 0x1FFF_FFFF)));
     assert_eq!(slots_for(&(1..=8).map(extended).collect::<Vec<_>>()).last(), Some(&(true, 0, 0)));
-    assert_eq!(slots_for(&(1..=40).map(|id| standard(id, 1)).collect::<Vec<_>>()).last(), Some(&(false, 0, 0)));
+    assert_eq!(slots_for(&(1..=40).map(|id| standard(id, 0x7FF)).collect::<Vec<_>>()).last(), Some(&(false, 0, 0)));
 }

@@ -9,7 +9,7 @@ use super::flash::ChipFlash;
 use super::peripherals::{Peripherals, WithdrawingPort};
 use super::port::ChipPort;
 use crate::clock::OnBoard;
-use crate::controller::{Board, Button, FlashTiming, IdFilter, IdMask};
+use crate::controller::{Board, Button, FlashTiming, IdMask};
 use crate::engine::controller::FrameAddress;
 use crate::testing::can_bus::BusController;
 use crate::transport::can::{CanConfig, CanFrame, Id, NotSent, SharedPort, raw_id};
@@ -96,14 +96,6 @@ impl Board for VirtualBoard {
 
     fn start_can(
         &mut self,
-        bus: CanConfig,
-        filters: &mut dyn Iterator<Item = IdFilter>,
-    ) -> Result<Self::Port, &'static str> {
-        Ok(self.start_port(0, bus, Vec::new(), filters.map(IdMask::from).collect()))
-    }
-
-    fn start_can_with_commands(
-        &mut self,
         number: u8,
         bus: CanConfig,
         commands: &mut dyn Iterator<Item = IdMask>,
@@ -116,27 +108,11 @@ impl Board for VirtualBoard {
         self.parts.ports().any(|(_, port)| port.bus.controller(port.place).take_command_overrun())
     }
 
-    fn send_until(&mut self, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
-        self.send(0, frame, end)
+    fn send_until(&mut self, number: u8, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
+        self.send(number.into(), frame, end)
     }
 
-    fn start_second_can(
-        &mut self,
-        bus: CanConfig,
-        filters: &mut dyn Iterator<Item = IdFilter>,
-    ) -> Result<Self::Port, &'static str> {
-        Ok(self.start_port(1, bus, Vec::new(), filters.map(IdMask::from).collect()))
-    }
-
-    fn send_second_until(&mut self, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
-        self.send(1, frame, end)
-    }
-
-    fn drive_until(&mut self, end: Instant) {
-        self.drive_pin_until(0, end);
-    }
-
-    fn drive_pin_until(&mut self, number: u8, end: Instant) -> bool {
+    fn drive_until(&mut self, number: u8, end: Instant) -> bool {
         self.parts.chip.cause(Effect::Drive(number.into(), self.parts.chip.machine_time(end)));
         true
     }

@@ -4,7 +4,7 @@ use core::future::poll_fn;
 use core::task::{Context, Poll};
 
 use quoring::clock::{Clock, OnBoard};
-use quoring::controller::{Board, FlashTiming, IdFilter};
+use quoring::controller::{Board, FlashTiming, IdMask};
 use quoring::store::medium::{Geometry, Medium};
 use quoring::transport::can::{BusState, CanConfig, CanFrame, CanPort, Id, NotSent, StandardId};
 use quoring::{Duration, Instant};
@@ -63,30 +63,27 @@ impl Board for SimulatedBoard {
 
     fn start_can(
         &mut self,
+        number: u8,
         _: CanConfig,
-        filters: &mut dyn Iterator<Item = IdFilter>,
+        commands: &mut dyn Iterator<Item = IdMask>,
+        others: &mut dyn Iterator<Item = IdMask>,
     ) -> Result<SimulatedPort, &'static str> {
-        Ok(SimulatedPort::start(0, filters))
+        SimulatedPort::start(number, others.chain(commands))
     }
 
-    fn send_until(&mut self, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
-        send_until(0, frame, end)
+    fn take_command_overrun(&mut self) -> bool {
+        false
     }
 
-    fn start_second_can(
-        &mut self,
-        _: CanConfig,
-        filters: &mut dyn Iterator<Item = IdFilter>,
-    ) -> Result<SimulatedPort, &'static str> {
-        Ok(SimulatedPort::start(1, filters))
+    fn send_until(&mut self, number: u8, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
+        send_until(number, frame, end)
     }
 
-    fn send_second_until(&mut self, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
-        send_until(1, frame, end)
-    }
-
-    fn drive_until(&mut self, end: Instant) {
-        ffi::rust_board_drive_until(end.0);
+    fn drive_until(&mut self, number: u8, end: Instant) -> bool {
+        if number == 0 {
+            ffi::rust_board_drive_until(end.0);
+        }
+        number == 0
     }
 
     fn margin(&self) -> Duration {
@@ -177,9 +174,12 @@ pub struct SimulatedPort {
 }
 
 impl SimulatedPort {
-    fn start(bus: u8, filters: &mut dyn Iterator<Item = IdFilter>) -> Self {
-        filters.for_each(|filter| ffi::rust_board_accept(bus, number_of(filter.first), filter.count));
-        Self { bus }
+    fn start(bus: u8, filters: impl Iterator<Item = IdMask>) -> Result<Self, &'static str> {
+        for IdMask { id, mask } in filters {
+            let count = u8::try_from((!mask & 0x7FF) + 1).ok().filter(|count| count.is_power_of_two());
+            ffi::rust_board_accept(bus, number_of(id) & mask, count.ok_or("the simulator filters only by ranges")?);
+        }
+        Ok(Self { bus })
     }
 }
 

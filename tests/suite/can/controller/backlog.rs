@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use std::task::{Context, Poll};
 
 use quoring::clock::{Clock, OnBoard};
-use quoring::controller::{Board, Controller, IdFilter, Memory, SecondBusMemory};
+use quoring::controller::{Board, Controller, IdMask, Memory, SecondBusMemory};
 use quoring::transport::can::{BusState, CanFrame, CanPort, NotSent, StandardId};
 use quoring::{Instant, Role};
 use quoring_flash_log::mock::MockFlash;
@@ -85,24 +85,28 @@ impl<'w> Board for WiredBoard<'w> {
         SEPARATE_BANK
     }
 
-    fn start_can(&mut self, _: CanConfig, _: &mut dyn Iterator<Item = IdFilter>) -> Result<Plug<'w>, &'static str> {
-        Ok(self.plug)
-    }
-
-    fn start_second_can(
+    fn start_can(
         &mut self,
+        number: u8,
         _: CanConfig,
-        _: &mut dyn Iterator<Item = IdFilter>,
+        _: &mut dyn Iterator<Item = IdMask>,
+        _: &mut dyn Iterator<Item = IdMask>,
     ) -> Result<Plug<'w>, &'static str> {
-        Ok(Plug { bus: 1, ..self.plug })
+        Ok(Plug { bus: number.into(), ..self.plug })
     }
 
-    fn send_until(&mut self, frame: &CanFrame, _: Instant) -> Result<(), NotSent> {
-        self.plug.send(frame);
+    fn take_command_overrun(&mut self) -> bool {
+        false
+    }
+
+    fn send_until(&mut self, number: u8, frame: &CanFrame, _: Instant) -> Result<(), NotSent> {
+        Plug { bus: number.into(), ..self.plug }.send(frame);
         Ok(())
     }
 
-    fn drive_until(&mut self, _: Instant) {}
+    fn drive_until(&mut self, number: u8, _: Instant) -> bool {
+        number == 0
+    }
 
     fn margin(&self) -> Duration {
         ms(1)

@@ -6,7 +6,7 @@ use std::task::{Context, Poll};
 
 use quoring::Instant;
 use quoring::clock::Clock;
-use quoring::controller::{Board, BoardCheck, IdFilter};
+use quoring::controller::{Board, BoardCheck, IdMask};
 use quoring::transport::can::{BusState, CanFrame, CanPort, NotSent};
 use quoring_flash_log::mock::{Error, MockFlash};
 use quoring_ports::{Geometry, Medium};
@@ -214,27 +214,29 @@ impl<'f> Board for ModelBoard<'f> {
         FlashTiming { erases_in_background: has(Bug::EraseBlocks), ..FlashTiming::STM32G4 }
     }
 
-    fn start_can(&mut self, _: CanConfig, _: &mut dyn Iterator<Item = IdFilter>) -> Result<Port, &'static str> {
+    fn start_can(
+        &mut self,
+        _: u8,
+        _: CanConfig,
+        _: &mut dyn Iterator<Item = IdMask>,
+        _: &mut dyn Iterator<Item = IdMask>,
+    ) -> Result<Port, &'static str> {
         Ok(Port)
     }
 
-    fn start_second_can(&mut self, _: CanConfig, _: &mut dyn Iterator<Item = IdFilter>) -> Result<Port, &'static str> {
-        Ok(Port)
+    fn take_command_overrun(&mut self) -> bool {
+        false
     }
 
-    fn send_until(&mut self, _: &CanFrame, end: Instant) -> Result<(), NotSent> {
-        queue(0, end)
+    fn send_until(&mut self, number: u8, _: &CanFrame, end: Instant) -> Result<(), NotSent> {
+        queue(number.into(), end)
     }
 
-    fn send_second_until(&mut self, _: &CanFrame, end: Instant) -> Result<(), NotSent> {
-        queue(1, end)
-    }
-
-    fn drive_until(&mut self, end: Instant) {
-        chip().pin_ends[0].set(end);
-    }
-
-    fn drive_pin_until(&mut self, number: u8, end: Instant) -> bool {
+    fn drive_until(&mut self, number: u8, end: Instant) -> bool {
+        if number == 0 {
+            chip().pin_ends[0].set(end);
+            return true;
+        }
         let is_ignored = has(Bug::PinIgnoresPast) && end < Timer.now()
             || has(Bug::PinKeepsFirstEnd) && end > Timer.now() && is_pin_on(number);
         if !is_ignored {

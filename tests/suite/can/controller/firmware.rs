@@ -4,8 +4,7 @@ use embassy_futures::select::{Either, select};
 use quoring::Instant;
 use quoring::clock::OnBoard;
 use quoring::controller::{
-    Board, Controller, Handle, IdFilter, KeyMemory, Memory, SecondBusMemory, SetupError, WitnessController,
-    WitnessMemory,
+    Board, Controller, Handle, IdMask, KeyMemory, Memory, SecondBusMemory, SetupError, WitnessController, WitnessMemory,
 };
 use quoring::testing::can_bus::{Bus, BusController, BusPort, Format};
 use quoring::testing::{Executor, VirtualClock};
@@ -49,18 +48,31 @@ impl Board for SimpleBoard {
         FlashTiming::STM32G0
     }
 
-    fn start_can(&mut self, bus: CanConfig, ids: &mut dyn Iterator<Item = IdFilter>) -> Result<BusPort, &'static str> {
-        // A board that ignores the ranges must receive all frames, so it would need no masks.
-        ids.for_each(drop);
+    fn start_can(
+        &mut self,
+        number: u8,
+        bus: CanConfig,
+        _: &mut dyn Iterator<Item = IdMask>,
+        _: &mut dyn Iterator<Item = IdMask>,
+    ) -> Result<BusPort, &'static str> {
+        if number > 0 {
+            return Err("the board has one CAN controller");
+        }
         let bus = Bus::start(&self.executor, bus.bit_rate().into(), 0, 1);
         Ok(bus.attach(0, BusController::new(|_| true), Format::Classic))
     }
 
-    fn send_until(&mut self, _: &CanFrame, _: Instant) -> Result<(), NotSent> {
+    fn take_command_overrun(&mut self) -> bool {
+        false
+    }
+
+    fn send_until(&mut self, _: u8, _: &CanFrame, _: Instant) -> Result<(), NotSent> {
         Err(NotSent::Full)
     }
 
-    fn drive_until(&mut self, _: Instant) {}
+    fn drive_until(&mut self, number: u8, _: Instant) -> bool {
+        number == 0
+    }
 
     fn margin(&self) -> Duration {
         ms(1)
@@ -112,30 +124,14 @@ fn memory_for_a_key_reveals_settings_without_one() {
 fn a_second_bus_needs_a_second_can_controller() {
     let (mut memory, mut second_bus): (Memory<_>, _) = (Memory::new(), SecondBusMemory::new());
     let memory = memory.with_second_bus(&mut second_bus);
-    assert_refused(Controller::new(SETTINGS.with_second_bus(SECOND_BUS), board(0), memory), "`second_can`");
+    assert_refused(Controller::new(SETTINGS.with_second_bus(SECOND_BUS), board(0), memory), "one CAN controller");
 }
 
 #[test]
-fn a_board_with_one_pin_and_no_masks_names_the_method_that_it_lacks() {
+fn a_board_with_one_pin_refuses_a_second() {
     const TWO_PINS: &[Pin] = &[Pin::new(0), Pin::new(1)];
-    const MASKED: &[Input] = &[FLOW.with_mask(0x6FF)];
-    const MASKED_COMMAND: &[CommandInput<Command>] = &[CommandInput::new(NOTE, 1, |_| None).with_mask(0x6FF)];
-    let cases = [
-        (SETTINGS.with_pins(TWO_PINS), "`Board::drive_pin_until`"),
-        (SETTINGS.with_inputs(MASKED), "`Board::start_can_with_commands`"),
-        (SETTINGS.with_commands(MASKED_COMMAND), "`Board::start_can_with_commands`"),
-    ];
-    for (settings, fix) in cases {
-        let mut memory: Memory<_> = Memory::new();
-        assert_refused(Controller::new(settings, board(0), &mut memory), fix);
-    }
-}
-
-#[test]
-fn a_board_without_masks_accepts_one_that_is_a_range() {
-    const RANGE: &[Input] = &[FLOW.with_mask(0x7F0)];
     let mut memory: Memory<_> = Memory::new();
-    assert!(Controller::new(SETTINGS.with_inputs(RANGE), board(0), &mut memory).is_ok());
+    assert_refused(Controller::new(SETTINGS.with_pins(TWO_PINS), board(0), &mut memory), "`Board::drive_until`");
 }
 
 #[test]

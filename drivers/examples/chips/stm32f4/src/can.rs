@@ -1,10 +1,12 @@
 //! bxCAN as a port whose frames leave in order, and can be withdrawn.
 
 use core::pin::pin;
+use core::sync::atomic::{AtomicBool, Ordering};
 use core::task::{Context, Poll};
 
 use embassy_stm32::can::filter::Mask32;
 use embassy_stm32::can::{self, BufferedCanRx, Can, ExtendedId, Fifo, Frame, Id, RxBuf, StandardId};
+use embassy_stm32::interrupt::typelevel::{CAN1_RX0, Handler};
 use embassy_stm32::{bind_interrupts, pac::CAN1, peripherals, rcc};
 use quoring::controller::{CanConfig, IdMask};
 use quoring::transport::can::{BusState, CanFrame, CanPort, Withdraw};
@@ -14,15 +16,35 @@ const QUEUE: usize = 128;
 
 bind_interrupts!(pub struct Irqs {
     CAN1_TX => can::TxInterruptHandler<peripherals::CAN1>;
-    CAN1_RX0 => can::Rx0InterruptHandler<peripherals::CAN1>;
+    CAN1_RX0 => NoteOverrun, can::Rx0InterruptHandler<peripherals::CAN1>;
     CAN1_RX1 => can::Rx1InterruptHandler<peripherals::CAN1>;
     CAN1_SCE => can::SceInterruptHandler<peripherals::CAN1>;
 });
+
+/// Whether the hardware FIFO has overrun, or the driver's queue was found full.
+static HAS_OVERRUN: AtomicBool = AtomicBool::new(false);
+
+/// Returns whether a frame may have been lost since the last call. It may have been a command,
+/// because all frames share one FIFO.
+pub fn take_overrun() -> bool {
+    HAS_OVERRUN.swap(false, Ordering::Relaxed)
+}
+
+/// It must run before the driver's handler, which clears the overrun flag with each frame it reads.
+struct NoteOverrun;
+
+impl Handler<CAN1_RX0> for NoteOverrun {
+    unsafe fn on_interrupt() {
+        HAS_OVERRUN.fetch_or(CAN1.rfr(0).read().fovr(), Ordering::Relaxed);
+    }
+}
 
 /// It has no send queue besides the three mailboxes, so aborting those withdraws all frames.
 pub struct BxCan {
     can: Can<'static>,
     received: BufferedCanRx<'static, QUEUE>,
+    /// The frames that were read since the queue was last found empty.
+    in_a_row: usize,
 }
 
 impl BxCan {
@@ -49,7 +71,7 @@ impl BxCan {
             control.set_txfp(true); // sends in the order of the requests, not by identifier
             control.set_abom(true); // recovers from bus-off
         });
-        Ok(Self { can, received })
+        Ok(Self { can, received, in_a_row: 0 })
     }
 }
 
@@ -79,7 +101,17 @@ impl CanPort for BxCan {
 
     fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<CanFrame> {
         // The driver's queue never contains errors.
-        let Poll::Ready(Ok(received)) = pin!(self.received.read()).poll(cx) else { return Poll::Pending };
+        let Poll::Ready(Ok(received)) = pin!(self.received.read()).poll(cx) else {
+            self.in_a_row = 0;
+            return Poll::Pending;
+        };
+        // The driver silently drops the newest frame while its queue is full, and does not show the
+        // queue's length. But a queue that was full returns this many frames before it is empty.
+        self.in_a_row += 1;
+        if self.in_a_row == QUEUE {
+            self.in_a_row = 0;
+            HAS_OVERRUN.store(true, Ordering::Relaxed);
+        }
         // The length codes 9 to 15 also mean 8 bytes, but `Frame::data` panics at them.
         let length = usize::from(received.frame.header().len()).min(8);
         Poll::Ready(CanFrame::new(*received.frame.id(), &received.frame.raw_data()[..length]))

@@ -27,7 +27,7 @@ use embassy_stm32::{Config, Peripherals, can::Can, interrupt, mode::Blocking, pa
 use embassy_stm32::{peripherals::IWDG, wdg::IndependentWatchdog};
 use embassy_sync::once_lock::OnceLock;
 use embedded_hal_bus::spi::{ExclusiveDevice, NoDelay};
-use quoring::controller::{Board, CanConfig, FlashTiming, IdFilter, IdMask};
+use quoring::controller::{Board, CanConfig, FlashTiming, IdMask};
 use quoring::store::spi::Fram;
 use quoring::transport::can::{CanFrame, NotSent, SharedPort};
 use quoring::{Duration, Instant, clock::OnBoard, mutex::CriticalSectionRawMutex};
@@ -112,30 +112,29 @@ impl Board for F4Board {
 
     fn start_can(
         &mut self,
-        bus: CanConfig,
-        filters: &mut dyn Iterator<Item = IdFilter>,
-    ) -> Result<Self::Port, &'static str> {
-        self.start_can_with_commands(0, bus, &mut core::iter::empty(), &mut filters.map(IdMask::from))
-    }
-
-    fn start_can_with_commands(
-        &mut self,
-        _number: u8,
+        number: u8,
         bus: CanConfig,
         commands: &mut dyn Iterator<Item = IdMask>,
         others: &mut dyn Iterator<Item = IdMask>,
     ) -> Result<Self::Port, &'static str> {
-        let can = self.can.take().ok_or("this board has only one CAN bus")?;
+        let can = self.can.take_if(|_| number == 0).ok_or("this board has only one CAN bus")?;
         let can = BxCan::start(can, bus, commands.chain(others))?;
         Ok(PORT.get_or_init(|| Port::new(can, TIMER, bus, Timer::LATENCY)))
     }
 
-    fn send_until(&mut self, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
+    fn send_until(&mut self, _bus: u8, frame: &CanFrame, end: Instant) -> Result<(), NotSent> {
         PORT.try_get().ok_or(NotSent::Full)?.send_until(frame, end)
     }
 
-    fn drive_until(&mut self, end: Instant) {
-        TIMER.drive_until(end);
+    fn take_command_overrun(&mut self) -> bool {
+        can::take_overrun()
+    }
+
+    fn drive_until(&mut self, number: u8, end: Instant) -> bool {
+        if number == 0 {
+            TIMER.drive_until(end);
+        }
+        number == 0
     }
 
     fn margin(&self) -> Duration {
