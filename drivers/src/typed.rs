@@ -121,7 +121,7 @@
 //! halts with [`Halt::UnknownCommand`](crate::Halt::UnknownCommand).
 
 // The encoding is in `codec`, `command`, `snapshot` and `stored`. The fingerprint consists of the
-// hashes from `meaning`, `shape` and `probe`, and `engine/trailer.rs` hides it from Quoring 0.1.4.
+// hashes from `meaning`, `shape` and `probe`.
 mod codec;
 mod command;
 mod error;

@@ -20,7 +20,7 @@ pub(crate) fn contents_text(contents: &Contents, entries: bool) -> String {
         }
         if let Some(generations) = contents.outcome.recovered().and(contents.generations).and_then(describe_generations)
         {
-            let _ = writeln!(text, "{generations}; do not go back to Quoring 0.1.0 or 0.1.1");
+            let _ = writeln!(text, "{generations}");
         }
         if let Some(erases) = contents.erases_per_page() {
             let _ = writeln!(text, "wear: about {} per page", count(erases as usize, "erase", "erases"));

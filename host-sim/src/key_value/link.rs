@@ -7,7 +7,7 @@ use quoring::transport::udp::Error;
 use quoring::{NodeId, Transport};
 
 /// Size in bytes of the longest message that a node receives: the UDP payload of an Ethernet packet
-/// with IPv4. Nodes of version 0.1.0 send such messages.
+/// with IPv4. Logs of 0.1.0 can contain records of this size.
 pub(crate) const FRAME: usize = 1472;
 
 /// Size in bytes of the longest message that a node sends: the same with IPv6. A longer message

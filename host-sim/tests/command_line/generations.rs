@@ -31,7 +31,7 @@ fn the_generations_of_entries_and_of_both_snapshots_are_shown() {
         has(third, json!({ "index": 3, "new_generation": { "node": 2, "generation": 1 } }));
 
         let text = quoring("inspect dump --entries").text(0);
-        contains(&text, "\ngeneration 5 of node 0, generation 1 of node 2; do not go back");
+        contains(&text, "\ngeneration 5 of node 0, generation 1 of node 2\n");
         contains(&text, "up to entry 1 of term 3; generation 4 of node 0\n");
         contains(&text, "entry 3 of term 3, capabilities, 6 bytes: begins generation 1 of node 2\n");
     }

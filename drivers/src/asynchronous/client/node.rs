@@ -258,8 +258,7 @@ impl<'a, P: Platform> Node<'a, P> {
         self.shared.with(|state| state.raft.different_states())
     }
 
-    /// Returns the generation of each node id: how often its board has been replaced. Unless it is
-    /// [`Generations::FIRST`], firmware with Quoring 0.1.0 or 0.1.1 no longer runs.
+    /// Returns the generation of each node id: how often its board has been replaced.
     pub fn generations(&self) -> Generations {
         self.shared.with(|state| *state.raft.generations())
     }

@@ -117,8 +117,8 @@ impl<'a, P: Platform> Session<'a, P> {
     /// a stream that never pauses lets it expire. It also needs 20 more bytes of `FORWARD`.
     ///
     /// # Errors
-    /// [`Refused::Expired`]: the command will never take effect. [`Refused::Unsupported`]: the
-    /// leader has Quoring 0.1.0 or 0.1.1. For the others, see [`ProposeError`].
+    /// [`Refused::Expired`]: the command will never take effect. For the others, see
+    /// [`ProposeError`].
     pub async fn propose_before(&mut self, command: &[u8], deadline: Instant) -> Result<Response, ProposeError> {
         let (clock, deadline) = (self.shared.clock, Deadline::new(deadline));
         loop {

@@ -37,9 +37,6 @@ use crate::{Clock, Platform};
 /// Commands take effect in the order in which they were sent, each at most once. A stream closes
 /// when the leader changes or refuses a command. The commands that took effect are then a prefix of
 /// those that were sent. A closed stream stays closed: open another one.
-///
-/// While the leader or this node runs Quoring 0.1.0 or 0.1.1, a command can in rare cases be
-/// appended a second time: see [Updating Quoring](crate::guide::updating).
 pub struct Stream<'a, P: Platform> {
     shared: &'a Shared<'a, P>,
     number: u16,

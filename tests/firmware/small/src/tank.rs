@@ -1,7 +1,5 @@
 //! The main loop of `main.rs` with a small typed state in place of the sum. An image with it is
 //! only linked, for its size.
-//!
-//! `budget headroom` also links this file into the node of 0.1.4, so it uses only that API.
 
 use core::sync::atomic::Ordering::Relaxed;
 use core::task::Poll;
