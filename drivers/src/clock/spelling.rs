@@ -47,11 +47,9 @@ impl MachineId<'_> {
 
     /// Returns the id without its additions; `None` if it is not text.
     fn text(self) -> Option<String> {
-        let text = match self.0.strip_prefix(b"\xFF\xFE").map(<[u8]>::as_chunks) {
-            Some((units, [])) => {
-                String::from_utf16(&Vec::from_iter(units.iter().copied().map(u16::from_le_bytes))).ok()?
-            }
-            _ => String::from_utf8(self.0.into()).ok()?,
+        let text = match self.0.strip_prefix(b"\xFF\xFE") {
+            Some(units) => String::from_utf16le(units).ok()?,
+            None => String::from_utf8(self.0.into()).ok()?,
         };
         let text = text.trim_start_matches(MARK).trim_end_matches(|c: char| c == '\0' || c.is_ascii_whitespace());
         let is_text = !text.contains(|c: char| c.is_control() && !c.is_ascii_whitespace());

@@ -139,7 +139,7 @@ fn find_results(file: &Path, content: &[u8]) -> Result<Vec<Value>> {
     };
     while !rest.is_empty() {
         let number = || 1 + text[..text.len() - rest.len()].matches('\n').count();
-        let length = if rest.strip_prefix('[').unwrap_or(rest).trim_start().starts_with('{') {
+        let length = if rest.trim_prefix('[').trim_start().starts_with('{') {
             let mut values = Deserializer::from_str(rest).into_iter();
             match values.next().unwrap_or(Ok(Value::Null)) {
                 Ok(Value::Array(values)) => values.into_iter().try_for_each(&mut take)?,

@@ -82,7 +82,7 @@ fn command(seeds: &Seeds, cluster: ClusterOptions) -> String {
 fn parse_seeds(text: &str) -> Result<Seeds, String> {
     let (first, last) = text.split_once("..").ok_or("write the first and the last seed, such as 1..1000")?;
     let number = |text: &str| text.parse().map_err(|_| format!("'{text}' is not a number"));
-    let (first, last) = (number(first)?, number(last.strip_prefix('=').unwrap_or(last))?);
+    let (first, last) = (number(first)?, number(last.trim_prefix('='))?);
     require!(first <= last, "the first seed, {first}, is larger than the last, {last}").map(|()| first..=last)
 }
 

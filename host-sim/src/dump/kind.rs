@@ -62,7 +62,7 @@ pub(crate) fn decode_text(file: &[u8]) -> Cow<'_, str> {
 fn sample(file: &[u8]) -> Option<String> {
     let text = decode_text(&file[..file.len().min(SAMPLE)]);
     // The last character may be incomplete.
-    let whole = text.strip_suffix(char::REPLACEMENT_CHARACTER).unwrap_or(&text);
+    let whole = text.trim_suffix(char::REPLACEMENT_CHARACTER);
     let is_binary = |c: char| {
         matches!(c, char::REPLACEMENT_CHARACTER | '\u{FFFF}') || c.is_control() && !"\t\n\r\u{1A}\u{1B}".contains(c)
     };

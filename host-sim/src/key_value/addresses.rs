@@ -88,7 +88,7 @@ pub(crate) fn parse_address(word: &str) -> Result<Address, String> {
 fn parse_with_name(word: &str) -> Result<Address, String> {
     const FORMS: &str = "use HOST:PORT, for instance 127.0.0.1:7100, [::1]:7100 or localhost:7100";
     let (host, port) = word.rsplit_once(':').filter(|_| !word.ends_with(']')).ok_or(FORMS)?;
-    let bracketed = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
+    let bracketed = host.strip_circumfix('[', ']');
     if bracketed.is_none() && host.contains(':') {
         return Err(FORMS.into());
     }

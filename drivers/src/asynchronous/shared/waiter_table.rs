@@ -233,8 +233,8 @@ impl WakeSet {
     }
 
     /// Returns the last slot of the set.
-    const fn last(self) -> Option<usize> {
-        if self.0 == 0 { None } else { Some(63 - self.0.leading_zeros() as usize) }
+    fn last(self) -> Option<usize> {
+        self.0.highest_one().map(|bit| bit as usize)
     }
 
     /// Returns the union of both sets.

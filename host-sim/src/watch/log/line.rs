@@ -76,7 +76,7 @@ fn compact_frame(id: Identifier, text: &[u8]) -> Option<(Identifier, Payload)> {
 /// Parses a length in brackets, which has two digits for CAN FD, and the bytes.
 fn spaced_frame<'l>(id: Identifier, words: impl Iterator<Item = &'l [u8]>) -> Option<(Identifier, Payload)> {
     let mut words = words.peekable();
-    let digits = words.next()?.strip_prefix(b"[")?.strip_suffix(b"]")?;
+    let digits = words.next()?.strip_circumfix(b"[", b"]")?;
     let kind: PayloadKind = if digits.len() == 1 { Payload::Classic } else { Payload::Fd };
     let len = if words.peek() == Some(&&b"remote"[..]) { 0 } else { number(digits, 10)? as usize };
     frame(id, kind, len, words)

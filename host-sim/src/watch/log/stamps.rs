@@ -193,7 +193,7 @@ impl Stamps {
         let sample = Vec::from(std::mem::take(&mut self.held));
         // The stamps of two clocks go back, too, but not on one interface, and none is tiny.
         let of_first = Vec::from_iter(sample.iter().filter(|frame| frame.interface == sample[0].interface));
-        let steps_back = of_first.windows(2).filter(|pair| pair[1].time < pair[0].time).count();
+        let steps_back = of_first.array_windows().filter(|[first, next]| next.time < first.time).count();
         let are_distances = steps_back > of_first.len() / 8 && sample[1..].iter().any(|frame| frame.time < JITTER);
         let is_dense = |last: &LoggedFrame| last.time.abs_diff(sample[0].time) < WINDOW as u64 * SHORTEST_FRAME;
         self.meaning = Some(match sample.get(WINDOW - 1) {
