@@ -23,8 +23,7 @@ typedef struct {
 /* Firmware without this addition supports version 0. The cluster switches to a version at the first
  * entry at which all members support it. From then on, older firmware halts with
  * QUORING_E_FIRMWARE. `apply` and `on_deadline` may use new rules or change a new field only if
- * quoring_entry() reports the new version. `on_deadline` sees 0 until the version rises while all
- * members run Quoring 0.1.5 or later. */
+ * quoring_entry() reports the new version. `on_deadline` sees 0 until the version first rises. */
 int quoring_add_versions(quoring_config_t *config, const quoring_versions_t *versions);
 
 /* Returns the version that all members support, or an error. Send commands in that format. */
