@@ -187,8 +187,8 @@ pub enum Planted {
     RecoverBesideLog,
     /// Tells each candidate that it has no seat, also one whose voters are outdated.
     HelpOutdatedCandidate,
-    /// Renews its term or hands over at once while its lease depends on the witness, and promises
-    /// nothing to a successor. Causes split brain if the nodes have different election timeouts.
+    /// Renews its term or hands over at once while its lease depends on the witness. Causes split
+    /// brain if the nodes have different election timeouts.
     SkipPromises,
     /// The witness votes for any candidate once the node that has its vote has resigned.
     WitnessIgnoresResignedLog,

@@ -80,7 +80,7 @@ pub const TYPED_STATE: u8 = 16;
 pub const DEGRADED: u8 = 17;
 /// The first byte of a part with the deadline and the end of the first local timer.
 pub const LOCAL_TIMER: u8 = 18;
-/// The only byte of a part that asks for the context of deadlines.
+/// The only byte of a part that earlier releases have written. It has no effect.
 pub const DEADLINE_CONTEXT: u8 = 19;
 /// The only byte of a part that asks for time stamps.
 pub const TIME_STAMPS: u8 = 20;

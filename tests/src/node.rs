@@ -11,7 +11,7 @@ use quoring_ring::{Position, Reader, Record, Records};
 use self::memory::{OwnedParts, Parts};
 use crate::disk::Disk;
 use crate::log::{AppState, Log};
-use crate::{Id, Settings, node};
+use crate::{Id, Settings};
 
 /// A node, which is running or down.
 #[derive(Default)]
@@ -62,7 +62,7 @@ impl Node {
         let mut parts = OwnedParts::start(self.id, settings, self.disk.recover(), now);
         let observed = parts.change(|Parts { raft, .. }| {
             raft.restore_promise(now, self.disk.promise);
-            if settings.has_generations && !settings.released.contains(node(self.id)) {
+            if settings.has_generations {
                 raft.use_generations(&self.disk.generations());
                 raft.restore_commit(self.disk.committed);
             }

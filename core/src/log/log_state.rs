@@ -46,7 +46,8 @@ impl LogState {
 
     /// Returns whether the log has made the index and the version visible to `on_deadline` in C.
     #[cfg(feature = "time")]
-    pub(crate) const fn has_deadline_context(&self) -> bool {
+    #[doc(hidden)]
+    pub const fn has_deadline_context(&self) -> bool {
         self.capabilities.has_any(Capabilities::DEADLINE_CONTEXT)
     }
 

@@ -8,6 +8,4 @@ pub(crate) mod forwarder;
 mod propose;
 mod receive_forwarded;
 mod store_space;
-#[cfg(test)]
-mod tests;
 mod time_limit;

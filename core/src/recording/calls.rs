@@ -3,9 +3,9 @@
 use quoring_ring::Kind;
 
 use super::{
-    APPLICATION_TIMEOUT, CLOCK_STOP, COMMISSION, DEADLINE_CONTEXT, DEGRADED, DIGEST, FIT_UNTIL, GENERATIONS, HAS_JOB,
-    Input, LINK_LOSS, LOCAL_TIMER, PROMISE, REQUIRE_COMMISSION, RecordedRaft, SNAPSHOT_GENERATIONS, STORED_COMMIT,
-    TIME_STAMPS, TRANSFER_AT_ONCE, TYPED_STATE, UNLISTED_NODE, write,
+    APPLICATION_TIMEOUT, CLOCK_STOP, COMMISSION, DEGRADED, DIGEST, FIT_UNTIL, GENERATIONS, HAS_JOB, Input, LINK_LOSS,
+    LOCAL_TIMER, PROMISE, REQUIRE_COMMISSION, RecordedRaft, SNAPSHOT_GENERATIONS, STORED_COMMIT, TIME_STAMPS,
+    TRANSFER_AT_ONCE, TYPED_STATE, UNLISTED_NODE, write,
 };
 use crate::wire::{FrameError, StateDigest};
 use crate::{
@@ -109,11 +109,6 @@ impl<'a> RecordedRaft<'a> {
     #[doc(hidden)]
     pub fn set_local_timer(&mut self, deadline: Timestamp, end: Instant) {
         self.part(LOCAL_TIMER, &(deadline, end), |raft| raft.set_local_timer(deadline, end));
-    }
-
-    #[doc(hidden)]
-    pub fn ask_for_deadline_context(&mut self) {
-        self.part(DEADLINE_CONTEXT, &(), Raft::ask_for_deadline_context);
     }
 
     #[doc(hidden)]

@@ -27,7 +27,7 @@ pub enum Refused {
     },
     /// The application rejected the command ([`Config::admit`](crate::Config::admit)).
     Rejected(Rejection),
-    /// A cluster node has an older version, or a configuration without this feature.
+    /// A cluster node is built or configured without this feature.
     Unsupported,
     /// The node cannot accept the request yet: the log or a buffer is full, leadership is being
     /// transferred, or a new leader waits for responses of its peers. Try again later.

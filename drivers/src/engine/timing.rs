@@ -133,7 +133,6 @@ impl NodeTiming {
     /// longer, a rival among five or more nodes can split the vote, which costs another timeout.
     ///
     /// Like the rest of the bound, this assumes standbys that are up to date, and equal timeouts.
-    /// Standbys with version 0.1.5 or older do not follow rule 1, and report a longer gap.
     const fn flash_delays(&self, config: &Config) -> (Duration, Duration) {
         let FlashTiming { write, erase, erases_in_background } = self.flash;
         let timeout = config.election_timeout;

@@ -2,16 +2,12 @@
 
 use core::task::{Poll, ready};
 
-#[cfg(feature = "time")]
-use quoring_core::LogIndex;
 use quoring_core::Snapshot;
 use quoring_ports::{Clock, Link, PolledStore, Write};
 use quoring_ring::Expected;
 
 use super::store::StoreUser;
 use super::{PIECE, PlainEntry, PlainNode, SnapshotContext, StateMachine};
-#[cfg(feature = "time")]
-use crate::engine::applier::CommandContext;
 use crate::engine::applier::{Applier, ApplierNeed, RestoreError, Restoring, SaveError, Saving, UpdateError};
 
 /// The snapshot that the applier is copying. `offset` counts the bytes of the application's state.
@@ -93,12 +89,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
             }
             #[cfg(feature = "time")]
             Some(ApplierNeed::Timer(now)) => applier.fire_timer(state.next_deadline(), now, || {
-                let context = if front.raft.hides_deadline_context() {
-                    CommandContext::new(LogIndex::ZERO).with_time(now)
-                } else {
-                    applier.deadline_context()
-                };
-                state.handle_deadline_with_context(context);
+                state.handle_deadline_with_context(applier.deadline_context());
                 state.next_deadline()
             })?,
         }

@@ -51,10 +51,10 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     }
 
     /// Gives deadlines their index and version only from an entry that all members have agreed on,
-    /// because the C library provided neither up to 0.1.4. Call it before the first poll.
+    /// because a C log of 0.1.4 was applied without them. Call it before the first poll.
     #[doc(hidden)]
     pub fn ask_for_deadline_context(&mut self) {
-        self.front.step_core(|raft| raft.ask_for_deadline_context());
+        self.applier.await_context_mark();
     }
 
     /// Estimates the cluster time at `now` for the C library; `None` until it has started.

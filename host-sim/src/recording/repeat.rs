@@ -276,7 +276,7 @@ impl Board {
                 RecordedItem::HasJob(has_job) => core.raft.set_has_job(has_job),
                 RecordedItem::Degraded(is_degraded) => core.raft.set_degraded(is_degraded),
                 RecordedItem::LocalTimer(deadline, end) => core.raft.set_local_timer(deadline, end),
-                RecordedItem::DeadlineContext => core.raft.ask_for_deadline_context(),
+                RecordedItem::DeadlineContext => {}
                 RecordedItem::TimeStamps => core.raft.want_time_stamps(),
                 RecordedItem::TypedState => core.raft.use_typed_state(),
                 RecordedItem::TransferAtOnce(now, to) => _ = core.raft.transfer_at_once(now, to),

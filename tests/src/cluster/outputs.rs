@@ -1,11 +1,11 @@
 //! What happens after each input to a node: its events, messages, disk writes and applied entries
 //! are handled, and the oracle checks every step.
 
-use quoring_core::wire::{Envelope, Frame, Message, Recover};
+use quoring_core::wire::{Frame, Message};
 use quoring_core::{Event, RingBatch, Transmit};
 
 use crate::replicator::MessageBuilder;
-use crate::{Cluster, Id, InFlight, Settings, encode, envelope, ids, node};
+use crate::{Cluster, Id, InFlight, ids, node};
 
 impl Cluster {
     pub(super) fn process_outputs(&mut self, id: Id) {
@@ -118,8 +118,7 @@ impl Cluster {
     }
 
     pub(crate) fn send(&mut self, from: Id, to: Id, bytes: Vec<u8>) {
-        let Settings { message_size: size, released, .. } = self.settings;
-        assert!(bytes.len() <= size, "the message is larger than the transport allows");
+        assert!(bytes.len() <= self.settings.message_size, "the message is larger than the transport allows");
         let mut sent = InFlight::new(from, to, bytes);
         let Frame { term, message, .. } = sent.decode();
         match message {
@@ -128,32 +127,9 @@ impl Cluster {
             _ => {}
         }
         self.oracle.check_message(&sent, term, &message, &self.nodes);
-        if released.contains(node(from)) || released.contains(node(to)) {
-            let Some(bytes) = as_released(&sent) else { return };
-            sent.bytes = bytes;
-        }
         if self.network.send(&mut sent) && self.shows_details {
             self.lines.push(sent.line());
         }
         self.sent.push(sent);
     }
-}
-
-/// Returns a message from or to a node of version 0.1.0 as that version sends or understands it, if
-/// it does. Such a node runs the present core, but asks the others only once what it has lost. This
-/// is true to that version in clusters with a log and at least three voters.
-///
-/// In version 0.1.0, instance numbers are odd, and no vote names the log of the candidate. The
-/// present core sends votes without a log to nodes with odd numbers, and counts those that it gets
-/// from them. So a core that plays version 0.1.0 receives only odd numbers.
-fn as_released(sent: &InFlight) -> Option<Vec<u8>> {
-    const VOTE_FOR_LOG: u8 = 23;
-    let Frame { term, message, .. } = sent.decode();
-    // A response without a number only tells that the cluster has a log.
-    if sent.bytes[4] & 31 == VOTE_FOR_LOG || matches!(message, Message::RecoverResponse(Recover { nonce: 0, .. })) {
-        return None;
-    }
-    let Envelope { bootstrap_id, .. } = Envelope::for_receiver(crate::CLUSTER, envelope(0).crc, &sent.bytes)?;
-    let sender = Envelope { instance: sent.bytes[5] | 1, bootstrap_id, ..envelope(sent.from) };
-    Some(encode(sender, sent.to, term.0, &message))
 }

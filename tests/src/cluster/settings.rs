@@ -28,11 +28,8 @@ pub struct Settings {
     pub lease_drift: Option<u32>,
     /// Nodes that do not use leases even if `lease_drift` is set.
     pub without_leases: NodeSet,
-    /// Nodes that announce no capabilities, as an older version would.
+    /// Nodes that are configured without any optional capability.
     pub without_capabilities: NodeSet,
-    /// Nodes that start with the firmware of version 0.1.0, as far as votes and recovery are
-    /// concerned.
-    pub released: NodeSet,
     /// Whether the nodes use generations. If not, blank nodes recover by asking all others.
     pub has_generations: bool,
     /// Whether the nodes call [`Config::hold_generations`]. Blank nodes then ask all others, too.
@@ -65,7 +62,6 @@ pub const THREE: Settings = Settings {
     lease_drift: None,
     without_leases: NodeSet::EMPTY,
     without_capabilities: NodeSet::EMPTY,
-    released: NodeSet::EMPTY,
     has_generations: true,
     holds_generations: false,
     forward_buffer: 256,
@@ -106,7 +102,7 @@ impl Settings {
             origin: self.origin,
             max_in_flight: self.max_in_flight,
             max_in_flight_bytes: self.max_in_flight_bytes,
-            planted: if self.released.contains(id) { Some(Planted::AskOnce) } else { self.planted },
+            planted: self.planted,
             ..Config::new(id, CLUSTER, self.voters)
         };
         if self.holds_generations {

@@ -146,7 +146,6 @@ fn move_flash<const N: usize>(chips: [(&str, u32); N]) -> [Result<usize, NotStar
     })
 }
 
-/// Firmware of version 0.1.0 passes no unique id either.
 #[test]
 fn a_copy_of_the_flash_starts_on_another_board_only_after_a_start_without_a_unique_id() {
     let outcomes = move_flash(["chip 1", "chip 2", "chip 1", "", "chip 2", "chip 1"].map(|uid| (uid, 0)));

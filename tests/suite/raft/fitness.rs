@@ -59,17 +59,6 @@ fn an_unfit_node_is_named_and_is_no_successor() {
     assert_eq!(cluster.call(0, |raft, now| raft.transfer(now, Some(node(1)))), Err(TransferError::NoSuccessor));
 }
 
-/// Node 1 has not reported its fault yet, so the leader chooses it as version 0.1.1 would.
-#[test]
-fn an_unfit_node_that_an_older_leader_chooses_passes_the_leadership_on() {
-    let mut cluster = driven(Settings { without_capabilities: set(&[0]), ..LEASED });
-    set_fit_until(&mut cluster, &[1], UNFIT);
-    cluster.play("transfer 0 to 1; settle");
-    assert!(cluster[1].status().term.0 > 1, "it has accepted");
-    cluster.run(3000);
-    assert!(matches!(active_node(&cluster), Some(0 | 2)));
-}
-
 #[test]
 fn an_unfit_node_lets_a_fit_one_win() {
     for (unfit, fit) in [(1, 2), (2, 1)] {

@@ -110,24 +110,6 @@ fn a_leader_that_succeeds_itself_does_not_wait_again() {
 }
 
 #[test]
-fn nodes_without_the_capability_hand_over_at_once_and_wait() {
-    for old in [0, 1] {
-        let mut cluster = driven(Settings { without_capabilities: set(&[old]), ..LEASED });
-        let end = cluster[0].lease_end();
-        cluster.play("transfer 0 to 1; settle");
-        assert_eq!(cluster.leader(), Some(1));
-        assert_next_lease_after(end, &mut cluster, &[1]);
-    }
-}
-
-#[test]
-fn a_leader_prefers_a_successor_with_the_capability() {
-    let mut cluster = driven(Settings { without_capabilities: set(&[1]), ..LEASED });
-    cluster.play("transfer 0");
-    assert_eq!(output_gap(&mut cluster, 2000), ms(0));
-}
-
-#[test]
 fn a_handover_at_once_overtakes_a_planned_one() {
     let mut cluster = driven(LEASED);
     cluster.play("transfer 0 to 1; transfer 0 at-once to 2; settle");

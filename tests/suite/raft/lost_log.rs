@@ -1,10 +1,9 @@
-//! A node loses its log while messages from before the loss are still under way, also in clusters
-//! in which some nodes have the firmware of version 0.1.0, as while they are updated.
+//! A node loses its log while messages from before the loss are still under way.
 
 use quoring_core::wire::Message;
 use quoring_core::{Event, NodeSet, Planted, Refused, Wait};
 use quoring_tests::disk::Disk;
-use quoring_tests::{Cluster, Id, InFlight, Random, Settings, THREE, append_ok, assert_finds, catch, members, set};
+use quoring_tests::{Cluster, Id, InFlight, Settings, THREE, append_ok, assert_finds, members, set};
 
 use crate::wire::with_byte;
 
@@ -170,77 +169,23 @@ fn a_blank_node_enters_any_term() {
     Cluster::scripted(&format!("cluster 1..3; {logs}; erase-disk 3; start; run 20000; work"));
 }
 
-/// Restarts a node with the other version.
-fn change_version(cluster: &mut Cluster, id: Id) {
-    cluster.settings.released = NodeSet::from_bits(cluster.settings.released.bits() ^ 1 << id);
-    cluster.play(&format!("restart {id}"));
-}
-
-#[test]
-fn nodes_of_both_versions_vote_for_each_other() {
-    for (released, candidate) in (0..8).flat_map(|bits| [0, 1, 2].map(|id| (NodeSet::from_bits(bits), id))) {
-        let mut cluster = Cluster::started(Settings { released, ..THREE });
-        cluster.play(&format!("elect {candidate}"));
-        assert_eq!(cluster.leader(), Some(candidate), "with version 0.1.0 on {released:?}");
-    }
-}
-
-#[test]
-fn a_node_that_was_taken_back_or_updated_is_elected() {
-    let mut cluster = Cluster::with_leader(THREE);
-    for _ in 0..2 {
-        change_version(&mut cluster, 1);
-        cluster.play("run 3000; transfer 0 to 1; settle; transfer 1 to 0; settle");
-        assert_eq!(cluster.leader(), Some(0));
-    }
-}
-
-#[test]
-fn boards_are_replaced_while_a_cluster_is_taken_back_and_updated() {
-    let run_with_commands = |cluster: &mut Cluster, times| {
-        for _ in 0..times {
-            (0..3).for_each(|id| _ = cluster.propose(id, b"x"));
-            cluster.run(250);
-        }
-    };
-    for seed in 0..20 {
-        let (mut cluster, mut random) = (Cluster::new(Settings { seed, ..THREE.without_generations() }), Random(seed));
-        cluster.play("replace");
-        run_with_commands(&mut cluster, 20);
-        for changed in [0, 1, 2, 0, 1, 2] {
-            let before = cluster.oracle.committed().0;
-            cluster.replace(random.below(3) as Id, Disk::default());
-            // The new board may have recovered or not when the other node gets its version.
-            run_with_commands(&mut cluster, random.below(8));
-            change_version(&mut cluster, changed);
-            run_with_commands(&mut cluster, 20);
-            let applied = cluster.applied();
-            assert!(applied.0 > before + 10 && applied == cluster.oracle.committed(), "seed {seed}:{cluster}");
-        }
-    }
-}
-
 /// Entry 3 is only on node 2: nodes 0 and 1 lose it. Node 1 has acknowledged it, and gets a new
 /// board. Node 2 responds to the new board before it has the entry, which is then committed with
 /// the old acknowledgment. Node 0 leads, and loses power before the entry is durable there.
 #[test]
-fn a_new_board_loses_no_entry_unless_it_has_the_released_firmware() {
-    let play = |released| {
-        let mut cluster = Cluster::with_leader(Settings { released, ..THREE.without_generations() });
-        cluster.play("hold disk 0; cut 0>2; propose 0 x; propose 0 y; settle; heal; replace 1");
-        let is_lost = |message: &InFlight| message.is("append") || !message.is("2");
-        cluster.run_losing(900, is_lost);
-        // A leader whose disk writes nothing would step down.
-        cluster.flush(0, 1);
-        cluster.run_losing(700, is_lost);
-        assert!(cluster.count("recover-response") > 0, "node 2 does not respond");
-        cluster.play("run 300 losing 1");
-        assert_eq!(cluster.oracle.committed().0, 3);
-        cluster.play("crash 0; release disk 0; start 0; run 5000 losing 2; run 5000");
-        assert!(cluster.applied().0 > 3);
-    };
-    play(set(&[0, 2]));
-    assert!(catch(|| play(set(&[1]))).is_err_and(|error| error.contains("leader completeness")));
+fn a_late_acknowledgment_of_a_replaced_board_loses_no_entry() {
+    let mut cluster = Cluster::with_leader(THREE);
+    cluster.play("hold disk 0; cut 0>2; propose 0 x; propose 0 y; settle; heal; replace 1");
+    let is_lost = |message: &InFlight| message.is("append") || !message.is("2");
+    cluster.run_losing(900, is_lost);
+    // A leader whose disk writes nothing would step down.
+    cluster.flush(0, 1);
+    cluster.run_losing(700, is_lost);
+    assert!(cluster.count("recover-response") > 0, "node 2 does not respond");
+    cluster.play("run 300 losing 1");
+    assert_eq!(cluster.oracle.committed().0, 3);
+    cluster.play("crash 0; release disk 0; start 0; run 5000 losing 2; run 5000");
+    assert!(cluster.applied().0 > 3);
 }
 
 /// Node 1 cannot recover, because node 2 does not respond.

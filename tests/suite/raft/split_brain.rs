@@ -8,8 +8,7 @@ use quoring_tests::{Cluster, Id, Random, Settings, catch, node};
 
 const CASES_PER_SEED: u64 = 100;
 
-/// Returns a cluster whose clocks drift as far as leases allow. It may have a witness, and nodes
-/// that know neither the release nor fitness, like those of version 0.1.1.
+/// Returns a cluster whose clocks drift as far as leases allow. It may have a witness.
 fn cluster(seed: u64, planted: Option<Planted>) -> TimedCluster {
     let mut random = Random(seed);
     let (nodes, witness) = random.pick(&[(3, None), (3, None), (3, Some(2)), (3, Some(2)), (5, Some(4))]);
@@ -18,7 +17,6 @@ fn cluster(seed: u64, planted: Option<Planted>) -> TimedCluster {
         voters: NodeSet::first(nodes),
         witness,
         lease_drift: Some(drift),
-        without_capabilities: NodeSet::from_bits(random.pick(&[0, 0, 0, 0b001, 0b010, 0b101])),
         // The memory of each start is never freed.
         ring: (128, 32),
         message_size: 128,
@@ -37,19 +35,18 @@ fn disturb(TimedCluster { cluster, random, stalled, .. }: &mut TimedCluster) {
     let victim = random.pick(&[leader, any]);
     let successor = random.pick(&[None, Some(node(any))]);
     let span = Duration(random.below(2 * TIMEOUT));
-    let is_new = !cluster.settings.without_capabilities.contains(node(victim));
     match random.below(20) {
         0..5 => _ = cluster.call(leader, |raft, now| raft.transfer(now, successor)),
         5..7 => _ = cluster.call(leader, |raft, now| raft.transfer_at_once(now, successor)),
-        7..9 if is_new => cluster.call(victim, |raft, now| raft.set_fit_until(now, now + span)),
-        9 if is_new => cluster.call(victim, |raft, now| raft.set_fit_until(now, Instant(0))),
-        10 if is_new => {
+        7..9 => cluster.call(victim, |raft, now| raft.set_fit_until(now, now + span)),
+        9 => cluster.call(victim, |raft, now| raft.set_fit_until(now, Instant(0))),
+        10 => {
             cluster.call(victim, |raft, _| raft.set_application_timeout(span));
             cluster[victim].holds_application = true;
             _ = cluster.propose(leader, b"x");
         }
-        11 if is_new => cluster.call(leader, |raft, _| raft.handle_clock_stop()),
-        7..14 => cluster.set_cut(random.pick(&["N", "N>*", "*>N"]).replace('N', &victim.to_string()), true),
+        11 => cluster.call(leader, |raft, _| raft.handle_clock_stop()),
+        12..14 => cluster.set_cut(random.pick(&["N", "N>*", "*>N"]).replace('N', &victim.to_string()), true),
         14..16 => _ = stalled.insert(victim, cluster.now + span),
         16..18 => cluster.play(&format!("restart {any}")),
         _ => cluster.call(any, |raft, now| raft.suspect_leader(now)),
@@ -60,9 +57,7 @@ fn repair(cluster: &mut Cluster) {
     cluster.network.cut.clear();
     for id in 0..cluster.nodes.len() as Id {
         cluster[id].holds_application = false;
-        if !cluster.settings.without_capabilities.contains(node(id)) {
-            cluster.call(id, |raft, now| raft.set_fit_until(now, Instant(u64::MAX)));
-        }
+        cluster.call(id, |raft, now| raft.set_fit_until(now, Instant(u64::MAX)));
     }
 }
 

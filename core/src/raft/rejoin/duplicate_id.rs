@@ -13,7 +13,7 @@
 //! random numbers. They are then detected after one of them restarts with another number.
 
 use crate::base::division::divide;
-use crate::base::instance::may_have_lost_log;
+use crate::base::instance::is_unknown;
 use crate::base::types::NodeId;
 use crate::planted::Planted;
 use crate::raft::Raft;
@@ -23,7 +23,7 @@ use crate::report::event::Event;
 impl Raft<'_> {
     /// Handles a message whose instance number differs from the previous message of this peer.
     pub(crate) fn handle_new_instance(&mut self, from: NodeId, instance: u8) {
-        if may_have_lost_log(instance) {
+        if is_unknown(instance) {
             // It may have had that log between its two responses, so all nodes must be asked again.
             self.state.recovering.is_second = false;
         }

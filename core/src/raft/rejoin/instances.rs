@@ -1,6 +1,6 @@
 //! The instance numbers of a peer. Two nodes with one id have two; see `duplicate_id.rs`.
 
-use crate::base::instance::shows_missing_log;
+use crate::base::instance::is_unknown;
 
 /// The last two instance numbers that were received from a peer; 0 for none.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -36,7 +36,7 @@ impl Instances {
     /// recovery that has ended, so it does not displace a node whose number shows that it has no
     /// log.
     pub(super) const fn note_missing_log(&mut self) {
-        if self.last == self.previous && !shows_missing_log(self.newest) {
+        if self.last == self.previous && !is_unknown(self.newest) {
             (self.previous, self.newest) = (self.newest, self.previous);
         }
     }

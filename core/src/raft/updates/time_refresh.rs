@@ -12,9 +12,9 @@
 //!
 //! Until its refresh, a node that has restarted lets the others campaign first.
 //!
-//! A refresh is an ordinary entry with the leader's time, so older versions understand it, and the
-//! time cannot run ahead. A healthy cluster needs none. A budget bounds the flash wear that a board
-//! in a reset loop causes on the others.
+//! A refresh is an ordinary entry with the leader's time, so the time cannot run ahead. A healthy
+//! cluster needs none. A budget bounds the flash wear that a board in a reset loop causes on the
+//! others.
 
 use crate::base::node_set::NodeSet;
 use crate::base::types::{Duration, Instant, NodeId};

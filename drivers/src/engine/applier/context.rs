@@ -77,9 +77,18 @@ impl CommandContext {
 }
 
 impl Applier<'_> {
+    /// Hides the index and the version from deadlines until the log has the mark that shows them.
+    #[cfg(feature = "time")]
+    pub(crate) const fn await_context_mark(&mut self) {
+        self.timer.awaits_context_mark = true;
+    }
+
     /// Returns the context of the deadline that has come.
     #[cfg(feature = "time")]
     pub(crate) const fn deadline_context(&self) -> CommandContext {
+        if self.timer.awaits_context_mark && !self.log.has_deadline_context() {
+            return CommandContext::new(LogIndex::ZERO).with_time(self.log.time);
+        }
         CommandContext { index: self.timer.reached(), ..self.context() }
     }
 

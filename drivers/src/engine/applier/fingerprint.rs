@@ -99,7 +99,6 @@ impl<'a> Applier<'a> {
 
     /// Handles the fingerprint that the application found in the snapshot being restored.
     pub(crate) fn handle_fingerprint(&mut self, front: &mut impl FrontEnd<'a>, stored: StoredFingerprint) {
-        // Without `known_commands`, a leader would not hide the trailer from 0.1.4.
         if stored != StoredFingerprint::Missing && front.with_core(|raft| raft.has_typed_state()) {
             self.fingerprinting.start_at(LogIndex::ZERO);
         }

@@ -11,13 +11,8 @@
 //! earlier one, so a node that replays the log makes the same calls. A snapshot is saved only after
 //! the second turn of its last entry, so a node that restores it continues with the next entry.
 //!
-//! Version 0.1.5 has no limit. It makes the same calls up to the end of the first turn that reaches
-//! the limit. If the handler never moves on, that node applies nothing more, and saves no snapshot.
-//! The versions differ only for a handler that moves on after more than [`REPEATS`] repeats, each
-//! of which 0.1.5 reports as an error.
-//!
-//! A handler that moves its deadline forward is never limited, however small its steps are: it
-//! catches up by itself, and 0.1.5 makes all those calls.
+//! A handler that moves its deadline forward is never limited, however small its steps are, because
+//! it catches up by itself.
 
 use quoring_core::Timestamp;
 
