@@ -66,23 +66,13 @@ pub enum Planted {
     ApplyTwice,
     /// Votes while recovering.
     VoteWhileRecovering,
-    /// Finishes recovery after the responses of a majority instead of all nodes.
-    RecoverByMajority,
     /// Votes after recovery in a term in which the node may have voted before. Breaks election
     /// safety.
     ForgetTerms,
-    /// Acknowledges entries while recovering.
-    AcknowledgeWhileRecovering,
-    /// Finishes recovery before the node has the entries of the others.
-    RecoverBehind,
     /// Starts a new cluster although a node has reported that it has a log.
     FoundBesideLog,
     /// Ends a voter change although some entries are not committed yet.
     EndChangeEarly,
-    /// Finishes recovery with the responses to the first request.
-    AskOnce,
-    /// Accepts entries before it knows what it has lost, although there are only two voters.
-    TakeEntriesEarly,
     /// Counts a vote that the node got in this term for the log that it has lost.
     CountForgottenVote,
     /// Votes after a restart although recovery had not finished.
@@ -103,8 +93,6 @@ pub enum Planted {
     ChangeTwice,
     /// Keeps a configuration whose entry was truncated.
     KeepTruncatedMembers,
-    /// Confirms to a recovering node that it has no vote although that is not committed.
-    ConfirmUncommitted,
     /// Sends a joint configuration to new voters before a majority of the outgoing ones has it.
     AnnounceEarly,
     /// Counts the witness for a leader without its vote in the leader's term. Breaks leader
@@ -116,15 +104,6 @@ pub enum Planted {
     WitnessVotesForEqualTerm,
     /// A blank witness votes as if it had never voted.
     BlankWitnessVotes,
-    /// A leader adopts a blank witness before the other voters have confirmed the leader.
-    AdoptUnconfirmed,
-    /// A recovering node does not wait for the witness.
-    RecoverWithoutWitness,
-    /// A recovering node does not wait for the node that the witness voted for.
-    RecoverWithoutVotedNode,
-    /// A recovering node does not count the log of the witness as lost with that of the node that
-    /// the witness voted for.
-    KeepLostWitness,
     /// Counts a vote of any generation.
     CountOldVote,
     /// Counts a confirmation of any generation. Breaks reads and leases.
@@ -238,16 +217,11 @@ impl Planted {
     ];
 
     /// The bugs that matter only if the medium of a node is replaced.
-    pub const OF_RECOVERY: [Self; 13] = [
+    pub const OF_RECOVERY: [Self; 8] = [
         Self::VoteWhileRecovering,
-        Self::RecoverByMajority,
         Self::ForgetTerms,
-        Self::AcknowledgeWhileRecovering,
-        Self::RecoverBehind,
-        Self::AskOnce,
         Self::FoundBesideLog,
         Self::CountForgottenVote,
-        Self::TakeEntriesEarly,
         Self::ForgetRecovery,
         Self::RecoverByOldResponses,
         Self::ConfirmWhileRecovering,
@@ -255,27 +229,22 @@ impl Planted {
     ];
 
     /// The bugs that matter only if the members change.
-    pub const OF_MEMBERSHIP: [Self; 8] = [
+    pub const OF_MEMBERSHIP: [Self; 7] = [
         Self::SkipJoint,
         Self::CommitByNewVoters,
         Self::ElectByNewVoters,
         Self::ChangeTwice,
         Self::KeepTruncatedMembers,
-        Self::ConfirmUncommitted,
         Self::AnnounceEarly,
         Self::EndChangeEarly,
     ];
 
     /// The bugs that matter only in clusters with a witness.
-    pub const OF_WITNESS: [Self; 9] = [
+    pub const OF_WITNESS: [Self; 5] = [
         Self::CountWitnessWithoutVote,
         Self::CountWitnessAlone,
         Self::WitnessVotesForEqualTerm,
         Self::BlankWitnessVotes,
-        Self::AdoptUnconfirmed,
-        Self::RecoverWithoutWitness,
-        Self::RecoverWithoutVotedNode,
-        Self::KeepLostWitness,
         Self::ForgetWitnessLease,
     ];
 

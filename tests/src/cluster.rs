@@ -129,10 +129,8 @@ impl Cluster {
 
     /// Starts a witness with a blank medium.
     pub fn replace_witness(&mut self, seed: u64) {
-        self.witness = self.settings.witness.map(|id| match self.settings.has_generations {
-            true => Witness::from_record(&Config { seed, ..self.settings.config(id) }, None),
-            false => Witness::new(node(id), CLUSTER, DEFAULT_CRC32C, seed, None),
-        });
+        self.witness =
+            self.settings.witness.map(|id| Witness::from_record(&Config { seed, ..self.settings.config(id) }, None));
     }
 
     /// Cuts or restores the links that a word names, as in scripts.

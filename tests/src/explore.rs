@@ -2,8 +2,7 @@
 //!
 //! A search visits every state that a cluster of real cores can reach within [`Bounds`], the
 //! nearest first. A walk follows a random schedule beyond them. Both check the safety properties
-//! of Raft in each state, and that each transition follows the proved rules: `generations.rs`
-//! has those of nodes with generations, and `proof.rs` those of nodes without them.
+//! of Raft in each state, and that each transition follows the proved rules (`generations.rs`).
 //!
 //! These rules keep the number of states small:
 //! - Nodes are deterministic. Each state of a node has a number, and a core runs only when a node
@@ -15,19 +14,18 @@
 //! - Only one board with each id runs at a time, but messages of a replaced one may still arrive.
 //! - A witness responds at once. The response arrives, or is delayed or lost.
 //! - States that differ only in the ids of the nodes count as one (`symmetry.rs`), unless the
-//!   nodes use generations.
+//!   cluster is new, a board is replaced, or the members change.
 //!
-//! Snapshots, reads, leases, forwarded commands, pre-votes, flow control, the recovery of learners
-//! and appends with several entries are not explored. Without generations, neither is a learner
-//! that must catch up to become a voter, because the choice of a successor depends on the ids.
+//! Snapshots, reads, leases, forwarded commands, pre-votes, flow control and appends with several
+//! entries are not explored.
 //!
 //! To add an action, add a variant to [`Input`], pass it to the core in `table.rs`, and offer it in
 //! `steps`. If it contains ids, rename them in `symmetry.rs`.
 
 mod bounds;
+mod change;
 mod generations;
 mod history;
-mod proof;
 mod symmetry;
 mod table;
 mod walk;
@@ -38,9 +36,9 @@ use quoring_core::{Members, NodeSet, Planted, Role};
 use rustc_hash::FxBuildHasher;
 
 pub use self::bounds::Bounds;
+use self::change::Change;
 use self::generations::{WorldId, Worlds};
 use self::history::History;
-use self::proof::{Change, ProofState};
 use self::table::{Facts, MessageId, StateId, Table};
 use crate::search::{Coverage, Space, search};
 use crate::{Id, Settings, catch, node};
@@ -54,7 +52,7 @@ const NO_MESSAGE: MessageId = MessageId::MAX;
 /// The number in place of a replaced board if there is none, or if it cannot return.
 const NO_BOARD: StateId = StateId::MAX;
 
-/// The number of the boards that send messages of the founding. No replacement has it.
+/// The number of the blank boards that start a cluster. No replacement has it.
 const FOUNDING_BOARD: u8 = 7;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
@@ -65,8 +63,6 @@ pub struct ClusterState {
     delayed: [MessageId; 2],
     history: History,
     /// The state of the proof. It has more to remember than the safety checks.
-    proof: ProofState,
-    /// The same if the nodes use generations.
     world: WorldId,
     /// The number of power cuts that each node still has. The records of a node without any are
     /// durable at once.
@@ -105,8 +101,7 @@ pub enum Input {
     Flush,
     /// The power fails and returns. Records that are not durable are lost.
     Crash,
-    /// A node with a blank disk takes its place. With generations, each such board has another
-    /// number. Without them, all have number 0.
+    /// A node with a blank disk takes its place. Each such board has another number.
     Replace(u8),
 }
 
@@ -168,13 +163,11 @@ impl Space for Explorer {
             offer(facts.has_pending, Input::Flush);
             offer(state.crashes[usize::from(id)] > 0, Input::Crash);
             let may_leave = self.may_leave(state, id);
-            offer(may_leave && state.replacements > 0, self.replacement(state));
+            offer(may_leave && state.replacements > 0, Input::Replace(state.replacements));
             let sets = (1..1 << self.ids().end).map(NodeSet::from_bits);
             for voters in sets.take_while(|_| is_leader && state.changes > 0) {
                 let has_witness = bounds.witness.is_some_and(|witness| voters.contains(node(witness)));
-                let lost = if bounds.has_generations { 0 } else { bounds.replacements };
-                let spared = u32::from(lost.max(has_witness.into()));
-                offer(voters.len() > 2 * spared, Input::ChangeVoters(voters));
+                offer(voters.len() > 2 * u32::from(has_witness), Input::ChangeVoters(voters));
             }
             let may_return = may_leave && state.taken_out[usize::from(id)] != NO_BOARD;
             steps.extend(may_return.then_some(Transition::Return(id)));
@@ -209,9 +202,13 @@ impl Explorer {
     /// Returns an explorer of a cluster whose nodes all have the injected bug.
     pub fn new(bounds: Bounds, planted: Option<Planted>) -> Self {
         let nodes = Settings::of(bounds.voters.into(), bounds.spares.into());
-        let nodes = Settings { has_generations: bounds.has_generations, ..nodes };
         let settings = Settings { witness: bounds.witness, planted, message_size: 256, forward_buffer: 0, ..nodes };
-        Self { table: Table::new(settings), worlds: Worlds::default(), bounds, inputs: Vec::new() }
+        Self {
+            table: Table::new(settings, bounds.is_symmetric()),
+            worlds: Worlds::default(),
+            bounds,
+            inputs: Vec::new(),
+        }
     }
 
     /// Visits all states, or the nearest ones if there are more than `limit`. Fails with a shortest
@@ -221,20 +218,16 @@ impl Explorer {
         search(self, &first, limit, is_bad).map_err(|schedule| self.describe(&schedule))
     }
 
-    /// Returns how often nodes with generations have taken a step of this kind. The names are those
+    /// Returns how often the nodes have taken a step of this kind. The names are those
     /// of the rules in `Raft.lean`, and of the cases that `generations.rs` lists.
     pub fn count(&self, step: &str) -> usize {
         self.worlds.counts.get(step).copied().unwrap_or(0)
     }
 
-    /// Returns whether the board with this id may be taken out. With generations, any number of
-    /// boards are replaced. But if all were blank, they would found another cluster.
+    /// Returns whether the board with this id may be taken out. Any number of boards are replaced.
+    /// But if all were blank, they would start another cluster.
     fn may_leave(&self, state: &ClusterState, id: Id) -> bool {
-        !self.bounds.has_generations || self.ids().any(|other| other != id && self.facts(state, other).durable_log != 0)
-    }
-
-    fn replacement(&self, state: &ClusterState) -> Input {
-        Input::Replace(if self.bounds.has_generations { state.replacements } else { 0 })
+        self.ids().any(|other| other != id && self.facts(state, other).durable_log != 0)
     }
 
     fn ids(&self) -> std::ops::Range<Id> {
@@ -251,10 +244,11 @@ impl Explorer {
         let (taken_out, delayed) = ([NO_BOARD; IDS], [NO_MESSAGE; 2]);
         let mut first =
             ClusterState { taken_out, delayed, delays, replacements, returns, changes, ..Default::default() };
-        self.ids().for_each(|id| first.nodes[usize::from(id)] = self.table.first(id));
+        for id in self.ids() {
+            first.nodes[usize::from(id)] = if self.bounds.is_new { self.table.blank(id) } else { self.table.first(id) };
+        }
         let counts = self.worlds.counts.clone();
-        let log = self.facts(&first, 0).log;
-        (first.history, first.proof) = (History::after(log), ProofState::first(log, witness));
+        first.history = History::after(self.facts(&first, 0).log);
         let nodes = Vec::from_iter(self.ids().map(|id| *self.facts(&first, id)));
         first.world = self.worlds.first(&nodes);
         if self.bounds.has_leader {
@@ -262,7 +256,7 @@ impl Explorer {
         }
         if let Some(id) = self.bounds.replaced {
             first.replacements += 1;
-            first = self.settle_after(first, Transition::Input(id, self.replacement(&first)));
+            first = self.settle_after(first, Transition::Input(id, Input::Replace(first.replacements)));
             if let Some(witness) = witness.filter(|_| self.facts(&first, id).is_recovering) {
                 first = self.settle_after(first, Transition::Send(0, witness, Cause::Silence, Fate::Arrives));
             }
@@ -294,14 +288,10 @@ impl Explorer {
     fn founding_request(&mut self, to: Id) -> MessageId {
         let (from, witness, ids) = (Id::from(to == 0), self.bounds.witness, self.ids());
         let table = &mut self.table;
-        let blank = |table: &mut Table, id| {
-            let first = table.first(id);
-            table.step(first, Input::Replace(FOUNDING_BOARD)).0
-        };
-        let mut founder = blank(table, from);
+        let mut founder = table.blank(from);
         for id in ids.filter(|&id| id != from) {
             let request = table.step(founder, Input::Send(id, Cause::Tick)).1.expect("a first request");
-            let peer = blank(table, id);
+            let peer = table.blank(id);
             let (peer, mut response) = table.step(peer, Input::Receive(request));
             if witness != Some(id) {
                 response = table.step(peer, Input::Send(from, Cause::RecoveryRequest)).1;
@@ -319,8 +309,7 @@ impl Explorer {
         let generation = |facts: &Facts| self.table.logs[facts.log].generation(receiver.board.id);
         let (is_leader, is_candidate) = (sender.role == Role::Leader, sender.role == Role::Candidate);
         let is_learner = sender.learners.contains(node(receiver.board.id));
-        let may_promote = self.bounds.has_generations || self.bounds.later_voters.is_some();
-        let promotes = is_leader && is_learner && may_promote && !is_witness;
+        let promotes = is_leader && is_learner && !is_witness;
         [
             (!is_leader && !is_witness, Cause::Pending),
             (is_leader && !promotes || is_candidate && !is_witness || sender.is_recovering, Cause::Tick),
@@ -390,7 +379,6 @@ impl Explorer {
         state.returns -= 1;
         self.take_out(&mut state, id);
         state.nodes[place] = old;
-        state.proof.put_back();
         state
     }
 
@@ -416,7 +404,7 @@ impl Explorer {
     /// Gives a node an input, and checks the rules of the proof and the safety properties. Returns
     /// the message that the node sends.
     fn input(&mut self, state: &mut ClusterState, id: Id, input: Input) -> Option<MessageId> {
-        let (place, mut answer) = (usize::from(id), None);
+        let place = usize::from(id);
         self.inputs.push((id, input));
         let (before, (after, sent)) = (state.nodes[place], self.table.step(state.nodes[place], input));
         match input {
@@ -426,24 +414,16 @@ impl Explorer {
                 self.take_out(state, id);
             }
             Input::ChangeVoters(_) => state.changes -= 1,
-            Input::Receive(message) => {
-                answer = Some(&self.table.messages[message as usize]).filter(|sent| sent.is_answer())
-            }
             _ => {}
         }
         let claim = sent.and_then(|message| self.table.messages[message as usize].claim);
-        if after != before || self.bounds.has_generations && claim.is_some() {
+        if after != before || claim.is_some() {
             state.nodes[place] = after;
             let all = state.nodes.map(|state| *self.table.facts(state));
             let (nodes, before, after) = (&all[..self.ids().len()], self.table.facts(before), &all[place]);
-            let answer = answer.map(|sent| (sent.message.from, self.table.facts(sent.sender)));
             let (witness, history, logs) = (self.bounds.witness, state.history, &self.table.logs);
-            let change = Change { id, place, input, before, after, nodes, answer, witness, history, logs };
-            if self.bounds.has_generations {
-                state.world = self.worlds.follow(state.world, &change, claim, &self.table);
-            } else {
-                state.proof.follow(&change);
-            }
+            let change = Change { id, input, before, after, nodes, witness, history, logs };
+            state.world = self.worlds.follow(state.world, &change, claim, &self.table);
             if state.world == WorldId::EXCLUDED {
                 return None;
             }

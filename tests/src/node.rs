@@ -62,10 +62,8 @@ impl Node {
         let mut parts = OwnedParts::start(self.id, settings, self.disk.recover(), now);
         let observed = parts.change(|Parts { raft, .. }| {
             raft.restore_promise(now, self.disk.promise);
-            if settings.has_generations {
-                raft.use_generations(&self.disk.generations());
-                raft.restore_commit(self.disk.committed);
-            }
+            raft.use_generations(&self.disk.generations());
+            raft.restore_commit(self.disk.committed);
             raft.handle_capacity(&self.disk.capacity());
             (raft.status(), raft.poll_timeout())
         });

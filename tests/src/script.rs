@@ -10,7 +10,7 @@
 //! SET UP
 //! cluster 1..5 [SETTINGS]        a new cluster of five nodes, which are down
 //!     ring UNITSxSLOTS, message BYTES, origin POSITION, base TERM-INDEX, snapshot-after ENTRIES,
-//!     in-flight APPENDS, in-flight-bytes BYTES, without-generations
+//!     in-flight APPENDS, in-flight-bytes BYTES
 //! log 1: 1 1 4, term 6           entries of these terms on the disk, and a later term
 //! erase-disk NODES               the disks are blank
 //!
@@ -345,7 +345,6 @@ fn settings(words: &mut Words<'_>) -> Settings {
             "snapshot-after" => settings.snapshot_after = words.parse(),
             "in-flight" => settings.max_in_flight = words.parse(),
             "in-flight-bytes" => settings.max_in_flight_bytes = words.parse(),
-            "without-generations" => settings = settings.without_generations(),
             _ => panic!("unknown setting {word}"),
         }
     }

@@ -82,7 +82,7 @@ causes! {
          spare, and keep the other logs",
     UNLISTED_NODE = 23:
         "hears " nodes ", which its configuration does not list: install firmware that lists all nodes of the cluster",
-    OLD_FIRMWARE = 24: "cannot add " nodes ": install firmware with Quoring 0.1.2 or later there",
+    // 24 is reserved.
     NO_PROMISE = 25: "gets no lease promise from " nodes ": give all nodes the same drift and timeout",
     NOT_MEMBER = 26: "is not a member (removed, or not added yet): change the members to add it, or switch it off",
 

@@ -60,11 +60,6 @@ pub enum Wait {
         /// These members.
         behind: NodeSet,
     },
-    /// These members are blank, and their firmware is too old to replace a board in this cluster.
-    NewerFirmware {
-        /// The members.
-        nodes: NodeSet,
-    },
     /// The witness cannot yet substitute for every node: it is blank, or the leader relies on its
     /// vote.
     Witness {
@@ -132,7 +127,6 @@ impl From<Wait> for Trouble {
             Wait::NewVoters { silent } => (Cause::MISSING_NEW_VOTERS, silent),
             Wait::Members { silent } => (Cause::MISSING_MEMBERS, silent),
             Wait::Followers { behind } => (Cause::CATCHING_UP, behind),
-            Wait::NewerFirmware { nodes } => (Cause::OLD_FIRMWARE, nodes),
             Wait::Witness { witness } => (Cause::WITNESS, only(witness)),
             Wait::Restart => (Cause::STOPPED, none),
             Wait::Configuration { unlisted } => (Cause::UNLISTED_NODE, only(unlisted)),

@@ -6,7 +6,8 @@ use crate::base::members::Members;
 use crate::base::types::{EntryId, LogIndex, Term};
 
 const RECOVERING: u32 = 1;
-const MAY_BE_JOINT: u32 = 2;
+/// A flag that version 0.1.6 may set. It has no effect.
+const IGNORED: u32 = 2;
 
 /// The state of the sender, in a recovery request and in the response (Viewstamped Replication
 /// Revisited, section 4.3).
@@ -23,16 +24,13 @@ pub struct Recover {
     pub last: EntryId,
     /// Whether the sender is recovering.
     pub is_recovering: bool,
-    /// Whether the joint configuration before these members may still be in force, because the
-    /// sender does not know that the newest one is committed.
-    pub may_be_joint: bool,
 }
 
 impl Recover {
     pub(super) fn decode(part: &FixedPart) -> Result<Self, FrameError> {
         let index = LogIndex(part.u64_at::<16>());
         let flags = u32::from(part.u8_at::<40>());
-        if flags > RECOVERING | MAY_BE_JOINT {
+        if flags > RECOVERING | IGNORED {
             return Err(FrameError::Malformed);
         }
         Ok(Self {
@@ -41,7 +39,6 @@ impl Recover {
             bootstrap_id: part.u32_at::<32>(),
             members: Members::from_bits([part.u32_at::<36>(), part.u32_at::<44>(), 0]),
             is_recovering: flags & RECOVERING != 0,
-            may_be_joint: flags & MAY_BE_JOINT != 0,
         })
     }
 
@@ -52,8 +49,7 @@ impl Recover {
         part.put_u32::<28>(self.nonce);
         part.put_u32::<32>(self.bootstrap_id);
         part.put_u32::<36>(voters);
-        let flags = if self.is_recovering { RECOVERING } else { 0 } | if self.may_be_joint { MAY_BE_JOINT } else { 0 };
-        part.put_u32::<40>(flags);
+        part.put_u32::<40>(if self.is_recovering { RECOVERING } else { 0 });
         part.put_u32::<44>(outgoing);
     }
 }

@@ -159,8 +159,6 @@ pub(crate) struct Checkers {
     pub(crate) witness: WitnessChecker,
     pub(crate) output: OutputChecker,
     pub(crate) nodes: Vec<WatchedNode>,
-    /// Whether blank boards get new generations. They then vote and acknowledge without a seat.
-    has_generations: bool,
     /// The index of the entry that the last rescue has added, or 0.
     pub(crate) rescue_index: u64,
     pipelines: messages::Pipelines,
@@ -199,13 +197,10 @@ impl Checkers {
         let slots = nodes + 1;
         let (logs, state_machine) = (DurableLogs::new(slots, nodes), StateMachineChecker::new(slots, state));
         let (witness, nodes) = (WitnessChecker::new(witness), vec![WatchedNode::default(); slots]);
-        Self { logs, state_machine, witness, nodes, lax_nodes, ..Self::default() }
-    }
-
-    pub(crate) fn with_generations(mut self, has_generations: bool) -> Self {
-        self.election.excused = self.witness.node.map(id_of).into_iter().collect();
-        self.logs.excused = self.election.excused;
-        Self { has_generations, ..self }
+        let mut checkers = Self { logs, state_machine, witness, nodes, lax_nodes, ..Self::default() };
+        checkers.election.excused = checkers.witness.node.map(id_of).into_iter().collect();
+        checkers.logs.excused = checkers.election.excused;
+        checkers
     }
 
     // The node lifecycle.
@@ -262,12 +257,10 @@ impl Checkers {
         match decoded.message {
             Message::Recover(request) => self.election.on_recovery_request(decoded.from, request.nonce),
             // A second board with the id of a node responds in its name.
-            Message::VoteResponse(vote)
-                if vote.granted && self.has_generations && node != usize::from(decoded.from.get()) =>
-            {
+            Message::VoteResponse(vote) if vote.granted && node != usize::from(decoded.from.get()) => {
                 self.election.on_seatless_response(decoded.from.get().into(), vote.term.0, decoded.to.get().into());
             }
-            Message::AppendResponse(_) if self.has_generations && node != usize::from(decoded.from.get()) => {
+            Message::AppendResponse(_) if node != usize::from(decoded.from.get()) => {
                 self.logs.second_board = Some(decoded.from);
             }
             _ => {}
@@ -288,7 +281,7 @@ impl Checkers {
 
     pub(crate) fn on_durable(&mut self, node: usize, record: DurableRecord<'_>) {
         let may_empty_log = self.may_empty_log(node);
-        let Self { report, logs, election, commit, nodes, has_generations, .. } = self;
+        let Self { report, logs, election, commit, nodes, .. } = self;
         match record {
             DurableRecord::Vote { term, flags, incarnation } => {
                 let (vote, ends_recovery) = (flags & !VOTER, logs.ends_recovery(node, flags));
@@ -304,7 +297,7 @@ impl Checkers {
                     election.recovered_in.insert(node, term);
                 }
                 let voter = (node, logs[node].generation);
-                if *has_generations && flags & VOTER == 0 {
+                if flags & VOTER == 0 {
                     election.on_seatless_vote(node, term, vote);
                 }
                 report.check(Checker::ElectionSafety, election.check_vote(voter, term, vote));

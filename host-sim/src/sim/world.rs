@@ -164,9 +164,7 @@ impl World {
             first_election_until: Cell::new(0),
             lasting_members: Cell::default(),
             faulting: Cell::new(None),
-            checkers: Checkers::new(options.nodes, state, plan.lax_nodes, witness)
-                .with_generations(!options.holds_generations())
-                .into(),
+            checkers: Checkers::new(options.nodes, state, plan.lax_nodes, witness).into(),
             recent_tasks: RefCell::default(),
             clock_reads: Cell::new(0),
             counts: RefCell::default(),

@@ -7,7 +7,7 @@ use quoring::store::LogStore;
 use quoring::store::file::{FileLog, FileSize};
 use quoring::store::medium::Geometry;
 use quoring::store::mock::MockFlash;
-use quoring_core::{LogIndex, NodeSet, Recovered, Term, WitnessVote};
+use quoring_core::{LogIndex, NodeSet, Recovered, Term, WitnessRecord, WitnessVote};
 use quoring_kit::node_id;
 use quoring_ring::{DEFAULT_CRC32C, Kind};
 use serde_json::{Value, json};
@@ -433,7 +433,8 @@ fn the_changed_log_of_a_file_with_addresses_is_written_alone_and_with_its_addres
 fn a_file_that_is_no_log_is_named_as_what_it_is() {
     let log = flash(40);
     let rows = log.chunks(16).enumerate().map(|(row, bytes)| format!("{:08x}: {bytes:02x?}\n", 16 * row));
-    let vote = WitnessVote { bootstrap_id: 7, term: Term(3), node: node_id(1) }.encode(CLUSTER, DEFAULT_CRC32C);
+    let vote = WitnessVote { bootstrap_id: 7, term: Term(3), node: node_id(1) };
+    let vote = WitnessRecord { vote, generation: 0, voted_generation: 0 }.encode(CLUSTER, DEFAULT_CRC32C);
     let vote_page = [&vote[..], &[0xFF; PAGE - 16]].concat();
     for (dump, words) in [
         ([b"\x1F\x8B\x08\0", &log[..]].concat(), "compressed with gzip; unpack it"),

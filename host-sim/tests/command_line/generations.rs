@@ -39,10 +39,8 @@ fn the_generations_of_entries_and_of_both_snapshots_are_shown() {
 
 #[test]
 fn the_generations_in_the_vote_of_a_witness_are_shown() {
-    let first = WitnessVote { bootstrap_id: 7, term: Term(3), node: node_id(1) }.encode(CLUSTER, DEFAULT_CRC32C);
-    let mut record = WitnessRecord::decode(&first, CLUSTER, DEFAULT_CRC32C).unwrap();
-    record.generation = 2;
-    record.voted_generation = 5;
+    let vote = WitnessVote { bootstrap_id: 7, term: Term(3), node: node_id(1) };
+    let record = WitnessRecord { vote, generation: 2, voted_generation: 5 };
     let report = inspect(record.encode(CLUSTER, DEFAULT_CRC32C).repeat(2), "");
     has(&report["witness"], json!({ "bootstrap_id": 7, "term": 3, "vote": 1, "generation": 2, "voted_generation": 5 }));
     contains(&quoring("inspect dump").text(1), "in term 3 (generation 2 of the witness, generation 5 of node 1)");

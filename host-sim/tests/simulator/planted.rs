@@ -44,10 +44,7 @@ const FAULTS: &[(PlantedFault, &[Checker])] = &[
     (PlantedFault::InventedRecord, &[Checker::Recovery]),
     // These affect only nodes with replaced boards.
     (InCore(Core::VoteWhileRecovering), &[Checker::SentIsDurable]),
-    (InCore(Core::RecoverByMajority), &[Checker::Recovery]),
     (InCore(Core::ForgetTerms), &[Checker::Recovery]),
-    (InCore(Core::AcknowledgeWhileRecovering), &[Checker::SentIsDurable]),
-    (InCore(Core::RecoverBehind), &[Checker::Recovery]),
     (InCore(Core::ForgetRecovery), &[Checker::Recovery]),
     (InCore(Core::ConfirmWhileRecovering), &[Checker::SentIsDurable]),
     (InCore(Core::RecoverWithDuplicateId), &[Checker::Recovery]),
@@ -105,19 +102,10 @@ const FAULTS: &[(PlantedFault, &[Checker])] = &[
     (InCore(Core::AskLeaderOnce), &[Checker::Liveness]),
 ];
 
-/// Bugs that show only if a node loses the only copy of some entries, or if the witness is
-/// replaced between two late messages. The simulator avoids the first. The explorer and the model
-/// find all of them.
-const OF_LOST_COPIES: [Core; 4] =
-    [Core::AdoptUnconfirmed, Core::RecoverWithoutWitness, Core::RecoverWithoutVotedNode, Core::KeepLostWitness];
-
 /// Bugs that are too rare for a few hundred seeds. Models and scenarios with denser schedules
 /// must find them: `output_lease.rs` and `lost_log.rs` in `tests/suite/raft` have one for each
 /// fault of leases and recovery.
-const TOO_RARE: [Core; 11] = [
-    // `exploration.rs` finds this one.
-    Core::AskOnce,
-    Core::ConfirmUncommitted,
+const TOO_RARE: [Core; 8] = [
     Core::AnnounceEarly,
     Core::EndChangeEarly,
     Core::LongLease,
@@ -126,7 +114,6 @@ const TOO_RARE: [Core; 11] = [
     Core::CountForgottenVote,
     Core::RecoverByOldResponses,
     Core::FoundBesideLog,
-    Core::TakeEntriesEarly,
 ];
 
 /// Returns whether one of the checkers finds the fault with this seed. A run ends with the first
@@ -201,7 +188,7 @@ fn every_checker_has_a_planted_fault_and_every_fault_of_the_core_is_tested() {
     let all = [&Core::OF_REPLICATION[..], &Core::OF_RECOVERY, &Core::OF_MEMBERSHIP, &Core::OF_WITNESS, &Core::OF_SEALS];
     for core in all.concat() {
         let is_here = FAULTS.iter().any(|(planted, _)| *planted == InCore(core));
-        assert!(is_here || TOO_RARE.contains(&core) || OF_LOST_COPIES.contains(&core), "{core:?}");
+        assert!(is_here || TOO_RARE.contains(&core), "{core:?}");
     }
 }
 

@@ -30,10 +30,6 @@ pub struct Settings {
     pub without_leases: NodeSet,
     /// Nodes that are configured without any optional capability.
     pub without_capabilities: NodeSet,
-    /// Whether the nodes use generations. If not, blank nodes recover by asking all others.
-    pub has_generations: bool,
-    /// Whether the nodes call [`Config::hold_generations`]. Blank nodes then ask all others, too.
-    pub holds_generations: bool,
     /// The bytes that a follower has for commands that it forwards.
     pub forward_buffer: usize,
     /// Whether a follower may forward a second message before the first one has a response.
@@ -62,8 +58,6 @@ pub const THREE: Settings = Settings {
     lease_drift: None,
     without_leases: NodeSet::EMPTY,
     without_capabilities: NodeSet::EMPTY,
-    has_generations: true,
-    holds_generations: false,
     forward_buffer: 256,
     pipelines_forwarding: true,
     shares_appends: false,
@@ -78,18 +72,13 @@ impl Settings {
         Self { voters, spares: all.difference(voters), ..THREE }
     }
 
-    /// Returns the same settings for nodes that do not use generations.
-    pub const fn without_generations(self) -> Self {
-        Self { has_generations: false, ..self }
-    }
-
     pub const fn nodes(&self) -> NodeSet {
         self.voters.union(self.spares)
     }
 
     pub fn config(&self, id: Id) -> Config {
         let id = node(id);
-        let mut config = Config {
+        Config {
             spares: self.spares,
             witness: self.witness.map(node),
             lease_drift: self.lease_drift.filter(|_| !self.without_leases.contains(id)),
@@ -104,11 +93,7 @@ impl Settings {
             max_in_flight_bytes: self.max_in_flight_bytes,
             planted: self.planted,
             ..Config::new(id, CLUSTER, self.voters)
-        };
-        if self.holds_generations {
-            config.hold_generations();
         }
-        config
     }
 }
 

@@ -15,8 +15,8 @@ pub struct Bounds {
     /// Whether node 0 leads term 2 at first, and all nodes have its first entry. Otherwise all
     /// nodes are followers in term 1.
     pub has_leader: bool,
-    /// Whether the nodes use generations. If not, blank nodes recover by asking all others.
-    pub has_generations: bool,
+    /// Whether all boards are blank at first. There is no leader then.
+    pub is_new: bool,
     /// A node whose board is replaced under the first leader before the exploration begins. The new
     /// board counts already, and the old one may return.
     pub replaced: Option<Id>,
@@ -34,11 +34,19 @@ pub struct Bounds {
     /// The number of messages that are delayed; at most two.
     pub delays: u8,
     pub crashes: u8,
-    /// The number of nodes that are replaced by blank ones. Without generations, they must be a
-    /// minority of the voters, otherwise committed entries are lost.
+    /// The number of nodes that are replaced by blank ones.
     pub replacements: u8,
     /// How often a replaced board is put back, in exchange for the one that runs with its id.
     pub returns: u8,
     /// The number of membership changes that a leader is asked for.
     pub changes: u8,
+}
+
+impl Bounds {
+    /// Returns whether the ids of the nodes do not matter. The lowest id starts a new cluster, and
+    /// the entries of generations and members name ids.
+    pub(super) const fn is_symmetric(&self) -> bool {
+        let keeps_boards = self.replacements == 0 && self.replaced.is_none();
+        !self.is_new && keeps_boards && self.changes == 0 && self.later_voters.is_none()
+    }
 }

@@ -1,4 +1,4 @@
-//! Checks that cores with generations follow the rules of `tests/proof/Raft.lean`.
+//! Checks that the cores follow the rules of `tests/proof/Raft.lean`.
 //!
 //! A `World` is the state `w` of these rules. After each input of a core, it takes the steps that
 //! explain what the core did. If a condition of a step does not hold, the error names both as in
@@ -19,14 +19,15 @@
 //! `old board votes`, `old witness votes`, `old witness takes a seat`, and those named below.
 //!
 //! # What is not proved
+//! - A blank board of a new cluster gets the seat of generation 0 (`start`). In the proof, the first
+//!   boards have it from the beginning.
 //! - A board may vote in a term whose leader it has forgotten (`vote after following`). That is no
 //!   step, so `elect: votes` fails if an election needs such a vote.
 //!
 //! # What is not checked
 //! - Schedules against the assumption `notAllLost` of `Boards.lean`. They end there (`all lost`).
 //! - Two boards with one id that run at once. They take turns, and restart each time.
-//! - Founding, except that a late request of it must not spare a new board its generation.
-//! - Clusters in which some nodes lack generations, snapshots, reads and leases.
+//! - Snapshots, reads and leases.
 //! - Full logs, with which the leader of two voters may commit entries of earlier terms.
 
 mod claim;
@@ -42,8 +43,9 @@ use rustc_hash::FxHashMap;
 pub(super) use self::claim::Claim;
 use self::quorum::{AllLost, BoardAnswer, Lost};
 use super::Input;
+use super::change::Change;
 use super::history::LogId;
-use super::proof::Change;
+use super::symmetry::Renaming;
 use super::table::{Facts, Table};
 use crate::Id;
 
@@ -117,6 +119,7 @@ impl WorldId {
 pub(super) struct Worlds {
     all: Vec<Rc<World>>,
     ids: FxHashMap<Rc<World>, WorldId>,
+    images: FxHashMap<(WorldId, Renaming), WorldId>,
     pub(super) counts: FxHashMap<&'static str, usize>,
 }
 
@@ -159,6 +162,15 @@ impl Worlds {
         self.id(world)
     }
 
+    /// Returns the world in which the nodes have other ids.
+    pub(super) fn renamed(&mut self, id: WorldId, renaming: Renaming) -> WorldId {
+        if let Some(image) = self.images.get(&(id, renaming)) {
+            return *image;
+        }
+        let image = self.id(self.all[id.0 as usize].renamed(renaming));
+        *self.images.entry((id, renaming)).or_insert(image)
+    }
+
     fn id(&mut self, world: World) -> WorldId {
         *self.ids.entry(Rc::new(world)).or_insert_with_key(|world| {
             self.all.push(Rc::clone(world));
@@ -168,6 +180,25 @@ impl Worlds {
 }
 
 impl World {
+    /// Returns this world with other ids. No board was replaced, so `raised` and `lost` name none.
+    fn renamed(&self, new: Renaming) -> Self {
+        let board = |old: Board| Board { id: new.id(old.id), ..old };
+        let answer = |old: BoardAnswer| BoardAnswer { board: board(old.board), ..old };
+        let state = |old: BoardState| BoardState { supports: old.supports.map(|(id, seat)| (new.id(id), seat)), ..old };
+        let vote = |old: &Vote| Vote { answer: answer(old.answer), who: new.id(old.who), ..*old };
+        let mut votes = Vec::from_iter(self.votes.iter().map(vote));
+        votes.sort_unstable();
+        Self {
+            boards: self.boards.iter().map(|(&key, &old)| (board(key), state(old))).collect(),
+            candidates: self.candidates.iter().map(|(&(term, key), &log)| ((term, board(key)), log)).collect(),
+            votes,
+            acknowledged: self.acknowledged.iter().map(|(&(term, key), &log)| ((term, answer(key)), log)).collect(),
+            leaders: self.leaders.iter().map(|(&term, &old)| (term, Leader { id: new.id(old.id), ..old })).collect(),
+            raised: self.raised.clone(),
+            lost: self.lost.clone(),
+        }
+    }
+
     /// Forgets what no rule needs any more, so that fewer states differ.
     fn forget(&mut self, change: &Change<'_>) {
         self.acknowledged.retain(|&(term, _), _| change.leader(term).is_some());

@@ -7,7 +7,7 @@ use quoring_core::{Members, NodeSet, Role};
 use rustc_hash::FxHashMap;
 
 use super::IDS;
-use super::proof::Change;
+use super::change::Change;
 use super::table::Facts;
 use crate::Id;
 use crate::log::LogEntry;

@@ -11,7 +11,7 @@ use super::{ClusterState, Explorer, IDS, Input, NO_BOARD, NO_MESSAGE};
 use crate::{Id, Settings, ids, node, set};
 
 /// The new id of each node.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Renaming([Id; IDS]);
 
 impl Renaming {
@@ -41,11 +41,10 @@ pub(super) struct Images {
 }
 
 impl Images {
-    pub(super) fn new(settings: &Settings) -> Self {
+    pub(super) fn new(settings: &Settings, is_symmetric: bool) -> Self {
         let mut groups = vec![settings.voters, settings.spares, set(settings.witness.as_slice())];
         groups.extend((settings.nodes().len() as Id..IDS as Id).map(|unused| set(&[unused])));
-        if settings.has_generations {
-            // The entry of a generation names an id, and logs are not renamed.
+        if !is_symmetric {
             groups.extend(ids(settings.nodes()).map(|id| set(&[id])));
         }
         let digits =
@@ -127,7 +126,7 @@ impl Explorer {
             state.delayed.map(|id| if id == NO_MESSAGE { id } else { self.table.message_image(id, number) });
         image.delayed.sort_unstable();
         image.history.leaders = state.history.leaders.map(|id| if id == 0 { 0 } else { renaming.id(id - 1) + 1 });
-        image.proof = state.proof.renamed(renaming);
+        image.world = self.worlds.renamed(state.world, renaming);
         image
     }
 }

@@ -7,21 +7,20 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use quoring_core::{
-    Config, HardState, Instant, LogIndex, NodeId, NodeSet, Role, Term, Witness, WitnessAction, WitnessRecord,
-    WitnessVote,
+    Config, Instant, LogIndex, NodeId, NodeSet, Role, Term, Witness, WitnessAction, WitnessRecord, WitnessVote,
 };
-use quoring_ring::{DEFAULT_CRC32C, Kind, Record};
+use quoring_ring::Kind;
 use rustc_hash::FxHashMap;
 
 use super::generations::{Board, Claim};
 use super::history::{LogId, Logs};
 use super::symmetry::Images;
-use super::{Cause, Input};
+use super::{Cause, FOUNDING_BOARD, Input};
 use crate::disk::Disk;
 use crate::log::LogEntry;
 use crate::node::Node;
 use crate::replicator::MessageBuilder;
-use crate::{BOOTSTRAP_ID, CLUSTER, Id, InFlight, Settings, hash, node, used_board_record};
+use crate::{BOOTSTRAP_ID, Id, InFlight, Settings, hash, node, used_board_record};
 
 /// The time of all inputs except for election timeouts. Normalized nodes do not notice that it
 /// stands still.
@@ -50,10 +49,6 @@ pub(super) struct Facts {
     /// The term and the vote on its disk.
     pub(super) durable_term: Term,
     pub(super) vote: Option<Id>,
-    /// Its vote in its term, durable or not.
-    pub(super) new_vote: Option<Id>,
-    /// Whether it knows the leader of its term, or leads, and its term and vote are durable.
-    pub(super) has_leader: bool,
     /// Whether it has records that are not durable.
     pub(super) has_pending: bool,
     /// Its log, the part that it knows to be committed, and the log on its disk.
@@ -64,8 +59,7 @@ pub(super) struct Facts {
     pub(super) last_term: Term,
     pub(super) commands: u8,
     pub(super) is_recovering: bool,
-    /// The nodes that have answered its present recovery request, and whether that is the second.
-    pub(super) answered: NodeSet,
+    /// Whether all nodes have responded to its first recovery request.
     pub(super) asks_again: bool,
 }
 
@@ -80,11 +74,6 @@ pub(super) struct SentMessage {
 }
 
 impl SentMessage {
-    /// Whether it answers a recovery request.
-    pub(super) fn is_answer(&self) -> bool {
-        matches!(self.message.kind, "recover-response" | "witness-response")
-    }
-
     /// Whether the receiver ignores it from now on, as long as it does not lose its disk.
     pub(super) fn is_outdated(&self, receiver: &Facts) -> bool {
         let (is_leader, is_candidate) = (receiver.role == Role::Leader, receiver.role == Role::Candidate);
@@ -135,9 +124,9 @@ pub(super) struct Table {
 }
 
 impl Table {
-    pub(super) fn new(settings: Settings) -> Self {
+    pub(super) fn new(settings: Settings, is_symmetric: bool) -> Self {
         let (messages, message_ids, states, state_ids, outcomes, starts) = Default::default();
-        let (logs, images) = (Logs::new(settings.voters), Images::new(&settings));
+        let (logs, images) = (Logs::new(settings.voters), Images::new(&settings, is_symmetric));
         Self { logs, images, messages, message_ids, states, state_ids, outcomes, starts, settings }
     }
 
@@ -156,6 +145,12 @@ impl Table {
         let mut disk = Disk::from_the_factory(self.settings.voters);
         disk.push(used_board_record());
         self.start(None, Start(Board { id, number: 0 }, 0, disk))
+    }
+
+    /// Returns the first state of a node in a new cluster.
+    pub(super) fn blank(&mut self, id: Id) -> StateId {
+        let first = self.first(id);
+        self.step(first, Input::Replace(FOUNDING_BOARD)).0
     }
 
     pub(super) fn step(&mut self, state: StateId, input: Input) -> Outcome {
@@ -283,7 +278,7 @@ impl Table {
         let witness_generation = witness.record().map_or(0, |record| record.generation);
         let facts = Facts { board, has_seat: vote.is_some(), witness_generation, ..facts };
         // Its challenge changes with each seat that it takes, and only this text shows it.
-        let memory = self.settings.has_generations.then(|| format!("{witness:?}"));
+        let memory = format!("{witness:?}");
         Seen { hash: hash((board, restarts, witness.vote(), memory)), facts, sent, ..Seen::default() }
     }
 
@@ -293,13 +288,8 @@ impl Table {
         let vote = (restarts == 0 && self.settings.voters.contains(node(id))).then_some(vote);
         // All starts have different instance numbers, and all boards different challenges.
         let seed = 2 * u64::from(restarts) + 1 + (u64::from(number) << 16);
-        let mut config = Config { seed, ..self.settings.config(id) };
-        if !self.settings.has_generations {
-            config.hold_generations();
-        }
-        let stored = vote.map(|vote| vote.encode(CLUSTER, DEFAULT_CRC32C));
-        let record = stored.and_then(|bytes| WitnessRecord::decode(&bytes, CLUSTER, DEFAULT_CRC32C));
-        Witness::from_record(&config, record)
+        let record = vote.map(|vote| WitnessRecord { vote, generation: 0, voted_generation: 0 });
+        Witness::from_record(&Config { seed, ..self.settings.config(id) }, record)
     }
 }
 
@@ -331,11 +321,6 @@ impl Seen {
         let (log, mut hasher) = (&running.log.entries, DefaultHasher::new());
         running.raft().hash_state(&mut hasher);
         (board, running.log.end().chain, disk.end().chain, hard, &running.pending).hash(&mut hasher);
-        let mut pending = running.pending.iter().filter_map(|(bytes, _)| Some(Record::parse(bytes).ok()?.header));
-        let pending_vote = pending.rfind(|header| header.kind == Kind::Vote);
-        let is_durable = hard.term == status.term && pending_vote.is_none();
-        let newest = pending_vote.map(|header| HardState::decode(status.term, header.flags, header.index_low));
-        let (answered, asks_again) = running.raft().recovery_answers();
         let facts = Facts {
             board,
             has_seat: hard.is_voter,
@@ -344,15 +329,12 @@ impl Seen {
             learners: status.members.learners,
             durable_term: hard.term,
             vote: hard.vote.map(NodeId::get),
-            new_vote: newest.or(is_durable.then_some(hard)).and_then(|hard| hard.vote).map(NodeId::get),
-            has_leader: matches!(status.role, Role::Follower | Role::Leader) && status.leader.is_some() && is_durable,
             has_pending: !running.pending.is_empty(),
             last_term: running.log.end().after.term,
             commands: log.iter().filter(|entry| entry.kind == Kind::Command).count() as u8,
             // The status tells of the end only when it is durable.
             is_recovering: running.raft().consistent_at() == LogIndex::CEILING,
-            answered,
-            asks_again,
+            asks_again: running.raft().asks_again(),
             ..Facts::default()
         };
         let logs = [log, &log[..status.committed.0 as usize], &disk.entries].map(<[_]>::to_vec);

@@ -15,7 +15,7 @@ impl Explorer {
         let first = random.pick(&self.first_states());
         let (mut state, mut schedule, phase) = (first, Vec::new(), 5 + random.place(20));
         for step in 0..steps {
-            if self.bounds.has_generations && step % phase == 0 {
+            if step % phase == 0 {
                 state = self.run_calmly(state, &mut schedule, &mut random, seed);
             }
             let weigh = |transition| (transition, weight(seed << 8 | (step / phase) as u64, transition));

@@ -71,16 +71,12 @@ fn the_generations_are_read_from_a_store_that_returns_a_snapshot_in_short_pieces
     });
 }
 
+/// Otherwise the old board could come back, and vote for a node that lacks committed commands.
 #[test]
-fn one_member_that_holds_the_generations_keeps_the_way_back_open() {
+fn a_board_that_is_replaced_in_a_trial_gets_a_generation() {
     on_both_front_ends(|| {
-        let (cluster, _) = Setup::new().elect();
-        cluster[0].install(Config::hold_generations);
+        let (cluster, _) = Setup::new().tune(|config| config.hold_command_version(0)).elect();
         cluster.commit(0..5);
-        replace(cluster[1]);
-        assert_eq!(cluster[1].generations(), Generations::FIRST);
-        cluster[0].install(|_| {});
-        cluster.commit(5..10);
         replace(cluster[1]);
         assert_eq!(cluster[1].generations().of(node_id(1)), 1);
     });

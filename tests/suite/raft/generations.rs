@@ -1,9 +1,9 @@
 //! Boards are replaced, and the old ones come back with their logs. The rules are in
 //! `core/src/raft/rejoin/seat.rs`.
 
-use quoring_core::{Event, Generations, Planted, Wait, Witness};
+use quoring_core::{Event, Planted};
 use quoring_tests::disk::Disk;
-use quoring_tests::{Cluster, Id, Settings, THREE, assert_finds, node, set};
+use quoring_tests::{Cluster, Id, Settings, THREE, assert_finds, node};
 
 /// Puts a blank board in place of a node, and lets it get its seat. Returns the old disk.
 fn replace(cluster: &mut Cluster, id: Id) -> Disk {
@@ -161,13 +161,15 @@ fn two_nodes_go_on_with_an_old_board() {
     assert_eq!(generations(&cluster, 1), [0, 2]);
 }
 
+/// No board was replaced before.
 #[test]
-fn five_nodes_that_use_generations_replace_a_board_while_another_one_is_dead() {
-    let mut cluster = Cluster::with_leader(Settings::of(5, 0));
-    replace(&mut cluster, 1);
-    cluster.play("crash 3");
-    replace(&mut cluster, 4);
-    assert_eq!(generations(&cluster, 0), [0, 1, 0, 0, 1]);
+fn a_replacement_needs_only_a_quorum() {
+    for (witness, dead) in [(None, 3), (Some(4), 3), (Some(4), 4)] {
+        let mut cluster = Cluster::started(Settings { witness, ..Settings::of(5, 0) });
+        cluster.play(&format!("elect 1; run 5000; cut {dead}"));
+        replace(&mut cluster, 2);
+        assert_eq!(generations(&cluster, 1)[2], 1);
+    }
 }
 
 /// The voters change from 0, 1, 2 to 0, 3, 4. Only nodes 0 and 3 have the final configuration and a
@@ -202,7 +204,7 @@ fn generations_outlast_snapshots_and_restarts() {
 }
 
 #[test]
-fn a_new_cluster_begins_without_a_generation() {
+fn the_nodes_of_a_new_cluster_begin_without_a_generation() {
     for (seed, witness) in (0..40).zip([None, Some(2)].into_iter().cycle()) {
         let mut cluster = Cluster::new(Settings { seed, witness, ..THREE });
         cluster.play(&format!("erase-disk; start 0 1; run {}", 100 * seed));
@@ -210,31 +212,8 @@ fn a_new_cluster_begins_without_a_generation() {
             cluster.start(2);
         }
         cluster.play("run 10000; work");
-        assert_eq!(cluster[0].raft().generations(), &Generations::FIRST, "seed {seed}");
+        assert_eq!(generations(&cluster, 0), witness.map_or(&[][..], |_| &[0, 0, 1]), "seed {seed}");
     }
-}
-
-#[test]
-fn a_member_without_generations_keeps_the_cluster_from_its_first_one() {
-    let mut cluster = Cluster::with_leader(THREE);
-    cluster.settings.has_generations = false;
-    cluster.play("restart 1");
-    cluster.settings.has_generations = true;
-    replace(&mut cluster, 2);
-    assert_eq!(generations(&cluster, 0), []);
-    cluster.play("restart 1");
-    replace(&mut cluster, 2);
-    assert_eq!(generations(&cluster, 0), [0, 0, 1]);
-}
-
-#[test]
-fn a_spare_without_generations_never_counts_in_a_cluster_that_uses_them() {
-    let mut cluster = Cluster::with_leader(THREE);
-    replace(&mut cluster, 1);
-    cluster.settings.has_generations = false;
-    cluster.play("replace 2; run 20000");
-    assert!(cluster[2].status().is_recovering);
-    assert_eq!(cluster[0].raft().waits_for(cluster.now), Some(Wait::NewerFirmware { nodes: set(&[2]) }));
 }
 
 /// Returns two nodes and a witness, of which node 0 leads.
@@ -272,19 +251,16 @@ fn the_witness_votes_like_the_node_that_it_stands_for() {
     assert!(cluster.running().all(|node| !node.status().is_recovering), "{cluster}");
 }
 
-/// The same while the other nodes are off, in a cluster without generations.
+/// The same while the other nodes are off.
 #[test]
 fn a_restart_of_the_node_that_the_witness_stands_for_does_not_stop_a_majority() {
     for (nodes, others) in [(3, "2"), (4, "2 3")] {
-        let settings =
-            Settings { witness: Some(nodes), has_generations: false, ..Settings::of(u32::from(nodes) + 1, 0) };
-        let mut cluster = Cluster::started(settings);
-        cluster.witness = Some(Witness::from_record(&settings.config(nodes), None));
-        cluster.play(&format!("elect 1; run 5000; crash {others}; run 3000; work"));
+        let mut cluster = nodes_with_witness(nodes);
+        cluster.play(&format!("crash {others}; run 3000; work"));
         cluster.play("hold disk 1; propose 1 y; settle; restart 1; release disk 1");
         assert!(cluster[1].status().last < cluster[0].status().last);
         cluster.play("run 10000; work");
-        assert_eq!((cluster.leader(), generations(&cluster, 0)), (Some(0), &[][..]));
+        assert_eq!(cluster.leader(), Some(0));
     }
 }
 

@@ -6,7 +6,6 @@ use quoring_tests::disk::Disk;
 use quoring_tests::{Cluster, Id, InFlight, Settings, THREE, assert_finds, ms, set};
 
 const LONG: Settings = Settings { lease_drift: Some(0), election_timeout: ms(5000), ..THREE };
-const HELD: Settings = Settings { holds_generations: true, ..LONG };
 
 fn is_lease_request(message: &InFlight) -> bool {
     message.is("confirm-leadership")
@@ -42,94 +41,63 @@ fn assert_no_lease_before(end: Instant, cluster: &mut Cluster, others: &[Id]) {
 }
 
 /// The new board gets all messages of the leader, except for its lease requests.
-fn replace_follower(settings: Settings, then: &str) {
+fn replace_follower(settings: Settings) {
     let (mut cluster, end) = with_long_lease(settings, &[1]);
     cluster.play("replace 2");
     cluster.run_losing(2000, is_lease_request);
-    cluster.play(then);
+    cluster.play("cut 0");
     assert_no_lease_before(end, &mut cluster, &[1, 2]);
 }
 
 #[test]
 fn a_board_takes_its_seat_only_after_a_lease_request() {
-    assert_finds(Planted::ForgetOldPromise, "lease", |planted| replace_follower(Settings { planted, ..LONG }, "cut 0"));
-}
-
-#[test]
-fn a_board_that_asks_all_waits_for_the_lease_of_the_leader() {
-    assert_finds(Planted::ForgetOldPromise, "lease", |planted| replace_follower(Settings { planted, ..HELD }, "cut 0"));
-}
-
-#[test]
-fn a_board_that_has_asked_all_keeps_waiting_after_a_restart() {
-    assert_finds(Planted::ForgetOldPromise, "lease", |planted| {
-        replace_follower(Settings { planted, ..HELD }, "cut 0; restart 2");
-    });
+    assert_finds(Planted::ForgetOldPromise, "lease", |planted| replace_follower(Settings { planted, ..LONG }));
 }
 
 #[test]
 fn a_spare_from_the_factory_waits_for_the_lease_of_the_leader() {
-    for settings in [LONG, HELD] {
-        assert_finds(Planted::ForgetOldPromise, "lease", |planted| {
-            let mut cluster = Cluster::new(Settings { planted, ..settings });
-            (0..3).for_each(|id| cluster[id].disk = Disk::from_the_factory(settings.voters));
-            cluster.play("start; elect 0; settle");
-            let end = take_long_lease(&mut cluster, &[1]);
-            cluster.replace(2, Disk::from_the_factory(settings.voters));
-            cluster.run_losing(2000, is_lease_request);
-            cluster.play("cut 0");
-            assert_no_lease_before(end, &mut cluster, &[1, 2]);
-        });
-    }
+    assert_finds(Planted::ForgetOldPromise, "lease", |planted| {
+        let mut cluster = Cluster::new(Settings { planted, ..LONG });
+        (0..3).for_each(|id| cluster[id].disk = Disk::from_the_factory(LONG.voters));
+        cluster.play("start; elect 0; settle");
+        let end = take_long_lease(&mut cluster, &[1]);
+        cluster.replace(2, Disk::from_the_factory(LONG.voters));
+        cluster.run_losing(2000, is_lease_request);
+        cluster.play("cut 0");
+        assert_no_lease_before(end, &mut cluster, &[1, 2]);
+    });
 }
 
-/// The witness promises nothing, and would elect a board that has asked all.
+/// The witness promises nothing.
 #[test]
 fn a_board_beside_a_witness_waits_for_the_lease_of_the_leader() {
-    let replace_partner = |settings| {
-        let (mut cluster, end) = with_long_lease(Settings { witness: Some(2), ..settings }, &[]);
-        cluster.play("replace 1");
-        cluster.run_losing(1500, is_lease_request);
-        cluster.play("cut 0");
-        assert_no_lease_before(end, &mut cluster, &[1]);
-    };
-    replace_partner(LONG);
-    assert_finds(Planted::ForgetOldPromise, "lease", |planted| replace_partner(Settings { planted, ..HELD }));
+    let (mut cluster, end) = with_long_lease(Settings { witness: Some(2), ..LONG }, &[]);
+    cluster.play("replace 1");
+    cluster.run_losing(1500, is_lease_request);
+    cluster.play("cut 0");
+    assert_no_lease_before(end, &mut cluster, &[1]);
 }
 
 /// The timer of the old leader still runs, and only node 2 knows for how long.
 #[test]
 fn a_board_that_replaces_the_leader_waits_for_the_promises_of_its_followers() {
-    let replace_leader = |settings| {
-        let (mut cluster, end) = with_long_lease(settings, &[1]);
-        cluster.play("replace 0; run 2000");
-        assert_no_lease_before(end, &mut cluster, &[0, 1]);
-    };
-    replace_leader(LONG);
-    assert_finds(Planted::ForgetOldPromise, "two outputs are on", |planted| {
-        replace_leader(Settings { planted, ..HELD });
-    });
+    let (mut cluster, end) = with_long_lease(LONG, &[1]);
+    cluster.play("replace 0; run 2000");
+    assert_no_lease_before(end, &mut cluster, &[0, 1]);
 }
 
 /// Node 1 has the short timeout and takes over at once. Its lease requests ask for short promises,
-/// while it waits for the lease of node 0. It gives no seat meanwhile. A board that asks all learns
-/// of that lease only from the lock time in the responses.
+/// while it waits for the lease of node 0. It gives no seat meanwhile.
 #[test]
 fn a_board_waits_for_a_lease_from_before_the_present_leader() {
-    let replace_after_handover = |settings| {
-        let (mut cluster, _) = with_long_lease(Settings { voters: set(&[0, 1, 2, 3, 4]), ..settings }, &[3, 4]);
-        cluster.play("restart 1 3 4");
-        cluster.run_losing(6000, |message| message.to >= 3 && is_lease_request(message));
-        let end = cluster[0].lease_end();
-        cluster.play("transfer 0 at-once to 1; settle; replace 2; run 2000");
-        assert_eq!(cluster.leader(), Some(1));
-        cluster.play("cut 0 1");
-        assert_no_lease_before(end, &mut cluster, &[2, 3, 4]);
-    };
-    replace_after_handover(LONG);
-    assert_finds(Planted::ForgetOldPromise, "two outputs are on", |planted| {
-        replace_after_handover(Settings { planted, ..HELD });
-    });
+    let (mut cluster, _) = with_long_lease(Settings { voters: set(&[0, 1, 2, 3, 4]), ..LONG }, &[3, 4]);
+    cluster.play("restart 1 3 4");
+    cluster.run_losing(6000, |message| message.to >= 3 && is_lease_request(message));
+    let end = cluster[0].lease_end();
+    cluster.play("transfer 0 at-once to 1; settle; replace 2; run 2000");
+    assert_eq!(cluster.leader(), Some(1));
+    cluster.play("cut 0 1");
+    assert_no_lease_before(end, &mut cluster, &[2, 3, 4]);
 }
 
 /// Such a leader starts no rounds by itself.
@@ -155,8 +123,8 @@ fn with_equal_timeouts_a_recovery_takes_no_longer_for_these_rules() {
         cluster.now - start
     };
     for (voters, witness) in [(2, None), (3, None), (3, Some(2)), (4, None), (5, None)] {
-        for (holds_generations, after_leader) in [(false, 0), (false, 1), (true, 0), (true, 1)] {
-            let settings = Settings { witness, holds_generations, ..Settings::of(voters, 0) };
+        for after_leader in [0, 1] {
+            let settings = Settings { witness, ..Settings::of(voters, 0) };
             let without = Settings { planted: Some(Planted::ForgetOldPromise), ..settings };
             let [time, before] = [settings, without].map(|settings| recovery_time(settings, after_leader));
             assert!(

@@ -21,7 +21,7 @@ fn campaign(cluster: &mut Cluster) -> Vec<u8> {
 #[test]
 fn a_vote_for_a_lost_log_does_not_count() {
     assert_finds(Planted::CountForgottenVote, "leader completeness", |planted| {
-        let mut cluster = Cluster::with_leader(Settings { planted, ..THREE.without_generations() });
+        let mut cluster = Cluster::with_leader(Settings { planted, ..THREE });
         cluster.play("hold disk 0; cut 1>0; propose 0 x; settle 0 1");
         let first_request = campaign(&mut cluster);
         assert_eq!(cluster[1].status().last.0, 2);
@@ -58,7 +58,7 @@ fn two_nodes_with_one_id_do_not_share_a_vote() {
 #[test]
 fn responses_for_an_earlier_board_do_not_count() {
     assert_finds(Planted::RecoverByOldResponses, "leader completeness", |planted| {
-        let mut cluster = Cluster::with_leader(Settings { planted, ..THREE.without_generations() });
+        let mut cluster = Cluster::with_leader(Settings { planted, ..THREE });
         cluster.play("replace 2; run 3000");
         let earlier = cluster.sent.clone();
         cluster.play("cut 1; propose 0 x; run 200");
@@ -78,7 +78,7 @@ fn responses_for_an_earlier_board_do_not_count() {
 #[test]
 fn no_new_cluster_is_founded_beside_a_log() {
     assert_finds(Planted::FoundBesideLog, "entry 2 is committed, but nodes 1 lack it", |planted| {
-        let mut cluster = Cluster::with_leader(Settings { planted, ..Settings::of(2, 0).without_generations() });
+        let mut cluster = Cluster::with_leader(Settings { planted, ..Settings::of(2, 0) });
         cluster.play("propose 0 x; run 1000; replace 1; run 3000 losing append");
         let log = cluster.replace(0, Disk::default());
         cluster.run(5000);
@@ -88,59 +88,22 @@ fn no_new_cluster_is_founded_beside_a_log() {
     });
 }
 
-/// Node 0 of a pair leads terms 2 and 3. It loses its first entry of each in a power cut, and the
-/// appends to node 1 are delayed. Then the board of node 1 is replaced twice, and each blank one
-/// gets one of these appends. If the first one takes the entry of term 2, it leads term 4 and
-/// commits this entry. If the second one takes the entry of term 3, its log seems to be newer than
-/// that of node 0, which ends with the committed entry.
-#[test]
-fn a_blank_node_of_a_pair_takes_no_late_entries() {
-    assert_finds(Planted::TakeEntriesEarly, "entry 2 is committed, but nodes 1 lack it", |planted| {
-        let mut cluster = Cluster::new(Settings { planted, ..Settings::of(2, 0).without_generations() });
-        cluster.play("erase-disk; start; run 5000; restart 0");
-        // These messages arrive again. A blank node needs the bootstrap id, which is in the first
-        // one, before it accepts appends.
-        let repeated = ["0>1 term 0: recover from a voter", "0>1 term 1: append 1-1"].map(|start| {
-            cluster.sent.iter().find(|message| message.to_string().starts_with(start)).expect(start).bytes.clone()
-        });
-        let late = [(); 2].map(|()| {
-            cluster.play("hold disk 0; elect 0; flush 0 1; deliver request-vote; deliver vote-granted");
-            let append = cluster.message("append");
-            cluster.play("drop *; crash 0; release disk 0; start 0");
-            append
-        });
-        for append in &late {
-            cluster.play("replace 1");
-            repeated.iter().chain([append]).for_each(|message| cluster.receive(1, message));
-            // Node 0 does not get the first entry of term 4.
-            cluster.run_losing(5000, |message| message.to_string().contains("append 4-3"));
-        }
-        cluster.run(5000);
-        assert!(cluster.applied().0 > 1 && cluster.applied() == cluster.oracle.committed());
-    });
-}
-
-/// A cluster grows from node 0 to three nodes. Node 0 loses power before it has written a command
-/// that both new nodes have. Then the board of node 1 is replaced, and node 2 answers it before its
-/// links fail.
+/// A cluster grows from node 0 to three nodes. Node 0 has not written a command yet that both new
+/// nodes have.
 #[test]
 fn a_change_of_voters_ends_when_all_entries_are_committed() {
-    assert_finds(Planted::EndChangeEarly, "leader completeness", |planted| {
-        let mut cluster = Cluster::with_leader(Settings { planted, ..Settings::of(1, 2).without_generations() });
+    assert_finds(Planted::EndChangeEarly, "the change has ended", |planted| {
+        let mut cluster = Cluster::with_leader(Settings { planted, ..Settings::of(1, 2) });
         cluster.play("run 1000; hold disk 0");
         while !cluster[0].status().members.is_joint() {
             cluster.play("flush 0");
             _ = cluster.call(0, |raft, now| raft.set_members(now, &members(&[0, 1, 2], &[])));
             cluster.run(10);
         }
-        let entry = cluster.propose(0, b"x").expect("the node leads");
-        cluster.flush(0, 1);
-        // The final configuration would be the next entry. It is lost.
-        let is_final = |message: Message<'_>| matches!(message, Message::Append(append) if append.prev >= entry.index && append.bytes > 0);
-        cluster.run_losing(10, |sent| is_final(sent.decode().message));
-        cluster.play("crash 0 1; release disk 0; erase-disk 1; start 0 1");
-        cluster.run_losing(3000, |sent| !sent.kind.starts_with("recover"));
-        cluster.play("cut 2; run 10000; heal; run 10000");
+        cluster.play("propose 0 x; flush 0 1; run 10");
+        assert!(cluster[0].status().members.is_joint(), "the change has ended");
+        cluster.play("release disk 0; run 200");
+        assert!(!cluster[0].status().members.is_joint());
     });
 }
 
@@ -201,7 +164,7 @@ fn a_recovering_node_takes_entries_but_acknowledges_none() {
 /// all entries before it has applied some.
 #[test]
 fn one_of_two_voters_commits_entries_with_the_leader_while_it_still_recovers() {
-    let mut cluster = Cluster::with_leader(Settings { ring: (64, 16), ..Settings::of(2, 0).without_generations() });
+    let mut cluster = Cluster::with_leader(Settings { ring: (64, 16), ..Settings::of(2, 0) });
     cluster.play(&"propose 0 x; settle;".repeat(100));
     cluster.play("restart 0; replace 1");
     while cluster[1].status().last.0 < 90 {
@@ -209,37 +172,6 @@ fn one_of_two_voters_commits_entries_with_the_leader_while_it_still_recovers() {
     }
     let new = cluster[1].status();
     assert!(new.is_recovering && new.applied.0 > 0, "{cluster}");
-}
-
-/// The beginning of the log names two voters, but the cluster has three now.
-#[test]
-fn a_recovering_node_does_not_acknowledge_entries_as_one_of_two_former_voters() {
-    let mut cluster = Cluster::with_leader(Settings::of(2, 1).without_generations());
-    cluster.play("run 3000; propose 0 100 bytes 20 times; change-to 0 1 2");
-    cluster.play("replace 1; run 5000 losing append");
-    assert_eq!(cluster[1].status().unanswered, NodeSet::EMPTY);
-    cluster.clear_history();
-    while cluster[1].status().last.0 < 10 {
-        cluster.step();
-    }
-    assert!(cluster[1].status().is_recovering && cluster.count("append-ok 1>0") > 0);
-    for message in cluster.sent.iter().filter(|message| message.from == 1) {
-        let acknowledges = matches!(message.decode().message, Message::AppendResponse(it) if it.matched.0 > 0);
-        assert!(!acknowledges, "{message}");
-    }
-}
-
-/// As one of two voters, a recovering node acknowledges entries. As a learner it no longer does,
-/// but it has recovered only when it has committed more of them.
-#[test]
-fn a_recovering_node_that_stops_acknowledging_entries_is_still_told_to_commit_them() {
-    let mut cluster = Cluster::with_leader(THREE.without_generations());
-    cluster.play("replace 1; run 5000; propose 0 x; run 500");
-    cluster.play("cut 1>0; propose 0 y; run 200; drop *");
-    let (term, pipeline) = cluster.pipelines[&(0, 1)];
-    cluster.forge((1, 0), term.0, &append_ok(pipeline, 0, 3));
-    cluster.run(200);
-    assert_eq!(cluster[1].status().committed.0, 3);
 }
 
 /// The blank node 1 hears of the log of node 0, and then nothing for a long time. A second board
@@ -275,12 +207,10 @@ fn assert_names(cluster: &mut Cluster, id: Id, lost: &[Id]) {
 /// The blank nodes wait for the dead one, but must not stop asking the survivor.
 #[test]
 fn a_survivor_names_a_blank_majority_beside_another_survivor_or_a_dead_node() {
-    for settings in [Settings::of(5, 0), Settings::of(5, 0).without_generations()] {
-        for other in ["", "crash 1"] {
-            let mut cluster = Cluster::with_leader(settings);
-            cluster.play(&format!("propose 0 x; run 1000; crash 2 3 4; run 5000; {other}; replace 2 3 4; run 5000"));
-            assert_names(&mut cluster, 0, &[2, 3, 4]);
-        }
+    for other in ["", "crash 1"] {
+        let mut cluster = Cluster::with_leader(Settings::of(5, 0));
+        cluster.play(&format!("propose 0 x; run 1000; crash 2 3 4; run 5000; {other}; replace 2 3 4; run 5000"));
+        assert_names(&mut cluster, 0, &[2, 3, 4]);
     }
 }
 
@@ -300,14 +230,12 @@ fn a_blank_node_asks_again_when_a_board_with_a_log_replaces_one_that_has_respond
 /// Node 1 has no leader, and hears the recovery of one node after the other.
 #[test]
 fn finished_recoveries_do_not_add_up_to_a_lost_majority() {
-    for settings in [Settings::of(5, 0), Settings::of(5, 0).without_generations()] {
-        let mut cluster = Cluster::with_leader(settings);
-        cluster.play("propose 0 x; run 1000; cut 0>1; run 3000");
-        for id in 2..5 {
-            cluster.replace(id, Disk::default());
-            assert_names(&mut cluster, 1, &[]);
-            assert!(!cluster[id].status().is_recovering, "{cluster}");
-        }
+    let mut cluster = Cluster::with_leader(Settings::of(5, 0));
+    cluster.play("propose 0 x; run 1000; cut 0>1; run 3000");
+    for id in 2..5 {
+        cluster.replace(id, Disk::default());
+        assert_names(&mut cluster, 1, &[]);
+        assert!(!cluster[id].status().is_recovering, "{cluster}");
     }
 }
 
@@ -334,8 +262,8 @@ fn extends(message: &InFlight, kept: u64) -> bool {
 
 /// Returns a new cluster of four in which node 1 is recovering. The leader, node 0, has three
 /// entries, node 1 has two of them, and the others have `common`.
-fn with_recovering_node_ahead(has_generations: bool, common: u64) -> Cluster {
-    let mut cluster = Cluster::new(Settings { has_generations, ..Settings::of(4, 0) });
+fn with_recovering_node_ahead(common: u64) -> Cluster {
+    let mut cluster = Cluster::new(Settings::of(4, 0));
     cluster.play("erase-disk; start");
     while cluster.leader().is_none() {
         cluster
@@ -350,9 +278,9 @@ fn with_recovering_node_ahead(has_generations: bool, common: u64) -> Cluster {
 /// The leader loses its log, too. The next one needs the vote of a recovering node.
 #[test]
 fn four_voters_go_on_if_only_a_recovering_one_has_the_newest_entry() {
-    for (has_generations, common) in [(false, 0), (false, 1), (true, 0), (true, 1)] {
+    for common in [0, 1] {
         for restarted in ["0", "1", "2 3", "1 2 3"] {
-            let mut cluster = with_recovering_node_ahead(has_generations, common);
+            let mut cluster = with_recovering_node_ahead(common);
             cluster.play(&format!("drop *; replace 0; restart {restarted}; run 40000; work"));
         }
     }
@@ -361,22 +289,20 @@ fn four_voters_go_on_if_only_a_recovering_one_has_the_newest_entry() {
 /// Node 3 takes part in founding the cluster, but misses the end of that. The first entry reaches
 /// only the new board of node 1, which asks for a seat and so cannot lead.
 #[test]
-fn a_late_founder_does_not_wait_for_an_entry_of_a_board_without_a_seat() {
-    for has_generations in [false, true] {
-        let mut cluster = Cluster::new(Settings { has_generations, ..Settings::of(4, 0) });
-        let is_lost = |message: &InFlight| {
-            let is_response = matches!(message.decode().message, Message::RecoverResponse(_));
-            is_response && message.to == 3 || extends(message, 0) && message.to != 1
-        };
-        cluster.play("erase-disk; start");
-        while (0..3).any(|id| !cluster[id].disk.hard_state().is_voter) {
-            cluster.run_losing(10, is_lost);
-        }
-        cluster.play("wait 5000; drop *; timeout 0; deliver request-pre-vote; deliver pre-vote-granted");
-        cluster.play("hold disk 0; deliver request-vote; deliver vote-granted; drop *; replace 1");
-        cluster.run_losing(3000, is_lost);
-        cluster.play("restart 0; release disk 0; drop *");
-        assert_eq!([0, 1, 2, 3].map(|id| cluster[id].status().last.0), [0, 1, 0, 0], "{cluster}");
-        cluster.play("run 40000; work");
+fn a_late_board_does_not_wait_for_an_entry_of_a_board_without_a_seat() {
+    let mut cluster = Cluster::new(Settings::of(4, 0));
+    let is_lost = |message: &InFlight| {
+        let is_response = matches!(message.decode().message, Message::RecoverResponse(_));
+        is_response && message.to == 3 || extends(message, 0) && message.to != 1
+    };
+    cluster.play("erase-disk; start");
+    while (0..3).any(|id| !cluster[id].disk.hard_state().is_voter) {
+        cluster.run_losing(10, is_lost);
     }
+    cluster.play("wait 5000; drop *; timeout 0; deliver request-pre-vote; deliver pre-vote-granted");
+    cluster.play("hold disk 0; deliver request-vote; deliver vote-granted; drop *; replace 1");
+    cluster.run_losing(3000, is_lost);
+    cluster.play("restart 0; release disk 0; drop *");
+    assert_eq!([0, 1, 2, 3].map(|id| cluster[id].status().last.0), [0, 1, 0, 0], "{cluster}");
+    cluster.play("run 40000; work");
 }

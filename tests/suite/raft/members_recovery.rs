@@ -104,7 +104,7 @@ fn a_learner_recovers_although_its_leader_knows_an_earlier_read() {
 #[test]
 fn a_witness_that_does_not_vote_has_no_influence_on_recovery() {
     for witness in [None, Some(2)] {
-        let mut cluster = Cluster::with_leader(Settings { witness, ..Settings::of(1, 2).without_generations() });
+        let mut cluster = Cluster::with_leader(Settings { witness, ..Settings::of(1, 2) });
         cluster.play("run 3000; change-to 0 learners 1; run 3000; hold disk 0; insist-on 1");
         cluster.play("replace 1; flush 0; crash 0; release disk 0; start 0");
         assert!(members_of(&cluster, 0).is_joint());

@@ -51,15 +51,13 @@ fn run_second_board(cluster: &mut Cluster, outdated: Disk) {
 #[test]
 fn a_second_board_with_the_id_of_the_leader_elects_no_outdated_node() {
     for source in SOURCES {
-        for settings in [PAIR, PAIR.without_generations()] {
-            assert_finds(Planted::RecoverBesideLog, "leader completeness", |planted| {
-                let (mut cluster, outdated) = changed(settings, source, "0 learners 2");
-                cluster.settings.planted = planted;
-                run_second_board(&mut cluster, outdated);
-                assert_eq!(cluster.leader(), None, "{source:?}");
-                assert!(cluster[0].status().unanswered.contains(node(2)));
-            });
-        }
+        assert_finds(Planted::RecoverBesideLog, "leader completeness", |planted| {
+            let (mut cluster, outdated) = changed(PAIR, source, "0 learners 2");
+            cluster.settings.planted = planted;
+            run_second_board(&mut cluster, outdated);
+            assert_eq!(cluster.leader(), None, "{source:?}");
+            assert!(cluster[0].status().unanswered.contains(node(2)));
+        });
     }
 }
 
@@ -87,38 +85,19 @@ fn a_board_without_a_seat_elects_no_outdated_node() {
     }
 }
 
-/// Node 2 misses the second request, to which node 1 responds at once.
-#[test]
-fn a_board_that_asks_all_remembers_the_newer_log_in_its_second_request() {
-    assert_finds(Planted::RecoverBesideLog, "leader completeness", |planted| {
-        let (mut cluster, outdated) = changed(PAIR.without_generations(), Source::Factory, "0 2");
-        cluster.settings.planted = planted;
-        cluster.replace(1, outdated);
-        cluster.replace(0, Disk::default());
-        while !cluster[0].raft().recovery_answers().1 {
-            cluster.step();
-        }
-        cluster.run_losing(10_000, |message| message.is("0>2"));
-        assert_eq!(cluster.leader(), None);
-        cluster.play("run 10000; work");
-    });
-}
-
 /// The learner responds while it may still hear the board before, and then dies.
 #[test]
 fn a_board_stops_waiting_for_a_log_that_has_fallen_silent() {
-    for settings in [PAIR, PAIR.without_generations()] {
-        let (mut cluster, _) = changed(settings, Source::Copy, "0 1 learners 2");
-        cluster.replace(0, Disk::default());
-        cluster.clear_history();
-        while cluster.count("2>0 recover-response") == 0 {
-            cluster.step();
-        }
-        cluster.play("crash 2; run 800");
-        assert_eq!(cluster[0].raft().waits_for(cluster.now), Some(Wait::Responses { unanswered: set(&[2]) }));
-        cluster.play("run 10000; work");
-        assert!(!cluster[0].status().is_recovering, "{cluster}");
+    let (mut cluster, _) = changed(PAIR, Source::Copy, "0 1 learners 2");
+    cluster.replace(0, Disk::default());
+    cluster.clear_history();
+    while cluster.count("2>0 recover-response") == 0 {
+        cluster.step();
     }
+    cluster.play("crash 2; run 800");
+    assert_eq!(cluster[0].raft().waits_for(cluster.now), Some(Wait::Responses { unanswered: set(&[2]) }));
+    cluster.play("run 10000; work");
+    assert!(!cluster[0].status().is_recovering, "{cluster}");
 }
 
 /// Only the learner has the last entry, which is not committed.

@@ -186,13 +186,11 @@ fn a_leader_that_gets_only_late_responses_steps_down() {
 /// No other leader could be elected before the new board has caught up.
 #[test]
 fn a_leader_without_a_lease_stays_for_a_recovering_node() {
-    for settings in [LEASED, LEASED.without_generations()] {
-        let mut cluster = driven(settings);
-        cluster.play("replace 1; run 2500 losing 0>1 append; crash 2; run 3000 losing 0>1 append");
-        assert!(cluster[0].is_leader(), "{cluster}");
-        cluster.run(2000);
-        assert!(active_node(&cluster).is_some(), "{cluster}");
-    }
+    let mut cluster = driven(LEASED);
+    cluster.play("replace 1; run 2500 losing 0>1 append; crash 2; run 3000 losing 0>1 append");
+    assert!(cluster[0].is_leader(), "{cluster}");
+    cluster.run(2000);
+    assert!(active_node(&cluster).is_some(), "{cluster}");
 }
 
 #[test]

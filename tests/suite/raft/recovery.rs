@@ -27,7 +27,6 @@ const BLANK: Recover = Recover {
     members: Members::voters(THREE.voters),
     last: EntryId::ZERO,
     is_recovering: true,
-    may_be_joint: false,
 };
 const VOTER: Recover = Recover { last: EntryId { term: Term(1), index: LogIndex(1) }, is_recovering: false, ..BLANK };
 
@@ -375,22 +374,20 @@ fn a_blank_second_board_does_not_respond_in_the_name_of_the_first_one() {
 #[test]
 fn a_blank_board_stops_although_it_was_heard_before_a_recovered_one_with_its_id() {
     const BLANK_INSTANCE: u8 = 0b100;
-    for settings in [Settings::of(3, 1), Settings::of(3, 1).without_generations()] {
-        for (id, repair) in [(1, "replace 1"), (3, "replace 3"), (3, "crash 2; replace 3")] {
-            let mut cluster = Cluster::with_leader(settings);
-            cluster.play("change-to 0 1 2 learners 3; run 3000");
-            cluster.play(repair);
-            let mut recovered_instance = 0;
-            cluster.run_losing(20_000, |message| {
-                if message.from == id {
-                    recovered_instance = message.bytes[INSTANCE_BYTE];
-                }
-                false
-            });
-            assert!(!cluster[id].status().is_recovering, "{repair}");
-            let both = [(BLANK_INSTANCE, Message::Recover(BLANK)), (recovered_instance, CONFIRM)];
-            assert_eq!(Follower::new(&[]).stops(100, &both), Some(BLANK_INSTANCE), "{repair}");
-        }
+    for (id, repair) in [(1, "replace 1"), (3, "replace 3"), (3, "crash 2; replace 3")] {
+        let mut cluster = Cluster::with_leader(Settings::of(3, 1));
+        cluster.play("change-to 0 1 2 learners 3; run 3000");
+        cluster.play(repair);
+        let mut recovered_instance = 0;
+        cluster.run_losing(20_000, |message| {
+            if message.from == id {
+                recovered_instance = message.bytes[INSTANCE_BYTE];
+            }
+            false
+        });
+        assert!(!cluster[id].status().is_recovering, "{repair}");
+        let both = [(BLANK_INSTANCE, Message::Recover(BLANK)), (recovered_instance, CONFIRM)];
+        assert_eq!(Follower::new(&[]).stops(100, &both), Some(BLANK_INSTANCE), "{repair}");
     }
 }
 

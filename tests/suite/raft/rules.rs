@@ -7,9 +7,9 @@ use quoring_tests::{Cluster, Id, InFlight, Settings, THREE, assert_finds, member
 
 use crate::members::{members_of, step_until_joint};
 
-/// Returns a cluster without generations that node 0 leads, after a script.
+/// Returns a cluster that node 0 leads, after a script.
 fn played(voters: u32, spares: u32, script: &str) -> Cluster {
-    let mut cluster = Cluster::with_leader(Settings::of(voters, spares).without_generations());
+    let mut cluster = Cluster::with_leader(Settings::of(voters, spares));
     cluster.play(script);
     cluster
 }
@@ -20,15 +20,6 @@ fn is_recovering(cluster: &Cluster, id: Id) -> bool {
 
 fn has_entries_for(id: Id, message: &InFlight) -> bool {
     message.to == id && matches!(message.decode().message, Message::Append(append) if append.bytes > 0)
-}
-
-/// Returns a cluster whose learner 3 has a new board with the whole log. Its leader, node 0, has
-/// got no confirmation since.
-fn with_unconfirmed_leader() -> Cluster {
-    let mut cluster = played(3, 1, "change-to 0 1 2 learners 3; run 3000; replace 3");
-    cluster.run_losing(10_000, |message| matches!(message.decode().message, Message::ConfirmLeadershipResponse(_)));
-    assert_eq!(cluster[3].status().committed, cluster[0].status().last);
-    cluster
 }
 
 /// Returns a cluster in which only node 0 has the joint configuration that makes it the only voter.
@@ -96,64 +87,20 @@ fn a_leader_that_is_leaving_lets_a_new_voter_append_the_final_configuration() {
     assert_eq!(cluster.oracle.members(), members(&[1, 2], &[]));
 }
 
-/// The configuration of node 1 names two voters, and the log that it gets names three.
-#[test]
-fn a_recovering_node_asks_the_voters_of_its_log() {
-    let mut cluster = played(2, 1, "change-to 0 1 2; work; cut 1<>2; replace 1; run 20000");
-    assert!(cluster[1].status().last == cluster[0].status().last && is_recovering(&cluster, 1));
-    cluster.play("heal; run 3000");
-    assert!(!is_recovering(&cluster, 1));
-}
-
 /// Only the new voter 2 and the old board of node 1 had the last command.
 #[test]
-fn a_recovering_node_asks_the_voters_of_the_newest_response_before_it_votes() {
+fn a_blank_board_elects_no_node_that_lacks_the_last_command_of_a_new_voter() {
     let mut cluster = played(2, 1, "change-to 0 1 2; work; transfer 0 to 2; run 500");
     cluster.play("cut 0; propose 2 x; run 200; heal; cut 2; replace 1; run 20000");
     assert_eq!(cluster.leader(), None);
     cluster.play("heal; run 20000; work");
 }
 
-/// A later leader may have made the learner a voter.
-#[test]
-fn a_leader_that_no_quorum_confirms_tells_no_node_that_it_is_a_learner() {
-    let mut cluster = with_unconfirmed_leader();
-    assert!(is_recovering(&cluster, 3));
-    cluster.run(20_000);
-    assert!(!is_recovering(&cluster, 3));
-}
-
-/// Only node 0 has stored the configuration in which node 2 has no vote.
-#[test]
-fn a_node_recovers_as_a_learner_only_in_a_committed_configuration() {
-    assert_finds(Planted::ConfirmUncommitted, "it may still be a voter", |planted| {
-        let mut cluster = Cluster::with_leader(Settings { planted, ..THREE.without_generations() });
-        cluster.play("run 3000; hold disk 1; insist-on 0 1 learners 2; flush 1; settle");
-        assert_eq!(members_of(&cluster, 0), members(&[0, 1], &[2]));
-        cluster.play("cut 1<>2; replace 2; run 5000");
-        assert!(is_recovering(&cluster, 2), "it may still be a voter");
-        cluster.play("release disk 1; run 5000");
-        assert!(!is_recovering(&cluster, 2));
-    });
-}
-
 #[test]
 fn a_learner_recovers_only_with_the_entries_that_its_leader_has_committed() {
     let mut cluster = played(3, 1, "change-to 0 1 2 learners 3; run 3000; replace 3");
     cluster.run_losing(10_000, |message| has_entries_for(3, message));
-    assert!(cluster.count("read-index-response 0>3") > 0 && is_recovering(&cluster, 3));
-    cluster.run(5000);
-    assert!(!is_recovering(&cluster, 3));
-}
-
-/// The log of the learner is long enough, but it ends with entries of the deposed node 0.
-#[test]
-fn entries_of_an_earlier_leader_do_not_let_a_learner_recover() {
-    let mut cluster = with_unconfirmed_leader();
-    cluster.play("propose 0 x 5 times; settle 0 3; crash 0");
-    cluster.run_losing(10_000, |message| has_entries_for(3, message));
-    assert!(cluster[3].status().durable > cluster.oracle.committed());
-    assert!(cluster.count("read-index-response *>3") > 0 && is_recovering(&cluster, 3));
+    assert!(is_recovering(&cluster, 3));
     cluster.run(5000);
     assert!(!is_recovering(&cluster, 3));
 }
@@ -161,14 +108,12 @@ fn entries_of_an_earlier_leader_do_not_let_a_learner_recover() {
 /// Node 1 is cut off while node 2 takes its place. The witness, node 3, votes for node 2. Then the
 /// board of node 0 is replaced, and learns the voters from node 1.
 #[test]
-fn the_node_that_the_witness_voted_for_must_respond() {
-    assert_finds(Planted::RecoverWithoutVotedNode, "leader completeness", |planted| {
-        let settings = Settings { voters: set(&[0, 1, 3]), spares: set(&[2]), witness: Some(3), planted, ..THREE };
-        let mut cluster = Cluster::started(settings.without_generations());
-        cluster.play("elect 1; run 10000; change-to 0 1 3 learners 2; run 3000");
-        cluster.play("cut 1; run 2000; change-to 0 2 3; run 3000; crash 0; run 3000; work");
-        assert_eq!(cluster.leader(), Some(2));
-        cluster.play("cut 2; heal 0<>1 1<>3; replace 0; run 30000");
-        assert!(!cluster[1].is_leader() && is_recovering(&cluster, 0));
-    });
+fn a_blank_board_elects_no_outdated_node_in_place_of_the_one_that_the_witness_voted_for() {
+    let mut cluster =
+        Cluster::started(Settings { voters: set(&[0, 1, 3]), spares: set(&[2]), witness: Some(3), ..THREE });
+    cluster.play("elect 1; run 10000; change-to 0 1 3 learners 2; run 3000");
+    cluster.play("cut 1; run 2000; change-to 0 2 3; run 3000; crash 0; run 3000; work");
+    assert_eq!(cluster.leader(), Some(2));
+    cluster.play("cut 2; heal 0<>1 1<>3; replace 0; run 30000");
+    assert!(!cluster[1].is_leader() && is_recovering(&cluster, 0));
 }

@@ -68,7 +68,7 @@ fn messages<'b>(records: [&'b [u8]; 3], items: &'b [u8]) -> Vec<Message<'b>> {
     let read = ReadIndexRequest { incarnation: 3, round: 5 };
     let opening = Forward { client: client(1), first: 0, capabilities: Capabilities::CLIENTS, items: &[] };
     let taken = ForwardResponse { client: client(1), next: 6, state: ForwardOutcome::Open };
-    let state = Recover { nonce, bootstrap_id, members: joint, last: entry, is_recovering: true, may_be_joint: false };
+    let state = Recover { nonce, bootstrap_id, members: joint, last: entry, is_recovering: true };
     let refusal = AppendRefusal { pipeline, credit: 4096, refused: last, hint: LogIndex(6), hint_term: Term(4) };
     let witness = WitnessResponse { nonce, bootstrap_id, challenge, term: Term(6), vote: Some(node(1)) };
     let chunk = InstallSnapshot { snapshot, offset: 0, pipeline, data: b"state of nodes, " };
@@ -147,8 +147,6 @@ fn assert_sent(cluster: &Cluster, vectors: &[(&str, Vec<u8>)]) {
         let field = match bytes[4] & 31 {
             2 => 23..24,
             10 => 24..28,
-            // The last byte of the mark is the lock time.
-            19 => 41..43,
             21 => 18..20,
             _ => mark(bytes),
         };
@@ -199,19 +197,6 @@ fn assert_flips_are_detected(title: &str, mut bytes: Vec<u8>, bits: usize, is_va
         flip(&mut bytes);
     }
     assert!(is_valid(&bytes));
-}
-
-/// The election timeout is 1 s.
-#[test]
-fn a_recovery_response_has_a_lock_time_only_with_leases_and_generations() {
-    for (lease_drift, has_generations, lock_time) in [(Some(0), true, 0x90), (Some(0), false, 0), (None, true, 0)] {
-        let mut cluster = Cluster::with_leader(Settings { lease_drift, has_generations, ..THREE });
-        cluster.play("run 3000; replace 2; run 3000");
-        for link in ["0>2", "1>2"] {
-            let responses = cluster.sent.iter().filter(|message| message.is(link) && message.bytes[4] & 31 == 19);
-            assert_eq!(responses.map(|message| message.bytes[43]).max(), Some(lock_time), "{link}");
-        }
-    }
 }
 
 #[test]

@@ -14,10 +14,6 @@ fn pair(script: &str) -> Cluster {
     pair_with(THREE, script)
 }
 
-fn pair_without_generations(script: &str) -> Cluster {
-    pair_with(THREE.without_generations(), script)
-}
-
 fn pair_with(settings: Settings, script: &str) -> Cluster {
     let mut cluster = Cluster::started(Settings { witness: Some(2), ..settings });
     cluster.play("elect 1; run 5000; transfer 1 to 0; run 5000");
@@ -145,17 +141,13 @@ fn the_witness_does_not_acknowledge_what_the_leader_has_not_stored() {
 /// witness.
 #[test]
 fn the_witness_votes_if_the_other_node_recovers() {
-    assert!(
-        pair_without_generations("crash 0; cut 1>2; replace 1; run 2000; start 0; run 10000; work")[1]
-            .status()
-            .is_recovering
-    );
+    assert!(pair("crash 0; cut 1>2; replace 1; run 2000; start 0; run 10000; work")[1].status().is_recovering);
 }
 
 /// The witness may have voted again since it responded to an earlier start of the node.
 #[test]
 fn an_earlier_response_of_the_witness_does_not_count() {
-    let mut cluster = pair_without_generations("crash 1; erase-disk 1");
+    let mut cluster = pair("crash 1; erase-disk 1");
     let responses = [true, false].map(|is_earlier| {
         let mut response = Vec::new();
         cluster.play("restart 1");
@@ -207,7 +199,7 @@ fn a_leader_whose_receiver_fails_does_not_stop_the_cluster() {
 /// Late requests of its own candidate, and requests to adopt it, must not take its vote back.
 #[test]
 fn the_vote_of_a_witness_never_goes_back() {
-    let mut cluster = pair_without_generations("");
+    let mut cluster = pair("");
     let vote = cluster.witness.as_ref().and_then(Witness::vote).expect("it has voted");
     for (term, response) in [(vote.term.0 - 1, "vote-refused"), (vote.term.0, "vote-granted")] {
         cluster.forge((1, 2), term, &Message::Vote(candidacy(term, 0)));
@@ -238,17 +230,15 @@ fn a_vote_of_the_witness_counts_only_for_the_instance_that_asked() {
     }
 }
 
-/// The silent node may have been elected with a vote that the old witness has given.
+/// The silent nodes may have elected another leader with the vote of the old witness.
 #[test]
-fn a_blank_witness_is_adopted_only_after_all_voters_have_confirmed_the_leader() {
-    let mut cluster = Cluster::started(Settings { witness: Some(4), ..Settings::of(5, 0).without_generations() });
-    cluster.run(10_000);
-    let silent = (cluster.leader().expect("a leader") + 1) % 4;
-    cluster.set_cut(silent, true);
+fn a_blank_witness_is_adopted_only_after_a_quorum_has_its_generation() {
+    let mut cluster = Cluster::started(Settings { witness: Some(4), ..Settings::of(5, 0) });
+    cluster.play("elect 0; run 10000; cut 2 3");
     cluster.replace_witness(2);
     cluster.run(10_000);
     assert!(!has_voted(&cluster));
-    cluster.play("heal; run 10000");
+    cluster.play("heal; cut 3; run 10000");
     assert!(has_voted(&cluster));
 }
 
@@ -264,18 +254,16 @@ fn a_witness_that_refuses_a_vote_keeps_its_last_one() {
 /// The witness stands for node 0, and cannot tell the spare from the board that it replaces.
 #[test]
 fn a_spare_from_the_factory_does_not_win_with_the_vote_that_its_predecessor_had() {
-    for settings in [THREE, THREE.without_generations()] {
-        let mut cluster = Cluster::new(Settings { witness: Some(2), ..settings });
-        (0..2).for_each(|id| cluster[id].disk = Disk::from_the_factory(THREE.voters));
-        cluster.play("start; run 10000; work");
-        let leader = cluster.leader().expect("a leader");
-        let other = 1 - leader;
-        cluster.play(&format!("crash {other}; run 3000; work"));
-        cluster.replace(leader, Disk::from_the_factory(THREE.voters));
-        cluster.play("run 20000");
-        assert_eq!(cluster.leader(), None, "{cluster}");
-        assert!(cluster[leader].status().is_recovering, "{cluster}");
-    }
+    let mut cluster = Cluster::new(Settings { witness: Some(2), ..THREE });
+    (0..2).for_each(|id| cluster[id].disk = Disk::from_the_factory(THREE.voters));
+    cluster.play("start; run 10000; work");
+    let leader = cluster.leader().expect("a leader");
+    let other = 1 - leader;
+    cluster.play(&format!("crash {other}; run 3000; work"));
+    cluster.replace(leader, Disk::from_the_factory(THREE.voters));
+    cluster.play("run 20000");
+    assert_eq!(cluster.leader(), None, "{cluster}");
+    assert!(cluster[leader].status().is_recovering, "{cluster}");
 }
 
 #[test]

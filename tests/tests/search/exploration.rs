@@ -21,7 +21,7 @@ const TWO_TERMS: Bounds = Bounds {
     spares: 0,
     witness: None,
     has_leader: true,
-    has_generations: false,
+    is_new: false,
     replaced: None,
     later_voters: None,
     first_steps: &[],
@@ -51,7 +51,9 @@ fn explore(bounds: Bounds) {
 
 /// Visits the states within these bounds, of which none may be `is_bad`.
 fn search(bounds: Bounds, is_bad: fn(&mut Explorer, &ClusterState) -> bool) {
-    let found = Explorer::new(bounds, None).search(short_or_full(50_000, usize::MAX), is_bad);
+    // A leader can raise a generation again and again.
+    let full = if bounds.replacements > 0 { 2_000_000 } else { usize::MAX };
+    let found = Explorer::new(bounds, None).search(short_or_full(50_000, full), is_bad);
     let coverage = found.unwrap_or_else(|schedule| panic!("{bounds:?}: {schedule}"));
     println!("{bounds:?}:\n  {coverage:?}");
     assert!(coverage.states > 10_000);
@@ -116,16 +118,6 @@ mod wide {
         search(Bounds { replacements: 1, crashes: 1, ..PAIR }, Explorer::is_dead_end);
     }
 
-    /// Without generations, no node can tell the old board from the one that has recovered.
-    #[test]
-    #[ignore = "takes 20 seconds; for changes of the explorer"]
-    fn a_replaced_board_that_returns_is_unsafe_without_generations() {
-        let bounds = Bounds { has_leader: false, last_term: 2, returns: 1, ..REPLACED };
-        let found = Explorer::new(bounds, None).search(4_000_000, |_, _| false).expect_err("a violation");
-        println!("{found}");
-        assert!(found.contains("Return(") && found.contains("is the second leader"));
-    }
-
     /// 105 million states and 467 million transitions.
     #[test]
     #[ignore = "takes 45 minutes and 8 GB; for changes of elections and replication"]
@@ -163,21 +155,14 @@ fn injected_bugs_of_elections_and_replication_are_found() {
     find(VoteForOlderLog, COMMAND, "vote: upToDate");
     // Figure 8 of the Raft paper.
     find(CommitByCounting, Bounds { last_term: 5, ..COMMAND }, "commit: ownTerm");
-    find(AcknowledgeUnflushed, Bounds { crashes: 1, ..COMMAND }, "commit: acknowledgements");
+    find(AcknowledgeUnflushed, Bounds { crashes: 1, ..COMMAND }, "acknowledge: isDurable");
     find(CommitUnmatched, COMMAND, "commit: inLog");
     find(SkipConsistencyCheck, Bounds { last_term: 4, ..COMMAND }, "appendEntries: fromLeader");
     find(AlwaysTruncate, Bounds { commands: 2, delays: 1, ..TWO_TERMS }, "appendEntries: keepsMatching");
 }
 
 #[test]
-fn injected_bugs_of_recovery_and_membership_are_found() {
-    find(VoteWhileRecovering, REPLACED, "voteWhileRecovering: allAnswered");
-    find(RecoverByMajority, REPLACED, "voteWhileRecovering: allAnswered");
-    find(ForgetTerms, REPLACED, "voteWhileRecovering: newTerm");
-    find(AcknowledgeWhileRecovering, Bounds { commands: 1, ..REPLACED }, "commit: acknowledgements");
-    find(RecoverBehind, Bounds { commands: 1, ..REPLACED }, "recover: upToDate");
-    find(AskOnce, Bounds { commands: 1, crashes: 1, ..REPLACED }, "voteWhileRecovering: quorumsAnswered");
-    find(ForgetRecovery, Bounds { crashes: 1, ..REPLACED }, "recover: allAnswered");
+fn injected_bugs_of_membership_are_found() {
     let changed = Bounds { spares: 1, changes: 1, ..TWO_TERMS };
     find(SkipJoint, changed, "append: oneChange");
     find(CommitByNewVoters, changed, "commit: acknowledgements");
@@ -185,17 +170,13 @@ fn injected_bugs_of_recovery_and_membership_are_found() {
     find(ChangeTwice, Bounds { changes: 2, ..changed }, "append: oneChange");
 }
 
-/// [`RecoverWithoutVotedNode`] needs a change of members besides; `rules.rs` has its schedule.
 #[test]
 fn injected_bugs_of_the_witness_are_found() {
     let (command, replaced) = (Bounds { commands: 1, ..PAIR }, Bounds { commands: 1, replacements: 1, ..PAIR });
     find(CountWitnessWithoutVote, Bounds { has_leader: false, ..command }, "commit: acknowledgements");
-    find(CountWitnessAlone, Bounds { crashes: 1, ..command }, "commit: acknowledgements");
+    find(CountWitnessAlone, Bounds { crashes: 1, ..command }, "witnessAcknowledges: hasAcknowledged");
     find(WitnessVotesForEqualTerm, command, "witnessVote: upToDate");
-    find(BlankWitnessVotes, replaced, "witnessJoins: isLeader");
-    find(AdoptUnconfirmed, replaced, "witnessJoins: laterTerm");
-    find(RecoverWithoutWitness, replaced, "voteWhileRecovering: allAnswered");
-    find(KeepLostWitness, replaced, "voteWhileRecovering: quorumsAnswered");
+    find(BlankWitnessVotes, replaced, "witnessTakesSeat: isLeader");
 }
 
 /// The witness is one of the first voters, or becomes one.
@@ -227,7 +208,7 @@ fn nodes_in_equal_states_behave_alike_whatever_their_history() {
 #[test]
 fn renamed_nodes_behave_alike() {
     for (seed, witness) in (0..40).zip([None, Some(2)].into_iter().cycle()) {
-        let mut explorer = Explorer::new(Bounds { witness, ..EVERYTHING }, None);
+        let mut explorer = Explorer::new(Bounds { witness, replacements: 0, ..EVERYTHING }, None);
         for (state, _) in explorer.walk(seed, 100) {
             let (representative, images) = (explorer.representative(&state), explorer.images(&state));
             images.iter().for_each(|image| assert_eq!(explorer.representative(image), representative));

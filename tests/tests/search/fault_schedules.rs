@@ -50,11 +50,11 @@ struct FaultSchedule {
 
 /// Injects faults into five nodes, of which two or three vote at first. Repairs everything and
 /// waits until a node holds the lease, several times. Returns what went wrong, with the schedule.
-fn failure(seed: u64, has_generations: bool, planted: Option<Planted>) -> Option<String> {
+fn failure(seed: u64, planted: Option<Planted>) -> Option<String> {
     let mut random = Random(seed);
     let voters = NodeSet::first(random.pick(&[2, 3]));
     let spares = NodeSet::first(5).difference(voters);
-    let settings = Settings { voters, spares, seed, has_generations, planted, ..HASTY };
+    let settings = Settings { voters, spares, seed, planted, ..HASTY };
     let timed = TimedCluster::new(used_cluster(settings), random.word(), USUAL);
     let mut schedule = FaultSchedule { timed, ..FaultSchedule::default() };
     // Each schedule has only some of the faults, so those overlap more often.
@@ -62,7 +62,7 @@ fn failure(seed: u64, has_generations: bool, planted: Option<Planted>) -> Option
     let weights = [
         (Fault::PowerCut, weight(2)),
         (Fault::Replacement, weight(2)),
-        (Fault::Return, weight(2 * u64::from(has_generations))),
+        (Fault::Return, weight(2)),
         (Fault::ChangeOfVoters, weight(2)),
         (Fault::Isolation, weight(3)),
         (Fault::LostConfirmations, weight(2)),
@@ -187,8 +187,7 @@ fn may_replace(cluster: &Cluster, id: Id) -> bool {
 #[test]
 fn clusters_survive_overlapping_faults() {
     for seed in 0..short_or_full(100, 10_000) {
-        assert_eq!(failure(seed, true, None), None, "seed {seed}");
-        assert_eq!(failure(seed, false, None), None, "seed {seed}, without generations");
+        assert_eq!(failure(seed, None), None, "seed {seed}");
     }
 }
 
@@ -198,8 +197,8 @@ fn clusters_survive_overlapping_faults() {
 #[test]
 fn injected_bugs_are_found_by_fault_schedules() {
     use Planted::*;
-    for bug in [RecoverByMajority, RecoverBehind, VoteWhileRecovering, SkipJoint, KeepLease, ForgetLease] {
-        let shows = |seed| failure(seed, false, Some(bug)).is_some();
+    for bug in [CountWithoutSeat, CountOldVote, SkipJoint, KeepLease, ForgetLease] {
+        let shows = |seed| failure(seed, Some(bug)).is_some();
         assert!(any_seed(&format!("schedules {bug:?}"), 2999, shows), "{bug:?} is not found");
     }
 }

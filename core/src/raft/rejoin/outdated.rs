@@ -15,12 +15,11 @@
 //!
 //! # The rules
 //! 1. A recovering board waits for a response that counts from every node with a log that it hears.
-//!    Meanwhile it grants no vote, and does not recover by the rules of `ask_all.rs`. No response
-//!    counts while its sender hears another board with the same id. Without this rule, only an
-//!    outdated node, which hears no such board, would be trusted.
+//!    Meanwhile it helps no candidate. No response counts while its sender hears another board with
+//!    the same id. Without this rule, only an outdated node, which hears no such board, would be
+//!    trusted.
 //! 2. A board without a seat helps a candidate only if the candidate has the newest log that the
-//!    board knows of, or has responded with voters that are not outdated. By the rules of
-//!    `ask_all.rs`, a board votes for no older log anyway.
+//!    board knows of, or has responded with voters that are not outdated.
 //!
 //! # Why the cluster stays live
 //! The board stops waiting for a node that goes silent. A candidate with an outdated log lacks a

@@ -17,7 +17,7 @@ fn blank() -> &'static mut Raft<'static> {
 /// Returns the state of another node of three: a voter with this many entries.
 fn voter(bootstrap_id: u32, entries: u64) -> Recover {
     let (members, last) = (Members::voters(NodeSet::first(3)), EntryId { term: Term(1), index: LogIndex(entries) });
-    Recover { nonce: 3, bootstrap_id, members, last, is_recovering: false, may_be_joint: false }
+    Recover { nonce: 3, bootstrap_id, members, last, is_recovering: false }
 }
 
 #[test]

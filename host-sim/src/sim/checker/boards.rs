@@ -56,9 +56,9 @@ impl Checkers {
     }
 
     /// Whether the cluster is safe if this board returns: it has lost its seat, or no other board
-    /// has had it. A cluster without a first entry or without generations gives no guarantee.
+    /// has had it. A cluster without a first entry gives no guarantee.
     pub(crate) fn may_return(&self, node: usize, board: &RemovedBoard) -> bool {
-        let is_last_holder = self.has_generations && self.commit.last() > 0 && board.seats == self.seats(node);
+        let is_last_holder = self.commit.last() > 0 && board.seats == self.seats(node);
         self.is_outdated(node, board.generation) || is_last_holder
     }
 

@@ -269,7 +269,7 @@ impl DurableLogs {
     }
 
     /// Whether the newest members in one of the logs are at most two voters.
-    pub(super) fn is_pair(&self) -> bool {
+    fn is_pair(&self) -> bool {
         let mut newest = self.each.iter().filter_map(|log| log.configuration_at(log.last()));
         newest.any(|(_, members)| members.electorate().len() <= 2)
     }
@@ -280,7 +280,7 @@ impl DurableLogs {
             // It is the log of an old board, which has never counted since its return.
             return;
         }
-        // With two voters, a node acknowledges entries while it recovers.
+        // With two voters, the leader counts what a board without a seat acknowledges.
         if (before.is_voter || self.is_pair()) && self.lost_log(node).is_none_or(|lost| lost.end() <= before.end()) {
             self.lost_logs[node] = Some(before);
         } else {

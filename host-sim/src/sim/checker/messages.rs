@@ -58,8 +58,7 @@ pub(super) const fn may_precede(decoded: &Frame<'_>, (term, last): (u32, u64)) -
 pub(super) fn check_voter(decoded: &Frame<'_>, node: usize, logs: &DurableLogs) -> CheckResult {
     let counts_in_quorum = match decoded.message {
         Message::Vote(_) | Message::TransferVote(_) | Message::ConfirmLeadershipResponse(_) => true,
-        // With two voters, a node may acknowledge entries while it recovers.
-        Message::AppendResponse(response) => response.matched.0 > 0 && !logs.is_pair(),
+        Message::AppendResponse(response) => response.matched.0 > 0,
         _ => false,
     };
     require!(logs[node].is_voter || !counts_in_quorum, "took part in a quorum before it had recovered its lost log")

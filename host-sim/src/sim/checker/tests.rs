@@ -309,8 +309,7 @@ fn a_message_claims_only_what_is_durable() {
 fn the_vote_of_a_witness_is_durable_twice_and_counts_for_one_node_in_one_term() {
     let vote = |term, node| Some(WitnessVote { bootstrap_id: 1, term: Term(term), node: id_of(node) });
     let grants = |witness: &mut WitnessChecker, to, votes: [Option<WitnessVote>; 2]| {
-        let stored =
-            votes.map(|vote| WitnessRecord::decode(&vote?.encode(CLUSTER, DEFAULT_CRC32C), CLUSTER, DEFAULT_CRC32C));
+        let stored = votes.map(|vote| Some(WitnessRecord { vote: vote?, generation: 0, voted_generation: 0 }));
         send((2, to, 5), vote_response(5, true), |bytes| witness.check_message(&check_sender(2, bytes)?, stored))
     };
     let witness = &mut WitnessChecker::new(Some(2));

@@ -37,7 +37,9 @@ impl Simulation {
         // The newest configuration of the leader may not be durable anywhere yet.
         let newest = self.newest_leader().map(|leader| leader.members);
         let newer = nodes.filter_map(|node| checkers.newer_members(node)).chain(newest);
-        let wanted = self.operator.targets().filter(|_| self.must_spare_new_voters());
+        // The cluster stalls if most new voters lose their logs just before a change takes effect.
+        // Known limit: "Most new voters lose their logs during `set_members`".
+        let wanted = self.operator.targets();
         // Pages may wear out much later, when the last change has made all nodes voters.
         let all = self.plan.boards.has_wear().then(|| Members::voters((0..self.options.nodes).map(id_of).collect()));
         let goes_on = |members: Members| !lost.is_quorum_of(members.voters) && !lost.is_quorum_of(members.outgoing);
@@ -51,14 +53,6 @@ impl Simulation {
         let lost = self.lost_logs_with(NodeSet::EMPTY.with(id_of(node)));
         let is_lost = |voters: NodeSet| voters.len().is_multiple_of(2) && lost.is_quorum_of(voters);
         is_lost(members.voters) || is_lost(members.outgoing)
-    }
-
-    /// Whether the cluster stalls if most new voters lose their logs just before the change takes
-    /// effect. Only a cluster without generations and without a witness survives that, and only if
-    /// the logs do not wear out soon after. Known limit: "Most new voters lose their logs during
-    /// `set_members`".
-    fn must_spare_new_voters(&self) -> bool {
-        self.world.witness.is_some() || !self.options.holds_generations() || self.plan.boards.has_wear()
     }
 
     /// Returns the nodes without a full log or with a failing chip. The witness is among them if it
@@ -95,7 +89,7 @@ impl Simulation {
     /// Returns the nodes that must not be most of the voters that the operator asks for. The leader
     /// itself waits for blank boards, but it cannot know of a loss that a node has yet to notice.
     pub(super) fn unfit_voters(&self) -> NodeSet {
-        let lost = if self.must_spare_new_voters() { self.lost_logs() } else { NodeSet::EMPTY };
+        let lost = self.lost_logs();
         let checkers = self.world.checkers.borrow();
         let is_hidden = |node: usize| checkers.claims_seat(node) || self.world.chips[node].borrow().is_failing();
         if lost.iter().any(|node| is_hidden(node.get().into())) { lost } else { NodeSet::EMPTY }

@@ -5,8 +5,9 @@ use quoring_core::Role;
 use super::quorum::{AllLost, BoardAnswer, Lost, are_enough};
 use super::{Board, BoardState, Claim, Leader, Steps, Vote, insert};
 use crate::Id;
+use crate::explore::FOUNDING_BOARD;
+use crate::explore::change::Change;
 use crate::explore::history::LogId;
-use crate::explore::proof::Change;
 
 impl Steps<'_> {
     /// Takes the steps for an input, in an order in which a core may do several at once. `sender`
@@ -18,6 +19,7 @@ impl Steps<'_> {
             self.append_entries();
         }
         match (before.has_seat, after.has_seat) {
+            (false, true) if after.board.number == FOUNDING_BOARD && after.durable_log == 0 => self.start(),
             (false, true) => self.take_seat(),
             (true, false) => self.give_up_seat(),
             _ => {}
@@ -175,6 +177,12 @@ impl Steps<'_> {
         }
         self.world.leaders.insert(term, Leader { committed, ..leader });
         Ok(())
+    }
+
+    /// A first board has found the cluster new.
+    fn start(&mut self) {
+        self.own().seat = Some(0);
+        self.count("start");
     }
 
     /// `takeSeat`: the disk says that the board may count.

@@ -3,8 +3,8 @@
 use super::quorum::BoardAnswer;
 use super::{BoardState, Claim, Leader, Steps, Vote, insert};
 use crate::Id;
+use crate::explore::change::Change;
 use crate::explore::history::LogId;
-use crate::explore::proof::Change;
 
 impl Steps<'_> {
     /// Takes the step for a message that the witness has received. A repeated vote is none.

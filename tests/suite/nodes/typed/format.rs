@@ -150,14 +150,13 @@ fn a_snapshot_without_a_fingerprint_must_end_between_outermost_fields() {
 }
 
 #[test]
-fn a_hold_does_not_end_the_fingerprints_of_a_cluster_that_has_them() {
+fn a_cluster_that_starts_in_a_trial_writes_fingerprints() {
     on_both_front_ends(|| {
-        let (cluster, boards) = start::<Range, 6>(&Range::default());
-        boards[0].propose(&Command::Clear).unwrap();
-        sleep(ms(4000));
-        let boards = cluster.each(|node| Board::<_, 6>::install(node, &Range::default(), Config::hold_generations));
+        let trial = |config: &mut Config| config.hold_command_version(0);
+        let cluster = Setup::small().start();
+        let boards = cluster.each(|node| Board::<_, 6>::install(node, &Range::default(), trial));
         (0..12).for_each(|_| boards[0].propose(&Command::Raise(300)).unwrap());
-        let swapped = Board::<_, 6>::install(boards[0].node, &Swapped::default(), Config::hold_generations);
+        let swapped = Board::<_, 6>::install(boards[0].node, &Swapped::default(), trial);
         sleep(ms(4000));
         assert_eq!(swapped.node.halted(), Some(Halt::StateTypeChanged));
     });

@@ -14,12 +14,28 @@ use crate::*;
 const SOON: Duration = ms(4000);
 
 trait Command: Clone + Serialize + DeserializeOwned + 'static {
+    const TYPE_CHECKS: bool = true;
+
     fn percent(self) -> u8;
 }
 
 #[derive(Clone, Serialize, Deserialize)]
 struct Old {
     percent: u8,
+}
+
+/// The same in firmware that writes no fingerprint.
+#[derive(Clone, Serialize, Deserialize)]
+struct Unchecked {
+    percent: u8,
+}
+
+impl Command for Unchecked {
+    const TYPE_CHECKS: bool = false;
+
+    fn percent(self) -> u8 {
+        self.percent
+    }
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -85,24 +101,19 @@ struct Pump<C>(u8, PhantomData<C>);
 impl<C: Command> TypedState for Pump<C> {
     type Command = C;
     type Reply = ();
+    const TYPE_CHECKS: bool = C::TYPE_CHECKS;
 
     fn apply(&mut self, command: C) {
         self.0 = command.percent();
     }
 }
 
-/// Installs firmware that writes fingerprints.
 fn install<C: Command>(node: Member) -> Board<Pump<C>, 8> {
     Board::install(node, &Pump(0, PhantomData), |_| {})
 }
 
-/// Installs firmware that writes no fingerprint, like Quoring 0.1.4.
-fn install_held<C: Command>(node: Member) -> Board<Pump<C>, 8> {
-    Board::install(node, &Pump(0, PhantomData), Config::hold_generations)
-}
-
 /// Starts a cluster that needs no regular snapshot, and returns its nodes, the leader first.
-fn start<C: Command>(install: fn(Member) -> Board<Pump<C>, 8>) -> (Nodes, [Board<Pump<C>, 8>; 3]) {
+fn start<C: Command>() -> (Nodes, [Board<Pump<C>, 8>; 3]) {
     let cluster = Setup::small().tune(|config| config.snapshot_after = 4096).start();
     let mut boards = cluster.starting_at(0).map(install);
     boards.rotate_left(cluster.leader().number);
@@ -121,8 +132,8 @@ fn assert_halts_at_each_start<C: Command>(node: Member) {
 #[test]
 fn an_inserted_field_without_a_fingerprint_halts_all_nodes_and_can_be_rolled_back() {
     on_both_front_ends(|| {
-        let (cluster, [leader, ..]) = start::<Old>(install_held);
-        leader.propose(&Old { percent: 80 }).unwrap();
+        let (cluster, [leader, ..]) = start::<Unchecked>();
+        leader.propose(&Unchecked { percent: 80 }).unwrap();
         sleep(SOON);
         for _ in 0..3 {
             let updated = cluster.each(install::<Inserted>);
@@ -131,7 +142,7 @@ fn an_inserted_field_without_a_fingerprint_halts_all_nodes_and_can_be_rolled_bac
             let halted = updated.iter().filter(|board| matches!(board.node.halted(), Some(Halt::UnknownCommand(_))));
             assert!(halted.count() > 0);
         }
-        for board in cluster.each(install_held::<Old>) {
+        for board in cluster.each(install::<Unchecked>) {
             cluster.leader();
             assert_eq!(board.read().0, 80);
         }
@@ -141,13 +152,13 @@ fn an_inserted_field_without_a_fingerprint_halts_all_nodes_and_can_be_rolled_bac
 #[test]
 fn a_node_does_not_take_its_own_fingerprint_for_that_of_older_peers() {
     on_both_front_ends(|| {
-        let (_, [leader, follower, _]) = start::<Old>(install_held);
+        let (_, [leader, follower, _]) = start::<Unchecked>();
         for _ in 0..2 {
             install::<Inserted>(follower.node);
             sleep(SOON);
         }
         assert!(follower.node.status().snapshot > LogIndex(0));
-        leader.propose(&Old { percent: 80 }).unwrap();
+        leader.propose(&Unchecked { percent: 80 }).unwrap();
         assert_halts_at_each_start::<Inserted>(follower.node);
         follower.node.erase();
         assert_halts_at_each_start::<Inserted>(follower.node);
@@ -157,18 +168,18 @@ fn a_node_does_not_take_its_own_fingerprint_for_that_of_older_peers() {
 #[test]
 fn a_leader_without_an_older_fingerprint_refuses_a_short_command() {
     on_both_front_ends(|| {
-        let (_, [leader, follower, _]) = start::<Old>(install_held);
+        let (_, [leader, follower, _]) = start::<Unchecked>();
         install::<Inserted>(follower.node);
         sleep(SOON);
         leader.node.hand_over(follower.node);
-        assert_eq!(leader.propose(&Old { percent: 80 }), Err(Error::UnknownCommand));
+        assert_eq!(leader.propose(&Unchecked { percent: 80 }), Err(Error::UnknownCommand));
     });
 }
 
 #[test]
 fn an_inserted_field_beyond_the_fingerprint_halts_the_node() {
     on_both_front_ends(|| {
-        let (_, [leader, follower, _]) = start::<Large<Old>>(install);
+        let (_, [leader, follower, _]) = start::<Large<Old>>();
         leader.propose(&Large::Run(Old { percent: 80 })).unwrap();
         sleep(SOON);
         assert_halts_at_each_start::<Large<Inserted>>(follower.node);
@@ -178,7 +189,7 @@ fn an_inserted_field_beyond_the_fingerprint_halts_the_node() {
 #[test]
 fn a_field_that_rejects_the_probe_can_be_appended_but_not_inserted() {
     on_both_front_ends(|| {
-        let (cluster, [leader, follower, other]) = start::<Old>(install);
+        let (cluster, [leader, follower, other]) = start::<Old>();
         leader.propose(&Old { percent: 0 }).unwrap();
         leader.propose(&Old { percent: 80 }).unwrap();
         let updated = install::<Zoned>(follower.node);
@@ -191,7 +202,7 @@ fn a_field_that_rejects_the_probe_can_be_appended_but_not_inserted() {
 #[test]
 fn an_appended_field_stays_zero_after_newer_snapshots_and_on_blank_nodes() {
     on_both_front_ends(|| {
-        let (cluster, [leader, follower, other]) = start::<Old>(install);
+        let (cluster, [leader, follower, other]) = start::<Old>();
         leader.propose(&Old { percent: 70 }).unwrap();
         let first = follower.node.status().snapshot;
         let updated = install::<Appended>(follower.node);

@@ -1,5 +1,5 @@
-//! Explorations of cores that use generations: boards and witnesses are replaced, and old ones
-//! return. Each one names the steps that it must reach.
+//! Explorations of seats: a cluster starts, boards and witnesses are replaced, and old ones return.
+//! Each one names the steps that it must reach.
 //!
 //! A leader can raise a generation again and again, so even the long searches have a limit.
 
@@ -9,18 +9,15 @@ use quoring_tests::explore::{Bounds, Explorer};
 
 use super::{TWO_TERMS, find};
 
-/// Three nodes with a leader, of which another one may be elected.
-const THREE: Bounds = Bounds { has_generations: true, ..TWO_TERMS };
-
 /// Node 1 has a new board with a seat, and the old one may return.
-const OLD_BOARD: Bounds = Bounds { replaced: Some(1), returns: 1, ..THREE };
+const OLD_BOARD: Bounds = Bounds { replaced: Some(1), returns: 1, ..TWO_TERMS };
 
 /// The same for the witness, node 2.
 const OLD_WITNESS: Bounds = Bounds { witness: Some(2), replaced: Some(2), ..OLD_BOARD };
 
 /// Three nodes to which everything but a change of members can happen.
 const EVERYTHING: Bounds =
-    Bounds { last_term: 8, commands: 2, delays: 2, crashes: 2, replacements: 2, returns: 4, ..THREE };
+    Bounds { last_term: 8, commands: 2, delays: 2, crashes: 2, replacements: 2, returns: 4, ..TWO_TERMS };
 
 /// Visits the nearest states, which must reach these steps.
 fn search(bounds: Bounds, steps: &[&str]) {
@@ -48,9 +45,20 @@ fn assert_reached(step: &str, count: usize) {
     assert!(count > 0, "no schedule reaches `{step}`");
 }
 
+/// A board that is late for the first entry, and the witness, take seats of generation 1.
+#[test]
+fn the_start_of_a_cluster_follows_the_rules() {
+    let new = Bounds { is_new: true, has_leader: false, last_term: 2, ..TWO_TERMS };
+    search(Bounds { voters: 2, delays: 1, crashes: 1, ..new }, &["start"]);
+    search(Bounds { witness: Some(2), ..new }, &["start", "commit", "witnessTakesSeat"]);
+    let new = Bounds { is_new: true, has_leader: false, ..EVERYTHING };
+    walk(&[2, 3, 4].map(|voters| Bounds { voters, ..new }), &["start", "commit", "takeSeat"]);
+    walk(&[3, 4].map(|voters| Bounds { voters, witness: Some(2), ..new }), &["start", "commit", "witnessTakesSeat"]);
+}
+
 #[test]
 fn a_new_board_takes_its_seat_by_the_rules() {
-    let replaced = Bounds { replacements: 1, last_term: 2, ..THREE };
+    let replaced = Bounds { replacements: 1, last_term: 2, ..TWO_TERMS };
     search(replaced, &["takeSeat"]);
     search(Bounds { voters: 2, last_term: 3, ..replaced }, &["takeSeat", "elect by half", "commit by half"]);
     search(Bounds { witness: Some(2), ..replaced }, &["takeSeat", "witnessTakesSeat", "witnessAcknowledges"]);
@@ -58,15 +66,15 @@ fn a_new_board_takes_its_seat_by_the_rules() {
 
 /// A board that counts without a generation of its own violates `takeSeat` or `witnessTakesSeat`.
 #[test]
-fn a_late_request_of_the_founding_makes_no_board_a_founder() {
-    let replaced = Bounds { replacements: 1, last_term: 2, late_founding: Some(1), ..THREE };
+fn a_late_request_of_the_founding_spares_no_board_its_generation() {
+    let replaced = Bounds { replacements: 1, last_term: 2, late_founding: Some(1), ..TWO_TERMS };
     search(Bounds { voters: 2, ..replaced }, &["takeSeat"]);
     search(replaced, &["takeSeat"]);
 }
 
 #[test]
-fn a_late_request_of_the_founding_makes_no_witness_a_founder() {
-    let replaced = Bounds { replacements: 1, last_term: 2, witness: Some(2), late_founding: Some(2), ..THREE };
+fn a_late_request_of_the_founding_spares_no_witness_its_generation() {
+    let replaced = Bounds { replacements: 1, last_term: 2, witness: Some(2), late_founding: Some(2), ..TWO_TERMS };
     search(replaced, &["takeSeat", "witnessTakesSeat"]);
 }
 
@@ -125,27 +133,16 @@ fn injected_bugs_of_generations_are_found() {
         Bounds { witness: Some(2), last_term: 4, ..OLD_BOARD },
         "witnessVote: sameGeneration",
     );
-    let replaced = Bounds { replacements: 1, ..THREE };
+    find(ForgetRecovery, Bounds { crashes: 1, ..OLD_BOARD }, "takeSeat: sameNonce");
+    let replaced = Bounds { replacements: 1, ..TWO_TERMS };
+    find(VoteWhileRecovering, replaced, "elect: isQuorum");
     find(CountWithoutSeat, replaced, "elect: isQuorum");
     find(CountWithoutSeat, Bounds { last_term: 2, commands: 1, ..replaced }, "commit: isQuorum");
 }
 
-/// Cores with generations have checks of their own, which must find the other faults, too.
-#[test]
-fn other_injected_bugs_are_found_with_generations() {
-    let command = Bounds { commands: 1, ..THREE };
-    find(VoteForOlderLog, command, "vote: upToDate");
-    find(AcknowledgeUnflushed, Bounds { crashes: 1, ..command }, "acknowledge: isDurable");
-    find(ForgetRecovery, Bounds { crashes: 1, ..OLD_BOARD }, "takeSeat: sameNonce");
-    let pair = Bounds { witness: Some(2), ..command };
-    find(WitnessVotesForEqualTerm, pair, "witnessVote: upToDate");
-    find(CountWitnessAlone, Bounds { crashes: 1, ..pair }, "witnessAcknowledges: hasAcknowledged");
-    find(BlankWitnessVotes, Bounds { replacements: 1, ..pair }, "witnessTakesSeat: isLeader");
-}
-
 /// The state of a node must contain all that its seat depends on.
 #[test]
-fn nodes_with_generations_in_equal_states_behave_alike() {
+fn nodes_with_seats_in_equal_states_behave_alike() {
     let bounds = Bounds { has_leader: false, ..EVERYTHING };
     // A witness returns without a restart, so its inputs cannot be repeated from there.
     for bounds in [bounds, Bounds { witness: Some(2), returns: 0, ..bounds }] {

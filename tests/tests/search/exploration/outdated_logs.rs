@@ -15,7 +15,6 @@ use super::TWO_TERMS;
 const CHANGED: Bounds = Bounds {
     voters: 2,
     spares: 1,
-    has_generations: true,
     replaced: Some(1),
     later_voters: Some(NodeSet::from_bits(0b101)),
     returns: 1,
@@ -54,9 +53,6 @@ fn a_board_without_a_seat_that_has_heard_of_later_voters_elects_no_old_board() {
 
 #[test]
 fn a_response_that_does_not_count_is_enough_for_that() {
-    for has_generations in [true, false] {
-        let bounds = Bounds { has_generations, ..UNCOUNTED };
-        assert!(!elects_old_board(bounds, None));
-        assert!(elects_old_board(bounds, Some(Planted::RecoverBesideLog)));
-    }
+    assert!(!elects_old_board(UNCOUNTED, None));
+    assert!(elects_old_board(UNCOUNTED, Some(Planted::RecoverBesideLog)));
 }

@@ -1,5 +1,5 @@
 //! Only the boards that have begun a cluster count without a generation of their own. The rules are
-//! in `core/src/raft/rejoin/founder.rs`.
+//! in `core/src/raft/rejoin/new_cluster.rs`.
 
 use quoring_core::wire::Message;
 use quoring_tests::disk::Disk;
@@ -28,7 +28,7 @@ fn receive_again(cluster: &mut Cluster, messages: &[InFlight]) {
 
 /// Returns whether all nodes have responded to the first request of this one.
 fn asks_again(node: &Node) -> bool {
-    node.raft().recovery_answers().1
+    node.raft().asks_again()
 }
 
 /// Lets the cluster settle, and checks that the board with this id has got the first generation.
@@ -39,8 +39,8 @@ fn assert_gets_a_generation(cluster: &mut Cluster, id: Id) {
     assert!(cluster.running().all(|node| !node.status().is_recovering), "{cluster}");
 }
 
-/// The voters change from 0, 1 to 0, 2. As a founder, the second board of node 2 would ask only
-/// node 0, and node 1 would then commit an entry that only one of the new voters has.
+/// The voters change from 0, 1 to 0, 2. If the second board of node 2 counted without a seat,
+/// node 1 would then commit an entry that only one of the new voters has.
 #[test]
 fn a_new_voter_that_is_replaced_needs_a_seat_whatever_old_messages_it_gets() {
     let mut cluster = founded(Settings::of(2, 1));
@@ -112,7 +112,7 @@ fn a_late_message_to_the_witness_does_not_spare_a_node_its_generation() {
 /// No message is delayed here. Node 4 goes on with its second request, because it has heard nothing
 /// since it responded to that of the others.
 #[test]
-fn a_founder_that_has_missed_the_beginning_does_not_spare_a_board_its_generation() {
+fn a_node_that_has_missed_the_start_does_not_spare_a_board_its_generation() {
     let mut cluster = Cluster::new(Settings::of(5, 0));
     cluster.play("erase-disk; start");
     while !cluster.running().all(asks_again) {
@@ -129,7 +129,7 @@ fn a_founder_that_has_missed_the_beginning_does_not_spare_a_board_its_generation
 
 /// The technician tries a spare in the place of each other board, and then puts that one back.
 #[test]
-fn empty_logs_of_other_spares_do_not_make_a_board_a_founder() {
+fn empty_logs_of_other_spares_do_not_spare_a_board_its_generation() {
     let mut cluster = founded(THREE);
     cluster.play("crash 0 1; replace 2; run 1500");
     let disks = [0, 1].map(|id| {
@@ -141,5 +141,14 @@ fn empty_logs_of_other_spares_do_not_make_a_board_a_founder() {
     for (id, disk) in disks {
         cluster.replace(id, disk);
     }
+    assert_gets_a_generation(&mut cluster, 2);
+}
+
+/// Node 2 has responded to the others, but misses their responses until the cluster runs.
+#[test]
+fn a_board_that_is_late_for_the_first_entry_gets_a_generation() {
+    let mut cluster = Cluster::new(THREE);
+    cluster.play("erase-disk; start; run 10000 losing *>2 recover-response");
+    assert!(cluster.leader().is_some() && cluster[2].status().is_recovering, "{cluster}");
     assert_gets_a_generation(&mut cluster, 2);
 }
