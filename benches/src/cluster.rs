@@ -184,7 +184,7 @@ impl BenchNode {
         let hard = HardState { is_voter: true, ..HardState::default() };
         let recovered = Recovered { hard, bootstrap_id: 1, ..Recovered::default() };
         let (place, peers) = (Box::leak(Box::new(Late::Empty)), (1..voters.len()).map(|_| Progress::EMPTY));
-        let raft = Raft::new(place, config, FRAME, recovered, writer, Vec::from_iter(peers).leak(), Instant(0));
+        let raft = Raft::start(place, &config, FRAME, &recovered, writer, Vec::from_iter(peers).leak(), Instant(0));
         let (medium, records) = (vec![0; FRAME], vec![0; FRAME]);
         Self { raft: raft.expect("configuration"), flusher, applier, reader, medium, records, sum: 0, commands: 0 }
     }

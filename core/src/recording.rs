@@ -48,11 +48,11 @@ pub const INPUT: u8 = 1;
 /// The first byte of a part with the index and the value of a
 /// [`StateDigest`](crate::wire::StateDigest).
 pub const DIGEST: u8 = 2;
-/// The first byte of a part with the argument of [`Raft::use_generations`].
+/// The first byte of a part with [`Recovered::generations`].
 pub const GENERATIONS: u8 = 3;
 /// The first byte of a part with the arguments of [`Raft::handle_snapshot_generations`].
 pub const SNAPSHOT_GENERATIONS: u8 = 4;
-/// The first byte of a part with the argument of [`Raft::restore_promise`].
+/// The first byte of a part with [`Recovered::promise`].
 pub const PROMISE: u8 = 5;
 /// The only byte of a part that stands for [`Raft::handle_clock_stop`].
 pub const CLOCK_STOP: u8 = 6;
@@ -62,7 +62,7 @@ pub const TRANSFER_AT_ONCE: u8 = 7;
 pub const FIT_UNTIL: u8 = 8;
 /// The first byte of a part with the argument of [`Raft::set_application_timeout`].
 pub const APPLICATION_TIMEOUT: u8 = 9;
-/// The first byte of a part with the argument of [`Raft::restore_commit`].
+/// The first byte of a part with [`Recovered::committed`].
 pub const STORED_COMMIT: u8 = 10;
 /// The first byte of a part with the arguments of [`Raft::handle_unlisted_node`].
 pub const UNLISTED_NODE: u8 = 11;
@@ -70,7 +70,7 @@ pub const UNLISTED_NODE: u8 = 11;
 pub const REQUIRE_COMMISSION: u8 = 12;
 /// The first byte of a part with the argument of [`Raft::commission`].
 pub const COMMISSION: u8 = 13;
-/// The first byte of a part with the argument of [`Raft::handle_link_loss`].
+/// The first byte of a part with a time, which earlier releases have written. It has no effect.
 pub const LINK_LOSS: u8 = 14;
 /// The first byte of a part with the argument of [`Raft::set_has_job`].
 pub const HAS_JOB: u8 = 15;
@@ -205,24 +205,7 @@ pub struct RecordedRaft<'a> {
 }
 
 impl<'a> RecordedRaft<'a> {
-    /// Creates a core like [`Raft::new`], and records it if its configuration has a recorder.
-    ///
-    /// # Errors
-    /// Those of [`Raft::new`].
-    pub fn new(
-        memory: &'a mut Late<Raft<'a>>,
-        config: Config,
-        message_limit: usize,
-        recovered: Recovered,
-        ring: Writer<'a>,
-        peers: &'a mut [Progress],
-        now: Instant,
-    ) -> Result<Self, ConfigError> {
-        Self::start(memory, &config, message_limit, &recovered, ring, peers, now)
-    }
-
-    /// Creates a recorded core from references, which saves the copies that [`new`](Self::new)
-    /// makes.
+    /// Starts a core, and records it if its configuration has a recorder.
     #[doc(hidden)]
     pub fn start(
         memory: &'a mut Late<Raft<'a>>,
@@ -236,6 +219,9 @@ impl<'a> RecordedRaft<'a> {
         Start::record(config, message_limit, recovered, &ring, now);
         let (flushed, applied) = (ring.flushed(), ring.applied());
         let raft = Raft::start(memory, config, message_limit, recovered, ring, peers, now)?;
+        write(config.recorder.filter(|_| recovered.promise.0 > 0), PROMISE, &recovered.promise);
+        write(config.recorder, STORED_COMMIT, &recovered.committed);
+        write(config.recorder, GENERATIONS, &recovered.generations);
         Ok(Self { recorder: config.recorder, raft, now, flushed, applied, summary: Summary::default() })
     }
 

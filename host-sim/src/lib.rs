@@ -57,7 +57,7 @@ pub use pictures::{Happening, NodeRole, NodeState, Purpose, RunEvent, SentFrame}
 #[cfg(feature = "tools")]
 pub use recording::{Repetition, repeat};
 pub use sim::{
-    Action, Checker, Counts, Fault, FaultSet, FrontEnds, FurtherFault, KnownLimit, LivenessCounts, NodeOutcome,
-    Options, Outcome, Outputs, PlantedFault, RingSize, Subject, Violation, WitnessRuns, Workload, check, check_typed,
-    check_update, check_with, run, run_with,
+    Action, Checker, Counts, Fault, FaultSet, FrontEnds, KnownLimit, LivenessCounts, NodeOutcome, Options, Outcome,
+    Outputs, PlantedFault, RingSize, Subject, Violation, WitnessRuns, Workload, check, check_typed, check_update,
+    check_with, run, run_with,
 };

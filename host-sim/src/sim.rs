@@ -28,7 +28,7 @@ mod world;
 pub use check::{check, check_typed, check_update, check_with};
 pub use checker::{Checker, Violation};
 pub use client::Workload;
-pub use faults::{Action, Counts, Fault, FurtherFault, KnownLimit, LivenessCounts};
+pub use faults::{Action, Counts, Fault, KnownLimit, LivenessCounts};
 pub use node::Subject;
 pub use options::{FaultSet, FrontEnds, Options, PlantedFault, RingSize, WitnessRuns};
 pub use run::{NodeOutcome, Outcome, Outputs, run, run_with};

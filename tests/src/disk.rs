@@ -179,7 +179,7 @@ impl Disk {
         let has_covered = self.log.state(covered.index).is_some_and(|state| state.after == covered);
         let last = if has_covered || self.log.start() >= covered.index { self.log.last() } else { covered.index };
         assert_eq!((found.hard, found.last), (self.hard_state(), last), "recovery does not find what is durable (R15)");
-        found
+        Recovered { promise: self.promise, committed: self.committed, generations: self.generations(), ..found }
     }
 
     /// Returns the index after which the entries on the disk begin.

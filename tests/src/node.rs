@@ -61,9 +61,6 @@ impl Node {
     pub fn start(&mut self, settings: &Settings, now: Instant) {
         let mut parts = OwnedParts::start(self.id, settings, self.disk.recover(), now);
         let observed = parts.change(|Parts { raft, .. }| {
-            raft.restore_promise(now, self.disk.promise);
-            raft.use_generations(&self.disk.generations());
-            raft.restore_commit(self.disk.committed);
             raft.handle_capacity(&self.disk.capacity());
             (raft.status(), raft.poll_timeout())
         });

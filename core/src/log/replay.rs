@@ -30,12 +30,6 @@ pub struct Recovery {
     state: Recovered,
     /// The log's term at the last entry of the snapshot, once the log has reached it.
     term_at_snapshot: Option<Term>,
-    /// The generations that entries after the snapshot have set.
-    generations: LogGenerations,
-    /// The promise in the newest vote record that has one, in microseconds.
-    promise: u32,
-    /// The commit index in the newest vote record that has one, unless a reset record follows it.
-    committed: LogIndex,
     /// The newest entry with the capabilities of all members, unless it was replaced.
     #[cfg(feature = "versions")]
     capabilities: Option<(LogIndex, Capabilities)>,
@@ -62,15 +56,16 @@ pub struct Recovered {
     /// Whether the log must be reset to start after the snapshot, because it ends before the
     /// snapshot or conflicts with it.
     pub needs_reset: bool,
-}
-
-/// The replayed state that is not in [`Recovered`], whose fields are frozen by earlier releases.
-#[derive(Debug)]
-#[doc(hidden)]
-pub struct Remembered {
-    pub(crate) promise: Duration,
-    pub(crate) committed: LogIndex,
-    pub(crate) generations: LogGenerations,
+    // A recording has the other fields in parts of their own.
+    /// For how long the node has promised to elect no other leader; 0 if the log does not say.
+    #[cfg_attr(feature = "recording", serde(skip))]
+    pub promise: Duration,
+    /// The commit index in the newest vote record that has one, unless a reset record follows it.
+    #[cfg_attr(feature = "recording", serde(skip))]
+    pub committed: LogIndex,
+    /// The generations that entries after the snapshot have set. A start adds those in the snapshot.
+    #[cfg_attr(feature = "recording", serde(skip))]
+    pub generations: LogGenerations,
 }
 
 impl Recovered {
@@ -140,9 +135,6 @@ impl Recovery {
             checksum,
             state: Recovered::default(),
             term_at_snapshot: None,
-            generations: LogGenerations::default(),
-            promise: 0,
-            committed: LogIndex::ZERO,
             #[cfg(feature = "versions")]
             capabilities: None,
         }
@@ -178,8 +170,8 @@ impl Recovery {
         self.state.bootstrap_id = 0;
         self.state.membership = Membership::default();
         self.state.snapshot = None;
-        self.promise = 0;
-        self.committed = LogIndex::ZERO;
+        self.state.promise = Duration::ZERO;
+        self.state.committed = LogIndex::ZERO;
         if let Some(snapshot) = snapshot {
             self.snapshot(snapshot);
         }
@@ -195,27 +187,25 @@ impl Recovery {
     /// Adds the node's [promise](Self::promise): the first four bytes of the payload in the newest
     /// removed vote record that had one. Call it before later vote records are added.
     pub const fn removed_promise(&mut self, payload: [u8; 4]) {
-        self.promise = u32::from_le_bytes(payload);
+        self.state.promise = Duration(u32::from_le_bytes(payload) as u64);
     }
 
     /// Returns for how long the node has promised to elect no other leader when it confirmed a
-    /// lease; 0 if the log does not record it. Pass it to
-    /// [`Raft::restore_promise`](crate::Raft::restore_promise).
+    /// lease; 0 if the log does not record it.
     pub const fn promise(&self) -> Duration {
-        Duration(self.promise as u64)
+        self.state.promise
     }
 
     /// Adds the node's [commit index](Self::committed): the eight bytes after the
     /// [promise](Self::removed_promise), little-endian, or 0 if that record lacked them. Call it
     /// before later vote records are added.
     pub const fn removed_commit(&mut self, index: LogIndex) {
-        self.committed = index;
+        self.state.committed = index;
     }
 
-    /// Returns the commit index that the node has last written; 0 if the log has none. Pass it to
-    /// [`Raft::restore_commit`](crate::Raft::restore_commit).
+    /// Returns the commit index that the node has last written; 0 if the log has none.
     pub const fn committed(&self) -> LogIndex {
-        self.committed
+        self.state.committed
     }
 
     /// Adds the next record of the log.
@@ -258,19 +248,18 @@ impl Recovery {
         self.state.snapshot.as_ref()
     }
 
-    /// Returns the generations of the log, given those in its snapshot. Pass them to
-    /// [`Raft::use_generations`](crate::Raft::use_generations).
+    /// Returns the generations of the log, given those in its snapshot.
     pub fn generations(&self, in_snapshot: &Generations) -> LogGenerations {
-        let mut generations = if self.needs_reset() { LogGenerations::default() } else { self.generations };
+        let mut generations = if self.needs_reset() { LogGenerations::default() } else { self.state.generations };
         generations.continue_from(self.state.covered().index, in_snapshot);
         generations
     }
 
-    /// Returns what a start needs besides the result of [`finish`](Self::finish).
+    /// Adds the generations in the snapshot, after the last record.
     #[doc(hidden)]
     #[inline(always)]
-    pub fn remembered(&self, in_snapshot: &Generations) -> Remembered {
-        Remembered { promise: self.promise(), committed: self.committed, generations: self.generations(in_snapshot) }
+    pub fn add_snapshot_generations(&mut self, in_snapshot: &Generations) {
+        self.state.generations = self.generations(in_snapshot);
     }
 
     /// Returns whether the log starts right after the snapshot, without a known term. It continues
@@ -284,7 +273,7 @@ impl Recovery {
         !self.starts_at_snapshot() && self.term_at_snapshot != Some(self.state.covered().term)
     }
 
-    /// Returns the recovered state, to create a [`Raft`](crate::Raft) with.
+    /// Returns the recovered state.
     ///
     /// Power may fail between writing the snapshot and the log. If the snapshot is newer than the
     /// log or conflicts with its uncommitted end, the log must be reset. If the log starts after
@@ -334,7 +323,7 @@ impl Recovery {
     fn begin_after(&mut self, before: EntryId) {
         #[cfg(feature = "versions")]
         self.capabilities.take();
-        self.generations = LogGenerations::default();
+        self.state.generations = LogGenerations::default();
         self.state.start = before;
         self.state.last = before.index;
         self.state.membership.truncate(before.index.next());
@@ -359,7 +348,7 @@ impl Recovery {
         let index = record.reset_index().map(LogIndex).filter(|&index| index <= LogIndex::CEILING);
         let before = EntryId { term: Term(record.header.term), index: index.ok_or(RecoveryError::InvalidRecord)? };
         self.begin_after(before);
-        self.committed = LogIndex::ZERO;
+        self.state.committed = LogIndex::ZERO;
         Ok(RecoveredRecord::Reset(before))
     }
 
@@ -385,7 +374,7 @@ impl Recovery {
                 state.membership.append(index, members);
             }
         }
-        self.generations.append(index, NewGeneration::of(record).filter(|_| index > covered));
+        self.state.generations.append(index, NewGeneration::of(record).filter(|_| index > covered));
         #[cfg(feature = "versions")]
         match <&[u8; 4]>::try_from(record.payload) {
             Ok(bits) if record.header.kind == Kind::Capabilities && index > covered => {

@@ -75,12 +75,11 @@ impl<'a> Raft<'a> {
             Some(_) => in_snapshot.ok_or(OpenError::NoGenerations)?,
             None => &Generations::FIRST,
         };
-        let remembered = log.remembered(in_snapshot);
+        log.add_snapshot_generations(in_snapshot);
         let recovered = log.finish_in_place()?;
         let checksum = Checksum::new(config.cluster.0, config.crc);
         let Handles { writer, flusher, applier, reader } = memory.ring.split(recovered.origin(config.origin), checksum);
         let raft = Self::start(&mut memory.raft, config, message_limit, recovered, writer, &mut memory.peers, now)?;
-        raft.restore(now, &remembered);
         Ok(Opened { raft, flusher, applier, reader })
     }
 }

@@ -34,7 +34,7 @@ use crate::log::Membership;
 use crate::log::capacity::Capacity;
 use crate::log::generations::LogGenerations;
 use crate::log::log_state::LogState;
-use crate::log::replay::{Recovered, Remembered};
+use crate::log::replay::Recovered;
 use crate::log::term_cache::TermCache;
 use crate::planted::Planted;
 use crate::report::changes::Changes;
@@ -42,30 +42,10 @@ use crate::report::event::{Event, Refusals, Role};
 use crate::wire::Envelope;
 
 impl<'a> Raft<'a> {
-    /// Creates a node as a follower, from the state that was read from its store.
+    /// Starts a node for [`open`](Self::open), or for an engine that owns its ring.
     ///
-    /// Prefer [`open`](Self::open). After this call, the node is safe only if you also call
-    /// [`restore_promise`](Self::restore_promise), [`restore_commit`](Self::restore_commit) and
-    /// [`use_generations`](Self::use_generations).
-    ///
-    /// `message_limit` is the maximum message size of the transport in bytes. `peers` has at least
-    /// one element for each other voter. The ring is empty and starts at [`Recovered::origin`].
-    ///
-    /// # Errors
-    /// The configuration is invalid; see [`ConfigError`].
-    pub fn new<'p>(
-        memory: &'p mut Late<Self>,
-        config: Config,
-        message_limit: usize,
-        recovered: Recovered,
-        ring: Writer<'a>,
-        peers: &'a mut [Progress],
-        now: Instant,
-    ) -> Result<&'p mut Self, ConfigError> {
-        Self::start(memory, &config, message_limit, &recovered, ring, peers, now)
-    }
-
-    /// Creates a node from references, which saves the copies that [`new`](Self::new) makes.
+    /// `peers` has at least one element for each other node. The ring is empty and starts at
+    /// [`Recovered::origin`].
     #[doc(hidden)]
     // Inlined into the task that starts a node, half of this code would compute field addresses on
     // that task's stack.
@@ -111,17 +91,10 @@ impl<'a> Raft<'a> {
         raft.choose_capabilities();
         raft.assign_peers();
         raft.begin();
+        raft.restore_promise(recovered.promise);
+        raft.restore_commit(recovered.committed);
+        raft.restore_generations(&recovered.generations);
         Ok(raft)
-    }
-
-    /// Completes the start with the rest of the replayed state.
-    #[doc(hidden)]
-    #[inline(always)]
-    pub fn restore(&mut self, now: Instant, remembered: &Remembered) {
-        let Remembered { promise, committed, generations } = remembered;
-        self.restore_promise(now, *promise);
-        self.restore_commit(*committed);
-        self.use_generations(generations);
     }
 
     /// Gives each peer its element of `peers`.

@@ -58,7 +58,7 @@ pub(super) fn start_as(config: Config, recovered: Recovered) -> (&'static mut Ra
     let ring = storage.split(recovered.origin(config.origin), Checksum::new(7, DEFAULT_CRC32C));
     let peers = vec![Progress::EMPTY; config.peers().len() as usize].leak();
     let memory = Box::leak(Box::new(Late::Empty));
-    (Raft::new(memory, config, MESSAGE, recovered, ring.writer, peers, Instant(0)).unwrap(), ring.flusher)
+    (Raft::start(memory, &config, MESSAGE, &recovered, ring.writer, peers, Instant(0)).unwrap(), ring.flusher)
 }
 
 pub(super) fn poll(raft: &mut Raft<'_>, to: u8) -> Option<Transmit> {

@@ -118,7 +118,7 @@ impl Raft<'_> {
 
     /// Encodes a message with its header.
     pub(crate) fn encode_message(&mut self, to: NodeId, message: &Message<'_>, buffer: &mut [u8]) -> Option<Transmit> {
-        // `Raft::new` has checked that a message fits.
+        // `Raft::start` has checked that a message fits.
         self.state.envelope.encode(to, self.state.hard.term, message, buffer).map(Transmit::Frame)
     }
 }

@@ -3,9 +3,9 @@
 use quoring_ring::Kind;
 
 use super::{
-    APPLICATION_TIMEOUT, CLOCK_STOP, COMMISSION, DEGRADED, DIGEST, FIT_UNTIL, GENERATIONS, HAS_JOB, Input, LINK_LOSS,
-    LOCAL_TIMER, PROMISE, REQUIRE_COMMISSION, RecordedRaft, SNAPSHOT_GENERATIONS, STORED_COMMIT, TIME_STAMPS,
-    TRANSFER_AT_ONCE, TYPED_STATE, UNLISTED_NODE, write,
+    APPLICATION_TIMEOUT, CLOCK_STOP, COMMISSION, DEGRADED, DIGEST, FIT_UNTIL, HAS_JOB, Input, LOCAL_TIMER,
+    REQUIRE_COMMISSION, RecordedRaft, SNAPSHOT_GENERATIONS, TIME_STAMPS, TRANSFER_AT_ONCE, TYPED_STATE, UNLISTED_NODE,
+    write,
 };
 use crate::wire::{FrameError, StateDigest};
 use crate::{
@@ -43,11 +43,6 @@ impl<'a> RecordedRaft<'a> {
 
     pub fn handle_unlisted_node(&mut self, now: Instant, node: NodeId) {
         self.part(UNLISTED_NODE, &(now, node), |raft| raft.handle_unlisted_node(now, node));
-    }
-
-    #[allow(deprecated)]
-    pub fn handle_link_loss(&mut self, now: Instant) {
-        self.part(LINK_LOSS, &now, |raft| raft.handle_link_loss(now));
     }
 
     pub fn handle_send_failure(&mut self, peer: NodeId) {
@@ -167,29 +162,6 @@ impl<'a> RecordedRaft<'a> {
 
     pub fn handle_digest(&mut self, digest: StateDigest) {
         self.part(DIGEST, &(digest.index, digest.value), |raft| raft.handle_digest(digest));
-    }
-
-    #[doc(hidden)]
-    pub fn restore(&mut self, now: Instant, remembered: &crate::Remembered) {
-        let crate::Remembered { promise, committed, generations } = remembered;
-        self.restore_promise(now, *promise);
-        self.restore_commit(*committed);
-        self.use_generations(generations);
-    }
-
-    pub fn restore_promise(&mut self, now: Instant, promise: crate::Duration) {
-        write(self.recorder.filter(|_| promise.0 > 0), PROMISE, &promise);
-        self.raft.restore_promise(now, promise);
-    }
-
-    pub fn restore_commit(&mut self, index: LogIndex) {
-        write(self.recorder, STORED_COMMIT, &index);
-        self.raft.restore_commit(index);
-    }
-
-    pub fn use_generations(&mut self, generations: &crate::LogGenerations) {
-        write(self.recorder, GENERATIONS, generations);
-        self.raft.use_generations(generations);
     }
 
     // Snapshots.

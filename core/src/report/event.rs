@@ -168,12 +168,6 @@ pub enum StepDownReason {
     LogFull,
     /// A quorum responds, but nothing was committed for eight election timeouts and at least 2 s.
     NoCommit,
-    /// Never reported. Up to version 0.1.3, a leader stepped down when its application hung.
-    #[deprecated(since = "0.1.4", note = "such a leader hands over")]
-    ApplicationStalled,
-    /// Never reported. In version 0.1.3, a leader stepped down when it kept losing its link.
-    #[deprecated(since = "0.1.4", note = "a leader stays while it has its lease")]
-    LinkLost,
 }
 
 /// Writes the event as the end of a sentence whose subject is the node, as in `leads term 3`.
@@ -231,11 +225,9 @@ impl fmt::Display for StepDownReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::NoQuorum => "no quorum responds",
-            Self::LinkLost => "it keeps losing its link",
             Self::StoreStalled => "its store has stopped writing",
             Self::LogFull => "its log is full",
             Self::NoCommit => "nothing is committed",
-            Self::ApplicationStalled => "its application hangs",
         })
     }
 }

@@ -95,9 +95,6 @@ pub enum Wait {
         /// The node that must receive the call.
         node: NodeId,
     },
-    /// Never returned. Version 0.1.3 returned it after three losses of the link or the output.
-    #[deprecated(since = "0.1.4", note = "the diagnosis counts lost leases, and names faults of the link")]
-    Lapses,
     /// The missing nodes are on the link, but their log belongs to another cluster. One of the
     /// boards has run elsewhere, as a used spare has, and must be erased.
     OtherCluster {
@@ -135,7 +132,6 @@ impl From<Wait> for Trouble {
             Wait::Application => (Cause::SLOW_APPLICATION, none),
             Wait::Fitness { unfit } => (Cause::UNFIT, unfit),
             Wait::Commission { node } => (Cause::COMMISSION, only(node)),
-            Wait::Lapses => (Cause::LAPSES, none),
             Wait::OtherCluster { nodes } => (Cause::OTHER_LOG, nodes),
             Wait::OtherSettings { nodes } => (Cause::OTHER_SETTINGS, nodes),
         };

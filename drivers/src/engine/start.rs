@@ -118,7 +118,7 @@ pub(crate) fn start<'a, S: LogStore>(
     complete(&mut config, memory.sessions.len() as u32, link, clock);
     #[cfg(feature = "versions")]
     let needed = log.needed_capabilities();
-    let remembered = log.remembered(in_snapshot.as_ref().unwrap_or(&Generations::FIRST));
+    log.add_snapshot_generations(in_snapshot.as_ref().unwrap_or(&Generations::FIRST));
     let recovered = finish_replay(store, log)?;
     let halt = in_snapshot.is_none().then_some(Halt::Snapshot);
     #[cfg(feature = "versions")]
@@ -131,7 +131,6 @@ pub(crate) fn start<'a, S: LogStore>(
     #[cfg_attr(not(feature = "recording"), allow(unused_mut))]
     let mut raft = Raft::start(memory.raft, &config, link.message_limit, recovered, ring.writer, memory.peers, now)
         .map_err(StartError::Config)?;
-    raft.restore(now, &remembered);
     if let Some(board) = NonZeroU32::new(clock.board()) {
         // A copy of a log would vote and acknowledge in the name of its original.
         store.claim(board).map_err(StartError::Store)?;

@@ -2,9 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::{
-    Action, Fault, FaultSet, FrontEnds, FurtherFault, KnownLimit, NodeRole, NodeState, Options, Outcome, Violation,
-};
+use crate::{Action, Fault, FaultSet, FrontEnds, KnownLimit, NodeRole, NodeState, Options, Outcome, Violation};
 
 fn replay_command(options: &Options, front_ends: FrontEnds) -> String {
     format!("quoring replay {options}{} --trace", front_ends.argument())
@@ -60,8 +58,7 @@ pub(super) fn counts_text(result: &Value) -> String {
         let items: Vec<_> = names.iter().map(|name| format!("{name} {}", result[group][name])).collect();
         format!("{group:<10}{}\n", items.chunks(6).map(|line| line.join(", ")).collect::<Vec<_>>().join("\n          "))
     };
-    let faults = Fault::ALL.map(Fault::name).into_iter().chain(FurtherFault::all().map(FurtherFault::name));
-    list("clients", &Action::ALL.map(Action::name)) + &list("faults", &Vec::from_iter(faults))
+    list("clients", &Action::ALL.map(Action::name)) + &list("faults", &Fault::ALL.map(Fault::name))
 }
 
 /// Formats the load during the faults, and the liveness coverage. `unit` is the unit of the
@@ -75,14 +72,14 @@ fn liveness_text(result: &Value, unit: &str) -> String {
     let commands = share("commands_checked_ms", &result["virtual_ms"]).unwrap_or_else(|| "0.0 %".into());
     let output = share("output_checked_ms", &liveness["lease_ms"]);
     let output = output.map_or(String::new(), |share| format!(", the output for {share} of the time with a lease"));
-    let limits = KnownLimit::all().map(|limit| format!("{} {}", limit.name(), result["known_limits"][limit.name()]));
+    let limits = KnownLimit::ALL.map(|limit| format!("{} {}", limit.name(), result["known_limits"][limit.name()]));
     format!(
         "load      {} commands completed in fault storms, {} between them\n\
          liveness  commands checked for {commands} of the time{output}\n\
          limits    {unit} classified by a known limit: {}\n",
         liveness["commands_in_storms"],
         liveness["commands_between_storms"],
-        Vec::from_iter(limits).join(", ")
+        limits.join(", ")
     )
 }
 
@@ -91,9 +88,8 @@ pub(crate) fn run_json(outcome: &Outcome, front_ends: FrontEnds) -> Value {
     let (mut clients, mut faults) = (json!({}), json!({}));
     Action::ALL.iter().for_each(|&action| clients[action.name()] = counts.action(action).into());
     Fault::ALL.iter().for_each(|&fault| faults[fault.name()] = counts.fault(fault).into());
-    FurtherFault::all().for_each(|fault| faults[fault.name()] = counts.further(fault).into());
     let (liveness, mut limits) = (counts.liveness(), json!({}));
-    KnownLimit::all().for_each(|limit| limits[limit.name()] = counts.known_limit(limit).into());
+    KnownLimit::ALL.into_iter().for_each(|limit| limits[limit.name()] = counts.known_limit(limit).into());
     let liveness = json!({
         "commands_in_storms": liveness.commands_in_storms, "commands_between_storms": liveness.commands_between_storms,
         "commands_checked_ms": liveness.commands_checked_micros / 1000,
@@ -148,7 +144,7 @@ pub(crate) fn sweep_json(outcome: &Outcome, front_ends: FrontEnds) -> Value {
     }
     sweep["liveness"] = run["liveness"].take();
     // A sweep counts the runs, not their failures.
-    for limit in KnownLimit::all() {
+    for limit in KnownLimit::ALL {
         sweep["known_limits"][limit.name()] = outcome.counts.known_limit(limit).min(1).into();
     }
     sweep

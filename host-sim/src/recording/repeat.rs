@@ -10,8 +10,8 @@ use quoring_core::recording::{
 };
 use quoring_core::wire::StateDigest;
 use quoring_core::{
-    EntryId, Generations, Instant, Late, LogGenerations, LogIndex, NodeId, Progress, Raft, Rejection, RequestId,
-    Transmit,
+    EntryId, Generations, Instant, Late, LogGenerations, LogIndex, NodeId, Progress, Raft, Recovered, Rejection,
+    RequestId, Transmit,
 };
 use quoring_ring::{Applier, Checksum, DEFAULT_CRC32C, Flusher, HeapStorage, Reader};
 
@@ -111,11 +111,11 @@ pub(crate) enum RecordedItem<'i> {
     RequireCommission,
     Commission(Instant),
     UnlistedNode(Instant, NodeId),
-    LinkLoss(Instant),
+    /// A part of an earlier release that has no effect.
+    Retired,
     HasJob(bool),
     Degraded(bool),
     TypedState,
-    DeadlineContext,
     TimeStamps,
     LocalTimer(quoring_core::Timestamp, Instant),
     TransferAtOnce(Instant, Option<NodeId>),
@@ -146,7 +146,7 @@ impl<'i> RecordedItem<'i> {
                 postcard::take_from_bytes(bytes).ok().map(|(now, rest)| (0, Self::Commission(now), rest))
             }
             (&quoring_core::recording::LINK_LOSS, bytes) => {
-                postcard::take_from_bytes(bytes).ok().map(|(now, rest)| (0, Self::LinkLoss(now), rest))
+                postcard::take_from_bytes(bytes).ok().map(|(Instant(_), rest)| (0, Self::Retired, rest))
             }
             (&quoring_core::recording::HAS_JOB, bytes) => {
                 postcard::take_from_bytes(bytes).ok().map(|(has_job, rest)| (0, Self::HasJob(has_job), rest))
@@ -155,7 +155,7 @@ impl<'i> RecordedItem<'i> {
                 postcard::take_from_bytes(bytes).ok().map(|(is_degraded, rest)| (0, Self::Degraded(is_degraded), rest))
             }
             (&quoring_core::recording::TYPED_STATE, rest) => Some((0, Self::TypedState, rest)),
-            (&quoring_core::recording::DEADLINE_CONTEXT, rest) => Some((0, Self::DeadlineContext, rest)),
+            (&quoring_core::recording::DEADLINE_CONTEXT, rest) => Some((0, Self::Retired, rest)),
             (&quoring_core::recording::TIME_STAMPS, rest) => Some((0, Self::TimeStamps, rest)),
             (&quoring_core::recording::LOCAL_TIMER, bytes) => {
                 postcard::take_from_bytes(bytes).ok().map(|((at, end), rest)| (0, Self::LocalTimer(at, end), rest))
@@ -188,6 +188,20 @@ impl<'i> RecordedItem<'i> {
             _ => None,
         }
     }
+}
+
+/// Returns what a node has read from its log. Some of it is in the parts after its start.
+fn recovered<'i>(start: &Start, items: impl Iterator<Item = &'i RecordedItem<'i>>) -> Recovered {
+    let mut recovered = start.recovered.clone();
+    for item in items {
+        match *item {
+            RecordedItem::Promise(promise) => recovered.promise = promise,
+            RecordedItem::StoredCommit(index) => recovered.committed = index,
+            RecordedItem::Generations(generations) => recovered.generations = generations,
+            _ => break,
+        }
+    }
+    recovered
 }
 
 /// A core that replays its inputs, and the state that advances with it.
@@ -223,8 +237,8 @@ impl Board {
         let mut peers = vec![Progress::EMPTY; NodeId::COUNT];
         let (mut memory, mut forward_buffer) = (Late::Empty, vec![0; 1 << 16]);
         let message_limit = start.frame_limit as usize;
-        let started =
-            Raft::new(&mut memory, config, message_limit, start.recovered.clone(), ring.writer, &mut peers, start.now);
+        let recovered = recovered(start, items.iter().map(|(_, item, _)| item));
+        let started = Raft::start(&mut memory, &config, message_limit, &recovered, ring.writer, &mut peers, start.now);
         let raft = match started {
             Ok(raft) => raft,
             // The board refused its configuration, too.
@@ -271,20 +285,17 @@ impl Board {
                 RecordedItem::RequireCommission => core.raft.require_commission(),
                 RecordedItem::Commission(now) => _ = core.raft.commission(now),
                 RecordedItem::UnlistedNode(now, node) => core.raft.handle_unlisted_node(now, node),
-                #[allow(deprecated)]
-                RecordedItem::LinkLoss(now) => core.raft.handle_link_loss(now),
                 RecordedItem::HasJob(has_job) => core.raft.set_has_job(has_job),
                 RecordedItem::Degraded(is_degraded) => core.raft.set_degraded(is_degraded),
                 RecordedItem::LocalTimer(deadline, end) => core.raft.set_local_timer(deadline, end),
-                RecordedItem::DeadlineContext => {}
+                RecordedItem::Retired => {}
                 RecordedItem::TimeStamps => core.raft.want_time_stamps(),
                 RecordedItem::TypedState => core.raft.use_typed_state(),
                 RecordedItem::TransferAtOnce(now, to) => _ = core.raft.transfer_at_once(now, to),
                 RecordedItem::FitUntil(now, deadline) => core.raft.set_fit_until(now, deadline),
                 RecordedItem::ApplicationTimeout(timeout) => core.raft.set_application_timeout(timeout),
-                RecordedItem::Promise(promise) => core.raft.restore_promise(now, promise),
-                RecordedItem::StoredCommit(index) => core.raft.restore_commit(index),
-                RecordedItem::Generations(generations) => core.raft.use_generations(&generations),
+                // The start has taken these.
+                RecordedItem::Promise(_) | RecordedItem::StoredCommit(_) | RecordedItem::Generations(_) => {}
                 RecordedItem::SnapshotGenerations(last, generations) => {
                     core.raft.handle_snapshot_generations(last, &generations)
                 }

@@ -22,7 +22,7 @@ mod second_leader;
 mod standby;
 
 pub(crate) use self::boards::{BoardFaults, FirmwarePlan, NEW};
-pub use self::counts::{Action, Counts, Fault, FurtherFault, KnownLimit, LivenessCounts};
+pub use self::counts::{Action, Counts, Fault, KnownLimit, LivenessCounts};
 use self::dead_ends::DeadEnds;
 use self::fitness::UnfitNodes;
 pub(crate) use self::injection::Injection;

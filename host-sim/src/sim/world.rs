@@ -35,7 +35,7 @@ use crate::sim::node::{
     Application, Chip, Inbox, LocalClock, NodeSize, PendingWrite, ReplayResult, Subjects, Variant, id_of,
 };
 use crate::sim::simulation::IdConflict;
-use crate::{Action, Checker, Counts, Fault, FrontEnds, FurtherFault, Options, PlantedFault, Workload};
+use crate::{Action, Checker, Counts, Fault, FrontEnds, Options, PlantedFault, Workload};
 
 pub(crate) const CLUSTER: ClusterId = ClusterId(0x5155_4F52);
 
@@ -195,10 +195,6 @@ impl World {
 
     pub(crate) fn count_fault(&self, fault: Fault) {
         self.counts.borrow_mut().faults[fault as usize] += 1;
-    }
-
-    pub(crate) fn count_further(&self, fault: FurtherFault) {
-        self.counts.borrow_mut().further[fault as usize] += 1;
     }
 
     pub(crate) fn count_action(&self, action: Action) {

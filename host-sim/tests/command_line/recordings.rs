@@ -108,18 +108,18 @@ fn the_calls_with_parts_of_their_own_are_recorded_and_repeated() {
     let (mut memory, mut peers) = (Late::Empty, vec![Progress::EMPTY; NodeId::COUNT]);
     let limit = start.frame_limit as usize;
     let mut raft =
-        RecordedRaft::new(&mut memory, config, limit, start.recovered, ring.writer, &mut peers, start.now).unwrap();
+        RecordedRaft::start(&mut memory, &config, limit, &start.recovered, ring.writer, &mut peers, start.now).unwrap();
     raft.handle_digest(StateDigest { index: LogIndex(9), value: 7 });
     raft.handle_clock_stop();
     raft.handle_unlisted_node(quoring_core::Instant(100), NodeId::new(20).unwrap());
     raft.require_commission();
     assert!(raft.commission(quoring_core::Instant(101)).is_err());
     let parts = recorder.0.lock().unwrap().clone();
-    assert_eq!(parts[1], [2, 9, 7]);
+    assert!(parts.contains(&vec![2, 9, 7]));
     assert!(parts.contains(&vec![6]));
     assert!(parts.contains(&vec![11, 100, 20]));
     assert!(parts.contains(&vec![12]) && parts.contains(&vec![13, 101]));
-    assert_eq!(repeated(text(&parts)).inputs, 5);
+    assert_eq!(repeated(text(&parts)).inputs, 7);
 }
 
 #[test]

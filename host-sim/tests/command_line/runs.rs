@@ -54,8 +54,7 @@ fn run_and_sweep_print_their_reports_as_json() {
     for (counts, keys) in [(&report, sums), (&report["faults"], faults), (&report["clients"], actions)] {
         keys.split(' ').for_each(|key| assert!(counts[key].is_u64(), "{key}"));
     }
-    let sizes =
-        [quoring_sim::Fault::ALL.len() + quoring_sim::FurtherFault::all().count(), quoring_sim::Action::ALL.len()];
+    let sizes = [quoring_sim::Fault::ALL.len(), quoring_sim::Action::ALL.len()];
     assert_eq!(["faults", "clients"].map(|key| report[key].as_object().unwrap().len()), sizes, "all names differ");
     has(&report, json!({ "seed": 7, "nodes": 5, "entries": 500, "committed": 500, "applied_min": 500 }));
     has(&report, json!({ "allocations": 0, "allocated_bytes": 0, "violations": [] }));
@@ -65,7 +64,7 @@ fn run_and_sweep_print_their_reports_as_json() {
     assert!(report["faults"]["dropped"].as_u64() > Some(0));
     let liveness = "commands_in_storms commands_between_storms commands_checked_ms output_checked_ms lease_ms";
     liveness.split(' ').for_each(|key| assert!(report["liveness"][key].as_u64() > Some(0), "{key}"));
-    quoring_sim::KnownLimit::all().for_each(|limit| assert!(report["known_limits"][limit.name()].is_u64()));
+    quoring_sim::KnownLimit::ALL.into_iter().for_each(|limit| assert!(report["known_limits"][limit.name()].is_u64()));
     let text = quoring("sweep --seeds 1..1 --nodes 3 --entries 100").text(0);
     for line in ["commands completed in fault storms", "commands checked for", "runs classified by a known limit"] {
         contains(&text, line);

@@ -4,8 +4,7 @@
 //! a failure that a seed has shown becomes a schedule in `tests/suite/raft` or `drivers/tests`.
 
 use quoring_sim::{
-    Action, Fault, FaultSet, FurtherFault, LivenessCounts, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload,
-    run,
+    Action, Fault, FaultSet, LivenessCounts, Options, Outcome, Outputs, RingSize, WitnessRuns, Workload, run,
 };
 
 fn options(nodes: usize, entries: u32) -> Options {
@@ -43,10 +42,16 @@ fn twenty_seeds_pass_and_include_every_fault_and_action() {
     let mut short_runs = (1..=1000).flat_map(|seed| clean([seed], options(5, 300)));
     runs.extend(short_runs.find(|run| run.counts.fault(Fault::OldFirmware) > 0));
     runs.extend(short_runs.find(|run| run.counts.action(Action::Transfers) > 0));
-    let faults = Fault::ALL.into_iter().filter(|&fault| count(&runs, &[fault]) == 0);
+    let usual = Fault::ALL.into_iter().filter(|&fault| lasting_faults().all(|other| other != fault));
+    let faults = usual.filter(|&fault| count(&runs, &[fault]) == 0);
     let actions = Action::ALL.into_iter().filter(|&action| runs.iter().all(|run| run.counts.action(action) == 0));
     let missed: Vec<&str> = faults.map(Fault::name).chain(actions.map(Action::name)).collect();
     assert!(missed.is_empty(), "{missed:?} did not occur");
+}
+
+/// Returns the faults that need a witness, or more runs than the others.
+fn lasting_faults() -> impl Iterator<Item = Fault> {
+    Fault::ALL.into_iter().skip_while(|&fault| fault != Fault::OldBoards)
 }
 
 #[test]
@@ -56,13 +61,13 @@ fn old_boards_and_lasting_faults_do_not_stop_the_cluster() {
     // Some faults are rare, and no page wears out beside a witness.
     let both_kinds = |seed| [WitnessRuns::None, WitnessRuns::All].map(|witness| (seed, with(witness)));
     let mut others = (61..=500).flat_map(both_kinds).flat_map(|(seed, options)| clean([seed], options));
-    for fault in FurtherFault::all() {
-        while runs.iter().all(|run| run.counts.further(fault) == 0)
+    for fault in lasting_faults() {
+        while runs.iter().all(|run| run.counts.fault(fault) == 0)
             && let Some(run) = others.next()
         {
             runs.push(run);
         }
-        assert!(runs.iter().any(|run| run.counts.further(fault) > 0), "{fault:?} did not occur");
+        assert!(runs.iter().any(|run| run.counts.fault(fault) > 0), "{fault:?} did not occur");
     }
 }
 
@@ -70,7 +75,7 @@ fn old_boards_and_lasting_faults_do_not_stop_the_cluster() {
 fn a_rescued_cluster_completes_all_commands() {
     for nodes in 2..=5 {
         let mut runs = (1..=500).flat_map(|seed| clean([seed], small_ring(nodes, 300)));
-        assert!(runs.any(|run| run.counts.further(FurtherFault::Rescues) > 1), "{nodes} nodes");
+        assert!(runs.any(|run| run.counts.fault(Fault::Rescues) > 1), "{nodes} nodes");
     }
 }
 

@@ -53,7 +53,7 @@ impl OwnedParts {
             let checksum = Checksum::new(config.cluster.0, config.crc);
             let Handles { writer, flusher, applier, reader } = ring.handles(recovered.origin(config.origin), checksum);
             let mut place = Late::Empty;
-            let raft = Raft::new(&mut place, config, settings.message_size, recovered, writer, peers, now);
+            let raft = Raft::start(&mut place, &config, settings.message_size, &recovered, writer, peers, now);
             raft.expect("a valid configuration").set_forward_buffer(forward_buffer, settings.pipelines_forwarding);
             let Late::Filled(raft) = place else { unreachable!("the core has started") };
             Parts { raft, reader, flusher, applier }

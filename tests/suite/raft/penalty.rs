@@ -286,18 +286,6 @@ fn a_node_with_a_penalty_does_not_campaign_at_a_hint() {
 }
 
 #[test]
-#[allow(deprecated)]
-fn errors_on_the_link_are_no_evidence() {
-    for mut cluster in [driven(LEASED), with_control_loops()] {
-        for _ in 0..10 {
-            cluster.call(0, |raft, now| raft.handle_link_loss(now));
-            assert_eq!(output_gap(&mut cluster, 500), ms(0));
-        }
-        assert_eq!((cluster[0].status().term.0, waits_for(&mut cluster, 0)), (1, None));
-    }
-}
-
-#[test]
 fn a_node_that_has_not_reported_yet_does_not_count_as_clean() {
     let mut cluster = with_control_loops();
     cluster.play("cut 2");

@@ -177,7 +177,7 @@ fn invalid_configurations_are_refused_at_construction() {
         let found = recover(Some(snapshot((3, 8))), Some((3, 8)), &entries(8, &[3])).expect("a valid log");
         let mut storage = Storage::<64, 8>::new();
         let ring = storage.split(found.origin(config.origin), Checksum::new(CLUSTER.0, config.crc));
-        Raft::new(&mut Late::Empty, config, 512, found, ring.writer, &mut [Progress::EMPTY; 2], Instant(0)).err()
+        Raft::start(&mut Late::Empty, &config, 512, &found, ring.writer, &mut [Progress::EMPTY; 2], Instant(0)).err()
     };
     // This one is at the limits.
     let valid = Config { election_timeout: ms(300), lease_drift: Some(99_999), snapshot_after: 1, ..THREE.config(0) };

@@ -6,8 +6,8 @@ use quoring_ring::DEFAULT_CRC32C;
 
 use crate::raft::tests::{MESSAGE, NOW, id};
 use crate::{
-    Capabilities, ClusterId, Config, Duration, EntryId, Generations, HardState, LogIndex, Members, NodeSet, OpenError,
-    Raft, RaftMemory, Recovery, Snapshot, Term,
+    ClusterId, Config, Duration, EntryId, Generations, HardState, LogIndex, Members, NodeSet, OpenError, Raft,
+    RaftMemory, Recovery, Snapshot, Term,
 };
 
 const LAST: EntryId = EntryId { term: Term(2), index: LogIndex(20) };
@@ -48,7 +48,6 @@ fn a_node_knows_which_boards_were_replaced() {
     let replaced = Generations::from_bytes(&[0, 3]).unwrap();
     let raft = open(log(), Some(&replaced)).unwrap();
     assert_eq!(raft.generations(), &replaced);
-    assert!(raft.config.capabilities.has(Capabilities::GENERATIONS));
 }
 
 #[test]

@@ -13,7 +13,7 @@ use crate::wire::Recover;
 
 impl Raft<'_> {
     /// Lets blank nodes start a new cluster only after [`commission`](Self::commission). Call it on
-    /// all nodes, right after [`new`](Self::new). It has no effect on a node with a log.
+    /// all nodes, right after [`open`](Self::open). It has no effect on a node with a log.
     pub const fn require_commission(&mut self) {
         self.state.joining.needs_commission = true;
     }

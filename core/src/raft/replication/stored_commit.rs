@@ -37,8 +37,6 @@ pub(crate) struct StoredCommit {
     index: LogIndex,
     /// The bytes by which the log has grown since. After a start, the whole log counts.
     growth: usize,
-    /// Whether the caller restores the index at startup. If not, none is written.
-    is_used: bool,
 }
 
 impl StoredCommit {
@@ -48,13 +46,9 @@ impl StoredCommit {
 }
 
 impl Raft<'_> {
-    /// Passes in [`Recovery::committed`](crate::Recovery::committed), and lets the node write its
-    /// commit index from time to time. Call it right after [`new`](Self::new).
-    ///
-    /// Without this call, a cluster can stop after a restart of all nodes if its majority needs a
-    /// follower with a full log.
-    pub fn restore_commit(&mut self, index: LogIndex) {
-        self.state.stored_commit = StoredCommit { index: index.min(self.last()), growth: 0, is_used: true };
+    /// Takes over the commit index that the log records, at startup.
+    pub(crate) fn restore_commit(&mut self, index: LogIndex) {
+        self.state.stored_commit.index = index.min(self.last());
     }
 
     /// Records that the log has grown by `bytes`.
@@ -77,8 +71,7 @@ impl Raft<'_> {
     fn write_commit(&mut self) {
         let index = self.committed().min(self.state.durable);
         let is_new = index > self.state.stored_commit.index && index > self.covered().index;
-        let is_wanted = self.state.stored_commit.is_used && is_new && self.fits_commands(2 * HEADER);
-        if is_wanted {
+        if is_new && self.fits_commands(2 * HEADER) {
             self.store_commit(index);
         }
     }

@@ -10,8 +10,8 @@ use crate::raft::tests::{
 use crate::report::output::Interruption;
 use crate::wire::{APPEND_HEADER, Append, AppendRefusal, AppendResponse, ConfirmLeadership};
 use crate::{
-    Capabilities, Capacity, Config, Duration, EntryId, Fingerprint, Instant, LogGenerations, LogIndex, Progress, Raft,
-    RingBatch, StoreBatch, Term, Transmit,
+    Capabilities, Capacity, Config, Duration, EntryId, Fingerprint, Instant, LogIndex, Progress, Raft, RingBatch,
+    StoreBatch, Term, Transmit,
 };
 
 /// Returns a follower with five entries in its store only. It knows their terms from entry 2 on.
@@ -188,7 +188,6 @@ fn the_last_entry_on_a_quorum_does_not_depend_on_the_order_of_the_peers() {
 fn a_pair_commits_an_earlier_term_only_if_the_partner_has_no_space_for_the_largest_entry() {
     for (lacking, committed) in [(0, 0), (1, 1)] {
         let (raft, mut flusher) = start_as(config(2), stored(1));
-        raft.use_generations(&LogGenerations::default());
         raft.at(NOW).become_leader();
         flusher.publish(raft.ring.accepted());
         raft.handle_flushed(NOW);
@@ -234,7 +233,6 @@ fn a_stored_commit_index_that_is_known_already_does_not_count_as_progress() {
 fn a_commit_index_is_stored_once_and_not_in_the_reserve_of_the_log() {
     let stores = |free| {
         let raft = leader();
-        raft.restore_commit(LogIndex::ZERO);
         raft.handle_capacity(&Capacity::new(8192, free, LogIndex::ZERO));
         assert!(raft.fits_commands(0), "{free} bytes");
         let end = raft.ring.accepted();

@@ -5,6 +5,7 @@ named_enum! {
     /// A kind of fault.
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
     #[repr(usize)]
+    #[non_exhaustive]
     pub enum Fault {
         /// A message was lost.
         Dropped = "dropped",
@@ -84,16 +85,6 @@ named_enum! {
         OldFirmware = "old_firmware",
         /// A client canceled a request that waited for its response.
         Cancelled = "cancelled",
-    }
-    pub const ALL: [Self; 39];
-}
-
-named_enum! {
-    /// An additional kind of fault. [`Fault`] is exhaustive, so new kinds are added here.
-    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-    #[repr(usize)]
-    #[non_exhaustive]
-    pub enum FurtherFault {
         /// A board that had been replaced was put back with its old flash.
         OldBoards = "old_boards",
         /// A witness that had been replaced was put back with its old flash.
@@ -127,14 +118,7 @@ named_enum! {
         /// A minority had a fault between two fault storms.
         MinorityFaults = "minority_faults",
     }
-    const ALL: [Self; 16];
-}
-
-impl FurtherFault {
-    /// Returns all kinds, in the order of reports.
-    pub fn all() -> impl Iterator<Item = Self> {
-        Self::ALL.into_iter()
-    }
+    pub const ALL: [Self; 55];
 }
 
 named_enum! {
@@ -198,12 +182,6 @@ named_enum! {
         /// The healthy majority needs the witness, which has voted for a faulty node. Only that
         /// node is known to have all committed entries.
         WitnessVote = "witness_vote",
-        /// Never counted.
-        #[deprecated(since = "0.1.6", note = "the cause is fixed")]
-        LateWitness = "late_witness",
-        /// Never counted.
-        #[deprecated(since = "0.1.6", note = "use `SecondFailure`")]
-        MissingVote = "missing_vote",
         /// An application was saving a snapshot or applying a backlog, or had aborted a save that
         /// its log needed.
         BusyApplication = "busy_application",
@@ -213,18 +191,9 @@ named_enum! {
         /// The leader loses many messages, but not enough for a timeout. It cannot tell that from
         /// noise on all links, where another leader would do no better.
         LossyLeader = "lossy_leader",
-        /// Never counted.
-        #[deprecated(since = "0.1.6", note = "use `SecondFailure`")]
-        LossySuccessor = "lossy_successor",
         /// An unhealthy leader has failed early in several consecutive terms, and the healthy
         /// nodes have recently lost the output, too. It pauses, assuming a common-cause fault.
         RepeatedLapses = "repeated_lapses",
-        /// Never counted.
-        #[deprecated(since = "0.1.6", note = "use `SecondFailure`")]
-        CrashedSuccessor = "crashed_successor",
-        /// Never counted.
-        #[deprecated(since = "0.1.6", note = "the cause is fixed")]
-        BareMajority = "bare_majority",
         /// The leader's log has filled up, because it keeps the entries for a slow follower that
         /// catches up from a snapshot. Otherwise that follower would keep starting over.
         SlowFollower = "slow_follower",
@@ -232,17 +201,7 @@ named_enum! {
         /// pre-vote but not its vote, or has won and then lost messages or power, or stalled.
         SecondFailure = "second_failure",
     }
-    const ALL: [Self; 12];
-}
-
-impl KnownLimit {
-    /// Returns the current known limits, in the order of reports.
-    pub fn all() -> impl Iterator<Item = Self> {
-        use KnownLimit::{
-            BusyApplication, LossyLeader, RepeatedLapses, SecondFailure, SlowFollower, SlowLeader, WitnessVote,
-        };
-        [WitnessVote, BusyApplication, SlowLeader, LossyLeader, RepeatedLapses, SlowFollower, SecondFailure].into_iter()
-    }
+    pub const ALL: [Self; 7];
 }
 
 /// The load during the faults of a run, and for how long its liveness was checked. A wait that ends
@@ -267,7 +226,6 @@ pub struct LivenessCounts {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Counts {
     pub(crate) faults: [u64; Fault::ALL.len()],
-    pub(crate) further: [u64; FurtherFault::ALL.len()],
     pub(crate) actions: [u64; Action::ALL.len()],
     pub(crate) limits: [u64; KnownLimit::ALL.len()],
     pub(crate) liveness: LivenessCounts,
@@ -277,7 +235,6 @@ impl Default for Counts {
     fn default() -> Self {
         Self {
             faults: [0; Fault::ALL.len()],
-            further: [0; FurtherFault::ALL.len()],
             actions: [0; Action::ALL.len()],
             limits: [0; KnownLimit::ALL.len()],
             liveness: LivenessCounts::default(),
@@ -289,11 +246,6 @@ impl Counts {
     /// Returns how often a fault took effect.
     pub const fn fault(&self, fault: Fault) -> u64 {
         self.faults[fault as usize]
-    }
-
-    /// Returns how often an additional kind of fault took effect.
-    pub const fn further(&self, fault: FurtherFault) -> u64 {
-        self.further[fault as usize]
     }
 
     /// Returns how often an action happened.

@@ -11,7 +11,7 @@ use quoring::store::paged::Owner;
 use super::{ChipError, ChipOperation, id_of};
 use crate::log_memory::{FlashLog, LogMemory};
 use crate::sim::world::{CLUSTER, Micros, World, uncounted};
-use crate::{Checker, Fault, FurtherFault, PlantedFault};
+use crate::{Checker, Fault, PlantedFault};
 
 pub(crate) struct Bus {
     world: Rc<World>,
@@ -107,7 +107,7 @@ impl Bus {
         let worn_pages = chip.borrow().worn_pages();
         let finished = uncounted(|| chip.borrow_mut().finish());
         if chip.borrow().worn_pages() > worn_pages {
-            self.world.count_further(FurtherFault::WornPages);
+            self.world.count(Fault::WornPages);
             self.world.trace(self.node, "worn page", format_args!("number {}", worn_pages + 1));
         }
         finished.map_err(|error| self.report_misuse(error))

@@ -20,7 +20,7 @@ use super::{Command, NodeSpec, Query, Reply, Sim, SimNode, WaitingTask};
 use crate::sim::client::REQUEST_TIMEOUT;
 use crate::sim::faults::NEW;
 use crate::sim::world::{Micros, World, uncounted};
-use crate::{Action, Checker, Fault, FurtherFault, PlantedFault};
+use crate::{Action, Checker, Fault, PlantedFault};
 
 /// The number of requests that a node works on at a time. It is larger than the number of proposals
 /// that fit into the node's memory, so that the node must refuse some.
@@ -243,9 +243,9 @@ impl World {
             (Refused::Rejected(_) | Refused::Unsupported, RequestBody::Apply(..)) => {
                 self.report_failure(id, format_args!("refused a valid command: {refused}"));
             }
-            (Refused::Expired, _) => self.count_further(FurtherFault::ExpiredCommands),
-            (Refused::Canceled, _) => self.count_further(FurtherFault::WithdrawnCommands),
-            (Refused::TermEnded, _) => self.count_further(FurtherFault::EndedTerms),
+            (Refused::Expired, _) => self.count(Fault::ExpiredCommands),
+            (Refused::Canceled, _) => self.count(Fault::WithdrawnCommands),
+            (Refused::TermEnded, _) => self.count(Fault::EndedTerms),
             _ => {}
         }
         self.refuse(id, refused)

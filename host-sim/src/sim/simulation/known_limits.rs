@@ -104,7 +104,7 @@ impl Simulation {
     /// of an active node in the core, whose bound is 0.
     pub(super) fn classify(&self, wait: Wait, waiter: Waiter, now: Micros) -> Option<KnownLimit> {
         let allows = |&limit: &KnownLimit| self.deadline(limit, wait, waiter).is_some_and(|deadline| now <= deadline);
-        KnownLimit::all().find(allows).filter(|_| wait.guarantee.bound > 0)
+        KnownLimit::ALL.into_iter().find(allows).filter(|_| wait.guarantee.bound > 0)
     }
 
     /// Returns the deadline that a limit gives to a wait, if it applies.

@@ -3,7 +3,7 @@
 use quoring::NodeSet;
 
 use super::{Period, Simulation};
-use crate::FurtherFault;
+use crate::Fault;
 use crate::sim::faults::{Epoch, MinorityFault};
 use crate::sim::node::id_of;
 use crate::sim::world::{Micros, Source};
@@ -31,10 +31,10 @@ impl Simulation {
         }
         if !faulty.is_empty() {
             self.world.trace(Source::Simulator, "minority", format_args!("{kind:?}: nodes {faulty}"));
-            self.world.count_further(FurtherFault::MinorityFaults);
+            self.world.count(Fault::MinorityFaults);
         }
         if kind == MinorityFault::Dead {
-            faulty.iter().for_each(|_| self.world.count_further(FurtherFault::DeadNodes));
+            faulty.iter().for_each(|_| self.world.count(Fault::DeadNodes));
         }
         epoch
     }

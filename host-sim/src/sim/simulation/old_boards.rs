@@ -5,7 +5,7 @@
 //! So a board stays away if its successor has recovered without a new generation.
 
 use super::Simulation;
-use crate::FurtherFault;
+use crate::Fault;
 use crate::sim::checker::RemovedBoard;
 use crate::sim::faults::{Injection, MILLISECOND, SECOND};
 use crate::sim::node::ChipContents;
@@ -43,7 +43,7 @@ impl Simulation {
             return;
         }
         let is_witness = self.world.witness == Some(node);
-        self.world.count_further(if is_witness { FurtherFault::OldWitnesses } else { FurtherFault::OldBoards });
+        self.world.count(if is_witness { Fault::OldWitnesses } else { Fault::OldBoards });
         self.exchange_flash(node, Some(flash), "that of an old board");
         self.world.checkers.borrow_mut().on_board_returned(node, board);
     }

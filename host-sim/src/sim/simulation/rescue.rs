@@ -11,7 +11,7 @@ use quoring::repair::Repair;
 use super::Simulation;
 use crate::sim::node::id_of;
 use crate::sim::world::Micros;
-use crate::{Checker, FurtherFault};
+use crate::{Checker, Fault};
 
 impl Simulation {
     /// Cuts the power of all nodes, and rescues the cluster from one that can be the survivor. The
@@ -43,7 +43,7 @@ impl Simulation {
 
     /// Removes all that is left of the old cluster beside the continued log.
     fn begin_rescued_cluster(&mut self, survivor: usize, voters: NodeSet) {
-        self.world.count_further(FurtherFault::Rescues);
+        self.world.count(Fault::Rescues);
         for node in 0..self.options.nodes {
             self.slots[node].old_boards.clear();
             self.slots[node].backup = None;

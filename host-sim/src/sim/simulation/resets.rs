@@ -2,7 +2,7 @@
 //! the cause is gone, the cluster must continue, although its logs may be full.
 
 use super::Simulation;
-use crate::FurtherFault;
+use crate::Fault;
 use crate::sim::faults::MILLISECOND;
 use crate::sim::world::{Micros, SimEvent};
 
@@ -30,7 +30,7 @@ impl Simulation {
         else {
             return;
         };
-        self.world.count_further(FurtherFault::LoopResets);
+        self.world.count(Fault::LoopResets);
         let outage = self.reset_time();
         self.world.schedule_after(self.prng.between(uptime / 2, uptime), SimEvent::PowerLoss(node, outage));
     }
@@ -45,7 +45,7 @@ impl Simulation {
     /// Resets a node whose application has faulted.
     pub(super) fn watch_application(&mut self, node: usize) {
         if self.world.slots[node].has_faulted.take() {
-            self.world.count_further(FurtherFault::FaultingCommands);
+            self.world.count(Fault::FaultingCommands);
             let outage = self.reset_time();
             self.crash(node, outage);
         }

@@ -9,7 +9,7 @@ use crate::sim::checker::MarginalBoards;
 use crate::sim::faults::{Defect, Disturbance, MILLISECOND, StandbyPlan};
 use crate::sim::node::id_of;
 use crate::sim::world::{Micros, SimEvent};
-use crate::{Checker, FurtherFault};
+use crate::{Checker, Fault};
 
 /// The cycle of a control loop and its health deadline.
 const CYCLE: Micros = 10 * MILLISECOND;
@@ -75,7 +75,7 @@ impl Simulation {
 
     /// Lets the checks of a node's control loop fail for this time.
     pub(super) fn make_unfit(&mut self, node: usize, span: Micros) {
-        self.world.count_further(FurtherFault::UnfitNodes);
+        self.world.count(Fault::UnfitNodes);
         self.slots[node].unfit_until = self.world.now() + span;
     }
 
@@ -94,7 +94,7 @@ impl Simulation {
             return;
         }
         world.trace(node, "defect", format_args!("{defect:?}"));
-        world.count_further(FurtherFault::Defects);
+        world.count(Fault::Defects);
         if driven.is_some() {
             self.check_marginal_failure(node);
         }

@@ -15,7 +15,7 @@ use super::{CLUSTER, Micros, SimEvent, Source, World, decode_message, uncounted,
 use crate::sim::checker::check_sender;
 use crate::sim::node::{ELECTION_TIMEOUT, id_of};
 use crate::sim::prng::Prng;
-use crate::{Checker, Fault, FurtherFault, Happening, SentFrame};
+use crate::{Checker, Fault, Happening, SentFrame};
 
 /// The number of messages that can wait for a node. More are lost, as in the buffer of a socket.
 const BACKLOG: usize = 64;
@@ -396,7 +396,7 @@ impl World {
         let Some(link) = network.slow_link.as_mut().filter(|link| link.node == to && now < link.until) else {
             return Some(now);
         };
-        self.count_further(FurtherFault::SlowFrames);
+        self.count(Fault::SlowFrames);
         (link.free_at <= now + SLOW_QUEUE).then(|| {
             link.free_at = link.free_at.max(now) + len as u64 * link.nanos_per_byte / 1_000;
             link.free_at
