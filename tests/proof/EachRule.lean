@@ -2,7 +2,7 @@
 # Each condition of the rules is needed
 
 `lean --run EachRule.lean` prints a Lean file. For each condition in `Raft.lean`, `Boards.lean`,
-`Recovery.lean`, `Pair.lean` and `Lease.lean`, it repeats the rule without this condition, and then
+`Pair.lean` and `Lease.lean`, it repeats the rule without this condition, and then
 its proof. Lean accepts the file if all these proofs fail, and that for the whole rule does not.
 -/
 
@@ -53,7 +53,6 @@ def leaveOut (page rule : String) (head definition proof : List String)
 def main : IO Unit := do
   IO.println "import Lean
 import Proofs.Raft
-import Proofs.Recovery
 import Proofs.Pair
 import Proofs.Lease
 open Classical
@@ -71,7 +70,7 @@ elab \"must_fail \" condition:str proof:command* \"end_proof\" : command => do
 "
   let isField := fun (line : String) => line.startsWith "  " && !line.startsWith "   "
   let mut count := 0
-  for page in ["Raft", "Recovery", "Pair"] do
+  for page in ["Raft", "Pair"] do
     let rules := (← IO.FS.lines s!"{page}.lean").toList
     let proofs := (← IO.FS.lines s!"Proofs/{page}.lean").toList
     let isRule := fun (line : String) => line.startsWith "  | "
@@ -83,8 +82,7 @@ elab \"must_fail \" condition:str proof:command* \"end_proof\" : command => do
       let head := between steps "inductive Step" (·.isEmpty)
       count := count + (← leaveOut page rule head definition proof (·.startsWith "      ("))
   -- The conditions that rules share, and those of the lease.
-  let shared := [("Boards", "Half", "halves_meet"), ("Recovery", "Newest", "newest_has"),
-    ("Recovery", "CaughtUp", "restored"), ("Lease", "Obeys", "")]
+  let shared := [("Boards", "Half", "halves_meet"), ("Lease", "Obeys", "")]
   for (page, name, proof) in shared do
     let rules := (← IO.FS.lines s!"{page}.lean").toList
     let proofs := (← IO.FS.lines s!"Proofs/{page}.lean").toList

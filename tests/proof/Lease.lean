@@ -6,9 +6,7 @@ when. `Obeys` lists the rules, and what is assumed about the clocks. Times are n
 time in units as small as you like, clocks in ticks of `unit` such units.
 
 A `Voter` is a board with the seat of one generation, as in `Raft.lean`. Only the votes and
-confirmations that count appear here: those in the generation that the receiver's log names. In a
-cluster without generations, each board is a `Voter`, and has *inherited* the promises of the boards
-before it.
+confirmations that count appear here: those in the generation that the receiver's log names.
 
 The voters can change. Among the voters number `i`, `majority i` are the sets that grant a lease,
 and `quorum i` those that elect, which includes a half. Each change replaces the voters by those
@@ -85,9 +83,6 @@ structure Run (Voter : Type) where
   heard : Nat → Voter → Nat → Prop
   /-- The length of a voter's promise in ticks, when it takes its seat. -/
   promise : Voter → Nat
-  /-- `response u k b m e time`: at time `b` and in term `u`, voter `k` responded to the second
-      recovery request of `m` with this lock time in ticks. At time `e`, `m` counted that. -/
-  response : Nat → Voter → Nat → Voter → Nat → Nat → Prop
 
 /-- At time `x`, the leader `who` of term `t` has waited, if it is careful. -/
 def HasWaited (r : Run Voter) (t : Nat) (who : Voter) (x : Nat) : Prop :=
@@ -96,19 +91,6 @@ def HasWaited (r : Run Voter) (t : Nat) (who : Voter) (x : Nat) : Prop :=
 /-- By time `x`, the leader of a term from `t` on and before `t'` has resigned. -/
 def HasResigned (r : Run Voter) (t t' x : Nat) : Prop :=
   ∃ u a, t ≤ u ∧ u < t' ∧ r.resigned u a ∧ a ≤ x
-
-/-- `Bound c r t s t' n a time`: from `a` on, voter `n` is bound for `time` ticks to the round that
-    the leader of term `t` started at `s`. It has confirmed that round, or a voter that is bound has
-    responded to it in a term before `t'`. -/
-inductive Bound (c : Setup) (r : Run Voter) (t s t' : Nat) : Voter → Nat → Nat → Prop
-  | confirmed {n d} : r.confirm t s n d → Bound c r t s t' n d (c.timeout t)
-  | inherited {k a rest u b m e time} : Bound c r t s t' k a rest → r.response u k b m e time →
-    a ≤ b → t ≤ u → u < t' → Bound c r t s t' m e time
-
-/-- By time `v`, voter `m` has counted the response of a voter that is bound to that round. -/
-def HasInherited (c : Setup) (r : Run Voter) (t s t' : Nat) (m : Voter) (v : Nat) : Prop :=
-  ∃ k a rest u b e time, Bound c r t s t' k a rest ∧ r.response u k b m e time ∧ a ≤ b ∧ t ≤ u ∧
-    u < t' ∧ e ≤ v
 
 /-- The rules, and the assumptions about clocks. -/
 structure Obeys (majority quorum : Nat → (Voter → Prop) → Prop) (witness : Nat → Prop) (c : Setup)
@@ -137,8 +119,6 @@ structure Obeys (majority quorum : Nat → (Voter → Prop) → Prop) (witness :
   after : ∀ t s n d, r.confirm t s n d → s ≤ d
   /-- A node that has voted in a later term does not confirm a leader any more. -/
   newest : ∀ t s n d t' v, r.confirm t s n d → r.vote t' n v → t < t' → d ≤ v
-  /-- The same holds for a sponsor. -/
-  sponsorNewest : ∀ t s n d t' v, r.confirm t s n d → r.sponsor t' n v → t < t' → d ≤ v
   /-- A node that has confirmed a leader grants no vote for that leader's election timeout, except
       to a successor or after a resignation. After a restart, it waits as long. -/
   waits : ∀ t s n d t' v, r.confirm t s n d → r.vote t' n v → t < t' → ¬ r.successor t' →
@@ -182,12 +162,10 @@ structure Obeys (majority quorum : Nat → (Voter → Prop) → Prop) (witness :
       (r.wait t ≤ c.timeout t ∧ c.timeout t ≤ r.wait t' ∨ HasWaited r t who (r.elected t') ∧
         r.lastEnd t ≤ r.clock who (r.elected t'))
   /-- If one voter has confirmed the round of a lease and another one with its id votes later, that
-      has its seat from a leader in between, or from the same one after the round began. Or it has
-      asked all voters, and one of the majority that granted the lease was not recovering. This
+      has its seat from a leader in between, or from the same one after the round began. This
       follows from the other rules of Raft. -/
   replaces : ∀ t s n d t' m v, r.confirm t s n d → r.vote t' m v → t < t' → r.id n = r.id m →
-    n ≠ m → r.lease t s → (∃ u a, r.seated u m a ∧ t ≤ u ∧ u < t' ∧ a ≤ v ∧ (u = t → s ≤ a)) ∨
-    HasInherited c r t s t' m v
+    n ≠ m → r.lease t s → ∃ u a, r.seated u m a ∧ t ≤ u ∧ u < t' ∧ a ≤ v ∧ (u = t → s ≤ a)
   /-- A leader gives seats after its election. If it must wait for longer than its election timeout,
       it does so before. -/
   seatsLater : ∀ t n a, r.seated t n a → ∃ who, r.leader t = some who ∧ r.elected t ≤ a ∧
@@ -200,17 +178,6 @@ structure Obeys (majority quorum : Nat → (Voter → Prop) → Prop) (witness :
       successor or after a resignation. -/
   newBoardWaits : ∀ t n a t' v, r.seated t n a → r.vote t' n v → t < t' → ¬ r.successor t' →
     r.clock n a + r.promise n ≤ r.clock n v ∨ HasResigned r t t' v
-  /-- A response is counted after it was sent. -/
-  responseAfter : ∀ u k b m e time, r.response u k b m e time → b ≤ e
-  /-- Its lock time is longer than the rest of the time for which the sender is bound, except after
-      a resignation. -/
-  lockTime : ∀ u k b m e time t s t' a rest, r.response u k b m e time →
-    Bound c r t s t' k a rest → a ≤ b →
-    r.clock k a + rest < r.clock k b + time ∨ HasResigned r t (u + 1) b
-  /-- The receiver grants no vote for that time, except to a successor or after a resignation. After
-      a restart, it waits as long. -/
-  heirWaits : ∀ u k b m e time t' v, r.response u k b m e time → r.vote t' m v → u < t' → e ≤ v →
-    ¬ r.successor t' → r.clock m e + time ≤ r.clock m v ∨ HasResigned r u t' v
   /-- A witness that stood for a leader elects another node only after it has left that leader. It
       leaves for a node with an entry of a later term, whose leader was elected before. Or it leaves
       for a candidate that the leader has sponsored, which may lose and sponsor the next one. Or the
@@ -247,13 +214,6 @@ def WaitsForPromises (majority : Nat → (Voter → Prop) → Prop) (c : Setup) 
     (t : Nat) : Prop :=
   ∀ s b who, r.lease t s → r.handsOver t b → r.leader t = some who →
     Promised majority r t s ∨ min (r.clock who s + c.lease t) (r.lastEnd t) ≤ r.clock who b
-
-/-- Leaders up to version 0.1.4 lack that rule. So a later leader that was elected with the vote of
-    a witness is careful, unless the output was released, or it has renewed its term. It is an
-    **assumption** that it waits for as long as the election timeout of term `t`. -/
-def CarefulWithWitness (witness : Nat → Prop) (c : Setup) (r : Run Voter) (t : Nat) : Prop :=
-  ∀ t' n v, t < t' → witness (r.id n) → r.vote t' n v → v ≤ r.elected t' → ¬ r.released t' →
-    ¬ r.renewed t' → r.isCareful t' ∧ c.timeout t ≤ r.wait t'
 
 /-- Voter `who` drives the output at time `x` as the leader of term `t`: it got a lease with a round
     that began less than the length of a lease ago, and publishes a later end. This includes a timer

@@ -22,13 +22,6 @@ def Majority (voters : List Node) (nodes : Node → Prop) : Prop :=
 def Configuration.Quorum (c : Configuration Node) (nodes : Node → Prop) : Prop :=
   Majority c.voters nodes ∧ (c.outgoing = [] ∨ Majority c.outgoing nodes)
 
-/-- The node votes. -/
-def Configuration.Votes (c : Configuration Node) (n : Node) : Prop := n ∈ c.voters ∨ n ∈ c.outgoing
-
-/-- The node is a voter, and in a joint configuration an old one. -/
-def Configuration.Decides (c : Configuration Node) (n : Node) : Prop :=
-  n ∈ c.outgoing ∨ c.outgoing = [] ∧ n ∈ c.voters
-
 /-- The two steps of a change: old voters, joint configuration, new voters. -/
 def Configuration.MayFollow (old new : Configuration Node) : Prop :=
   (old.outgoing = [] ∧ new.outgoing = old.voters) ∨ (old.outgoing ≠ [] ∧ new = ⟨old.voters, []⟩)

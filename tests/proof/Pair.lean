@@ -1,18 +1,16 @@
 import Leaders
 
 /-!
-# The special rules for two voters without generations
+# The special rule for two voters
 
-In a cluster of two voters that do not change, Quoring follows the rules of `Recovery.lean`, except
-for two:
+The leader of two voters that do not change may commit entries of any term. Quoring does so only if
+the log or the ring of the other node is full.
 
-- A recovering node acknowledges entries as soon as the other node has answered its second request,
-  although it is still behind.
-- A leader commits entries of any term.
+The model has no generations, and allows more than the code: a node that has lost its log votes at
+once, and acknowledges entries as soon as the other node has answered it.
 
 The nodes are `true` and `false`, and `!n` is the other node. `Raft.lean` explains the other
-letters. Some conditions of the code are missing here, because two voters do not need them. For
-instance, a recovering node may always vote: the other node has all committed entries.
+letters.
 -/
 
 namespace Pair
@@ -128,8 +126,7 @@ inductive Step : Cluster Command → Cluster Command → Prop
         candidate := fun m t => if m = n then none else w.candidate m t }
 
   /-- The other node answers the second request of `n`. It no longer counts what `n` acknowledged
-      before, except what it has committed. Some earlier votes of `n` do not count any more:
-      see `votesWithoutLate` in `Recovery.lean`. -/
+      before, except what it has committed. Some earlier votes of `n` do not count any more. -/
   | answer (w n)
       (isRecovering : w.recovering n)
       (hasRecovered : ¬ w.recovering (!n)) :

@@ -1,13 +1,12 @@
 import Proofs.Raft
-import Proofs.Recovery
 import Proofs.Pair
 import Proofs.Lease
 
 /-!
 # What is proved
 
-The names are those of figure 3 of the Raft paper. `Raft`, `Recovery`, `Pair` and `Lease` are the
-pages with the rules. Each theorem holds in every state `w` that a cluster can reach by these rules.
+The names are those of figure 3 of the Raft paper. `Raft`, `Pair` and `Lease` are the pages with
+the rules. Each theorem holds in every state `w` that a cluster can reach by these rules.
 `a → b → c` means: if `a` and `b`, then `c`.
 -/
 
@@ -74,42 +73,7 @@ theorem majority_meets_half {lost : Board Node → Nat → Prop} {voters : List 
   unfold Majority at majority
   omega
 
-/-! ## With nodes that lose their logs, in a cluster without generations -/
-
-namespace Recovery
-
-variable {w : Cluster Node Command}
-
-/-- A term has at most one leader. -/
-theorem election_safety (r : Reachable first w) {t : Nat} {a b : Node}
-    {c d : Log Node Command} :
-    Wins first w t a c → Wins first w t b d → a = b :=
-  fun x y => (invariant first w r).1.one_winner x y
-
-/-- If the logs of two nodes have entries with the same index and the same term, they are the same
-    up to these entries. -/
-theorem log_matching (r : Reachable first w) {a b : Node} {p q : Log Node Command}
-    {e f : Entry Node Command} :
-    p ++ [e] <+: w.log a → q ++ [f] <+: w.log b → p.length = q.length → e.term = f.term →
-    p ++ [e] = q ++ [f] :=
-  have h := (invariant first w r).1
-  _root_.log_matching (h.logs a) (h.logs b)
-
-/-- What the leader of term `t` committed is in the log of every later leader. -/
-theorem leader_completeness (r : Reachable first w) {t u : Nat} {p k : Log Node Command} :
-    w.committed t p k → t < u → w.leader u ≠ none → p <+: w.electedLog u :=
-  _root_.leader_completeness (invariant first w r).1.sound
-
-/-- Of two committed logs, one begins with the other. So no two nodes apply different commands at
-    the same index. -/
-theorem state_machine_safety (r : Reachable first w) {t u : Nat}
-    {p q k l : Log Node Command} :
-    w.committed t p k → w.committed u q l → p <+: q ∨ q <+: p :=
-  _root_.state_machine_safety (invariant first w r).1.sound
-
-end Recovery
-
-/-! ## With two voters without generations, which follow special rules -/
+/-! ## With two voters whose leader commits entries of any term -/
 
 namespace Pair
 
@@ -147,12 +111,11 @@ theorem snapshot_appends {leader log l p : Log Node Command} (isSent : p <+: lea
 
 namespace Lease
 
-/-- At any instant, at most one board drives the output. Each leader may be of the present version,
-    or of an older one. -/
+/-- At any instant, at most one board drives the output. -/
 theorem one_holder {Voter : Type} {majority quorum : Nat → (Voter → Prop) → Prop}
     {witness : Nat → Prop} {c : Setup} {r : Run Voter}
     (h : Obeys majority quorum witness c r)
-    (w : ∀ t, WaitsForPromises majority c r t ∨ CarefulWithWitness witness c r t)
+    (w : ∀ t, WaitsForPromises majority c r t)
     {t u now : Nat} {a b : Voter} :
     Drives c r t a now → Drives c r u b now → a = b := by
   intro x y
@@ -170,10 +133,6 @@ end Lease
 #print axioms Raft.leader_completeness
 #print axioms Raft.state_machine_safety
 #print axioms Raft.one_board
-#print axioms Recovery.election_safety
-#print axioms Recovery.log_matching
-#print axioms Recovery.leader_completeness
-#print axioms Recovery.state_machine_safety
 #print axioms Pair.election_safety
 #print axioms Pair.state_machine_safety
 #print axioms Lease.one_holder

@@ -58,7 +58,6 @@ def run : Run Three where
   seated := fun _ _ _ => False
   heard := fun _ _ _ => False
   promise := fun _ => 10
-  response := fun _ _ _ _ _ _ => False
 
 def setup : Setup :=
   ⟨fun t => if t = 3 then 2 else 10, fun t => if t = 3 then 1 else 8, 0, 1, by decide,

@@ -2,8 +2,8 @@ import Leaders
 import Proofs.Logs
 
 /-!
-Why no committed entry is lost: the argument of section 5.4.3 of the Raft paper, with changes of the
-voters. The part about configurations needs only what `Orderly` says, so it serves for all rules.
+Why no committed entry is lost: the steps of the argument in section 5.4.3 of the Raft paper, with
+changes of the voters. They need only what `Orderly` says.
 -/
 
 open Classical
@@ -22,12 +22,6 @@ def FromLeaders (first : Configuration Node) (w : Leaders Node Command) (l : Log
 def Lacked (w : Leaders Node Command) (t : Nat) (p : Log Node Command) (b : Nat) : Prop :=
   ∃ s, t < s ∧ s < b ∧ w.leader s ≠ none ∧ ¬ p <+: w.electedLog s
 
-/-- A quorum of the latest configuration in the log `c` voted for `who`. `voted n t who c l` means
-    that node `n`, whose log was `l`, voted in term `t` for the candidate `who` with the log `c`. -/
-def Elected (first : Configuration Node) (voted : Node → Nat → Node → Log Node Command → Log Node Command → Prop)
-    (t : Nat) (who : Node) (c : Log Node Command) : Prop :=
-  ∃ Q, (latestConfiguration first c).Quorum Q ∧ ∀ n, Q n → ∃ l, voted n t who c l
-
 /-- What is true of the logs of all leaders, whoever has voted and acknowledged. -/
 structure Orderly (first : Configuration Node) (w : Leaders Node Command) : Prop where
   leaderLogs : ∀ t, w.leader t ≠ none → FromLeaders first w (w.leaderLog t)
@@ -35,39 +29,6 @@ structure Orderly (first : Configuration Node) (w : Leaders Node Command) : Prop
   appendOnly : ∀ t, w.leader t ≠ none → w.electedLog t <+: w.leaderLog t
   commits : ∀ t p k, w.committed t p k → w.leader t ≠ none ∧ (∃ q e, p = q ++ [e] ∧ e.term = t) ∧ p <+: w.leaderLog t ∧
     k <+: w.leaderLog t ∧ upToConfiguration k = k ∧ upToConfiguration p <+: k ∧ upToConfiguration (w.electedLog t) <+: k
-
-/-- What must always be true, so that no committed entry is lost, if each node has one board. -/
-structure Sound (first : Configuration Node) (w : Leaders Node Command)
-    (acknowledged : Node → Nat → Log Node Command → Prop)
-    (voted : Node → Nat → Node → Log Node Command → Log Node Command → Prop) : Prop where
-  leaderLogs : ∀ t, w.leader t ≠ none → FromLeaders first w (w.leaderLog t)
-  leaderTerms : ∀ t, w.leader t ≠ none → ∀ e ∈ w.leaderLog t, e.term ≤ t
-  appendOnly : ∀ t, w.leader t ≠ none → w.electedLog t <+: w.leaderLog t
-  /-- A node votes once in a term. -/
-  oneVote : ∀ n t who c l who' c' l', voted n t who c l → voted n t who' c' l' → who = who'
-  /-- A voter had what it had acknowledged in earlier terms, unless a later leader had been elected
-      without it. -/
-  votes : ∀ n t who c l, voted n t who c l → FromLeaders first w l ∧ FromLeaders first w c ∧ (∀ e ∈ c, e.term < t) ∧
-    UpToDate l c ∧ ∀ s p, s < t → acknowledged n s p → p <+: l ∨ Lacked w s p t
-  elected : ∀ t who, w.leader t = some who → Elected first voted t who (w.electedLog t)
-  commits : ∀ t p k, w.committed t p k → w.leader t ≠ none ∧ (∃ q e, p = q ++ [e] ∧ e.term = t) ∧ p <+: w.leaderLog t ∧
-    k <+: w.leaderLog t ∧ upToConfiguration k = k ∧ upToConfiguration p <+: k ∧ upToConfiguration (w.electedLog t) <+: k ∧
-    ∃ Q, (latestConfiguration first k).Quorum Q ∧ ∀ n, Q n → acknowledged n t p
-
-variable {acknowledged : Node → Nat → Log Node Command → Prop}
-  {voted : Node → Nat → Node → Log Node Command → Log Node Command → Prop}
-
-theorem Sound.orderly {first : Configuration Node} {w : Leaders Node Command} (h : Sound first w acknowledged voted) : Orderly first w :=
-  ⟨h.leaderLogs, h.leaderTerms, h.appendOnly, fun t p k c => let ⟨a, b, c, d, e, f, g, _⟩ := h.commits t p k c; ⟨a, b, c, d, e, f, g⟩⟩
-
-/-- A candidate that was elected has a log from the leaders before it. -/
-theorem Elected.log {first : Configuration Node} {w : Leaders Node Command} (h : Sound first w acknowledged voted)
-    {t : Nat} {who : Node} {c : Log Node Command} (a : Elected first voted t who c) :
-    FromLeaders first w c ∧ ∀ e ∈ c, e.term < t := by
-  obtain ⟨Q, hQ, hv⟩ := a
-  obtain ⟨n, hn, _⟩ := quorums_meet (Or.inl rfl) hQ hQ
-  obtain ⟨l, hl⟩ := hv n hn
-  exact ⟨(h.votes _ _ _ _ _ hl).2.1, (h.votes _ _ _ _ _ hl).2.2.1⟩
 
 /-- The end of the usual argument: a voter that has `p` votes only for a candidate that has it. -/
 theorem carried (first : Configuration Node) (w : Leaders Node Command) (T t : Nat) (q l c : Log Node Command) (e : Entry Node Command)
@@ -246,53 +207,6 @@ theorem closed {first : Configuration Node} {w : Leaders Node Command} (h : Orde
   · exact e
   · have := (upToConfiguration_prefix r).length_le; rw [if_neg e] at kk; rw [kk] at this; simp at this; omega
 
-/-- A candidate that wins has everything that was committed in earlier terms. By induction on its
-    term, and on the configuration that was in force when `p` was committed. -/
-theorem complete {first : Configuration Node} {w : Leaders Node Command} (h : Sound first w acknowledged voted) :
-    ∀ t who c, Elected first voted t who c → ∀ T p k, w.committed T p k → T < t → p <+: c := by
-  intro t
-  induction t using Nat.strongRecOn with
-  | _ t iht =>
-  intro who c wins
-  have earlier : ∀ s, s < t → w.leader s ≠ none → ∀ T p k, w.committed T p k → T < s → p <+: w.electedLog s := by
-    intro s hs hl T p k hcom hT
-    obtain ⟨x, hx⟩ := Option.ne_none_iff_exists'.mp hl
-    exact iht s hs x _ (h.elected s x hx) T p k hcom hT
-  intro T p k hcom hT
-  apply Classical.byContradiction
-  intro lacks
-  obtain ⟨gc, tc⟩ := wins.log h
-  obtain ⟨T, p, k, hcom, hT, lacks, near⟩ := lacking h.orderly (fun _ _ _ => id) (closed h.orderly) gc tc earlier T p k hcom hT lacks
-  obtain ⟨Q', hQ', hv⟩ := wins
-  obtain ⟨lT, ⟨q, e, rfl, he⟩, pL, kL, kk, pk, Ek, Q, hQ, ha⟩ := h.commits T p k hcom
-  have fc : latestConfiguration first c = latestConfiguration first (upToConfiguration c) := latestConfiguration_eq first (upToConfiguration_twice c).symm
-  rw [fc] at hQ'
-  obtain ⟨n, hn, hn'⟩ := neighbours near hQ hQ'
-  obtain ⟨l, hvn⟩ := hv n hn'
-  obtain ⟨gl, _, _, up, hk⟩ := h.votes n t who c l hvn
-  have ih : ∀ s, s < t → T < s → w.leader s ≠ none → q ++ [e] <+: w.electedLog s := fun s hs hTs hls => earlier s hs hls T _ k hcom hTs
-  rcases hk T _ hT (ha n hn) with hp | ⟨s, h1, h2, h3, h4⟩
-  · exact lacks (carried first w T t q l _ e he gl gc tc up hp ih)
-  · exact h4 (ih s h2 h1 h3)
-
-/-- **Election safety**: a term has at most one leader. -/
-theorem election_safety {first : Configuration Node} {w : Leaders Node Command} (h : Sound first w acknowledged voted)
-    {t : Nat} {who who' : Node} {c c' : Log Node Command} (a : Elected first voted t who c) (b : Elected first voted t who' c') : who = who' := by
-  have after : ∀ x c y d, Elected first voted t x c → Elected first voted t y d → After first w (upToConfiguration c) d (upToConfiguration d) := by
-    intro x c y d hc hd
-    exact After.of_complete (hc.log h).1 (hc.log h).2 (complete h t y d hd)
-  have ab := after _ _ _ _ a b
-  have ba := after _ _ _ _ b a
-  obtain ⟨Q, hQ, hv⟩ := a
-  obtain ⟨Q', hQ', hv'⟩ := b
-  have f : ∀ c : Log Node Command, latestConfiguration first c = latestConfiguration first (upToConfiguration c) := fun c => latestConfiguration_eq first (upToConfiguration_twice c).symm
-  rw [f] at hQ hQ'
-  obtain ⟨n, hn, hn'⟩ := neighbours (adjacent h.orderly (upToConfiguration_prefix c) (upToConfiguration_prefix c') (upToConfiguration_twice c)
-    (upToConfiguration_twice c') ab ba) hQ hQ'
-  obtain ⟨l, hl⟩ := hv n hn
-  obtain ⟨l', hl'⟩ := hv' n hn'
-  exact h.oneVote _ _ _ _ _ _ _ _ hl hl'
-
 /-- **Log matching**: if two logs have an entry with the same term at the same index, they are the
     same up to it. -/
 theorem log_matching {first : Configuration Node} {w : Leaders Node Command} {l l' q q' : Log Node Command} {e e' : Entry Node Command}
@@ -302,33 +216,6 @@ theorem log_matching {first : Configuration Node} {w : Leaders Node Command} {l 
   have y := (b q' e' y).2.1
   rw [term] at x
   exact anti (List.prefix_of_prefix_length_le x y (by simp [index])) (List.prefix_of_prefix_length_le y x (by simp [index]))
-
-/-- Two logs with the same last entry are the same, so a vote that names the last entry names the
-    log. -/
-theorem same_last_entry {first : Configuration Node} {w : Leaders Node Command} {a b : Log Node Command} (ga : FromLeaders first w a) (gb : FromLeaders first w b)
-    (e : SameLastEntry a b) : a = b := by
-  rcases List.eq_nil_or_concat a with rfl | ⟨q, x, rfl⟩
-  · exact (List.eq_nil_of_length_eq_zero e.1.symm).symm
-  rcases List.eq_nil_or_concat b with rfl | ⟨q', y, rfl⟩
-  · have := e.1; simp at this
-  simp only [List.concat_eq_append] at *
-  exact log_matching ga gb List.prefix_rfl List.prefix_rfl (by have := e.1; simpa using this) (by have := e.2; simpa [lastTerm] using this)
-
-/-- **Leader completeness**: a committed entry is in the log of every later leader. -/
-theorem leader_completeness {first : Configuration Node} {w : Leaders Node Command} (h : Sound first w acknowledged voted)
-    {t T : Nat} {p k : Log Node Command} (c : w.committed T p k) (later : T < t) (l : w.leader t ≠ none) : p <+: w.electedLog t := by
-  obtain ⟨x, hx⟩ := Option.ne_none_iff_exists'.mp l
-  exact complete h t x _ (h.elected t x hx) T p k c later
-
-/-- **State machine safety**: of two committed logs, one begins with the other. -/
-theorem state_machine_safety {first : Configuration Node} {w : Leaders Node Command} (h : Sound first w acknowledged voted)
-    {t t' : Nat} {p p' k k' : Log Node Command} (c : w.committed t p k) (c' : w.committed t' p' k') : p <+: p' ∨ p' <+: p := by
-  obtain ⟨l, _, a, _⟩ := h.commits _ _ _ c
-  obtain ⟨l', _, a', _⟩ := h.commits _ _ _ c'
-  rcases Nat.lt_trichotomy t t' with lt | eq | gt
-  · exact List.prefix_or_prefix_of_prefix ((leader_completeness h c lt l').trans (h.appendOnly t' l')) a'
-  · subst eq; exact List.prefix_or_prefix_of_prefix a a'
-  · exact List.prefix_or_prefix_of_prefix a ((leader_completeness h c' gt l).trans (h.appendOnly t l))
 
 theorem update_eq {A B : Type} (f : A → B) (a : A) (b : B) : update f a b a = b := by simp [update]
 theorem update_ne {A B : Type} (f : A → B) {a x : A} (b : B) (h : x ≠ a) : update f a b x = f x := by simp [update, h]

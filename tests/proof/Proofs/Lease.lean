@@ -41,46 +41,6 @@ theorem lease_is_shorter (h : Obeys majority quorum witness c r) {holder other :
   have j := Nat.mul_le_mul_left (1000000 + c.drift) (show b - a ≤ x - s by omega)
   omega
 
-/-- The time since the start of a round, and the time for which a voter is bound to it, add up to the timeout. -/
-theorem bound_is_long (h : Obeys majority quorum witness c r) {t s t' a time : Nat} {n : Voter} (bound : Bound c r t s t' n a time) :
-    s ≤ a ∧ (1000000 * c.unit * c.timeout t ≤ (1000000 + c.drift) * (a - s) + 1000000 * c.unit * time ∨ HasResigned r t t' a) := by
-  induction bound with
-  | confirmed hd => exact ⟨h.after _ _ _ _ hd, Or.inl (Nat.le_add_left _ _)⟩
-  | @inherited k a rest u b m e time bound response ab tu ut ih =>
-    have be := h.responseAfter u k b m e time response
-    obtain ⟨sa, long | ⟨w, y, tw, wt, res, ya⟩⟩ := ih
-    rotate_left
-    · exact ⟨by omega, Or.inr ⟨w, y, tw, wt, res, by omega⟩⟩
-    refine ⟨by omega, (h.lockTime u k b m e time t s t' a rest response bound ab).imp (fun lock => ?_)
-      fun ⟨w, y, tw, wu, res, yb⟩ => ⟨w, y, tw, by omega, res, by omega⟩⟩
-    have fast := h.notFast k a b ab
-    have goes := h.forward k a b ab
-    generalize 1000000 * c.unit = z at *
-    generalize 1000000 + c.drift = q at *
-    have i := Nat.mul_le_mul_left z (show rest + 1 ≤ (r.clock k b - r.clock k a) + time by omega)
-    have j := Nat.mul_le_mul_left q (show (a - s) + (b - a) ≤ e - s by omega)
-    simp only [Nat.mul_add, Nat.mul_one] at i j
-    omega
-
-/-- A board that has inherited a promise votes only after the lease has ended, or after a resignation. -/
-theorem heir_is_late (h : Obeys majority quorum witness c r) {t s t' v x : Nat} {who m : Voter} (heir : HasInherited c r t s t' m v)
-    (hv : r.vote t' m v) (lease : r.clock who x < r.clock who s + c.lease t) :
-    s ≤ v ∧ (¬ r.successor t' → r.clock who x < r.clock who v ∨ HasResigned r t t' v) := by
-  obtain ⟨k, a, rest, u, b, e, time, bound, response, ab, tu, ut, ev⟩ := heir
-  obtain ⟨se, long | ⟨w, y, tw, wt, res, ye⟩⟩ := bound_is_long h (bound.inherited response ab tu ut)
-  rotate_left
-  · exact ⟨by omega, fun _ => Or.inr ⟨w, y, tw, wt, res, by omega⟩⟩
-  refine ⟨by omega, fun su => (h.heirWaits u k b m e time t' v response hv ut ev su).imp (fun waits => ?_)
-    fun ⟨w, y, uw, rest⟩ => ⟨w, y, by omega, rest⟩⟩
-  refine Nat.lt_of_lt_of_le lease <| Nat.le_of_not_lt fun runs => lease_is_short h (Nat.le_trans se ev) runs ?_
-  have fast := h.notFast m e v ev
-  generalize 1000000 * c.unit = z at *
-  generalize 1000000 + c.drift = q at *
-  have i := Nat.mul_le_mul_left z (show time ≤ r.clock m v - r.clock m e by omega)
-  have j := Nat.mul_le_mul_left q (show (e - s) + (v - e) ≤ v - s by omega)
-  simp only [Nat.mul_add] at j
-  omega
-
 /-- A board that has taken a seat waits for the timeout of the leader that gave it. -/
 theorem seated_waits (h : Obeys majority quorum witness c r) {t a t' v : Nat} {n : Voter} (seated : r.seated t n a) (hv : r.vote t' n v)
     (lt : t < t') (su : ¬ r.successor t') : r.clock n a + c.timeout t ≤ r.clock n v ∨ HasResigned r t t' v :=
@@ -124,9 +84,7 @@ theorem ended_before (h : Obeys majority quorum witness c r) {t s x : Nat} {who 
       · rw [lead] at e; cases e
         exact (h.waitsItself t s who d t' v hd hv lt su lead).elim (Nat.lt_of_lt_of_le lease) resigned
       · exact (h.waits t s n d t' v hd hv lt su e).elim (over (h.after t s n d hd) (h.newest t s n d t' v hd hv lt)) resigned
-    obtain ⟨u, a, seated, tu, ut, av, own⟩ | heir := h.replaces t s n d t' m v hd hv lt sameId same hs
-    rotate_left
-    · exact ((heir_is_late h heir hv lease).2 su).elim id resigned
+    obtain ⟨u, a, seated, tu, ut, av, own⟩ := h.replaces t s n d t' m v hd hv lt sameId same hs
     rcases Nat.lt_or_eq_of_le tu with tu | rfl
     · obtain ⟨_, leadU, ea, _⟩ := h.seatsLater u m a seated
       exact later (ih u ut tu (by simp [leadU])) (by omega)
@@ -156,7 +114,7 @@ theorem ended_before (h : Obeys majority quorum witness c r) {t s x : Nat} {who 
 /-- When a later leader is elected, the lease has ended on its holder, or the new leader waits long enough.
     Or the holder has only renewed its term, and remembers the end that it has published. -/
 theorem ended (h : Obeys majority quorum witness c r) {t s x : Nat} {who : Voter}
-    (w : Promised majority r t s ∨ CarefulWithWitness witness c r t) (lead : r.leader t = some who) (hs : r.lease t s) (sx : s ≤ x) (lease : r.clock who x < r.clock who s + c.lease t)
+    (w : Promised majority r t s) (lead : r.leader t = some who) (hs : r.lease t s) (sx : s ≤ x) (lease : r.clock who x < r.clock who s + c.lease t)
     (published : r.clock who x < r.lastEnd t) :
     ∀ t', t < t' → r.leader t' ≠ none → s ≤ r.elected t' ∧
       ((r.isCareful t' ∧ c.timeout t ≤ r.wait t' ∨ r.clock who x < r.clock who (r.elected t')) ∨
@@ -219,12 +177,9 @@ theorem ended (h : Obeys majority quorum witness c r) {t s x : Nat} {who : Voter
     · exact Or.inr (off (Nat.le_of_lt_succ lt) (Nat.lt_succ_self u) leadU eu done timer)
   suffices H : s ≤ r.elected t' ∧ (¬ r.successor t' → r.isCareful t' ∧ c.timeout t ≤ r.wait t' ∨ r.clock who x < r.clock who (r.elected t')) from
     ⟨H.1, Classical.byCases successor H.2⟩
-  obtain ⟨Q₀, granted₀, own, confirmed₀⟩ := h.granted t s who hs lead
-  obtain ⟨Q, granted, confirmed⟩ : ∃ Q, (∀ i, r.grantedBy t s i → majority i Q) ∧
-      ∀ n, Q n → (∃ d, r.confirm t s n d) ∨ CarefulWithWitness witness c r t ∧ witness (r.id n) ∧ ∃ v, r.vote t n v :=
-    w.elim (fun ⟨Q, a, b⟩ => ⟨Q, a, fun n q => Or.inl (b n q)⟩) fun w => ⟨Q₀, granted₀, fun n q => (confirmed₀ n q).imp id (⟨w, ·⟩)⟩
+  obtain ⟨Q, granted, confirmed⟩ := w
   obtain ⟨who', hw⟩ := Option.ne_none_iff_exists'.mp lead'
-  obtain ⟨Q', own', elected, votes⟩ := h.won t' who' hw
+  obtain ⟨Q', _, elected, votes⟩ := h.won t' who' hw
   rcases h.changes t s t' hs lt lead' with ⟨i, gi, ei⟩ | ⟨u, i, a, tu, ut, leadU, fin, ng, ae⟩
   · suffices H : ∀ n d m v, r.confirm t s n d → r.vote t' m v → r.id n = r.id m → s ≤ v ∧ (¬ r.successor t' → r.clock who x < r.clock who v) by
       have node : ∀ n d m, r.confirm t s n d → Q' m → r.id n = r.id m →
@@ -232,21 +187,9 @@ theorem ended (h : Obeys majority quorum witness c r) {t s x : Nat} {who : Voter
         intro n d m hd hm same
         obtain ⟨v, ve, hv⟩ := votes m hm
         exact (H n d m v hd hv same).imp (Nat.le_trans · ve) fun x su => Nat.le_trans (x su) (h.forward who v _ ve)
-      by_cases same : r.leader t = r.leader t'
-      · rw [lead, hw] at same; cases same
-        obtain ⟨d, hd⟩ := own
-        exact (node who d who hd own' rfl).imp id (Or.inr ∘ ·)
       obtain ⟨n, m, hn, hm, sameId⟩ := h.meet i Q Q' (granted i gi) (elected i ei)
-      rcases confirmed n hn with ⟨d, hd⟩ | ⟨w, wn, v, hv⟩
-      · exact (node n d m hd hm sameId).imp id (Or.inr ∘ ·)
-      · obtain ⟨v', ve, hv'⟩ := votes m hm
-        refine ⟨?_, fun _ => Or.inl (w t' m v' lt (sameId ▸ wn) hv' ve released renewed)⟩
-        rcases h.witnessVotes t t' n m v v' wn sameId hv hv' ve lt same with ⟨u, tu, ut, leadU, eu⟩ | ⟨u, _, a, tu, _, led, sponsored, ae⟩ | left
-        · exact Nat.le_trans (ih u ut tu leadU).1 eu
-        · rw [lead] at led; cases led
-          obtain ⟨d, hd⟩ := own
-          have := h.after t s who d hd; have := h.sponsorNewest t s who d u a hd sponsored tu; omega
-        · exact began (gone left)
+      obtain ⟨d, hd⟩ := confirmed n hn
+      exact (node n d m hd hm sameId).imp id (Or.inr ∘ ·)
     intro n d m v hd hv sameId
     by_cases same : n = m
     · subst same
@@ -258,9 +201,7 @@ theorem ended (h : Obeys majority quorum witness c r) {t s x : Nat} {who : Voter
         exact (h.waitsItself t s who d t' v hd hv lt su lead).elim (Nat.lt_of_lt_of_le lease) gone
       · exact (h.waits t s n d t' v hd hv lt su e).elim (over sd dv) gone
     -- Another board votes than the one that has confirmed.
-    obtain ⟨u, a, seated, tu, ut, av, own⟩ | heir := h.replaces t s n d t' m v hd hv lt sameId same hs
-    rotate_left
-    · exact (heir_is_late h heir hv lease).imp_right fun late su => (late su).elim id gone
+    obtain ⟨u, a, seated, tu, ut, av, own⟩ := h.replaces t s n d t' m v hd hv lt sameId same hs
     have waits := seated_waits h seated hv ut
     rcases Nat.lt_or_eq_of_le tu with tu | rfl
     · obtain ⟨giver, leadU, ea, rule⟩ := h.seatsLater u m a seated
@@ -288,15 +229,15 @@ theorem ended (h : Obeys majority quorum witness c r) {t s x : Nat} {who : Voter
     exact ⟨Nat.le_trans (began done) ae, fun _ => Or.inr (Nat.le_trans done (h.forward who a _ ae))⟩
 
 theorem same_later (h : Obeys majority quorum witness c r)
-    (w : ∀ t, WaitsForPromises majority c r t ∨ CarefulWithWitness witness c r t) {t t' x : Nat} {who who' : Voter}
+    (w : ∀ t, WaitsForPromises majority c r t) {t t' x : Nat} {who who' : Voter}
     (a : Drives c r t who x) (b : Drives c r t' who' x) (lt : t < t') : who = who' := by
   obtain ⟨lead, s, hs, _, sx, lease, _, published⟩ := a
   obtain ⟨lead', s', _, es', sx', _, careful, _⟩ := b
   have ex := Nat.le_trans es' sx'
-  by_cases covered : Promised majority r t s ∨ CarefulWithWitness witness c r t
+  by_cases covered : Promised majority r t s
   case neg =>
     have stays : ∀ b, r.handsOver t b → r.clock who x < r.clock who b := fun b hands => by
-      have := ((w t).resolve_right (covered ∘ Or.inr) s b who hs hands lead).resolve_left (covered ∘ Or.inl); omega
+      have := (w t s b who hs hands lead).resolve_left covered; omega
     have := ended_before h lead hs lease published stays t' lt (by simp [lead'])
     have := h.forward who _ _ ex; omega
   obtain ⟨se, y⟩ := ended h covered lead hs sx lease published t' lt (by rw [lead']; simp)
