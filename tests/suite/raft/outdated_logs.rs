@@ -107,3 +107,15 @@ fn a_board_without_a_seat_elects_a_node_whose_log_is_only_shorter() {
     cluster.play("cut 0>1; propose 0 x; settle; heal; replace 0; run 10000; work");
     assert_eq!(cluster.leader(), Some(1));
 }
+
+/// Node 1 asks for the pre-vote before the spare has sent a request.
+#[test]
+fn a_spare_from_the_factory_elects_no_outdated_node_before_it_has_asked() {
+    let (mut cluster, outdated) = changed(PAIR, Source::Copy, "0 2");
+    cluster.play("crash 0");
+    cluster.replace(1, outdated);
+    cluster.run_losing(5000, is_campaign_of_others);
+    cluster.replace(0, Disk::from_the_factory(PAIR.voters));
+    cluster.run_losing(10_000, |message| is_campaign_of_others(message) || message.is("0>* recover"));
+    assert_eq!(cluster.leader(), None);
+}

@@ -17,7 +17,7 @@
 //! 1. A recovering board waits for a response that counts from every node with a log that it hears.
 //!    Meanwhile it helps no candidate. No response counts while its sender hears another board with
 //!    the same id. Without this rule, only an outdated node, which hears no such board, would be
-//!    trusted.
+//!    trusted. A board that has no response yet helps nobody, because it has not listened.
 //! 2. A board without a seat helps a candidate only if the candidate has the newest log that the
 //!    board knows of, or has responded with voters that are not outdated.
 //!
@@ -89,7 +89,8 @@ impl Raft<'_> {
         if self.has_fault(Planted::HelpOutdatedCandidate) {
             is_current = true;
         }
-        !CAN_CHANGE || is_current && self.awaited_logs().is_empty()
+        let has_asked = !self.state.recovering.answered.is_empty();
+        !CAN_CHANGE || is_current && has_asked && self.awaited_logs().is_empty()
     }
 
     /// Returns whether neither this log nor that of a response is newer than one with this last
