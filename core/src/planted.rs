@@ -73,7 +73,7 @@ pub enum Planted {
     FoundBesideLog,
     /// Ends a voter change although some entries are not committed yet.
     EndChangeEarly,
-    /// Counts a vote that the node got in this term for the log that it has lost.
+    /// Counts a vote that another board with its id got, or that it got for another log.
     CountForgottenVote,
     /// Votes after a restart although recovery had not finished.
     ForgetRecovery,

@@ -11,7 +11,6 @@ use std::ops::{Index, IndexMut};
 
 use quoring_core::wire::Message;
 use quoring_core::{Config, Duration, EntryId, Event, Instant, LogIndex, Raft, Refused, Term, Witness, WitnessAction};
-use quoring_ring::DEFAULT_CRC32C;
 
 pub use self::settings::{Settings, THREE};
 use crate::disk::Disk;
@@ -19,7 +18,7 @@ use crate::network::{Network, names_link};
 use crate::node::Node;
 use crate::oracle::Oracle;
 use crate::replicator::MessageBuilder;
-use crate::{CLUSTER, Id, InFlight, encode, envelope, ids, ms, node};
+use crate::{Id, InFlight, encode, envelope, ids, ms, node};
 
 /// A cluster: its nodes, its network, and the record of what happened. `cluster[1]` is a node.
 #[derive(Default)]

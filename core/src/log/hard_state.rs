@@ -31,9 +31,8 @@ const CANDIDATE: u8 = 0x1F;
 /// counts only its starts, and stays below it: see `raft/rejoin/factory.rs`.
 pub(crate) const USED_INCARNATION: u32 = 1 << 16;
 
-/// The lowest incarnation of a board that has taken a seat: see `raft/rejoin/seat.rs`. Firmware
-/// without generations gets there only after three recoveries on one medium, its first start
-/// included.
+/// The lowest incarnation of a board that has taken a seat: see `raft/rejoin/seat.rs`. A log of
+/// 0.1.0 or 0.1.1 gets there only after three recoveries on one medium, its first start included.
 pub(crate) const SEATED_INCARNATION: u32 = 3 << 30;
 
 /// The persistent state of a node: its term, its vote in that term, and its incarnation (Raft

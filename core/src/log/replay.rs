@@ -374,7 +374,7 @@ impl Recovery {
                 state.membership.append(index, members);
             }
         }
-        self.state.generations.append(index, NewGeneration::of(record).filter(|_| index > covered));
+        state.generations.append(index, NewGeneration::of(record).filter(|_| index > covered));
         #[cfg(feature = "versions")]
         match <&[u8; 4]>::try_from(record.payload) {
             Ok(bits) if record.header.kind == Kind::Capabilities && index > covered => {

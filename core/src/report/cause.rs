@@ -105,7 +105,7 @@ causes! {
         "has a full log and waits for a snapshot: check that the application runs and saves its state, and that the \
          store has space for it",
     UNFIT = 37: "waits for " nodes " to become fit: check the control loop",
-    LAPSES = 38: "keeps losing its link or the output: check transceiver, cable, control loop and timeouts",
+    // 38 is reserved.
 
     // The cluster.
     LOST_LOGS = 40:

@@ -1,7 +1,6 @@
 //! Boards that are replaced, and come back with their logs.
 
-use quoring::members::Generations;
-use quoring::{Config, Event};
+use quoring::Event;
 use quoring_kit::{Member, Setup, idle, ms, node_id, on_both_front_ends, sleep, until};
 
 /// Gives a node a blank medium, and waits until it has recovered. Returns the old medium.

@@ -1,7 +1,7 @@
 //! Commissioning: an operator confirms the first start. `tests/suite/nodes/commission.rs` tests
 //! whole nodes.
 
-use quoring_core::{CommissionError, Generations, Wait};
+use quoring_core::{CommissionError, Wait};
 use quoring_tests::{Cluster, Id, Settings, THREE, node};
 
 /// Starts these nodes, and lets them require a commission.
@@ -36,7 +36,8 @@ fn the_lowest_voter_with_a_log_takes_the_commission() {
         assert_all_wait_for(&cluster, first);
         assert_eq!(cluster.call(first, |raft, now| raft.commission(now)), Ok(()));
         cluster.play("run 10000; work");
-        assert_eq!(cluster[first].raft().generations(), &Generations::FIRST);
+        let generations = cluster[first].raft().generations();
+        assert!(cluster.running().all(|board| generations.of(node(board.id)) == 0), "{generations:?}");
     }
 }
 

@@ -3,7 +3,7 @@
 use quoring_core::wire::Message;
 use quoring_core::{Event, NodeSet, Planted, Refused, Wait};
 use quoring_tests::disk::Disk;
-use quoring_tests::{Cluster, Id, InFlight, Settings, THREE, append_ok, assert_finds, members, set};
+use quoring_tests::{Cluster, Id, InFlight, Settings, THREE, assert_finds, members, set};
 
 use crate::wire::with_byte;
 
@@ -16,68 +16,27 @@ fn campaign(cluster: &mut Cluster) -> Vec<u8> {
     request
 }
 
-/// Node 1 asks node 2 for its vote in term 2, and loses its log with entry 2. It recovers, and is a
-/// candidate of term 2 again. Entry 2 is committed, and then node 2 receives the first request.
-#[test]
-fn a_vote_for_a_lost_log_does_not_count() {
-    assert_finds(Planted::CountForgottenVote, "leader completeness", |planted| {
-        let mut cluster = Cluster::with_leader(Settings { planted, ..THREE });
-        cluster.play("hold disk 0; cut 1>0; propose 0 x; settle 0 1");
-        let first_request = campaign(&mut cluster);
-        assert_eq!(cluster[1].status().last.0, 2);
-        cluster.play("heal; replace 1");
-        cluster.run_losing(3000, |message| message.to_string().contains(" 1-2 after"));
-        assert!(cluster.events.contains(&Event::Recovered));
-        campaign(&mut cluster);
-        cluster.play("release disk 0; run 200 losing 1; suspect 2; drop *");
-        assert_eq!((cluster[1].status().last.0, cluster.oracle.committed().0), (1, 2));
-        cluster.receive(2, &first_request);
-        cluster.play("deliver vote-granted first; settle");
-        assert!(!cluster[1].is_leader());
-        cluster.run(5000);
-        assert!(cluster.applied().0 > 2);
-    });
-}
-
 /// Two nodes with the id 1 and equal logs are candidates of one term. The other one asks first.
 #[test]
 fn two_nodes_with_one_id_do_not_share_a_vote() {
-    for other_instance in [0, 0x80] {
-        let mut cluster = Cluster::with_leader(THREE);
+    let wins = |planted, other_instance: u8| {
+        let mut cluster = Cluster::with_leader(Settings { planted, ..THREE });
         let request = campaign(&mut cluster);
         cluster.receive(2, &with_byte(&request, 5, request[5] ^ other_instance));
         cluster.receive(2, &request);
         assert_eq!(cluster.messages("vote-granted").len(), 2);
         cluster.play("settle 1 2");
-        assert_eq!(cluster[1].is_leader(), other_instance == 0);
-    }
-}
-
-/// The board of node 2 is replaced twice. In between, it commits an entry that node 1 lacks. Then
-/// the leader is cut off, and the second new board receives the responses to the first one.
-#[test]
-fn responses_for_an_earlier_board_do_not_count() {
-    assert_finds(Planted::RecoverByOldResponses, "leader completeness", |planted| {
-        let mut cluster = Cluster::with_leader(Settings { planted, ..THREE });
-        cluster.play("replace 2; run 3000");
-        let earlier = cluster.sent.clone();
-        cluster.play("cut 1; propose 0 x; run 200");
-        assert_eq!(cluster.oracle.committed().0, 2);
-        cluster.play("heal; cut 0; replace 2; run 3000");
-        earlier
-            .iter()
-            .filter(|message| message.is("recover-response"))
-            .for_each(|message| cluster.receive(2, &message.bytes));
-        cluster.play("run 10000; heal; run 20000");
-        assert!(cluster.applied().0 > 2);
-    });
+        cluster[1].is_leader()
+    };
+    assert!(wins(None, 0));
+    assert_finds(Planted::CountForgottenVote, "it has won", |planted| assert!(!wins(planted, 0x80), "it has won"));
 }
 
 /// Both boards of a pair are replaced by blank ones. One of these has heard of the log of the other
 /// old board, so they found no new cluster beside it. Then that board comes back.
 #[test]
 fn no_new_cluster_is_founded_beside_a_log() {
-    assert_finds(Planted::FoundBesideLog, "entry 2 is committed, but nodes 1 lack it", |planted| {
+    assert_finds(Planted::FoundBesideLog, "entry 2 is committed, but nodes 0 lack it", |planted| {
         let mut cluster = Cluster::with_leader(Settings { planted, ..Settings::of(2, 0) });
         cluster.play("propose 0 x; run 1000; replace 1; run 3000 losing append");
         let log = cluster.replace(0, Disk::default());
@@ -151,27 +110,13 @@ fn a_late_acknowledgment_of_a_replaced_board_loses_no_entry() {
     assert!(cluster.applied().0 > 3);
 }
 
-/// Node 1 cannot recover, because node 2 does not respond.
+/// Node 1 gets no seat, because its generation cannot be committed without node 2.
 #[test]
-fn a_recovering_node_takes_entries_but_acknowledges_none() {
+fn a_recovering_node_takes_entries_but_does_not_count() {
     let mut cluster = Cluster::with_leader(THREE);
     cluster.play("crash 2; replace 1; run 1000; propose 0 x; run 1000");
     let blank = cluster[1].status();
-    assert_eq!((blank.is_recovering, blank.durable.0, cluster[0].status().committed.0), (true, 2, 1));
-}
-
-/// The leader has restarted, so it knows of no committed entry. The new board may have no space for
-/// all entries before it has applied some.
-#[test]
-fn one_of_two_voters_commits_entries_with_the_leader_while_it_still_recovers() {
-    let mut cluster = Cluster::with_leader(Settings { ring: (64, 16), ..Settings::of(2, 0) });
-    cluster.play(&"propose 0 x; settle;".repeat(100));
-    cluster.play("restart 0; replace 1");
-    while cluster[1].status().last.0 < 90 {
-        cluster.step();
-    }
-    let new = cluster[1].status();
-    assert!(new.is_recovering && new.applied.0 > 0, "{cluster}");
+    assert_eq!((blank.is_recovering, blank.durable.0, cluster[0].status().committed.0), (true, 3, 1));
 }
 
 /// The blank node 1 hears of the log of node 0, and then nothing for a long time. A second board

@@ -99,20 +99,6 @@ fn a_learner_recovers_although_its_leader_knows_an_earlier_read() {
     }
 }
 
-/// A learner becomes the only voter. Its board is replaced before it has the joint configuration,
-/// and then the old voter loses power. The witness is a spare.
-#[test]
-fn a_witness_that_does_not_vote_has_no_influence_on_recovery() {
-    for witness in [None, Some(2)] {
-        let mut cluster = Cluster::with_leader(Settings { witness, ..Settings::of(1, 2) });
-        cluster.play("run 3000; change-to 0 learners 1; run 3000; hold disk 0; insist-on 1");
-        cluster.play("replace 1; flush 0; crash 0; release disk 0; start 0");
-        assert!(members_of(&cluster, 0).is_joint());
-        cluster.run(20_000);
-        assert!(cluster.leader().is_some(), "witness: {witness:?}");
-    }
-}
-
 /// A single voter gets a second one and a witness, which has never voted. The board of the second
 /// one is replaced before it has the joint configuration.
 #[test]

@@ -1,10 +1,11 @@
 //! Only the boards that have begun a cluster count without a generation of their own. The rules are
 //! in `core/src/raft/rejoin/new_cluster.rs`.
 
+use quoring_core::Planted;
 use quoring_core::wire::Message;
 use quoring_tests::disk::Disk;
 use quoring_tests::node::Node;
-use quoring_tests::{Cluster, Id, InFlight, Settings, THREE, node};
+use quoring_tests::{Cluster, Id, InFlight, Settings, THREE, assert_finds, node};
 
 const PAIR_WITH_WITNESS: Settings = Settings { witness: Some(2), ..THREE };
 
@@ -31,11 +32,12 @@ fn asks_again(node: &Node) -> bool {
     node.raft().asks_again()
 }
 
-/// Lets the cluster settle, and checks that the board with this id has got the first generation.
-fn assert_gets_a_generation(cluster: &mut Cluster, id: Id) {
+/// Lets the cluster settle, and checks that the board with this id has got this generation. A
+/// witness, or a node that is added, has used the first one already.
+fn assert_gets_generation(cluster: &mut Cluster, id: Id, generation: u8) {
     cluster.play("heal; run 20000; work");
     let leader = cluster.leader().expect("a leader");
-    assert_eq!(cluster[leader].raft().generations().of(node(id)), 1, "{cluster}");
+    assert_eq!(cluster[leader].raft().generations().of(node(id)), generation, "{cluster}");
     assert!(cluster.running().all(|node| !node.status().is_recovering), "{cluster}");
 }
 
@@ -66,7 +68,7 @@ fn a_new_voter_that_is_replaced_needs_a_seat_whatever_old_messages_it_gets() {
     cluster.receive(0, &slow);
     cluster.settle();
     assert!(cluster[2].status().is_recovering, "{cluster}");
-    assert_gets_a_generation(&mut cluster, 2);
+    assert_gets_generation(&mut cluster, 2, 2);
 }
 
 #[test]
@@ -77,7 +79,7 @@ fn no_late_message_of_the_founding_spares_a_voter_its_generation() {
             let late = sent(&cluster, &[which]);
             cluster.play("replace 1");
             receive_again(&mut cluster, &late);
-            assert_gets_a_generation(&mut cluster, 1);
+            assert_gets_generation(&mut cluster, 1, 1);
         }
     }
 }
@@ -88,7 +90,7 @@ fn no_late_message_of_the_founding_spares_a_learner_its_generation() {
     let late = sent(&cluster, &["*>2 recover"]);
     cluster.play("change-to 0 1 learners 2; run 3000; replace 2");
     receive_again(&mut cluster, &late);
-    assert_gets_a_generation(&mut cluster, 2);
+    assert_gets_generation(&mut cluster, 2, 2);
 }
 
 #[test]
@@ -97,7 +99,7 @@ fn no_late_message_of_the_founding_spares_a_witness_its_generation() {
     let late = sent(&cluster, &["*>2"]);
     cluster.replace_witness(7);
     receive_again(&mut cluster, &late);
-    assert_gets_a_generation(&mut cluster, 2);
+    assert_gets_generation(&mut cluster, 2, 2);
 }
 
 #[test]
@@ -106,7 +108,7 @@ fn a_late_message_to_the_witness_does_not_spare_a_node_its_generation() {
     let late = sent(&cluster, &["*>2 witness-request"]);
     receive_again(&mut cluster, &late);
     cluster.play("replace 1");
-    assert_gets_a_generation(&mut cluster, 1);
+    assert_gets_generation(&mut cluster, 1, 1);
 }
 
 /// No message is delayed here. Node 4 goes on with its second request, because it has heard nothing
@@ -124,7 +126,7 @@ fn a_node_that_has_missed_the_start_does_not_spare_a_board_its_generation() {
     });
     cluster.play("drop *>4; cut *>4; replace 3; cut *>3; heal 4>3; run 500");
     assert!(cluster.leader().is_some() && asks_again(&cluster[4]), "{cluster}");
-    assert_gets_a_generation(&mut cluster, 3);
+    assert_gets_generation(&mut cluster, 3, 1);
 }
 
 /// The technician tries a spare in the place of each other board, and then puts that one back.
@@ -141,7 +143,7 @@ fn empty_logs_of_other_spares_do_not_spare_a_board_its_generation() {
     for (id, disk) in disks {
         cluster.replace(id, disk);
     }
-    assert_gets_a_generation(&mut cluster, 2);
+    assert_gets_generation(&mut cluster, 2, 1);
 }
 
 /// Node 2 has responded to the others, but misses their responses until the cluster runs.
@@ -150,5 +152,23 @@ fn a_board_that_is_late_for_the_first_entry_gets_a_generation() {
     let mut cluster = Cluster::new(THREE);
     cluster.play("erase-disk; start; run 10000 losing *>2 recover-response");
     assert!(cluster.leader().is_some() && cluster[2].status().is_recovering, "{cluster}");
-    assert_gets_a_generation(&mut cluster, 2);
+    assert_gets_generation(&mut cluster, 2, 1);
+}
+
+/// The new board hears nothing but the responses that its predecessor got while all logs were
+/// empty.
+#[test]
+fn responses_for_an_earlier_board_do_not_count() {
+    assert_finds(Planted::RecoverByOldResponses, "it has started a cluster", |planted| {
+        let mut cluster = founded(Settings { planted, ..Settings::of(2, 0) });
+        let late = sent(&cluster, &["1>0 recover-response"]);
+        cluster.play("cut 0; replace 0");
+        // The first message of a board does not count, because its id may not be unique.
+        for response in late.iter().flat_map(|response| [response; 2]) {
+            cluster.run(1100);
+            cluster.receive(0, &response.bytes);
+        }
+        cluster.run(1100);
+        assert!(cluster[0].status().is_recovering, "it has started a cluster");
+    });
 }

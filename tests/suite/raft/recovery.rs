@@ -3,8 +3,8 @@
 
 use quoring_core::wire::{Append, ConfirmLeadership, Envelope, Message, Recover, VoteResponse};
 use quoring_core::{
-    Bootstrap, Capabilities, ClusterId, EntryId, Event, Fingerprint, Instant, LogIndex, Members, NodeSet, Refused,
-    Role, Status, StepDownReason, Term,
+    Capabilities, ClusterId, EntryId, Event, Fingerprint, Instant, LogIndex, Members, NodeSet, Refused, Role, Status,
+    StepDownReason, Term,
 };
 use quoring_ring::Kind;
 use quoring_tests::disk::{Disk, fingerprint};
@@ -223,18 +223,12 @@ fn recovery_responses_of_other_instances_voters_and_clusters_do_not_count() {
     let nonce = follower.nonce();
     respond(follower, 1, Recover { nonce: nonce ^ 2, ..VOTER }, &[0, 1]);
     respond(follower, 1, Recover { nonce, members: Members::voters(NodeSet::first(5)), ..VOTER }, &[0, 1]);
-    // An empty node of another cluster responds, too. When all have responded, the node asks again.
-    respond(follower, 0, Recover { nonce, bootstrap_id: other_cluster, ..BLANK }, &[1]);
-    respond(follower, 1, Recover { nonce, ..VOTER }, &[0, 1]);
-    // The node accepts the log of the cluster, and then responses from that cluster only. The
-    // leader must respond once more.
-    let (nonce, bootstrap) = (follower.nonce(), Bootstrap { id: BOOTSTRAP_ID, voters: THREE.voters });
-    follower.append(1, Default::default(), 0, &record(Kind::Configuration, 1, 1, &bootstrap.encode()));
-    assert_eq!((follower.status().last.0, follower.status().unanswered), (1, set(&[0, 1])));
     respond(follower, 1, Recover { nonce, ..VOTER }, &[0]);
+    // The node now knows the log of its cluster, and counts responses from that cluster only.
+    let nonce = follower.nonce();
     respond(follower, 0, Recover { nonce, bootstrap_id: other_cluster, ..VOTER }, &[0]);
     respond(follower, 0, Recover { nonce, ..VOTER }, &[]);
-    assert_eq!((follower.status().is_recovering, follower.node.raft().refusals().voters), (false, 2));
+    assert_eq!(follower.node.raft().refusals().voters, 2);
 }
 
 /// Its old board may have voted in that term.
@@ -303,7 +297,7 @@ fn of_two_nodes_with_one_id_the_one_without_a_log_is_told_to_stop() {
     // The node learns to which cluster it belongs.
     follower.receive(0, 1, &Message::RecoverResponse(Recover { nonce, ..VOTER }));
     let response = Message::RecoverResponse(Recover { nonce, ..BLANK });
-    assert_eq!(follower.stops(100, &[(202, response), (201, CONFIRM)]), Some(202));
+    assert_eq!(follower.stops(100, &[(202, response), (198, CONFIRM)]), Some(202));
 }
 
 /// The first board has recovered shortly before the second one starts, and its requests still

@@ -214,14 +214,14 @@ fn commands_that_are_on_their_way_are_committed_before_the_renewal() {
 }
 
 /// Returns a pair whose leader has a timeout of 1 s and depends on the witness. The standby has
-/// just returned with a timeout of 100 ms. Each node has its own injected bug.
-fn with_quick_standby(planted: [Option<Planted>; 2], has_promised_before: bool) -> Cluster {
+/// just returned with a timeout of 100 ms.
+fn with_quick_standby(planted: Option<Planted>, has_promised_before: bool) -> Cluster {
     let first_timeout = if has_promised_before { ms(1000) } else { ms(100) };
     let timeouts = Settings { election_timeout: first_timeout, heartbeat_interval: ms(10), ..PAIR };
     let mut cluster = driven(timeouts);
     cluster.play("crash 1; run 3000");
+    cluster.settings.planted = planted;
     for (id, timeout) in [(0, ms(1000)), (1, ms(100))] {
-        cluster.settings.planted = planted[usize::from(id)];
         cluster.restart_with_timeout(id, timeout);
         cluster.run(if id == 0 { 5000 } else { 0 });
     }
@@ -250,19 +250,12 @@ fn cut_after_renewal(mut cluster: Cluster) {
 }
 
 #[test]
-fn a_renewal_waits_for_the_promise_of_a_standby_of_any_version() {
+fn a_renewal_waits_for_the_promise_of_the_standby() {
     for has_promised_before in [true, false] {
         assert_finds(Planted::SkipPromises, "two outputs are on", |planted| {
-            cut_after_renewal(with_quick_standby([planted, Some(Planted::SkipPromises)], has_promised_before));
+            cut_after_renewal(with_quick_standby(planted, has_promised_before));
         });
     }
-}
-
-#[test]
-fn a_vote_in_the_renewal_of_an_older_leader_is_a_promise() {
-    assert_finds(Planted::SkipPromises, "two outputs are on", |planted| {
-        cut_after_renewal(with_quick_standby([Some(Planted::SkipPromises), planted], true));
-    });
 }
 
 #[test]

@@ -12,12 +12,17 @@ use quoring::status::{LogIndex, Term};
 use quoring::tasks::Tasks;
 use quoring::transport::memory::{MemoryNetwork, MemoryTransport};
 use quoring::{Clock, Config, Halt, Instant, Node, Platform, Resources, Role, Transport};
-use quoring_core::wire::{Append, AppendRefusal, Message, VoteResponse};
+use quoring_core::wire::{Append, AppendRefusal, Message, VoteRequest, VoteResponse};
 use quoring_core::{Bootstrap, Fingerprint};
 use quoring_kit::{Fault, Store, VirtualClock, clock, leak, log, ms, reset_time, sleep};
 use quoring_ring::{DEFAULT_CRC32C, Kind, Records};
 use quoring_tests::disk::fingerprint;
 use quoring_tests::{BOOTSTRAP_ID, CLUSTER, Id, InFlight, THREE, append, append_ok, encode, envelope, node, record};
+
+use crate::wire::with_byte;
+
+/// The byte with the version and the kind of a granted vote.
+const VOTE: u8 = 0x57;
 
 const MESSAGE: usize = 256;
 /// The number of entries in node 0's store at the start. They are of term 1.
@@ -104,7 +109,7 @@ impl TestNode {
         test.run_tasks();
         test.receive(1, 1, &Message::PreVoteResponse(VoteResponse { term: Term(2), granted: true }));
         test.store.set_fault(fault);
-        test.receive(1, 2, &Message::VoteResponse(VoteResponse { term: Term(2), granted: true }));
+        test.grant_vote();
         assert_eq!(test.node.status().role, Role::Leader);
         test
     }
@@ -123,9 +128,20 @@ impl TestNode {
     }
 
     fn receive(&self, from: Id, term: u32, message: &Message<'_>) {
-        let bytes = encode(envelope(from), 0, term, message);
-        block_on(self.network.endpoint(node(from)).unwrap().send(node(0), &bytes)).expect("the network accepts it");
+        self.receive_bytes(from, &encode(envelope(from), 0, term, message));
+    }
+
+    fn receive_bytes(&self, from: Id, bytes: &[u8]) {
+        block_on(self.network.endpoint(node(from)).unwrap().send(node(0), bytes)).expect("the network accepts it");
         self.run_tasks();
+    }
+
+    /// Lets node 1 grant its vote. That repeats the last entry of the node, and its instance number.
+    fn grant_vote(&self) {
+        let (end, mut sent) = (self.network.endpoint(node(1)).unwrap(), [0; MESSAGE]);
+        block_on(end.receive(&mut sent)).expect("a message of the node");
+        let last = VoteRequest { last: self.node.status().last, last_term: Term(1), term: Term(sent[5].into()) };
+        self.receive_bytes(1, &with_byte(&encode(envelope(1), 0, 2, &Message::Vote(last)), 4, VOTE));
     }
 
     /// Makes node 2 the leader of term 3. Its no-op replaces all entries after `prev`. From now on,

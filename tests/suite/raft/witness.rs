@@ -135,19 +135,19 @@ fn the_witness_does_not_acknowledge_what_the_leader_has_not_stored() {
     assert_eq!([leader.durable, leader.committed], [leader.last.previous(); 2]);
 }
 
-/// The other node recovers and waits for the witness, to which its link is cut.
+/// The other node recovers, and its link to the witness is cut.
 ///
 /// Bug: it refused its vote, and this counted as a response. So the candidate did not ask the
 /// witness.
 #[test]
 fn the_witness_votes_if_the_other_node_recovers() {
-    assert!(pair("crash 0; cut 1>2; replace 1; run 2000; start 0; run 10000; work")[1].status().is_recovering);
+    assert_eq!(pair("crash 0; cut 1>2; replace 1; run 2000; start 0; run 10000; work").leader(), Some(0));
 }
 
 /// The witness may have voted again since it responded to an earlier start of the node.
 #[test]
 fn an_earlier_response_of_the_witness_does_not_count() {
-    let mut cluster = pair("crash 1; erase-disk 1");
+    let mut cluster = pair("crash 0 1; erase-disk 1");
     let responses = [true, false].map(|is_earlier| {
         let mut response = Vec::new();
         cluster.play("restart 1");
@@ -199,13 +199,15 @@ fn a_leader_whose_receiver_fails_does_not_stop_the_cluster() {
 /// Late requests of its own candidate, and requests to adopt it, must not take its vote back.
 #[test]
 fn the_vote_of_a_witness_never_goes_back() {
+    /// The nonce of a leader whose log has the present generation of the witness.
+    const FIRST_GENERATION: u32 = 0x0100_001C;
     let mut cluster = pair("");
     let vote = cluster.witness.as_ref().and_then(Witness::vote).expect("it has voted");
     for (term, response) in [(vote.term.0 - 1, "vote-refused"), (vote.term.0, "vote-granted")] {
         cluster.forge((1, 2), term, &Message::Vote(candidacy(term, 0)));
         assert_eq!(cluster.messages("2>1 last")[0].kind, response);
     }
-    let mut request = WitnessRequest { nonce: 1, bootstrap_id: vote.bootstrap_id, adopted: 0 };
+    let mut request = WitnessRequest { nonce: FIRST_GENERATION, bootstrap_id: vote.bootstrap_id, adopted: 0 };
     for _ in 0..2 {
         cluster.forge((0, 2), 0, &Message::WitnessRequest(request));
         let messages = cluster.messages("2>0 last");

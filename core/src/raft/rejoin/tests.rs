@@ -84,6 +84,7 @@ fn a_silent_cluster_is_asked_again_and_then_forgotten() {
     raft.at(NOW).note_log(id(2), &Recover { members: Members::voters(NodeSet::first(4)), ..voter(5, 1) });
     assert!(!raft.has_heard_log() && !raft.at(NOW).forget_silent_cluster(), "that log has unknown members");
     raft.at(NOW).handle_recover_response(id(2), &Recover { nonce, ..voter(5, 1) }, Mark::default());
+    let nonce = raft.state.recovering.nonce;
     // The log of another cluster does not keep this one in mind.
     raft.at(NOW + timeout).note_log(id(0), &voter(7, 1));
     for (timeouts, more, asks, remembers) in

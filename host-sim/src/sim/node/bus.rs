@@ -107,7 +107,7 @@ impl Bus {
         let worn_pages = chip.borrow().worn_pages();
         let finished = uncounted(|| chip.borrow_mut().finish());
         if chip.borrow().worn_pages() > worn_pages {
-            self.world.count(Fault::WornPages);
+            self.world.count_fault(Fault::WornPages);
             self.world.trace(self.node, "worn page", format_args!("number {}", worn_pages + 1));
         }
         finished.map_err(|error| self.report_misuse(error))

@@ -243,9 +243,9 @@ impl World {
             (Refused::Rejected(_) | Refused::Unsupported, RequestBody::Apply(..)) => {
                 self.report_failure(id, format_args!("refused a valid command: {refused}"));
             }
-            (Refused::Expired, _) => self.count(Fault::ExpiredCommands),
-            (Refused::Canceled, _) => self.count(Fault::WithdrawnCommands),
-            (Refused::TermEnded, _) => self.count(Fault::EndedTerms),
+            (Refused::Expired, _) => self.count_fault(Fault::ExpiredCommands),
+            (Refused::Canceled, _) => self.count_fault(Fault::WithdrawnCommands),
+            (Refused::TermEnded, _) => self.count_fault(Fault::EndedTerms),
             _ => {}
         }
         self.refuse(id, refused)

@@ -31,10 +31,10 @@ impl Simulation {
         }
         if !faulty.is_empty() {
             self.world.trace(Source::Simulator, "minority", format_args!("{kind:?}: nodes {faulty}"));
-            self.world.count(Fault::MinorityFaults);
+            self.world.count_fault(Fault::MinorityFaults);
         }
         if kind == MinorityFault::Dead {
-            faulty.iter().for_each(|_| self.world.count(Fault::DeadNodes));
+            faulty.iter().for_each(|_| self.world.count_fault(Fault::DeadNodes));
         }
         epoch
     }

@@ -43,7 +43,7 @@ impl Simulation {
             return;
         }
         let is_witness = self.world.witness == Some(node);
-        self.world.count(if is_witness { Fault::OldWitnesses } else { Fault::OldBoards });
+        self.world.count_fault(if is_witness { Fault::OldWitnesses } else { Fault::OldBoards });
         self.exchange_flash(node, Some(flash), "that of an old board");
         self.world.checkers.borrow_mut().on_board_returned(node, board);
     }

@@ -45,7 +45,7 @@ impl Simulation {
         config.time_stamps = self.plan.firmware.has_time_stamps || self.options.subject.is_some();
         config.command_version = self.plan.firmware.command_version(world.node_id(node), now);
         if self.plan.firmware.has_unequal_timeouts && self.prng.below(2) == 0 {
-            world.count(Fault::LongerTimeouts);
+            world.count_fault(Fault::LongerTimeouts);
             config.election_timeout = Duration(config.election_timeout.0 * self.prng.between(11, 25) / 10);
             world.trace(node, "timeout", format_args!("{} us", config.election_timeout.0));
         }

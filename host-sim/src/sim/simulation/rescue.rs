@@ -43,7 +43,7 @@ impl Simulation {
 
     /// Removes all that is left of the old cluster beside the continued log.
     fn begin_rescued_cluster(&mut self, survivor: usize, voters: NodeSet) {
-        self.world.count(Fault::Rescues);
+        self.world.count_fault(Fault::Rescues);
         for node in 0..self.options.nodes {
             self.slots[node].old_boards.clear();
             self.slots[node].backup = None;

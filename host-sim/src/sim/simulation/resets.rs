@@ -30,7 +30,7 @@ impl Simulation {
         else {
             return;
         };
-        self.world.count(Fault::LoopResets);
+        self.world.count_fault(Fault::LoopResets);
         let outage = self.reset_time();
         self.world.schedule_after(self.prng.between(uptime / 2, uptime), SimEvent::PowerLoss(node, outage));
     }
@@ -45,7 +45,7 @@ impl Simulation {
     /// Resets a node whose application has faulted.
     pub(super) fn watch_application(&mut self, node: usize) {
         if self.world.slots[node].has_faulted.take() {
-            self.world.count(Fault::FaultingCommands);
+            self.world.count_fault(Fault::FaultingCommands);
             let outage = self.reset_time();
             self.crash(node, outage);
         }

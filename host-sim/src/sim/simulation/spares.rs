@@ -22,7 +22,7 @@ impl Simulation {
         let is_past_first_election = self.world.now() > self.world.first_election_until.get();
         if voters.contains(own) && has_predecessor && is_single && is_past_first_election && !was_rescued {
             let records = bootstrap.records(CLUSTER, DEFAULT_CRC32C);
-            self.world.count(Fault::PreparedSpares);
+            self.world.count_fault(Fault::PreparedSpares);
             self.world.trace(node, "medium", "prepared in the factory");
             self.world.prepare(node, &records);
             self.world.checkers.borrow_mut().on_spare_prepared(node, &records);

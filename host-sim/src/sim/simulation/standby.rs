@@ -75,7 +75,7 @@ impl Simulation {
 
     /// Lets the checks of a node's control loop fail for this time.
     pub(super) fn make_unfit(&mut self, node: usize, span: Micros) {
-        self.world.count(Fault::UnfitNodes);
+        self.world.count_fault(Fault::UnfitNodes);
         self.slots[node].unfit_until = self.world.now() + span;
     }
 
@@ -94,7 +94,7 @@ impl Simulation {
             return;
         }
         world.trace(node, "defect", format_args!("{defect:?}"));
-        world.count(Fault::Defects);
+        world.count_fault(Fault::Defects);
         if driven.is_some() {
             self.check_marginal_failure(node);
         }

@@ -396,7 +396,7 @@ impl World {
         let Some(link) = network.slow_link.as_mut().filter(|link| link.node == to && now < link.until) else {
             return Some(now);
         };
-        self.count(Fault::SlowFrames);
+        self.count_fault(Fault::SlowFrames);
         (link.free_at <= now + SLOW_QUEUE).then(|| {
             link.free_at = link.free_at.max(now) + len as u64 * link.nanos_per_byte / 1_000;
             link.free_at

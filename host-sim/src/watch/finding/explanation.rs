@@ -74,7 +74,7 @@ impl Finding {
                 cause.disturbs_node() && !matches!(cause, BadSender | BadReceiver | Restarts | Silent | NeverHeard)
             }
             // Those are about the application, the flash or the log, which the bus does not show.
-            Reports(trouble) if trouble.cause >= Cause::STUCK_TIMER && trouble.cause != Cause::LAPSES => false,
+            Reports(trouble) if trouble.cause >= Cause::STUCK_TIMER => false,
             Reports(trouble) if trouble.cause == Cause::NO_PROMISE => matches!(cause, LacksDrift | OnlyDrift),
             Reports(_) => cause.disturbs_node() || matches!(cause, NobodyFit(_) | SomeUnfit(_) | Unfit(_)),
             Stands => matches!(cause, NobodyFit(_) | NoLogs),
