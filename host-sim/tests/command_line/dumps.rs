@@ -181,6 +181,26 @@ fn one_log_dumped_in_ten_ways_has_the_same_entries_or_names_what_is_missing() {
     }
 }
 
+#[test]
+fn the_flash_that_a_c_board_of_0_1_1_stored_is_found_in_each_kind_of_dump() {
+    let log = include_bytes!("../../../tests/compat/0.1.1/stored/c-flash/node-0/image");
+    let chip = [&firmware(6144)[..], log].concat();
+    let mut written = pieces(&chip, 16);
+    written.retain(|(_, bytes)| *bytes != [0xFF; 16]);
+    for (dump, options) in [
+        (chip.clone(), ""),
+        (intel_hex(&pieces(&chip, 16)).into(), ""),
+        (intel_hex(&pieces(&chip, 16)).into(), "--offset 0x90010800"),
+        (intel_hex(&written).into(), "--gaps-erased"),
+        (srec(&pieces(&chip, 16)).into(), ""),
+        (uf2(&pieces(&chip, 256)), ""),
+        (elf(&chip), ""),
+        ([&log[..4096], &[0xFF; 4096], &log[4096..]].concat(), "--page 2k --sectors 0,2k,8k,10k,12k,14k,16k,18k"),
+    ] {
+        check_same(log, dump, options);
+    }
+}
+
 /// Among these logs are some whose first or last page is erased, and some whose newest page is
 /// full.
 #[test]

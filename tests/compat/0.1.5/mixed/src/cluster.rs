@@ -1,1 +1,0 @@
-../../../0.1.4/mixed/src/cluster.rs
