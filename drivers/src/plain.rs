@@ -33,7 +33,8 @@ mod time;
 #[cfg(feature = "witness")]
 mod witness;
 
-/// Runs a repair such as [`format_log`](crate::repair::format_log) to completion, before the node starts.
+/// Runs a repair such as [`format_log`](crate::repair::format_log) to completion, before the node
+/// starts.
 pub use embassy_futures::block_on;
 pub use quoring_ports::{Link, PolledStore, Received, Sending, SnapshotPiece, Write, WriteError};
 

@@ -63,7 +63,8 @@ pub struct Recovered {
     /// The commit index in the newest vote record that has one, unless a reset record follows it.
     #[cfg_attr(feature = "recording", serde(skip))]
     pub committed: LogIndex,
-    /// The generations that entries after the snapshot have set. A start adds those in the snapshot.
+    /// The generations that entries after the snapshot have set. A start adds those in the
+    /// snapshot.
     #[cfg_attr(feature = "recording", serde(skip))]
     pub generations: LogGenerations,
 }

@@ -48,7 +48,8 @@ pub enum Halt {
         command_version: u32,
     },
     /// The state of the application after this entry differs from that of most other nodes: see
-    /// [`OnDifference::Halt`](crate::state::OnDifference::Halt). Start the node again with a blank medium.
+    /// [`OnDifference::Halt`](crate::state::OnDifference::Halt). Start the node again with a blank
+    /// medium.
     #[cfg(feature = "digests")]
     StateDiffers(LogIndex),
     /// The cluster keeps more sessions than the [`Resources`](crate::Resources) of this node have

@@ -57,8 +57,8 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
     }
 
     /// Returns a line for your log if a wait lasts longer than usual, at the same times as
-    /// [`WaitWatch::next`](crate::status::WaitWatch::next). Call it after each poll, always with the same
-    /// `reports`.
+    /// [`WaitWatch::next`](crate::status::WaitWatch::next). Call it after each poll, always with
+    /// the same `reports`.
     pub fn report_wait(&self, reports: &mut WaitReports) -> Option<WaitReport> {
         reports.poll(&self.front.common, &self.front.raft, self.front.clock.now())
     }

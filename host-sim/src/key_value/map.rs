@@ -48,8 +48,8 @@ impl Map {
         self.pairs.get(key).map(String::as_str)
     }
 
-    /// Executes a command and returns the response, which has at most [`quoring::state::RESPONSE_LIMIT`]
-    /// bytes.
+    /// Executes a command and returns the response, which has at most
+    /// [`quoring::state::RESPONSE_LIMIT`] bytes.
     ///
     /// | command | response |
     /// |---|---|

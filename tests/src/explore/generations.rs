@@ -19,8 +19,8 @@
 //! `old board votes`, `old witness votes`, `old witness takes a seat`, and those named below.
 //!
 //! # What is not proved
-//! - A blank board of a new cluster gets the seat of generation 0 (`start`). In the proof, the first
-//!   boards have it from the beginning.
+//! - A blank board of a new cluster gets the seat of generation 0 (`start`). In the proof, the
+//! first   boards have it from the beginning.
 //! - A board may vote in a term whose leader it has forgotten (`vote after following`). That is no
 //!   step, so `elect: votes` fails if an election needs such a vote.
 //!

@@ -136,7 +136,8 @@ impl TestNode {
         self.run_tasks();
     }
 
-    /// Lets node 1 grant its vote. That repeats the last entry of the node, and its instance number.
+    /// Lets node 1 grant its vote. That repeats the last entry of the node, and its instance
+    /// number.
     fn grant_vote(&self) {
         let (end, mut sent) = (self.network.endpoint(node(1)).unwrap(), [0; MESSAGE]);
         block_on(end.receive(&mut sent)).expect("a message of the node");

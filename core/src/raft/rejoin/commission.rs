@@ -2,8 +2,8 @@
 //! start from the loss of all logs, or from a second board in place of the only one with a log.
 //!
 //! No blank board votes without a bootstrap id, and only the lowest voter with a log chooses one:
-//! see `new_cluster.rs`. With commissioning, it does so during the operator's call, not automatically.
-//! The call is not stored, so it cannot start a later cluster.
+//! see `new_cluster.rs`. With commissioning, it does so during the operator's call, not
+//! automatically. The call is not stored, so it cannot start a later cluster.
 
 use crate::base::types::{Instant, NodeId};
 use crate::raft::Raft;

@@ -64,8 +64,8 @@ impl<'a, P: Platform> Node<'a, P> {
     ///
     /// It opens itself at its first command. If other sessions have evicted it, it opens itself
     /// again and retries the command, as a polled node does. A command fails with
-    /// [`Lost::SessionExpired`](crate::client::Lost::SessionExpired) only if this node cannot tell whether
-    /// it took effect, as after a snapshot from the leader. The next command works again.
+    /// [`Lost::SessionExpired`](crate::client::Lost::SessionExpired) only if this node cannot tell
+    /// whether it took effect, as after a snapshot from the leader. The next command works again.
     pub const fn auto_session(&self) -> Session<'a, P> {
         Session::automatic(self.shared)
     }
@@ -181,9 +181,9 @@ impl<'a, P: Platform> Node<'a, P> {
     /// next command; the first command of a session has number 1.
     ///
     /// That command may have been sent before. So if it expires, is withdrawn or cannot be sent
-    /// from this node, it ends as [`Lost`](crate::client::Lost). It is rejected only when the leader has
-    /// confirmed that no earlier attempt takes effect. [`Refused::TooManyPending`] says nothing
-    /// about earlier attempts: send the same command again.
+    /// from this node, it ends as [`Lost`](crate::client::Lost). It is rejected only when the
+    /// leader has confirmed that no earlier attempt takes effect. [`Refused::TooManyPending`] says
+    /// nothing about earlier attempts: send the same command again.
     pub const fn resume_session(&self, id: SessionId, next: u32) -> Session<'a, P> {
         Session::resume(self.shared, id, next)
     }
@@ -203,8 +203,8 @@ impl<'a, P: Platform> Node<'a, P> {
     /// names it. If either node lacks `Capabilities::HANDOVER`, this node hands over at once.
     ///
     /// # Errors
-    /// See [`TransferError`](crate::members::TransferError). If this node was the leader, it stays the
-    /// leader, unless the successor fails after it was told to take over.
+    /// See [`TransferError`](crate::members::TransferError). If this node was the leader, it stays
+    /// the leader, unless the successor fails after it was told to take over.
     pub const fn transfer(&self, to: Option<NodeId>) -> LeadershipTransfer<'a, P> {
         LeadershipTransfer::new(self.shared, Transfer::planned(to))
     }
@@ -264,8 +264,8 @@ impl<'a, P: Platform> Node<'a, P> {
     }
 
     /// Returns the tag of this node's log, for [`continue_log`](crate::repair::continue_log) or
-    /// [`format_log`](crate::repair::format_log). It changes with each entry, so it stays the same only
-    /// while the node has no leader or has stopped.
+    /// [`format_log`](crate::repair::format_log). It changes with each entry, so it stays the same
+    /// only while the node has no leader or has stopped.
     pub fn log_tag(&self) -> LogTag {
         self.shared.with(|state| state.raft.log_tag())
     }

@@ -107,8 +107,8 @@ impl<'a, P: Platform> Replicator<'a, P> {
     }
 
     /// Counts a message that the link refused, for
-    /// [`PeerStatus::send_failures`](crate::status::PeerStatus::send_failures). The node repeats what was
-    /// lost, whether it was counted or not.
+    /// [`PeerStatus::send_failures`](crate::status::PeerStatus::send_failures). The node repeats
+    /// what was lost, whether it was counted or not.
     pub fn count_send_failure(&self) {
         if let Some((peer, _)) = self.peer {
             self.shared.with(|state| state.raft.handle_send_failure(peer));

@@ -1,7 +1,7 @@
 //! Programs that must link for their chip, and the flash that they leave.
 //!
-//! A program of the last release is linked as its users have it, with only Quoring replaced: the log
-//! on their boards cannot move.
+//! A program of the last release is linked as its users have it, with only Quoring replaced: the
+//! log on their boards cannot move.
 
 use std::fs;
 use std::path::{Path, PathBuf};

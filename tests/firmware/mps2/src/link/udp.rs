@@ -12,8 +12,10 @@ use static_cell::StaticCell;
 
 use crate::{FRAME, PEERS, spawn};
 
+pub(crate) use self::UdpLink as Link;
+
 /// The transport of the node.
-pub(crate) type Link = EmbassyUdp<'static, PEERS>;
+pub(crate) type UdpLink = EmbassyUdp<'static, PEERS>;
 
 const PORT: u16 = 8184;
 
@@ -22,7 +24,7 @@ const PORT: u16 = 8184;
 const DEPTH: usize = 8;
 
 /// Starts the network stack in a task of its own.
-pub(crate) fn open(spawner: Spawner, chip: Lan9118) -> Link {
+pub(crate) fn open(spawner: Spawner, chip: Lan9118) -> UdpLink {
     static STACK: StaticCell<StackResources<{ 1 + PEERS }>> = StaticCell::new();
     static BUFFERS: StaticCell<Buffers<FRAME, DEPTH, PEERS>> = StaticCell::new();
     let [.., id] = chip.address();
