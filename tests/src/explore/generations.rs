@@ -20,7 +20,7 @@
 //!
 //! # What is not proved
 //! - A blank board of a new cluster gets the seat of generation 0 (`start`). In the proof, the
-//! first   boards have it from the beginning.
+//!   first boards have it from the beginning.
 //! - A board may vote in a term whose leader it has forgotten (`vote after following`). That is no
 //!   step, so `elect: votes` fails if an election needs such a vote.
 //!
