@@ -30,7 +30,11 @@ pub fn start(settings: &Settings, arena: &mut Arena, new_link: NewLink) -> Resul
     let Some(places) = Places::take(settings, arena) else { return Err(Code::E_MEMORY) };
     let link = new_link(settings, arena)?;
     let store = place_store(settings, places.store, places.buffers)?;
-    let node = places.node.write(Node::start_in(&settings.config, store, link, settings.clock()?, places.parts)?);
+    #[expect(clippy::question_mark, reason = "`?` keeps another copy of the node on the stack")]
+    let node = match Node::start_in(&settings.config, store, link, settings.clock()?, places.parts) {
+        Ok(node) => places.node.write(node),
+        Err(error) => return Err(error.into()),
+    };
     #[cfg(target_os = "linux")]
     if devices::is_file(&settings.raw.flash) {
         let board = quoring::clock::Clock::board(&settings.clock()?);
