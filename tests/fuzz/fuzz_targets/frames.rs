@@ -80,7 +80,8 @@ fuzz_target!(|steps: Vec<Step<'_>>| {
     let (mut place, mut peers, mut forward_buffer) = (Late::Empty, [Progress::EMPTY; 2], [0; 200]);
     let (hard, now) = (HardState { is_voter: true, ..HardState::default() }, Instant(0));
     let recovered = Recovered { hard, bootstrap_id: 1, ..Recovered::default() };
-    let raft = Raft::start(&mut place, &config, FRAME, &recovered, writer, &mut peers, now).expect("a valid configuration");
+    let raft =
+        Raft::start(&mut place, &config, FRAME, &recovered, writer, &mut peers, now).expect("a valid configuration");
     raft.set_forward_buffer(&mut forward_buffer, true);
     let (log, reads) = Default::default();
     let mut node = Node { raft, flusher, applier, log, chunk_result: ChunkResult::Stored, now, reads };
