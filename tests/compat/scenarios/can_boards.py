@@ -3,6 +3,7 @@
     can_boards.py stored KIND PROGRAM    starts them from the images that 0.1.2 has stored
     can_boards.py update KIND OLD NEW    updates them one by one, mixes them, and rolls them back
     can_boards.py trial OLD NEW          does so with a frozen command version
+    can_boards.py timers FIRST OTHER     compares what their timers see, in a cluster that FIRST starts
 
 KIND is `flash`, `fram` or `pair`. Besides the lines of `rack.py`, a board reads `transfer ID`, and
 `fit 0` or `fit 1`.
@@ -225,6 +226,28 @@ def trial(slots: Slots, old: str, new: str) -> None:
         expect_version(2)
 
 
+def timers(slots: Slots, first: str, other: str) -> None:
+    """Whether `on_deadline` sees its index is part of the state, so both versions must agree."""
+
+    def run_under_each_leader() -> list[int]:
+        indexes = []
+        for board in bus.boards[:2]:
+            bus.hand_over(board)
+            indexes.append(bus.run_timer())
+        return indexes
+
+    without_versions = "0", "0"
+    slots.versions = [without_versions] * 3
+    bus = start_blank(slots, first)
+    bus.install(1, other, without_versions)
+    run_under_each_leader()
+    bus.replace(0, "spare 0")
+    run_under_each_leader()
+    for board in bus.boards.copy():
+        bus.install(board.id, board.program, FIRST)
+    run_under_each_leader()
+
+
 with tempfile.TemporaryDirectory() as folder:
     chips = ["chip 0", "spare 1", "spare 2"]
     match sys.argv[1:]:
@@ -234,5 +257,7 @@ with tempfile.TemporaryDirectory() as folder:
             update(Slots(kind, Path(folder), chips), old, new)
         case ["trial", old, new]:
             trial(Slots("flash", Path(folder), chips), old, new)
+        case ["timers", first, other]:
+            timers(Slots("flash", Path(folder), chips), first, other)
         case _:
             sys.exit(__doc__)

@@ -226,7 +226,7 @@ mod stored {
     }
 
     #[test]
-    fn a_witness_keeps_its_vote_and_can_be_replaced() {
+    fn a_machine_with_a_witness_continues_and_replaces_it() {
         let mut machine = start("witness");
         seat(&mut machine, WITNESS, blank());
     }
@@ -349,6 +349,17 @@ mod update {
     #[test]
     fn a_blank_spare_of_either_version_takes_over_in_a_trial_beside_a_witness() {
         take_spares(Equipment::Witness, Stage::Trial);
+    }
+
+    #[test]
+    fn the_working_tree_gives_a_blank_board_of_the_release_a_generation_even_in_a_trial() {
+        for (equipment, board) in [(Equipment::Plain, 1), (Equipment::Witness, 1), (Equipment::Witness, WITNESS)] {
+            let mut machine = Machine::commission(equipment, [NEW; 3], Stage::Trial);
+            machine.lead(0);
+            let before = machine.generation(board);
+            machine.replace(board, OLD, blank());
+            assert_eq!(machine.generation(board), before + 1, "{equipment:?}, board {board}");
+        }
     }
 
     #[test]
