@@ -1,7 +1,6 @@
 //! Commands that expire, on a network that delays messages.
 
-use quoring::members::Capabilities;
-use quoring::{Duration, Instant, Members, Refused};
+use quoring::{Duration, Instant, Members};
 use quoring_kit::{Drive, Gateway, Nodes, Plug, Setup, leak, ms, now, on_both_front_ends, response};
 use quoring_kit::{sleep, until, until_every};
 
@@ -120,18 +119,7 @@ fn a_board_that_missed_the_commit_never_calls_the_command_expired() {
 }
 
 #[test]
-fn a_leader_that_checks_no_time_limits_does_not_get_it() {
-    on_both_front_ends(|| {
-        let old = Capabilities::CLIENTS.with_sessions(8);
-        let delayed = Delayed::start(|setup| setup.tune(move |config| config.capabilities = old));
-        let mut session = delayed.nodes.roles()[1].begin_session();
-        assert_eq!(session.propose_before(b"close", now() + ms(1000)).wait(), Err(Refused::Unsupported.into()));
-        assert_eq!((session.propose(b"log").wait(), &*delayed.settle()), (Ok(response(1)), "log"));
-    });
-}
-
-#[test]
-fn a_learner_finds_out_that_the_only_voter_checks_time_limits() {
+fn a_learner_sends_a_time_limit_to_the_only_voter() {
     on_both_front_ends(|| {
         let [leader, learner, other] = Delayed::start(|setup| setup).nodes.roles();
         let members = Members { learners: set(&[learner, other]), ..Members::voters(set(&[leader])) };

@@ -65,14 +65,13 @@ fn a_replaced_node_names_what_it_needs_and_counts_no_other_cluster() {
     on_both_front_ends(|| {
         let (cluster, [leader, replaced, other]) = elect();
         leader.commit_numbers(0..5);
-        other.cut_to(replaced);
+        leader.kill();
         replaced.replace();
-        assert_eq!(lasting_wait(replaced), Some(Wait::Responses { unanswered: set(&[other]) }));
-        assert_eq!(leader.waits_for(), Some(Wait::Followers { behind: set(&[replaced]) }));
-        assert!(!leader.tolerates_failure());
-        cluster.links.heal();
+        assert_eq!(lasting_wait(replaced), Some(Wait::Responses { unanswered: set(&[leader]) }));
+        assert!(!other.tolerates_failure());
+        leader.reboot();
         sleep(LONG);
-        assert!(leader.tolerates_failure());
+        assert!(cluster.leader().tolerates_failure());
         assert_eq!(cluster.each(|node| (node.waits_for(), node.refusals().cluster)), [(None, 0); 3]);
     });
 }

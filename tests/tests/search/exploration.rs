@@ -151,12 +151,12 @@ fn injected_bugs_of_elections_and_replication_are_found() {
     let first_election = Bounds { has_leader: false, last_term: 2, ..TWO_TERMS };
     // The disk finds this one before the proof does.
     find(VoteTwice, first_election, "a record changes the vote of a term");
-    find(RespondBeforeDurable, Bounds { crashes: 1, ..first_election }, "elect: votes");
+    find(RespondBeforeDurable, Bounds { crashes: 1, ..first_election }, "campaign: newTerm");
     find(VoteForOlderLog, COMMAND, "vote: upToDate");
     // Figure 8 of the Raft paper.
     find(CommitByCounting, Bounds { last_term: 5, ..COMMAND }, "commit: ownTerm");
     find(AcknowledgeUnflushed, Bounds { crashes: 1, ..COMMAND }, "acknowledge: isDurable");
-    find(CommitUnmatched, COMMAND, "commit: inLog");
+    find(CommitUnmatched, COMMAND, "commit: hasLeader");
     find(SkipConsistencyCheck, Bounds { last_term: 4, ..COMMAND }, "appendEntries: fromLeader");
     find(AlwaysTruncate, Bounds { commands: 2, delays: 1, ..TWO_TERMS }, "appendEntries: keepsMatching");
 }

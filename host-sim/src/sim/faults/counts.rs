@@ -265,6 +265,6 @@ impl Counts {
 
     /// Returns the number of all faults. A partition counts once, however many messages it stopped.
     pub fn total(&self) -> u64 {
-        self.faults.iter().chain(&self.further).sum::<u64>() - self.fault(Fault::PartitionDrops)
+        self.faults.iter().sum::<u64>() - self.fault(Fault::PartitionDrops)
     }
 }

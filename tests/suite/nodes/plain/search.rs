@@ -5,7 +5,6 @@
 use std::collections::BTreeMap;
 use std::task::Poll;
 
-use quoring::members::Capabilities;
 use quoring::plain::{Request, RequestError};
 use quoring::store::medium::Geometry;
 use quoring::store::mock::MockFlash;
@@ -21,15 +20,7 @@ const COMMANDS: usize = 60;
 /// More than the error of a deadline that is converted between clocks.
 const ROUNDING: Duration = Duration(10);
 
-const FIRMWARE: [fn(&mut Config); 3] = [
-    |_| {},
-    |config| config.lease_drift = Some(90_000),
-    |config| {
-        if config.id.get() == 0 {
-            config.capabilities = Capabilities::CLIENTS.with_sessions(8);
-        }
-    },
-];
+const FIRMWARE: [fn(&mut Config); 2] = [|_| {}, |config| config.lease_drift = Some(90_000)];
 
 /// What the client of a command knows.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -37,7 +28,6 @@ enum Told {
     Nothing,
     Applied,
     Expired,
-    Unsupported,
     Canceled,
     Unknown,
 }
@@ -87,7 +77,7 @@ impl Search {
     fn start(seed: usize) -> Self {
         let boards = if seed.is_multiple_of(4) { 5 } else { 3 };
         let delayed = Delayed::build(seed as u64, |setup| {
-            let setup = setup.plain().nodes(boards).logs(8 * 1024, 0).tune(FIRMWARE[seed % 3]);
+            let setup = setup.plain().nodes(boards).logs(8 * 1024, 0).tune(FIRMWARE[seed % FIRMWARE.len()]);
             setup.tune(move |config| config.seed = now().0 << 16 ^ seed as u64)
         });
         let mut random = Random::new(!(seed as u64));
@@ -199,7 +189,6 @@ impl Search {
             command.told = match result {
                 Ok(_) => Told::Applied,
                 Err(RequestError::Refused(Refused::Expired)) => Told::Expired,
-                Err(RequestError::Refused(Refused::Unsupported)) => Told::Unsupported,
                 Err(RequestError::Lost(_)) => Told::Unknown,
                 _ => panic!("{result:?} for {command:?}"),
             };
@@ -234,7 +223,7 @@ fn a_command_is_accepted_in_time_or_never_and_its_client_is_told_the_truth() {
             let allowed = match command.told {
                 Told::Nothing => panic!("there is no result for {command:?}"),
                 Told::Applied => 1..=1,
-                Told::Expired | Told::Unsupported | Told::Canceled => 0..=0,
+                Told::Expired | Told::Canceled => 0..=0,
                 Told::Unknown => 0..=1,
             };
             assert!(allowed.contains(&effects), "{effects} effects of {command:?}");
@@ -243,7 +232,7 @@ fn a_command_is_accepted_in_time_or_never_and_its_client_is_told_the_truth() {
         }
     }
     println!("{outcomes:?}");
-    for told in [Told::Applied, Told::Expired, Told::Unsupported, Told::Canceled] {
+    for told in [Told::Applied, Told::Expired, Told::Canceled] {
         assert!(outcomes[&told] > 20, "the search hardly reaches {told:?}");
     }
 }

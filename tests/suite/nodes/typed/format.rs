@@ -153,7 +153,7 @@ fn a_snapshot_without_a_fingerprint_must_end_between_outermost_fields() {
 fn a_cluster_that_starts_in_a_trial_writes_fingerprints() {
     on_both_front_ends(|| {
         let trial = |config: &mut Config| config.hold_command_version(0);
-        let cluster = Setup::small().start();
+        let cluster = Setup::small().tune(|config| config.snapshot_after = 4).start();
         let boards = cluster.each(|node| Board::<_, 6>::install(node, &Range::default(), trial));
         (0..12).for_each(|_| boards[0].propose(&Command::Raise(300)).unwrap());
         let swapped = Board::<_, 6>::install(boards[0].node, &Swapped::default(), trial);

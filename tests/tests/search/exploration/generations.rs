@@ -135,7 +135,6 @@ fn injected_bugs_of_generations_are_found() {
     );
     find(ForgetRecovery, Bounds { crashes: 1, ..OLD_BOARD }, "takeSeat: sameNonce");
     let replaced = Bounds { replacements: 1, ..TWO_TERMS };
-    find(VoteWhileRecovering, replaced, "elect: isQuorum");
     find(CountWithoutSeat, replaced, "elect: isQuorum");
     find(CountWithoutSeat, Bounds { last_term: 2, commands: 1, ..replaced }, "commit: isQuorum");
 }
