@@ -245,7 +245,7 @@ def timers(slots: Slots, first: str, other: str) -> None:
     run_under_each_leader()
     for board in bus.boards.copy():
         bus.install(board.id, board.program, FIRST)
-    run_under_each_leader()
+    assert all(run_under_each_leader()), "a timer does not see its index after the version has risen"
 
 
 with tempfile.TemporaryDirectory() as folder:
