@@ -49,14 +49,18 @@ fn the_frames_of_one_command_input_may_differ_in_length() {
 
 #[test]
 fn ignored_frames_do_not_push_out_a_command_that_waits_for_a_leader() {
-    let (machine, [active, ..]) = running(1);
-    machine.cut_power(active);
-    machine.send(SWITCH, &[0]);
-    for _ in 0..60 {
-        machine.send(SWITCH, &[0xFF]);
-        machine.run_for(ms(40));
+    for seed in [1, 11, 23] {
+        let (machine, [active, ..]) = running(seed);
+        // A standby drops the frames that it receives within two cycles of an entry.
+        machine.run_for(ms(100));
+        machine.cut_power(active);
+        machine.send(SWITCH, &[0]);
+        for _ in 0..60 {
+            machine.send(SWITCH, &[0xFF]);
+            machine.run_for(ms(40));
+        }
+        assert!(!machine.state().is_on, "seed {seed}: {machine}");
     }
-    assert!(!machine.state().is_on, "{machine}");
 }
 
 #[test]
