@@ -4,9 +4,9 @@ use crate::*;
 
 /// Returns the command for an example, which `cargo test --workspace` has built.
 pub(crate) fn example(name: &str, arguments: &[&str]) -> Command {
-    let example = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples").join(name);
-    let example = example.with_extension(std::env::consts::EXE_EXTENSION);
-    assert!(example.exists(), "run: cargo build -p quoring --example {name}");
+    let file = std::path::Path::new("examples").join(name).with_extension(std::env::consts::EXE_EXTENSION);
+    let example = std::env::current_exe().unwrap().ancestors().map(|folder| folder.join(&file)).find(|it| it.exists());
+    let example = example.unwrap_or_else(|| panic!("run: cargo build -p quoring --example {name}"));
     let mut command = Command::new(example);
     command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
