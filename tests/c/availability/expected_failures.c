@@ -9,18 +9,12 @@
 #define DEAF_WITH_WITNESS "a board that misses most frames has the vote of the witness"
 #define TWO_MARGINAL_BOARDS "two boards keep failing and returning"
 #define UNHEALTHY_NEW_LEADER "all boards have a penalty, and the new leader is immediately unhealthy"
-#define DEAF_STANDBY "a standby that destroys frames drives the leader bus-off while both save a snapshot"
-
-/* This is a limit of the witness. */
-#define LEADER_WITH_VOTE_FAILS "the node that a witness voted for fails"
 
 static const expected_failure_t EXPECTED_FAILURES[] = {
     {"own loop", 754, 'B', DEAF_LEADER},
     {"own loop", 807, 'C', DEAF_WITH_WITNESS},
     {"own loop", 834, 'D', TWO_MARGINAL_BOARDS},
     {"c", 347, 'C', UNHEALTHY_NEW_LEADER},
-    {"rust", 84, 'C', LEADER_WITH_VOTE_FAILS},
-    {"rust", 289, 'B', DEAF_STANDBY},
 };
 
 const expected_failure_t *expected_failure_of(const char *firmware, uint64_t seed)
