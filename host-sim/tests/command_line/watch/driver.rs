@@ -146,7 +146,8 @@ fn an_unknown_reason_shows_that_a_board_is_not_fit() {
     for _ in 0..10 {
         machine.bus.inject(CanFrame::new(standard(0x6B2), &[0xEE, 0xFF, 0xC0, 0]));
         machine.bus.inject(CanFrame::new(standard(0x6CA), &[1, 99, 0, 0, 0, 0, 0, 0]));
-        machine.run(1);
+        // Each health frame clears the reason, so the two must not keep in step.
+        sleep(ms(440));
     }
     let expected = ["Node 2 is not fit: it gives the reason 99.", "A later version of this program knows it."];
     assert_contains(&summary(&machine, 1), &expected);

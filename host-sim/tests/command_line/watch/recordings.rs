@@ -10,6 +10,7 @@ const OVERFLOW: &str = "20000004#0001000000000000";
 
 fn healthy_log() -> String {
     let machine = CLASSIC.start(81);
+    machine.nodes.led_by_first();
     machine.run(30);
     machine.take_log()
 }
@@ -117,7 +118,7 @@ fn stamps_that_wrap_give_no_gap() {
 fn a_filter_that_hides_a_node_gives_no_clean_result() {
     let log = healthy_log();
     let is_shown = |line: &&str| !["682#", "68A#", "692#"].iter().any(|id| line.contains(id));
-    let log = String::from_iter(log[log.len() / 2..].split_inclusive('\n').filter(is_shown));
+    let log = String::from_iter(log.split_inclusive('\n').skip(log.lines().count() / 2).filter(is_shown));
     watch(&log, "").refused("check their power and the filters");
     let output = watch(&log, &CLASSIC.options()).text(1);
     assert_eq!(findings(&output), ["The others ask for node 2, which is never heard."]);
