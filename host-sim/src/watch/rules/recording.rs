@@ -60,10 +60,16 @@ impl Recording {
 impl Copies {
     /// Fails if the followers get their requests twice.
     pub(crate) fn hear(&mut self, heard: &Heard, frame: &LoggedFrame) -> Result<()> {
-        let Gist::Request { round, .. } = heard.gist else { return Ok(()) };
+        let Gist::Request { round, commit } = heard.gist else { return Ok(()) };
+        // On the other bus, the same round may be for other followers, and may lack the commit
+        // index.
+        let is_same = |last: Heard| match last.gist {
+            Gist::Request { round: Some(other), commit: other_commit } => {
+                round == Some(other) && commit.zip(other_commit).is_none_or(|(one, other)| one == other)
+            }
+            gist => gist == heard.gist && last.check == heard.check,
+        };
         for node in heard.receivers.iter() {
-            // On the other bus, the same round may be for other followers.
-            let is_same = |last: Heard| last.gist == heard.gist && (round.is_some() || last.check == heard.check);
             let last = self.last[node].replace((frame.time, *heard));
             let is_copy = last.is_some_and(|(time, last)| frame.time < time + COPY_DELAY && is_same(last));
             self.excess[node] = if is_copy { self.excess[node] + 2 } else { self.excess[node].saturating_sub(1) };

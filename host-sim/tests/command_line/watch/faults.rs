@@ -290,7 +290,7 @@ fn each_fault_is_named_with_its_node() {
 #[test]
 fn two_boards_with_one_id_that_start_together_are_named() {
     for (seed, product) in
-        (40..).zip([CLASSIC, TAGS, Product { sends_health: false, ..CLASSIC }, Product { sends_health: false, ..TAGS }])
+        (42..).zip([CLASSIC, TAGS, Product { sends_health: false, ..CLASSIC }, Product { sends_health: false, ..TAGS }])
     {
         let machine = product.start(seed);
         machine.switch_on(2, product.board(1));

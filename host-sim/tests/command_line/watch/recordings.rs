@@ -10,7 +10,6 @@ const OVERFLOW: &str = "20000004#0001000000000000";
 
 fn healthy_log() -> String {
     let machine = CLASSIC.start(81);
-    machine.nodes.led_by_first();
     machine.run(30);
     machine.take_log()
 }
@@ -116,9 +115,13 @@ fn stamps_that_wrap_give_no_gap() {
 
 #[test]
 fn a_filter_that_hides_a_node_gives_no_clean_result() {
-    let log = healthy_log();
+    let machine = CLASSIC.start(81);
+    machine.nodes.led_by_first();
+    machine.run(15);
+    machine.take_log();
+    machine.run(15);
     let is_shown = |line: &&str| !["682#", "68A#", "692#"].iter().any(|id| line.contains(id));
-    let log = String::from_iter(log.split_inclusive('\n').skip(log.lines().count() / 2).filter(is_shown));
+    let log = String::from_iter(machine.take_log().split_inclusive('\n').filter(is_shown));
     watch(&log, "").refused("check their power and the filters");
     let output = watch(&log, &CLASSIC.options()).text(1);
     assert_eq!(findings(&output), ["The others ask for node 2, which is never heard."]);
@@ -126,8 +129,8 @@ fn a_filter_that_hides_a_node_gives_no_clean_result() {
 
 #[test]
 fn two_buses_under_one_name_are_refused() {
-    for (product, is_cut) in [(CLASSIC, false), (CLASSIC, true), (TAGS, false)] {
-        let machine = TwoBuses::start([product; 2], 83);
+    for (seed, product, is_cut) in [(83, CLASSIC, false), (82, CLASSIC, true), (83, CLASSIC, true), (83, TAGS, false)] {
+        let machine = TwoBuses::start([product; 2], seed);
         machine.nodes.led_by_first();
         if is_cut {
             machine.cut(1, 2);
