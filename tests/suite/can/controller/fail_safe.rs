@@ -178,7 +178,8 @@ fn a_board_that_loses_the_bus_of_the_commands_hands_over_to_a_board_with_a_penal
 fn the_active_board_stays_if_all_boards_lose_the_bus_of_the_commands() {
     let (machine, _) = running_without_frames_on_first_bus();
     _ = machine.take_edges(Pin::new(0));
-    // The boards notice the repair in another order each time.
+    // The boards notice the repair in another order each time, and the responses that were stuck on
+    // the bus arrive at another point of a round.
     for outage in 0..8 {
         machine.cut_bus(0);
         machine.run_for(Duration(TIMEOUT.times(4).0 + 13_000 * outage));
