@@ -159,7 +159,7 @@ fn a_board_that_is_late_for_the_first_entry_gets_a_generation() {
 /// empty.
 #[test]
 fn responses_for_an_earlier_board_do_not_count() {
-    assert_finds(Planted::RecoverByOldResponses, "it has started a cluster", |planted| {
+    assert_finds(Planted::RecoverByOldResponses, "entry 2 is committed, but nodes 0 lack it", |planted| {
         let mut cluster = founded(Settings { planted, ..Settings::of(2, 0) });
         let late = sent(&cluster, &["1>0 recover-response"]);
         cluster.play("cut 0; replace 0");

@@ -84,8 +84,12 @@ impl Follower {
 
     /// Returns the messages that the node sends to node 1.
     fn sent(&mut self) -> Vec<InFlight> {
-        let next = || MessageBuilder::plan(&mut self.node, self.now, 1, 512)?.finish(&mut self.node, self.now).ok();
-        std::iter::from_fn(next).map(|bytes| InFlight::new(2, 1, bytes)).collect()
+        self.sent_to(1)
+    }
+
+    fn sent_to(&mut self, peer: Id) -> Vec<InFlight> {
+        let next = || MessageBuilder::plan(&mut self.node, self.now, peer, 512)?.finish(&mut self.node, self.now).ok();
+        std::iter::from_fn(next).map(|bytes| InFlight::new(2, peer, bytes)).collect()
     }
 
     /// Takes these messages, and returns the first result for their messages.
@@ -96,9 +100,11 @@ impl Follower {
     /// Lets the node wait until it asks for what it needs to recover. Returns the number of the
     /// request.
     fn nonce(&mut self) -> u32 {
-        self.now = Instant(2_000_000);
+        self.now = Instant(2_000_000).max(self.now + ms(200));
         (0..2).for_each(|_| self.node.call(|raft| raft.handle_timeout(self.now)));
-        self.sends(|sent| if let Message::Recover(it) = sent { Some(it.nonce) } else { None }).expect("a request")
+        let nonce =
+            |sent: &InFlight| if let Message::Recover(it) = sent.decode().message { Some(it.nonce) } else { None };
+        [0, 1].map(|peer| self.sent_to(peer)).iter().flatten().find_map(nonce).expect("a request")
     }
 
     /// Hears the messages in each of many intervals. Returns the first instance of node 1 that the
@@ -219,7 +225,7 @@ fn recovery_responses_of_other_instances_voters_and_clusters_do_not_count() {
         follower.receive(from, 1, &Message::RecoverResponse(response));
         assert_eq!(follower.status().unanswered, set(unanswered), "{response:?}");
     };
-    let (follower, other_cluster) = (&mut Follower::on(Disk::default()), BOOTSTRAP_ID ^ 1);
+    let (follower, other_cluster) = (&mut Follower::on(Disk::default()), BOOTSTRAP_ID ^ 2);
     let nonce = follower.nonce();
     respond(follower, 1, Recover { nonce: nonce ^ 2, ..VOTER }, &[0, 1]);
     respond(follower, 1, Recover { nonce, members: Members::voters(NodeSet::first(5)), ..VOTER }, &[0, 1]);

@@ -155,9 +155,9 @@ fn an_earlier_response_of_the_witness_does_not_count() {
         (response, is_earlier)
     });
     for (response, is_earlier) in responses {
-        cluster.clear_history();
+        assert!(!response.is_empty());
         cluster.receive(1, &response);
-        assert!(!response.is_empty() && cluster.events.is_empty() == is_earlier, "{:?}", cluster.events);
+        assert_eq!(cluster[1].status().unanswered.contains(node(2)), is_earlier, "{:?}", cluster.events);
     }
 }
 
