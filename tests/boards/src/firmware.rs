@@ -95,7 +95,9 @@ impl Firmware {
         let mut cargo = setup::cargo("rustc", directory, target, &folder)?;
         cargo.args(["--package", package, "--bin", binary, "--features", features]);
         if is_unmerged {
-            cargo.args(["--", "-C", "opt-level=s", "-C", "llvm-args=-enable-tail-merge=0"]);
+            // Merged functions would give all kinds of panic one name.
+            let options = "llvm-args=-enable-tail-merge=0 -opt-disable=mergefunc -opt-bisect-verbose=false";
+            cargo.args(["--", "-C", "opt-level=s", "-C", options]);
         }
         setup::run(&mut cargo)?;
         // A running board may still use the old copy, so it is replaced and not changed.

@@ -103,10 +103,20 @@ impl Image {
         let mut code = BTreeMap::new();
         for section in self.loaded().filter(|section| section.kind() == SectionKind::Text) {
             for address in (section.address()..section.address() + section.size()).step_by(2) {
-                *code.entry(self.owner(address)).or_default() += 2;
+                let (part, function) = self.owner(address);
+                let part = if part == Part::Unknown && self.is_in_library(address) { Part::Library } else { part };
+                *code.entry((part, function)).or_default() += 2;
             }
         }
         code
+    }
+
+    /// Returns whether a symbol of the compiler's libraries contains `address`. These have no debug
+    /// information if they are built from `rust-src`.
+    fn is_in_library(&self, address: u64) -> bool {
+        let prefixes = ["core::", "compiler_builtins::", "__aeabi_", "memcmp"];
+        let mut symbols = self.file.symbols().filter(|it| address.wrapping_sub(it.address() & !1) < it.size());
+        symbols.any(|symbol| prefixes.iter().any(|prefix| name_of(&symbol).starts_with(prefix)))
     }
 
     /// Returns the innermost function of this project that contains `address`, or the outermost one
