@@ -99,6 +99,7 @@ impl<'a> Applier<'a> {
 
     /// Handles the fingerprint that the application found in the snapshot being restored.
     pub(crate) fn handle_fingerprint(&mut self, front: &mut impl FrontEnd<'a>, stored: StoredFingerprint) {
+        // Without `known_commands`, a leader would not hide the trailer from C nodes.
         if stored != StoredFingerprint::Missing && front.with_core(|raft| raft.has_typed_state()) {
             self.fingerprinting.start_at(LogIndex::ZERO);
         }

@@ -120,7 +120,7 @@ fn short_commands_can_follow_only_a_snapshot_of_version_2() {
     assert!(!admits(2, &[2, 200]), "this ends within a field");
 }
 
-/// A leader with Quoring 0.1.4 may have sent any of the cells, as zeros.
+/// A leader in C may have sent any of the cells, as zeros.
 #[test]
 fn a_trailer_in_which_zeros_replace_cells_has_the_same_checksum_and_is_ignored() {
     for zeroed in 1..16 {
