@@ -1,6 +1,6 @@
-//! What the responses to a recovery request show: the newest log, who has yet to respond, and
-//! whether too many logs are lost. A board needs none of this for its seat. It decides whom the
-//! board asks again, and what its status reports.
+//! The responses to a recovery request show the newest log, the nodes that have yet to respond, and
+//! whether too many logs are lost. A board needs none of this for its seat. It uses them to choose
+//! whom to ask again, and to report its status.
 
 use super::recover::Recovering;
 use crate::base::members::{CAN_CHANGE, Members};
